@@ -133,7 +133,7 @@ export function protocolOf(engine: 'raft' | 'semisync' | 'lww' | 'causal'): Prot
   return engine === 'raft' || engine === 'semisync' ? engine : 'leaderless';
 }
 
-/** A request that is to be passed on, or was: of raft, since version 4 of the peer protocol. */
+/** A request that is to be passed on, or was: since version 4 of the peer protocol. */
 export function isRelayed(message: EngineMessage): boolean {
   return message.type === 'appendRequest' && ('relayTo' in message || 'leader' in message);
 }
@@ -145,7 +145,6 @@ export function isRelayed(message: EngineMessage): boolean {
 export function isMessageOf(protocol: Protocol, message: EngineMessage): boolean {
   if (!PROTOCOLS_OF[message.type].includes(protocol)) return false;
   if (message.type !== 'appendRequest') return true;
-  if (protocol !== 'raft' && isRelayed(message)) return false;
   const foreign = protocol === 'raft' ? 'quorum' : 'membership';
   return !(message.entries as readonly Entry[]).some(({ kind }) => kind === foreign);
 }

@@ -21,7 +21,7 @@ import { protocolOptions, regionsOf, stateOptions } from './leaderless/options.j
 import { RaftMember } from './raft/member.js';
 import { raftOptions } from './raft/options.js';
 import { engineRegions } from './regions.js';
-import { COMPRESSION_VERSION, MEMBERS_VERSION } from '../wire/protocol.js';
+import { COMPRESSION_VERSION, MEMBERS_VERSION, SEMISYNC_RELAY_VERSION } from '../wire/protocol.js';
 import type { ReplicaOptions } from './replica-options.js';
 import { SemisyncMember } from './semisync/member.js';
 import { semisyncOptions } from './semisync/options.js';
@@ -157,7 +157,10 @@ export class MemberFactory {
       store: storage.checkpoint(group),
       lostWrites: storage.lostWrites,
       tickMs: topology.timing.tickMs,
-      semisync: semisyncOptions(topology, config, prng.fork(group), engineLimits),
+      semisync: {
+        ...semisyncOptions(topology, config, prng.fork(group), engineLimits),
+        regions: engineRegions(topology, transport, SEMISYNC_RELAY_VERSION),
+      },
       tickedMs: () => this.#host.ticks.lastMs,
       ...(onApplied === undefined ? {} : { onApplied: (entry: Entry) => onApplied(group, entry) }),
       ...(onDiscarded === undefined ? {} : { onDiscarded: (discarded: Discarded) => onDiscarded(group, discarded) }),

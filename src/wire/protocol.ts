@@ -5,7 +5,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const PROTOCOL_VERSIONS: VersionRange = { min: 1, max: 5 };
+export const PROTOCOL_VERSIONS: VersionRange = { min: 1, max: 6 };
 /** The first version with messages of leaderless groups: to a peer that speaks an older one none are sent. */
 export const LEADERLESS_VERSION = 2;
 /** The first version with messages of leader-follower groups. */
@@ -20,6 +20,8 @@ export const MEMBERS_VERSION = 4;
 export const TRANSACTIONS_VERSION = 4;
 /** The first version that reads compressed batches (command.proto). */
 export const COMPRESSION_VERSION = 5;
+/** From here on members of leader-follower groups are relays as well. */
+export const SEMISYNC_RELAY_VERSION = 6;
 
 /** The bytes "KVRM", read as a little-endian number. */
 export const HELLO_MAGIC = 0x4d52564b;

@@ -2,6 +2,13 @@ import { assert } from '../../base/assert.js';
 import { indexAfter, type LogIndex, type ReplicaId } from '../../base/brand.js';
 import { InflightWindow } from './inflight.js';
 
+/** Entries that were sent to several followers at once: to the relay, which passes them on to the others (relays.ts). */
+interface SharedAppend {
+  readonly tick: number;
+  readonly relay: LogProgress<string>;
+  readonly followers: readonly LogProgress<string>[];
+}
+
 /**
  * How far a leader knows its log to be on one follower.
  *
@@ -24,16 +31,24 @@ export abstract class LogProgress<Other extends string> {
   wantsEmpty = false;
   /** Highest heartbeat round that the follower acknowledged (rule L2). */
   ackedRound = 0;
+  /** Tick of the last message from the follower, or of when the leader began to track it. Only active ones get snapshots (rule S12). */
+  activeTick: number;
+  /** The last entries that went through a relay, to it or by it; null: none since it began to replicate. */
+  shared: SharedAppend | null = null;
+  /** A relay did not pass on everything: until then the follower is sent everything directly. */
+  directUntilTick = 0;
 
-  protected constructor(peer: ReplicaId, next: LogIndex, window: { messages: number; bytes: number }) {
+  constructor(peer: ReplicaId, next: LogIndex, tick: number, window: { messages: number; bytes: number }) {
     this.peer = peer;
     this.next = next;
+    this.activeTick = tick;
     this.inflight = new InflightWindow(window.messages, window.bytes);
   }
 
   becomeProbe(next: LogIndex = indexAfter(this.match)): void {
     assert(next > this.match, 'A3: next stays above match');
     this.begin('probe', next);
+    this.shared = null;
   }
 
   becomeReplicate(): void {
@@ -45,6 +60,18 @@ export abstract class LogProgress<Other extends string> {
     this.next = next;
     this.paused = false;
     this.inflight.clear();
+  }
+
+  /** An append with `entries`, up to `lastIndex`, is on its way. */
+  noteSent(lastIndex: LogIndex, entries: readonly { readonly payload: Uint8Array }[]): void {
+    this.wantsEmpty = false;
+    if (this.state === 'probe') this.paused = true;
+    else if (entries.length > 0) {
+      let bytes = 0;
+      for (const entry of entries) bytes += entry.payload.length;
+      this.inflight.add(lastIndex, bytes);
+      this.next = indexAfter(lastIndex);
+    }
   }
 
   /** Nothing that the follower acknowledged can be relied on any more. Knowing less is always safe. */

@@ -1,4 +1,4 @@
-import type { LogIndex, ReplicaId } from '../../base/brand.js';
+import type { LogIndex } from '../../base/brand.js';
 import type { PeerProgress } from '../engine.js';
 import { LogProgress } from '../log/progress.js';
 
@@ -8,25 +8,13 @@ export interface Leaving {
   readonly sinceTick: number;
 }
 
-/** Entries that were sent to several followers at once: to the relay, which passes them on to the others. */
-export interface SharedAppend {
-  readonly tick: number;
-  readonly relay: Progress;
-  readonly followers: readonly Progress[];
-}
-
 /** What a leader knows of one follower. */
 export class Progress extends LogProgress<'snapshot'> {
   /** Probe: our logs differ where ours is cut away, so that a snapshot must wait for one more answer. */
   compares = false;
   /** It has committed entries that our log lacks (lost-history.ts). */
   diverged = false;
-  /**
-   * Tick of the last message from the follower: for check-quorum, and snapshots only to active followers (rule S12). One that we have just
-   * begun to track is given an election timeout.
-   */
-  activeTick: number;
-  /** It has answered us since: what a change of membership relies on (rules M6, M8). */
+  /** It has answered since we began to track it: what a change of membership relies on (rules M6, M8). */
   hasResponded = false;
   /** The commit index that the follower has, once everything on its way arrives. */
   commitSent: LogIndex = 0 as LogIndex;
@@ -38,10 +26,6 @@ export class Progress extends LogProgress<'snapshot'> {
   leaving: Leaving | null = null;
   /** The follower waits (forwarded proposal, read) for the commit index to reach this. */
   commitToSend: LogIndex = 0 as LogIndex;
-  /** The last entries that went through a relay, to it or by it; null: none since it began to replicate. */
-  shared: SharedAppend | null = null;
-  /** A relay did not pass on everything: until then the follower is sent everything directly. */
-  directUntilTick = 0;
   /** It had acknowledged the last commit index when that was reached (thrift.ts). */
   inCommitQuorum = true;
   /** It had answered the last confirmed round when that was confirmed. */
@@ -51,11 +35,6 @@ export class Progress extends LogProgress<'snapshot'> {
   /** When it was last sent a heartbeat. */
   roundTick = -1;
 
-  constructor(peer: ReplicaId, next: LogIndex, tick: number, window: { messages: number; bytes: number }) {
-    super(peer, next, window);
-    this.activeTick = tick;
-  }
-
   noteReceived(tick: number): void {
     this.activeTick = tick;
     this.hasResponded = true;
@@ -63,7 +42,6 @@ export class Progress extends LogProgress<'snapshot'> {
 
   override becomeProbe(next?: LogIndex): void {
     super.becomeProbe(next);
-    this.shared = null;
     this.commitSent = Math.min(this.commitSent, this.match) as LogIndex;
   }
 

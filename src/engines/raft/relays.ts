@@ -1,59 +1,24 @@
-import type { ReplicaId } from '../../base/brand.js';
-import { relayOrder, type Regions } from '../regions.js';
+import { followersByRegion, nextShared } from '../log/relays.js';
 import { onAppendRequest } from './follower.js';
 import type { AppendRequest } from './messages.js';
-import type { Progress } from './progress.js';
 import { isListed } from './quorum.js';
-import { awaitsRelay, sendAppend, waitsForOthers } from './replication.js';
+import { sendAppend } from './replication.js';
 import { send } from './send.js';
 import { membershipOf, type RaftState } from './state.js';
 
-/**
- * Entries that several followers of another region lack cross the distance once: the leader sends the request to one of them, the relay,
- * with the names of the others. The relay passes it on in the leader's name, and the answers go to the leader directly.
- *
- * A request that was passed on is one that the leader has sent, late or never: nothing that links do not do as well. Where one is lost
- * the next one is rejected, and the follower is sent everything directly for a while.
- */
-
-/** A relay has answered within this many heartbeats. */
-const SILENT_HEARTBEATS_MAX = 3;
-
-/** Leader, before it serves each follower by itself. */
+/** Leader, before it serves each follower by itself: appends that followers of another region share (../log/relays.ts). */
 export function replicateByRelays(state: RaftState): void {
   const { regions } = state.options;
   if (regions === undefined || state.role !== 'leader') return;
-  for (const followers of followersByRegion(state, regions)) while (sendToRegion(state, regions, followers));
-}
-
-/** Of each other region with several members, in the order in which they are preferred as relays. */
-function followersByRegion(state: RaftState, regions: Regions): readonly (readonly ReplicaId[])[] {
-  const membership = membershipOf(state);
-  if (state.relays?.membership === membership) return state.relays.followers;
-  const ids = membership.members.map(({ id }) => id);
-  const orders = ids.map((id) => relayOrder(regions, ids, state.self, id));
-  const followers = orders.filter((order, at) => order.length > 1 && order[0] === ids[at]);
-  state.relays = { membership, followers };
-  return followers;
-}
-
-/** False when no two of them are at the same position, or there is nothing to send. */
-function sendToRegion(state: RaftState, regions: Regions, ids: readonly ReplicaId[]): boolean {
-  const ready = ids.flatMap((id) => {
-    const progress = state.progress.get(id);
-    return progress !== undefined && takesPart(state, regions, progress) ? [progress] : [];
-  });
-  const silentTick = state.tick - SILENT_HEARTBEATS_MAX * state.options.heartbeatTicks;
-  const relay = ready.find((each) => each.activeTick >= silentTick && !awaitsRelay(state, each));
-  const others = ready.filter((each) => each !== relay && each.next === relay?.next);
-  if (relay === undefined || others.length === 0 || waitsForOthers(state, relay)) return false;
-  return sendAppend(state, relay, true, others);
-}
-
-function takesPart({ log, tick }: RaftState, regions: Regions, progress: Progress): boolean {
-  const { directUntilTick, inflight, next, peer } = progress;
-  if (progress.state !== 'replicate' || inflight.full || next > log.lastIndex) return false;
-  return tick >= directUntilTick && regions.relays(peer);
+  const members = membershipOf(state);
+  if (state.distant?.members !== members) {
+    const ids = members.members.map(({ id }) => id);
+    state.distant = { members, byRegion: followersByRegion(regions, ids, state.self) };
+  }
+  for (const ids of state.distant.byRegion) {
+    let next = nextShared(state, ids);
+    while (next !== null && sendAppend(state, next.relay, true, next.others)) next = nextShared(state, ids);
+  }
 }
 
 /** Relay: passes on a request of the leader. */

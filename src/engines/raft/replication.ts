@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.js';
 import { indexAfter, type LogIndex } from '../../base/brand.js';
+import { awaitsRelay, noteRejected, noteShared, waitsForOthers } from '../log/relays.js';
 import { advanceCommit } from './commit.js';
 import { hasJoined } from './floor.js';
 import { disagrees, onLostHistory } from './lost-history.js';
@@ -11,8 +12,6 @@ import { membershipOf, recentlyActive, type RaftState } from './state.js';
 import { defersEntries } from './thrift.js';
 import { continueTransfer } from './transfer.js';
 
-/** A follower that a relay has failed is sent everything directly for so many election timeouts. */
-const DIRECT_TIMEOUTS = 10;
 const NONE: readonly Progress[] = [];
 
 /**
@@ -31,25 +30,6 @@ export function hasToReplicate(state: RaftState): boolean {
     if (maySendEntries(state, progress) && progress.next <= state.log.lastIndex) return true;
   }
   return false;
-}
-
-/** Entries went to it through a relay within a heartbeat interval. */
-function wasShared({ options, tick }: RaftState, { shared }: Progress): boolean {
-  return shared !== null && tick - shared.tick < options.heartbeatTicks;
-}
-
-/** What is on its way through a relay takes longer than what is sent directly, which would come first and be rejected. */
-export function awaitsRelay(state: RaftState, progress: Progress): boolean {
-  return wasShared(state, progress) && progress.shared?.relay !== progress && progress.inflight.count > 0;
-}
-
-/**
- * The windows of others in its region are full, and their acknowledgements are due: if it went ahead, each one would have to be sent
- * everything by itself.
- */
-export function waitsForOthers(state: RaftState, progress: Progress): boolean {
-  if (!wasShared(state, progress)) return false;
-  return progress.shared?.followers.some(({ inflight, next }) => inflight.full && next === progress.next) === true;
 }
 
 function maySendEntries(state: RaftState, progress: Progress): boolean {
@@ -111,25 +91,14 @@ export function sendAppend(
   send(state, others.length === 0 ? request : { ...request, relayTo: others.map(({ peer }) => peer) });
   noteSent(progress, commit, lastIndex, entries);
   if (others.length === 0) return true;
-  const shared = { tick: state.tick, relay: progress, followers: [progress, ...others] };
-  progress.shared = shared;
-  for (const other of others) {
-    noteSent(other, commit, lastIndex, entries);
-    other.shared = shared;
-  }
+  for (const other of others) noteSent(other, commit, lastIndex, entries);
+  noteShared(state, progress, others);
   return true;
 }
 
 function noteSent(progress: Progress, commit: LogIndex, lastIndex: LogIndex, entries: readonly Entry[]): void {
   progress.commitSent = Math.max(progress.commitSent, Math.min(commit, lastIndex)) as LogIndex;
-  progress.wantsEmpty = false;
-  if (progress.state === 'probe') progress.paused = true;
-  else if (entries.length > 0) {
-    let bytes = 0;
-    for (const entry of entries) bytes += entry.payload.length;
-    progress.inflight.add(lastIndex, bytes);
-    progress.next = indexAfter(lastIndex);
-  }
+  progress.noteSent(lastIndex, entries);
 }
 
 /**
@@ -196,7 +165,6 @@ function onAccepted(state: RaftState, progress: Progress, index: LogIndex): void
 
 function onRejected(state: RaftState, progress: Progress, message: AppendResponse): void {
   const { log } = state;
-  const { electionTicks } = state.options;
   if (message.diverged === true) onLostHistory(state, progress, message.hintIndex);
   if (progress.state === 'snapshot') return;
   if (message.index <= progress.match && !hasJoined(state, progress)) {
@@ -205,7 +173,7 @@ function onRejected(state: RaftState, progress: Progress, message: AppendRespons
   }
   if (progress.state === 'replicate') {
     if (message.index <= progress.match) return; // A3: stale, it has acknowledged more since.
-    if (progress.shared !== null) progress.directUntilTick = state.tick + DIRECT_TIMEOUTS * electionTicks[1];
+    noteRejected(state, progress);
     progress.becomeProbe();
     return;
   }

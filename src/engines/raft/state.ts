@@ -13,6 +13,7 @@ import { faultOf } from './membership-rules.js';
 import type { EntryKind, RaftMessage, SnapshotChunk } from './messages.js';
 import { Patience } from '../log/patience.js';
 import { Persistence } from '../log/persistence.js';
+import type { DistantFollowers } from '../log/relays.js';
 import type { Progress } from './progress.js';
 import { recoverMemberships } from './recovery.js';
 
@@ -154,8 +155,8 @@ export interface RaftState {
 
   /** Leader only: every other member, learners too. */
   progress: Map<ReplicaId, Progress>;
-  /** Followers by region, as of this membership; see relays.ts. */
-  relays: { readonly membership: Membership; readonly followers: readonly (readonly ReplicaId[])[] } | null;
+  /** Leader only: for relays.ts. */
+  distant: DistantFollowers<Membership> | null;
   /** The no-op of our term: what is read or counted before it is committed may be stale (rules C1, L1). */
   termStartIndex: LogIndex;
   uncommittedBytes: number;
@@ -230,7 +231,7 @@ export function createState(options: RaftOptions): RaftState {
     voteHoldUntilTick: options.leaseReads && restarted ? options.electionTicks[0] : 0,
     votes: new Map(),
     progress: new Map(),
-    relays: null,
+    distant: null,
     termStartIndex: ZERO,
     uncommittedBytes: 0,
     transfer: null,

@@ -2,6 +2,7 @@ import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import type { Prng } from '../../base/prng.js';
 import type { RecoveredLog } from '../log/recovery.js';
 import type { Persist } from '../raft/events.js';
+import type { Regions } from '../regions.js';
 import type { MemberChange } from './members.js';
 import type { PlacedQuorum, SemisyncEntry, SemisyncMessage, SnapshotChunk } from './messages.js';
 import type { SemisyncStatus } from './semisync.js';
@@ -37,6 +38,8 @@ export interface SemisyncOptions {
    * with nothing; nothing that was acknowledged survives them.
    */
   readonly volatile?: boolean;
+  /** Absent: all members are in one region. */
+  readonly regions?: Regions | undefined;
   /** Seed it with fresh entropy at each start of the process: besides timeouts it numbers this member's clock. */
   readonly prng: Prng;
   readonly limits: {

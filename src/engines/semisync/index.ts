@@ -16,6 +16,7 @@ import { propose, setQuorum } from './proposals.js';
 import { QUORUM_RULES, type QuorumRules } from './quorum.js';
 import { flushReads, hasReadsToFlush, requestRead } from './reads.js';
 import { receive } from './receive.js';
+import { replicateByRelays } from './relays.js';
 import { hasToReplicate, onUnreachable, replicate } from './replication.js';
 import type { EpochStart, MembersPair, PlacedMembers, Semisync, SemisyncStatus } from './semisync.js';
 import { onSnapshotAborted, onSnapshotInstalled, onSnapshotSent } from './snapshot.js';
@@ -186,6 +187,7 @@ function hasEffects(state: SemisyncState): boolean {
 
 function drain(state: SemisyncState): SemisyncEffects {
   flushReads(state);
+  replicateByRelays(state);
   replicate(state);
   const { outbox, log } = state;
   state.outbox = emptyOutbox();

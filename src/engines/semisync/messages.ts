@@ -34,6 +34,10 @@ export interface AppendRequest extends Base {
   readonly prevTerm: Term;
   readonly commit: LogIndex;
   readonly entries: readonly SemisyncEntry[];
+  /** The receiver relays this request to these followers (relays.ts). Absent: it relays nothing. */
+  readonly relayTo?: readonly ReplicaId[];
+  /** Whose request this is, where `from` has passed it on. Absent: its own. */
+  readonly leader?: ReplicaId;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { indexAfter, type LogIndex, type ReplicaId } from '../../base/brand.js';
+import { indexAfter, type LogIndex } from '../../base/brand.js';
 import { LogProgress } from '../log/progress.js';
 import type { FollowerStatus } from './semisync.js';
 
@@ -6,7 +6,8 @@ import type { FollowerStatus } from './semisync.js';
 export class Progress extends LogProgress<'fullsync'> {
   /** It applied what we do not have; until the snapshot that replaces its state was sent, nothing that it said counts. */
   replaces = false;
-  receivedTick: number;
+  /** It is probed because a relay lost an append. The follower itself is in order, and takes entries again after one round trip. */
+  resumes = false;
   /** Last time that it had everything, or took something more. Not at all in this epoch: -Infinity. */
   keptUpTick = Number.NEGATIVE_INFINITY;
   /** Its clock, as of its last answer. */
@@ -14,12 +15,13 @@ export class Progress extends LogProgress<'fullsync'> {
   /** See Heartbeat. */
   fresh: { readonly commit: LogIndex; readonly clock: number } = { commit: 0 as LogIndex, clock: 0 };
 
-  constructor(peer: ReplicaId, next: LogIndex, tick: number, window: { messages: number; bytes: number }) {
-    super(peer, next, window);
-    this.receivedTick = tick;
+  override becomeReplicate(): void {
+    this.resumes = false;
+    super.becomeReplicate();
   }
 
   becomeFullsync(replaces: boolean): void {
+    this.resumes = false;
     if (replaces) this.match = 0 as LogIndex;
     this.replaces = replaces;
     this.begin('fullsync');
@@ -30,7 +32,7 @@ export class Progress extends LogProgress<'fullsync'> {
    * disk is stalled is not available.
    */
   isAvailable(tick: number, maxLagTicks: number): boolean {
-    return this.state === 'replicate' && tick - this.keptUpTick <= maxLagTicks;
+    return (this.state === 'replicate' || this.resumes) && tick - this.keptUpTick <= maxLagTicks;
   }
 
   status(tick: number, maxLagTicks: number): FollowerStatus {
@@ -40,7 +42,7 @@ export class Progress extends LogProgress<'fullsync'> {
       state: this.state === 'replicate' ? follows : this.state,
       durableIndex: this.match,
       sentIndex: indexAfter(this.next, -1),
-      silentTicks: tick - this.receivedTick,
+      silentTicks: tick - this.activeTick,
     };
   }
 }

@@ -83,7 +83,7 @@ function dropOldestRound(state: SemisyncState): void {
 export function onHeartbeatResponse(state: SemisyncState, message: HeartbeatResponse): void {
   const progress = state.progress.get(message.from);
   if (progress === undefined) return;
-  progress.receivedTick = state.tick;
+  progress.activeTick = state.tick;
   progress.paused = false;
   if (message.clock > progress.clock || message.round > progress.ackedRound) progress.clock = message.clock;
   if (progress.match === state.log.lastIndex) progress.keptUpTick = state.tick;

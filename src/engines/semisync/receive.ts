@@ -7,6 +7,7 @@ import { isOutside } from './in-force.js';
 import type { SemisyncMessage } from './messages.js';
 import { onFetchRequest, onPromiseRequest } from './promise.js';
 import { onHeartbeatResponse } from './reads.js';
+import { onRelayed, passOn } from './relays.js';
 import { onAppendResponse } from './replication.js';
 import { becomeFollower } from './role.js';
 import { send } from './send.js';
@@ -19,6 +20,7 @@ import type { SemisyncState } from './state.js';
  */
 export function receive(state: SemisyncState, message: SemisyncMessage): void {
   if (message.to !== state.self || message.from === state.self) return;
+  if (message.type === 'appendRequest' && message.leader !== undefined) return onRelayed(state, message);
   if (!mayClaim(state, message) || (isOutside(state) && message.type !== 'invitation')) return;
   if (message.term < state.term) return onLowerEpoch(state, message);
   if (hasLeft(state, message)) return;
@@ -100,7 +102,8 @@ function onLowerEpoch(state: SemisyncState, message: SemisyncMessage): void {
 function dispatch(state: SemisyncState, message: SemisyncMessage): void {
   switch (message.type) {
     case 'appendRequest':
-      return onAppendRequest(state, message);
+      onAppendRequest(state, message);
+      return passOn(state, message);
     case 'appendResponse':
       return onAppendResponse(state, message);
     case 'epochHeartbeat':
@@ -123,7 +126,7 @@ function dispatch(state: SemisyncState, message: SemisyncMessage): void {
     case 'snapshotChunkResponse': {
       // The stream itself is the driver's; the engine notes that the peer is active.
       const progress = state.progress.get(message.from);
-      if (progress !== undefined) progress.receivedTick = state.tick;
+      if (progress !== undefined) progress.activeTick = state.tick;
       return;
     }
     case 'fenced':

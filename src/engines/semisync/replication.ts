@@ -1,4 +1,5 @@
 import { indexAfter, type LogIndex, type Term } from '../../base/brand.js';
+import { awaitsRelay, noteRejected, noteShared, waitsForOthers } from '../log/relays.js';
 import { advanceCommit } from './commit.js';
 import type { AppendResponse } from './messages.js';
 import type { Progress } from './progress.js';
@@ -7,6 +8,7 @@ import type { SemisyncState } from './state.js';
 
 /** A follower that was silent for this many maxLagTicks gets no checkpoint stream (rule S12). */
 const SILENT_LAGS_MAX = 4;
+const NONE: readonly Progress[] = [];
 
 /**
  * Leader to followers: sends whatever each one lacks and its window lets through. Called once per drain, so that all
@@ -19,18 +21,23 @@ export function replicate(state: SemisyncState): void {
 /** True when `replicate` would send something. */
 export function hasToReplicate(state: SemisyncState): boolean {
   for (const progress of state.progress.values()) {
-    if (progress.wantsEmpty || (maySendEntries(progress) && progress.next <= state.log.lastIndex)) return true;
+    if (awaitsRelay(state, progress)) continue;
+    if (progress.wantsEmpty || (maySendEntries(state, progress) && progress.next <= state.log.lastIndex)) return true;
   }
   return false;
 }
 
-function maySendEntries(progress: Progress): boolean {
+function maySendEntries(state: SemisyncState, progress: Progress): boolean {
   if (progress.state === 'probe') return !progress.paused;
-  return progress.state === 'replicate' && !progress.inflight.full;
+  return progress.state === 'replicate' && !progress.inflight.full && !waitsForOthers(state, progress);
 }
 
 function replicateTo(state: SemisyncState, progress: Progress): void {
-  while (maySendEntries(progress) && progress.next <= state.log.lastIndex) {
+  if (awaitsRelay(state, progress)) {
+    progress.wantsEmpty = false;
+    return;
+  }
+  while (maySendEntries(state, progress) && progress.next <= state.log.lastIndex) {
     if (!sendAppend(state, progress, true)) break;
   }
   // A full window lets an empty append pass: its answer shows what arrived.
@@ -38,8 +45,13 @@ function replicateTo(state: SemisyncState, progress: Progress): void {
   progress.wantsEmpty = false;
 }
 
-/** False when the follower cannot be served from the log now. */
-function sendAppend(state: SemisyncState, progress: Progress, withEntries: boolean): boolean {
+/** `others`: followers at the same position, to which this one passes the request on. False when it cannot be served from the log now. */
+export function sendAppend(
+  state: SemisyncState,
+  progress: Progress,
+  withEntries: boolean,
+  others: readonly Progress[] = NONE,
+): boolean {
   const { log, options, self, term } = state;
   const prevIndex = indexAfter(progress.next, -1);
   const prevTerm = log.termOf(prevIndex);
@@ -51,21 +63,19 @@ function sendAppend(state: SemisyncState, progress: Progress, withEntries: boole
   const entries = withEntries ? log.slice(progress.next, appendEntries, appendBytes) : [];
   const lastIndex = indexAfter(prevIndex, entries.length);
   const { commit } = state;
-  send(state, { type: 'appendRequest', from: self, to: progress.peer, term, prevIndex, prevTerm, commit, entries });
-  progress.wantsEmpty = false;
-  if (progress.state === 'probe') progress.paused = true;
-  else if (entries.length > 0) {
-    let bytes = 0;
-    for (const entry of entries) bytes += entry.payload.length;
-    progress.inflight.add(lastIndex, bytes);
-    progress.next = indexAfter(lastIndex);
-  }
+  const to = progress.peer;
+  const request = { type: 'appendRequest', from: self, to, term, prevIndex, prevTerm, commit, entries } as const;
+  send(state, others.length === 0 ? request : { ...request, relayTo: others.map(({ peer }) => peer) });
+  progress.noteSent(lastIndex, entries);
+  if (others.length === 0) return true;
+  for (const other of others) other.noteSent(lastIndex, entries);
+  noteShared(state, progress, others);
   return true;
 }
 
 /** Our log does not reach back to what it needs, or it has another history. Only active followers get a checkpoint stream. */
 function startFullsync(state: SemisyncState, progress: Progress, replaces: boolean): void {
-  if (state.tick - progress.receivedTick <= SILENT_LAGS_MAX * state.options.maxLagTicks) {
+  if (state.tick - progress.activeTick <= SILENT_LAGS_MAX * state.options.maxLagTicks) {
     progress.becomeFullsync(replaces);
     state.outbox.sendSnapshots.push({
       to: progress.peer,
@@ -82,7 +92,7 @@ function startFullsync(state: SemisyncState, progress: Progress, replaces: boole
 export function onAppendResponse(state: SemisyncState, message: AppendResponse): void {
   const progress = state.progress.get(message.from);
   if (progress === undefined) return;
-  progress.receivedTick = state.tick;
+  progress.activeTick = state.tick;
   if (!message.rejected) onAccepted(state, progress, message.index);
   else if (message.diverged) onDiverged(state, progress);
   else onRejected(state, progress, message);
@@ -111,7 +121,9 @@ function onRejected(state: SemisyncState, progress: Progress, message: AppendRes
   }
   if (progress.state === 'fullsync') return;
   if (progress.state === 'replicate') {
-    if (index > progress.match) progress.becomeProbe(); // Otherwise stale: it has acknowledged more since.
+    if (index <= progress.match) return; // Stale: it has acknowledged more since.
+    progress.resumes = noteRejected(state, progress);
+    progress.becomeProbe();
     return;
   }
   if (index !== progress.next - 1) return; // Not the answer to our probe.
@@ -138,6 +150,7 @@ function onDiverged(state: SemisyncState, progress: Progress): void {
 
 /** What was on its way is lost; without a disk, what the follower had may be lost as well. */
 export function onUnreachable({ options }: SemisyncState, progress: Progress): void {
+  progress.resumes = false;
   if (options.volatile === true) progress.reset();
   else if (progress.state === 'replicate') progress.becomeProbe();
 }

@@ -4,6 +4,7 @@ import { recoverLog } from '../log/recovery.js';
 import type { Position, RaftLog } from '../log/log.js';
 import { Patience } from '../log/patience.js';
 import { Persistence } from '../log/persistence.js';
+import type { DistantFollowers } from '../log/relays.js';
 import { ownerOf, sortedMembers } from './ballot.js';
 import { readVote } from './vote.js';
 import type {
@@ -16,6 +17,7 @@ import type {
   SemisyncOptions,
   SnapshotOrder,
 } from './events.js';
+import type { Members } from './members.js';
 import type { PlacedQuorum, SemisyncEntry, SemisyncMessage, SnapshotChunk, Tail } from './messages.js';
 import type { Progress } from './progress.js';
 import { QuorumHistory } from './quorum-history.js';
@@ -166,6 +168,8 @@ export interface SemisyncState {
 
   /** Leader only: everyone else who receives the log. */
   progress: Map<ReplicaId, Progress>;
+  /** Leader only: for relays.ts. */
+  distant: DistantFollowers<Members> | null;
   /** Leader only: it is to become a member, and receives the log until it has caught up, or is not asked for any more. */
   learner: Learner | null;
   /** Leader only: the no-op of our epoch. */
@@ -261,6 +265,7 @@ export function createState(options: SemisyncOptions, rules: QuorumRules): Semis
     heartbeatElapsed: 0,
     candidacy: null,
     progress: new Map(),
+    distant: null,
     learner: null,
     epochStartIndex: ZERO,
     uncommittedBytes: 0,

@@ -38,7 +38,7 @@ function isCutOff(state: SemisyncState): boolean {
   if (options.promotion === 'manual') return false;
   const sinceTick = tick - INACTIVE_TIMEOUTS_MAX * options.electionTicks[1] * patience.factor(tick);
   const inForce = quorums.after(commit);
-  const active = followersIn(state, inForce).filter(({ receivedTick }) => receivedTick >= sinceTick).length;
+  const active = followersIn(state, inForce).filter(({ activeTick }) => activeTick >= sinceTick).length;
   return active < rules.confirmations(followerCount(state, inForce), inForce.writeQuorum);
 }
 

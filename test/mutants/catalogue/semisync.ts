@@ -118,8 +118,8 @@ export const SEMISYNC_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: `${ENGINE}/progress.js`,
-        find: "return this.state === 'replicate' && tick - this.keptUpTick <= maxLagTicks;",
-        replace: "return this.state !== 'probe' && tick - this.receivedTick <= maxLagTicks;",
+        find: "return (this.state === 'replicate' || this.resumes) && tick - this.keptUpTick <= maxLagTicks;",
+        replace: "return this.state !== 'probe' && tick - this.activeTick <= maxLagTicks;",
       },
     ],
     test: 'test/unit/engines/semisync/catch-up.test.ts',

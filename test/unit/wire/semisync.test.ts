@@ -205,6 +205,11 @@ t.test('an engine gets only messages of its own protocol', async (t) => {
   t.same(enginesOf(heartbeat(1).message), ['raft']);
   t.same(enginesOf(deltaOf([]).message), ['lww', 'causal']);
   t.same(enginesOf(withKind('commands')), ['raft', 'semisync']);
+  t.same(
+    enginesOf({ ...withKind('commands'), leader: 'n1' } as EngineMessage),
+    ['raft', 'semisync'],
+    'both have relays',
+  );
   t.same(enginesOf(withKind('quorum')), ['semisync'], 'raft has no write quorum');
   t.same(enginesOf(withKind('membership')), ['raft'], 'the members of the other are fixed');
 });

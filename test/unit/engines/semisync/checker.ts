@@ -32,6 +32,7 @@ export class Checker {
   quorumChanges = 0;
   memberChanges = 0;
   promotions = 0;
+  relayed = 0;
   /** First entries of epochs that brought a write quorum, as far as they were committed. */
   chosen = 0;
   /** Epoch of the last promotion that an operator forced with too few promises; nothing older counts any more. */
@@ -207,7 +208,9 @@ export class Checker {
     const disk = this.#disks.get(from);
     if (disk === undefined) return;
     if (type === 'appendRequest' || type === 'epochHeartbeat') {
-      expect((this.#leaders.get(term) ?? from) === from, `only the leader of epoch ${term} leads`);
+      const author = (message.type === 'appendRequest' ? message.leader : undefined) ?? from;
+      if (author !== from) this.relayed++;
+      expect((this.#leaders.get(term) ?? author) === author, `only the leader of epoch ${term} leads`);
     }
     if (type === 'appendResponse' && !message.rejected) {
       expect(disk.lastIndex >= message.index || disk.checkpoint.index >= message.index, 'R1: an ack is durable');

@@ -118,3 +118,14 @@ t.test('negative controls: the model finds every rule that is left out', async (
     t.match(String(found?.error), /violated: |no progress|does not settle/, `${name}: seed ${found?.seed}`);
   }
 });
+
+t.test('the same with followers in regions, whose relays lose, double and delay what they pass on', async (t) => {
+  let relayed = 0;
+  const regions = { of: (id: string) => ('aeb'.includes(id) ? 'here' : 'there'), relays: () => true };
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + Math.ceil(SEEDS / 2); seed++) {
+    const { error, run } = violation(seed, { focus: seed % 2 === 0 ? 'moves' : null, regions });
+    if (run === null) return void t.fail(`seed ${seed}: ${error instanceof Error ? error.stack : String(error)}`);
+    relayed += run.network.checker.relayed;
+  }
+  t.ok(relayed > SEEDS, `${relayed} requests were passed on`);
+});

@@ -54,6 +54,7 @@ export class CommitChecks implements Observer {
    */
   onMessage({ id }: SimProcess, _group: GroupId, message: EngineMessage): void {
     if (message.type !== 'appendRequest' && message.type !== 'epochHeartbeat') return;
+    if ('leader' in message) return; // A relay passes on what was counted when the leader sent it.
     const { commit, term } = message;
     const { now } = this.#facts.of(id);
     if (now !== null && commit <= now.commit) return;

@@ -23,7 +23,8 @@ export class PromotionChecks implements Observer {
 
   onMessage(process: SimProcess, _group: GroupId, message: EngineMessage): void {
     if (message.type === 'appendRequest' || message.type === 'epochHeartbeat') {
-      this.#leads(process.id, message.term, `sends ${message.type}`);
+      const leader = message.type === 'appendRequest' ? message.leader : undefined; // Of a request that is passed on.
+      this.#leads(leader ?? process.id, message.term, `sends ${message.type}`);
     } else if (message.type === 'promiseResponse' && message.granted && !message.ask) {
       let granted = this.#granted.get(message.term);
       if (granted === undefined) this.#granted.set(message.term, (granted = new Set()));

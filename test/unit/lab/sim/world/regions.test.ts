@@ -1,12 +1,13 @@
 import { createHash } from 'node:crypto';
 import t from 'tap';
 import type { Process } from '../../../../../src/lab/sim/world/process.js';
-import type { World } from '../../../../../src/lab/sim/world/types.js';
+import type { SimProcess, World } from '../../../../../src/lab/sim/world/types.js';
 import { KNOBS, leader, processOf, put, started, until } from './fixture.js';
 
 const REPLICAS = 6;
 const REGIONS = 3;
 const WRITES = 100;
+const SEMISYNC = { writeQuorum: 3, promotion: 'manual', allowAsync: false, maxLagMs: 200, sessionWaitMs: 100 } as const;
 /** 2000 characters that no compression shortens. */
 const VALUE = Array.from({ length: 50 }, (_, at) => createHash('sha1').update(`${at}`).digest('hex')).join('');
 
@@ -24,8 +25,8 @@ async function writeAll(world: World, id: string): Promise<number> {
   const before = distantBytes(world);
   for (let at = 0; at < WRITES; at++) await put(world, processOf(world, id), `k${at}`, VALUE);
   await until(world, () => {
-    const shown = [...world.processes.values()].map(({ leaderless, member }) =>
-      leaderless === null ? member?.appliedIndex : leaderless.kv.counter,
+    const shown = [...world.processes.values()].map(({ leaderless, member, semisync }) =>
+      leaderless === null ? (member ?? semisync)?.appliedIndex : leaderless.kv.counter,
     );
     return shown.every((each) => each === shown[0]) ? true : null;
   });
@@ -36,18 +37,21 @@ function options(regions: number | undefined) {
   return { replicas: REPLICAS, knobs: { ...KNOBS, ...(regions !== undefined && { regions }) } };
 }
 
-for (const engine of ['raft', 'lww', 'causal'] as const) {
+for (const engine of ['raft', 'semisync', 'lww', 'causal'] as const) {
   t.test(`${engine}: with two replicas in each region, half as many bytes cross the distance`, async (t) => {
     const bytes: number[] = [];
     for (const regions of [undefined, REGIONS]) {
       const gossip = { conflicts: 'lww', gossipMs: 500, sessionWaitMs: 100, limits: {} } as const;
       const world = started(1, {
         ...options(regions),
-        ...(engine !== 'raft' && { leaderless: { engine, ...gossip } }),
+        ...(engine === 'semisync' && { semisync: SEMISYNC }),
+        ...((engine === 'lww' || engine === 'causal') && { leaderless: { engine, ...gossip } }),
       });
       if (engine === 'raft') bytes.push(await writeAll(world, (await leader(world)).id));
       else {
-        await until(world, () => [...world.processes.values()].every((each) => each.leaderless?.core.ready) || null);
+        const isReady = ({ leaderless, semisync }: SimProcess): boolean | undefined =>
+          leaderless === null ? (semisync?.appliedIndex ?? 0) > 0 : leaderless.core.ready;
+        await until(world, () => [...world.processes.values()].every(isReady) || null);
         bytes.push(await writeAll(world, 'n1'));
       }
       world.close();

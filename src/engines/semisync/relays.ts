@@ -1,0 +1,49 @@
+import type { ReplicaId } from '../../base/brand.js';
+import { followersByRegion, nextShared } from '../log/relays.js';
+import { onAppendRequest } from './follower.js';
+import { membersOf } from './in-force.js';
+import { idsOf, idsOfBoth } from './members.js';
+import type { AppendRequest } from './messages.js';
+import { sendAppend } from './replication.js';
+import { send } from './send.js';
+import type { SemisyncState } from './state.js';
+
+/** Leader, before it serves each follower by itself: appends that followers of another region share (../log/relays.ts). */
+export function replicateByRelays(state: SemisyncState): void {
+  const { regions } = state.options;
+  if (regions === undefined || state.role !== 'leader') return;
+  const members = membersOf(state);
+  if (state.distant?.members !== members) {
+    state.distant = { members, byRegion: followersByRegion(regions, idsOf(members), state.self) };
+  }
+  for (const ids of state.distant.byRegion) {
+    let next = nextShared(state, ids);
+    while (next !== null && sendAppend(state, next.relay, true, next.others)) next = nextShared(state, ids);
+  }
+}
+
+/** Relay: passes on a request of the leader. */
+export function passOn(state: SemisyncState, message: AppendRequest): void {
+  if (message.relayTo === undefined) return;
+  const { relayTo, ...request } = message;
+  const { self } = state;
+  const leader = request.from;
+  for (const to of relayTo) {
+    if (to !== self && to !== leader && isKnown(state, to)) send(state, { ...request, from: self, to, leader });
+  }
+}
+
+/**
+ * A request that another member passed on. It counts as the leader's own, but only in the epoch that we are in, from the leader that we
+ * follow, and by a member of the group: it never makes us follow another member.
+ */
+export function onRelayed(state: SemisyncState, request: AppendRequest): void {
+  const { from, leader, term } = request;
+  if (leader === undefined || leader === state.self || leader !== state.leader || term !== state.term) return;
+  if (isKnown(state, from)) onAppendRequest(state, { ...request, from: leader });
+}
+
+function isKnown({ quorums }: SemisyncState, id: ReplicaId): boolean {
+  const members = quorums.membersOf();
+  return members !== null && idsOfBoth(members).includes(id);
+}
