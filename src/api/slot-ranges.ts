@@ -18,6 +18,8 @@ export function nodeId({ cluster }: Router, id: ReplicaId): string {
 
 /** Where the keys of a keyspace are, for clients that route requests themselves. */
 export function slotRanges(router: Router, keyspace: Keyspace): readonly SlotRange[] {
+  // Slots say nothing about the partitions of such a keyspace: the replica that was asked takes all keys.
+  if (keyspace.partitions?.hashSeed !== undefined) return [{ first: 0, last: HASH_SLOTS - 1, replicas: [router.self] }];
   const groups = keyspace.partitions?.groups ?? [keyspace];
   const slots = HASH_SLOTS / groups.length;
   const ranges: SlotRange[] = [];

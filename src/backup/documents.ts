@@ -11,6 +11,7 @@ export interface KeyspaceSettings {
   readonly keyspace: string;
   readonly engine: EngineName;
   readonly partitions: number;
+  readonly hash_seed?: number;
   readonly conflicts?: 'lww' | 'siblings';
 }
 

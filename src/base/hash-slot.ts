@@ -1,8 +1,13 @@
+import { latin1Slice } from '../../native-like/bytes/index.js';
+import { xxh64High } from './xxh64.js';
+
 /**
  * Where a key belongs, as in a Redis Cluster: CRC-16 (XMODEM) of the key, modulo 16384. Cluster-aware clients compute the same and send
  * a request to the right replica at once (https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#key-distribution-model).
  */
 export const HASH_SLOTS = 16_384;
+/** Of 32 bits of a hash, the first 14 are as many as a slot has. */
+const BEHIND_SLOT_BITS = 18;
 
 const TABLE = Uint16Array.from({ length: 256 }, (_, byte) => {
   let crc = byte << 8;
@@ -52,13 +57,25 @@ function withByte(crc: number, byte: number): number {
 }
 
 /**
- * The partition of a key, from 0 to `partitions` - 1 (a power of two): the first bits of its hash slot. So each partition is a range of
- * slots, and when their number doubles, partition p becomes 2p and 2p + 1. Part of the data format.
+ * The partition of a key, from 0 to `partitions` - 1 (a power of two): the first bits of its hash slot, or with `hashSeed` of its XXH64. So each
+ * partition is a range of hashes, and when their number doubles, partition p becomes 2p and 2p + 1. Part of the data format.
  */
-export function partitionOf(key: string, partitions: number): number {
-  return partitions === 1 ? 0 : partitionOfSlot(hashSlot(key), partitions);
+export function partitionOf(key: string, partitions: number, hashSeed?: number): number {
+  if (partitions === 1) return 0;
+  const slot = hashSeed === undefined ? hashSlot(key) : xxh64High(hashTag(key), hashSeed) >>> BEHIND_SLOT_BITS;
+  return partitionOfSlot(slot, partitions);
 }
 
-export function partitionOfSlot(slot: number, partitions: number): number {
+/** The same of the bytes of a key, [start, end). */
+export function partitionOfBytes(
+  { end, source, start }: { readonly source: Uint8Array; readonly start: number; readonly end: number },
+  partitions: number,
+  hashSeed?: number,
+): number {
+  if (hashSeed !== undefined) return partitionOf(latin1Slice(source, start, end), partitions, hashSeed);
+  return partitionOfSlot(hashSlotOfBytes(source, start, end), partitions);
+}
+
+function partitionOfSlot(slot: number, partitions: number): number {
   return ((slot * partitions) / HASH_SLOTS) | 0;
 }

@@ -42,6 +42,8 @@ export interface PlacementView {
   readonly engine: string;
   /** False: every replica holds every partition. */
   readonly placed: boolean;
+  /** Of the XXH64 that gives the partition of a key; null: the hash slots of Redis Cluster do. */
+  readonly hash_seed: number | null;
   /** Partitions on each replica. */
   readonly load: Readonly<Record<string, number>>;
   readonly partitions: readonly {

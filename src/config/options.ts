@@ -215,7 +215,16 @@ export const OPTIONS: readonly OptionSpec[] = [
     min: 1,
     max: PARTITIONS_MAX,
     default: 1,
-    doc: 'Slices that the keys are spread over, each replicated by a group of its own: a power of two. Conditions and atomic batches stay within one partition; keys with the same {tag} in their names are in the same one. It is fixed as long as the data exists.',
+    doc: 'Slices that the keys are spread over, each replicated by a group of its own: a power of two. Conditions and atomic batches stay within one partition; keys with the same {tag} in their names are in the same one. It stays as it is while the data exists, and is the same for all replicas: `kvorum keyspace split` makes more partitions.',
+  },
+  {
+    path: 'keyspaces.*.hashSeed',
+    scope: 'keyspace',
+    type: 'integer',
+    min: 1,
+    max: Number.MAX_SAFE_INTEGER,
+    defaultDoc: 'the hash slots of Redis Cluster',
+    doc: 'Keys are spread over the partitions by XXH64 with this seed. Clients that know Redis Cluster cannot compute that: the replica that they ask forwards their requests. It stays as it is while the data exists, and is the same for all replicas.',
   },
   {
     path: 'keyspaces.*.replicationFactor',

@@ -70,7 +70,13 @@ function buildReplica(values: ResolvedValues, name: string): ReplicaConfig {
 
 function buildKeyspace(values: ResolvedValues, name: string): KeyspaceConfig {
   const given = (option: string): Json => valueOf(values, `keyspaces.${name}.${option}`);
-  const base = { name, partitions: given('partitions') as number, ...placementOf(given) };
+  const hashSeed = given('hashSeed') as number | null;
+  const base = {
+    name,
+    partitions: given('partitions') as number,
+    ...(hashSeed !== null && { hashSeed }),
+    ...placementOf(given),
+  };
   const engine = given('engine') as EngineName;
   if (engine === 'raft') {
     return { ...base, engine, reads: (given('reads') ?? 'linearizable') as OrderedKeyspaceConfig['reads'] };

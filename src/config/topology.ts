@@ -118,6 +118,8 @@ interface KeyspaceBase {
   readonly name: string;
   /** Number of slices of the key space, each replicated by a group of its own. Fixed as long as the data exists. */
   readonly partitions: number;
+  /** Seed of the XXH64 that gives the partition of a key; absent: the hash slots of Redis Cluster do. */
+  readonly hashSeed?: number;
   /** On which replicas the partitions are; absent: on all. */
   readonly placement?: PlacementConfig;
 }

@@ -32,6 +32,7 @@ export function createLinks(options: LinksOptions): PubSubTransport {
     cluster: topology.cluster,
     incarnation,
     folder: storage.folder,
+    keyspaces: topology.keyspaces,
     listen: own.listen,
     advertise: own.advertise,
     peers: topology.replicas

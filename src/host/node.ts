@@ -215,6 +215,7 @@ function openReplicaStorage({ clock, topology, replica, logger }: NodeOptions): 
   return openStorage({
     dir: join(topology.dataDir, replica),
     identity,
+    layouts: topology.keyspaces,
     segmentBytes: topology.storage.segmentBytes,
     fsync: topology.storage.fsync,
     compresses: topology.storage.compression !== 'none',

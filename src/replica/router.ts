@@ -191,6 +191,8 @@ export interface Keyspace {
 export interface Partitions {
   /** By number. Each is asked about its own keys only. */
   readonly groups: readonly Keyspace[];
+  /** Undefined: each is a range of the hash slots of Redis Cluster. */
+  readonly hashSeed: number | undefined;
   /** The partition of a key. */
   of(key: KeyString): number;
   /** Each is on some of the replicas, as the system group has agreed. */

@@ -17,6 +17,7 @@ import {
   writeIdentity,
   type IdentityFile,
 } from './identity.js';
+import { layoutsAfter, type StoredKeyspace } from './layouts.js';
 import { LostWritesDirectory } from './lost-writes/directory.js';
 import { isDiskFull } from './machine-failure.js';
 import { nodeFileSystem } from './node-file-system.js';
@@ -40,6 +41,8 @@ export interface StorageOptions {
   /** The data directory of this replica alone. Created, with its parents, when it is missing. */
   readonly dir: string;
   readonly identity: StorageIdentity;
+  /** Of the keyspaces of the topology: they are recorded, and must not change while the directory has their data. */
+  readonly layouts?: readonly StoredKeyspace[];
   readonly segmentBytes: number;
   /** False: acknowledged writes may be lost with the power, not with the process. */
   readonly fsync: boolean;
@@ -154,9 +157,9 @@ async function openLocked(options: StorageOptions, fs: FileSystem, lock: Directo
   }
 }
 
-/** Names a data directory that has no name yet. */
+/** Names a data directory that has no name yet, and records the layouts of its keyspaces. */
 function settleIdentity(
-  { dir, identity, mintDirectoryId }: StorageOptions,
+  { dir, identity, layouts: wanted, mintDirectoryId }: StorageOptions,
   fs: FileSystem,
   found: IdentityFile | null,
   log: SegmentedLog,
@@ -172,9 +175,20 @@ function settleIdentity(
         'cluster and add a new one with an empty data directory',
     );
   }
-  const file = completeIdentity(found, identity, used, mintDirectoryId ?? randomDirectoryId);
+  const named = completeIdentity(found, identity, used, mintDirectoryId ?? randomDirectoryId);
+  const layouts = wanted && layoutsAfter(dir, named.layouts ?? [], keptGroups(fs, dir, log), wanted);
+  const file =
+    layouts === undefined || JSON.stringify(layouts) === JSON.stringify(named.layouts) ? named : { ...named, layouts };
   if (file !== found) writeIdentity(fs, dir, file);
   return file;
+}
+
+/** Those with a checkpoint, or with something in the log when it was opened. */
+function keptGroups(fs: FileSystem, dir: string, log: SegmentedLog): readonly GroupId[] {
+  const path = join(dir, DATA_DIR.checkpoint);
+  const kept = fs.existsSync(path) ? fs.listSync(path).map((name) => decodeURIComponent(name) as GroupId) : [];
+  const logged = [...log.recovered.keys()].map((name) => parseOriginLog(name)?.group ?? name);
+  return [...new Set([...kept, ...logged])];
 }
 
 function randomDirectoryId(): string {
@@ -319,10 +333,7 @@ class DiskStorage implements Storage {
 
   groups(): readonly GroupId[] {
     const { dir, fs } = this.#opened;
-    const path = join(dir, DATA_DIR.checkpoint);
-    const kept = fs.existsSync(path) ? fs.listSync(path).map((name) => decodeURIComponent(name) as GroupId) : [];
-    const logged = [...this.log.recovered.keys()].map((log) => parseOriginLog(log)?.group ?? log);
-    return [...new Set([...kept, ...logged, ...this.#checkpoints.keys()])];
+    return [...new Set([...keptGroups(fs, dir, this.log), ...this.#checkpoints.keys()])];
   }
 
   async forget(group: GroupId): Promise<void> {

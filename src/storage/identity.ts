@@ -4,6 +4,7 @@ import { replicaId } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
 import { VERSION } from '../version.js';
 import { readFileSync, replaceFileSync, type FileSystem } from './file-system.js';
+import { readLayouts, type StoredKeyspace } from './layouts.js';
 import type { BootstrapRecord, FirstReplica, StorageIdentity } from './storage.js';
 import { FORMAT_VERSION } from './wal/format.js';
 import { readWriting, type WritingRecord } from './writing.js';
@@ -21,6 +22,8 @@ export interface IdentityFile {
   readonly formation: BootstrapRecord | null;
   /** Null until the first leaderless group writes. */
   readonly writing: WritingRecord | null;
+  /** Of the keyspaces of the topology. Absent in what older versions have written. */
+  readonly layouts?: readonly StoredKeyspace[];
 }
 
 /** The replica that owns the data directory, or null when it is new. Throws data_dir_mismatch when the file makes no sense. */
@@ -28,7 +31,9 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
   const path = join(dir, IDENTITY_FILE);
   if (!fs.existsSync(path)) return null;
   const text = readFileSync(fs, path).toString('utf8');
-  const { formatVersion, cluster, replica, createdBy, folder = null, formation = null, writing = null } = parse(text);
+  const parsed = parse(text);
+  const { formatVersion, cluster, replica, createdBy, folder = null, formation = null, writing = null } = parsed;
+  const layouts = readLayouts(parsed['layouts'] ?? []);
   const record = readBootstrap(formation);
   const writer = readWriting(writing);
   const named = folder === null || (typeof folder === 'string' && folder !== '');
@@ -46,8 +51,20 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
     // Nor this: the replica could use positions again that already stand for other writes.
     throw new KvorumError('data_dir_mismatch', `${path} does not say who writes from it: ${text.slice(0, 500)}`);
   }
+  if (layouts === undefined) {
+    throw new KvorumError('data_dir_mismatch', `${path} does not say how keys are partitioned: ${text.slice(0, 500)}`);
+  }
   const by = typeof createdBy === 'string' ? createdBy : 'unknown';
-  return { formatVersion, cluster, replica, createdBy: by, folder, formation: record, writing: writer };
+  return {
+    formatVersion,
+    cluster,
+    replica,
+    createdBy: by,
+    folder,
+    formation: record,
+    writing: writer,
+    ...(layouts.length > 0 && { layouts }),
+  };
 }
 
 /** Undefined: not readable. */

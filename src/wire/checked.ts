@@ -7,6 +7,7 @@ import {
   FOLDER_CHARS_MAX,
   FRAME_ENTRIES_MAX,
   INTRODUCED_MEMBERS_MAX,
+  LAYOUTS_MAX,
   ORIGIN_BYTES_MAX,
   PEER_ADDRESS_BYTES_MAX,
   REPLICA_ID_BYTES_MAX,
@@ -19,6 +20,7 @@ type ElementsMax = { readonly [Name in MessageName]?: { readonly [Field in keyof
 
 /** How many elements a list may have; where none is given, as many as a frame. */
 const ELEMENTS_MAX: ElementsMax = {
+  'peer.Hello': { layouts: LAYOUTS_MAX },
   'peer.Formation': { replicas: FIRST_REPLICAS_MAX, members: INTRODUCED_MEMBERS_MAX },
   'peer.Tail': { quorums: TAIL_QUORUMS_MAX },
   'peer.FetchResponse': { entries: LIMITS.appendEntries },

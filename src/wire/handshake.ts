@@ -1,5 +1,7 @@
+import { keyHash } from '../../native-like/key-hash/index.js';
 import { assert } from '../base/assert.js';
 import type { ReplicaId } from '../base/brand.js';
+import { describeLayout, isSameLayout, type KeyspaceLayout } from '../base/layout.js';
 import { decodeChecked } from './checked.js';
 import { frameOf } from './encode.js';
 import { enumNames, messageType, type Messages } from './protobuf.js';
@@ -18,6 +20,8 @@ export interface Hello {
   readonly folder: string | null;
   /** Where the sender is reached, as its own topology says. Absent: an older version. */
   readonly address?: string;
+  /** Of the keyspaces in the sender's topology. Absent: an older version. */
+  readonly layouts?: readonly Messages['peer.Layout'][];
 }
 
 /**
@@ -65,6 +69,7 @@ export interface Identity {
   readonly folder: string | null;
   /** Where others reach this replica, as its own topology says. */
   readonly address?: string;
+  readonly keyspaces?: readonly KeyspaceLayout[];
 }
 
 const HelloType = messageType('peer.Hello');
@@ -73,6 +78,16 @@ const CODES = enumNames('peer.HelloRefused.Code');
 
 /** Room for what both sides put into an answer; the ids and the cluster's name come from topologies. */
 const TEXT_CHARS_MAX = 512;
+
+/** What this replica says to `to`. */
+export function helloOf({ keyspaces, self: from, ...identity }: Identity, to: string, nonce: Uint8Array): Hello {
+  const layouts = keyspaces?.map(({ hashSeed = 0, name, partitions }) => ({
+    nameHash: keyHash(name, 0),
+    partitions,
+    hashSeed,
+  }));
+  return { ...identity, from, to, nonce, ...(layouts !== undefined && { layouts }) };
+}
 
 /** A whole frame. */
 export function encodeHello({ versions, ...fields }: Hello): Buffer {
@@ -86,11 +101,17 @@ export function encodeHello({ versions, ...fields }: Hello): Buffer {
 export function decodeHello(body: Buffer): Hello {
   const hello = decodeChecked(HelloType, body);
   if (hello.magic !== HELLO_MAGIC) throw new WireError('bad_magic', 'the first frame is not a Hello');
-  const { address, cluster, folder, from, incarnation, to, versionMax: max, versionMin: min } = hello;
+  const { address, cluster, folder, from, incarnation, layouts, to, versionMax: max, versionMin: min } = hello;
   if (min === 0 || min > max) throw new WireError('protocol_violation', `versions ${min} to ${max}`);
   if (cluster === '' || from === '' || to === '') throw new WireError('protocol_violation', 'a Hello without names');
   const names = { cluster, from, to, folder: folder || null, ...(address === '' ? {} : { address }) };
-  return { versions: { min, max }, incarnation, nonce: checkedNonce(hello.nonce), ...names };
+  return {
+    versions: { min, max },
+    incarnation,
+    nonce: checkedNonce(hello.nonce),
+    ...names,
+    ...(layouts.length > 0 && { layouts }),
+  };
 }
 
 /** A whole frame. `nonce` is the one of the Hello that is answered. */
@@ -158,9 +179,22 @@ export function judgeHello(hello: Hello, own: Identity, admits: AdmissionCheck):
     return refuse('wrong_version', `replica ${from} speaks versions ${versions.min} to ${versions.max}, not ${theirs}`);
   }
   if (hello.to !== from) return refuse('wrong_recipient', `this is replica ${from}, not ${hello.to}`);
+  const difference = otherLayout(hello, own);
+  if (difference !== null) return refuse('wrong_cluster', difference);
   const refusal = hello.from === from ? 'unknown_replica' : admits(hello.from, hello.folder);
   if (refusal !== null) return refuse(refusal, admissionText(refusal, from, hello.from));
   return { outcome: 'accepted', version, cluster, from, incarnation, folder };
+}
+
+/** Null: each keyspace that both topologies list has the same layout in both. */
+function otherLayout({ from, layouts = [] }: Hello, { keyspaces = [], self }: Identity): string | null {
+  for (const own of keyspaces) {
+    const sent = layouts.find(({ nameHash }) => nameHash === keyHash(own.name, 0));
+    const theirs = sent && { partitions: sent.partitions, hashSeed: sent.hashSeed || undefined };
+    if (theirs === undefined || isSameLayout(own, theirs)) continue;
+    return `keyspace ${own.name} has ${describeLayout(own)} in the topology of ${self}, but ${describeLayout(theirs)} in that of ${from}`;
+  }
+  return null;
 }
 
 export type AdmissionCheck = (peer: string, folder: string | null) => Admission;

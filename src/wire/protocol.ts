@@ -22,6 +22,8 @@ export const TRANSACTIONS_VERSION = 4;
 export const COMPRESSION_VERSION = 5;
 /** From here on members of leader-follower groups are relays as well. */
 export const SEMISYNC_RELAY_VERSION = 6;
+/** The first version that knows keyspaces with `hashSeed`. */
+export const HASH_SEED_VERSION = 6;
 
 /** The bytes "KVRM", read as a little-endian number. */
 export const HELLO_MAGIC = 0x4d52564b;
@@ -47,6 +49,8 @@ export const HASH_BYTES_MAX = 128;
 export const FOLDER_CHARS_MAX = 64;
 /** In one AppendRequest: as many as a group has members. */
 export const RELAY_TO_MAX = 64;
+/** In one Hello: as many as a topology may have keyspaces. */
+export const LAYOUTS_MAX = 64;
 /** In one Formation: as many as a topology may list. */
 export const FIRST_REPLICAS_MAX = 64;
 /** In one Formation: as many members as a topology may list. */

@@ -49,11 +49,12 @@ async function sendAll(response: ServerResponse, frames: Iterable<Buffer>, isOve
 function headOf(router: Router, group: Keyspace, copy: StateCopy, earlier: EarlierEnd | null): PartHead {
   const { history, keys, revision } = copy;
   const whole = router.keyspaces.find((each) => each.partitions?.groups.includes(group) === true) ?? group;
-  const { groups } = whole.partitions ?? { groups: [group] };
+  const { groups, hashSeed } = whole.partitions ?? { groups: [group] };
   return {
     keyspace: whole.name,
     engine: group.engine,
     partitions: groups.length,
+    ...(hashSeed !== undefined && { hash_seed: hashSeed }),
     ...(group.leaderless !== null && { conflicts: group.leaderless.conflicts }),
     partition: groups.indexOf(group),
     revision,

@@ -19,6 +19,7 @@ export function movedAway({ keyspace, server }: Asked, keys: readonly string[]):
   const { partitions } = keyspace;
   const [first] = keys;
   if (!server.redirects || partitions === undefined || first === undefined) return null;
+  if (partitions.hashSeed !== undefined) return null; // The keys of one slot are in many partitions.
   const partition = partitions.of(first);
   if (partitions.isHere(partition) || keys.some((key) => partitions.of(key) !== partition)) return null;
   const slot = hashSlot(first);

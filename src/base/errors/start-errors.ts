@@ -43,12 +43,12 @@ export const START_ERRORS = {
     'Stop the other process; the detail names its process id, as seen within its container if it runs in one.',
   ),
   data_dir_mismatch: spec(
-    'The data directory belongs to another cluster or replica',
+    'The data directory belongs to another cluster, replica or topology',
     500,
     'ERR',
     3,
     'never',
-    'The detail names both; point --data-dir at the right directory.',
+    'The detail names both; point --data-dir at the right directory, or correct the topology.',
   ),
   data_dir_newer: spec(
     'The data directory was written by a newer version',

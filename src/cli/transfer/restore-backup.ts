@@ -30,8 +30,9 @@ export async function prepareKeyspaces(
   for (const [saved, name] of missing) {
     const part = parts.find(({ keyspace }) => keyspace === saved);
     if (part === undefined) continue;
-    const { conflicts, engine, partitions } = part;
-    await client.createKeyspace(name, { engine, partitions, ...(conflicts === 'siblings' && { conflicts }) });
+    const { conflicts, engine, hash_seed: hashSeed, partitions } = part;
+    const rare = { ...(conflicts === 'siblings' && { conflicts }), ...(hashSeed !== undefined && { hashSeed }) };
+    await client.createKeyspace(name, { engine, partitions, ...rare });
   }
   return missing.map(([, name]) => name);
 }

@@ -1,4 +1,5 @@
 import { KvorumError } from '../../base/errors/error.js';
+import { hashTag } from '../../base/hash-slot.js';
 import type { CallRequest, Calls, KvReader } from '../types.js';
 import { stringOf } from './arguments.js';
 import { ReadableKeys } from './read.js';
@@ -52,21 +53,14 @@ function undone(run: () => Reply): Reply {
 }
 
 function hostOf(call: CallRequest, { isPartition }: Limits, seed: number, runCommand: ScriptHost['run']): ScriptHost {
-  const tags = new Set(scriptKeys(call).map((key) => tagOf(stringOf(key))));
+  const tags = new Set(scriptKeys(call).map((key) => hashTag(stringOf(key))));
   return {
     seed,
     commands: CALLS,
     run: runCommand,
     // Only keys with the tags of those that it has declared are surely in the partition that runs it.
-    isElsewhere: (spec, args) => isPartition === true && keysOf(spec, args).some((key) => !tags.has(tagOf(key))),
+    isElsewhere: (spec, args) => isPartition === true && keysOf(spec, args).some((key) => !tags.has(hashTag(key))),
   };
-}
-
-/** What decides about the partition of a key (cluster/hash-slot.ts): what is between the first braces, if that is anything. */
-function tagOf(key: string): string {
-  const start = key.indexOf('{');
-  const end = start === -1 ? -1 : key.indexOf('}', start);
-  return end > start + 1 ? key.slice(start + 1, end) : key;
 }
 
 function run(keys: StagedKeys, spec: CallSpec, args: readonly Uint8Array[], { keyBytes }: Limits): Reply {

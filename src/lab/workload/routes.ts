@@ -18,13 +18,13 @@ export class Routes {
     if (leads === undefined) return {};
     const led = new Set(leads.partitions);
     if (this.#partitions.length === 0) this.#partitions = new Uint16Array(this.#keys);
-    return { serves: (key) => led.has(this.#partitionOf(key, leads.of)) };
+    return { serves: (key) => led.has(this.#partitionOf(key, leads.of, leads.hashSeed)) };
   }
 
-  #partitionOf(key: number, partitions: number): number {
+  #partitionOf(key: number, partitions: number, hashSeed: number | undefined): number {
     const known = this.#partitions[key] ?? 0;
     if (known > 0) return known - 1;
-    const partition = partitionOf(keyName(key), partitions);
+    const partition = partitionOf(keyName(key), partitions, hashSeed);
     if (key < this.#partitions.length) this.#partitions[key] = partition + 1;
     return partition;
   }

@@ -57,7 +57,7 @@ export interface Endpoint {
   /** Absent: connections are not encrypted. */
   readonly tls?: TlsOptions;
   /** Requests for keys of these partitions go there. Absent: any. */
-  readonly leads?: { readonly partitions: readonly number[]; readonly of: number };
+  readonly leads?: { readonly partitions: readonly number[]; readonly of: number; readonly hashSeed?: number };
 }
 
 /** Bounds of what a run may ask for; each keeps memory or counters within what they were made for. */

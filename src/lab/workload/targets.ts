@@ -130,14 +130,14 @@ async function ledPartitions(
   node: string,
   tls: TlsOptions | null,
   keyspace: TargetKeyspace,
-): Promise<ReadonlyMap<string, readonly number[]>> {
+): Promise<PlacementView | null> {
   checkHasLeaders(keyspace);
   using client = clientOf(node, tls);
   for (let waitedMs = 0; ; waitedMs += ELECTION_POLL_MS) {
     const [placement] = await client.placement(keyspace.name);
     const partitions = placement?.partitions ?? [];
     const without = partitions.find(({ leader }) => leader === null);
-    if (without === undefined) return byLeader(partitions);
+    if (without === undefined) return placement ?? null;
     if (waitedMs >= ELECTION_MS) throw noLeader(`Partition ${without.partition} of keyspace ${keyspace.name}`);
     await new Promise<void>((resolve) => void systemScheduler.after(ELECTION_POLL_MS, resolve));
   }
@@ -223,7 +223,7 @@ function chosen(
   keyspace: TargetKeyspace,
   { leaderOnly, protocol }: TargetRequest,
   status: Status,
-  leads: ReadonlyMap<string, readonly number[]> | null,
+  leads: PlacementView | null,
 ): readonly Endpoint[] {
   if (endpoints.length === 0) {
     throw new KvorumError('usage', `Replica ${status.id} does not serve the Redis protocol: use --protocol http`);
@@ -231,9 +231,10 @@ function chosen(
   if (!leaderOnly) return endpoints;
   checkHasLeaders(keyspace);
   if (leads !== null) {
-    const of = keyspace.partitions;
-    return [...leads].map(([leader, partitions]) => {
-      return { ...endpointOfLeader(endpoints, leader, keyspace, protocol, status), leads: { partitions, of } };
+    const hashSeed = leads.hash_seed ?? undefined; // Older replicas have no such field.
+    const layout = { of: keyspace.partitions, ...(hashSeed !== undefined && { hashSeed }) };
+    return [...byLeader(leads.partitions)].map(([leader, partitions]) => {
+      return { ...endpointOfLeader(endpoints, leader, keyspace, protocol, status), leads: { partitions, ...layout } };
     });
   }
   if (keyspace.leader === null) throw noLeader(`Keyspace ${keyspace.name}`);

@@ -120,7 +120,7 @@ export class KeyspaceTable {
   #ofGroups(config: KeyspaceConfig, ids: readonly GroupId[]): Keyspace {
     const [first, ...others] = ids.map((group) => this.#options.groups.create(config, group));
     assert(first !== undefined, () => `keyspace ${config.name} has a group`);
-    return others.length === 0 ? first : new PartitionedKeyspace(config.name, [first, ...others]);
+    return others.length === 0 ? first : new PartitionedKeyspace(config, [first, ...others]);
   }
 }
 

@@ -96,7 +96,7 @@ export class ReplicaKeyspaces {
       store,
       forwarder,
       keyspace: (name) => this.keyspace(name),
-      isCurrent: (id) => transport.isUp(id) && transport.versionOf(id) >= FORWARDING_VERSION,
+      isCurrent: (id, version = FORWARDING_VERSION) => transport.isUp(id) && transport.versionOf(id) >= version,
       ...(clock && { clock }),
       ...(scheduler && { scheduler }),
       ...(mintClientId && { mintClientId }),

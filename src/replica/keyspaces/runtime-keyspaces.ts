@@ -8,6 +8,7 @@ import type { Json } from '../../config/option.js';
 import { KEYSPACES_MAX, PARTITIONS_MAX } from '../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Command, CommandResult, Operation } from '../../kv/types.js';
+import { HASH_SEED_VERSION } from '../../wire/protocol.js';
 import type { Forwarder } from '../forwarding/index.js';
 import type { Replica } from '../replica.js';
 import type { Keyspace } from '../router.js';
@@ -40,8 +41,8 @@ export interface RuntimeKeyspacesOptions {
   /** Of a session that no other one has. Random by default. */
   readonly mintClientId?: () => string;
   keyspace(name: string): Keyspace | undefined;
-  /** The replica is connected, and understands all that this one does. */
-  isCurrent(replica: ReplicaId): boolean;
+  /** The replica is connected, and knows keyspaces at run time; with `version`: speaks that of the peer protocol, or a later one. */
+  isCurrent(replica: ReplicaId, version?: number): boolean;
 }
 
 /** Creates and drops keyspaces, in the system group. */
@@ -83,7 +84,9 @@ export class RuntimeKeyspaces implements SystemControl {
 
   async create(name: string, options: Readonly<Record<string, Json>>): Promise<Keyspace> {
     if (this.#options.keyspace(name) !== undefined) throw exists(name);
-    await this.#record(keyspaceFrom(this.#options.topology, name, options), null);
+    const config = keyspaceFrom(this.#options.topology, name, options);
+    if (config.hashSeed !== undefined) this.#requireAll(HASH_SEED_VERSION); // An older one would ignore the seed.
+    await this.#record(config, null);
     const created = await this.#ready(name);
     await this.#everywhere.holds();
     return created;
@@ -173,7 +176,11 @@ export class RuntimeKeyspaces implements SystemControl {
     if (record?.target !== undefined || (record?.moves?.length ?? 0) > 0) {
       throw new KvorumError('busy', `Partitions of ${name} are being moved: kvorum rebalance --status`);
     }
-    const absent = this.#absent();
+    this.#requireAll();
+  }
+
+  #requireAll(version?: number): void {
+    const absent = this.#absent(version);
     if (absent.length === 0) return;
     throw new KvorumError(
       'not_enough_replicas',
@@ -182,9 +189,9 @@ export class RuntimeKeyspaces implements SystemControl {
   }
 
   /** Members that are down, or do not run this version. */
-  #absent(): readonly ReplicaId[] {
+  #absent(version?: number): readonly ReplicaId[] {
     const { replica } = this.#options;
-    return replica.cluster.ids.filter((id) => id !== replica.self && !this.#options.isCurrent(id));
+    return replica.cluster.ids.filter((id) => id !== replica.self && !this.#options.isCurrent(id, version));
   }
 
   /** The first record of a keyspace of the topology that every replica holds. */

@@ -2,7 +2,8 @@ import { Buffer } from 'node:buffer';
 import { assert, assertDefined } from '../../base/assert.js';
 import type { ReplicaId, Revision } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
-import { hashSlotOfBytes, partitionOf, partitionOfSlot } from '../../base/hash-slot.js';
+import { partitionOf, partitionOfBytes } from '../../base/hash-slot.js';
+import type { KeyspaceConfig } from '../../config/topology.js';
 import { byPartition } from '../../cluster/placement.js';
 import type { MembershipPair } from '../../engines/raft/membership.js';
 import { copyOfValue } from '../../kv/byte-writer.js';
@@ -53,17 +54,18 @@ export class PartitionedKeyspace implements Keyspace {
    * leaves it, is replaced in `groups`.
    */
   constructor(
-    name: string,
+    { hashSeed, name }: Pick<KeyspaceConfig, 'name' | 'hashSeed'>,
     groups: readonly PartitionKeyspace[],
     remote: ((partition: number) => PartitionKeyspace) | null = null,
   ) {
     this.name = name;
     this.#groups = groups;
     this.#remote = remote;
-    this.#partitionOf = (key) => partitionOf(key, groups.length);
+    this.#partitionOf = (key) => partitionOf(key, groups.length, hashSeed);
     this.partitions = {
       arePlaced: remote !== null,
       groups,
+      hashSeed,
       of: this.#partitionOf,
       isHere: (partition) => this.#group(partition).reader !== null,
       epochOf: (partition) => this.#answering.epochOf(this.#group(partition)),
@@ -114,10 +116,10 @@ export class PartitionedKeyspace implements Keyspace {
   }
 
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
-    const { source, start, end } = key;
-    const partition = partitionOfSlot(hashSlotOfBytes(source, start, end), this.#groups.length);
+    const partition = partitionOfBytes(key, this.#groups.length, this.partitions.hashSeed);
     const group = this.#serving(partition);
     if (this.#mayRedirect(group)) {
+      const { source, start, end } = key;
       const name = Buffer.from(source.buffer, source.byteOffset + start, end - start).toString('latin1');
       const operation = { op: 'put', key: name, value: copyOfValue(value) } as const;
       this.#submitTo(partition, { operations: [operation] }, waiter, token, options);

@@ -29,6 +29,7 @@ export interface HalvesOptions {
   readonly groups: readonly GroupId[];
   /** Of the keyspace, after the split. */
   readonly partitions: number;
+  readonly hashSeed?: number | undefined;
   /** The first of the new ones. */
   readonly first: number;
 }
@@ -71,9 +72,9 @@ function isWhole({ mark }: CheckpointStore): boolean {
 async function writeAll(
   member: AnyMember,
   mark: Omit<CheckpointMark, 'meta'>,
-  { first, groups, partitions, scheduler, storage }: HalvesOptions,
+  { first, groups, hashSeed, partitions, scheduler, storage }: HalvesOptions,
 ): Promise<number> {
-  const partOf = (key: KeyString): number => partitionOf(key, partitions) - first;
+  const partOf = (key: KeyString): number => partitionOf(key, partitions, hashSeed) - first;
   const ordered = !isLeaderless(member);
   const keyOf = ordered ? keyOfRecord : keyOfDotted;
   const halves = groups.map((group) => storage.checkpoint(group, 'none'));

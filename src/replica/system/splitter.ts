@@ -121,7 +121,8 @@ export class Splitter {
   #halves(record: PlacedRecord, partition: number): HalvesOptions {
     const { scheduler, storage } = this.#options;
     const partitions = 2 * record.config.partitions;
-    return { storage, scheduler, groups: halvesOf(record, partition), partitions, first: 2 * partition };
+    const { hashSeed } = record.config;
+    return { storage, scheduler, groups: halvesOf(record, partition), partitions, hashSeed, first: 2 * partition };
   }
 
   /** The keyspaces of this replica hold back writes since it learned of the record. */

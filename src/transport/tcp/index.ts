@@ -185,9 +185,9 @@ class TcpLinks implements TcpTransport {
   }
 
   private contextFor(handlers: TransportHandlers): LinkContext {
-    const { self, cluster, incarnation, folder = null, prng, logger } = this.options;
+    const { self, cluster, incarnation, folder = null, keyspaces, prng, logger } = this.options;
     const address = this.ownAddress;
-    const names = { self, cluster, folder, ...(address === null ? {} : { address }) };
+    const names = { self, cluster, folder, ...(address === null ? {} : { address }), ...(keyspaces && { keyspaces }) };
     return {
       identity: { ...names, incarnation, versions: this.options.versions ?? PROTOCOL_VERSIONS },
       timings: this.timings,

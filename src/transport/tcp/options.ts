@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
+import type { KeyspaceLayout } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import type { Prng } from '../../base/prng.js';
 import type { Scheduler } from '../../base/scheduler.js';
@@ -26,6 +27,8 @@ export interface TcpTransportOptions {
   readonly incarnation: number;
   /** Names this replica's data directory to its peers; null when it keeps nothing. */
   readonly folder?: string | null;
+  /** Of the topology: a peer that partitions one of them in another way is refused. */
+  readonly keyspaces?: readonly KeyspaceLayout[];
   /** Port 0 takes any free port: see `TcpTransport.address`. */
   readonly listen: TcpAddress;
   /** Where others reach this replica, as its own topology says. Sent in the handshake, so that a difference is noticed. */

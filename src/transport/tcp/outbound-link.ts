@@ -11,7 +11,14 @@ import {
   isSupportedIn,
   withoutCompression,
 } from '../../wire/codec.js';
-import { admissionText, decodeAnswer, encodeHello, judgeAcceptance, type HelloAnswer } from '../../wire/handshake.js';
+import {
+  admissionText,
+  decodeAnswer,
+  encodeHello,
+  helloOf,
+  judgeAcceptance,
+  type HelloAnswer,
+} from '../../wire/handshake.js';
 import { NONCE_BYTES } from '../../wire/protocol.js';
 import type { LinkCounters } from '../link-counters.js';
 import type { Envelope } from '../transport.js';
@@ -198,9 +205,8 @@ export class OutboundLink {
   }
 
   private hello(): Buffer {
-    const { self: from, ...identity } = this.context.identity;
     this.nonce = Buffer.from(Array.from({ length: NONCE_BYTES }, () => this.context.prng.between(0, 255)));
-    return encodeHello({ ...identity, from, to: this.peer.id, nonce: this.nonce });
+    return encodeHello(helloOf(this.context.identity, this.peer.id, this.nonce));
   }
 
   private onAnswer(connection: Connection, body: Buffer): void {

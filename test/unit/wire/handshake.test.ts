@@ -1,10 +1,13 @@
 import t from 'tap';
 import type { ReplicaId } from '../../../src/base/brand.js';
+import type { KeyspaceLayout } from '../../../src/base/layout.js';
+import { KEYSPACES_MAX } from '../../../src/config/options.js';
 import {
   decodeAnswer,
   decodeHello,
   encodeAnswer,
   encodeHello,
+  helloOf,
   judgeAcceptance,
   judgeHello,
   type AdmissionCheck,
@@ -181,4 +184,36 @@ t.test('a handshake fits its frame, however long the names of a topology are', a
   const refused = judgeHello(long, { ...own, cluster: 'd'.repeat(1000) }, admits);
   t.ok(encodeHello(long).length <= HANDSHAKE_BODY_BYTES_MAX);
   t.ok(encodeAnswer(refused, nonce).length <= HANDSHAKE_BODY_BYTES_MAX);
+});
+
+t.test('a replica refuses a peer whose topology partitions a keyspace in another way', async (t) => {
+  const ours = [
+    { name: 'default', partitions: 4, hashSeed: 7 },
+    { name: 'feed', partitions: 1 },
+  ];
+  const answerTo = (keyspaces: readonly KeyspaceLayout[]): HelloAnswer => {
+    const sender = { ...own, self: 'n1' as ReplicaId, folder: hello.folder, keyspaces };
+    const sent = decodeHello(encodeHello(helloOf(sender, 'n2', nonce)).subarray(12));
+    return judgeHello(sent, { ...own, keyspaces: ours }, admits);
+  };
+  t.match(answerTo(ours), { outcome: 'accepted' });
+  t.match(answerTo([]), { outcome: 'accepted' }, 'an older version');
+  t.match(
+    answerTo([{ name: 'other', partitions: 2 }]),
+    { outcome: 'accepted' },
+    'keyspaces are added one replica at a time',
+  );
+  t.match(answerTo([{ name: 'feed', partitions: 2 }]), {
+    code: 'wrong_cluster',
+    text: 'keyspace feed has `partitions: 1` and no `hashSeed` in the topology of n2, but `partitions: 2` and no `hashSeed` in that of n1',
+  });
+  t.match(answerTo([{ name: 'default', partitions: 4 }]), { code: 'wrong_cluster' });
+  t.match(answerTo([{ name: 'default', partitions: 4, hashSeed: 8 }]), { code: 'wrong_cluster' });
+  const most = Array.from({ length: KEYSPACES_MAX }, (_, at) => ({
+    name: `k${at}`,
+    partitions: 4096,
+    hashSeed: 2 ** 53 - 1,
+  }));
+  t.match(answerTo(most), { outcome: 'accepted' });
+  t.ok(encodeHello(helloOf({ ...own, keyspaces: most }, 'n1', nonce)).length < HANDSHAKE_BODY_BYTES_MAX / 2);
 });

@@ -16,6 +16,7 @@ function placementOf(router: Router, keyspace: Keyspace): Record<string, unknown
     keyspace: keyspace.name,
     engine: keyspace.engine,
     placed: keyspace.partitions?.arePlaced === true,
+    hash_seed: keyspace.partitions?.hashSeed ?? null,
     load: Object.fromEntries(router.replicas.map(({ id }) => [id, load.get(id) ?? 0])),
     partitions,
   };
@@ -39,6 +40,7 @@ export const PLACEMENT_ROUTES: readonly RouteSpec[] = [
             keyspace: part.TEXT,
             engine: part.TEXT,
             placed: { ...part.FLAG, description: 'false: every replica holds every partition' },
+            hash_seed: { type: ['integer', 'null'], description: 'Of the XXH64 of keys; null: they go by hash slots' },
             load: { type: 'object', description: 'Partitions on each replica' },
             partitions: part.list(
               part.record({ partition: part.COUNT, replicas: part.list(part.TEXT), leader: part.MAYBE_TEXT }),

@@ -24,7 +24,7 @@ function undecided() {
       group.release();
     }
   };
-  return { keyspace: new PartitionedKeyspace('feed', here, () => leader), leader, learn };
+  return { keyspace: new PartitionedKeyspace({ name: 'feed' }, here, () => leader), leader, learn };
 }
 
 function ended<T>(

@@ -118,8 +118,8 @@ t.test('a keyspace with partitions', async (t) => {
     return group;
   });
   // Two of them: all are here.
-  const here = new PartitionedKeyspace('here', groups.slice(0, 2));
-  const placed = new PartitionedKeyspace('placed', groups);
+  const here = new PartitionedKeyspace({ name: 'here' }, groups.slice(0, 2));
+  const placed = new PartitionedKeyspace({ name: 'placed' }, groups);
   (router.keyspaces as Keyspace[]).push(here, placed);
   const [first, second] = feeds as [FakeFeed, FakeFeed];
   first.put('{a}1', '{a}2');

@@ -1,0 +1,117 @@
+/** An unsigned number of 64 bits in two halves, changed in place: with BigInt the hash of a short key takes four times as long. */
+class U64 {
+  high: number;
+  low: number;
+
+  constructor(high: number, low: number) {
+    this.high = high | 0;
+    this.low = low | 0;
+  }
+
+  copy(): U64 {
+    return new U64(this.high, this.low);
+  }
+
+  add({ high, low }: U64): this {
+    const sum = (this.low + low) | 0;
+    this.high = (this.high + high + (sum >>> 0 < low >>> 0 ? 1 : 0)) | 0;
+    this.low = sum;
+    return this;
+  }
+
+  multiply({ high, low }: U64): this {
+    // The upper half of low × low, from pieces of 16 bits.
+    const a = this.low & 0xff_ff;
+    const b = this.low >>> 16;
+    const first = (Math.imul(b, low & 0xff_ff) + (Math.imul(a, low & 0xff_ff) >>> 16)) | 0;
+    const second = (Math.imul(a, low >>> 16) + (first & 0xff_ff)) | 0;
+    const carry = Math.imul(b, low >>> 16) + (first >>> 16) + (second >>> 16);
+    this.high = (carry + Math.imul(this.high, low) + Math.imul(this.low, high)) | 0;
+    this.low = Math.imul(this.low, low);
+    return this;
+  }
+
+  xor(high: number, low: number): this {
+    this.high ^= high;
+    this.low ^= low;
+    return this;
+  }
+
+  /** By 1 to 31 bits. */
+  rotateLeft(bits: number): this {
+    const { high, low } = this;
+    this.high = (high << bits) | (low >>> (32 - bits));
+    this.low = (low << bits) | (high >>> (32 - bits));
+    return this;
+  }
+}
+
+const PRIME_1 = new U64(0x9e37_79b1, 0x85eb_ca87);
+const PRIME_2 = new U64(0xc2b2_ae3d, 0x27d4_eb4f);
+const PRIME_3 = new U64(0x1656_67b1, 0x9e37_79f9);
+const PRIME_4 = new U64(0x85eb_ca77, 0xc2b2_ae63);
+const PRIME_5 = new U64(0x27d4_eb2f, 0x1656_67c5);
+const MINUS_PRIME_1 = new U64(0x61c8_864e, 0x7a14_3579);
+
+/**
+ * The first 32 bits of XXH64 (https://github.com/Cyan4973/xxHash, doc/xxhash_spec.md) of a byte string, one char per byte. `seed`: a safe integer
+ * that is not negative. It is written here because every replica must be able to compute it at once: the packages need a binary for the
+ * platform, or start asynchronously.
+ */
+export function xxh64High(key: string, seed: number): number {
+  const { length } = key;
+  const start = new U64(Math.floor(seed / 2 ** 32), seed % 2 ** 32);
+  let at = length - (length % 32);
+  const hash = (at === 0 ? start.add(PRIME_5) : stripes(key, at, start)).add(new U64(0, length));
+  for (; at + 8 <= length; at += 8) {
+    const { high, low } = round(new U64(0, 0), lane(key, at));
+    hash.xor(high, low).rotateLeft(27).multiply(PRIME_1).add(PRIME_4);
+  }
+  if (at + 4 <= length) {
+    const { high, low } = new U64(0, word(key, at)).multiply(PRIME_1);
+    hash.xor(high, low).rotateLeft(23).multiply(PRIME_2).add(PRIME_3);
+    at += 4;
+  }
+  for (; at < length; at++) {
+    const { high, low } = new U64(0, key.charCodeAt(at)).multiply(PRIME_5);
+    hash.xor(high, low).rotateLeft(11).multiply(PRIME_1);
+  }
+  hash.xor(0, hash.high >>> 1).multiply(PRIME_2);
+  hash.xor(hash.high >>> 29, (hash.high << 3) | (hash.low >>> 29)).multiply(PRIME_3);
+  return hash.high >>> 0; // The last step of the avalanche changes the other half only.
+}
+
+/** Four accumulators over the stripes of 32 bytes before `end`, merged. */
+function stripes(key: string, end: number, seed: U64): U64 {
+  const a = seed.copy().add(PRIME_1).add(PRIME_2);
+  const b = seed.copy().add(PRIME_2);
+  const c = seed.copy();
+  const d = seed.copy().add(MINUS_PRIME_1);
+  for (let at = 0; at < end; at += 32) {
+    round(a, lane(key, at));
+    round(b, lane(key, at + 8));
+    round(c, lane(key, at + 16));
+    round(d, lane(key, at + 24));
+  }
+  const hash = a.copy().rotateLeft(1).add(b.copy().rotateLeft(7)).add(c.copy().rotateLeft(12));
+  hash.add(d.copy().rotateLeft(18));
+  for (const each of [a, b, c, d]) {
+    const { high, low } = round(new U64(0, 0), each);
+    hash.xor(high, low).multiply(PRIME_1).add(PRIME_4);
+  }
+  return hash;
+}
+
+/** Changes both. */
+function round(accumulator: U64, input: U64): U64 {
+  return accumulator.add(input.multiply(PRIME_2)).rotateLeft(31).multiply(PRIME_1);
+}
+
+function lane(key: string, at: number): U64 {
+  return new U64(word(key, at + 4), word(key, at));
+}
+
+function word(key: string, at: number): number {
+  const low = key.charCodeAt(at) | (key.charCodeAt(at + 1) << 8) | (key.charCodeAt(at + 2) << 16);
+  return low | (key.charCodeAt(at + 3) << 24);
+}
