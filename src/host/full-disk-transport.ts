@@ -68,8 +68,8 @@ export class FullDiskTransport extends WrappedTransport {
     this.#options.onApart(false);
   }
 
-  override ping(to: ReplicaId): void {
-    if (!this.#apart) this.inner.ping(to);
+  override ping(to: ReplicaId, busy?: boolean): void {
+    if (!this.#apart) this.inner.ping(to, busy);
   }
 
   /** What arrives is not taken. */

@@ -19,6 +19,8 @@ const RELIEF_SHARE = 0.6;
 const RELIEVED_SHARE = 0.05;
 /** A replica that applies what others send has no writes of its own to check by. */
 const CHECK_MS = 100;
+/** Nothing is applied while the replica is idle. */
+const IDLE_CHECK_MS = 5000;
 const COLLECT_PAUSE_MS = 1000;
 /** While writes come: a burst can fill the rest of a small heap between two checks of the timer. */
 const WRITING_CHECK_MS = 20;
@@ -90,7 +92,13 @@ export class FullHeap {
   watch(changes: Changes): void {
     this.#changes = changes;
     this.#observer.observe({ entryTypes: ['gc'] });
-    this.#timer = setInterval(() => this.check(), CHECK_MS).unref();
+    this.onIdle(false);
+  }
+
+  /** The replica has become idle, or is not any more. */
+  onIdle(isIdle: boolean): void {
+    clearInterval(this.#timer);
+    this.#timer = setInterval(() => this.check(), isIdle && this.#refusal === null ? IDLE_CHECK_MS : CHECK_MS).unref();
   }
 
   /** After a full collection this much is in use. */

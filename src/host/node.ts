@@ -106,6 +106,9 @@ async function start(options: NodeOptions, closers: (() => Promise<void>)[]): Pr
   const router = new NodeRouter({ ...parts, warnings, firstUser });
   closers.push(async () => router.close());
   heap?.watch(changesOf(replica));
+  replica.onIdle((isIdle) => {
+    for (const each of [metrics, heap]) each?.onIdle(isIdle);
+  });
   space?.onLeave(() => {
     for (const keyspace of router.groups) void handOver(topology, router, keyspace);
   });

@@ -250,7 +250,7 @@ export const METRICS = {
   // The event loop and memory of the replica's thread.
   kvorum_turns_total: counter('Iterations of the event loop that had something to do', []),
   kvorum_event_loop_lag_seconds: gauge(
-    'Lateness of timers in the last one to two minutes. `stat` is mean, p50, p99 or max',
+    'Lateness of timers in the last one to two minutes, sampled every 50 ms; every 500 ms while the cluster is idle. `stat` is mean, p50, p99 or max',
     ['stat'],
   ),
   kvorum_event_loop_utilization_ratio: gauge(

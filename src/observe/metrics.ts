@@ -45,6 +45,8 @@ export interface Metrics {
   json(): Promise<unknown>;
   /** The longest time in the last one to two minutes in which the event loop did nothing else. */
   blockedMs(): number;
+  /** The replica has become idle, or is not any more. */
+  onIdle(isIdle: boolean): void;
   /** The replica listens for clients. Its start has held the event loop, but no request. */
   onListening(): void;
   /** Since the start, by operation: requests that took longer than SLOW_REQUEST_MS. Without those that are meant to wait. */
@@ -163,6 +165,10 @@ class ReplicaMetrics implements Metrics {
   json(): Promise<unknown> {
     this.#collect();
     return this.#registry.getMetricsAsJSON();
+  }
+
+  onIdle(isIdle: boolean): void {
+    this.#runtime.onIdle(isIdle);
   }
 
   blockedMs(): number {

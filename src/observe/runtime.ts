@@ -1,11 +1,13 @@
-import { monitorEventLoopDelay, performance, type IntervalHistogram } from 'node:perf_hooks';
+import { createHistogram, performance, type Histogram } from 'node:perf_hooks';
 import type { Scheduler } from '../base/scheduler.js';
 import type { MetricSink } from './metrics.js';
 
-const NANOSECONDS = 1e9;
+const MICROSECONDS = 1e6;
 const MILLISECONDS = 1e3;
 /** How often the lateness of timers is sampled. Each sample wakes a replica that has nothing else to do. */
 const RESOLUTION_MS = 50;
+/** While the replica is idle. A stall is seen as shorter by up to this much. */
+const IDLE_RESOLUTION_MS = 500;
 
 /** Reported values cover at least this long, and at most twice as long, whatever the number of scrapers. */
 const WINDOW_MS = 60_000;
@@ -16,6 +18,8 @@ export interface RuntimeProbe {
   blockedMs(): number;
   /** Forgets the lateness so far. */
   reset(): void;
+  /** The replica has become idle, or is not any more. */
+  onIdle(isIdle: boolean): void;
   close(): void;
 }
 
@@ -28,8 +32,8 @@ interface Lateness {
 
 /** Watches the event loop and the memory of this thread. Scrapes change nothing, so that all scrapers see the same. */
 export function observeRuntime(scheduler: Pick<Scheduler, 'every'> = inBackground): RuntimeProbe {
-  const delay = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
-  delay.enable();
+  const sampler = new LatenessSampler();
+  const { delay } = sampler;
   /** Of the last whole window; null in the first. */
   let before: Lateness | null = null;
   let olderUse = performance.eventLoopUtilization();
@@ -53,16 +57,45 @@ export function observeRuntime(scheduler: Pick<Scheduler, 'every'> = inBackgroun
     blockedMs: () => maxSeconds() * MILLISECONDS,
     reset: () => {
       before = null;
-      delay.reset();
+      sampler.reset();
     },
+    onIdle: (isIdle) => sampler.sampleEvery(isIdle ? IDLE_RESOLUTION_MS : RESOLUTION_MS),
     close: () => {
       stop();
-      delay.disable();
+      sampler.stop();
     },
   };
 }
 
-function latenessOf(delay: IntervalHistogram): Lateness {
+/** As monitorEventLoopDelay of Node.js, which cannot change its interval. */
+class LatenessSampler {
+  /** In microseconds. */
+  readonly delay = createHistogram();
+  #intervalMs = RESOLUTION_MS;
+  #lastMs = performance.now();
+  stop = inBackground.every(this.#intervalMs, () => this.#sample());
+
+  sampleEvery(intervalMs: number): void {
+    if (performance.now() - this.#lastMs > this.#intervalMs) this.#sample();
+    this.stop();
+    this.#intervalMs = intervalMs;
+    this.#lastMs = performance.now();
+    this.stop = inBackground.every(intervalMs, () => this.#sample());
+  }
+
+  reset(): void {
+    this.delay.reset();
+    this.#lastMs = performance.now();
+  }
+
+  #sample(): void {
+    const nowMs = performance.now();
+    this.delay.record(Math.max(1, Math.round((nowMs - this.#lastMs - this.#intervalMs) * MILLISECONDS)));
+    this.#lastMs = nowMs;
+  }
+}
+
+function latenessOf(delay: Histogram): Lateness {
   return {
     mean: seconds(delay.mean),
     p50: seconds(delay.percentile(50)),
@@ -71,9 +104,8 @@ function latenessOf(delay: IntervalHistogram): Lateness {
   };
 }
 
-function seconds(nanoseconds: number): number {
-  const late = nanoseconds / NANOSECONDS - RESOLUTION_MS / MILLISECONDS;
-  return Number.isFinite(late) ? Math.max(0, late) : 0; // NaN before the first sample.
+function seconds(microseconds: number): number {
+  return Number.isFinite(microseconds) ? microseconds / MICROSECONDS : 0; // NaN before the first sample.
 }
 
 const inBackground: Pick<Scheduler, 'every'> = {

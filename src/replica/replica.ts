@@ -3,7 +3,6 @@ import { assert, assertDefined } from '../base/assert.js';
 import { systemClock, type Clock } from '../base/clock.js';
 import { KvorumError, toKvorumError } from '../base/errors/error.js';
 import { systemScheduler, type Scheduler } from '../base/scheduler.js';
-import type { KeyspaceConfig } from '../config/topology.js';
 import { isClientMessage, isMessageOf, protocolOf, type EngineMessage } from '../engines/messages.js';
 import type { Envelope } from '../transport/transport.js';
 import { FORWARDING_VERSION } from '../wire/protocol.js';
@@ -17,9 +16,9 @@ import type { LeaderlessMember } from './leaderless/member.js';
 import { MemberFactory } from './member-factory.js';
 import type { RaftMember } from './raft/member.js';
 import type { SemisyncMember } from './semisync/member.js';
-import { createLinkWatch, type LinkWatch } from './link-watch.js';
 import { Outbox } from './outbox.js';
 import type { ReplicaOptions } from './replica-options.js';
+import { Rest } from './rest.js';
 import { createReplicaStats } from './stats.js';
 import { SYSTEM_CONFIG, SystemGroup } from './system/system-group.js';
 import { isSplit, SYSTEM_GROUP } from './system/records.js';
@@ -56,10 +55,9 @@ export class Replica {
   readonly #turns: Turns;
   readonly #startedMs: number;
   readonly #timer: TickTimer;
+  readonly #rest: Rest;
   /** Null: what other replicas forward is not answered. */
   #forwarding: Forwarding | null = null;
-  /** Null while no group is ever quiescent. */
-  #links: LinkWatch | null = null;
   #failure: KvorumError | null = null;
   #closed = false;
   #closing: Promise<void> | null = null;
@@ -78,6 +76,7 @@ export class Replica {
     this.#startedMs = this.#clock.monotonicMs();
     this.#timer = this.#createTimer(options);
     const members = (this.members = new Map<GroupId, AnyMember>());
+    this.#rest = new Rest(options, this.#timer, members);
     this.cluster = new ClusterMembers(members, options.topology);
     const { logger, self, storage, topology, transport } = options;
     this.#turns = new Turns({
@@ -88,7 +87,8 @@ export class Replica {
       scheduler: this.#scheduler,
       ticks: this.#timer.counter,
       stats: this.stats,
-      onWoken: () => this.#timer.wake(),
+      onWoken: () => this.#rest.onWoken(),
+      onTurnAtRest: () => this.#rest.onBusy(),
       onAppended: (milliseconds, sync) => {
         this.onLogSynced(milliseconds);
         if (sync) this.disk.observe(milliseconds);
@@ -132,7 +132,7 @@ export class Replica {
     for (const { config, group } of groupsOfTopology(topology, isThere)) {
       members.set(group, factory.create(group, config, start));
     }
-    this.#watchLinks(topology.keyspaces);
+    this.#rest.watchLinks(topology.keyspaces);
     if (system !== null) this.system = this.#createSystemGroup(system, members);
     options.storage.onFailed((error) => this.#fail(new KvorumError('storage_failed', error.message, { cause: error })));
   }
@@ -146,12 +146,6 @@ export class Replica {
     });
   }
 
-  #watchLinks(keyspaces: readonly KeyspaceConfig[]): void {
-    const { hasSystemGroup = false, quiesces = true, topology, transport } = this.#options;
-    const hasRaft = hasSystemGroup || keyspaces.some(({ engine }) => engine === 'raft');
-    if (quiesces && hasRaft) this.#links ??= createLinkWatch(topology, transport, this.members);
-  }
-
   #createSystemGroup(system: RaftMember, members: Map<GroupId, AnyMember>): SystemGroup {
     members.set(SYSTEM_GROUP, system);
     return new SystemGroup({
@@ -160,7 +154,7 @@ export class Replica {
       members,
       clock: this.#clock,
       create: (group, config, start) => {
-        this.#watchLinks([config]);
+        this.#rest.watchLinks([config]);
         return this.#factory.create(group, config, start);
       },
       closed: (group) => this.#turns.forget(group),
@@ -233,6 +227,7 @@ export class Replica {
         if (this.gate.accepts(from)) this.#onMessages(from, envelopes);
       },
       onBootstrap: (message) => this.#guarded(() => this.gate.onBootstrap(message, this.#clock.monotonicMs())),
+      onPeerBusy: () => this.#rest.onPeerBusy(),
       admits: (peer, folder) => this.gate.admits(peer, folder),
       onRefused: (by, code, text) => {
         this.#guarded(() => this.gate.onRefused(by, code, text));
@@ -272,11 +267,11 @@ export class Replica {
     this.disk.check(nowMs);
     // Behind a shut gate only the clients' deadlines pass.
     this.#turns.tick(this.gate.open ? ticks : 0, nowMs);
-    this.#links?.tick(all, suspended);
+    const isWaiting = !this.gate.open || (this.#forwarding?.forwarder.pending ?? 0) > 0;
+    this.#rest.tick(all, suspended, isWaiting || !this.#turns.areResting);
     this.system?.tick();
     this.#forwarding?.forwarder.tick();
-    if (this.#turns.areResting && this.gate.open && this.#links?.isSettled === true) this.#timer.rest();
-    else this.#timer.wake();
+    this.#rest.setTimer(this.#turns.areResting && this.gate.open);
   }
 
   #onMessages(from: ReplicaId, envelopes: readonly Envelope[]): void {
@@ -314,6 +309,11 @@ export class Replica {
   /** Runs `flush` once at the end of this turn (or of the next one, when none is running). */
   atTurnEnd(flush: () => void): void {
     this.#turns.atEnd(flush);
+  }
+
+  /** Calls `listener` when the replica becomes idle, and when it is not any more: timers of others may fire less often in between. */
+  onIdle(listener: (isIdle: boolean) => void): void {
+    this.#rest.onIdle = listener;
   }
 
   uptimeMs(): number {

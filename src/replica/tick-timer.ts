@@ -6,20 +6,18 @@ import { TickCounter } from './tick-counter.js';
 export interface TickTimerOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  readonly timing: Pick<Topology['timing'], 'tickMs' | 'heartbeatMs'>;
+  readonly timing: Pick<Topology['timing'], 'tickMs'>;
   /** `ticks` passed for the members; `all`: and those before the replica was woken. */
   onTicks(ticks: number, all: number, nowMs: number): void;
 }
 
 /**
- * The timer of a replica. It fires once per tick, and while the replica rests only as often as heartbeats are due: each time wakes its
+ * The timer of a replica. It fires once per tick, and while the replica rests only as often as pings are due: each time wakes its
  * thread, and costs processor time.
  */
 export class TickTimer {
   readonly counter: TickCounter;
   readonly #options: TickTimerOptions;
-  /** So many ticks are counted at once while the replica rests. */
-  readonly #restTicks: number;
   #stop: () => void = () => undefined;
   #running = false;
   /** What passed between the last ticks of a rest and its end. */
@@ -27,9 +25,7 @@ export class TickTimer {
 
   constructor(options: TickTimerOptions) {
     this.#options = options;
-    const { heartbeatMs, tickMs } = options.timing;
-    this.counter = new TickCounter(options.clock, tickMs);
-    this.#restTicks = Math.max(1, Math.floor(heartbeatMs / tickMs));
+    this.counter = new TickCounter(options.clock, options.timing.tickMs);
   }
 
   start(): void {
@@ -43,9 +39,9 @@ export class TickTimer {
     this.#stop();
   }
 
-  /** Nothing waits for a tick until `wake` is called. */
-  rest(): void {
-    if (this.#running && this.counter.atOnce !== this.#restTicks) this.#every(this.#restTicks);
+  /** Nothing waits for a tick until `wake` is called: `ticks` are counted at once. */
+  rest(ticks: number): void {
+    if (this.#running && this.counter.atOnce !== ticks) this.#every(ticks);
   }
 
   /** The members that wake up count no time of the rest: they get the ticks from now on. */

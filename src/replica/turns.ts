@@ -43,6 +43,8 @@ export interface TurnsOptions {
   readonly stats: ReplicaStats;
   /** A member asks for a turn, and all were quiescent. */
   readonly onWoken: () => void;
+  /** A turn begins while all members are quiescent. */
+  readonly onTurnAtRest: () => void;
   /** An append is durable; `sync`: it was synced to the disk. */
   readonly onAppended: (milliseconds: number, sync: boolean) => void;
   readonly onFailed: (error: unknown) => void;
@@ -177,6 +179,7 @@ export class Turns {
     if (this.#stopped) return;
     const { members, onFailed, stats, ticks } = this.#options;
     stats.turns++;
+    if (this.#resting) this.#options.onTurnAtRest();
     this.#inTurn = true;
     try {
       if (ticks.late) for (const member of members.values()) member.onStalled();

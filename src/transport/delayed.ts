@@ -85,6 +85,7 @@ class DelayedTransport extends WrappedTransport {
       onMessages: (from, envelopes) => this.#arrived(from, envelopes, null),
       onBootstrap: (message) => this.#arrived(message.from, null, message),
       admits: (peer, folder) => handlers.admits(peer, folder),
+      onPeerBusy: () => handlers.onPeerBusy?.(),
       onRefused: (by, code, text) => handlers.onRefused(by, code, text),
       onPeerUp: (peer) => handlers.onPeerUp(peer),
       onPeerDown: (peer, reason) => {

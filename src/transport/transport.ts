@@ -38,6 +38,8 @@ export interface TransportHandlers {
   /** Messages of one frame, in the order they were sent. `Entry.payload` and `data` may be retained. */
   onMessages(from: ReplicaId, envelopes: readonly Envelope[]): void;
   onBootstrap(message: BootstrapMessage): void;
+  /** A ping says that its sender has work. */
+  onPeerBusy?(): void;
   /**
    * Called at every handshake, on both sides: whether a replica with this id and data directory (null: no storage) may take
    * part. Null admits it (rules M4, M5).
@@ -65,8 +67,8 @@ export interface Transport {
   start(handlers: TransportHandlers): Promise<void>;
   /** One frame, one write. False when the peer is not connected or its queue is full: the messages are dropped. */
   send(to: ReplicaId, envelopes: readonly Envelope[]): boolean;
-  /** Makes sure that the peer receives something: for those that rely on the link while nothing is sent. */
-  ping(to: ReplicaId): void;
+  /** Makes sure that the peer receives something: for those that rely on the link while nothing is sent. `busy`: see `onPeerBusy`. */
+  ping(to: ReplicaId, busy?: boolean): void;
   /** Grows with everything that arrives from `peer`, pings too: while it does not, the peer is silent. */
   received(peer: ReplicaId): number;
   /** As `send`, for the one message that belongs to no group. */

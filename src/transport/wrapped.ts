@@ -22,8 +22,8 @@ export abstract class WrappedTransport implements Transport {
     return this.inner.send(to, envelopes);
   }
 
-  ping(to: ReplicaId): void {
-    this.inner.ping(to);
+  ping(to: ReplicaId, busy?: boolean): void {
+    this.inner.ping(to, busy);
   }
 
   received(peer: ReplicaId): number {

@@ -22,7 +22,7 @@ import {
   readVersionProbe,
 } from './gossip-decode.js';
 import { readAppendRequest, readLogMessage } from './log-decode.js';
-import { messageType } from './protobuf.js';
+import { messageType, type Messages } from './protobuf.js';
 import { GROUP_ID_BYTES_MAX } from './protocol.js';
 import { decodeRare } from './rare-messages.js';
 import { FieldReader, LENGTH_DELIMITED } from './varint.js';
@@ -34,6 +34,8 @@ export interface DecodedFrame {
   readonly envelopes: readonly WireEnvelope[];
   /** The ping's sequence, or null. */
   readonly ping: number | null;
+  /** Present where a ping says that its sender is busy. */
+  readonly busy?: true;
   /** How many bytes the peer received of what we sent, or null. */
   readonly pong: number | null;
   /** The last one, or null. */
@@ -55,7 +57,7 @@ const NO_ENVELOPES: readonly WireEnvelope[] = [];
 export function decodeFrame(body: Buffer, route: Route, ownsBody = false): DecodedFrame {
   const frame = new Frame(body, ownsBody, route);
   let envelopes: WireEnvelope[] | null = null;
-  let ping: number | null = null;
+  let ping: Messages['peer.Ping'] | null = null;
   let pong: number | null = null;
   let formation: WireFormation | null = null;
   const reader = new FieldReader(body);
@@ -72,12 +74,13 @@ export function decodeFrame(body: Buffer, route: Route, ownsBody = false): Decod
       envelopes.push(readEnvelope(frame, reader));
     } else {
       const bytes = reader.bytes();
-      if (field === 2) ping = decodeChecked(PingType, bytes).sequence;
+      if (field === 2) ping = decodeChecked(PingType, bytes);
       else if (field === 3) pong = decodeChecked(PongType, bytes).receivedBytes;
       else formation = readFormation(bytes);
     }
   }
-  return { envelopes: envelopes ?? NO_ENVELOPES, ping, pong, formation };
+  const decoded = { envelopes: envelopes ?? NO_ENVELOPES, ping: ping?.sequence ?? null, pong, formation };
+  return ping?.busy === true ? { ...decoded, busy: true } : decoded;
 }
 
 function readEnvelope(frame: Frame, reader: FieldReader): WireEnvelope {

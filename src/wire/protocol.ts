@@ -24,6 +24,8 @@ export const COMPRESSION_VERSION = 5;
 export const SEMISYNC_RELAY_VERSION = 6;
 /** The first version that knows keyspaces with `hashSeed`. */
 export const HASH_SEED_VERSION = 6;
+/** From here on a ping says whether its sender is busy, and idle replicas ping seldom. */
+export const BUSY_PING_VERSION = 6;
 
 /** The bytes "KVRM", read as a little-endian number. */
 export const HELLO_MAGIC = 0x4d52564b;

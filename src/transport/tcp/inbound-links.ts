@@ -200,6 +200,7 @@ export class InboundLinks {
     counters.receivedBytes += FRAME_HEADER_BYTES + body.length;
     const { handlers, identity } = this.context;
     if (frame.formation !== null) handlers.onBootstrap({ from: peer, to: identity.self, ...frame.formation });
+    if (frame.busy === true) handlers.onPeerBusy?.();
     if (frame.envelopes.length > 0) handlers.onMessages(peer, frame.envelopes);
   }
 

@@ -74,8 +74,8 @@ class TcpLinks implements TcpTransport {
     return this.outbound.get(to)?.send(envelopes) ?? false;
   }
 
-  ping(to: ReplicaId): void {
-    this.outbound.get(to)?.ping();
+  ping(to: ReplicaId, busy = false): void {
+    this.outbound.get(to)?.ping(busy);
   }
 
   received(peer: ReplicaId): number {

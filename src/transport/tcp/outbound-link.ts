@@ -132,9 +132,10 @@ export class OutboundLink {
   }
 
   /** Behind a full queue a ping says nothing. */
-  ping(): void {
+  ping(busy = false): void {
     const { connection } = this;
-    if (this.isUp && connection !== null && this.queuedBytes === 0) this.write(connection, [encodePing(++this.pings)]);
+    if (this.isUp && connection !== null && this.queuedBytes === 0)
+      this.write(connection, [encodePing(++this.pings, busy)]);
   }
 
   /**

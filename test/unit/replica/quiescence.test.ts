@@ -40,3 +40,27 @@ t.test('quiescent groups elect others in place of a lost leader', async (t) => {
   cluster.isolate(id, false);
   await quiescent(cluster);
 });
+
+t.test('idle replicas wake each other for a write, and replace a leader that was lost meanwhile', async (t) => {
+  const cluster = await LocalCluster.start(PARTITIONED);
+  t.teardown(() => cluster.close());
+  const idle = new Set<string>();
+  const woken = new Set<string>();
+  for (const { id, replica } of cluster.running) {
+    replica.onIdle((isIdle) => {
+      if (isIdle) idle.add(id);
+      else if (idle.delete(id)) woken.add(id);
+    });
+  }
+  const allIdle = (): Promise<true> => until('all are idle', () => idle.size === cluster.running.length || undefined);
+  await allIdle();
+  woken.clear();
+  t.match(await new Caller().put((await cluster.leader()).keyspace, 'k', 'v'), { ok: true });
+  await until('all were woken', () => woken.size === cluster.running.length || undefined);
+  await allIdle();
+  const { id } = await cluster.leader();
+  cluster.isolate(id);
+  const next = await cluster.leader(cluster.running.filter((node) => node.id !== id));
+  t.not(next.id, id);
+  t.match(await new Caller().read(next.keyspace, 'k'), { value: 'v' });
+});

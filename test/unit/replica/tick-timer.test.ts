@@ -17,7 +17,7 @@ function ticking() {
   const timer = new TickTimer({
     clock: { monotonicMs: () => state.nowMs, wallMs: () => 0 },
     scheduler: scheduler as Scheduler,
-    timing: { tickMs: 10, heartbeatMs: 50 },
+    timing: { tickMs: 10 },
     onTicks: (ticks, all) => ticked.push([ticks, all]),
   });
   const pass = (ms: number): readonly unknown[] => {
@@ -33,7 +33,7 @@ t.test('it fires once per tick, and less often at rest', (t) => {
   const { pass, state, timer } = ticking();
   t.equal(state.everyMs, 10);
   t.strictSame(pass(10), [[1, 1]]);
-  timer.rest();
+  timer.rest(5);
   t.equal(state.everyMs, 50);
   t.strictSame(pass(50), [[5, 5]]);
   timer.wake();
@@ -41,14 +41,14 @@ t.test('it fires once per tick, and less often at rest', (t) => {
   timer.stop();
   t.equal(state.everyMs, 0);
   timer.wake();
-  timer.rest();
+  timer.rest(5);
   t.equal(state.everyMs, 0, 'a stopped one stays so');
   t.end();
 });
 
 t.test('members that wake up count no time of before, and nothing of it is lost for the links', (t) => {
   const { pass, state, timer } = ticking();
-  timer.rest();
+  timer.rest(5);
   state.nowMs += 34;
   timer.wake();
   t.equal(timer.counter.onTime, true, 'a lease may begin');
@@ -59,7 +59,7 @@ t.test('members that wake up count no time of before, and nothing of it is lost 
 
 t.test('a pause of the process at rest is noticed by the turn that ends the rest', (t) => {
   const { pass, state, timer } = ticking();
-  timer.rest();
+  timer.rest(5);
   state.nowMs += 60;
   t.equal(timer.counter.late, false, 'the timer may fire a little late');
   state.nowMs += 200;

@@ -64,8 +64,8 @@ class ObservedLinks extends WrappedTransport {
     return this.inner.start(handlers);
   }
 
-  override ping(to: ReplicaId): void {
-    if (this.#host.isAlive) super.ping(to);
+  override ping(to: ReplicaId, busy?: boolean): void {
+    if (this.#host.isAlive) super.ping(to, busy);
   }
 
   override send(to: ReplicaId, envelopes: readonly Envelope[]): boolean {
