@@ -124,7 +124,7 @@ t.test('the same with followers in regions, whose relays lose, double and delay 
   const regions = { of: (id: string) => ('aeb'.includes(id) ? 'here' : 'there'), relays: () => true };
   for (let seed = FIRST_SEED; seed < FIRST_SEED + Math.ceil(SEEDS / 2); seed++) {
     const { error, run } = violation(seed, { focus: seed % 2 === 0 ? 'moves' : null, regions });
-    if (run === null) return void t.fail(`seed ${seed}: ${error instanceof Error ? error.stack : String(error)}`);
+    if (run === null) throw new Error(`seed ${seed}`, { cause: error });
     relayed += run.network.checker.relayed;
   }
   t.ok(relayed > SEEDS, `${relayed} requests were passed on`);

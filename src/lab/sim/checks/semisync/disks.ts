@@ -24,6 +24,8 @@ const WITH_DURABLE_BALLOT: readonly EngineMessage['type'][] = [
  */
 export class DiskChecks implements Observer {
   readonly #facts: Facts;
+  /** The last ballot that each disk had promised while its log was whole. */
+  readonly #promised = new Map<ReplicaId, number>();
 
   constructor(facts: Facts) {
     this.#facts = facts;
@@ -40,6 +42,7 @@ export class DiskChecks implements Observer {
         );
       }
       term = record.hardState.term;
+      if (record.hardState.vote !== null) this.#promised.set(process.id, term);
     }
   }
 
@@ -83,6 +86,8 @@ export class DiskChecks implements Observer {
       );
     }
     if (message.type !== 'promiseResponse' || isQuestion || !message.granted || !image.rebuilding) return;
+    // An answer waits for the disk. Its promise was durable before the replacement began, so it is late, as any message may be.
+    if (this.#promised.get(id) === message.term) return;
     throw new Violation(
       'promise-of-rebuilding',
       `${id} promises ballot ${message.term} to ${message.to} while its log is being replaced (rule Q5)`,

@@ -185,6 +185,16 @@ t.test('rule Q4: promises and acknowledgements are on disk before they are sent'
   violates(t, 'durable-ballot', () => stage.promised('n2', 129, 'n2'));
 });
 
+t.test('rule Q5: a promise from before the log was replaced may leave late, but no new one is made', async (t) => {
+  const stage = started();
+  const promise = { type: 'promiseResponse', to: 'n3', term: 130, ask: false, granted: true };
+  stage.promised('n2', 130, 'n3');
+  stage.promised('n2', 130, null);
+  t.doesNotThrow(() => stage.says('n2', promise));
+  stage.promised('n2', 194, null);
+  violates(t, 'promise-of-rebuilding', () => stage.says('n2', { ...promise, term: 194 }));
+});
+
 t.test('rule Q5: every entry that leaves a log is reported, and is in a file', async (t) => {
   const silent = started();
   silent.durable('n1', entry(2, 64));
