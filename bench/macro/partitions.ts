@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { spawnCluster, type SpawnedCluster } from '../../src/lab/report/cluster.js';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
-import type { Endpoint } from '../../src/lab/workload/settings.js';
+import type { WorkloadSettings } from '../../src/lab/workload/settings.js';
 import { resolveTarget } from '../../src/lab/workload/targets.js';
 import { argument, settingsOf, SHAPES } from './engine-load.js';
 import { print, type Row } from './output.js';
@@ -12,13 +12,13 @@ import { processorUs, residentMiB } from './processes.js';
 
 /**
  * What raft groups cost while nothing happens (not measured with `--groups 1`), and what partitions do for writes: three replicas in one process.
- * `node dist/bench/macro/partitions.js [--groups 512] [--rest 30] [--idle 20] [--rounds 3] [--seconds 2]`
+ * `node dist/bench/macro/partitions.js [--groups 512] [--rest 30] [--idle 20] [--rounds 7] [--seconds 2]`
  */
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const GROUPS = Number(argument('groups') ?? 512);
 const REST_MS = Number(argument('rest') ?? 30) * 1000;
 const IDLE_MS = Number(argument('idle') ?? 20) * 1000;
-const ROUNDS = Number(argument('rounds') ?? 3);
+const ROUNDS = Number(argument('rounds') ?? 7);
 const SECONDS = Number(argument('seconds') ?? 2);
 
 function start(folder: string, keyspaces: object): Promise<SpawnedCluster> {
@@ -41,37 +41,60 @@ async function idle(folder: string, partitions: number): Promise<{ processor: nu
 }
 
 /** `leaderOnly`: clients send each write to the replica that leads its partition, as those of Redis Cluster do. */
-const CASES = [
-  { name: '1 partition', keyspace: 'default', leaderOnly: true },
-  { name: '64 partitions', keyspace: 'many', leaderOnly: true },
-  { name: '1, any replica', keyspace: 'default', leaderOnly: false },
-  { name: '64, any replica', keyspace: 'many', leaderOnly: false },
+const ROUTES = [
+  { name: 'leaders', leaderOnly: true },
+  { name: 'any replica', leaderOnly: false },
 ] as const;
-const ALL_SHAPES = [...SHAPES, { name: '20,000 in flight', clients: 50, pipeline: 400 }] as const;
+const SATURATED = { name: '20,000 in flight', clients: 50, pipeline: 400 } as const;
+/** V8 compiles the code of the replicas meanwhile. */
+const WARM_UP_SECONDS = 10;
 
-/** Writes per second of each case, in turns on one cluster. */
+function median(all: readonly number[]): number {
+  return all.toSorted((a, b) => a - b)[all.length >> 1] ?? 0;
+}
+
+/** `pairs`: writes per second with one partition and with 64, of each round. */
+function rowOf(shape: string, route: string, pairs: readonly (readonly [number, number])[]): Row {
+  const ratios = pairs.map(([one, many]) => many / one);
+  return {
+    'writes/s': shape,
+    'clients at': route,
+    '1 partition': Math.round(median(pairs.map(([one]) => one))),
+    '64 partitions': Math.round(median(pairs.map(([, many]) => many))),
+    ratio: median(ratios).toFixed(2),
+    'of the rounds': `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`,
+  };
+}
+
+/** In turns. Each keyspace has a cluster of its own: in a shared log, the writes of one make the other write its checkpoints. */
 async function writes(folder: string): Promise<Row[]> {
-  const keyspaces = { default: { engine: 'raft' }, many: { engine: 'raft', partitions: 64 } };
-  await using cluster = await start(folder, keyspaces);
+  await using one = await start(folder, { default: { engine: 'raft' } });
+  await using many = await start(folder, { default: { engine: 'raft', partitions: 64 } });
   const generator = new LoadGenerator(1);
+  const rate = async ({ nodes }: SpawnedCluster, settings: WorkloadSettings, leaderOnly: boolean): Promise<number> => {
+    const { endpoints } = await resolveTarget({
+      nodes,
+      topology: null,
+      protocol: 'resp',
+      keyspace: 'default',
+      leaderOnly,
+    });
+    const { errors, operationsPerSecond } = await generator.run(settings, endpoints);
+    if (errors[0] !== undefined) process.stderr.write(`${errors[0].example}\n`);
+    return operationsPerSecond;
+  };
   const rows: Row[] = [];
-  const endpointsOf = async ({ keyspace, leaderOnly }: (typeof CASES)[number]): Promise<readonly Endpoint[]> =>
-    (await resolveTarget({ nodes: cluster.nodes, topology: null, protocol: 'resp', keyspace, leaderOnly })).endpoints;
-  // V8 compiles the code of the replicas meanwhile.
-  for (const each of CASES) await generator.run(settingsOf(each.keyspace, SHAPES[2], 0, 5), await endpointsOf(each));
-  for (const shape of ALL_SHAPES) {
-    const runs = new Map<string, number[]>(CASES.map(({ name }) => [name, []]));
-    for (let round = 0; round < ROUNDS; round++) {
-      for (const each of CASES) {
-        const { keyspace, name } = each;
-        const endpoints = await endpointsOf(each);
-        const { errors, operationsPerSecond } = await generator.run(settingsOf(keyspace, shape, 0, SECONDS), endpoints);
-        if (errors[0] !== undefined) process.stderr.write(`${name}: ${errors[0].example}\n`);
-        runs.get(name)?.push(operationsPerSecond);
-      }
+  for (const { leaderOnly, name } of ROUTES) {
+    for (const cluster of [one, many])
+      await rate(cluster, settingsOf('default', SHAPES[2], 0, WARM_UP_SECONDS), leaderOnly);
+    for (const shape of [...SHAPES, SATURATED]) {
+      // There, several checkpoints of every group are to fall into each run.
+      const settings = settingsOf('default', shape, 0, shape === SATURATED ? 4 * SECONDS : SECONDS);
+      const pairs: (readonly [number, number])[] = [];
+      while (pairs.length < ROUNDS)
+        pairs.push([await rate(one, settings, leaderOnly), await rate(many, settings, leaderOnly)]);
+      rows.push(rowOf(shape.name, name, pairs));
     }
-    const median = (all: readonly number[]): number => Math.round(all.toSorted((a, b) => a - b)[ROUNDS >> 1] ?? 0);
-    rows.push({ 'writes/s': shape.name, ...Object.fromEntries([...runs].map(([name, all]) => [name, median(all)])) });
   }
   await generator.close();
   return rows;

@@ -32,6 +32,8 @@ export interface GroupMember {
   readonly caughtUp: boolean;
   /** Nothing changes here before the next event: one tick now and then is enough, for what depends on other groups. Absent: never. */
   readonly quiescent?: boolean;
+  /** Of a quiescent member: it has keys that expire. */
+  readonly waitsForTime?: boolean;
   onMessage(message: EngineMessage): void;
   onPeerUp(peer: ReplicaId): void;
   onPeerDown(peer: ReplicaId): void;

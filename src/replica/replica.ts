@@ -266,7 +266,7 @@ export class Replica {
     this.gate.onTick(nowMs);
     this.disk.check(nowMs);
     // Behind a shut gate only the clients' deadlines pass.
-    this.#turns.tick(this.gate.open ? ticks : 0, nowMs);
+    this.#turns.tick(this.gate.open ? ticks : 0, nowMs, this.#rest.isIdle);
     const isWaiting = !this.gate.open || (this.#forwarding?.forwarder.pending ?? 0) > 0;
     this.#rest.tick(all, suspended, isWaiting || !this.#turns.areResting);
     this.system?.tick();

@@ -24,6 +24,11 @@ export class Rest {
     this.#members = members;
   }
 
+  /** As of the last tick. */
+  get isIdle(): boolean {
+    return this.#isIdle;
+  }
+
   /** The replica has groups of these keyspaces. */
   watchLinks(keyspaces: readonly KeyspaceConfig[]): void {
     const { hasSystemGroup = false, quiesces = true, topology, transport } = this.#options;

@@ -14,6 +14,8 @@ const ROUNDS_PER_TURN = 4;
 
 /** How often quiescent members get a tick all the same. */
 const QUIESCENT_TICK_MS = 1000;
+/** The same while the cluster is idle, unless one of them waits for a time. */
+const IDLE_TICK_MS = 30_000;
 /** The same when others have written so much: their members have to write a checkpoint, so that the log can be cut. */
 const QUIESCENT_TICK_BYTES = 8 * 1024 * 1024;
 
@@ -64,6 +66,8 @@ export class Turns {
   #allTickedMs = 0;
   /** How large the log was then, or has been since. */
   #allTickedBytes = 0;
+  /** A member has waited for a time since then. */
+  #waitsForTime = false;
   /** How many slots are resting. */
   #restingCount = 0;
   #resting = false;
@@ -136,14 +140,16 @@ export class Turns {
     return this.#resting;
   }
 
-  /** `ticks` passed: see GroupMember. In the order of the members. */
-  tick(ticks: number, nowMs: number): void {
+  /** `ticks` passed: see GroupMember. In the order of the members. `isIdle`: see LinkWatch. */
+  tick(ticks: number, nowMs: number, isIdle = false): void {
     const { bytes } = this.#options.log;
     this.#allTickedBytes = Math.min(this.#allTickedBytes, bytes);
-    const all = nowMs - this.#allTickedMs >= QUIESCENT_TICK_MS || bytes - this.#allTickedBytes >= QUIESCENT_TICK_BYTES;
+    const pauseMs = isIdle && !this.#waitsForTime ? IDLE_TICK_MS : QUIESCENT_TICK_MS;
+    const all = nowMs - this.#allTickedMs >= pauseMs || bytes - this.#allTickedBytes >= QUIESCENT_TICK_BYTES;
     if (all) {
       this.#allTickedMs = nowMs;
       this.#allTickedBytes = bytes;
+      this.#waitsForTime = false;
     }
     if (this.#restingCount === this.#slots.length && !all) {
       this.#resting = true;
@@ -154,6 +160,7 @@ export class Turns {
       const member: GroupMember = this.#memberOf(slot);
       member.tick(ticks, nowMs);
       this.#setResting(slot, !slot.woken && member.quiescent === true);
+      if (slot.resting) this.#waitsForTime ||= member.waitsForTime === true;
     }
     this.#resting = this.#restingCount === this.#slots.length;
   }

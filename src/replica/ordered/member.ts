@@ -212,6 +212,10 @@ export abstract class OrderedMember<
     return this.writes.pendingBatches === 0 && this.reads.pendingBatches === 0 && this.sessions.waiting === 0;
   }
 
+  get waitsForTime(): boolean {
+    return this.time.hasExpiries;
+  }
+
   step(event: Event | OrderedEvent): void {
     const { core } = this;
     if (this.closed || core === null) return;

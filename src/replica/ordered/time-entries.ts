@@ -49,6 +49,12 @@ export class TimeEntries {
     return this.#options.state.kv.timeMs > 0 || this.#toldMs > 0;
   }
 
+  /** Keys will expire, or have and are not removed yet. */
+  get hasExpiries(): boolean {
+    const { kv } = this.#options.state;
+    return this.isUsed && (kv.nextExpiryMs !== null || kv.hasExpired);
+  }
+
   /** In milliseconds since 1970, as the leader would tell it. */
   nowMs(): number {
     return this.#time.nowMs();
@@ -125,10 +131,9 @@ export class TimeEntries {
 
   /** Expired keys are removed also when no client asks for them, with each entry some; and the members of the group compare their clocks. */
   tick(atMs: number): void {
-    if (!this.isUsed) return;
+    if (!this.hasExpiries) return;
     const { agreed, state } = this.#options;
     const { hasExpired, nextExpiryMs, timeMs } = state.kv;
-    if (nextExpiryMs === null && !hasExpired) return;
     agreed.check();
     this.#askAsLeader(atMs);
     for (const to of this.#others) if (agreed.isDue(to)) this.#report(to, false);

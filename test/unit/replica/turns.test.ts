@@ -38,6 +38,7 @@ function noted(names: readonly string[]) {
   });
   const onDrain = new Map<string, () => void>();
   const quiescent = new Set<string>();
+  const expiring = new Set<string>();
   const wake = new Map<string, () => void>();
   for (const name of names) {
     const group = groupId(name, 0);
@@ -52,6 +53,9 @@ function noted(names: readonly string[]) {
       drain,
       apply: () => calls.push(`apply ${name}`),
       tick: () => calls.push(`tick ${name}`),
+      get waitsForTime() {
+        return expiring.has(name);
+      },
       get quiescent() {
         return quiescent.has(name);
       },
@@ -61,12 +65,12 @@ function noted(names: readonly string[]) {
     next.shift()?.();
     return calls.splice(0);
   };
-  const tick = (nowMs: number): readonly string[] => {
-    turns.tick(1, nowMs);
+  const tick = (nowMs: number, isIdle = false): readonly string[] => {
+    turns.tick(1, nowMs, isIdle);
     if (turns.areResting) calls.push('rests');
     return calls.splice(0);
   };
-  return { run, tick, turns, onDrain, quiescent, wake: (name: string) => wake.get(name)?.() };
+  return { run, tick, turns, onDrain, quiescent, expiring, wake: (name: string) => wake.get(name)?.() };
 }
 
 t.test('a turn touches the members that asked for it, in the order of all members', (t) => {
@@ -134,5 +138,20 @@ t.test('members are not resting when one asks for a turn after the tick', (t) =>
   t.strictSame(tick(10_000), ['tick a', 'tick b', 'rests']);
   wake('b');
   t.notOk(turns.areResting);
+  t.end();
+});
+
+t.test('in an idle cluster quiescent members get a tick once a second only while keys are to expire', (t) => {
+  const { expiring, quiescent, tick } = noted(['a', 'b']);
+  const all = ['tick a', 'tick b', 'rests'];
+  quiescent.add('a').add('b');
+  expiring.add('b');
+  t.strictSame(tick(100_000), all);
+  t.strictSame(tick(101_000, true), all);
+  expiring.clear();
+  t.strictSame(tick(102_000, true), all);
+  t.strictSame(tick(103_000, true), ['rests']);
+  t.strictSame(tick(132_000, true), all);
+  t.strictSame(tick(133_000), all, 'it is not idle any more');
   t.end();
 });
