@@ -11,7 +11,7 @@ import { print, type Row } from './output.js';
 import { processorUs, residentMiB } from './processes.js';
 
 /**
- * What raft groups cost while nothing happens (not measured with `--groups 1`), and what partitions do for writes: three replicas in one process.
+ * What raft groups cost while nothing happens (not measured with `--groups 1`), and what partitions do for writes (not with `--rounds 0`): three replicas in one process.
  * `node dist/bench/macro/partitions.js [--groups 512] [--rest 30] [--idle 20] [--rounds 7] [--seconds 2]`
  */
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
@@ -117,7 +117,7 @@ mkdirSync(join(ROOT, '.out'), { recursive: true });
 const folder = mkdtempSync(join(ROOT, '.out/partitions-'));
 try {
   if (GROUPS > 1) print(await groups(folder), { what: 'groups' });
-  print(await writes(folder), { what: 'writes' });
+  if (ROUNDS > 0) print(await writes(folder), { what: 'writes' });
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }

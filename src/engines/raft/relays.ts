@@ -22,9 +22,10 @@ export function replicateByRelays(state: RaftState): void {
 }
 
 /** Relay: passes on a request of the leader. */
-export function passOn(state: RaftState, { relayTo, ...request }: AppendRequest): void {
+export function passOn(state: RaftState, message: AppendRequest): void {
   const { leader, self } = state;
-  if (relayTo === undefined || leader !== request.from) return;
+  if (message.relayTo === undefined || leader !== message.from) return;
+  const { relayTo, ...request } = message;
   for (const to of relayTo) {
     if (to === self || to === leader || !isListed(membershipOf(state), to)) continue;
     send(state, { ...request, from: self, to, leader });
