@@ -33,7 +33,7 @@ export class Patience {
     this.#sinceTick = tick;
   }
 
-  /** The leader is gone: that its term was short does not come from timeouts. */
+  /** The leader is gone, or the group is quiescent: that few ticks have passed in its term does not come from timeouts. */
   excuseTerm(tick: number): void {
     this.#sinceTick = Math.min(this.#sinceTick, tick - this.#lastingTicks * factorOf(this.#shortTerms));
   }

@@ -103,6 +103,12 @@ export function isAgreed(state: RaftState): boolean {
   return offersQuiescence(state);
 }
 
+/** No tick counts from now on: without the excuse, a term that lasts for weeks would be taken for a short one (../log/patience.ts). */
+export function becomeQuiescent({ patience, quiescence, tick }: RaftState): void {
+  quiescence.active = true;
+  patience.excuseTerm(tick);
+}
+
 /** Leader: a follower agrees, or does not. */
 export function noteAnswer(state: RaftState, progress: Progress, message: HeartbeatResponse): void {
   const agrees = message.quiesce === true;
@@ -113,6 +119,7 @@ export function noteAnswer(state: RaftState, progress: Progress, message: Heartb
 /** Follower: true when it agrees. A heartbeat without an offer ends what an earlier one began. */
 export function onQuiescenceOffer(state: RaftState, message: Heartbeat): boolean {
   const agrees = message.quiesce === true && state.options.quiesces === true;
-  state.quiescence.active = agrees && message.commit === state.log.lastIndex && isSettled(state);
+  if (agrees && message.commit === state.log.lastIndex && isSettled(state)) becomeQuiescent(state);
+  else state.quiescence.active = false;
   return state.quiescence.active;
 }

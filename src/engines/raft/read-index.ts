@@ -3,7 +3,7 @@ import type { LogIndex, ReplicaId } from '../../base/brand.js';
 import type { ReadOutcome } from './events.js';
 import { heldTo } from './floor.js';
 import type { HeartbeatResponse, ReadIndexRequest, ReadIndexResponse } from './messages.js';
-import { isAgreed, noteAnswer, offersQuiescence } from './quiescence.js';
+import { becomeQuiescent, isAgreed, noteAnswer, offersQuiescence } from './quiescence.js';
 import { reachedByMajority } from './quorum.js';
 import { send } from './send.js';
 import { membershipOf, termStartCommitted, type PendingRead, type RaftState } from './state.js';
@@ -110,7 +110,7 @@ export function onHeartbeatResponse(state: RaftState, message: HeartbeatResponse
 /** No tick counts from now on, and leases are measured in ticks. */
 function quiesceIfAgreed(state: RaftState): void {
   if (!isAgreed(state)) return;
-  state.quiescence.active = true;
+  becomeQuiescent(state);
   voidLease(state);
 }
 

@@ -93,7 +93,7 @@ export abstract class OrderedMember<
       term: () => this.snapshotTerm(),
       termOf: (index) => this.core?.termOf(index) ?? null,
       inForceAt: (index) => this.inForceAt(index),
-      ...(this.readyToInstall === undefined ? {} : { readyToInstall: (piece) => this.#ready(piece) }),
+      ...(this.readyToInstall !== undefined && { readyToInstall: this.readyToInstall.bind(this) }),
       onCheckpointed: (index) => this.onCheckpointed(index),
       onInstalled: (mark, piece) => this.#onInstalled(mark, piece),
     });
@@ -140,10 +140,6 @@ export abstract class OrderedMember<
   protected abstract failAll(unknown: KvorumError, certain: KvorumError): void;
   /** A complete snapshot is installed when this resolves. Absent: at once. */
   protected readyToInstall?(piece: SnapshotPiece): Promise<void>;
-
-  #ready(piece: SnapshotPiece): Promise<void> {
-    return this.readyToInstall?.(piece) ?? Promise.resolve();
-  }
 
   /** Before anything of `effects` is persisted. */
   protected beforePersist(_effects: Effects): void {}

@@ -173,9 +173,9 @@ export const READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/engines/raft/read-index.js',
-        find: `    state.quiescence.active = true;
+        find: `    becomeQuiescent(state);
     voidLease(state);`,
-        replace: '    state.quiescence.active = true;',
+        replace: '    becomeQuiescent(state);',
       },
     ],
   },

@@ -286,3 +286,17 @@ t.test('a restarted member that has everything, and gets no append, learns that 
   t.equal(solo.raft.groupCommitIndex, 1);
   t.end();
 });
+
+t.test('terms that became quiescent are not short, although few ticks counted in them: timeouts do not grow', (t) => {
+  const solo = quiescentFollower();
+  for (let term = solo.raft.term + 1; term < 10; term++) {
+    solo.receive('b', term, 'heartbeat', { commit: solo.raft.lastIndex, readRound: 1, quiesce: false });
+    solo.persist();
+    heartbeat(solo, 2, true);
+    t.equal(solo.raft.quiescent, true);
+  }
+  solo.raft.step({ type: 'silent', peer: B, ticks: 20 });
+  solo.tick();
+  t.equal(solo.raft.role, 'pre-candidate');
+  t.end();
+});
