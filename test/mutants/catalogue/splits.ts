@@ -23,8 +23,8 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replica/system/halves.js',
-        find: 'partitionOf(key, partitions) - first',
-        replace: '1 - (partitionOf(key, partitions) - first)',
+        find: 'partitionOf(key, partitions, hashSeed) - first',
+        replace: '1 - (partitionOf(key, partitions, hashSeed) - first)',
       },
     ],
   },
