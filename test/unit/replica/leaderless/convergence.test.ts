@@ -30,9 +30,7 @@ for (const engine of ['lww', 'causal'] as const) {
       await cluster.stopReplica('n3');
       await put(cluster.node('n1').keyspace, 'a', '1');
       await put(cluster.node('n2').keyspace, 'b', '2');
-      await until('n1 and n2 agree', () =>
-        cluster.node('n2').member.kv.digest() === cluster.node('n1').member.kv.digest() ? true : undefined,
-      );
+      await cluster.converged();
       // The one that wrote is gone: the other one has its log too (rule G3).
       await cluster.stopReplica('n1');
       const n3 = await cluster.startReplica('n3');
@@ -83,4 +81,29 @@ t.test('deleting what is not there writes nothing (decided by what is here)', as
   t.match(outcome.result?.operations, [{ status: 'absent' }]);
   t.equal(outcome.dot, null);
   t.equal(n1.member.kv.vector.size, 0);
+});
+
+t.test('a member stops after its gossip with one of two others: they hold the same items (rule G6)', async (t) => {
+  const cluster = await LeaderlessCluster.start({ dir: t.testdir({}) });
+  t.teardown(() => cluster.close());
+  const [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')];
+  const collected = () => [n1, n2].map(({ member }) => member.kv.collectedTo);
+  cluster.network.cut(n1.id, n3.id);
+  await put(n2.keyspace, 'a', '1');
+  await until('that n2 has all watermarks', () => (n2.member.core.closedTo === 1 ? true : undefined));
+  // Three rounds reach both other members.
+  const rounds = () => n2.member.status().counters.rounds;
+  const before = rounds();
+  await until('that n3 has the watermark of n2', () => (rounds() > before + 3 ? true : undefined));
+  cluster.network.cut(n2.id, n3.id);
+  cluster.network.heal(n1.id, n3.id);
+  await until('that n1 collects', () => (collected()[0] === 1 ? true : undefined));
+  await cluster.stopReplica('n3');
+  await cluster.converged();
+  t.same(collected(), [1, 0], 'n2 does not know that n3 has the watermark of n1');
+
+  cluster.network.heal(n2.id, n3.id);
+  await cluster.startReplica('n3');
+  await cluster.converged();
+  t.same(collected(), [1, 1]);
 });
