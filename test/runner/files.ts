@@ -4,10 +4,14 @@ import { fileURLToPath } from 'node:url';
 /** The compiled tests. */
 export const TESTS = fileURLToPath(new URL('..', import.meta.url));
 
+const UNITS = readdirSync(`${TESTS}unit`).map((name) => `unit/${name}`);
+/** src/host puts replicas together, so its tests start whole clusters. */
+const HOST = 'unit/host';
+
 /** `npm test` runs the tests of single parts, `npm run test:system` those of whole clusters, and those that try thousands of cases. */
 export const KINDS = {
-  parts: ['unit', 'contract', 'scenarios', 'runner', 'lint.test.js', 'tidy.test.js'],
-  system: ['cli', 'cluster', 'compat', 'conformance', 'installation', 'mutants', 'recovery', 'sim'],
+  parts: [...UNITS.filter((name) => name !== HOST), 'contract', 'scenarios', 'runner', 'lint.test.js', 'tidy.test.js'],
+  system: [HOST, 'cli', 'cluster', 'compat', 'conformance', 'installation', 'mutants', 'recovery', 'sim'],
 } as const;
 
 export type Kind = keyof typeof KINDS;
@@ -69,7 +73,7 @@ export function filesTogether(directory: string): readonly string[] {
 
 /** What processes run, in the order in which they begin: test files, and directories whose files run together. */
 export function processesOf(kind: Kind): readonly string[] {
-  const directories = kind === 'parts' ? readdirSync(`${TESTS}unit`).map((name) => `unit/${name}`) : ['sim'];
+  const directories = KINDS[kind].filter((name) => name === 'sim' || UNITS.includes(name));
   const together = new Set(directories.flatMap(filesTogether));
   const alone = KINDS[kind].flatMap(testFiles).filter((file) => !together.has(file));
   const rank = (name: string): number => (LONGEST.includes(name) ? LONGEST.indexOf(name) : LONGEST.length);
