@@ -3,7 +3,7 @@ import type { Quota } from '../access/quota.js';
 import type { GroupId, LogIndex, ReplicaId, Revision, Term } from '../base/brand.js';
 import type { Dot } from '../base/dot.js';
 import type { KvorumError } from '../base/errors/error.js';
-import type { EngineName } from '../config/topology.js';
+import type { EngineName, KeyspaceConfig } from '../config/topology.js';
 import type { EngineStatus } from '../engines/engine.js';
 import type { MemberInfo, MembershipPair, PlacedMembership } from '../engines/raft/membership.js';
 import type { Overwritten } from '../kv/dotted/types.js';
@@ -278,6 +278,8 @@ export interface Router {
    */
   readonly keyspaces: readonly Keyspace[];
   keyspace(name: string): Keyspace | undefined;
+  /** As the topology has it, or as it was created. */
+  configOf(name: string): KeyspaceConfig | undefined;
   /** By their numbers in the Redis protocol, with gaps. Absent: the default keyspace, then the others. */
   readonly databases?: readonly (Keyspace | undefined)[];
   /** Absent: the keyspaces are those of the topology. */

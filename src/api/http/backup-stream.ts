@@ -49,7 +49,8 @@ async function sendAll(response: ServerResponse, frames: Iterable<Buffer>, isOve
 function headOf(router: Router, group: Keyspace, copy: StateCopy, earlier: EarlierEnd | null): PartHead {
   const { history, keys, revision } = copy;
   const whole = router.keyspaces.find((each) => each.partitions?.groups.includes(group) === true) ?? group;
-  const { groups, hashSeed } = whole.partitions ?? { groups: [group] };
+  const groups = whole.partitions?.groups ?? [group];
+  const hashSeed = router.configOf(whole.name)?.hashSeed; // Also with one partition, which may be split later.
   return {
     keyspace: whole.name,
     engine: group.engine,

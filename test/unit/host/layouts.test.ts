@@ -1,7 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { Cluster, Redis } from 'ioredis';
 import t from 'tap';
+import { FRAME, FrameDecoder } from '../../../src/backup/frames.js';
 import { partitionOf } from '../../../src/base/hash-slot.js';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
 import { loadTopology } from '../../../src/config/load.js';
@@ -94,3 +96,13 @@ t.test(
     for (const node of again.nodes) t.same(await valuesAt(clientOf(node)), KEYS);
   },
 );
+
+t.test('a keyspace with one partition shows its seed, and has it in a backup', async (t) => {
+  const topologyOf = await topologies(t.testdir(), 1);
+  await using cluster = await createCluster({ topology: topologyOf({ hashSeed: 7 }) });
+  const client = clientOf(cluster.nodes[0]);
+  t.match(await client.placement('default'), [{ hash_seed: 7 }]);
+  const frames = [...new FrameDecoder().read(await buffer(await client.openBackup('default')))];
+  const head = frames.find(({ kind }) => kind === FRAME.part);
+  t.match(JSON.parse(String(head?.body)), { partitions: 1, hash_seed: 7 });
+});

@@ -16,7 +16,7 @@ function placementOf(router: Router, keyspace: Keyspace): Record<string, unknown
     keyspace: keyspace.name,
     engine: keyspace.engine,
     placed: keyspace.partitions?.arePlaced === true,
-    hash_seed: keyspace.partitions?.hashSeed ?? null,
+    hash_seed: router.configOf(keyspace.name)?.hashSeed ?? null,
     load: Object.fromEntries(router.replicas.map(({ id }) => [id, load.get(id) ?? 0])),
     partitions,
   };
