@@ -7,9 +7,8 @@ import type { DottedState } from './state.js';
  * A hash over everything that decides about later results. Equal at equal vectors and collectedTo, whatever the order of
  * batches and checkpoints: what members collect by their own clocks, values that expire up to collectedTo, is left out.
  */
-export function digestOf(state: DottedState, vector: Vector, counter: number): string {
+export function digestOf(state: DottedState, vector: Vector, counter: number, collectedTo: number): string {
   const hasher = new Hasher();
-  const { collectedTo } = state;
   for (const [origin, seq] of [...vector].sort(([a], [b]) => (a < b ? -1 : 1))) {
     hasher.text(origin);
     hasher.number(seq);

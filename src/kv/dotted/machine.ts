@@ -314,8 +314,9 @@ export class DottedKv implements DottedStateMachine {
     this.#state.abandonFreeze();
   }
 
-  digest(): string {
-    return digestOf(this.#state, this.#vector, this.#counter);
+  digest(collectedTo = this.collectedTo): string {
+    assert(collectedTo >= this.collectedTo, 'a digest cannot cover tombstones that were collected');
+    return digestOf(this.#state, this.#vector, this.#counter, collectedTo);
   }
 }
 

@@ -99,8 +99,11 @@ export interface DottedStateMachine {
   freeze(): FrozenState;
   thaw(): void;
   abandonFreeze(): void;
-  /** Over everything that decides about later results; equal at equal vectors and collectedTo. Reads everything. */
-  digest(): string;
+  /**
+   * Over everything that decides about later results; equal at equal vectors and collectedTo. Reads everything. `collectedTo`: as if
+   * tombstones were collected up to there, to compare with a member that has collected more.
+   */
+  digest(collectedTo?: number): string;
 }
 
 export interface DottedReader extends KvReader {
