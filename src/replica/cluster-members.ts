@@ -1,20 +1,30 @@
-import { parseGroupId, type GroupId, type ReplicaId } from '../base/brand.js';
+import { parseGroupId, type ReplicaId } from '../base/brand.js';
 import type { Topology } from '../config/topology.js';
 import type { Membership } from '../engines/raft/membership.js';
-import type { AnyMember } from './group-member.js';
+import type { MemberMap } from './member-map.js';
 import type { RaftMember } from './raft/member.js';
 import type { MembershipStatus } from './raft/membership-effect.js';
 import type { SemisyncMember } from './semisync/member.js';
 import { semisyncEverywhere } from './system/semisync-members.js';
 
+type VotingMember = RaftMember | SemisyncMember;
+
+interface Groups {
+  /** Of the map in which they were found. */
+  readonly version: number;
+  readonly voting: readonly VotingMember[];
+  readonly counting: readonly VotingMember[];
+}
+
 /** Who belongs to the cluster, as its voting groups have agreed. */
 export class ClusterMembers {
-  readonly #members: ReadonlyMap<GroupId, AnyMember>;
+  readonly #members: MemberMap;
   readonly #topology: Topology;
   /** Raft keyspaces of the topology that all replicas hold. */
   readonly #everywhere: ReadonlySet<string>;
+  #found: Groups | null = null;
 
-  constructor(members: ReadonlyMap<GroupId, AnyMember>, topology: Topology) {
+  constructor(members: MemberMap, topology: Topology) {
     this.#members = members;
     this.#topology = topology;
     const everywhere = topology.keyspaces.filter(
@@ -27,33 +37,34 @@ export class ClusterMembers {
    * The groups that decide it: those of the topology that all replicas hold and raft replicates, or else the system group. Leader-follower
    * groups follow them (system/semisync-members.ts); they decide only where no group is replicated by raft.
    */
-  get voting(): readonly (RaftMember | SemisyncMember)[] {
-    return this.#voting(Number.POSITIVE_INFINITY);
-  }
-
-  /** Asked for several times a second, also of a replica with hundreds of idle groups. */
-  get #first(): RaftMember | SemisyncMember | undefined {
-    return this.#voting(1)[0];
-  }
-
-  #voting(limit: number): readonly (RaftMember | SemisyncMember)[] {
-    const ofTopology: RaftMember[] = [];
-    let first: RaftMember | undefined;
-    for (const member of this.#members.values()) {
-      if (member.engine !== 'raft') continue;
-      first ??= member;
-      if (this.#everywhere.size === 0 || ofTopology.length === limit) break;
-      // Whatever their groups are called since a split.
-      if (this.#everywhere.has(parseGroupId(member.group).keyspace)) ofTopology.push(member);
-    }
-    if (ofTopology.length > 0) return ofTopology;
-    return first === undefined ? semisyncEverywhere(this.#members) : [first];
+  get voting(): readonly VotingMember[] {
+    return this.#groups.voting;
   }
 
   /** A replica that was removed is connected until it has left these, too: its copy counts there. */
-  get counting(): readonly (RaftMember | SemisyncMember)[] {
-    const { voting } = this;
-    return [...voting, ...semisyncEverywhere(this.#members).filter((member) => !voting.includes(member))];
+  get counting(): readonly VotingMember[] {
+    return this.#groups.counting;
+  }
+
+  get #first(): VotingMember | undefined {
+    return this.#groups.voting[0];
+  }
+
+  /** Kept, as every request to a leaderless group asks for them, and a replica may have hundreds of groups. */
+  get #groups(): Groups {
+    const { version } = this.#members;
+    if (this.#found?.version === version) return this.#found;
+    const voting = this.#findVoting();
+    const following = semisyncEverywhere(this.#members).filter((member) => !voting.includes(member));
+    return (this.#found = { version, voting, counting: [...voting, ...following] });
+  }
+
+  #findVoting(): readonly VotingMember[] {
+    const raft = [...this.#members.values()].filter((member) => member.engine === 'raft');
+    // Whatever their groups are called since a split.
+    const ofTopology = raft.filter(({ group }) => this.#everywhere.has(parseGroupId(group).keyspace));
+    if (ofTopology.length > 0) return ofTopology;
+    return raft.length > 0 ? raft.slice(0, 1) : semisyncEverywhere(this.#members);
   }
 
   /** The members of groups without votes; all replicas of the topology while nothing is agreed upon, and where no group votes. */

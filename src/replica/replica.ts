@@ -14,6 +14,7 @@ import { groupsOfTopology, membershipsOf } from './groups.js';
 import { isLeaderless, type AnyMember } from './group-member.js';
 import type { LeaderlessMember } from './leaderless/member.js';
 import { MemberFactory } from './member-factory.js';
+import { MemberMap } from './member-map.js';
 import type { RaftMember } from './raft/member.js';
 import type { SemisyncMember } from './semisync/member.js';
 import { Outbox } from './outbox.js';
@@ -75,7 +76,7 @@ export class Replica {
     });
     this.#startedMs = this.#clock.monotonicMs();
     this.#timer = this.#createTimer(options);
-    const members = (this.members = new Map<GroupId, AnyMember>());
+    const members = (this.members = new MemberMap());
     this.#rest = new Rest(options, this.#timer, members);
     this.cluster = new ClusterMembers(members, options.topology);
     const { logger, self, storage, topology, transport } = options;

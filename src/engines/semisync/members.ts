@@ -45,8 +45,8 @@ export function slotOf({ slots }: Members, id: ReplicaId): number {
   return slots.lastIndexOf(id);
 }
 
-export function isMember(members: Members, id: ReplicaId): boolean {
-  return idsOf(members).includes(id);
+export function isMember({ left, slots }: Members, id: ReplicaId): boolean {
+  return slots.some((each, slot) => each === id && !left.includes(slot));
 }
 
 /** Null: all slots are used up. */

@@ -1,6 +1,6 @@
 import type { ReplicaId } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
-import type { MembershipPair } from '../../engines/raft/membership.js';
+import type { Membership, MembershipPair } from '../../engines/raft/membership.js';
 import { needsTime } from '../../kv/index.js';
 import { copyOfValue } from '../../kv/byte-writer.js';
 import type { Command, KvReader, ValueRef } from '../../kv/types.js';
@@ -48,6 +48,9 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   readonly leaderless = null;
   readonly #options: OrderedKeyspaceOptions;
   readonly #member: KeyspaceMember;
+  /** Kept, as every request to a keyspace with a write quorum asks for the leader. */
+  #described: { readonly leader: NonNullable<ReturnType<Keyspace['leader']>>; readonly membership: Membership } | null =
+    null;
 
   protected constructor(options: OrderedKeyspaceOptions, member: KeyspaceMember) {
     super(options);
@@ -147,12 +150,17 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
 
   leader(): ReturnType<Keyspace['leader']> {
     const id = this.leaderId;
-    return id === null ? null : { id, http: this.#httpOf(id), isSelf: id === this.#options.self };
+    if (id === null) return null;
+    const { membership } = this.memberships().latest;
+    if (this.#described?.leader.id !== id || this.#described.membership !== membership) {
+      const leader = { id, http: this.#httpOf(id, membership), isSelf: id === this.#options.self };
+      this.#described = { leader, membership };
+    }
+    return this.#described.leader;
   }
 
   /** What a member was added with is newer than the topology, which may not even list it. */
-  #httpOf(id: ReplicaId): string | null {
-    const { members } = this.memberships().latest.membership;
+  #httpOf(id: ReplicaId, { members }: Membership): string | null {
     const added = members.find((member) => member.id === id)?.http ?? null;
     if (added !== null) return httpUrlLike(this.#options.replicas, added);
     return this.#options.replicas.find((replica) => replica.id === id)?.http ?? null;
