@@ -1,5 +1,5 @@
 import { assert, unreachable } from '../../base/assert.js';
-import { indexAfter, type LogIndex } from '../../base/brand.js';
+import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../base/brand.js';
 import { onLinkLost } from '../log/lost-leader.js';
 import { ownerOf } from './ballot.js';
 import { onBallotPersisted, promote } from './candidacy.js';
@@ -8,7 +8,7 @@ import { advanceCommit, followersWith, requiredAcks } from './commit.js';
 import type { HardState, SemisyncEffects, SemisyncEvent, SemisyncOptions, SemisyncPersist } from './events.js';
 import { onAppliedFreshness, voidFreshness } from './freshness.js';
 import { availableFollowers, followerCount, followersIn } from './in-force.js';
-import { checkAlways, checkInvariants, createInvariantMemory } from './invariants.js';
+import { checkAlways, checkInvariants, createInvariantMemory, type InvariantMemory } from './invariants.js';
 import { idsBefore, isMember } from './members.js';
 import type { PlacedQuorum, SemisyncEntry } from './messages.js';
 import { openingOf } from './opening.js';
@@ -28,70 +28,117 @@ export type { Semisync } from './semisync.js';
 
 /** A member of a leader-follower group, as the storage recovered it. `rules`: see QuorumRules. */
 export function createSemisync(options: SemisyncOptions, rules: QuorumRules = QUORUM_RULES): Semisync {
-  const state = createState(options, rules);
-  const memory = createInvariantMemory(state);
+  return new SemisyncCore(createState(options, rules));
+}
+
+/** A class, as V8 looks up the properties of an object literal with getters in a hash table, and these are read for every request. */
+class SemisyncCore implements Semisync {
+  readonly #state: SemisyncState;
+  readonly #memory: InvariantMemory;
   /** The invariants held, and nothing has happened since: only events and drains change the state. */
-  let isChecked = false;
-  return {
-    step: (event) => {
-      isChecked = false;
-      step(state, event);
-    },
-    drain: () => {
-      isChecked = false;
-      const effects = drain(state);
-      checkAlways(state, memory);
-      return effects;
-    },
-    checkInvariants: () => {
-      if (!isChecked) checkInvariants(state, memory);
-      isChecked = true;
-    },
-    status: () => statusOf(state),
-    termOf: (index) => state.log.termOf(index),
-    quorumAt: (index) => state.quorums.after(index),
-    members: () => membersOf(state),
-    bringsQuorum: (index) => bringsQuorum(state.log.at(index)),
-    acksOf: (index) => ({ acks: followersWith(state, index), required: requiredAcks(state, index) }),
-    epochs: () => epochsOf(state),
-    stalenessTicks: () => state.tick - state.freshness.freshTick,
-    get isMember() {
-      return isPresent(state);
-    },
-    get hasEffects() {
-      return hasEffects(state);
-    },
-    get role() {
-      return state.role;
-    },
-    get term() {
-      return state.term;
-    },
-    get leader() {
-      return state.leader;
-    },
-    get commitIndex() {
-      return state.commit;
-    },
-    get groupCommitIndex() {
-      return state.role === 'leader' ? state.log.lastIndex : state.reportedCommit;
-    },
-    get appliedIndex() {
-      return state.applied;
-    },
-    get lastIndex() {
-      return state.log.lastIndex;
-    },
-    get firstIndex() {
-      return state.log.firstIndex;
-    },
-    get persistedIndex() {
-      return state.persistence.persistedIndex;
-    },
-    get logLost() {
-      return state.logLost;
-    },
-  };
+  #isChecked = false;
+
+  constructor(state: SemisyncState) {
+    this.#state = state;
+    this.#memory = createInvariantMemory(state);
+  }
+
+  step(event: SemisyncEvent): void {
+    this.#isChecked = false;
+    step(this.#state, event);
+  }
+
+  drain(): SemisyncEffects {
+    this.#isChecked = false;
+    const effects = drain(this.#state);
+    checkAlways(this.#state, this.#memory);
+    return effects;
+  }
+
+  checkInvariants(): void {
+    if (!this.#isChecked) checkInvariants(this.#state, this.#memory);
+    this.#isChecked = true;
+  }
+
+  status(): SemisyncStatus {
+    return statusOf(this.#state);
+  }
+
+  termOf(index: LogIndex): Term | null {
+    return this.#state.log.termOf(index);
+  }
+
+  quorumAt(index: LogIndex): PlacedQuorum {
+    return this.#state.quorums.after(index);
+  }
+
+  members(): MembersPair {
+    return membersOf(this.#state);
+  }
+
+  bringsQuorum(index: LogIndex): boolean {
+    return bringsQuorum(this.#state.log.at(index));
+  }
+
+  acksOf(index: LogIndex): ReturnType<Semisync['acksOf']> {
+    return { acks: followersWith(this.#state, index), required: requiredAcks(this.#state, index) };
+  }
+
+  epochs(): readonly EpochStart[] {
+    return epochsOf(this.#state);
+  }
+
+  stalenessTicks(): number {
+    return this.#state.tick - this.#state.freshness.freshTick;
+  }
+
+  get isMember(): boolean {
+    return isPresent(this.#state);
+  }
+
+  get hasEffects(): boolean {
+    return hasEffects(this.#state);
+  }
+
+  get role(): SemisyncStatus['role'] {
+    return this.#state.role;
+  }
+
+  get term(): Term {
+    return this.#state.term;
+  }
+
+  get leader(): ReplicaId | null {
+    return this.#state.leader;
+  }
+
+  get commitIndex(): LogIndex {
+    return this.#state.commit;
+  }
+
+  get groupCommitIndex(): LogIndex | null {
+    return this.role === 'leader' ? this.lastIndex : this.#state.reportedCommit;
+  }
+
+  get appliedIndex(): LogIndex {
+    return this.#state.applied;
+  }
+
+  get lastIndex(): LogIndex {
+    return this.#state.log.lastIndex;
+  }
+
+  get firstIndex(): LogIndex {
+    return this.#state.log.firstIndex;
+  }
+
+  get persistedIndex(): LogIndex {
+    return this.#state.persistence.persistedIndex;
+  }
+
+  get logLost(): boolean {
+    return this.#state.logLost;
+  }
 }
 
 function step(state: SemisyncState, event: SemisyncEvent): void {
