@@ -38,7 +38,8 @@ export async function run(name: string): Promise<Finished> {
   const beganMs = performance.now();
   const child = spawn(process.execPath, ['--enable-source-maps', ...entry], {
     detached: true, // A group, which can be ended as a whole.
-    env: { ...process.env, TAP_TIMEOUT: String(TIMEOUT_S) },
+    // No test connects to another host, and with extra authorities each process of Node.js takes three times as long to start.
+    env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined, TAP_TIMEOUT: String(TIMEOUT_S) },
     stdio: ['ignore', output, output],
   });
   closeSync(output);
