@@ -81,7 +81,7 @@ export class AccessControl {
     if (error !== null || this.#missing === null) return error;
     this.#missing = null;
     this.#followAnonymous();
-    this.#tell();
+    this.#notify();
     return null;
   }
 
@@ -116,7 +116,7 @@ export class AccessControl {
     this.#followUsers(all);
     this.#followTokens(tokens);
     this.#followAnonymous();
-    this.#tell();
+    this.#notify();
   }
 
   /** Calls `onChanged` when the rights of a user have changed, until the returned function is called. */
@@ -125,7 +125,7 @@ export class AccessControl {
     return () => this.#watchers.delete(onChanged);
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const onChanged of this.#watchers) onChanged();
   }
 
@@ -177,7 +177,7 @@ export class AccessControl {
     const delayMs = Math.min(next - nowMs + 1, TIMER_MS_MAX);
     this.#stopTimer = this.#scheduler.after(delayMs, () => {
       this.#followTokens([...valid.values()]);
-      this.#tell();
+      this.#notify();
     });
   }
 

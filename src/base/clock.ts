@@ -15,7 +15,7 @@ export interface Clock {
 
 /** The wall clock has gone on by so much more than the monotonic one: the machine may have been suspended. */
 const JUMP_MS = 50;
-/** In case that the wall clock was put back by as much at the same moment. */
+/** In case that the wall clock was moved backwards by as much at the same moment. */
 const READ_EVERY_MS = 1000;
 
 /**

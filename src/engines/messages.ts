@@ -56,7 +56,7 @@ export interface ClockMessage {
   readonly wallMs: number;
   /** The time on which most clocks agree, as the sender knows it; 0: it does not. */
   readonly agreedMs: number;
-  /** The receiver is to tell the same at once. */
+  /** The receiver is to send the same at once. */
   readonly asks: boolean;
 }
 

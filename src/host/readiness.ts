@@ -71,9 +71,9 @@ function progressOf(
 }
 
 function raftTrouble(member: RaftMember, sources: ReadinessSources): string | null {
-  const { raft, membershipStatus: standing } = member;
-  if (standing === 'removed') return 'removed from the cluster';
-  if (standing === 'unknown') return sources.joining() ? 'waits to be added' : 'the cluster is not bootstrapped yet';
+  const { raft, membershipStatus: status } = member;
+  if (status === 'removed') return 'removed from the cluster';
+  if (status === 'unknown') return sources.joining() ? 'waits to be added' : 'the cluster is not bootstrapped yet';
   return orderedTrouble(member, raft, sources);
 }
 

@@ -13,7 +13,7 @@ export interface ThreadWatchOptions {
   readonly ping: () => void;
 }
 
-/** Notices from outside that the thread of a replica stands still, for example in a write to a disk that hangs: it can log nothing then, and answers no request. */
+/** Notices from outside that the thread of a replica is blocked, for example in a write to a disk that hangs: it can log nothing then, and answers no request. */
 export class ThreadWatch {
   readonly #options: ThreadWatchOptions;
   #cancel: () => void = () => undefined;

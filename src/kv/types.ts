@@ -241,7 +241,7 @@ export interface KvReader {
   readonly revision: Revision;
   /** Absent: it goes on. */
   readonly closed?: 0 | Closing;
-  /** Milliseconds since 1970, to tell how long a value has still to live, whatever the clock of this machine shows. Null: none here expires. */
+  /** Milliseconds since 1970, to compute the time to live of a value, whatever the clock of this machine shows. Null: none here expires. */
   readonly nowMs: number | null;
   /** Since clients of this replica have last used the key. */
   idleSeconds?(key: KeyString): number;

@@ -105,7 +105,7 @@ export class Lua {
       },
       emscripten_memcpy_js: (to: Address, from: Address, bytes: number) => this.#copy(to, from, bytes),
       emscripten_resize_heap: (bytes: number) => this.#grow(bytes),
-      // Lua seeds nothing with it: only `os` would tell it to a script.
+      // Lua seeds nothing with it: only `os` would show it to a script.
       emscripten_date_now: () => 0,
     });
   }

@@ -6,7 +6,7 @@ const LATE_TICKS = 3;
 
 /**
  * Turns a clock into the ticks that engines count, and notices when time has passed that they did not see: the loop stalled,
- * or the machine was suspended, during which the monotonic clock of Linux stands still as well.
+ * or the machine was suspended, during which the monotonic clock of Linux does not advance either.
  */
 export class TickCounter {
   readonly #clock: Clock;
@@ -56,7 +56,7 @@ export class TickCounter {
 }
 
 /**
- * Of the ticks of a slow turn few are counted: our own loop stood still, not the peers. With all of them a replica that is short of
+ * Of the ticks of a slow turn few are counted: our own loop stalled, not the peers. With all of them a replica that is short of
  * processor time would send several rounds of heartbeats per turn, and give up before an answer can be there, which is more work again.
  * An election takes about ten turns, so without a leader each turn counts as one tick.
  */

@@ -38,7 +38,10 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
   const writer = readWriting(writing);
   const named = folder === null || (typeof folder === 'string' && folder !== '');
   if (typeof formatVersion !== 'number' || typeof cluster !== 'string' || typeof replica !== 'string') {
-    throw new KvorumError('data_dir_mismatch', `${path} does not say whose folder this is: ${text.slice(0, 200)}`);
+    throw new KvorumError(
+      'data_dir_mismatch',
+      `${path} does not say whose data directory this is: ${text.slice(0, 200)}`,
+    );
   }
   if (!named || record === undefined) {
     // Not guessed: without its bootstrap record a replica could bootstrap a second cluster.

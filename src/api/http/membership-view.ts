@@ -18,9 +18,9 @@ export interface MemberInKeyspace {
 /** What the replica is to the keyspace, by the membership in force; null: nothing. */
 export function roleIn(keyspace: Keyspace, id: ReplicaId): MemberRole | null {
   const { membership } = keyspace.memberships().latest;
-  const standing = membershipStatusOf(id, membership);
-  if (standing === 'unknown') return null;
-  if (standing !== 'voter') return standing;
+  const status = membershipStatusOf(id, membership);
+  if (status === 'unknown') return null;
+  if (status !== 'voter') return status;
   if (keyspace.leader()?.id === id) return 'leader';
   return membership.voters.includes(id) ? 'voter' : 'leaving';
 }

@@ -132,7 +132,7 @@ function createSocketServer(
   return sockets;
 }
 
-/** Tells those that have too many connections so. */
+/** Answers clients that have too many connections with an error. */
 function limitConnections(server: Server, quota: Quota, router: Router): void {
   const [serve] = server.listeners('connection') as ((socket: Socket) => void)[];
   server.removeAllListeners('connection');

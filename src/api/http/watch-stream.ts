@@ -72,7 +72,7 @@ export class WatchStream {
     };
   }
 
-  /** Tells the client that it has all up to here, and that the connection is alive. */
+  /** Notifies the client that it has all up to here, and that the connection is alive. */
   progress(): void {
     if (this.#blockedSinceMs !== null || this.#ended) return;
     const revisions = this.#watches.map(({ position }) => position);

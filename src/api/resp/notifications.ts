@@ -63,12 +63,13 @@ export class Notifications {
     return feed.listen((isReplaced) => {
       // What a snapshot has changed is not known.
       if (isReplaced) feed.keepCauses();
-      else for (let at = Math.max(next, feed.first); at <= feed.last; at++) this.#tell(feed, at as Revision, database);
+      else
+        for (let at = Math.max(next, feed.first); at <= feed.last; at++) this.#notify(feed, at as Revision, database);
       next = feed.last + 1;
     });
   }
 
-  #tell(feed: ChangeFeed, revision: Revision, database: number): void {
+  #notify(feed: ChangeFeed, revision: Revision, database: number): void {
     if (this.#host.pubsub.count === 0) return;
     const cause = feed.causeOf(revision);
     for (const change of feed.at(revision)) {
@@ -84,9 +85,9 @@ export class Notifications {
   #publish({ name, type }: KeyEvent, key: string, database: number): void {
     const flags = this.#host.settings.notifyKeyspaceEvents;
     if (!flags.includes(type)) return;
-    const tell = (channel: string, text: string): void =>
+    const publish = (channel: string, text: string): void =>
       this.#host.pubsub.deliver({ kind: 'channel', channel, payload: Buffer.from(text, 'latin1') });
-    if (flags.includes('K')) tell(`__keyspace@${database}__:${key}`, name);
-    if (flags.includes('E')) tell(`__keyevent@${database}__:${name}`, key);
+    if (flags.includes('K')) publish(`__keyspace@${database}__:${key}`, name);
+    if (flags.includes('E')) publish(`__keyevent@${database}__:${name}`, key);
   }
 }

@@ -44,12 +44,12 @@ class Followed {
     if (isReplaced || first > this.#next) {
       for (const watchers of this.#keys.values()) for (const watcher of watchers.keys()) watcher.touch();
     } else {
-      for (let at = this.#next; at <= last; at++) this.#tell(at as Revision);
+      for (let at = this.#next; at <= last; at++) this.#notify(at as Revision);
     }
     this.#next = last + 1;
   }
 
-  #tell(revision: Revision): void {
+  #notify(revision: Revision): void {
     for (const { key } of this.#feed.at(revision)) {
       for (const [watcher, before] of this.#keys.get(key) ?? []) if (revision > before) watcher.touch();
     }

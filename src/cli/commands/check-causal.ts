@@ -7,7 +7,7 @@ import { checkVersions } from '../../lab/check/causal/versions.js';
 import type { Verdict } from '../../lab/check/check.js';
 import { formatOperation } from '../../lab/check/history.js';
 import type { ModelOptions } from '../../lab/check/model.js';
-import { standingOf, type Operation } from '../../lab/check/operation.js';
+import { completionOf, type Operation } from '../../lab/check/operation.js';
 import { printJson } from '../output/json.js';
 
 /** The models of `kvorum check` that are about sessions instead of single keys. */
@@ -123,7 +123,7 @@ function document(answer: Answer, history: readonly Operation[], title: object, 
     verdict,
     ...title,
     operations,
-    unknown_outcomes: history.filter((operation) => standingOf(operation) === 'open').length,
+    unknown_outcomes: history.filter((operation) => completionOf(operation) === 'open').length,
     left_out: history.length - operations,
     sessions,
     keys,

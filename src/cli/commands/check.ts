@@ -8,7 +8,7 @@ import { explainViolation, type Explanation } from '../../lab/check/explain.js';
 import { formatOperation } from '../../lab/check/history.js';
 import { renderViolation } from '../../lab/check/html.js';
 import { createModel, MODEL_NAMES, type Model, type ModelName } from '../../lab/check/model.js';
-import { standingOf, type Operation } from '../../lab/check/operation.js';
+import { completionOf, type Operation } from '../../lab/check/operation.js';
 import { checkInParallel } from '../../lab/check/parallel.js';
 import { partitionByKey } from '../../lab/check/partition.js';
 import { quote } from '../../lab/check/quote.js';
@@ -157,7 +157,7 @@ function document(result: CheckResult, history: readonly Operation[], model: Mod
     verdict,
     model: model.name,
     operations,
-    unknown_outcomes: history.filter((operation) => standingOf(operation) === 'open').length,
+    unknown_outcomes: history.filter((operation) => completionOf(operation) === 'open').length,
     left_out: history.length - operations,
     keys,
     steps,

@@ -18,5 +18,5 @@ export function onLinkLost(timers: Timers, peer: ReplicaId): void {
   const { leader, options, patience, tick } = timers;
   if (peer !== leader) return;
   timers.electionElapsed = Math.max(timers.electionElapsed, options.electionTicks[0]);
-  patience.excuseTerm(tick);
+  patience.countAsLasting(tick);
 }

@@ -34,7 +34,7 @@ export class Patience {
   }
 
   /** The leader is gone, or the group is quiescent: that few ticks have passed in its term does not come from timeouts. */
-  excuseTerm(tick: number): void {
+  countAsLasting(tick: number): void {
     this.#sinceTick = Math.min(this.#sinceTick, tick - this.#lastingTicks * factorOf(this.#shortTerms));
   }
 

@@ -103,10 +103,10 @@ export function isAgreed(state: RaftState): boolean {
   return offersQuiescence(state);
 }
 
-/** No tick counts from now on: without the excuse, a term that lasts for weeks would be taken for a short one (../log/patience.ts). */
+/** No tick counts from now on: without this, a term that lasts for weeks would be taken for a short one (../log/patience.ts). */
 export function becomeQuiescent({ patience, quiescence, tick }: RaftState): void {
   quiescence.active = true;
-  patience.excuseTerm(tick);
+  patience.countAsLasting(tick);
 }
 
 /** Leader: a follower agrees, or does not. */

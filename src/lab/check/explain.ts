@@ -1,7 +1,7 @@
 import { assertDefined } from '../../base/assert.js';
 import { Machine } from './machine.js';
 import type { Model } from './model.js';
-import { isReadOnly, opened, standingOf, type Operation, type Value } from './operation.js';
+import { isReadOnly, opened, completionOf, type Operation, type Value } from './operation.js';
 import type { Partition } from './partition.js';
 import { Search, type Progress } from './search.js';
 import { shrink } from './shrink.js';
@@ -57,7 +57,7 @@ export function explainViolation({ key, operations }: Partition, model: Model): 
     witnesses: few
       .map((item) => ({
         operation: item.original,
-        running: standingOf(item.original) === 'settled' && standingOf(item.counted) === 'open',
+        running: completionOf(item.original) === 'settled' && completionOf(item.counted) === 'open',
         place: places.get(item.original) ?? null,
       }))
       .sort((a, b) => a.operation.call - b.operation.call),
@@ -78,7 +78,7 @@ function ask(items: readonly Item[], model: Model): Progress {
  */
 function shortestPrefix(operations: readonly Operation[], model: Model): { items: Item[]; culprit: Operation } {
   const returned = operations
-    .filter((operation) => standingOf(operation) === 'settled')
+    .filter((operation) => completionOf(operation) === 'settled')
     .sort((a, b) => (a.return ?? 0) - (b.return ?? 0) || a.call - b.call);
   const rank = new Map(returned.map((operation, at) => [operation, at]));
   let low = 0;
@@ -102,7 +102,7 @@ function prefixUpTo(
   return operations
     .filter(({ call }) => call <= end)
     .map((original) => ({ original, counted: (rank.get(original) ?? 0) <= last ? original : opened(original) }))
-    .filter(({ counted }) => standingOf(counted) !== 'silent');
+    .filter(({ counted }) => completionOf(counted) !== 'silent');
 }
 
 /** Where each operation stands in an order that explains all but the culprit. */

@@ -1,5 +1,5 @@
 import type { Witness } from './explain.js';
-import { standingOf, type Operation } from './operation.js';
+import { completionOf, type Operation } from './operation.js';
 import { describe } from './quote.js';
 
 /** What is laid out: an Explanation is one. */
@@ -70,7 +70,7 @@ export function layOut(shown: Shown, witnessesMax: number, labelCharsMax: number
 
 /** True when the timeline cannot say when it returned. */
 export function isOpen({ operation, running }: Witness): boolean {
-  return running || standingOf(operation) === 'open';
+  return running || completionOf(operation) === 'open';
 }
 
 function markOf({ place }: Witness, isCulprit: boolean): string {

@@ -1,6 +1,6 @@
 import { boundsOf } from './bounds.js';
 import type { Model } from './model.js';
-import { standingOf, type Operation } from './operation.js';
+import { completionOf, type Operation } from './operation.js';
 import { ABSENT, DEAD, States, type Range } from './states.js';
 
 /** `step` returns it when the operation cannot have ended as it did in this state. */
@@ -226,9 +226,9 @@ function sortOut(
   let deadMatters = false;
   for (const [source, operation] of operations.entries()) {
     const { call, return: end } = operation;
-    const standing = standingOf(operation);
-    if (standing === 'open') loose.push({ source, call });
-    if (standing !== 'settled' || end === null) continue;
+    const completion = completionOf(operation);
+    if (completion === 'open') loose.push({ source, call });
+    if (completion !== 'settled' || end === null) continue;
     settled.push({ source, call, end });
     if (operation.outcome === 'mismatch' || operation.existed === true) deadMatters = true;
   }

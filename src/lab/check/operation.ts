@@ -51,9 +51,9 @@ export interface Operation {
  * `settled`: it returned, and takes its place between call and return. `open`: a write that may take effect at any time
  * after its call, or never. `silent`: says nothing about the value (failed, or a read without an answer).
  */
-export type Standing = 'settled' | 'open' | 'silent';
+export type Completion = 'settled' | 'open' | 'silent';
 
-export function standingOf({ kind, outcome, return: end }: Operation): Standing {
+export function completionOf({ kind, outcome, return: end }: Operation): Completion {
   if (outcome === 'failed') return 'silent';
   if (outcome !== 'unknown' && end !== null) return 'settled';
   return kind === 'get' || outcome === 'mismatch' ? 'silent' : 'open';

@@ -1,6 +1,6 @@
 import { KvorumError } from '../../base/errors/error.js';
 import type { Model } from './model.js';
-import { standingOf, type Operation } from './operation.js';
+import { completionOf, type Operation } from './operation.js';
 
 /** The operations of one key that say something about its value. */
 export interface Partition {
@@ -24,7 +24,7 @@ export function partitionByKey(operations: readonly Operation[], model: Model): 
       );
     }
     if (end !== null && end < call) throw new KvorumError('history_invalid', `${where}: returned before its call`);
-    if (standingOf(operation) === 'silent') continue;
+    if (completionOf(operation) === 'silent') continue;
     const known = byKey.get(key);
     if (known === undefined) byKey.set(key, [operation]);
     else known.push(operation);

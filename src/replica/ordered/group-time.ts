@@ -18,7 +18,7 @@ export interface GroupTimeOptions {
 }
 
 /**
- * The time by which keys expire in a group with a leader, as its leader would tell it now. It passes by entries of the log: so keys expire at
+ * The time by which keys expire in a group with a leader, as its leader would record it now. It passes by entries of the log: so keys expire at
  * the same position on every member, and what was seen to have expired never comes back, whichever member leads.
  *
  * It follows the time on which the clocks of most replicas agree: one wrong clock does nothing, and most of them must be wrong for

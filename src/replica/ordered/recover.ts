@@ -35,7 +35,7 @@ export function recoverLog(
     throw new KvorumError(
       'checkpoint_corrupt',
       `Group ${group}: the log begins after index ${baseIndex}, but the checkpoint holds only ${markIndex}. ` +
-        'Files of the checkpoint are missing: restore the folder, or remove the replica and add a new one',
+        'Files of the checkpoint are missing: restore the data directory, or remove the replica and add a new one',
     );
   }
   if (mark !== null && termAt(log, markIndex) !== mark.term) {

@@ -192,7 +192,7 @@ export class SnapshotReceiver {
     this.#options.onAborted();
   }
 
-  /** Gives up a stream that stands still, or that entries have overtaken: its lock keeps checkpoints waiting. */
+  /** Gives up a stream that has stalled, or that entries have overtaken: its lock keeps checkpoints waiting. */
   check(nowMs: number): void {
     const incoming = this.#incoming;
     if (incoming === null || incoming.finishing) return;

@@ -130,7 +130,7 @@ export class SnapshotSender<Extra extends object = object> {
     this.#postponed.delete(to);
   }
 
-  /** Gives up streams that stand still, and those of another term than `term` (null: of any). */
+  /** Gives up streams that have stalled, and those of another term than `term` (null: of any). */
   check(term: Term | null, nowMs: number): void {
     if (this.#streams.size === 0 && this.#postponed.size === 0) return; // In nearly every tick.
     this.#streams.resume();

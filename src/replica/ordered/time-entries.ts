@@ -32,7 +32,7 @@ export class TimeEntries {
   readonly #time: GroupTime;
   /** The highest time that this leader has appended, whether or not it is applied. */
   #toldMs = 0;
-  #tellAtMs = 0;
+  #stampAtMs = 0;
   /** When the clocks of the others were asked for. */
   #askedMs: number | null = null;
   /** Leader: when it asks for them again, and until when it does. */
@@ -55,7 +55,7 @@ export class TimeEntries {
     return this.isUsed && (kv.nextExpiryMs !== null || kv.hasExpired);
   }
 
-  /** In milliseconds since 1970, as the leader would tell it. */
+  /** In milliseconds since 1970, as the leader would record it. */
   nowMs(): number {
     return this.#time.nowMs();
   }
@@ -88,11 +88,11 @@ export class TimeEntries {
   /** Calls `propose` with the batch as it is to be proposed: the leader, which appends it, gives it the time. */
   stamp(payload: Uint8Array, propose: (stamped: Uint8Array) => void): void {
     if ((!hasTime(payload) && !this.isUsed) || !this.#options.leads()) propose(payload);
-    else this.#tell((timeMs) => propose(withTime(payload, timeMs)));
+    else this.#stamp((timeMs) => propose(withTime(payload, timeMs)));
   }
 
   /** False: the log has not taken the entry with the time. Then reads must not wait for it. */
-  #tell(append: (timeMs: number) => void): boolean {
+  #stamp(append: (timeMs: number) => void): boolean {
     const timeMs = this.#time.take();
     const before = this.#options.lastIndex();
     append(timeMs);
@@ -101,8 +101,8 @@ export class TimeEntries {
     return true;
   }
 
-  #tellAlone(): boolean {
-    return this.#tell((timeMs) => this.#options.append(timeBatch(timeMs)));
+  #stampAlone(): boolean {
+    return this.#stamp((timeMs) => this.#options.append(timeBatch(timeMs)));
   }
 
   /**
@@ -113,7 +113,7 @@ export class TimeEntries {
     if (!this.isUsed || !this.#options.leads()) return false;
     const nextMs = this.#options.state.kv.nextExpiryMs;
     if (nextMs === null || nextMs > this.#time.nowMs()) return false;
-    return nextMs <= this.#toldMs || this.#tellAlone() ? true : null;
+    return nextMs <= this.#toldMs || this.#stampAlone() ? true : null;
   }
 
   /** The same for a leader that serves reads also when its log takes nothing: what has expired is hidden then. */
@@ -139,10 +139,10 @@ export class TimeEntries {
     for (const to of this.#others) if (agreed.isDue(to)) this.#report(to, false);
     // One at a time.
     if (!this.#options.leads() || timeMs < this.#toldMs) return;
-    const isDue = atMs >= this.#tellAtMs && nextExpiryMs !== null && nextExpiryMs <= this.#time.nowMs();
+    const isDue = atMs >= this.#stampAtMs && nextExpiryMs !== null && nextExpiryMs <= this.#time.nowMs();
     if (!hasExpired && !isDue) return;
-    this.#tellAtMs = atMs + TELL_MS;
-    this.#tellAlone();
+    this.#stampAtMs = atMs + TELL_MS;
+    this.#stampAlone();
   }
 
   #report(to: ReplicaId, asks: boolean): void {

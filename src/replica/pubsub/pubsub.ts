@@ -71,7 +71,7 @@ export class PubSub {
     return count;
   }
 
-  /** To the subscribers at this replica: what another one has published, or what this one tells its own clients. */
+  /** To the subscribers at this replica: what another one has published, or what this one sends to its own clients. */
   deliver(message: PublishedBody): void {
     this.#deliver(message, this.subscriptions.recipients(message.kind, message.channel).here);
   }

@@ -25,7 +25,7 @@ interface Lane {
 }
 
 /**
- * The links between replicas, on which messages of clients that publish and subscribe go as well. Every replica tells the others what its
+ * The links between replicas, on which messages of clients that publish and subscribe go as well. Every replica advertises to the others what its
  * clients have subscribed to, and sends a message to those with subscribers for it.
  */
 export class PubSubTransport extends WrappedTransport implements PubSubPeers {

@@ -62,7 +62,7 @@ export class Changes {
 
   /** A removed replica runs through the other faults. Where none was removed yet, one is. */
   async #comeBack(other: FaultReplica): Promise<Rest> {
-    const removed = this.#cluster.standing('removed').at(-1);
+    const removed = this.#cluster.inStage('removed').at(-1);
     if (removed === undefined) {
       const begun = afterwards(this.#remove(other, await this.#another()));
       return async () => {

@@ -15,7 +15,7 @@ const PATIENCE_MS = 30_000;
  * The status of a replica only goes forward: spare, joining, member, leaving, removed; the first replicas begin as members. One that joins or leaves
  * runs, but may be ready or not.
  */
-export type Standing = 'spare' | 'joining' | 'member' | 'leaving' | 'removed';
+export type Stage = 'spare' | 'joining' | 'member' | 'leaving' | 'removed';
 
 /** A replica as tests see it. */
 export interface FaultReplica extends Place {
@@ -23,7 +23,7 @@ export interface FaultReplica extends Place {
   /** Base of its HTTP addresses. */
   readonly http: string;
   /** As the operator sees it; the cluster itself may be behind, or ahead. */
-  standing: Standing;
+  stage: Stage;
 }
 
 /** A cluster with a host process for each replica, on a network with faults. */
@@ -55,17 +55,17 @@ export class FaultCluster {
       if (this.#all.some(({ id }) => id === place.id)) continue;
       const http = `http://${place.host}:${place.httpPort}`;
       const process = new HostProcess(file, http, place.wrapper);
-      this.#all.push({ ...place, http, process, standing: place.joining ? 'spare' : 'member' });
+      this.#all.push({ ...place, http, process, stage: place.joining ? 'spare' : 'member' });
     }
   }
 
   /** Those that are to run. */
   get replicas(): readonly FaultReplica[] {
-    return this.#all.filter(({ standing }) => standing !== 'spare' && standing !== 'removed');
+    return this.#all.filter(({ stage }) => stage !== 'spare' && stage !== 'removed');
   }
 
   get members(): readonly FaultReplica[] {
-    return this.standing('member');
+    return this.inStage('member');
   }
 
   /** Of the members. */
@@ -73,8 +73,8 @@ export class FaultCluster {
     return this.members.map(({ id }) => id);
   }
 
-  standing(standing: Standing): readonly FaultReplica[] {
-    return this.#all.filter((it) => it.standing === standing);
+  inStage(stage: Stage): readonly FaultReplica[] {
+    return this.#all.filter((it) => it.stage === stage);
   }
 
   replica(id: string): FaultReplica {
@@ -180,7 +180,7 @@ export class FaultCluster {
   async restock(network: GrowingNetwork, count: number): Promise<void> {
     assert(network === this.network, 'the network is that of the cluster');
     const gone = new Set(
-      this.standing('removed')
+      this.inStage('removed')
         .filter(({ joining }) => joining)
         .map(({ id }) => id),
     );

@@ -49,7 +49,7 @@ export class Nemesis {
   }
 
   async #restock(): Promise<void> {
-    if (this.#cluster.standing('spare').length >= SPARE_PER_CHANGE) return;
+    if (this.#cluster.inStage('spare').length >= SPARE_PER_CHANGE) return;
     await this.#cluster.restock(this.#network, RESTOCK);
     this.count('rollingRestart');
   }

@@ -36,10 +36,10 @@ export class Operator {
 
   /** A spare replica runs, and waits to be added. */
   async launch(): Promise<FaultReplica> {
-    const [joining] = this.#cluster.standing('spare');
+    const [joining] = this.#cluster.inStage('spare');
     assert(joining !== undefined, 'there is a spare replica');
     await joining.process.start();
-    joining.standing = 'joining';
+    joining.stage = 'joining';
     return joining;
   }
 
@@ -48,12 +48,12 @@ export class Operator {
     const { host, httpPort, id, peerPort, redisPort } = added;
     const place = { id, peer: `${host}:${peerPort}`, http: `${host}:${httpPort}`, redis: `${host}:${redisPort}` };
     await this.#untilDone(`add ${id}`, (client) => client.addMember(place, { promote: true, timeoutMs: ATTEMPT_MS }));
-    added.standing = 'member';
+    added.stage = 'member';
   }
 
   /** Any member may be asked, also the one that goes. It is to be retired when there are no faults. */
   async remove(leaving: FaultReplica): Promise<void> {
-    leaving.standing = 'leaving';
+    leaving.stage = 'leaving';
     await this.#untilDone(`remove ${leaving.id}`, (client) =>
       client.removeMember(leaving.id, { timeoutMs: ATTEMPT_MS }),
     );
@@ -65,12 +65,12 @@ export class Operator {
     await this.#saysRemoved(leaving);
     await this.#refusesClients(leaving);
     await leaving.process.kill();
-    leaving.standing = 'removed';
+    leaving.stage = 'removed';
   }
 
   /** The disk is empty, and the replica comes back as if nothing had happened. */
   async wipe(victim: FaultReplica): Promise<void> {
-    victim.standing = 'leaving';
+    victim.stage = 'leaving';
     await victim.process.kill();
     this.#cluster.wipe(victim.id);
     await victim.process.start();
@@ -83,13 +83,13 @@ export class Operator {
     await this.#refusesClients(victim);
     await this.remove(victim);
     await victim.process.kill();
-    victim.standing = 'removed';
+    victim.stage = 'removed';
     await this.add(await this.launch());
   }
 
   /** A removed replica, with its old disk, stays out. Not while there are faults; it may have run through some. */
   async turnAway(removed: FaultReplica): Promise<void> {
-    assert(removed.standing === 'removed', 'it was removed');
+    assert(removed.stage === 'removed', 'it was removed');
     if (!removed.process.running) await removed.process.start();
     await this.#saysRemoved(removed);
     await this.#refusesClients(removed);
@@ -158,7 +158,7 @@ export class Operator {
 
   /** One after the other; also those that are down or cut off, as an operator may not know it. */
   #next(): FaultReplica {
-    const asked = this.#cluster.replicas.filter(({ standing }) => standing !== 'joining');
+    const asked = this.#cluster.replicas.filter(({ stage }) => stage !== 'joining');
     return assertDefined(asked[this.#asked++ % asked.length], 'there are members');
   }
 }

@@ -8,7 +8,7 @@ import type { Request } from '../request.js';
 import type { LocalCommand, RespCommand } from './command.js';
 import { arityMatches, container, subcommandNamed, type Subcommand } from './subcommands.js';
 
-/** RESP2 has no other way to tell messages from replies: a client with subscriptions sends nothing else. */
+/** RESP2 has no other way to distinguish messages from replies: a client with subscriptions sends nothing else. */
 const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
   'subscribe',
   'unsubscribe',
@@ -43,7 +43,7 @@ const WORDS: Readonly<Record<SubscriptionKind, string>> = {
   shard: 'ssubscribe',
 };
 
-function tell(client: Client, out: ReplyWriter, kind: SubscriptionKind, word: string, name: string | null): void {
+function confirm(client: Client, out: ReplyWriter, kind: SubscriptionKind, word: string, name: string | null): void {
   out.push(3);
   out.text(word);
   if (name === null) out.nil();
@@ -60,7 +60,7 @@ function subscribe(kind: SubscriptionKind): LocalCommand['run'] {
     for (let at = 1; at < request.count; at++) {
       const name = request.byteString(at);
       client.subscriber.subscribe(kind, name);
-      tell(client, out, kind, WORDS[kind], name);
+      confirm(client, out, kind, WORDS[kind], name);
     }
   };
 }
@@ -74,9 +74,9 @@ function unsubscribe(kind: SubscriptionKind): LocalCommand['run'] {
     if (names.length === 0) names.push(...client.subscriber.names(kind));
     for (const name of names) {
       client.subscriber.unsubscribe(kind, name);
-      tell(client, out, kind, word, name);
+      confirm(client, out, kind, word, name);
     }
-    if (names.length === 0) tell(client, out, kind, word, null);
+    if (names.length === 0) confirm(client, out, kind, word, null);
   };
 }
 

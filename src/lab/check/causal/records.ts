@@ -1,7 +1,7 @@
 import { assertDefined } from '../../../base/assert.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Model } from '../model.js';
-import { standingOf, type Operation, type OperationKind, type Value, type Version } from '../operation.js';
+import { completionOf, type Operation, type OperationKind, type Value, type Version } from '../operation.js';
 
 /** Sources of a node that are no node. */
 export const INITIAL = -1;
@@ -209,7 +209,7 @@ export function sessionsOf(history: readonly Operation[]): Operation[][] {
         `${where}: causal histories have ${CAUSAL_KINDS.join(', ')}, no ${kind}`,
       );
     }
-    if (standingOf(operation) === 'silent') continue;
+    if (completionOf(operation) === 'silent') continue;
     push(sessions, JSON.stringify(session === undefined ? client : [client, session]), operation);
   }
   for (const session of sessions.values()) {
@@ -225,7 +225,7 @@ export function sessionsOf(history: readonly Operation[]): Operation[][] {
  */
 export function isOpen(operation: Operation): boolean {
   const { existed, kind, version } = operation;
-  return standingOf(operation) === 'open' || (kind === 'delete' && existed === false && version === undefined);
+  return completionOf(operation) === 'open' || (kind === 'delete' && existed === false && version === undefined);
 }
 
 export function nameOf([counter, id]: Version): string {

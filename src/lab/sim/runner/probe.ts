@@ -59,7 +59,7 @@ export interface Dialect<R, A> {
   /** The last answer, for the report. */
   describe(answer: A): unknown;
   /** What a replica is in its group, for the report. */
-  standing(process: SimProcess): string;
+  status(process: SimProcess): string;
 }
 
 /** A write to one replica, and then a read there that must show it. */
@@ -91,7 +91,7 @@ export class Service<R, A> implements Serving {
   describe(): string {
     const { last } = this.#probe;
     const answered = last === null ? 'nothing' : JSON.stringify(this.#dialect.describe(last));
-    const standing = this.#dialect.standing(this.process);
-    return `${this.process.id} (${standing}) ${this.#served ? 'serves' : `answers ${answered}`}`;
+    const status = this.#dialect.status(this.process);
+    return `${this.process.id} (${status}) ${this.#served ? 'serves' : `answers ${answered}`}`;
   }
 }

@@ -30,7 +30,7 @@ t.test('timeouts grow with short terms after the third, and get back while a ter
 t.test('terms that end because the leader is gone change nothing', (t) => {
   const patience = new Patience([15, 30]);
   for (let term = 0; term < 10; term++) {
-    patience.excuseTerm(50 * term);
+    patience.countAsLasting(50 * term);
     patience.noteTerm(50 * term);
     t.equal(patience.factor(50 * term), 1);
   }

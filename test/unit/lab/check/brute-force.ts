@@ -1,13 +1,13 @@
 import { ILLEGAL, type Model } from '../../../../src/lab/check/model.js';
-import { standingOf, type Operation, type Value } from '../../../../src/lab/check/operation.js';
+import { completionOf, type Operation, type Value } from '../../../../src/lab/check/operation.js';
 
 /**
  * The definition, tried out: is there an order of the settled operations and some of the open ones that respects time and
  * that the model accepts? For one key. Nothing clever: what was tried in vain is remembered as a string, that is all.
  */
 export function isLinearizable(history: readonly Operation[], model: Model): boolean {
-  const operations = history.filter((operation) => standingOf(operation) !== 'silent');
-  const settled = operations.map((operation) => standingOf(operation) === 'settled');
+  const operations = history.filter((operation) => completionOf(operation) !== 'silent');
+  const settled = operations.map((operation) => completionOf(operation) === 'settled');
   const placed = operations.map(() => false);
   const mayBeNext = (at: number): boolean =>
     !operations.some(

@@ -2,7 +2,7 @@ import t from 'tap';
 import { createPrng } from '../../../../src/base/prng.js';
 import { checkLinearizable, createModel, type Model } from '../../../../src/lab/check/index.js';
 import { explainViolation, type Explanation } from '../../../../src/lab/check/explain.js';
-import { opened, standingOf, type Operation } from '../../../../src/lab/check/operation.js';
+import { opened, completionOf, type Operation } from '../../../../src/lab/check/operation.js';
 import { shrink } from '../../../../src/lab/check/shrink.js';
 import { describeViolation } from '../../../../src/lab/check/text.js';
 import { isLinearizable } from './brute-force.js';
@@ -65,7 +65,7 @@ t.test('what is left out never makes a good history look bad', async (t) => {
         ['1', '12', '2'],
       ][prng.between(0, 2)] ?? [];
     const options = { clients: prng.between(2, 5), operations: prng.between(3, 7), texts, unknown: 0.2, lies: 0.1 };
-    const history = randomHistory(prng, kv, options).filter((operation) => standingOf(operation) !== 'silent');
+    const history = randomHistory(prng, kv, options).filter((operation) => completionOf(operation) !== 'silent');
     const culprit = history.at(-1);
     if (culprit === undefined || !isLinearizable(history, kv)) continue;
     rounds++;

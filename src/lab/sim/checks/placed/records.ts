@@ -74,14 +74,14 @@ export class RecordChecks implements Observer {
   /** It answers a read with what it has itself. */
   onServed(process: SimProcess, group: GroupId): void {
     const member = process.memberOf(group);
-    const standing =
+    const status =
       member === null
         ? 'no member'
         : isLeaderless(member)
-          ? this.#standingOf(process, group)
+          ? this.#statusIn(process, group)
           : this.#statusOf(process, member);
-    if (standing === 'voter') return;
-    throw new Violation('read-by-member', `${process.id} answers a read of ${group}: it is ${standing}`);
+    if (status === 'voter') return;
+    throw new Violation('read-by-member', `${process.id} answers a read of ${group}: it is ${status}`);
   }
 
   /** The state of a snapshot is served at once. The engine learns what it says of the members when the log has a record of it on disk. */
@@ -91,7 +91,7 @@ export class RecordChecks implements Observer {
   }
 
   /** As far as the replica itself knows: a member that is being removed keeps all data until the other members confirm that they have it. */
-  #standingOf({ id }: SimProcess, group: GroupId): string {
+  #statusIn({ id }: SimProcess, group: GroupId): string {
     const { before = [], records = [] } = this.#last.get(id) ?? {};
     // It has applied the end of a split, and uses the old groups until its next tick.
     const place = placeOf(records, group) ?? placeOf(before, group);

@@ -11,7 +11,7 @@ interface Reported {
 }
 
 /**
- * Who watches keys may go on at any member: each of them tells the same changes for a revision, whatever restarts and snapshots
+ * Who watches keys may go on at any member: each of them reports the same changes for a revision, whatever restarts and snapshots
  * it went through.
  */
 export class WatchChecks implements Observer {
@@ -36,7 +36,7 @@ export class WatchChecks implements Observer {
       .join('; ');
     const first = this.#first.get(revision);
     if (first === undefined) this.#first.set(revision, { text, by: id });
-    if (text === '') throw new Violation('watch-equivalence', `${id} tells no change for revision ${revision}`);
+    if (text === '') throw new Violation('watch-equivalence', `${id} reports no change for revision ${revision}`);
     if (first === undefined || first.text === text) return;
     throw new Violation(
       'watch-equivalence',

@@ -1,4 +1,4 @@
-import { isReadOnly, opened, standingOf, type Operation } from '../../../check/operation.js';
+import { isReadOnly, opened, completionOf, type Operation } from '../../../check/operation.js';
 import type { Transaction } from '../../../check/transactions/types.js';
 import type { Increment } from '../../clients/counters.js';
 import type { Place } from '../../clients/answer.js';
@@ -61,8 +61,8 @@ export class Branches {
   }
 
   #partOf(end: Node, operation: Operation, held: string): Operation | null {
-    const standing = standingOf(operation);
-    if (standing !== 'settled') return standing === 'open' ? operation : null;
+    const completion = completionOf(operation);
+    if (completion !== 'settled') return completion === 'open' ? operation : null;
     const { kind, value } = operation;
     const place = this.#history.placeOf(operation);
     const node = place === null ? null : this.#nodeOf(place, operation);

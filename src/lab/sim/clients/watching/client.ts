@@ -170,7 +170,7 @@ export class WatchingClient {
       },
       onCompacted: (error) => this.#end(connection, error),
     });
-    this.#tell(connection);
+    this.#deliver(connection);
   }
 
   /** Runs `task` on the replica, unless it has ended since. */
@@ -198,7 +198,7 @@ export class WatchingClient {
     this.#last = event;
   }
 
-  #tell(connection: Connection): void {
+  #deliver(connection: Connection): void {
     const { isBlocked, watch } = connection;
     if (watch !== null && !isBlocked) this.#send(connection, watch.position, null);
   }
@@ -214,7 +214,7 @@ export class WatchingClient {
         connection.isBlocked = false;
         connection.watch?.resume();
       }
-      this.#tell(connection);
+      this.#deliver(connection);
     });
     this.#options.time.after(PROGRESS_MS, () => this.#progress(connection, untilMs));
   }

@@ -280,6 +280,6 @@ function dialectOf(level: SimLevel): Dialect<LeaderlessRequest, LeaderlessAnswer
     read: (key) => ({ type: 'read', key, level: 'one', seen: null }),
     shows: (answer, value) => answer.type === 'read' && answer.shown.values.some((shown) => shown.value === value),
     describe: (answer) => ({ ...answer, vector: undefined }),
-    standing: ({ leaderless, state }) => (leaderless === null ? state : leaderless.status().state),
+    status: ({ leaderless, state }) => (leaderless === null ? state : leaderless.status().state),
   };
 }

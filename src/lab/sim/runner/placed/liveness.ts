@@ -70,7 +70,7 @@ export class PlacedLiveness {
       // Without an order of writes the next replica that is asked may not have it yet.
       shows: (answer, value) => !isOrdered || (answer.type === 'read' && answer.value === value),
       describe: (answer) => answer,
-      standing: ({ state }) => `${state}, for partition ${partition}`,
+      status: ({ state }) => `${state}, for partition ${partition}`,
     };
   }
 

@@ -36,7 +36,7 @@ const DIALECT: Dialect<Request, Answer> = {
   read: (key) => ({ type: 'read', key, consistency: 'linearizable' }),
   shows: (answer, value) => answer.type === 'read' && answer.value === value,
   describe: (answer) => answer,
-  standing: ({ member, state }) => (member === null ? state : `${member.raft.role} of term ${member.raft.term}`),
+  status: ({ member, state }) => (member === null ? state : `${member.raft.role} of term ${member.raft.term}`),
 };
 
 /**
