@@ -1,7 +1,7 @@
 import { parseGroupId, type ReplicaId } from '../base/brand.js';
 import type { Topology } from '../config/topology.js';
 import type { Membership } from '../engines/raft/membership.js';
-import type { MemberMap } from './member-map.js';
+import type { MemberMap } from './group-member.js';
 import type { RaftMember } from './raft/member.js';
 import type { MembershipStatus } from './raft/membership-effect.js';
 import type { SemisyncMember } from './semisync/member.js';

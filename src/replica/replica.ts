@@ -11,10 +11,9 @@ import { Forwarding, type Forwarder, type HeldGroups } from './forwarding/index.
 import { ClusterMembers } from './cluster-members.js';
 import { ClusterGate } from './gate.js';
 import { groupsOfTopology, membershipsOf } from './groups.js';
-import { isLeaderless, type AnyMember } from './group-member.js';
+import { isLeaderless, MemberMap, type AnyMember } from './group-member.js';
 import type { LeaderlessMember } from './leaderless/member.js';
 import { MemberFactory } from './member-factory.js';
-import { MemberMap } from './member-map.js';
 import type { RaftMember } from './raft/member.js';
 import type { SemisyncMember } from './semisync/member.js';
 import { Outbox } from './outbox.js';

@@ -2,8 +2,7 @@ import t from 'tap';
 import type { GroupId } from '../../../src/base/brand.js';
 import type { Topology } from '../../../src/config/topology.js';
 import { ClusterMembers } from '../../../src/replica/cluster-members.js';
-import type { AnyMember } from '../../../src/replica/group-member.js';
-import { MemberMap } from '../../../src/replica/member-map.js';
+import { MemberMap, type AnyMember } from '../../../src/replica/group-member.js';
 import { SYSTEM_GROUP } from '../../../src/replica/system/records.js';
 
 const TOPOLOGY = { keyspaces: [{ name: 'orders', engine: 'raft' }], replicas: [] } as unknown as Topology;
