@@ -39,7 +39,20 @@ export class SemisyncKeyspace extends OrderedKeyspace {
     if (refusal !== null) waiter.onError(token, refusal);
     else if (!isOffered(consistency)) waiter.onError(token, noSuchConsistency(consistency));
     else if (!this.mustWait(options)) this.#readNow(consistency, waiter, token, options);
-    else this.whenSeen(options, waiter, token, () => this.#readNow(consistency, waiter, token, options));
+    else this.#readInSession(consistency, waiter, token, options);
+  }
+
+  /** The session is checked again before the answer: while the read waits, a promotion by force may roll back what it has seen. */
+  #readInSession(consistency: SemisyncConsistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
+    const checking: ReadWaiter = {
+      onReadable: (_token, reader) => {
+        const lost = this.#lost(options);
+        if (lost === null) waiter.onReadable(token, reader);
+        else waiter.onError(token, lost);
+      },
+      onError: (_token, error) => waiter.onError(token, error),
+    };
+    this.whenSeen(options, waiter, token, () => this.#readNow(consistency, checking, token, options));
   }
 
   /** `strong` needs a majority, which a write quorum need not be. */

@@ -194,6 +194,19 @@ t.test('earlier sessions get the error that their history is lost, at every memb
   t.match(await get(cluster.node('n1').keyspace, 'a', 'follower', { seen: now }), { value: '2' });
 });
 
+t.test('a read that waits while its member is rolled back gets the error that its history is lost', async (t) => {
+  const { cluster } = await forced(t.testdir());
+  t.teardown(() => cluster.close());
+  const { keyspace, member } = cluster.node('n2');
+  const seen = { revision: member.revision, epoch: member.appliedTerm };
+  const ofSession = get(keyspace, 'lost', 'bounded', { seen, here: true });
+  const ofOther = get(keyspace, 'lost', 'bounded', { here: true });
+  t.equal(member.reads.pendingBatches, 2, 'n2 has what the session has seen, and waits for a leader');
+  cluster.isolate('n3', false, ['n2']);
+  t.match(await ofSession, { ok: false, code: 'causal_history_lost' });
+  t.match(await ofOther, { ok: true, value: null });
+});
+
 t.test('a log that was cut goes back behind its base, and stays so after a restart', async (t) => {
   const { cluster } = await forced(t.testdir(), { retainBytes: 0, checkpoints: true });
   t.teardown(() => cluster.close());
