@@ -99,6 +99,8 @@ export function beginRebuild(state: SemisyncState): void {
   state.diverged = true;
   if (state.rebuilding) return;
   state.rebuilding = true;
+  // A promise of this turn would leave behind a hard state which says that our promises do not count.
+  state.outbox.afterPersist = state.outbox.afterPersist.filter(({ type }) => type !== 'promiseResponse');
   state.outbox.changed = true;
   state.persistence.markHardState();
 }

@@ -168,3 +168,18 @@ t.test('by force even one that is being rebuilt leads: it may be all that is lef
   );
   t.ok(network.member('c').disk.lostWrites.has('2@130'));
 });
+
+t.test('rule Q5: a member sends no promise that reaches its disk only with the beginning of a rebuild', async (t) => {
+  const request = { type: 'promiseRequest', ask: false, wanted: true, lastTerm: 64 };
+  const noop = { index: 2, term: 130, kind: 'noop', payload: Uint8Array.of(1) };
+  const append = { type: 'appendRequest', prevIndex: 1, prevTerm: 64, commit: 2, entries: [noop] };
+  const inOneTurn = (...messages: object[]) => {
+    const engine = lossy().engine('b');
+    for (const each of messages)
+      engine.step({ type: 'message', message: { ...each, from: 'c', to: 'b', term: 130 } as never });
+    const { afterPersist, persist } = engine.drain();
+    return { vote: persist?.hardState?.vote, sent: afterPersist.map(({ type }) => type) };
+  };
+  t.same(inOneTurn(request), { vote: 'c', sent: ['promiseResponse'] });
+  t.same(inOneTurn(request, append), { vote: null, sent: ['appendResponse'] });
+});
