@@ -99,7 +99,7 @@ export function beginRebuild(state: SemisyncState): void {
   state.diverged = true;
   if (state.rebuilding) return;
   state.rebuilding = true;
-  // A promise of this turn would leave behind a hard state which says that our promises do not count.
+  // A promise of this turn would be sent after a hard state which says that the promises of this member do not count.
   state.outbox.afterPersist = state.outbox.afterPersist.filter(({ type }) => type !== 'promiseResponse');
   state.outbox.changed = true;
   state.persistence.markHardState();
