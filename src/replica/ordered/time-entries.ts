@@ -4,7 +4,7 @@ import { hasTime, timeBatch, withTime } from '../../kv/batch-time.js';
 import { GroupTime, type GroupTimeOptions } from './group-time.js';
 
 /** Between two entries that only hold the time, for keys that no client asks for. */
-const TELL_MS = 100;
+const STAMP_MS = 100;
 /** The first command that needs a time waits so long for the clocks of the others. */
 const ASK_MS_MAX = 500;
 /** A new leader that does not know these clocks asks for them this often, and for so long: then it goes by its own (group-time.ts). */
@@ -31,7 +31,7 @@ export class TimeEntries {
   readonly #options: TimeEntriesOptions;
   readonly #time: GroupTime;
   /** The highest time that this leader has appended, whether or not it is applied. */
-  #toldMs = 0;
+  #stampedMs = 0;
   #stampAtMs = 0;
   /** When the clocks of the others were asked for. */
   #askedMs: number | null = null;
@@ -46,7 +46,7 @@ export class TimeEntries {
 
   /** True when entries of the group need a time. */
   get isUsed(): boolean {
-    return this.#options.state.kv.timeMs > 0 || this.#toldMs > 0;
+    return this.#options.state.kv.timeMs > 0 || this.#stampedMs > 0;
   }
 
   /** Keys will expire, or have and are not removed yet. */
@@ -97,7 +97,7 @@ export class TimeEntries {
     const before = this.#options.lastIndex();
     append(timeMs);
     if (this.#options.lastIndex() === before) return false;
-    this.#toldMs = timeMs;
+    this.#stampedMs = timeMs;
     return true;
   }
 
@@ -113,7 +113,7 @@ export class TimeEntries {
     if (!this.isUsed || !this.#options.leads()) return false;
     const nextMs = this.#options.state.kv.nextExpiryMs;
     if (nextMs === null || nextMs > this.#time.nowMs()) return false;
-    return nextMs <= this.#toldMs || this.#stampAlone() ? true : null;
+    return nextMs <= this.#stampedMs || this.#stampAlone() ? true : null;
   }
 
   /** The same for a leader that serves reads also when its log takes nothing: what has expired is hidden then. */
@@ -138,10 +138,10 @@ export class TimeEntries {
     this.#askAsLeader(atMs);
     for (const to of this.#others) if (agreed.isDue(to)) this.#report(to, false);
     // One at a time.
-    if (!this.#options.leads() || timeMs < this.#toldMs) return;
+    if (!this.#options.leads() || timeMs < this.#stampedMs) return;
     const isDue = atMs >= this.#stampAtMs && nextExpiryMs !== null && nextExpiryMs <= this.#time.nowMs();
     if (!hasExpired && !isDue) return;
-    this.#stampAtMs = atMs + TELL_MS;
+    this.#stampAtMs = atMs + STAMP_MS;
     this.#stampAlone();
   }
 
@@ -166,7 +166,7 @@ export class TimeEntries {
    * clocks before it sends the first entry of its term: so it knows them before that is committed, and before it serves a read.
    */
   forget(): void {
-    this.#toldMs = 0;
+    this.#stampedMs = 0;
     const nowMs = this.#options.clock.monotonicMs();
     this.#askUntilMs = nowMs + LEADER_ASKS_MS_MAX;
     this.#askAsLeader(nowMs);
