@@ -37,7 +37,7 @@ export interface MemberHost {
   send(group: GroupId, message: EngineMessage): void;
   onFailed(error: unknown): void;
   onFailedAfterNotice(error: KvorumError): void;
-  /** Another membership is in force in a raft group, or committed. */
+  /** Another membership is in force in a raft or semisync group, or committed. */
   onMembership(): void;
   /** The members of groups without votes. */
   clusterMembers(): readonly ReplicaId[];
@@ -107,6 +107,7 @@ export class MemberFactory {
       send: (message: EngineMessage) => this.#host.send(group, message),
       onFailed: (error: unknown) => this.#host.onFailed(error),
       onChanged: (status: EngineStatus) => this.#options.onChanged(group, status),
+      onMembership: () => this.#host.onMembership(),
     };
   }
 
@@ -136,7 +137,6 @@ export class MemberFactory {
       folderOf: (peer) => transport.folderOf(peer),
       onFailedAfterNotice: (error) => this.#host.onFailedAfterNotice(error),
       ...(onApplied === undefined ? {} : { onApplied: (entry: Entry) => onApplied(group, entry) }),
-      onMembership: () => this.#host.onMembership(),
       ...this.#memberOptions(group, config),
     });
   }

@@ -61,6 +61,8 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
   readonly #digests: Digests;
   readonly #durable = new DurableGate();
   #memberships: Memberships;
+  /** As of the last call of `onMembership`. */
+  #reported: MembershipPair | null = null;
   #core: Semisync | null;
   /** The newest epoch that began by force, as far as it is applied: tokens of earlier epochs may be of another history. */
   #forcedTerm: Term;
@@ -320,6 +322,10 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     for (const outcome of effects.reads) this.reads.onOutcome(outcome, index);
     this.operators.onPromotions(effects.promotions);
     this.#members.onOutcomes(effects.memberChanges);
+    const { memberships } = this;
+    if (memberships === this.#reported) return;
+    this.#reported = memberships;
+    this.#options.onMembership();
   }
 
   protected onChanged(status: SemisyncStatus): void {

@@ -66,6 +66,8 @@ export interface SemisyncMemberOptions extends OrderedMemberOptions {
   tickedMs(): number;
   /** Role, term or leader changed. */
   onChanged(status: SemisyncStatus): void;
+  /** Other members are in force, or committed: a removed replica stays connected as long as this group counts it. */
+  onMembership(): void;
   /** Entries are leaving the log, and are in a file of lost writes already: as onApplied. */
   onDiscarded?(discarded: Discarded): void;
 }

@@ -94,6 +94,30 @@ t.test(
   },
 );
 
+t.test('a removed replica is disconnected also when a leader-follower group is the last to remove it', async (t) => {
+  const topology = await topologyOf(t, {
+    default: { engine: 'raft' },
+    feed: { engine: 'semisync', leader: 'n2', writeQuorum: 2 },
+  });
+  const nodes = await Promise.all(IDS.map((id) => start(topology, id)));
+  t.teardown(() => Promise.all(nodes.map((node) => node.close())));
+  await ready(nodes);
+  const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
+  await until('followers', () => (feed(n2).status().engine as { available: number }).available === 2 || undefined);
+  t.match(await put(feed(n2), 'k', '1'), { ok: true });
+  await n1.router.defaultKeyspace.changeMembership({ op: 'remove', replica: replicaId('n3') });
+  const hasRemoved = ({ replica }: ReplicaNode): boolean =>
+    [...replica.members.values()].every(
+      (member) => member.engine !== 'raft' || member.memberships.committed.membership.removed.length === 1,
+    );
+  await until('the removal from all raft groups', () => [n1, n2].every(hasRemoved) || undefined);
+  t.match(await put(feed(n2), 'k', '2'), { ok: true }, 'the write quorum needs n3, so it stays in this group');
+  await assertDefined(feed(n2).semisync, 'it has a write quorum').setWriteQuorum(1);
+  await until('the refusal of n3', () => n3.replica.semisyncMembers[0]?.membershipStatus === 'removed' || undefined);
+  t.match(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
+  t.match(await put(feed(n2), 'k', '3'), { ok: true });
+});
+
 t.test('a scrape has the write quorum, the followers and the discarded writes; a keyspace may be alone', async (t) => {
   const topology = await topologyOf(t, { default: { engine: 'semisync', writeQuorum: 2 } });
   const nodes = await Promise.all(IDS.map((id) => start(topology, id)));
