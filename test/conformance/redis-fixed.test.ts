@@ -82,6 +82,16 @@ const SEQUENCES: Readonly<Record<string, readonly string[]>> = {
   LOLWUT: ['LOLWUT', 'LOLWUT VERSION x', 'LOLWUT VERSION 9', 'LOLWUT x', 'HELLO 3', 'LOLWUT'],
 };
 
+/** Both servers count idle times in whole seconds of their clocks: a sequence in which the next second began is sent again. */
+async function repliesOf(port: number, commands: readonly string[], attempts = 5): Promise<string[]> {
+  const client = await RawClient.open(port);
+  const replies: string[] = [await client.ask('FLUSHALL')];
+  for (const command of commands) replies.push(`${command} → ${await client.ask(...command.split(' '))}`);
+  client.close();
+  if (attempts > 1 && replies.includes('OBJECT IDLETIME a → :1\r\n')) return repliesOf(port, commands, attempts - 1);
+  return replies.filter((reply) => !reply.startsWith('HELLO'));
+}
+
 t.test('these sequences of commands are answered as by redis-server', async (t) => {
   const redis = await startRedisServer();
   if (redis === null) {
@@ -96,14 +106,8 @@ t.test('these sequences of commands are answered as by redis-server', async (t) 
   const server = await createRespServer(createFakeRouter(), { host: '127.0.0.1', port: 0 });
   t.teardown(() => server.close());
   for (const [title, commands] of Object.entries(SEQUENCES)) {
-    const clients = await Promise.all([server.address.port, redis.port].map((port) => RawClient.open(port)));
     const [ours, theirs] = await Promise.all(
-      clients.map(async (client) => {
-        const replies: string[] = [await client.ask('FLUSHALL')];
-        for (const command of commands) replies.push(`${command} → ${await client.ask(...command.split(' '))}`);
-        client.close();
-        return replies.filter((reply) => !reply.startsWith('HELLO'));
-      }),
+      [server.address.port, redis.port].map((port) => repliesOf(port, commands)),
     );
     t.same(ours, theirs, title);
   }

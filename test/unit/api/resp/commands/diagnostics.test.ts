@@ -52,6 +52,8 @@ t.test('a transaction fails whole where memory has become scarce since it was qu
 });
 
 t.test('OBJECT IDLETIME and DEBUG OBJECT describe a key', async (t) => {
+  const nowMs = performance.now();
+  t.capture(performance, 'now', () => nowMs); // Otherwise the next second may begin between two commands.
   const { expect } = await openRespSession(t);
   await expect([
     ['SET a 1', '+OK\r\n'],
