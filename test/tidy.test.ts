@@ -65,6 +65,11 @@ t.test('forbidden calls stay where they belong', async (t) => {
   t.same(offenders(/\bDate\.now\(/, inSrc), ['src/base/clock.ts'], 'the wall clock is read in one place');
   t.same(offenders(/\bas any\b|: any\b|@ts-ignore|@ts-nocheck|@ts-expect-error/, inSrc), [], 'no way around the types');
   t.same(offenders(/\beval\(|new Function\(/, inSrc), [], 'nothing is evaluated');
+  t.same(
+    offenders(/\.testdir\(/, () => true),
+    ['test/fixtures/test-directory.ts'],
+    'the directory of a test is removed after its teardowns',
+  );
 });
 
 t.test('nothing is left for later', async (t) => {

@@ -4,6 +4,7 @@ import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology, type Outcome } from './program.js';
 
 interface BenchDocument {
@@ -58,7 +59,7 @@ async function revisionAt(node = ''): Promise<unknown> {
 }
 
 t.test('against a cluster', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const topology = await writeTopology(folder);
   const server = await new Server([topology.file, '--memory']).ready();
   t.teardown(() => server.kill());

@@ -2,12 +2,13 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { loadTopology } from '../../src/config/load.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, type Outcome } from './program.js';
 
 const HOSTS = ['127.21.5.1', '127.21.5.2', '127.21.5.3'];
 
 t.test('kvorum init writes a folder for each host, and they make an encrypted cluster', async (t) => {
-  const cwd = t.testdir();
+  const cwd = testDirectory(t);
   const made = await run(['init', '--hosts', HOSTS.join(','), '--cluster', 'shop'], { cwd });
   t.equal(made.exit, 0, made.stderr);
   t.match(made.stdout, /^shop\/n1 {2}for 127\.21\.5\.1\nshop\/n2/);
@@ -55,7 +56,7 @@ t.test('kvorum init writes a folder for each host, and they make an encrypted cl
 });
 
 t.test('kvorum certs makes an authority, and certificates of replicas and clients', async (t) => {
-  const cwd = t.testdir();
+  const cwd = testDirectory(t);
   const early = await run(['certs', 'issue', 'n1', '--hosts', 'db1'], { cwd });
   t.match(early, { exit: 2, stderr: /no authority.*kvorum certs init/s });
   t.match(await run(['certs', 'init', '--name', 'shop'], { cwd }), {
@@ -88,7 +89,7 @@ t.test('kvorum certs makes an authority, and certificates of replicas and client
 });
 
 t.test('kvorum init --add writes the folder of another host, and adds it to the others', async (t) => {
-  const cwd = t.testdir();
+  const cwd = testDirectory(t);
   const add = (hosts: string): Promise<Outcome> => run(['init', '--add', '--hosts', hosts], { cwd: join(cwd, 'shop') });
   t.match(await run(['init', '--add', '--hosts', 'db4'], { cwd }), { exit: 2, stderr: /no folder that kvorum init/ });
   await run(['init', '--hosts', 'db1,db2,10.0.0.3', '--cluster', 'shop'], { cwd });

@@ -5,6 +5,7 @@ import { createPrng } from '../../src/base/prng.js';
 import { formatOperation } from '../../src/lab/check/history.js';
 import { createModel } from '../../src/lab/check/model.js';
 import { projectRoot } from '../fixtures/project-root.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { undecidable } from '../unit/lab/check/fixtures.js';
 import { randomHistory } from '../unit/lab/check/random-history.js';
 import { run } from './program.js';
@@ -14,7 +15,7 @@ const GOOD = join(HISTORIES, 'ok-concurrent-writes.ndjson');
 const BAD = join(HISTORIES, 'bad-stale-read.ndjson');
 
 function write(t: Test, lines: readonly object[]): string {
-  const file = join(t.testdir(), 'history.ndjson');
+  const file = join(testDirectory(t), 'history.ndjson');
   writeFileSync(file, lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
   return file;
 }
@@ -71,7 +72,7 @@ t.test('-o json says the same', async (t) => {
 });
 
 t.test('--html writes a page, for a violation only', async (t) => {
-  const file = join(t.testdir(), 'why.html');
+  const file = join(testDirectory(t), 'why.html');
   const good = await run(['check', GOOD, '--html', file]);
   t.equal(good.exit, 0);
   t.throws(() => readFileSync(file));
@@ -103,7 +104,7 @@ t.test('stdin, --init, --absent-empty and --model', async (t) => {
 });
 
 t.test('undecided is not a pass: exit code 9 with words of its own (rule H1)', async (t) => {
-  const file = join(t.testdir(), 'history.ndjson');
+  const file = join(testDirectory(t), 'history.ndjson');
   writeFileSync(file, undecidable('k').map(formatOperation).join('\n'));
   const { exit, stderr, stdout } = await run(['check', '--budget', '30000', file]);
   t.equal(exit, 9);
@@ -159,7 +160,7 @@ function causal(value: string | null, rest: object = {}): Buffer {
 }
 
 t.test('--model causal: exit code 0 or 9, with the pattern and what it takes to show it', async (t) => {
-  const html = join(t.testdir(), 'why.html');
+  const html = join(testDirectory(t), 'why.html');
   const good = await run(['check', '--model', 'causal', '--html', html, '-'], { input: causal('1') });
   t.equal(good.exit, 0);
   t.equal(good.stderr, '');
@@ -261,7 +262,7 @@ t.test('nanoseconds since 1970 are compared, and shown, to the last digit', asyn
   const line = (op: string, value: string, from: bigint): string =>
     `{"client":1,"op":"${op}","key":"x","value":"${value}","call":${at(from)},"return":${at(from + 45n)},"ok":true}`;
   const input = Buffer.from([line('put', '1', 0n), line('put', '2', 90n), line('get', '1', 180n)].join('\n'));
-  const html = join(t.testdir(), 'why.html');
+  const html = join(testDirectory(t), 'why.html');
   const { exit, stdout } = await run(['check', '-o', 'json', '-', '--html', html], { input });
   t.equal(exit, 9);
   t.match(JSON.parse(stdout), { violation: { culprit: { times: [at(180n), at(225n)] } } });

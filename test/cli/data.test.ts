@@ -4,11 +4,12 @@ import { join } from 'node:path';
 import { writeFileSync } from 'node:fs';
 import t from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology, type Outcome, type RunOptions } from './program.js';
 
 /** Every client command against one cluster, a process each: about eight seconds. */
 t.test('client commands', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const topology = await writeTopology(folder);
   const server = await new Server([topology.file, '--memory']).ready();
   t.teardown(() => server.kill());

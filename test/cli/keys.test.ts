@@ -8,6 +8,7 @@ import { connect } from '../../src/client/client.js';
 import { escapeBytes, keyArgument, typedBytes } from '../../src/cli/arguments.js';
 import { nodesOf } from '../../src/cli/nodes.js';
 import { formatTable } from '../../src/cli/output/table.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology, type Outcome } from './program.js';
 
 const KVORUM = fileURLToPath(new URL('../../src/cli/kvorum.cjs', import.meta.url));
@@ -40,7 +41,7 @@ t.test('arguments that npx has changed are refused', { skip: process.platform !=
 });
 
 t.test('whatever key was typed', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const topology = await writeTopology(folder);
   const server = await new Server([topology.file, '--memory']).ready();
   t.teardown(() => server.kill());

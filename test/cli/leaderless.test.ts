@@ -1,10 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import t from 'tap';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology, type Outcome } from './program.js';
 
 /** The client commands on keyspaces without a leader: about six seconds. */
 t.test('client commands on leaderless keyspaces', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const topology = await writeTopology(folder);
   const keyspaces = 'keyspaces:\n  default: { engine: causal, conflicts: siblings }\n  likes: { engine: lww }\n';
   writeFileSync(topology.file, readFileSync(topology.file, 'utf8') + keyspaces);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { PATIENCE_MS, eventually } from '../cluster/process-cluster.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { CALM, run, Server, type Outcome } from './program.js';
 
 interface Shown {
@@ -11,7 +12,7 @@ interface Shown {
 
 /** Members by command, against processes: n1 alone at first, n2 and n3 come, all keyspaces at once. */
 t.test('members are added, promoted, listed and removed', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const ports = await portsBelowEphemeral(6);
   const places = ['n1', 'n2', 'n3'].map((id, at) => ({
     id,
@@ -93,7 +94,7 @@ t.test('members are added, promoted, listed and removed', async (t) => {
 });
 
 t.test('a learner is never handed leadership when the only voter drains', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const [peer1 = 0, http1 = 0, peer2 = 0, http2 = 0] = await portsBelowEphemeral(4);
   const file = join(folder, 'topology.yaml');
   writeFileSync(

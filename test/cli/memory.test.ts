@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { PATIENCE_MS, eventually } from '../cluster/process-cluster.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { Server } from './program.js';
 
 /** Of this heap, the changes of some hundred thousand keys would fill all. */
@@ -17,7 +18,7 @@ async function post(url: string, body: object): Promise<{ status: number; code?:
 }
 
 t.test('a replica takes many more keys than its heap has room for', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const [peer, http] = await portsBelowEphemeral(2);
   const file = join(folder, 'one.yaml');
   const replicas = [{ id: 'n1', peer: `127.0.0.1:${peer}`, http: `127.0.0.1:${http}` }];

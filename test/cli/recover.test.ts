@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { PATIENCE_MS, eventually } from '../cluster/process-cluster.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { CALM, run, Server, type Outcome } from './program.js';
 
 const IDS = ['n1', 'n2', 'n3', 'n4'];
@@ -19,7 +20,7 @@ interface Host {
 }
 
 async function host(t: Test, keyspace = 'other: { engine: raft }'): Promise<Host> {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const ports = await portsBelowEphemeral(2 * IDS.length);
   const dataDir = join(folder, 'data');
   const peer = (id: string): string => `127.0.0.1:${ports[2 * IDS.indexOf(id)]}`;

@@ -1,11 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology, type Outcome } from './program.js';
 
 /** The commands for keyspaces with a write quorum: about ten seconds. */
 t.test('write quorums and promotions from the command line', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const topology = await writeTopology(folder);
   const keyspaces = 'keyspaces:\n  default: { engine: semisync, leader: n2 }\n';
   writeFileSync(topology.file, readFileSync(topology.file, 'utf8') + keyspaces);

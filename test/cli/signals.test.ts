@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { until } from '../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { Server, writeTopology } from './program.js';
 
 /** What ends a `kvorum start`, and what does not. One replica, which waits for the others: it serves nothing, and is there. */
@@ -50,14 +51,14 @@ function runs(pid: number): boolean {
 }
 
 t.test('it drains when npm, or its shell, is ended while it waits', async (t) => {
-  const { log, parent, pid } = await shell(t, t.testdir({}), 'KVORUM > log 2>&1; true', true);
+  const { log, parent, pid } = await shell(t, testDirectory(t), 'KVORUM > log 2>&1; true', true);
   parent.kill('SIGTERM');
   await until('its end', () => !runs(pid) || undefined, 60_000);
   t.match(log(), /^npm has ended: draining/m);
 });
 
 t.test('it drains when npm is killed, and the shell between them is not', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const { file } = await writeTopology(folder);
   // npm's part is played by a shell that starts the one which the script runs in.
   const script = `'${process.execPath}' '${KVORUM}' start '${file}' --memory --replica n1 > '${folder}/log' 2>&1; true`;
@@ -70,7 +71,7 @@ t.test('it drains when npm is killed, and the shell between them is not', async 
 });
 
 t.test('it goes on without the shell that has put it into the background', async (t) => {
-  const folder = t.testdir({ 'by-shell': {}, 'by-npm': {}, nohup: {}, setsid: {}, waited: {} });
+  const folder = testDirectory(t, { 'by-shell': {}, 'by-npm': {}, nohup: {}, setsid: {}, waited: {} });
   const detached = [
     await shell(t, join(folder, 'by-shell'), 'KVORUM > log 2>&1 & echo $! > pid'),
     await shell(t, join(folder, 'by-npm'), 'KVORUM > log 2>&1 & echo $! > pid', true),
@@ -91,7 +92,7 @@ t.test('it goes on without the shell that has put it into the background', async
 });
 
 t.test('SIGHUP drains, and as often as a terminal sends it', async (t) => {
-  const { file } = await writeTopology(t.testdir({}));
+  const { file } = await writeTopology(testDirectory(t));
   const server = await new Server([file, '--memory', '--replica', 'n1']).ready();
   t.teardown(() => server.kill());
   server.signal('SIGHUP');
@@ -102,7 +103,7 @@ t.test('SIGHUP drains, and as often as a terminal sends it', async (t) => {
 });
 
 t.test('SIGHUP does nothing to a server that nohup has started', async (t) => {
-  const { file } = await writeTopology(t.testdir({}));
+  const { file } = await writeTopology(testDirectory(t));
   const server = await new Server([file, '--memory', '--replica', 'n1'], { _: '/usr/bin/nohup' }).ready();
   t.teardown(() => server.kill());
   server.signal('SIGHUP');
@@ -113,7 +114,7 @@ t.test('SIGHUP does nothing to a server that nohup has started', async (t) => {
 });
 
 t.test('a Ctrl-C that npm passes on as well is one Ctrl-C', async (t) => {
-  const { file } = await writeTopology(t.testdir({}));
+  const { file } = await writeTopology(testDirectory(t));
   const env = { npm_lifecycle_event: 'start' };
   const server = await new Server([file, '--memory', '--replica', 'n1'], env).ready();
   t.teardown(() => server.kill());

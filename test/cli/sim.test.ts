@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { formatPlanFile } from '../../src/lab/sim/plan/file.js';
 import { drawPlan } from '../../src/lab/sim/plan/draw/index.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { run } from './program.js';
 
 interface SimDocument {
@@ -26,7 +27,7 @@ function brokenPlan(): string {
 }
 
 t.test('seeds that keep every promise: a table, exit 0, nothing saved', async (t) => {
-  const out = join(t.testdir(), 'failures');
+  const out = join(testDirectory(t), 'failures');
   const { exit, stderr, stdout } = await run(['sim', '--seeds', '1..4', '--jobs', '2', '--out', out]);
   t.equal(exit, 0, stderr);
   t.match(stdout, /^seeds +4$/m);
@@ -53,7 +54,7 @@ t.test('a trace shows elections, messages, what is durable and the answers to cl
 });
 
 t.test('a plan is replayed; a broken promise is exit 9, with the line that replays it', async (t) => {
-  const folder = t.testdir({ 'good.json': '', 'bad.json': brokenPlan() });
+  const folder = testDirectory(t, { 'good.json': '', 'bad.json': brokenPlan() });
   const plan = { ...drawPlan(3, { faults: ['crash'] }), safetyMs: 1000 };
   writeFileSync(join(folder, 'good.json'), formatPlanFile({ about: 'all is well', plan }));
   const good = await run(['sim', '--plan', join(folder, 'good.json'), '-o', 'json']);
@@ -99,6 +100,6 @@ t.test('what cannot be is refused: exit 2', async (t) => {
   for (const [args, message] of refused) {
     t.match(await run(['sim', ...args]), { exit: 2, stdout: '', stderr: message }, args.join(' '));
   }
-  const file = join(t.testdir({ 'odd.json': '{"plan":{"version":7}}' }), 'odd.json');
+  const file = join(testDirectory(t, { 'odd.json': '{"plan":{"version":7}}' }), 'odd.json');
   t.match(await run(['sim', '--plan', file]), { exit: 2, stderr: /Not a plan of the simulator/ });
 });

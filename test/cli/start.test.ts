@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import t from 'tap';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology } from './program.js';
 
 /** Starts real clusters: about twenty seconds. */
@@ -15,7 +16,7 @@ async function redis(port: number, command: string): Promise<string> {
 }
 
 t.test('start prints endpoints that work; restart keeps the data', async (t) => {
-  const topology = await writeTopology(t.testdir({}));
+  const topology = await writeTopology(testDirectory(t));
   const server = await new Server([topology.file]).ready();
   t.teardown(() => server.kill());
   t.match(server.stderr, /^starting n1, n2, n3 of cluster test, data in .* \(new\)$/m);
@@ -40,7 +41,7 @@ t.test('start prints endpoints that work; restart keeps the data', async (t) => 
   t.equal(await redis(port, 'GET greeting\r\n'), '$5\r\nhello\r\n');
 
   await t.test('a second start on the same folder is refused and names the process', async (t) => {
-    const elsewhere = await writeTopology(t.testdir({}));
+    const elsewhere = await writeTopology(testDirectory(t));
     const { exit, stderr, stdout } = await run(['start', elsewhere.file, '--data-dir', topology.dataDir]);
     t.equal(exit, 1);
     t.equal(stdout, '');
@@ -68,19 +69,19 @@ t.test('start prints endpoints that work; restart keeps the data', async (t) => 
 
 t.test('without a file, start takes kvorum.yaml of the working directory, or else the example', async (t) => {
   const unknown = ['start', '--replica', 'n9'];
-  const own = t.testdir({ 'kvorum.yaml': 'replicas: [{ id: mine, peer: 7101, http: 8101 }]\n' });
+  const own = testDirectory(t, { 'kvorum.yaml': 'replicas: [{ id: mine, peer: 7101, http: 8101 }]\n' });
   const found = await run(unknown, { cwd: own });
   t.equal(found.exit, 3);
   t.match(found.stderr, /mine/);
   t.notMatch(found.stderr, /example/);
-  const none = await run(unknown, { cwd: t.testdir({ empty: {} }) });
+  const none = await run(unknown, { cwd: testDirectory(t, { empty: {} }) });
   t.equal(none.exit, 3);
   t.match(none.stderr, /^no kvorum\.yaml in this directory: starting the example .*configs\/local\.yaml$/m);
   t.match(none.stderr, /n1, n2, n3/);
 });
 
 t.test('--memory keeps nothing; flags reach the topology; -o json', async (t) => {
-  const topology = await writeTopology(t.testdir({}));
+  const topology = await writeTopology(testDirectory(t));
   const server = new Server([topology.file, '--memory', '-o', 'json', '--limits-value-bytes', '4']);
   t.teardown(() => server.kill());
   await server.until('stdout', /^\}\n/m);
@@ -99,7 +100,7 @@ t.test('--memory keeps nothing; flags reach the topology; -o json', async (t) =>
 });
 
 t.test('a second signal ends at once', async (t) => {
-  const topology = await writeTopology(t.testdir({}));
+  const topology = await writeTopology(testDirectory(t));
   const server = await new Server([topology.file, '--memory']).ready();
   t.teardown(() => server.kill());
   // A request that never becomes whole holds the drain up.
@@ -117,7 +118,7 @@ t.test('a second signal ends at once', async (t) => {
 });
 
 t.test('one replica of three waits for the others', async (t) => {
-  const topology = await writeTopology(t.testdir({}));
+  const topology = await writeTopology(testDirectory(t));
   const server = await new Server([
     topology.file,
     '--memory',
@@ -155,7 +156,7 @@ t.test('configuration errors are exit code 3', async (t) => {
 });
 
 t.test('--join waits to be added, and forms nothing', async (t) => {
-  const topology = await writeTopology(t.testdir({}));
+  const topology = await writeTopology(testDirectory(t));
   const server = await new Server([topology.file, '--replica', 'n1', '--join']).ready();
   t.teardown(() => server.kill());
   const ready = await fetch(`${topology.http[0]}/readyz?verbose`);
@@ -169,7 +170,7 @@ t.test('--join waits to be added, and forms nothing', async (t) => {
 });
 
 t.test('it serves when nobody reads what it prints', async (t) => {
-  const topology = await writeTopology(t.testdir({}));
+  const topology = await writeTopology(testDirectory(t));
   const server = new Server([topology.file, '--memory', '--log-level', 'info']);
   t.teardown(() => server.kill());
   server.closeOutput();
@@ -180,7 +181,7 @@ t.test('it serves when nobody reads what it prints', async (t) => {
 });
 
 t.test('more clients than files: they are refused, and the replicas go on', async (t) => {
-  const topology = await writeTopology(t.testdir({}));
+  const topology = await writeTopology(testDirectory(t));
   const server = await new Server([topology.file], undefined, 250).ready();
   t.teardown(() => server.kill());
   t.match(server.stderr, /^starting n1, n2, n3 /, 'first of all it says what it does');

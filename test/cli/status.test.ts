@@ -1,10 +1,11 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import t from 'tap';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology } from './program.js';
 
 t.test('status names whom a cluster waits for at first', async (t) => {
-  const topology = await writeTopology(t.testdir({}));
+  const topology = await writeTopology(testDirectory(t));
   const server = new Server([topology.file, '--replica', 'n1']);
   t.teardown(() => server.kill());
   const [node = ''] = topology.http;

@@ -2,10 +2,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { CALM, run, Server, type Outcome } from './program.js';
 
 t.test('users and tokens by command', async (t) => {
-  const folder = t.testdir({ ann: 'secret of ann\n', shop: 'secret of shop\n', again: 'another secret\n' });
+  const folder = testDirectory(t, { ann: 'secret of ann\n', shop: 'secret of shop\n', again: 'another secret\n' });
   const [peer, http] = await portsBelowEphemeral(2);
   const file = join(folder, 'topology.yaml');
   const replica = `replicas: [{ id: n1, peer: '127.0.0.1:${peer}', http: '127.0.0.1:${http}' }]`;

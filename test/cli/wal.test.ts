@@ -7,6 +7,7 @@ import { logIndex, groupId, originId, originLog, replicaId, term } from '../../s
 import { openStorage } from '../../src/storage/index.js';
 import type { Log, LogRecord } from '../../src/storage/storage.js';
 import { pairOf } from '../fixtures/membership.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 
 const KVORUM = fileURLToPath(new URL('../../src/cli/kvorum.cjs', import.meta.url));
 const GROUP = groupId('default', 0);
@@ -22,7 +23,7 @@ function append(log: Log, records: readonly LogRecord[]): Promise<void> {
 
 /** A folder with a hard state, five entries and a second group. */
 async function folder(t: Test): Promise<{ dir: string; segment: string }> {
-  const dir = join(t.testdir(), 'n1');
+  const dir = join(testDirectory(t), 'n1');
   const identity = { cluster: 'demo', replica: replicaId('n1') };
   const storage = await openStorage({ dir, identity, segmentBytes: 1_000_000, fsync: false });
   const hardState = { term: term(4), vote: replicaId('n2'), commit: logIndex(0) };
@@ -119,7 +120,7 @@ t.test('dump: lists records, of one group, up to a limit', async (t) => {
 });
 
 t.test('dump: write quorums, epochs by force, and who is being rebuilt (rules Q3, Q4)', async (t) => {
-  const dir = join(t.testdir(), 'n1');
+  const dir = join(testDirectory(t), 'n1');
   const identity = { cluster: 'demo', replica: replicaId('n1') };
   const storage = await openStorage({ dir, identity, segmentBytes: 1_000_000, fsync: false });
   const group = groupId('feed', 0);
@@ -162,11 +163,11 @@ t.test('a folder that is in use, or none, is refused', async (t) => {
   t.equal(exit, 1);
   t.match(stderr, new RegExp(`held by process ${process.pid}`));
   await storage.close();
-  t.equal(run('wal', 'verify', t.testdir()).exit, 2);
+  t.equal(run('wal', 'verify', testDirectory(t)).exit, 2);
 });
 
 t.test('the logs of origins are listed with their group, by position and boot', async (t) => {
-  const dir = join(t.testdir(), 'n1');
+  const dir = join(testDirectory(t), 'n1');
   const identity = { cluster: 'demo', replica: replicaId('n1') };
   const storage = await openStorage({ dir, identity, segmentBytes: 1_000_000, fsync: false });
   const likes = groupId('likes', 0);

@@ -4,6 +4,7 @@ import t from 'tap';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import type { Cluster } from '../../src/host/cluster.js';
 import { run } from '../cli/program.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { startCalmCluster } from './calm-cluster.js';
 import { PATIENCE_MS } from './process-cluster.js';
 
@@ -37,7 +38,7 @@ async function contentOf(client: KvorumClient): Promise<Map<string, string | nul
 }
 
 t.test('a backup under load holds exactly what was there at its revision', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const file = join(folder, 'all.backup');
   const keyspaces = {
     default: { engine: 'raft' },
@@ -113,7 +114,7 @@ t.test('a backup under load holds exactly what was there at its revision', async
 });
 
 t.test('a full backup and two increments under load, after the loss of all hosts', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const keyspaces = {
     default: { engine: 'raft' },
     feed: { engine: 'semisync' },

@@ -5,13 +5,14 @@ import { connect } from '../../src/client/client.js';
 import { loadTopology } from '../../src/config/load.js';
 import { Launcher } from '../../src/host/launcher.js';
 import type { SupervisedReplica } from '../../src/host/supervisor.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { PATIENCE_MS, ProcessCluster, eventually } from './process-cluster.js';
 
 /** The leader's thread is killed under a supervisor: another replica leads, and the thread comes back. */
 const KILLS = 5;
 
 t.test('the leader’s thread dies', async (t) => {
-  const cluster = await ProcessCluster.create(t.testdir({}));
+  const cluster = await ProcessCluster.create(testDirectory(t));
   const { topology } = loadTopology({
     file: cluster.topology,
     env: {},
@@ -45,7 +46,7 @@ t.test('the leader’s thread dies', async (t) => {
 
 t.test('draining the leader hands leadership over before the thread ends', async (t) => {
   // A busy machine elects no other leader before.
-  const cluster = await ProcessCluster.create(t.testdir({}), 'timing: { electionTimeoutMs: [1500, 3000] }');
+  const cluster = await ProcessCluster.create(testDirectory(t), 'timing: { electionTimeoutMs: [1500, 3000] }');
   const { topology } = loadTopology({ file: cluster.topology, env: {}, flags: {} });
   const launcher = new Launcher({ topology, logger: silentLogger });
   t.teardown(() => launcher.stop());

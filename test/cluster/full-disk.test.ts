@@ -61,7 +61,7 @@ async function start(
   mountAt: (cluster: ProcessCluster) => string,
   options = 'storage: { compression: none }', // The values repeat one letter.
 ): Promise<{ cluster: ProcessCluster; disk: SmallDisk }> {
-  const folder = mkdtempSync(join(tmpdir(), 'kvorum-')); // Not t.testdir, which is removed before the disk is unmounted.
+  const folder = mkdtempSync(join(tmpdir(), 'kvorum-')); // A killed test leaves no mount in the repository.
   const cluster = await ProcessCluster.create(folder, options);
   const disk = new SmallDisk(mountAt(cluster), DISK_MIB);
   t.teardown(async () => {

@@ -4,6 +4,7 @@ import t from 'tap';
 import { run, type RunOptions, type Outcome } from '../cli/program.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { startCalmCluster } from './calm-cluster.js';
 import { portsBelowEphemeral } from './ports.js';
 
@@ -13,7 +14,7 @@ t.test('keys come from files, backups and Redis', async (t) => {
   const leader = await cluster.leader();
   const node = leader.endpoints.http ?? '';
   const client = cluster.client(leader);
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const kvorum = (args: readonly string[], options: RunOptions = {}): Promise<Outcome> =>
     run([...args, '--node', node], options);
 

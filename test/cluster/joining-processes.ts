@@ -3,6 +3,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assertDefined } from '../../src/base/assert.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { HostProcess } from './faults/host-process.js';
 import { portsBelowEphemeral } from './ports.js';
 
@@ -37,7 +38,7 @@ export class JoiningProcesses {
       peer: `127.0.0.1:${ports[2 * at]}`,
       http: `127.0.0.1:${ports[2 * at + 1]}`,
     }));
-    const cluster = new JoiningProcesses(t.testdir({}), places, keyspaces);
+    const cluster = new JoiningProcesses(testDirectory(t), places, keyspaces);
     t.teardown(() => cluster.#end());
     await Promise.all(['n1', 'n2', 'n3'].map((id) => cluster.run(id)));
     return cluster;

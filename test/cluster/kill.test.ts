@@ -2,6 +2,7 @@ import { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
 import { connect } from '../../src/client/client.js';
 import { createPrng } from '../../src/base/prng.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { PATIENCE_MS, ProcessCluster, eventually } from './process-cluster.js';
 import { Writer } from './writers.js';
 
@@ -62,7 +63,7 @@ class Counter {
 t.test(`kill -9 of everything, ${ROUNDS} times`, async (t) => {
   t.comment(`seed ${SEED}`);
   const prng = createPrng(SEED);
-  const cluster = await ProcessCluster.create(t.testdir({}));
+  const cluster = await ProcessCluster.create(testDirectory(t));
   t.teardown(async () => {
     await cluster.kill();
     if (!t.passing()) t.comment(cluster.stderr.slice(-8000));

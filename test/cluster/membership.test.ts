@@ -5,6 +5,7 @@ import { raftStatus } from '../../src/engines/engine.js';
 import type { MembersChanged } from '../../src/client/members.js';
 import type { ReplicaNode } from '../../src/host/node.js';
 import { Caller } from '../fixtures/replica/caller.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { Appenders } from './appenders.js';
 import { GrowingCluster } from './growing-cluster.js';
 import { PATIENCE_MS, eventually } from './process-cluster.js';
@@ -52,7 +53,7 @@ async function promised(t: Test, { router }: ReplicaNode, { expected }: Appender
 }
 
 t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async (t) => {
-  const cluster = await GrowingCluster.create(t.testdir({}), 5);
+  const cluster = await GrowingCluster.create(testDirectory(t), 5);
   t.teardown(() => cluster.close());
   await cluster.start('n1', [], false);
   await leaderOf(cluster);
@@ -130,7 +131,7 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
 });
 
 t.test('a dead voter is replaced, whichever replica dies meanwhile', async (t) => {
-  const cluster = await GrowingCluster.create(t.testdir({}), 5);
+  const cluster = await GrowingCluster.create(testDirectory(t), 5);
   t.teardown(() => cluster.close());
   await cluster.start('n1', [], false);
   for (const [id, others] of [
@@ -183,7 +184,7 @@ t.test('a dead voter is replaced, whichever replica dies meanwhile', async (t) =
 });
 
 t.test('a replica that was away follows a leader that it does not know', async (t) => {
-  const cluster = await GrowingCluster.create(t.testdir({}), 4, [1000, 2000]);
+  const cluster = await GrowingCluster.create(testDirectory(t), 4, [1000, 2000]);
   t.teardown(() => cluster.close());
   const grow = async (id: string, others: readonly string[]): Promise<void> => {
     await cluster.start(id, others, true);

@@ -11,6 +11,7 @@ import { spawnCluster } from '../../src/lab/report/cluster.js';
 import { PICTURE } from '../../src/lab/report/pictures.js';
 import type { Summary } from '../../src/lab/report/summary.js';
 import { TestAuthority } from '../fixtures/certificates.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { PASSWORD } from '../fixtures/users.js';
 
 const EXECUTABLE = fileURLToPath(new URL('../../src/cli/kvorum.cjs', import.meta.url));
@@ -83,7 +84,7 @@ function checkQuorums(t: Test, summary: Summary): void {
 }
 
 t.test('kvorum report starts its clusters, measures, draws, and leaves nothing behind', async (t) => {
-  const folder = t.testdir();
+  const folder = testDirectory(t);
   const out = join(folder, 'reports');
   const replicas = ['n1', 'n2', 'n3'].map((id) => ({ id }));
   const engines = topologyFile(folder, 'engines.json', replicas, {
@@ -123,7 +124,7 @@ t.test('kvorum report starts its clusters, measures, draws, and leaves nothing b
 });
 
 t.test('a cluster is started on other ports when another process takes one of those that were chosen', async (t) => {
-  const folder = t.testdir();
+  const folder = testDirectory(t);
   const other = createServer().listen(0, '127.0.0.1');
   await once(other, 'listening');
   t.teardown(() => other.close());
@@ -139,7 +140,7 @@ t.test('a cluster is started on other ports when another process takes one of th
 });
 
 t.test('SPAWN_CLUSTER=0: a cluster that is running, asked at a follower; its write quorum is restored', async (t) => {
-  const folder = t.testdir();
+  const folder = testDirectory(t);
   const file = quorumTopology(folder);
   await using cluster = await spawnCluster(file, { delays: true, parent: folder });
   const [leader, follower = ''] = cluster.nodes;
@@ -158,7 +159,7 @@ t.test('SPAWN_CLUSTER=0: a cluster that is running, asked at a follower; its wri
 });
 
 t.test('it measures a cluster with TLS and users', async (t) => {
-  const folder = t.testdir({ password: `${PASSWORD}\n` });
+  const folder = testDirectory(t, { password: `${PASSWORD}\n` });
   const authority = new TestAuthority(folder);
   const topology = JSON.parse(readFileSync(quorumTopology(folder), 'utf8')) as { replicas: { id: string }[] };
   const ports = await freePorts(9);

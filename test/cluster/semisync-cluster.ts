@@ -2,6 +2,7 @@ import type { Test } from 'tap';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assertDefined } from '../../src/base/assert.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { HostProcess } from './faults/host-process.js';
 import { portsBelowEphemeral } from './ports.js';
 import { PATIENCE_MS, eventually } from './process-cluster.js';
@@ -29,7 +30,7 @@ export class SemisyncCluster {
 
   /** configs/semisync.yaml as it is shipped, but for its ports and its folder: one process. */
   static async shipped(t: Test): Promise<SemisyncCluster> {
-    const folder = t.testdir({});
+    const folder = testDirectory(t);
     const ports = await portsBelowEphemeral(18);
     let at = 0;
     const text = readFileSync('configs/semisync.yaml', 'utf8')
@@ -49,7 +50,7 @@ export class SemisyncCluster {
 
   /** `leader` and so many followers, a process each. */
   static async processes(t: Test, followers: number, keyspace: object): Promise<SemisyncCluster> {
-    const folder = t.testdir({});
+    const folder = testDirectory(t);
     const ids = ['leader', ...Array.from({ length: followers }, (_, at) => `follower${at + 1}`)];
     const ports = await portsBelowEphemeral(ids.length * 2);
     const replicas = ids.map((id, at) => ({

@@ -3,6 +3,7 @@ import { silentLogger } from '../../src/base/logger.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import { loadTopology } from '../../src/config/load.js';
 import { Launcher } from '../../src/host/launcher.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { PATIENCE_MS, ProcessCluster, eventually } from './process-cluster.js';
 
 const KILLS = 2;
@@ -28,7 +29,7 @@ async function contend(client: KvorumClient, tokens: number[], signal: AbortSign
 }
 
 t.test('leaders are killed while clients watch and lock', async (t) => {
-  const cluster = await ProcessCluster.create(t.testdir({}));
+  const cluster = await ProcessCluster.create(testDirectory(t));
   const { topology } = loadTopology({ file: cluster.topology, env: {}, flags: {} });
   const launcher = new Launcher({ topology, logger: silentLogger });
   t.teardown(() => launcher.stop());

@@ -6,6 +6,7 @@ import { assertDefined } from '../../src/base/assert.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { loadTopology } from '../../src/config/load.js';
 import { Launcher } from '../../src/host/launcher.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { eventually, PATIENCE_MS, ProcessCluster } from './process-cluster.js';
 
 /**
@@ -17,7 +18,7 @@ export async function runWhileLeaderDies(
   [command, ...args]: readonly string[],
   rounds: number,
 ): Promise<void> {
-  const cluster = await ProcessCluster.create(t.testdir({}));
+  const cluster = await ProcessCluster.create(testDirectory(t));
   const { topology } = loadTopology({ file: cluster.topology, env: {}, flags: {} });
   const launcher = new Launcher({ topology, logger: silentLogger });
   t.teardown(() => launcher.stop());

@@ -8,6 +8,7 @@ import { OPTIONS } from '../../src/config/options.js';
 import * as kvorum from '../../src/index.js';
 import { METRICS } from '../../src/observe/catalogue.js';
 import { eventually } from '../cluster/process-cluster.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { buildReleased, CURRENT_CLI, RELEASED, releasedCli } from './build.js';
 import { Hosts, KEYSPACES, PATIENCE_MS } from './hosts.js';
 import { everything, Load } from './load.js';
@@ -127,7 +128,7 @@ async function holdsAll(t: Test, hosts: Hosts, { acknowledged }: Load): Promise<
 const WRITES = 100;
 
 async function startReleased(t: Test, { cli }: Released): Promise<{ hosts: Hosts; load: Load }> {
-  const hosts = await Hosts.create(t.testdir({}));
+  const hosts = await Hosts.create(testDirectory(t));
   t.teardown(() => hosts.stopAll('SIGKILL'));
   for (const id of hosts.ids) hosts.start(id, cli);
   await hosts.ready();

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { Server } from '../cli/program.js';
 import { busyPorts } from '../fixtures/ports.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 
 /** The causal document: its endpoints as written there, against r1, r2 and r3 on 8090 to 8092. About five seconds. */
 const PORTS = [6090, 6091, 6092, 7090, 7091, 7092, 8090, 8091, 8092];
@@ -26,7 +27,7 @@ function query(metadata: unknown): string {
 }
 
 t.test('the causal document', { skip }, async (t) => {
-  const server = new Server(['configs/causal.yaml', '--data-dir', join(t.testdir({}), 'data')]);
+  const server = new Server(['configs/causal.yaml', '--data-dir', join(testDirectory(t), 'data')]);
   t.teardown(() => server.kill());
   await server.ready();
   t.equal(await (await fetch('http://127.0.0.1:8090/health')).text(), 'OK');

@@ -5,6 +5,7 @@ import { Server } from '../cli/program.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { eventually } from '../cluster/process-cluster.js';
 import { projectRoot } from '../fixtures/project-root.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 
 /** The geo document: its endpoints as written there, against the six replicas of configs/geo.yaml, on free ports. */
 const REPLICAS = ['us1', 'us2', 'eu1', 'eu2', 'ap1', 'ap2'] as const;
@@ -15,7 +16,7 @@ interface Answer {
   readonly body: Readonly<Record<string, unknown>>;
 }
 
-const folder = t.testdir({});
+const folder = testDirectory(t);
 const addresses = new Map<string, string>();
 const ports = await portsBelowEphemeral(3 * REPLICAS.length);
 const topology = readFileSync(join(projectRoot(), 'configs/geo.yaml'), 'utf8').replaceAll(

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { run, Server, type Outcome } from '../cli/program.js';
 import { busyPorts } from '../fixtures/ports.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 
 /**
  * The document of the store with Lamport clocks and last-writer-wins: its scenarios with its client's commands, against its
@@ -54,7 +55,7 @@ async function statusOf(node: Id): Promise<Status> {
 }
 
 t.test('the document of the store with Lamport clocks', { skip }, async (t) => {
-  const dataDir = join(t.testdir({}), 'data');
+  const dataDir = join(testDirectory(t), 'data');
   const start = (id: Id): Server => new Server(['configs/lww.yaml', '--data-dir', dataDir, `--replica=${id}`]);
   const processes = new Map(IDS.map((id) => [id, start(id)]));
   t.teardown(() => Promise.all([...processes.values()].map((process) => process.kill())));

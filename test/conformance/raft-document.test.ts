@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { Server } from '../cli/program.js';
 import { busyPorts } from '../fixtures/ports.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 
 /**
  * The document of the Raft key-value store that this API grew from: its requests as written there, against its ports
@@ -57,7 +58,7 @@ const busy = await busyPorts(PORTS);
 const skip = busy.length > 0 ? `in use: ${busy.join(', ')}` : false;
 
 t.test('the document of the Raft key-value store', { skip }, async (t) => {
-  const dataDir = join(t.testdir({}), 'data');
+  const dataDir = join(testDirectory(t), 'data');
   // A busy machine elects no other leader.
   const options = ['--data-dir', dataDir, '--timing-election-timeout-ms=1000,2000'];
   const start = (id: string): Server => new Server(['configs/raft.yaml', ...options, `--replica=${id}`]);

@@ -3,6 +3,7 @@ import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { projectRoot } from '../fixtures/project-root.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 
 /** scripts/build.mjs in a small tree whose compiler is a script: what matters is what becomes of dist/. */
 const TSC = `#!/bin/sh
@@ -34,7 +35,7 @@ interface Tree {
 
 function tree(t: Test): Tree {
   const script = readFileSync(join(projectRoot(), 'scripts/build.mjs'), 'utf8');
-  const folder = t.testdir({
+  const folder = testDirectory(t, {
     scripts: { 'build.mjs': script },
     src: { 'a.ts': 'one', wire: { proto: { 'a.proto': '' } } },
     node_modules: {

@@ -3,11 +3,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { projectRoot } from '../fixtures/project-root.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 
 /** .ci/run where npm is a script that prints what tests print: the exit code and the last line decide about a change. */
 function run(t: Test, npm: string): { readonly status: number | null; readonly last: string | undefined } {
   const script = readFileSync(join(projectRoot(), '.ci/run'), 'utf8');
-  const folder = t.testdir({ '.ci': { run: script }, bin: { npm: `#!/bin/sh\n${npm}\n`, 'redis-server': '' } });
+  const folder = testDirectory(t, { '.ci': { run: script }, bin: { npm: `#!/bin/sh\n${npm}\n`, 'redis-server': '' } });
   const bin = join(folder, 'bin');
   spawnSync('chmod', ['+x', join(bin, 'npm'), join(bin, 'redis-server')]);
   const env = { PATH: `${bin}:${process.env['PATH']}` };

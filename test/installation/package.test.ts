@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { projectRoot } from '../fixtures/project-root.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 
 const root = projectRoot();
 
@@ -30,7 +31,7 @@ t.test('the README shows a program and a topology that work as they stand', asyn
   const readme = readFileSync(join(root, 'README.md'), 'utf8');
   const block = (language: string): string => readme.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? '';
   t.equal(node(['--input-type=module', '-e', block('js')]), '1\n');
-  const file = join(t.testdir({ 'kvorum.yaml': block('yaml') }), 'kvorum.yaml');
+  const file = join(testDirectory(t, { 'kvorum.yaml': block('yaml') }), 'kvorum.yaml');
   t.match(node(['dist/src/cli/kvorum.cjs', 'config', 'check', file]), /ok · cluster shop · 3 replicas/);
 });
 

@@ -9,6 +9,7 @@ import { openRecord, sealRecord } from '../../src/storage/checkpoint/record.js';
 import { nodeFileSystem } from '../../src/storage/node-file-system.js';
 import type { CheckpointMark } from '../../src/storage/storage.js';
 import { formedBy } from '../fixtures/membership.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 
 const KEYS = 1500;
 const FLIPS = 250;
@@ -111,7 +112,7 @@ async function readDamaged(dir: string, work: string): Promise<{ outcomes: Outco
 }
 
 t.test('a flipped bit is refused or does no harm: no wrong value, no short range or snapshot', async (t) => {
-  const dir = join(t.testdir(), 'good');
+  const dir = join(testDirectory(t), 'good');
   const store = new LmdbCheckpoint(nodeFileSystem, dir);
   const keys = Array.from({ length: KEYS }, (_, at) => `key${String(at).padStart(5, '0')}`);
   await store.write(

@@ -4,6 +4,7 @@ import { readdirSync } from 'node:fs';
 import t from 'tap';
 import { LmdbCheckpoint } from '../../src/storage/checkpoint/lmdb-checkpoint.js';
 import { nodeFileSystem } from '../../src/storage/node-file-system.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 
 const MODULE = new URL('../../src/storage/checkpoint/lmdb-checkpoint.js', import.meta.url).href;
 const FILES = new URL('../../src/storage/node-file-system.js', import.meta.url).href;
@@ -30,7 +31,7 @@ const WRITER = `
 `;
 
 t.test('kill -9 at any moment leaves one whole checkpoint, at least the last that was acknowledged', async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   let last = 0;
   let installsSeen = 0;
   for (let attempt = 0; attempt < 14; attempt++) {

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { ENGINES, KilledCluster } from './kills.js';
 
 /** Slower than by default: a busy machine causes no election. */
@@ -6,7 +7,7 @@ const CALM = { electionTimeoutMs: [300, 600] };
 
 for (const engine of ENGINES) {
   t.test(`${engine}: whichever replica is killed, a client notices a pause and no error`, async (t) => {
-    const cluster = await KilledCluster.start(t.testdir({}), engine, CALM);
+    const cluster = await KilledCluster.start(testDirectory(t), engine, CALM);
     t.teardown(() => cluster.close());
     for (const victim of ['leader', 'own', 'other'] as const) {
       const { errors, pausesMs } = await cluster.run(victim, 1);

@@ -1,5 +1,6 @@
 import type { Test } from 'tap';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { FaultCluster } from './fault-cluster.js';
 import { ProxyNetwork } from './network.js';
 
@@ -17,7 +18,7 @@ export async function runningCluster(t: Test, replicas: number, spare = 0): Prom
   t.comment(`seed ${SEED}`);
   const prng = createPrng(SEED);
   const network = await ProxyNetwork.create(replicas, prng.fork('network'), spare);
-  const cluster = FaultCluster.create(t.testdir({}), network);
+  const cluster = FaultCluster.create(testDirectory(t), network);
   t.teardown(async () => {
     if (!t.passing()) t.comment(cluster.stderr);
     await cluster.close();

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { createPrng } from '../../../src/base/prng.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { FaultCluster } from './fault-cluster.js';
 import { NamespaceNetwork } from './namespaces.js';
 import { isolate } from './partitions.js';
@@ -24,7 +25,7 @@ const skip = typeof network === 'string' ? network : false;
 
 t.test('packets are lost between hosts', { skip }, async (t) => {
   if (typeof network === 'string') return;
-  const cluster = FaultCluster.create(t.testdir({}), network);
+  const cluster = FaultCluster.create(testDirectory(t), network);
   t.teardown(async () => {
     if (!t.passing()) t.comment(cluster.stderr);
     await cluster.close();

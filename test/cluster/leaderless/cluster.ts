@@ -8,6 +8,7 @@ import { createPrng } from '../../../src/base/prng.js';
 import { KvorumClient, type ConnectOptions } from '../../../src/client/client.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { ProxyNetwork } from '../faults/network.js';
 import { PATIENCE_MS } from '../process-cluster.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
@@ -61,7 +62,7 @@ export class LeaderlessCluster {
   /** Three replicas, n1 to n3, ready; ended with the test. */
   static async start(t: Test, keyspaces: object = KEYSPACES, waits: Waits = LONG): Promise<LeaderlessCluster> {
     const network = await ProxyNetwork.create(3, createPrng(7));
-    const cluster = new LeaderlessCluster(t.testdir({}), network, keyspaces, waits);
+    const cluster = new LeaderlessCluster(testDirectory(t), network, keyspaces, waits);
     t.teardown(() => cluster.#close());
     await Promise.all(cluster.ids.map((id) => cluster.startReplica(id)));
     await cluster.until('all are ready', async () => {

@@ -1,11 +1,12 @@
 import t from 'tap';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { portsBelowEphemeral } from '../ports.js';
 import { growAndShrink } from './run.js';
 
 for (const engine of ['lww', 'raft']) {
   t.test(`6 replicas become 8 and 6 again while clients use a ${engine} keyspace`, { timeout: 300_000 }, async (t) => {
     const cluster = {
-      folder: t.testdir({}),
+      folder: testDirectory(t),
       ports: await portsBelowEphemeral(16),
       engine,
       partitions: 8,

@@ -10,6 +10,7 @@ import { ItemWriter, type BackupItem } from '../../../src/backup/items.js';
 import { checksumOf, KeyWriter } from '../../../src/backup/key-digest.js';
 import { itemsOf, readChain } from '../../../src/cli/transfer/backup-chain.js';
 import { readEarlier } from '../../../src/cli/transfer/earlier-backup.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 interface Value {
   readonly revision: number;
@@ -93,7 +94,7 @@ async function restored(paths: readonly string[]): Promise<(readonly [string, st
 }
 
 t.test('a full backup with its increments holds what was there at the last one, deletions included', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   for (let seed = 1; seed <= 16; seed++) {
     const prng = createPrng(seed);
     const keys = prng.between(0, 1) === 0 ? 20 : 3000;
@@ -109,7 +110,7 @@ t.test('a full backup with its increments holds what was there at the last one, 
 });
 
 t.test('files that do not continue each other are refused', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const prng = createPrng(7);
   const model = new Model();
   model.change(prng, 200, 100);
@@ -131,7 +132,7 @@ t.test('files that do not continue each other are refused', async (t) => {
 });
 
 t.test('another keyspace with the same name is not taken for the earlier one', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   for (const keys of [50, 5000]) {
     const [before, after] = [new Model(), new Model()];
     before.change(createPrng(1), keys, keys);
@@ -145,7 +146,7 @@ t.test('another keyspace with the same name is not taken for the earlier one', a
 });
 
 t.test('the same keys with the same revisions, but other values, are noticed', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const [before, after] = [new Model(), new Model()];
   for (const [model, text] of [
     [before, 'one'],

@@ -7,6 +7,7 @@ import { connect } from '../../../src/client/client.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const PRELUDE =
@@ -42,7 +43,7 @@ t.test('the examples of docs/client.md compile, run, and print what their commen
   using kv = connect(`http://${replicas[0]?.http}`);
   await kv.put('greeting', 'hello');
 
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const all = examples();
   t.ok(all.length > 8);
   const files = all.map(({ code }, at) => {

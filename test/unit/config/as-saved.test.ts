@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { ConfigError } from '../../../src/config/errors.js';
 import { loadTopology, type LoadRequest } from '../../../src/config/load.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const TEXT = readFileSync('configs/local.yaml', 'utf8');
 const SMALL = 'cluster: demo\nreplicas: [{ id: n1, peer: 127.0.0.1:7101 }]\n';
@@ -31,7 +32,7 @@ t.test('files as editors and shells save them', async (t) => {
     'old Mac line ends': TEXT.replaceAll('\n', '\r'),
   };
   for (const [form, bytes] of Object.entries(forms)) {
-    const file = join(t.testdir(), 'a.yaml');
+    const file = join(testDirectory(t), 'a.yaml');
     writeFileSync(file, bytes);
     const { file: _name, ...topology } = loadTopology({ file }).topology;
     t.same(topology, expected, form);
@@ -69,7 +70,7 @@ t.test('text copied from elsewhere: one error, which names the cause', async (t)
 });
 
 t.test('the data directory means the same from a file, the environment and a flag', async (t) => {
-  const dir = t.testdir({ file: 'x' });
+  const dir = testDirectory(t, { file: 'x' });
   mkdirSync(join(dir, 'folder'));
   const env = { HOME: join(dir, 'home') };
   const all = (written: string): readonly LoadRequest[] => [

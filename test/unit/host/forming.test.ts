@@ -8,6 +8,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 
 /** Forming a cluster, losing a disk and joining, over real sockets, as an operator sees it. */
@@ -24,7 +25,7 @@ interface Hosts {
 
 async function hosts(t: Test): Promise<Hosts> {
   const ports = await portsBelowEphemeral(IDS.length * 2);
-  const dataDir = join(t.testdir({}), 'data');
+  const dataDir = join(testDirectory(t), 'data');
   const nodes: ReplicaNode[] = [];
   t.teardown(async () => {
     for (const node of nodes) await node.close();

@@ -11,6 +11,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
 
@@ -34,7 +35,7 @@ async function valuesAt(client: KvorumClient): Promise<unknown[]> {
 }
 
 t.test('a replica does not start with another layout than that of its data, and loses nothing', async (t) => {
-  const dataDir = t.testdir();
+  const dataDir = testDirectory(t);
   const topologyOf = await topologies(dataDir, 1);
   const first = await createCluster({ topology: topologyOf({ partitions: 2 }) });
   for (const key of KEYS) await clientOf(first.nodes[0]).put(key, key);
@@ -67,7 +68,7 @@ t.test('a replica does not start with another layout than that of its data, and 
 t.test(
   'with a seed, keys are in the partitions of their XXH64: for every client, after a split and a restart',
   async (t) => {
-    const topologyOf = await topologies(t.testdir(), 3);
+    const topologyOf = await topologies(testDirectory(t), 3);
     const options = { partitions: 4, hashSeed: 7, replicationFactor: 2 };
     const cluster = await createCluster({ topology: topologyOf(options) });
     const [first, second] = cluster.nodes;
@@ -98,7 +99,7 @@ t.test(
 );
 
 t.test('a keyspace with one partition shows its seed, and has it in a backup', async (t) => {
-  const topologyOf = await topologies(t.testdir(), 1);
+  const topologyOf = await topologies(testDirectory(t), 1);
   await using cluster = await createCluster({ topology: topologyOf({ hashSeed: 7 }) });
   const client = clientOf(cluster.nodes[0]);
   t.match(await client.placement('default'), [{ hash_seed: 7 }]);

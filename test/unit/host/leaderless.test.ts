@@ -8,6 +8,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 
 const IDS = ['n1', 'n2', 'n3'];
@@ -18,7 +19,7 @@ async function topologyOf(t: Test, keyspaces: Record<string, unknown>, joining: 
   const address = (at: number): string => `127.0.0.1:${ports[at]}`;
   const text = JSON.stringify({
     cluster: 'c',
-    dataDir: join(t.testdir({}), 'data'),
+    dataDir: join(testDirectory(t), 'data'),
     replicas: ids.map((id, at) => ({
       id,
       peer: address(at),

@@ -6,6 +6,7 @@ import type { ReplicaNode } from '../../../src/host/node.js';
 import type { PlacementControl } from '../../../src/replica/system/control.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { eventually } from '../../cluster/process-cluster.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const REPLICAS = 5;
 const COPIES = 3;
@@ -37,7 +38,7 @@ for (const engine of ['semisync', 'raft']) {
         http: `127.0.0.1:${ports[2 * at + 1]}`,
       }));
       const keyspaces = { default: { engine, partitions: PARTITIONS, replicationFactor: COPIES } };
-      const text = JSON.stringify({ cluster: 'lost', dataDir: t.testdir(), replicas, keyspaces });
+      const text = JSON.stringify({ cluster: 'lost', dataDir: testDirectory(t), replicas, keyspaces });
       await using cluster = await createCluster({ topology: loadTopology({ text }).topology });
       const [drained, lost, ...others] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
       const [first] = others;

@@ -6,6 +6,7 @@ import { createCluster, type Cluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import type { PlacementControl, RebalancePlan, RebalanceRequest } from '../../../src/replica/system/control.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const REGIONS = ['us', 'us', 'eu', 'eu'];
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
@@ -49,7 +50,7 @@ function held({ nodes }: Cluster): readonly number[] {
 
 for (const engine of ['raft', 'semisync', 'lww', 'causal']) {
   t.test(`partitions of a ${engine} keyspace leave a replica, and come back`, async (t) => {
-    const topology = await topologyOf(t.testdir(), { default: { engine, partitions: 8, replicasPerRegion: 1 } });
+    const topology = await topologyOf(testDirectory(t), { default: { engine, partitions: 8, replicasPerRegion: 1 } });
     const cluster = await createCluster({ topology });
     const [first, , , last] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode, ReplicaNode];
     const write = (value: string): Promise<void[]> =>

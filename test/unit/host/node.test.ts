@@ -8,6 +8,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 
 async function oneReplica(t: Test): Promise<{ topology: Topology; ports: Record<'peer' | 'http' | 'redis', number> }> {
@@ -15,7 +16,7 @@ async function oneReplica(t: Test): Promise<{ topology: Topology; ports: Record<
   const address = (port: number): string => `127.0.0.1:${port}`;
   const text = JSON.stringify({
     cluster: 'c',
-    dataDir: join(t.testdir({}), 'data'),
+    dataDir: join(testDirectory(t), 'data'),
     replicas: [{ id: 'n1', peer: address(peer), http: address(http), redis: address(redis) }],
     keyspaces: { default: { engine: 'raft' } },
   });

@@ -6,6 +6,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const REGIONS = ['us', 'us', 'eu', 'eu', 'ap', 'ap'];
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
@@ -37,7 +38,7 @@ const KEYSPACES = {
 };
 
 t.test('every replica answers for every key, and holds its share', async (t) => {
-  const topology = await topologyOf(t.testdir(), KEYSPACES);
+  const topology = await topologyOf(testDirectory(t), KEYSPACES);
   await using cluster = await createCluster({ topology });
   for (const [name, { partitions }] of Object.entries(KEYSPACES)) {
     for (const [at, key] of KEYS.entries()) {
@@ -71,7 +72,7 @@ t.test(
   'one connection to any replica is enough where partitions have leaders that followers do not forward to',
   async (t) => {
     const feed = { engine: 'semisync', partitions: 8, replicasPerRegion: 1 };
-    const topology = await topologyOf(t.testdir(), { default: feed });
+    const topology = await topologyOf(testDirectory(t), { default: feed });
     await using cluster = await createCluster({ topology });
     for (const node of cluster.nodes) {
       const redis = new Redis(Number(node.endpoints.redis?.split(':')[1]));
@@ -89,7 +90,7 @@ t.test(
 
 t.test('leaders gather in the region that is to have them', async (t) => {
   const { orders } = KEYSPACES;
-  const topology = await topologyOf(t.testdir(), { default: orders });
+  const topology = await topologyOf(testDirectory(t), { default: orders });
   await using cluster = await createCluster({ topology });
   const led = (): number =>
     cluster.nodes
@@ -101,7 +102,7 @@ t.test('leaders gather in the region that is to have them', async (t) => {
 });
 
 t.test('a region is lost: the others serve what they hold, and everything is there when it comes back', async (t) => {
-  const topology = await topologyOf(t.testdir(), KEYSPACES);
+  const topology = await topologyOf(testDirectory(t), KEYSPACES);
   const cluster = await createCluster({ topology });
   const [first, second] = cluster.nodes as [ReplicaNode, ReplicaNode];
   for (const name of Object.keys(KEYSPACES)) {
@@ -143,7 +144,7 @@ t.test('a region is lost: the others serve what they hold, and everything is the
 });
 
 t.test('clients that know Redis Cluster find the replicas that hold their keys', async (t) => {
-  const topology = await topologyOf(t.testdir(), KEYSPACES, { api: { redirect: true } });
+  const topology = await topologyOf(testDirectory(t), KEYSPACES, { api: { redirect: true } });
   await using cluster = await createCluster({ topology });
   const [first] = cluster.nodes as [ReplicaNode];
   await until(

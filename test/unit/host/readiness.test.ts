@@ -11,13 +11,14 @@ import type { HealthCheck } from '../../../src/replica/router.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { Caller } from '../../fixtures/replica/caller.js';
 import { LocalCluster, until, type LocalReplica } from '../../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 
 const GROUP = `group ${groupId('default', 0)}`;
 
 t.test('a replica that cannot connect to its leader is not ready, and names the address that fails', async (t) => {
   const ports = await portsBelowEphemeral(6);
-  const dataDir = join(t.testdir({}), 'data');
+  const dataDir = join(testDirectory(t), 'data');
   /** As n1's own file has it: the addresses of the others may be wrong there. */
   const topologyOf = (others: number): Topology => {
     const replicas = [0, 1, 2].map((at) => ({

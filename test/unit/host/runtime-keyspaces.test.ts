@@ -8,6 +8,7 @@ import { createCluster } from '../../../src/host/cluster.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 
 const ENGINES = { orders: 'raft', likes: 'lww', carts: 'causal', feed: 'semisync' };
@@ -33,7 +34,7 @@ async function until(isSo: () => boolean | Promise<boolean>): Promise<void> {
 }
 
 t.test('keyspaces of every engine are created, used on all replicas, and are there after a restart', async (t) => {
-  const topology = await topologyIn(t.testdir());
+  const topology = await topologyIn(testDirectory(t));
   const cluster = await createCluster({ topology });
   const [first, second, third] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
   await cluster.leader();
@@ -89,7 +90,7 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
 });
 
 t.test('a keyspace that is dropped is gone from every disk, also where the replica was down meanwhile', async (t) => {
-  const dataDir = t.testdir();
+  const dataDir = testDirectory(t);
   const topology = await topologyIn(dataDir);
   await using cluster = await createCluster({ topology });
   await cluster.leader();

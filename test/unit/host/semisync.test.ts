@@ -10,6 +10,7 @@ import type { Keyspace } from '../../../src/replica/router.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
 import { get, put } from '../../fixtures/replica/semisync-caller.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 
 const IDS = ['n1', 'n2', 'n3'];
@@ -19,7 +20,7 @@ async function topologyOf(t: Test, keyspaces: Record<string, unknown>): Promise<
   const ports = await portsBelowEphemeral(ids.length);
   const text = JSON.stringify({
     cluster: 'c',
-    dataDir: join(t.testdir({}), 'data'),
+    dataDir: join(testDirectory(t), 'data'),
     replicas: ids.map((id, at) => ({ id, peer: `127.0.0.1:${ports[at]}`, joining: id === 'n4' })),
     keyspaces,
     timing: { electionTimeoutMs: [1500, 3000] }, // The named leader begins, however late its replica is started.

@@ -5,6 +5,7 @@ import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { eventually } from '../../cluster/process-cluster.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const KEYS = Array.from({ length: 100 }, (_, at) => `k${at}`);
 const PATIENCE_MS = 60_000;
@@ -24,7 +25,7 @@ for (const isHeld of [false, true]) {
     }));
     const text = JSON.stringify({
       cluster: 'split',
-      dataDir: t.testdir(),
+      dataDir: testDirectory(t),
       replicas,
       keyspaces: { default: { engine: 'raft' } },
     });

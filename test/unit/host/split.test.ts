@@ -5,6 +5,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const KEYS = Array.from({ length: 60 }, (_, at) => `k${at}`);
 
@@ -24,7 +25,7 @@ function clientOf({ endpoints }: ReplicaNode): KvorumClient {
 
 for (const engine of ['raft', 'semisync'])
   t.test(`a ${engine} keyspace of one partition is split while clients use it`, async (t) => {
-    const topology = await topologyOf(t.testdir(), {
+    const topology = await topologyOf(testDirectory(t), {
       default: { engine, ...(engine === 'semisync' && { leader: 'n1', writeQuorum: 1 }) },
     });
     const cluster = await createCluster({ topology });
@@ -69,7 +70,7 @@ for (const engine of ['raft', 'semisync'])
 
 t.test('a keyspace whose partitions are on some of the replicas is split, and moves on', async (t) => {
   const settings = { engine: 'raft', partitions: 2, replicationFactor: 2 };
-  const topology = await topologyOf(t.testdir(), { default: { engine: 'raft' }, wide: settings });
+  const topology = await topologyOf(testDirectory(t), { default: { engine: 'raft' }, wide: settings });
   await using cluster = await createCluster({ topology });
   const [first, second] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
   const client = connect({ node: first.endpoints.http ?? '', keyspace: 'wide' });
@@ -87,7 +88,7 @@ t.test('a keyspace whose partitions are on some of the replicas is split, and mo
 
 for (const engine of ['lww', 'causal']) {
   t.test(`a ${engine} keyspace is split while clients write at every replica`, async (t) => {
-    const topology = await topologyOf(t.testdir(), { default: { engine }, votes: { engine: 'raft' } });
+    const topology = await topologyOf(testDirectory(t), { default: { engine }, votes: { engine: 'raft' } });
     const cluster = await createCluster({ topology });
     const [first, second] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
     while (!(await clientOf(first).health()).ready) await new Promise((resolve) => setTimeout(resolve, 10));

@@ -8,6 +8,7 @@ import { leaveReset } from '../../../src/host/first-user.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { RawClient } from '../../fixtures/resp-wire.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { basic, PASSWORD } from '../../fixtures/users.js';
 
 async function topologyWith(options: object, replicas = 3): Promise<Topology> {
@@ -53,7 +54,7 @@ function nodesOf({ nodes }: Cluster): readonly [ReplicaNode, ReplicaNode, Replic
 }
 
 t.test('the first user closes the cluster, and a change holds on every replica', async (t) => {
-  const topology = await topologyWith({ dataDir: t.testdir() });
+  const topology = await topologyWith({ dataDir: testDirectory(t) });
   const cluster = await createCluster({ topology });
   await cluster.leader();
   const [first, second, third] = nodesOf(cluster);
@@ -202,7 +203,7 @@ t.test('what was answered holds at every replica, whichever was asked', async (t
 });
 
 t.test('the first user of the topology, and a lost password', async (t) => {
-  const dataDir = t.testdir({ password: `${PASSWORD}\n` });
+  const dataDir = testDirectory(t, { password: `${PASSWORD}\n` });
   const lines: unknown[] = [];
   const logger: Logger = {
     ...silentLogger,
@@ -231,7 +232,7 @@ t.test('the first user of the topology, and a lost password', async (t) => {
 });
 
 t.test('a replica that was down does not go by the users of before', async (t) => {
-  const topology = await topologyWith({ dataDir: t.testdir() });
+  const topology = await topologyWith({ dataDir: testDirectory(t) });
   const start = (id: string, requestTimeoutMs = 60_000): Promise<Cluster> =>
     createCluster({
       topology: {
@@ -280,7 +281,7 @@ t.test('a replica that was down does not go by the users of before', async (t) =
 });
 
 t.test('a new replica answers no client before it knows the users', async (t) => {
-  const topology = await topologyWith({ dataDir: t.testdir() }, 2);
+  const topology = await topologyWith({ dataDir: testDirectory(t) }, 2);
   const [one, two] = topology.replicas;
   const replicas = [one, { ...two, joining: true }] as Topology['replicas'];
   const start = (id: string): Promise<Cluster> =>
@@ -345,7 +346,7 @@ t.test('where no keyspace votes the topology has the only user', async (t) => {
 });
 
 t.test('a password file that cannot be used ends the start', async (t) => {
-  const dir = t.testdir({ short: 'x\n' });
+  const dir = testDirectory(t, { short: 'x\n' });
   for (const name of ['short', 'absent']) {
     const topology = await topologyWith({ memory: true, auth: { passwordFile: join(dir, name) } }, 1);
     await t.rejects(createCluster({ topology }), { code: 'config_invalid', message: /auth\.passwordFile/ }, name);

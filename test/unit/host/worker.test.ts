@@ -7,6 +7,7 @@ import t, { type Test } from 'tap';
 import { replicaId } from '../../../src/base/brand.js';
 import { loadTopology } from '../../../src/config/load.js';
 import type { ReplicaStart, ReplicaToHost } from '../../../src/host/messages.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const SELF = replicaId('n1');
 
@@ -24,7 +25,7 @@ interface Running {
 
 /** The thread of a replica that is always writing a checkpoint while it is written to. */
 async function start(t: Test): Promise<Running> {
-  const dataDir = t.testdir({});
+  const dataDir = testDirectory(t);
   const { topology } = loadTopology({
     text: JSON.stringify({
       cluster: 'one',

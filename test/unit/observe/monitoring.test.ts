@@ -9,6 +9,7 @@ import { METRICS } from '../../../src/observe/catalogue.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { eventually } from '../../cluster/process-cluster.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 interface Target {
   readonly expr: string;
@@ -36,7 +37,7 @@ t.test('alerts and dashboard use metrics that there are, with labels that they h
 });
 
 t.test('each of these metrics is in /metrics of a running cluster', async (t) => {
-  const folder = t.testdir();
+  const folder = testDirectory(t);
   const until = new Date(Date.now() + 5 * 24 * 3_600_000); // There is no kvorum_warning without a warning.
   const files = new TestAuthority(folder).files('all', { name: 'kvorum', until });
   const ports = await portsBelowEphemeral(6);
@@ -71,7 +72,7 @@ const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
 t.test('promtool accepts all of it', { skip: hasPromtool ? false : 'promtool is not installed' }, async (t) => {
   const expressions = shown.map((expr) => expr.replaceAll('$__rate_interval', '1m').replaceAll('$replica', '.*'));
   const rules = expressions.map((expr, at) => ({ record: `panel:${at}`, expr }));
-  const file = join(t.testdir(), 'dashboard.json');
+  const file = join(testDirectory(t), 'dashboard.json');
   writeFileSync(file, JSON.stringify({ groups: [{ name: 'dashboard', rules }] }));
   const run = (...args: readonly string[]): void => {
     const { status, stderr, stdout } = spawnSync('promtool', args, { encoding: 'utf8' });

@@ -5,6 +5,7 @@ import { assertDefined } from '../../../src/base/assert.js';
 import { groupId, replicaId, type ReplicaId } from '../../../src/base/brand.js';
 import { Caller, valueOf } from '../../fixtures/replica/caller.js';
 import { LocalCluster, until, type LocalReplica } from '../../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 /** Who may take part, with real folders: a wiped disk cannot vote, a removed replica is refused (rules M3, M4, M5). */
 
@@ -17,7 +18,7 @@ interface Running {
 }
 
 function prepare(t: Test): Running {
-  const dir = t.testdir({});
+  const dir = testDirectory(t);
   const cluster = LocalCluster.prepare({ dir });
   t.teardown(() => cluster.close());
   return { cluster, dir, caller: new Caller() };
@@ -86,7 +87,7 @@ t.test('who is yet to join is no member of any group, with votes or without (rul
   const keyspaces = { likes: { engine: 'lww' } };
   for (const first of [[N1], [N1, N2]]) {
     const replicas = first.length + 1;
-    const cluster = LocalCluster.prepare({ dir: t.testdir({}), replicas, lastJoins: true, keyspaces });
+    const cluster = LocalCluster.prepare({ dir: testDirectory(t), replicas, lastJoins: true, keyspaces });
     t.teardown(() => cluster.close());
     for (const id of first) await cluster.startReplica(id);
     for (const { member, replica } of cluster.running) {

@@ -3,6 +3,7 @@ import type { ReplicaId } from '../../../src/base/brand.js';
 import { SimulatedFileSystem, type Fault } from '../../../src/storage/memory/simulated-file-system.js';
 import { Caller, valueOf } from '../../fixtures/replica/caller.js';
 import { LocalCluster, until } from '../../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 /** A disk that fails stops its replica, and only that one (rules F1, F2); one that is full for a moment does not. Takes a few seconds. */
 
@@ -13,7 +14,7 @@ for (const fault of ['EIO', 'short write', 'ENOSPC'] as const satisfies readonly
   t.test(`${fault} on the leader's disk loses nothing that was acknowledged`, async (t) => {
     const failing = new Map<ReplicaId, SimulatedFileSystem>();
     const cluster = await LocalCluster.start({
-      dir: t.testdir({}),
+      dir: testDirectory(t),
       fsync: true,
       fs: (id) => {
         // Whichever leads first writes most; all disks would fail, each at another time, but one is enough.
@@ -56,7 +57,7 @@ for (const fault of ['EIO', 'short write', 'ENOSPC'] as const satisfies readonly
 
 t.test('a checkpoint that waits for a failed log does not keep the replica from closing', async (t) => {
   const disk = new SimulatedFileSystem({ failAt: AFTER_START, fault: 'EIO' });
-  const cluster = await LocalCluster.start({ replicas: 1, dir: t.testdir({}), fsync: true, fs: () => disk });
+  const cluster = await LocalCluster.start({ replicas: 1, dir: testDirectory(t), fsync: true, fs: () => disk });
   t.teardown(() => cluster.close());
   const only = await cluster.leader();
   const caller = new Caller();
@@ -71,7 +72,7 @@ t.test('a checkpoint that waits for a failed log does not keep the replica from 
 t.test('a wedged disk makes the leader step down; writes wait for the next one', async (t) => {
   const disks = new Map<ReplicaId, SimulatedFileSystem>();
   const cluster = await LocalCluster.start({
-    dir: t.testdir({}),
+    dir: testDirectory(t),
     fsync: true,
     timing: { diskStallMs: 100 },
     fs: (id) => {

@@ -12,6 +12,7 @@ import { GROUP, LocalCluster, until } from '../../fixtures/replica/local-cluster
 import { put } from '../../fixtures/replica/semisync-caller.js';
 import { FEED, SemisyncCluster, type SemisyncNode } from '../../fixtures/replica/semisync-cluster.js';
 import { Recorder } from '../../contract/recorder.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { anyEnvelope } from '../wire/arbitraries.js';
 
 const [N1, N3] = ['n1', 'n3'] as [ReplicaId, ReplicaId];
@@ -45,7 +46,7 @@ async function connected(transport: Transport): Promise<Transport> {
 
 /** n1 leads; in the place of n3 there is a peer that sends any message. */
 async function withRogue(t: Test, keyspace: Record<string, unknown>): Promise<[SemisyncNode, Transport]> {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace });
   t.teardown(() => cluster.close());
   const { folder } = cluster.node('n3').storage;
   await cluster.stopReplica('n3');

@@ -12,6 +12,7 @@ import type { Storage } from '../../../src/storage/storage.js';
 import { MemoryNetwork } from '../../fixtures/memory-network.js';
 import { bytes, valueOf } from '../../fixtures/replica/caller.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const KIB = 1024;
 const SELF = replicaId('n1');
@@ -69,7 +70,7 @@ function put(replica: Replica, group: GroupId, key: string, value: string): Prom
 }
 
 t.test('keyspaces that hardly write do not keep the log of one that does (rules S2, G5)', async (t) => {
-  const dir = t.testdir({});
+  const dir = testDirectory(t);
   const { replica, storage } = await start(dir);
   for (const group of [IDLE_RAFT, IDLE_LWW]) for (const key of ['a', 'b', 'c']) await put(replica, group, key, key);
   const value = 'v'.repeat(KIB);
@@ -100,7 +101,7 @@ t.test('keyspaces that hardly write do not keep the log of one that does (rules 
 });
 
 t.test('with the default options the log follows the data: little is kept for little', async (t) => {
-  const { replica, storage } = await start(t.testdir({}), {});
+  const { replica, storage } = await start(testDirectory(t), {});
   const MIB = KIB * KIB;
   for (const group of [IDLE_RAFT, IDLE_LWW]) await put(replica, group, 'a', 'a');
   const value = 'v'.repeat(512 * KIB);
@@ -120,7 +121,7 @@ t.test(
   'many partitions that write share one bound of the log, and write their checkpoints one after the other',
   async (t) => {
     const partitions = 32;
-    const { replica, storage } = await start(t.testdir({}), SMALL, partitions);
+    const { replica, storage } = await start(testDirectory(t), SMALL, partitions);
     const groups = Array.from({ length: partitions }, (_, partition) => groupId('views', partition));
     let running = 0;
     let most = 0;

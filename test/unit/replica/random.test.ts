@@ -5,6 +5,7 @@ import { createPrng, type Prng } from '../../../src/base/prng.js';
 import type { Operation } from '../../../src/kv/types.js';
 import { Caller, valueOf } from '../../fixtures/replica/caller.js';
 import { LocalCluster, type LocalReplica } from '../../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 /**
  * Random cuts, pauses and restarts while clients with sessions write; at the end all replicas agree, and every write
@@ -153,7 +154,7 @@ function check(cluster: LocalCluster, { id, acknowledged, unknown, sum, errors }
 }
 
 t.test('random faults', async (t) => {
-  const folders = t.testdir(Object.fromEntries(Array.from({ length: SEEDS }, (_, at) => [`s${at}`, {}])));
+  const folders = testDirectory(t, Object.fromEntries(Array.from({ length: SEEDS }, (_, at) => [`s${at}`, {}])));
   let acknowledged = 0;
   const PARALLEL = 6;
   const seeds = Array.from({ length: SEEDS }, (_, at) => at);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import type { Scheduler } from '../../../src/base/scheduler.js';
 import { DiskSpace } from '../../../src/storage/disk-space.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const MIB = 1024 ** 2;
 const WHOLE = { missingBytes: 0, refused: false, make: async () => undefined };
@@ -72,7 +73,7 @@ t.test('a disk without inodes is full, however many bytes are free', (t) => {
 t.test('nothing is written to a data directory that was removed', async (t) => {
   const refusals: (string | null)[] = [];
   const timers: (() => void)[] = [];
-  const dir = t.testdir({ n1: { IDENTITY: '{}' } });
+  const dir = testDirectory(t, { n1: { IDENTITY: '{}' } });
   const after = (_delayMs: number, task: () => void): (() => void) => {
     timers.push(task);
     return () => undefined;

@@ -8,12 +8,13 @@ import { openStorage, type StorageOptions } from '../../../src/storage/index.js'
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
 import type { Storage } from '../../../src/storage/storage.js';
 import { formedBy } from '../../fixtures/membership.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const GROUP = groupId('default', 0);
 
 function options(t: Test): StorageOptions {
   return {
-    dir: join(t.testdir(), 'deep', 'n1'),
+    dir: join(testDirectory(t), 'deep', 'n1'),
     identity: { cluster: 'demo', replica: replicaId('n1') },
     segmentBytes: 1_000_000,
     fsync: true,
@@ -180,7 +181,7 @@ t.test(
   'the data directory of an older version gets a name; one that was in use belongs to a formed cluster',
   async (t) => {
     for (const used of [false, true]) {
-      const wanted = { ...options(t), dir: join(t.testdir(), String(used)) };
+      const wanted = { ...options(t), dir: join(testDirectory(t), String(used)) };
       await (await withEntries(wanted, used ? 2 : 0)).close();
       const { folder: _folder, formation: _formation, ...old } = identityOf(wanted);
       writeFileSync(join(wanted.dir, 'IDENTITY'), JSON.stringify(old));
@@ -269,7 +270,7 @@ t.test(
   'a checkpoint of another history behind the log: recorded where the log was being replaced, nowhere else',
   async (t) => {
     const open = async (rebuilding: boolean): Promise<Storage> => {
-      const wanted = { ...options(t), dir: join(t.testdir(), String(rebuilding)) };
+      const wanted = { ...options(t), dir: join(testDirectory(t), String(rebuilding)) };
       const storage = await withEntries(wanted, 6);
       const hardState = { term: term(130), vote: rebuilding ? null : replicaId('n2'), commit: logIndex(6) };
       storage.log.append([{ kind: 'hardState', group: GROUP, hardState, memberships: null }], true, () => undefined);

@@ -8,6 +8,7 @@ import { LostWritesMemory } from '../../../src/storage/lost-writes/memory.js';
 import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
 import type { LostWritesHead } from '../../../src/storage/storage.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 const GROUP = groupId('feed', 0);
 const OTHER = groupId('other', 0);
@@ -43,7 +44,7 @@ function head(of: readonly Entry[], more: Partial<LostWritesHead> = {}): LostWri
 
 t.test('what is saved is listed and read back; entries and their order stay (rule Q5)', async (t) => {
   for (const store of [
-    new LostWritesDirectory(nodeFileSystem, join(t.testdir(), 'lost-writes')),
+    new LostWritesDirectory(nodeFileSystem, join(testDirectory(t), 'lost-writes')),
     new LostWritesMemory(),
   ]) {
     t.same(store.list(GROUP), []);
@@ -69,7 +70,7 @@ t.test('what is saved is listed and read back; entries and their order stay (rul
 t.test(
   'names: reported again after a crash it is the same file, another group or history has another one',
   async (t) => {
-    const store = new LostWritesDirectory(nodeFileSystem, join(t.testdir(), 'lost-writes'));
+    const store = new LostWritesDirectory(nodeFileSystem, join(testDirectory(t), 'lost-writes'));
     const some = entries(5, 2);
     t.equal(store.save(head(some), some), 'epoch-130-5-6.log');
     t.equal(store.save(head(some, { commit: 3 }), some), 'epoch-130-5-6.log', 'its hard state was older');
@@ -82,7 +83,7 @@ t.test(
 );
 
 t.test('a damaged file is reported, with what can be read of it; nothing throws', async (t) => {
-  const dir = join(t.testdir(), 'lost-writes');
+  const dir = join(testDirectory(t), 'lost-writes');
   const store = new LostWritesDirectory(nodeFileSystem, dir);
   const some = entries(5, 3);
   const path = join(dir, store.save(head(some), some));
@@ -106,7 +107,7 @@ t.test('a damaged file is reported, with what can be read of it; nothing throws'
 });
 
 t.test('reading stops soon after what was asked for', async (t) => {
-  const store = new LostWritesDirectory(nodeFileSystem, join(t.testdir(), 'lost-writes'));
+  const store = new LostWritesDirectory(nodeFileSystem, join(testDirectory(t), 'lost-writes'));
   const some = entries(1, 2000, 1024);
   const file = store.save(head(some), some);
   t.equal(store.read(GROUP, file, 10 * 1024)?.entries.length, 10);

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import { isMachineCode, systemError, withMachineCause } from '../../../src/storage/machine-failure.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 function refused(code: string, syscall = 'open'): Error {
   return Object.assign(new Error(`${code}: refused, ${syscall}`), { code, syscall });
@@ -39,7 +40,7 @@ t.test('everything else stays what it is', async (t) => {
 });
 
 t.test("LMDB's numbers get their names; its own errors stay", async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   const lmdb = (code: number) => Object.assign(new Error('said by LMDB'), { code });
   t.match(systemError(join(dir, 'gen-1.mdb'), lmdb(28)), { code: 'ENOSPC', message: /said by LMDB/ });
   t.match(systemError(dir, lmdb(5)), { code: 'EIO' }, 'there is room: the disk is to blame');

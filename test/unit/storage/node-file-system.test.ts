@@ -2,9 +2,10 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 t.test('every directory that gets a new entry is synced: a name is in its parent', async (t) => {
-  const root = fs.realpathSync(t.testdir());
+  const root = fs.realpathSync(testDirectory(t));
   const synced: string[] = [];
   const { fsyncSync } = fs;
   t.teardown(() => {
@@ -23,13 +24,13 @@ t.test('every directory that gets a new entry is synced: a name is in its parent
 });
 
 t.test('what stands in the way is named by its own error', async (t) => {
-  const root = t.testdir({ file: 'here' });
+  const root = testDirectory(t, { file: 'here' });
   t.throws(() => nodeFileSystem.makeDirSync(join(root, 'file')), { code: 'EEXIST' });
   t.throws(() => nodeFileSystem.makeDirSync(join(root, 'file', 'below')), { code: 'ENOTDIR' });
 });
 
 t.test('replicas that start together make their common parent at the same time', async (t) => {
-  const root = fs.realpathSync(t.testdir());
+  const root = fs.realpathSync(testDirectory(t));
   const { mkdirSync } = fs;
   t.teardown(() => {
     fs.mkdirSync = mkdirSync;
@@ -48,7 +49,7 @@ t.test('replicas that start together make their common parent at the same time',
 });
 
 t.test('a file that is freed later loses its name at once, and is closed in the background', async (t) => {
-  const path = join(fs.realpathSync(t.testdir({ segment: 'bytes' })), 'segment');
+  const path = join(fs.realpathSync(testDirectory(t, { segment: 'bytes' })), 'segment');
   const closed: string[] = [];
   const { close } = fs;
   fs.close = ((fd: number, done: fs.NoParamCallback) => {

@@ -74,7 +74,7 @@ t.test(
   'a replica starts again and again on a disk that is filled to the last byte',
   { skip: SmallDisk.missing() ?? false },
   async (t) => {
-    const folder = mkdtempSync(join(tmpdir(), 'kvorum-')); // Not t.testdir, which is removed before the disk is unmounted.
+    const folder = mkdtempSync(join(tmpdir(), 'kvorum-')); // A killed test leaves no mount in the repository.
     const disk = new SmallDisk(folder, 32);
     t.teardown(() => {
       disk.unmount();

@@ -6,6 +6,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 async function topologyWith(tls: object): Promise<Topology> {
   const ports = await portsBelowEphemeral(9);
@@ -20,7 +21,7 @@ async function topologyWith(tls: object): Promise<Topology> {
 }
 
 t.test('a cluster serves over TLS alone, and its replicas speak it with each other', async (t) => {
-  const authority = new TestAuthority(t.testdir());
+  const authority = new TestAuthority(testDirectory(t));
   // One process, so one certificate for the three: its host names decide.
   const files = authority.files('all', { name: 'kvorum' });
   await using cluster = await createCluster({ topology: await topologyWith({ ...files, clients: 'required' }) });

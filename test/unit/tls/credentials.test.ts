@@ -8,13 +8,14 @@ import type { TlsPortConfig } from '../../../src/config/topology.js';
 import { Certificates } from '../../../src/tls/certificates.js';
 import { Credentials } from '../../../src/tls/credentials.js';
 import { expired, TestAuthority, valid } from '../../fixtures/certificates.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 function portConfig(files: Pick<TlsPortConfig, 'cert' | 'key' | 'ca'>): TlsPortConfig {
   return { ...files, clients: 'required', minVersion: 'TLSv1.2', accept: 'tls' };
 }
 
 t.test('new files are taken when they are good, and the old ones kept when not', async (t) => {
-  const authority = new TestAuthority(t.testdir());
+  const authority = new TestAuthority(testDirectory(t));
   const files = authority.files('n1');
   const credentials = await Credentials.open('peer', portConfig(files));
   let changes = 0;
@@ -53,7 +54,7 @@ t.test('new files are taken when they are good, and the old ones kept when not',
 });
 
 t.test('a port without a usable certificate does not start', async (t) => {
-  const authority = new TestAuthority(t.testdir());
+  const authority = new TestAuthority(testDirectory(t));
   const [one, two] = [authority.files('n1'), authority.files('n2')];
   const mixed = Credentials.open('http', portConfig({ ...one, key: two.key }));
   await t.rejects(mixed, { code: 'certificate_invalid', message: /http port.*n2.key is not the private key of/ });
@@ -64,7 +65,7 @@ t.test('a port without a usable certificate does not start', async (t) => {
 });
 
 t.test('reloading by hand reports each port that keeps its old certificate', async (t) => {
-  const authority = new TestAuthority(t.testdir());
+  const authority = new TestAuthority(testDirectory(t));
   const [http, peer] = [authority.files('http'), authority.files('n1')];
   const config = { http: portConfig(http), redis: null, peer: portConfig(peer) };
   const options = { logger: silentLogger, clock: systemClock, scheduler: systemScheduler };

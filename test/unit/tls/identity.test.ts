@@ -3,9 +3,10 @@ import t from 'tap';
 import { identityProblem } from '../../../src/tls/identity.js';
 import type { Subject } from '../../../src/tls/issue.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 t.test('a replica is known by its id in the certificate, or else by its host', async (t) => {
-  const authority = new TestAuthority(t.testdir());
+  const authority = new TestAuthority(testDirectory(t));
   const problem = (
     name: string,
     given: Partial<Subject>,

@@ -6,6 +6,7 @@ import { Credentials } from '../../../src/tls/credentials.js';
 import { createTlsNetwork } from '../../../src/transport/tcp/tls-sockets.js';
 import type { StreamNetwork } from '../../../src/transport/tcp/streams.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { at, eventually, N1, N2, node, type Node } from '../transport/tcp/harness.js';
 
 /** Handshakes take longer than in the other tests of links. */
@@ -28,7 +29,7 @@ function link(a: Node, b: Node): void {
 }
 
 t.test('replicas refuse the certificate of another one, and say so', async (t) => {
-  const authority = new TestAuthority(t.testdir());
+  const authority = new TestAuthority(testDirectory(t));
   const a = await node(t, N1, { network: await network(authority, 'n1'), timings });
   // It shows what was issued for n3.
   const b = await node(t, N2, { network: await network(authority, 'n3'), timings });
@@ -42,7 +43,7 @@ t.test('replicas refuse the certificate of another one, and say so', async (t) =
 });
 
 t.test('a cluster moves to TLS replica by replica', async (t) => {
-  const authority = new TestAuthority(t.testdir());
+  const authority = new TestAuthority(testDirectory(t));
   const plain = await node(t, N1, { timings });
   const events: string[] = [];
   const logger = { ...silentLogger, warn: (event: string) => void events.push(event) };
@@ -62,7 +63,7 @@ t.test('a cluster moves to TLS replica by replica', async (t) => {
 });
 
 t.test('a replica that wants TLS never talks without it', async (t) => {
-  const authority = new TestAuthority(t.testdir());
+  const authority = new TestAuthority(testDirectory(t));
   const plain = await node(t, N1, { timings });
   const strict = await node(t, N2, { network: await network(authority, 'n2'), timings });
   plain.transport.setPeers([at(strict.port, N2)]);

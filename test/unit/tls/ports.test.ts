@@ -8,6 +8,7 @@ import { decodeAnswer, encodeHello } from '../../../src/wire/handshake.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { expired, TestAuthority } from '../../fixtures/certificates.js';
 import { rowsOf } from '../../fixtures/security-table.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 
 /** Sends `request`, and gives what comes until `isWhole` or the end of the connection; null: it was closed without a byte. */
 async function ask(
@@ -32,7 +33,7 @@ async function ask(
 }
 
 t.test('each port treats each client as docs/security.md says', async (t) => {
-  const folder = t.testdir();
+  const folder = testDirectory(t);
   const authority = new TestAuthority(folder);
   const stranger = new TestAuthority(folder, 'other');
   const [peer = 0, http = 0, redis = 0, other = 0] = await portsBelowEphemeral(4);

@@ -9,6 +9,7 @@ import { parseHistory } from '../../../../src/lab/check/history.js';
 import { createModel, MODEL_NAMES } from '../../../../src/lab/check/model.js';
 import { readHistory } from '../../../../src/cli/commands/check-input.js';
 import { projectRoot } from '../../../fixtures/project-root.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 const HISTORY = readFileSync(join(projectRoot(), 'test/fixtures/histories/bad-stale-read.ndjson'), 'utf8');
 const KINDS = createModel('kv').kinds;
@@ -27,7 +28,7 @@ t.test('a history as editors, PowerShell and spreadsheets save it', async (t) =>
     'numbers in quotes': quoted,
     capitals: HISTORY.replaceAll('"put"', '"PUT"').replaceAll('"get"', '"Get"'),
   };
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   for (const [form, bytes] of Object.entries(forms)) {
     const file = join(dir, 'history.ndjson');
     writeFileSync(file, bytes);

@@ -5,6 +5,7 @@ import { enginesPicture, PICTURE, quorumPicture } from '../../../../src/lab/repo
 import { loadRasterizer } from '../../../../src/lab/report/plot/png.js';
 import { drawPictures } from '../../../../src/lab/report/run.js';
 import { FONT_PX_MIN, widthOf } from '../../../../src/lab/report/plot/svg.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 import { enginesReport, figures, quorumReport, quorumRow } from './reports.js';
 
 const PNG_SIGNATURE = '89504e470d0a1a0a';
@@ -83,7 +84,7 @@ for (const [name, svg] of Object.entries(pictures)) {
 }
 
 t.test('pictures are SVG where the packages for PNG are not installed, and say so', async (t) => {
-  const folder = t.testdir({});
+  const folder = testDirectory(t);
   const lines: string[] = [];
   const summary = { schemaVersion: 1, quorum: quorumReport(), engines: enginesReport() } as const;
   drawPictures(folder, summary, (line) => lines.push(line), null);

@@ -21,7 +21,7 @@ const skip = version?.includes(' v=7.0.') === true ? false : 'needs redis-server
 
 /** Starts a server that listens on a Unix socket only. */
 async function startRedis(t: Test): Promise<string> {
-  // Not t.testdir(): the path of a Unix socket has to be shorter than 108 bytes.
+  // Not testDirectory: the path of a Unix socket has to be shorter than 108 bytes.
   const folder = await mkdtemp(join(tmpdir(), 'kvorum-'));
   const socket = join(folder, 's');
   const flags = ['--port', '0', '--unixsocket', socket, '--save', '', '--dir', folder, '--loglevel', 'warning'];

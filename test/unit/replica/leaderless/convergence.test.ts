@@ -3,13 +3,14 @@ import { assertDefined } from '../../../../src/base/assert.js';
 import { LeaderlessCluster } from '../../../fixtures/replica/leaderless-cluster.js';
 import { until } from '../../../fixtures/replica/local-cluster.js';
 import { del, put, read } from '../../../fixtures/replica/leaderless-caller.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 /** A few seconds: replicas with real timers. */
 
 for (const engine of ['lww', 'causal'] as const) {
   for (const kind of ['memory', 'disk'] as const) {
     t.test(`${engine}, ${kind}: concurrent writes end in the same state everywhere`, async (t) => {
-      const cluster = await LeaderlessCluster.start({ engine, ...(kind === 'disk' ? { dir: t.testdir({}) } : {}) });
+      const cluster = await LeaderlessCluster.start({ engine, ...(kind === 'disk' ? { dir: testDirectory(t) } : {}) });
       t.teardown(() => cluster.close());
       const writes = cluster.running.flatMap(({ id, keyspace }) =>
         Array.from({ length: 100 }, (_, at) =>
@@ -23,7 +24,7 @@ for (const engine of ['lww', 'causal'] as const) {
     });
 
     t.test(`${engine}, ${kind}: a replica that was stopped catches up without a further write (rule G9)`, async (t) => {
-      const cluster = await LeaderlessCluster.start({ engine, ...(kind === 'disk' ? { dir: t.testdir({}) } : {}) });
+      const cluster = await LeaderlessCluster.start({ engine, ...(kind === 'disk' ? { dir: testDirectory(t) } : {}) });
       t.teardown(() => cluster.close());
       await put(cluster.node('n3').keyspace, 'before', '3');
       await cluster.converged();
@@ -57,7 +58,7 @@ t.test('what is deleted at one replica is deleted everywhere, and forgotten when
 });
 
 t.test('a down member keeps deletes from being forgotten, and is named', async (t) => {
-  const cluster = await LeaderlessCluster.start({ dir: t.testdir({}) });
+  const cluster = await LeaderlessCluster.start({ dir: testDirectory(t) });
   t.teardown(() => cluster.close());
   const n1 = cluster.node('n1');
   await put(n1.keyspace, 'k', 'v');
@@ -84,7 +85,7 @@ t.test('deleting what is not there writes nothing (decided by what is here)', as
 });
 
 t.test('a member stops after its gossip with one of two others: they hold the same items (rule G6)', async (t) => {
-  const cluster = await LeaderlessCluster.start({ dir: t.testdir({}) });
+  const cluster = await LeaderlessCluster.start({ dir: testDirectory(t) });
   t.teardown(() => cluster.close());
   const [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')];
   const collected = () => [n1, n2].map(({ member }) => member.kv.collectedTo);

@@ -6,13 +6,14 @@ import { SimulatedFileSystem } from '../../../../src/storage/memory/simulated-fi
 import { LeaderlessCluster } from '../../../fixtures/replica/leaderless-cluster.js';
 import { del, put, read } from '../../../fixtures/replica/leaderless-caller.js';
 import { until } from '../../../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 for (const engine of ['lww', 'causal'] as const) {
   t.test(`${engine}: all replicas lose their power at once, and have what was acknowledged`, async (t) => {
     const disks = new Map<ReplicaId, SimulatedFileSystem>();
     const cluster = await LeaderlessCluster.start({
       engine,
-      dir: t.testdir({}),
+      dir: testDirectory(t),
       fsync: true,
       fs: (id) => {
         const disk = disks.get(id) ?? new SimulatedFileSystem();
@@ -52,7 +53,7 @@ for (const engine of ['lww', 'causal'] as const) {
 t.test('a killed replica goes on as the same origin, and takes no position twice (rule G1)', async (t) => {
   const disks = new Map<ReplicaId, SimulatedFileSystem>();
   const cluster = await LeaderlessCluster.start({
-    dir: t.testdir({}),
+    dir: testDirectory(t),
     fsync: true,
     fs: (id) => {
       const disk = disks.get(id) ?? new SimulatedFileSystem();
@@ -77,7 +78,7 @@ t.test('a killed replica goes on as the same origin, and takes no position twice
 });
 
 t.test('a replica that was away for longer than logs reach gets a full sync (rule G5)', async (t) => {
-  const dir = t.testdir({});
+  const dir = testDirectory(t);
   const storage = { checkpointBytes: 256 * 1024, retainBytes: 0 };
   const cluster = await LeaderlessCluster.start({ dir, storage });
   t.teardown(() => cluster.close());
@@ -112,7 +113,7 @@ t.test('a replica that was away for longer than logs reach gets a full sync (rul
 });
 
 t.test('a wiped replica comes back as another origin, and fetches its own writes (rule G1)', async (t) => {
-  const dir = t.testdir({});
+  const dir = testDirectory(t);
   const cluster = await LeaderlessCluster.start({ dir });
   t.teardown(() => cluster.close());
   const before = cluster.node('n3').member.core.origin;
@@ -135,7 +136,7 @@ t.test('a wiped replica comes back as another origin, and fetches its own writes
 t.test(
   'a data directory that was rolled back begins a new origin, and loses nothing that others have (rule G1)',
   async (t) => {
-    const dir = t.testdir({});
+    const dir = testDirectory(t);
     const cluster = await LeaderlessCluster.start({ dir });
     t.teardown(() => cluster.close());
     await put(cluster.node('n3').keyspace, 'old', '1');
@@ -167,7 +168,7 @@ t.test(
 );
 
 t.test('one replica alone starts and serves without the others', async (t) => {
-  const cluster = LeaderlessCluster.prepare({ dir: t.testdir({}) });
+  const cluster = LeaderlessCluster.prepare({ dir: testDirectory(t) });
   t.teardown(() => cluster.close());
   for (const id of cluster.ids) await cluster.startReplica(id);
   await cluster.met();
@@ -179,7 +180,7 @@ t.test('one replica alone starts and serves without the others', async (t) => {
 });
 
 t.test('with an empty data directory no key is said to be absent before others have answered', async (t) => {
-  const dir = t.testdir({});
+  const dir = testDirectory(t);
   const cluster = await LeaderlessCluster.start({ dir });
   t.teardown(() => cluster.close());
   await put(cluster.node('n1').keyspace, 'k', 'v');

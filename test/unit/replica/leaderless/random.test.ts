@@ -7,6 +7,7 @@ import { SimulatedFileSystem } from '../../../../src/storage/memory/simulated-fi
 import { del, put, read } from '../../../fixtures/replica/leaderless-caller.js';
 import { LeaderlessCluster } from '../../../fixtures/replica/leaderless-cluster.js';
 import { until } from '../../../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 /** Half a minute: replicas with real timers, cut links, power cuts and logs that are cut behind who is away. */
 
@@ -57,7 +58,7 @@ for (const engine of ['lww', 'causal'] as const) {
         const disks = new Map<ReplicaId, SimulatedFileSystem>();
         const cluster = await LeaderlessCluster.start({
           engine,
-          dir: t.testdir({}),
+          dir: testDirectory(t),
           fsync: true,
           fs: (id) => {
             const disk = disks.get(id) ?? new SimulatedFileSystem();

@@ -6,6 +6,7 @@ import type { Consistency, Keyspace } from '../../../../src/replica/router.js';
 import { Caller } from '../../../fixtures/replica/caller.js';
 import { LocalCluster, until } from '../../../fixtures/replica/local-cluster.js';
 import { SemisyncCluster } from '../../../fixtures/replica/semisync-cluster.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 import { bytes } from '../../kv/support.js';
 
 const putFor = (key: string, ttlMs: number) => ({ op: 'put', key, value: bytes('v'), ttlMs }) as const;
@@ -19,7 +20,7 @@ async function expired(caller: Caller, keyspace: Keyspace, key: string, consiste
 }
 
 t.test('raft: a key expires at every replica, and does not come back when another one leads', async (t) => {
-  const cluster = await LocalCluster.start({ dir: t.testdir(), fsync: false });
+  const cluster = await LocalCluster.start({ dir: testDirectory(t), fsync: false });
   t.teardown(() => cluster.close());
   const caller = new Caller();
   const leader = await cluster.leader();
@@ -75,7 +76,7 @@ t.test('raft: keys that nobody reads are removed, and the members then rest', as
 });
 
 t.test('semisync: the leader shows nothing that has expired', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir() });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t) });
   t.teardown(() => cluster.close());
   const caller = new Caller();
   const { keyspace } = cluster.node('n1');

@@ -2,6 +2,7 @@ import t, { type Test } from 'tap';
 import type { LocalReplica } from '../../../fixtures/replica/local-cluster.js';
 import { LocalCluster, until } from '../../../fixtures/replica/local-cluster.js';
 import { Caller } from '../../../fixtures/replica/caller.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 /** Checkpoints, cut logs and snapshots between whole replicas in this thread. Takes up to about ten seconds. */
 
@@ -42,7 +43,7 @@ for (const kind of ['memory', 'disk'] as const) {
     const cluster = await LocalCluster.start({
       storage: STORAGE,
       timing: TIMING,
-      ...(kind === 'disk' ? { dir: t.testdir({}) } : {}),
+      ...(kind === 'disk' ? { dir: testDirectory(t) } : {}),
     });
     t.teardown(() => cluster.close());
     const leader = await cluster.leader();
@@ -139,7 +140,7 @@ t.test('a checkpoint while a snapshot streams does not cut what the follower nee
 });
 
 t.test('a restart from checkpoint and log tail gives the state before', async (t) => {
-  const cluster = await LocalCluster.start({ storage: STORAGE, timing: TIMING, dir: t.testdir({}) });
+  const cluster = await LocalCluster.start({ storage: STORAGE, timing: TIMING, dir: testDirectory(t) });
   t.teardown(() => cluster.close());
   const caller = new Caller();
   const session = { clientId: 'once', seq: 1 };

@@ -1,11 +1,12 @@
 import t from 'tap';
 import { get, put } from '../../../fixtures/replica/semisync-caller.js';
 import { FEED, SemisyncCluster } from '../../../fixtures/replica/semisync-cluster.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 t.test(
   'a follower that was away for long is brought up by a full sync, and goes on from there (rule Q2)',
   async (t) => {
-    const cluster = await SemisyncCluster.start({ dir: t.testdir(), storage: { retainBytes: 0 } });
+    const cluster = await SemisyncCluster.start({ dir: testDirectory(t), storage: { retainBytes: 0 } });
     t.teardown(() => cluster.close());
     const { keyspace, member } = cluster.node('n1');
     await put(keyspace, 'a', '1');
@@ -26,7 +27,7 @@ t.test(
 );
 
 t.test('everything is there after all have stopped, from log and checkpoint', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { writeQuorum: 2 } });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { writeQuorum: 2 } });
   t.teardown(() => cluster.close());
   for (let at = 0; at < 20; at++) await put(cluster.node('n1').keyspace, `k${at}`, `${at}`);
   await cluster.converged();
@@ -45,7 +46,7 @@ t.test('everything is there after all have stopped, from log and checkpoint', as
 t.test(
   'a leader that starts again leads again by itself, with another epoch, also where only operators promote',
   async (t) => {
-    const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { promotion: 'manual' } });
+    const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { promotion: 'manual' } });
     t.teardown(() => cluster.close());
     await put(cluster.node('n1').keyspace, 'a', '1');
     const before = cluster.node('n1').member.core?.term ?? 0;
@@ -59,7 +60,7 @@ t.test(
 
 t.test('a group of one serves, and one of two needs both', async (t) => {
   const alone = await SemisyncCluster.start({
-    dir: t.testdir({}),
+    dir: testDirectory(t),
     replicas: 1,
     keyspace: { writeQuorum: 0, allowAsync: true },
   });
@@ -70,7 +71,7 @@ t.test('a group of one serves, and one of two needs both', async (t) => {
 });
 
 t.test('the members are the voters of the cluster, which are changed elsewhere', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), replicas: 2 });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), replicas: 2 });
   t.teardown(() => cluster.close());
   const { keyspace, member, storage } = cluster.node('n1');
   t.same(keyspace.memberships().committed.membership.voters, ['n1', 'n2']);
@@ -83,7 +84,7 @@ t.test('the members are the voters of the cluster, which are changed elsewhere',
 });
 
 t.test('without disks, who comes back with nothing is brought up again, follower or leader', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), memory: true });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), memory: true });
   t.teardown(() => cluster.close());
   t.match(await put(cluster.node('n1').keyspace, 'a', '1'), { ok: true });
   await cluster.converged();

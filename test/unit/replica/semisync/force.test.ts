@@ -8,6 +8,7 @@ import { createSemisyncStats } from '../../../../src/replica/semisync/stats.js';
 import { until } from '../../../fixtures/replica/local-cluster.js';
 import { get, put, putAcknowledged } from '../../../fixtures/replica/semisync-caller.js';
 import { FEED, SemisyncCluster } from '../../../fixtures/replica/semisync-cluster.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 /** n1 acknowledges what only n2 has beside it; then n3 is made the leader by force, with what it has. */
 async function forced(dir: string, options: { readonly retainBytes?: number; readonly checkpoints?: boolean } = {}) {
@@ -41,7 +42,7 @@ async function discardedBy(cluster: SemisyncCluster, id: string) {
 }
 
 t.test('force goes on with what answers, says what it may cost, and the others are rebuilt (rule Q4)', async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   const { cluster, promotion } = await forced(dir);
   t.teardown(() => cluster.close());
   t.match(promotion, { leader: 'n3', promised: ['n3'], required: 2, lossPossible: true });
@@ -72,7 +73,7 @@ t.test('force goes on with what answers, says what it may cost, and the others a
 });
 
 t.test('a member that was restarted knows what was acknowledged, and reports it (rule Q5)', async (t) => {
-  const { cluster } = await forced(t.testdir());
+  const { cluster } = await forced(testDirectory(t));
   t.teardown(() => cluster.close());
   await cluster.restartReplica('n1');
   cluster.isolate('n1');
@@ -91,7 +92,7 @@ t.test('a member that was restarted knows what was acknowledged, and reports it 
 });
 
 t.test('writes that a rolled-back data directory has lost are reported by the former leader (rule Q5)', async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   const cluster = await SemisyncCluster.start({ dir, keyspace: { writeQuorum: 1, promotion: 'manual' } });
   t.teardown(() => cluster.close());
   t.match(await put(cluster.node('n1').keyspace, 'kept', '1'), { ok: true });
@@ -149,7 +150,7 @@ t.test(
   'a former leader without a restart knows what was not acknowledged, also where force discarded it',
   async (t) => {
     const cluster = await SemisyncCluster.start({
-      dir: t.testdir(),
+      dir: testDirectory(t),
       keyspace: { writeQuorum: 1, maxLagMs: 5000, promotion: 'manual' },
       timing: { requestTimeoutMs: 100 },
     });
@@ -176,7 +177,7 @@ t.test(
 );
 
 t.test('earlier sessions get the error that their history is lost, at every member (410)', async (t) => {
-  const { cluster, promotion, written } = await forced(t.testdir());
+  const { cluster, promotion, written } = await forced(testDirectory(t));
   t.teardown(() => cluster.close());
   cluster.isolate('n1', false);
   cluster.isolate('n3', false);
@@ -195,7 +196,7 @@ t.test('earlier sessions get the error that their history is lost, at every memb
 });
 
 t.test('a read that waits while its member is rolled back gets the error that its history is lost', async (t) => {
-  const { cluster } = await forced(t.testdir());
+  const { cluster } = await forced(testDirectory(t));
   t.teardown(() => cluster.close());
   const { keyspace, member } = cluster.node('n2');
   const seen = { revision: member.revision, epoch: member.appliedTerm };
@@ -208,7 +209,7 @@ t.test('a read that waits while its member is rolled back gets the error that it
 });
 
 t.test('a log that was cut goes back behind its base, and stays so after a restart', async (t) => {
-  const { cluster } = await forced(t.testdir(), { retainBytes: 0, checkpoints: true });
+  const { cluster } = await forced(testDirectory(t), { retainBytes: 0, checkpoints: true });
   t.teardown(() => cluster.close());
   const shorter = cluster.node('n3').member.core?.lastIndex ?? 0;
   for (const id of ['n1', 'n2']) t.ok((cluster.node(id).member.core?.firstIndex ?? 0) > shorter + 1, 'it begins later');
@@ -229,7 +230,7 @@ t.test('a log that was cut goes back behind its base, and stays so after a resta
 });
 
 t.test('who is being rebuilt does not count towards promises, also after a restart', async (t) => {
-  const { cluster, promotion } = await forced(t.testdir());
+  const { cluster, promotion } = await forced(testDirectory(t));
   t.teardown(() => cluster.close());
   // n2 receives the new leader's log, finds the difference, and never gets the full sync.
   cluster.network.heal(cluster.node('n2').id, cluster.node('n3').id);
@@ -252,7 +253,7 @@ t.test('who is being rebuilt does not count towards promises, also after a resta
 
 t.test('by force even a member that never had anything leads, and the others go back to nothing', async (t) => {
   const cluster = SemisyncCluster.prepare({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { writeQuorum: 1, promotion: 'manual', leader: 'n2' },
   });
   t.teardown(() => cluster.close());

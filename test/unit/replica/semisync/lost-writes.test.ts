@@ -6,6 +6,7 @@ import { nodeFileSystem } from '../../../../src/storage/node-file-system.js';
 import { until } from '../../../fixtures/replica/local-cluster.js';
 import { get, put, putAcknowledged } from '../../../fixtures/replica/semisync-caller.js';
 import { SemisyncCluster } from '../../../fixtures/replica/semisync-cluster.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 /** The real one, but for the files of lost writes. */
 function refusing(state: { refuses: boolean; readonly order: string[] }): FileSystem {
@@ -47,7 +48,7 @@ async function deposed(dir: string, fs: FileSystem): Promise<SemisyncCluster> {
 
 t.test('without a file nothing leaves the log: the replica stops, and reports it when the disk has room', async (t) => {
   const state = { refuses: true, order: [] as string[] };
-  const cluster = await deposed(t.testdir(), refusing(state));
+  const cluster = await deposed(testDirectory(t), refusing(state));
   t.teardown(() => cluster.close());
   const n1 = cluster.node('n1');
   const last = n1.member.core?.lastIndex;
@@ -69,7 +70,7 @@ t.test('without a file nothing leaves the log: the replica stops, and reports it
 });
 
 t.test('a damaged file is reported, and disturbs nothing else', async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   const cluster = await deposed(dir, nodeFileSystem);
   t.teardown(() => cluster.close());
   cluster.isolate('n1', false);

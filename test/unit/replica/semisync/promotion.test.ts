@@ -2,11 +2,12 @@ import t from 'tap';
 import { until } from '../../../fixtures/replica/local-cluster.js';
 import { get, put, putAcknowledged } from '../../../fixtures/replica/semisync-caller.js';
 import { SemisyncCluster } from '../../../fixtures/replica/semisync-cluster.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 t.test(
   'auto: a follower takes the place of a leader that is gone, with all that was acknowledged (rule Q4)',
   async (t) => {
-    const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { writeQuorum: 1 } });
+    const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { writeQuorum: 1 } });
     t.teardown(() => cluster.close());
     t.match(await put(cluster.node('n1').keyspace, 'a', '1'), { ok: true });
     await cluster.stopReplica('n1');
@@ -21,7 +22,7 @@ t.test(
 );
 
 t.test('auto, and too few promises: no member leads, because something acknowledged might be lost', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), replicas: 4, keyspace: { writeQuorum: 1 } });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), replicas: 4, keyspace: { writeQuorum: 1 } });
   t.teardown(() => cluster.close());
   t.match(await put(cluster.node('n1').keyspace, 'a', '1'), { ok: true });
   await cluster.stopReplica('n1');
@@ -38,7 +39,7 @@ t.test(
   'manual: no member stands by itself, an operator promotes; the old leader comes back as a follower',
   async (t) => {
     const cluster = await SemisyncCluster.start({
-      dir: t.testdir(),
+      dir: testDirectory(t),
       keyspace: { writeQuorum: 1, promotion: 'manual' },
     });
     t.teardown(() => cluster.close());
@@ -60,7 +61,7 @@ t.test(
 
 t.test('a live leader is replaced at an operator’s wish, and what it had under way is unknown at once', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { writeQuorum: 2, maxLagMs: 5000, promotion: 'manual' },
     timing: { requestTimeoutMs: 60_000 },
   });
@@ -87,7 +88,7 @@ t.test('a live leader is replaced at an operator’s wish, and what it had under
 
 t.test('a deposed leader’s tail is in a file before it leaves the log, and is listed (rule Q5)', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { writeQuorum: 2, maxLagMs: 5000, promotion: 'manual' },
     timing: { requestTimeoutMs: 100 },
   });

@@ -2,9 +2,10 @@ import t from 'tap';
 import { until } from '../../../fixtures/replica/local-cluster.js';
 import { get, put, putAcknowledged } from '../../../fixtures/replica/semisync-caller.js';
 import { SemisyncCluster } from '../../../fixtures/replica/semisync-cluster.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 t.test('a change is in force for the next write, and reports what it means (rule Q3)', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), replicas: 6, keyspace: { writeQuorum: 1 } });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), replicas: 6, keyspace: { writeQuorum: 1 } });
   t.teardown(() => cluster.close());
   const { keyspace, member } = cluster.node('n1');
   const { semisync } = keyspace;
@@ -20,7 +21,7 @@ t.test('a change is in force for the next write, and reports what it means (rule
 });
 
 t.test('numbers that make no sense are refused, and so is asking a follower', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir() });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t) });
   t.teardown(() => cluster.close());
   const { semisync } = cluster.node('n1').keyspace;
   for (const number of [0, -1, 3, 1.5, Number.NaN]) {
@@ -32,7 +33,7 @@ t.test('numbers that make no sense are refused, and so is asking a follower', as
 
 t.test('with allowAsync a write quorum of 0 answers when the leader has it', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { allowAsync: true, promotion: 'manual' },
   });
   t.teardown(() => cluster.close());
@@ -45,7 +46,7 @@ t.test('with allowAsync a write quorum of 0 answers when the leader has it', asy
 });
 
 t.test('it survives another leader and restarts, and an edited topology changes nothing', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { writeQuorum: 2 } });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { writeQuorum: 2 } });
   t.teardown(() => cluster.close());
   await put(cluster.node('n1').keyspace, 'a', '1');
   await cluster.node('n2').keyspace.semisync.promote(false);
@@ -60,7 +61,7 @@ t.test('it survives another leader and restarts, and an edited topology changes 
 });
 
 t.test('what the topology said at first stays, also when it was 1', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { writeQuorum: 1 } });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { writeQuorum: 1 } });
   t.teardown(() => cluster.close());
   await put(cluster.node('n1').keyspace, 'a', '1');
   cluster.edit({ writeQuorum: 2 });
@@ -72,7 +73,7 @@ t.test('what the topology said at first stays, also when it was 1', async (t) =>
 
 t.test('it is in the checkpoint when the log does not hold it any more', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { writeQuorum: 2 },
     storage: { retainBytes: 0 },
   });
@@ -93,7 +94,7 @@ t.test('it is in the checkpoint when the log does not hold it any more', async (
 
 t.test('a change that finds no followers is refused; one that loses them has an unknown outcome', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { maxLagMs: 5000, promotion: 'manual' },
     timing: { requestTimeoutMs: 100 },
   });

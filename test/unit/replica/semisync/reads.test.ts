@@ -2,9 +2,10 @@ import t from 'tap';
 import { until } from '../../../fixtures/replica/local-cluster.js';
 import { get, put } from '../../../fixtures/replica/semisync-caller.js';
 import { SemisyncCluster } from '../../../fixtures/replica/semisync-cluster.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 t.test('follower: whatever this member has, on every member, however old (rule Q6)', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { promotion: 'manual' } });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { promotion: 'manual' } });
   t.teardown(() => cluster.close());
   const { keyspace } = cluster.node('n1');
   await put(keyspace, 'a', '1');
@@ -19,7 +20,7 @@ t.test('follower: whatever this member has, on every member, however old (rule Q
 t.test(
   'bounded: served once it is known to be young enough, refused without a leader, with how old it may be',
   async (t) => {
-    const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { promotion: 'manual' } });
+    const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { promotion: 'manual' } });
     t.teardown(() => cluster.close());
     await put(cluster.node('n1').keyspace, 'a', '1');
     await cluster.converged();
@@ -41,7 +42,7 @@ t.test(
 
 t.test('bounded: a leader that was not confirmed within the bound asks its followers, like strong', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { promotion: 'manual' },
     timing: { requestTimeoutMs: 1000 },
   });
@@ -56,7 +57,7 @@ t.test('bounded: a leader that was not confirmed within the bound asks its follo
 });
 
 t.test('bounded: nothing is known of a member that was just started', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { promotion: 'manual' } });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { promotion: 'manual' } });
   t.teardown(() => cluster.close());
   await put(cluster.node('n1').keyspace, 'a', '1');
   await cluster.converged();
@@ -71,7 +72,7 @@ t.test('bounded: nothing is known of a member that was just started', async (t) 
 
 t.test('strong: a leader without a confirmation answers nothing; leader: it does (rule L2)', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { promotion: 'manual' },
     timing: { requestTimeoutMs: 1000 },
   });
@@ -85,7 +86,7 @@ t.test('strong: a leader without a confirmation answers nothing; leader: it does
 
 t.test('leader: not before the entry that opens the epoch is acknowledged', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { writeQuorum: 2, promotion: 'manual' },
     timing: { requestTimeoutMs: 1000 },
   });
@@ -105,7 +106,7 @@ t.test('leader: not before the entry that opens the epoch is acknowledged', asyn
 t.test(
   'reads that come while there is no leader wait, and then give up; other consistencies are refused',
   async (t) => {
-    const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { promotion: 'manual' } });
+    const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { promotion: 'manual' } });
     t.teardown(() => cluster.close());
     await put(cluster.node('n1').keyspace, 'a', '1');
     await cluster.stopReplica('n1');
@@ -122,7 +123,7 @@ t.test(
 
 t.test('a session waits until what it has seen is applied here, and not for ever (read your writes)', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { promotion: 'manual' },
     session: { waitMs: 300 },
   });
@@ -143,7 +144,7 @@ t.test('a session waits until what it has seen is applied here, and not for ever
 
 t.test('an epoch that is not here yet is another history, whatever its revision says', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { promotion: 'manual' },
     session: { waitMs: 200 },
   });
@@ -156,7 +157,7 @@ t.test('an epoch that is not here yet is another history, whatever its revision 
 });
 
 t.test('states are compared at the same position of the log', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { promotion: 'manual' } });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { promotion: 'manual' } });
   t.teardown(() => cluster.close());
   const { keyspace, member } = cluster.node('n1');
   await put(keyspace, 'a', '1');

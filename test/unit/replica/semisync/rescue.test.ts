@@ -6,11 +6,12 @@ import { Establish } from '../../../../src/replica/semisync/establish.js';
 import { until } from '../../../fixtures/replica/local-cluster.js';
 import { get, put } from '../../../fixtures/replica/semisync-caller.js';
 import { SemisyncCluster } from '../../../fixtures/replica/semisync-cluster.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 import { Network } from '../../engines/semisync/network.js';
 
 t.test('where a follower is gone for good, the leader goes on with a write quorum that is left', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { writeQuorum: 2, promotion: 'manual' },
   });
   t.teardown(() => cluster.close());

@@ -2,12 +2,13 @@ import t from 'tap';
 import { until } from '../../../fixtures/replica/local-cluster.js';
 import { get, put, putAcknowledged, submit } from '../../../fixtures/replica/semisync-caller.js';
 import { SemisyncCluster } from '../../../fixtures/replica/semisync-cluster.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 /** Only n1 leads, whatever happens to it. */
 const STEADY = { promotion: 'manual' };
 
 t.test('a write is answered when W followers have it, and is read back (rule Q1)', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { writeQuorum: 2 } });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { writeQuorum: 2 } });
   t.teardown(() => cluster.close());
   const { keyspace, member } = cluster.node('n1');
   t.match(await put(keyspace, 'a', '1'), { ok: true });
@@ -19,7 +20,7 @@ t.test('a write is answered when W followers have it, and is read back (rule Q1)
 });
 
 t.test('too few available followers: refused before anything is appended (rule Q1)', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { writeQuorum: 2, ...STEADY } });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { writeQuorum: 2, ...STEADY } });
   t.teardown(() => cluster.close());
   const { keyspace, member } = cluster.node('n1');
   await put(keyspace, 'a', '1');
@@ -34,7 +35,7 @@ t.test('too few available followers: refused before anything is appended (rule Q
 });
 
 t.test('the leader alone refuses the first write as well, before it knows any write quorum', async (t) => {
-  const cluster = SemisyncCluster.prepare({ dir: t.testdir(), keyspace: { writeQuorum: 1, ...STEADY } });
+  const cluster = SemisyncCluster.prepare({ dir: testDirectory(t), keyspace: { writeQuorum: 1, ...STEADY } });
   t.teardown(() => cluster.close());
   for (const id of cluster.ids) await cluster.startReplica(id);
   await cluster.led('n1');
@@ -46,7 +47,7 @@ t.test('the leader alone refuses the first write as well, before it knows any wr
 
 t.test('a deadline reports how many have it, and the write may be committed later (step 3b)', async (t) => {
   const cluster = await SemisyncCluster.start({
-    dir: t.testdir(),
+    dir: testDirectory(t),
     keyspace: { writeQuorum: 2, maxLagMs: 5000, ...STEADY },
     timing: { requestTimeoutMs: 100 },
   });
@@ -66,7 +67,7 @@ t.test('a deadline reports how many have it, and the write may be committed late
 });
 
 t.test('followers take no writes and say who leads', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir() });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t) });
   t.teardown(() => cluster.close());
   const { keyspace } = cluster.node('n2');
   t.match(await put(keyspace, 'a', '1'), { ok: false, code: 'not_leader', error: { extra: { leader: 'n1' } } });
@@ -78,7 +79,7 @@ t.test('followers take no writes and say who leads', async (t) => {
 t.test(
   'a retry with the same client id and sequence number is done once, also by another leader (rule X1)',
   async (t) => {
-    const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { writeQuorum: 2 } });
+    const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { writeQuorum: 2 } });
     t.teardown(() => cluster.close());
     const command = {
       operations: [{ op: 'increment', key: 'n', delta: 1n } as const],
@@ -93,7 +94,7 @@ t.test(
 );
 
 t.test('writes that come while there is no leader wait for the leader, in order, and then give up', async (t) => {
-  const cluster = SemisyncCluster.prepare({ dir: t.testdir() });
+  const cluster = SemisyncCluster.prepare({ dir: testDirectory(t) });
   t.teardown(() => cluster.close());
   await cluster.startReplica('n1');
   const { keyspace, member } = cluster.node('n1');
@@ -110,7 +111,7 @@ t.test('writes that come while there is no leader wait for the leader, in order,
 });
 
 t.test('whatever waits when the replica stops is answered', async (t) => {
-  const cluster = await SemisyncCluster.start({ dir: t.testdir(), keyspace: { maxLagMs: 5000, ...STEADY } });
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { maxLagMs: 5000, ...STEADY } });
   t.teardown(() => cluster.close());
   const { keyspace } = cluster.node('n1');
   await put(keyspace, 'a', '1');

@@ -8,6 +8,7 @@ import { withMachineCause } from '../../../../src/storage/machine-failure.js';
 import type { KvorumError } from '../../../../src/base/errors/error.js';
 import type { CheckpointChange, CheckpointMark } from '../../../../src/storage/storage.js';
 import { formedBy } from '../../../fixtures/membership.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 const MIB = 1024 ** 2;
 
@@ -20,7 +21,7 @@ function* changes(round: number, count: number): Iterable<CheckpointChange> {
 }
 
 t.test('a file outgrows its map many times over, while it is read and streamed', async (t) => {
-  const generation = new Generation(join(t.testdir(), 'gen-1.mdb'), false, MIB);
+  const generation = new Generation(join(testDirectory(t), 'gen-1.mdb'), false, MIB);
   await generation.write(markAt(1), changes(1, 10));
   const snapshot = generation.snapshot();
   let reads = 0;
@@ -66,7 +67,7 @@ const OPEN = `
 t.test('twelve files open in 2^39 addresses; where there are far fewer, the refusal is in words', async (t) => {
   const within = (kib: number): string => {
     const command = `ulimit -v ${kib}; exec "$0" --input-type=module -e "$1" "$2"`;
-    const args = ['-c', command, process.execPath, OPEN, join(t.testdir(), 'gen-')];
+    const args = ['-c', command, process.execPath, OPEN, join(testDirectory(t), 'gen-')];
     const { signal, stdout } = spawnSync('bash', args, { encoding: 'utf8' });
     return signal ?? stdout.trim();
   };

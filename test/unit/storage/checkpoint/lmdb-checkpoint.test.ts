@@ -12,6 +12,7 @@ import { nodeFileSystem } from '../../../../src/storage/node-file-system.js';
 import type { CheckpointChange, CheckpointMark } from '../../../../src/storage/storage.js';
 import { formedBy } from '../../../fixtures/membership.js';
 import { SmallDisk } from '../../../fixtures/small-disk.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 function markAt(index: number): CheckpointMark {
   const membership = formedBy('n1');
@@ -19,7 +20,7 @@ function markAt(index: number): CheckpointMark {
 }
 
 t.test('the highest generation counts; what a crash left over is removed, other files are not', async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   const store = new LmdbCheckpoint(nodeFileSystem, dir);
   await store.write(markAt(3), [['a', Buffer.from('1')]]);
   await store.close();
@@ -31,7 +32,7 @@ t.test('the highest generation counts; what a crash left over is removed, other 
 });
 
 t.test('long values are compressed where that pays, and are read whether or not that is still on', async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   let isOn = false;
   const open = (name: string): LmdbCheckpoint =>
     new LmdbCheckpoint(nodeFileSystem, join(dir, name), new OpenFiles(), () => isOn);
@@ -63,7 +64,7 @@ t.test('long values are compressed where that pays, and are read whether or not 
 });
 
 t.test('a file that is no checkpoint is refused with an error, not with a signal', async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   const path = join(dir, 'gen-1.mdb');
   const store = new LmdbCheckpoint(nodeFileSystem, dir);
   const changes = Array.from({ length: 3000 }, (_, at): CheckpointChange => [`key${at}`, Buffer.alloc(100, 'v')]);
@@ -106,7 +107,7 @@ const FULL_DISK = `
 `;
 
 t.test('a disk that takes no more: the write is refused, the old checkpoint is whole', async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   // A limit on the size of files stands for the full disk: 4 MiB in units of 1 KiB.
   const script = `ulimit -f 4096; exec "$0" --input-type=module -e "$1" "$2"`;
   const child = spawnSync('bash', ['-c', script, process.execPath, FULL_DISK, dir], { encoding: 'utf8' });

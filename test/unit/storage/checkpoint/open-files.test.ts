@@ -8,6 +8,7 @@ import { OpenFiles, type OpenFile } from '../../../../src/storage/checkpoint/ope
 import { nodeFileSystem } from '../../../../src/storage/node-file-system.js';
 import type { CheckpointChange, CheckpointMark } from '../../../../src/storage/storage.js';
 import { formedBy } from '../../../fixtures/membership.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 /** Runs what was scheduled when the test says so. */
 class Timers implements Scheduler {
@@ -152,7 +153,7 @@ function descriptors(t: Test): number {
 const skip = process.platform !== 'linux' && 'counts descriptors in /proc';
 
 t.test('checkpoints that are empty or small hold no file open', { skip }, async (t) => {
-  t.testdir();
+  testDirectory(t);
   const before = descriptors(t);
   const empty = new LmdbCheckpoint(nodeFileSystem, join(t.testdirName, 'empty'));
   t.same([...empty.range('', null)], []);
@@ -164,7 +165,7 @@ t.test('checkpoints that are empty or small hold no file open', { skip }, async 
 });
 
 t.test('a large one is closed and opened again without a reader noticing', { skip }, async (t) => {
-  t.testdir();
+  testDirectory(t);
   const before = descriptors(t);
   const stores = await written(t, 24, 300);
   t.ok(descriptors(t) - before <= 16 * 3);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import t, { type Test } from 'tap';
 import { nodeFileSystem } from '../../../../src/storage/node-file-system.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
 
 const MODULE = JSON.stringify(new URL('../../../../src/storage/node-file-system.js', import.meta.url).href);
 
@@ -52,7 +53,7 @@ async function kill(holder: Holder): Promise<void> {
 }
 
 function lockFile(t: Test): string {
-  return join(t.testdir(), 'LOCK');
+  return join(testDirectory(t), 'LOCK');
 }
 
 for (const container of canUnshare ? [false, true] : [false]) {
@@ -115,7 +116,7 @@ t.test('a version that wrote its process id and kept the file open holds it', as
 });
 
 t.test('when locking fails that is reported, and no process is named', async (t) => {
-  const dir = t.testdir();
+  const dir = testDirectory(t);
   const programs = join(dir, 'bin');
   mkdirSync(programs);
   writeFileSync(join(programs, 'flock'), '#!/bin/sh\necho "flock: 3: No locks available" >&2\nexit 71\n');
