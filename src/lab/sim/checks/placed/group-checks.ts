@@ -85,11 +85,12 @@ function semisyncChecksOf({ copies, nowMs, parent, tick }: GroupChecksOptions): 
     slackMs: 0,
   });
   const begins: Observer = {
-    onCheckpointFound: (_process, _group, { index, meta, quorum, term }) => {
+    onCheckpointFound: (_process, _group, { index, membership, meta, quorum, term }) => {
       const { writeQuorum = 1 } = quorum ?? {};
       if (index !== 1) return; // Not all of it is there yet.
       const { histories, orders } = checks.facts;
-      orders.commit(term, histories.begin({ index, term, writeQuorum }, decodeMeta(meta).revision));
+      const members = membership.membership.voters;
+      orders.commit(term, histories.begin({ index, term, writeQuorum, members }, decodeMeta(meta).revision));
     },
   };
   return parent === null ? checks : { ...checks, observers: [begins, ...checks.observers] };

@@ -1,5 +1,6 @@
-import type { LogIndex, Term } from '../../../../base/brand.js';
+import type { LogIndex, ReplicaId, Term } from '../../../../base/brand.js';
 import type { Entry } from '../../../../engines/entry.js';
+import { idsOf, readMembers } from '../../../../engines/semisync/members.js';
 import { Violation } from '../../world/types.js';
 
 /** One entry that a member has written or sent. Its place and epoch name it, and with it everything before it. */
@@ -11,6 +12,8 @@ export interface Node {
   readonly prev: Node | null;
   /** In force after it, counted through everything before it (rule Q3). */
   readonly writeQuorum: number;
+  /** In force after it. Null: those that the group was formed with. */
+  readonly members: readonly ReplicaId[] | null;
   /** Set when it was applied: the revision and the state after it. */
   revision: number | null;
   digest: string | null;
@@ -24,6 +27,12 @@ export function keyOf({ index, term }: { readonly index: number; readonly term: 
 /** The W that an operator began an epoch with by force: the second byte of its first entry. */
 function openingQuorum({ kind, payload }: Pick<Node, 'kind' | 'payload'>): number | undefined {
   return kind === 'noop' ? payload[1] : undefined;
+}
+
+/** Null: the entry changes no members. */
+function membersIn({ kind, payload }: Entry): readonly ReplicaId[] | null {
+  const members = kind === 'quorum' && payload.length > 1 ? readMembers(payload.subarray(1)) : null;
+  return members === null ? null : idsOf(members);
 }
 
 /**
@@ -48,7 +57,7 @@ export class Histories {
   }
 
   /** The group begins with a state that another one had, and without a history. */
-  begin(position: Pick<Node, 'index' | 'term' | 'writeQuorum'>, revision: number): Node {
+  begin(position: Pick<Node, 'index' | 'term' | 'writeQuorum' | 'members'>, revision: number): Node {
     const known = this.of(position.index, position.term);
     if (known !== null) return known;
     const node: Node = { ...position, kind: 'noop', payload: new Uint8Array(), prev: null, revision, digest: null };
@@ -79,6 +88,7 @@ export class Histories {
       payload: Uint8Array.from(payload),
       prev,
       writeQuorum,
+      members: membersIn(entry) ?? prev?.members ?? null,
       revision: null,
       digest: null,
     };

@@ -76,15 +76,15 @@ export class PromotionChecks implements Observer {
   /** That many promises meet every set of W + 1 disks, and two candidates exclude each other. */
   #checkPromises(noop: Node): void {
     const { histories, options } = this.#facts;
-    const { followers } = options;
     const { prev, term } = noop;
-    const writeQuorum = this.#lastCommitted(noop)?.writeQuorum ?? histories.formedWith;
+    const { members = null, writeQuorum = histories.formedWith } = this.#lastCommitted(noop) ?? {};
+    const followers = members === null ? options.followers : members.length - 1;
     const required = Math.max(Math.floor((followers + 1) / 2) + 1, followers - writeQuorum + 1);
-    const promised = this.#granted.get(term) ?? new Set();
-    if (promised.size + 1 >= required) return; // Its own counts as well.
+    const promised = [...(this.#granted.get(term) ?? [])].filter((id) => members?.includes(id) ?? true);
+    if (promised.length + 1 >= required) return; // Its own counts as well.
     throw new Violation(
       'promises',
-      `epoch ${term} begins after entry ${prev?.index ?? 0} with the promises of itself and ${[...promised].join(', ') || 'no other member'}; with ` +
+      `epoch ${term} begins after entry ${prev?.index ?? 0} with the promises of itself and ${promised.join(', ') || 'no other member'}; with ` +
         `a write quorum of ${writeQuorum} it takes ${required} of ${followers + 1} (rule Q4)`,
     );
   }

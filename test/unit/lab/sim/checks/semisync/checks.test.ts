@@ -155,6 +155,19 @@ t.test('rule Q4: an epoch begins with promises enough, and with everything that 
   t.ok(destroyed.checks.facts.lossy, 'where a disk that had it was destroyed, it is lost');
 });
 
+t.test('rule Q4: promises are counted among the members that were committed last', async (t) => {
+  const changed = (writeQuorum: number, members: string): Stage => {
+    const stage = started();
+    const change = entry(2, 64, 'quorum', [writeQuorum, ...Buffer.from(members)]);
+    for (const id of ['n1', 'n2', 'n3']) stage.durable(id, change);
+    stage.turn('n1', { commit: 2 });
+    return stage;
+  };
+  t.doesNotThrow(() => changed(0, '3 1,2  n1 n2 n3').epoch('n1', [], 3, 128), 'the only member needs no promise');
+  violates(t, 'promises', () => changed(1, '3   n1 n2 n3 n4').epoch('n3', ['n2'], 3, 130));
+  violates(t, 'promises', () => changed(1, '3 1  n1 n2 n3').epoch('n3', ['n2'], 3, 130));
+});
+
 t.test('rule Q5: an epoch that began by force says so, and what it lacks is lost', async (t) => {
   const stage = acknowledged();
   stage.epoch('n3', [], 2, 130, true);
