@@ -112,7 +112,7 @@ export class CommitChecks implements Observer {
 
   /** Where an epoch that began by force has thrown it away since, it counts that it was there. */
   #checkCopies(id: ReplicaId, epoch: Term, node: Node, by: Node, what: string): void {
-    const { histories, options, orders, processes } = this.#facts;
+    const { histories, orders, processes } = this.#facts;
     const needed = histories.neededFor(node, by);
     const isGivenUp = orders.isSuperseded(epoch, node);
     const holders = [...processes.keys()].filter((each) =>
@@ -122,7 +122,7 @@ export class CommitChecks implements Observer {
     throw new Violation(
       'durable-quorum',
       `${id} ${what} entry ${node.index} of epoch ${node.term}: it is on the disks of ${holders.join(', ') || 'no member'}, and ` +
-        `takes ${needed} of ${options.followers} followers and the leader (rule Q4)`,
+        `takes ${needed} of the followers and the leader (rule Q4)`,
     );
   }
 
