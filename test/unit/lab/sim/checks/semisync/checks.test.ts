@@ -1,5 +1,6 @@
 import t from 'tap';
-import type { LogIndex, Term } from '../../../../../../src/base/brand.js';
+import { replicaId, type LogIndex, type Term } from '../../../../../../src/base/brand.js';
+import { quorumPayload } from '../../../../../../src/engines/semisync/quorum-history.js';
 import { entry, GROUP, Stage, violates } from './stage.js';
 
 /** n1 leads epoch 64; its first entry is on all three disks, and committed. */
@@ -156,16 +157,20 @@ t.test('rule Q4: an epoch begins with promises enough, and with everything that 
 });
 
 t.test('rule Q4: promises are counted among the members that were committed last', async (t) => {
-  const changed = (writeQuorum: number, members: string): Stage => {
+  const changed = (writeQuorum: number, ids: string[], left: number[]): Stage => {
+    const members = { slots: ids.map(replicaId), formed: 3, left, changing: [] };
     const stage = started();
-    const change = entry(2, 64, 'quorum', [writeQuorum, ...Buffer.from(members)]);
+    const change = entry(2, 64, 'quorum', [...quorumPayload(writeQuorum, members)]);
     for (const id of ['n1', 'n2', 'n3']) stage.durable(id, change);
     stage.turn('n1', { commit: 2 });
     return stage;
   };
-  t.doesNotThrow(() => changed(0, '3 1,2  n1 n2 n3').epoch('n1', [], 3, 128), 'the only member needs no promise');
-  violates(t, 'promises', () => changed(1, '3   n1 n2 n3 n4').epoch('n3', ['n2'], 3, 130));
-  violates(t, 'promises', () => changed(1, '3 1  n1 n2 n3').epoch('n3', ['n2'], 3, 130));
+  const alone = changed(0, ['n1', 'n2', 'n3'], [1, 2]);
+  t.doesNotThrow(() => alone.epoch('n1', [], 3, 128), 'the only member needs no promise');
+  const grown = changed(1, ['n1', 'n2', 'n3', 'n4'], []);
+  violates(t, 'promises', () => grown.epoch('n3', ['n2'], 3, 130));
+  const withoutN2 = changed(1, ['n1', 'n2', 'n3'], [1]);
+  violates(t, 'promises', () => withoutN2.epoch('n3', ['n2'], 3, 130));
 });
 
 t.test('rule Q5: an epoch that began by force says so, and what it lacks is lost', async (t) => {
