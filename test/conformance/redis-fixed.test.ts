@@ -2,6 +2,7 @@ import t from 'tap';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
+import { stopMonotonicClock } from '../fixtures/resp-session.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 
 /** Sequences in which each command depends on those before it. */
@@ -82,14 +83,19 @@ const SEQUENCES: Readonly<Record<string, readonly string[]>> = {
   LOLWUT: ['LOLWUT', 'LOLWUT VERSION x', 'LOLWUT VERSION 9', 'LOLWUT x', 'HELLO 3', 'LOLWUT'],
 };
 
-/** Both servers count idle times in whole seconds of their clocks: a sequence in which the next second began is sent again. */
-async function repliesOf(port: number, commands: readonly string[], attempts = 5): Promise<string[]> {
+async function repliesOf(port: number, commands: readonly string[]): Promise<string[]> {
   const client = await RawClient.open(port);
   const replies: string[] = [await client.ask('FLUSHALL')];
   for (const command of commands) replies.push(`${command} → ${await client.ask(...command.split(' '))}`);
   client.close();
-  if (attempts > 1 && replies.includes('OBJECT IDLETIME a → :1\r\n')) return repliesOf(port, commands, attempts - 1);
   return replies.filter((reply) => !reply.startsWith('HELLO'));
+}
+
+/** The clock of redis-server cannot be stopped: a sequence in which its next second began is sent again. */
+async function repliesOfRedis(port: number, commands: readonly string[], attempts = 5): Promise<string[]> {
+  const replies = await repliesOf(port, commands);
+  const hasAged = replies.includes('OBJECT IDLETIME a → :1\r\n');
+  return hasAged && attempts > 1 ? repliesOfRedis(port, commands, attempts - 1) : replies;
 }
 
 t.test('these sequences of commands are answered as by redis-server', async (t) => {
@@ -103,13 +109,11 @@ t.test('these sequences of commands are answered as by redis-server', async (t) 
     t.plan(0, `redis-server ${redis.version} words some replies differently from 7.0.15`);
     return;
   }
+  stopMonotonicClock(t);
   const server = await createRespServer(createFakeRouter(), { host: '127.0.0.1', port: 0 });
   t.teardown(() => server.close());
   for (const [title, commands] of Object.entries(SEQUENCES)) {
-    const [ours, theirs] = await Promise.all(
-      [server.address.port, redis.port].map((port) => repliesOf(port, commands)),
-    );
-    t.same(ours, theirs, title);
+    t.same(await repliesOf(server.address.port, commands), await repliesOfRedis(redis.port, commands), title);
   }
 });
 

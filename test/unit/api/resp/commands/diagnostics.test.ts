@@ -1,5 +1,5 @@
 import t from 'tap';
-import { openRespSession } from '../../../../fixtures/resp-session.js';
+import { openRespSession, stopMonotonicClock } from '../../../../fixtures/resp-session.js';
 import { RawClient } from '../../../../fixtures/resp-wire.js';
 
 t.test('CONFIG SET takes all of its settings or none', async (t) => {
@@ -52,8 +52,7 @@ t.test('a transaction fails whole where memory has become scarce since it was qu
 });
 
 t.test('OBJECT IDLETIME and DEBUG OBJECT describe a key', async (t) => {
-  const nowMs = performance.now();
-  t.capture(performance, 'now', () => nowMs); // Otherwise the next second may begin between two commands.
+  stopMonotonicClock(t);
   const { expect } = await openRespSession(t);
   await expect([
     ['SET a 1', '+OK\r\n'],
