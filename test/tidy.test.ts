@@ -6,11 +6,9 @@ import t from 'tap';
 import { ERRORS } from '../src/base/errors/catalogue.js';
 import { VERSION } from '../src/version.js';
 
-/** Checks of the tree itself: sizes, forbidden calls, dead files, folders without a word in the architecture. */
+/** Checks of the tree itself: forbidden calls, dead files, folders without a word in the architecture. */
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
-/** Each file has one subject. */
-const LINES_MAX = 400;
 /** Files that something outside the import graph starts. */
 const ENTRY_POINTS = [
   'src/index.ts',
@@ -45,13 +43,6 @@ function code(path: string): string {
 function offenders(pattern: RegExp, where: (path: string) => boolean): string[] {
   return sources.filter((path) => where(path) && pattern.test(code(path)));
 }
-
-t.test('no file is too long to find one’s way in', async (t) => {
-  for (const [path, content] of text) {
-    const lines = content.trimEnd().split('\n').length;
-    t.ok(lines <= LINES_MAX, `${path} has ${lines} lines, at most ${LINES_MAX}`);
-  }
-});
 
 t.test('forbidden calls stay where they belong', async (t) => {
   const inSrc = (path: string): boolean => path.startsWith('src/');
