@@ -5,7 +5,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const PROTOCOL_VERSIONS: VersionRange = { min: 1, max: 6 };
+export const PROTOCOL_VERSIONS: VersionRange = { min: 1, max: 7 };
 /** The first version with messages of leaderless groups: to a peer that speaks an older one none are sent. */
 export const LEADERLESS_VERSION = 2;
 /** The first version with messages of leader-follower groups. */
@@ -26,6 +26,8 @@ export const SEMISYNC_RELAY_VERSION = 6;
 export const HASH_SEED_VERSION = 6;
 /** From here on a ping says whether its sender is busy, and idle replicas ping seldom. */
 export const BUSY_PING_VERSION = 6;
+/** The first version whose replicas acknowledge announced subscriptions. */
+export const SUBSCRIPTION_ACK_VERSION = 7;
 
 /** The bytes "KVRM", read as a little-endian number. */
 export const HELLO_MAGIC = 0x4d52564b;
