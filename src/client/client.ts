@@ -14,6 +14,7 @@ import { bytesMember, keyBytes, nameOf, percentEncode, toBytes, valueBytes } fro
 import type { Bytes, Value } from './bytes.js';
 import { CONNECT, type ConnectOptions } from './connect-options.js';
 import type { Level, ReadConsistency } from './levels.js';
+import { systemLockContext } from './lock-context.js';
 import { acquire, holders, type ElectionOptions, type Leader, type Lock, type LockOptions } from './lock.js';
 import { checkOptions, type CallOptions, type OptionName } from './options.js';
 import { notKvorum } from './problems.js';
@@ -281,19 +282,19 @@ export class KvorumClient extends AdminClient implements Disposable {
 
   /** Waits for the lock, and keeps it until it is released. */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    checkOptions('lock', options, LOCK);
-    return await acquire(this, 'lock', name, options, this.requests.closing);
+    checkOptions('lock', options, LOCK, { timeoutMs: 'waitMs' });
+    return await acquire(systemLockContext(this, this.requests), 'lock', name, options);
   }
 
   /** Waits until this client leads, which it does until it resigns by `release`. */
   async elect(name: string, options: ElectionOptions = {}): Promise<Lock> {
-    checkOptions('elect', options, [...LOCK, 'value']);
-    return await acquire(this, 'election', name, options, this.requests.closing);
+    checkOptions('elect', options, [...LOCK, 'value'], { timeoutMs: 'waitMs' });
+    return await acquire(systemLockContext(this, this.requests), 'election', name, options);
   }
 
   /** Who leads now, and then each new leader; null while there is none. */
   leaders(name: string, { signal }: Pick<CallOptions, 'signal'> = {}): AsyncGenerator<Leader | null, void, undefined> {
-    return holders(this, 'election', name, signal);
+    return holders(systemLockContext(this, this.requests), 'election', name, signal);
   }
 
   /** Ends idle connections, and what is in progress. Idle ones do not keep a process alive. */

@@ -1,131 +1,183 @@
-import { KvorumError, isKvorumError } from '../base/errors/error.js';
-import type { KvorumClient } from './client.js';
+import { KvorumError, isKvorumError, toKvorumError } from '../base/errors/error.js';
+import { TIME_DRIFT_MAX } from '../base/time-drift.js';
+import { backoffMs, isTransient, type LockContext } from './lock-context.js';
 
-/** A key is renewed so often within its time: one attempt may fail. */
+/** Renewals within one time to live: one of them may fail. */
 const RENEWALS = 3;
-const AGAIN_MS = 100;
+/** A lease with a long time to live still notices this soon that its key or its keyspace was deleted. */
+const RENEWAL_MS_MAX = 5000;
+/** One renewal may take so long, so that a replica that hangs is given up long before a long lease ends. */
+const ATTEMPT_MS_MAX = 10_000;
+/** Node fires a longer timer at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
-type Client = Pick<KvorumClient, 'delete' | 'get' | 'put'>;
-
-interface Kept {
+export interface LeaseOptions {
   readonly key: string;
   readonly value: string;
   readonly ttlMs: number;
-  /** Aborted when the client is closed: it does not renew the key any more. */
-  readonly closing: AbortSignal;
 }
 
-/** A key that expires when its owner does not renew it. */
+/**
+ * A key that expires unless its owner renews it. The owner counts from the moment at which it sent a write, which is before the
+ * keyspace starts to count, and allows for a keyspace whose time runs fast: so `lost` is aborted before the key expires.
+ */
 export class Lease implements AsyncDisposable {
   readonly key: string;
-  /** The revision that created the key. */
-  readonly token: number;
-  readonly #client: Client;
-  readonly #kept: Kept;
+  readonly #context: LockContext;
+  readonly #options: LeaseOptions;
+  /** How long after a write was sent the key certainly has not expired. */
+  readonly #validMs: number;
   readonly #lost = new AbortController();
-  #revision: number;
-  /** By the clock of this process: the cluster counts from when it got the request, which is later. */
-  #expiresMs: number;
-  #timer: NodeJS.Timeout | undefined;
-  #deadline: NodeJS.Timeout | undefined;
+  #token = 0;
+  /** The key's latest known revision; null before it is known to exist. */
+  #revision: number | null = null;
+  #validUntilMs = 0;
+  #writeMs = 0;
+  /** Settles when no write that may create the key is in flight; true if one may have created it. */
+  #mayExist = Promise.resolve(false);
   #released: Promise<void> | null = null;
+  #cancelRenewal: (() => void) | undefined;
+  #cancelDeadline: (() => void) | undefined;
 
-  private constructor(client: Client, kept: Kept, revision: number, sentMs: number) {
-    this.#client = client;
-    this.#kept = kept;
-    this.key = kept.key;
-    this.token = this.#revision = revision;
-    this.#expiresMs = sentMs + kept.ttlMs;
-    kept.closing.addEventListener('abort', this.#onClosed, { once: true });
-    this.#renewed(sentMs, revision);
+  constructor(context: LockContext, options: LeaseOptions) {
+    this.#context = context;
+    this.#options = options;
+    this.key = options.key;
+    // Slightly less than ttlMs / (1 + drift): the rest is for a late timer and for the rate of this machine's clock.
+    this.#validMs = options.ttlMs * (1 - TIME_DRIFT_MAX);
+    context.closing.addEventListener('abort', this.#onClosed, { once: true });
   }
 
-  readonly #onClosed = (): void => this.#lose('the client was closed');
+  readonly #onClosed = (): void => this.lose('the client was closed');
 
-  static async take(client: Client, kept: Kept): Promise<Lease> {
-    for (;;) {
-      const sentMs = performance.now();
-      const { revision } = await client.put(kept.key, kept.value, { ifAbsent: true, ttlMs: kept.ttlMs });
-      if (performance.now() < sentMs + kept.ttlMs) return new Lease(client, kept, revision, sentMs);
-      await client.delete(kept.key); // It has taken too long, and may be about to expire.
-    }
+  /** The revision that created the key; 0 before `take` has succeeded. */
+  get token(): number {
+    return this.#token;
   }
 
-  /** Aborted when the key may have expired. */
+  /** Aborted when the key may be gone. */
   get lost(): AbortSignal {
     return this.#lost.signal;
   }
 
-  #renewed(sentMs: number, revision: number): void {
-    const { ttlMs } = this.#kept;
-    this.#revision = revision;
-    this.#expiresMs = sentMs + ttlMs;
-    clearTimeout(this.#deadline);
-    this.#deadline = setTimeout(() => this.#lose('it was not renewed in time'), this.#expiresMs - performance.now());
-    this.#deadline.unref();
-    this.#later(ttlMs / RENEWALS);
+  /** How long the last write took, if that leaves no time to renew the key; otherwise null. */
+  get tooSlowMs(): number | null {
+    return this.#writeMs > this.#validMs / 2 ? this.#writeMs : null;
   }
 
-  #later(delayMs: number): void {
-    this.#timer = setTimeout(() => void this.#renew(), delayMs).unref();
+  /** Creates the key and starts to renew it. May be called again after a failure: the key is never created twice. */
+  take(): Promise<void> {
+    const before = this.#mayExist;
+    const taken = this.#write();
+    this.#mayExist = taken.then(
+      () => true,
+      (error: unknown) => toKvorumError(error).spec.retry === 'outcome-unknown' || this.#revision !== null || before,
+    );
+    return taken;
   }
 
-  async #renew(): Promise<void> {
-    const { key, ttlMs, value } = this.#kept;
-    const sentMs = performance.now();
-    const timeoutMs = Math.max(1, this.#expiresMs - sentMs);
-    try {
-      const { revision } = await this.#client.put(key, value, { ifRevision: this.#revision, ttlMs, timeoutMs });
-      if (!this.#isOver) this.#renewed(sentMs, revision);
-    } catch (error) {
-      if (this.#isOver) return;
-      if (isKvorumError(error) && error.code === 'precondition_failed') await this.#lookAgain();
-      else this.#later(AGAIN_MS);
-    }
+  /** Aborts `lost` if the time is over, without waiting for a timer that is late. */
+  check(): void {
+    if (this.#leftMs <= 0) this.lose('it was not renewed in time');
+  }
+
+  lose(why: string, cause?: unknown): void {
+    if (this.#isOver) return;
+    this.#stop();
+    this.#lost.abort(new KvorumError('lock_lost', `${this.key}: ${why}`, { cause }));
+  }
+
+  /** Deletes the key. Never rejects: a delete that fails is repeated in the background until the key has expired. */
+  release(): Promise<void> {
+    if (this.#released !== null) return this.#released;
+    this.#stop();
+    const untilMs = this.#context.clock.monotonicMs() + this.#options.ttlMs;
+    const deleted = this.#mayExist.then((mayExist) => (mayExist ? this.#delete(untilMs, 0) : undefined));
+    const leftMs = Math.min(this.#leftMs, TIMER_MS_MAX);
+    // The caller waits no longer than the lease would have lasted.
+    this.#released = new Promise((resolve) => {
+      if (leftMs <= 0) resolve();
+      else void deleted.then(this.#context.background.after(leftMs, resolve)).then(resolve);
+    });
+    return this.#released;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release();
   }
 
   get #isOver(): boolean {
     return this.#released !== null || this.#lost.signal.aborted;
   }
 
-  /** It is gone, or an earlier renewal, of which no answer came, has succeeded. */
-  async #lookAgain(): Promise<void> {
-    try {
-      const item = await this.#client.get(this.key, { consistency: 'strong' });
-      if (item?.createRevision !== this.token) return this.#lose('it has expired');
+  get #leftMs(): number {
+    return this.#validUntilMs - this.#context.clock.monotonicMs();
+  }
+
+  async #write(): Promise<void> {
+    const { clock, store } = this.#context;
+    const { key, ttlMs, value } = this.#options;
+    while (!this.#isOver) {
+      const sentMs = clock.monotonicMs();
+      const condition = this.#revision === null ? { ifAbsent: true } : { ifRevision: this.#revision };
+      const limit = this.#validUntilMs > 0 && { timeoutMs: Math.min(Math.max(1, this.#leftMs), ATTEMPT_MS_MAX) };
+      try {
+        const { revision } = await store.put(key, value, { ttlMs, ...condition, ...limit });
+        return this.#written(sentMs, revision);
+      } catch (error) {
+        if (!isKvorumError(error) || error.code !== 'precondition_failed') throw error;
+      }
+      // Either the key is gone, or an earlier write whose answer was lost has succeeded.
+      const item = await store.get(key, { consistency: 'strong' });
+      this.#token ||= item?.createRevision ?? 0;
+      if (item?.createRevision !== this.#token) return this.lose('its key has expired or was deleted');
       this.#revision = item.revision;
-      if (!this.#isOver) await this.#renew();
-    } catch {
-      if (!this.#isOver) this.#later(AGAIN_MS);
     }
   }
 
-  #lose(why: string): void {
+  #written(sentMs: number, revision: number): void {
     if (this.#isOver) return;
-    this.#stop();
-    this.#lost.abort(new KvorumError('lock_lost', `${this.key}: ${why}`));
+    this.#token ||= revision;
+    this.#revision = revision;
+    this.#writeMs = this.#context.clock.monotonicMs() - sentMs;
+    this.#validUntilMs = sentMs + this.#validMs;
+    this.#renewAfter(Math.min(this.#options.ttlMs / RENEWALS, RENEWAL_MS_MAX) - this.#writeMs, 0);
+    this.#watchDeadline();
+  }
+
+  #watchDeadline(): void {
+    this.#cancelDeadline?.();
+    this.check();
+    if (this.#isOver) return;
+    const delayMs = Math.min(Math.ceil(this.#leftMs), TIMER_MS_MAX);
+    this.#cancelDeadline = this.#context.scheduler.after(delayMs, () => this.#watchDeadline());
+  }
+
+  #renewAfter(delayMs: number, failures: number): void {
+    this.#cancelRenewal = this.#context.scheduler.after(Math.max(0, delayMs), () => {
+      this.#write().catch((error: unknown) => {
+        if (this.#isOver) return;
+        if (!isTransient(this.#context, error)) this.lose(toKvorumError(error).message, error);
+        else this.#renewAfter(Math.min(backoffMs(failures), Math.ceil(this.#leftMs / 2)), failures + 1);
+      });
+    });
   }
 
   #stop(): void {
-    this.#kept.closing.removeEventListener('abort', this.#onClosed);
-    clearTimeout(this.#timer);
-    clearTimeout(this.#deadline);
+    this.#context.closing.removeEventListener('abort', this.#onClosed);
+    this.#cancelRenewal?.();
+    this.#cancelDeadline?.();
   }
 
-  /** Deletes the key. Where that fails, it expires by itself. */
-  release(): Promise<void> {
-    this.#released ??= this.#delete();
-    return this.#released;
-  }
-
-  async #delete(): Promise<void> {
-    this.#stop();
-    const leftMs = this.#expiresMs - performance.now();
-    if (leftMs <= 0) return;
-    await this.#client.delete(this.key, { timeoutMs: leftMs }).catch(() => undefined);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.release();
+  async #delete(untilMs: number, failures: number): Promise<void> {
+    const { background, clock, closing, store } = this.#context;
+    try {
+      await store.delete(this.key);
+    } catch (error) {
+      if (!isTransient(this.#context, error) || clock.monotonicMs() >= untilMs) return;
+      background.after(backoffMs(failures), () => {
+        if (!closing.aborted) void this.#delete(untilMs, failures + 1);
+      });
+    }
   }
 }

@@ -1,16 +1,17 @@
-import { randomBytes } from 'node:crypto';
-import { KvorumError, isKvorumError } from '../base/errors/error.js';
-import type { GetResult } from './answers.js';
-import type { KvorumClient } from './client.js';
+import { setMaxListeners } from 'node:events';
+import { KvorumError, toKvorumError } from '../base/errors/error.js';
 import { Lease } from './lease.js';
+import { backoffMs, isTransient, type LockContext, type LockItem, type LockStore } from './lock-context.js';
 
 /** How long a holder that is gone keeps the lock. */
 const TTL_MS = 10_000;
+/** After so many leases in a row that were too short for a write, a call without `timeoutMs` gives up. */
+const TOO_SHORT_MAX = 10;
 
 export interface LockOptions {
   /** How long the lock stays taken when its holder is gone; 10 seconds when absent. While the holder is there it is renewed. */
   readonly ttlMs?: number;
-  /** How long to wait for the lock; as long as it takes when absent. */
+  /** How long to wait for the lock; as long as it takes when absent. 0: the lock is taken only if it is free. */
   readonly timeoutMs?: number;
   /** Ends the waiting, which rejects with the signal's reason. */
   readonly signal?: AbortSignal;
@@ -30,7 +31,7 @@ export interface Lock extends AsyncDisposable {
   readonly token: number;
   /** It exists as long as the lock is held. Its `createRevision` is the token. */
   readonly key: string;
-  /** Aborted when the lock may belong to another one: it could not be renewed in time. */
+  /** Aborted when the lock may belong to another client: it was not renewed in time, or its key is gone. */
   readonly lost: AbortSignal;
   /** The next one gets it. */
   release(): Promise<void>;
@@ -42,109 +43,232 @@ export interface Leader {
   readonly token: number;
 }
 
-type Client = Pick<KvorumClient, 'delete' | 'entries' | 'get' | 'put' | 'watch'>;
+type Kind = 'lock' | 'election';
 
 /** Keys of one name are in one partition, where they have one order. */
-function prefixOf(kind: 'lock' | 'election', name: string): string {
+function prefixOf(kind: Kind, name: string): string {
   if (name !== '' && !/[{}]/.test(name)) return `${kind}:{${name}}:`;
   throw new KvorumError('usage', `The name of a ${kind} is not empty and has no braces: ${JSON.stringify(name)}`);
 }
 
 /**
- * Everyone who wants the lock has a key of its own, which expires when its owner is gone. The oldest key holds the lock; each other one waits for the
- * key before its own to go, so that they take turns in the order in which they came, and only one is woken.
+ * Each client that wants the lock has a key of its own, which expires when the client is gone. The oldest key holds the lock. Every
+ * other client waits for the key before its own to go: so clients take turns in the order of arrival, and only one is woken.
  */
-export async function acquire(
-  client: Client,
-  kind: 'lock' | 'election',
-  name: string,
-  { signal, timeoutMs, ttlMs = TTL_MS, value = '' }: ElectionOptions,
-  closing: AbortSignal,
-): Promise<Lock> {
-  const prefix = prefixOf(kind, name);
-  const late = timeoutMs === undefined ? null : AbortSignal.timeout(timeoutMs);
-  const stops = [signal, late, closing].flatMap((one) => one ?? []);
-  for (;;) {
-    const key = `${prefix}${randomBytes(9).toString('base64url')}`;
-    const lease = await Lease.take(client, { key, value, ttlMs, closing });
+export function acquire(context: LockContext, kind: Kind, name: string, options: ElectionOptions): Promise<Lock> {
+  return new Waiter(context, prefixOf(kind, name), name, options).acquire();
+}
+
+/** One call of `lock` or `elect`. */
+class Waiter {
+  readonly #context: LockContext;
+  readonly #prefix: string;
+  readonly #name: string;
+  readonly #options: ElectionOptions;
+  /** Why the lock is not held yet: the end of the message of `lock_timeout`. */
+  #obstacle = 'the cluster had not answered yet (timeoutMs: 0 waits for its answer, and for nothing else)';
+
+  constructor(context: LockContext, prefix: string, name: string, options: ElectionOptions) {
+    this.#context = context;
+    this.#prefix = prefix;
+    this.#name = name;
+    this.#options = options;
+  }
+
+  async acquire(): Promise<Lock> {
+    const { closing, scheduler } = this.#context;
+    const { signal, timeoutMs = 0 } = this.#options;
+    using call = new Scope(signal, closing);
+    const cancel = timeoutMs > 0 ? scheduler.after(timeoutMs, () => call.abort(this.#timeout())) : null;
     try {
-      await waitForTurn(client, prefix, lease, AbortSignal.any([...stops, lease.lost]));
-      return lease;
-    } catch (error) {
-      void lease.release(); // It is not waited for: it may take as long as the cluster cannot be reached.
-      signal?.throwIfAborted();
-      closing.throwIfAborted();
-      if (late?.aborted === true) throw new KvorumError('lock_timeout', `${name} was not free for ${timeoutMs} ms`);
-      if (!lease.lost.aborted) throw error;
-      // The cluster could not be reached for long: it queues again.
+      return await this.#queueUntilHeld(call.signal);
+    } finally {
+      cancel?.();
+    }
+  }
+
+  get #triesOnce(): boolean {
+    return this.#options.timeoutMs === 0;
+  }
+
+  #timeout(): KvorumError {
+    const { timeoutMs = 0 } = this.#options;
+    const within = timeoutMs > 0 ? ` within ${timeoutMs} ms` : '';
+    return new KvorumError('lock_timeout', `${this.#name} was not acquired${within}: ${this.#obstacle}`);
+  }
+
+  /** A waiter that loses its key queues again, with a new one. */
+  async #queueUntilHeld(call: AbortSignal): Promise<Lock> {
+    const { timeoutMs, ttlMs = TTL_MS, value = '' } = this.#options;
+    for (let tooShort = 0; ;) {
+      call.throwIfAborted();
+      const lease = new Lease(this.#context, { key: this.#prefix + this.#context.uniqueName(), value, ttlMs });
+      try {
+        using turn = new Scope(call, lease.lost);
+        await this.#persist(() => lease.take(), turn.signal);
+        await this.#persist(() => this.#waitForTurn(lease, turn.signal), turn.signal);
+        lease.check();
+        turn.signal.throwIfAborted();
+        return lease;
+      } catch (error) {
+        const released = lease.release();
+        // The key of a failed try must not be in the way of the caller's next try. Other callers have a deadline to keep.
+        if (this.#triesOnce) await unlessAborted(released, call);
+        call.throwIfAborted();
+        if (!lease.lost.aborted) throw error;
+      }
+      const { tooSlowMs } = lease;
+      const { cause, message } = toKvorumError(lease.lost.reason);
+      if (cause !== undefined) throw toKvorumError(cause);
+      tooShort = tooSlowMs === null ? 0 : tooShort + 1;
+      this.#obstacle =
+        tooSlowMs === null
+          ? message
+          : `ttlMs is ${ttlMs} (milliseconds), too short to renew the lock when a write takes ${Math.ceil(tooSlowMs)} ms`;
+      if (this.#triesOnce || (timeoutMs === undefined && tooShort === TOO_SHORT_MAX)) throw this.#timeout();
+      await pause(this.#context, backoffMs(tooShort), call);
+    }
+  }
+
+  /** Repeats `step` while the cluster is unavailable. */
+  async #persist(step: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    for (let failures = 0; ; failures++) {
+      try {
+        return await unlessAborted(step(), signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        if (this.#triesOnce || !isTransient(this.#context, error)) throw error;
+        this.#obstacle = toKvorumError(error).message;
+      }
+      await pause(this.#context, backoffMs(failures), signal);
+    }
+  }
+
+  async #waitForTurn(lease: Lease, signal: AbortSignal): Promise<void> {
+    const { store } = this.#context;
+    for (;;) {
+      signal.throwIfAborted();
+      let before: LockItem | null = null;
+      let isQueued = false;
+      for await (const item of store.entries({ prefix: this.#prefix, consistency: 'strong', signal })) {
+        const token = tokenOf(item);
+        if (item.key === lease.key) isQueued = token === lease.token;
+        else if (token < lease.token && (before === null || token > tokenOf(before))) before = item;
+      }
+      if (!isQueued) return lease.lose('its key has expired or was deleted');
+      if (before === null) return;
+      this.#obstacle = 'it was not free';
+      if (this.#triesOnce) throw this.#timeout();
+      await untilGone(store, before.keyBytes, signal);
     }
   }
 }
 
-async function waitForTurn(client: Client, prefix: string, lease: Lease, signal: AbortSignal): Promise<void> {
-  for (;;) {
-    signal.throwIfAborted();
-    let before: GetResult | null = null;
-    for await (const item of client.entries({ prefix, consistency: 'strong', signal })) {
-      const isBefore = tokenOf(item) < lease.token;
-      if (isBefore && (before === null || tokenOf(item) > tokenOf(before))) before = item;
-    }
-    if (before === null) return;
-    await untilGone(client, before.keyBytes, signal);
-  }
-}
-
-async function untilGone(client: Client, key: Uint8Array, signal: AbortSignal): Promise<void> {
-  await using watch = client.watch({ key, signal });
-  await watch.ready;
-  if ((await client.get(key, { consistency: 'strong', signal })) === null) return;
+async function untilGone(store: LockStore, key: Uint8Array, signal: AbortSignal): Promise<void> {
+  const watch = store.watch({ key, signal });
   try {
+    await watch.ready;
+    if ((await store.get(key, { consistency: 'strong', signal })) === null) return;
     for await (const { changes } of watch) if (changes.some(({ item }) => item === null)) return;
-  } catch (error) {
-    if (!isCompacted(error)) throw error; // Else it is looked again.
+  } finally {
+    watch.close();
   }
 }
 
-/** The holder now, and each one after it; null: there is none. */
+/** Yields the present holder and each later one; null while there is none. Ends when the client is closed. */
 export async function* holders(
-  client: Client,
-  kind: 'lock' | 'election',
+  context: LockContext,
+  kind: Kind,
   name: string,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Leader | null, void, undefined> {
   const prefix = prefixOf(kind, name);
+  using call = new Scope(signal, context.closing);
   let last: Leader | null | undefined;
-  for (;;) {
-    await using watch = client.watch({ prefix, ...(signal !== undefined && { signal }) });
-    await watch.ready;
+  for (let failures = 0; !call.signal.aborted; failures++) {
     try {
-      for (let isNews = true; ;) {
-        const leader = isNews ? await oldest(client, prefix, signal) : last;
-        if (leader?.token !== last?.token || last === undefined) yield (last = leader ?? null);
-        const { done, value } = await watch.next();
-        if (done === true) return;
-        // Most changes renew a key.
-        isNews = value.changes.some(({ item }) => item === null || item.revision === item.createRevision);
+      for await (const leader of oldestKeys(context.store, prefix, call.signal)) {
+        failures = 0;
+        if (last === undefined || leader?.token !== last?.token) yield (last = leader);
       }
     } catch (error) {
-      if (!isCompacted(error)) throw error;
+      if (!call.signal.aborted && !isTransient(context, error)) throw error;
     }
+    await pause(context, backoffMs(failures), call.signal).catch(() => undefined);
+  }
+  signal?.throwIfAborted();
+}
+
+/** Yields the oldest key of a prefix, and again whenever a key comes or goes. */
+async function* oldestKeys(
+  store: LockStore,
+  prefix: string,
+  signal: AbortSignal,
+): AsyncGenerator<Leader | null, void, undefined> {
+  const watch = store.watch({ prefix, signal });
+  try {
+    await watch.ready;
+    yield await oldest(store, prefix, signal);
+    for await (const { changes } of watch) {
+      const isRenewal = changes.every(({ item }) => item !== null && item.revision !== item.createRevision);
+      if (!isRenewal) yield await oldest(store, prefix, signal);
+    }
+  } finally {
+    watch.close();
   }
 }
 
-async function oldest(client: Client, prefix: string, signal: AbortSignal | undefined): Promise<Leader | null> {
-  let first: GetResult | null = null;
-  const options = { prefix, consistency: 'strong', ...(signal !== undefined && { signal }) } as const;
-  for await (const item of client.entries(options)) {
+async function oldest(store: LockStore, prefix: string, signal: AbortSignal): Promise<Leader | null> {
+  let first: LockItem | null = null;
+  for await (const item of store.entries({ prefix, consistency: 'strong', signal })) {
     if (first === null || tokenOf(item) < tokenOf(first)) first = item;
   }
   return first === null ? null : { value: first.value, token: tokenOf(first) };
 }
 
-function tokenOf({ createRevision, revision }: GetResult): number {
+function tokenOf({ createRevision, revision }: LockItem): number {
   return createRevision ?? revision;
 }
 
-function isCompacted(error: unknown): boolean {
-  return isKvorumError(error) && error.code === 'compacted';
+/** Aborted with the first of its parents. Unlike AbortSignal.any, it leaves nothing on a long-lived parent once it is disposed. */
+class Scope extends AbortController implements Disposable {
+  readonly #parents: readonly AbortSignal[];
+
+  constructor(...parents: readonly (AbortSignal | undefined)[]) {
+    super();
+    this.#parents = parents.filter((parent) => parent !== undefined);
+    for (const parent of this.#parents) {
+      setMaxListeners(0, parent); // One signal for many calls is no leak.
+      parent.addEventListener('abort', this.#follow);
+    }
+    this.#follow();
+  }
+
+  readonly #follow = (): void => {
+    const parent = this.#parents.find(({ aborted }) => aborted);
+    if (parent !== undefined) this.abort(parent.reason);
+  };
+
+  [Symbol.dispose](): void {
+    for (const parent of this.#parents) parent.removeEventListener('abort', this.#follow);
+  }
+}
+
+/** Rejects with the signal's reason as soon as it is aborted; `work` goes on. */
+function unlessAborted(work: Promise<void>, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason as Error);
+    signal.addEventListener('abort', abort, { once: true });
+    void work.then(resolve, reject).then(() => signal.removeEventListener('abort', abort));
+    if (signal.aborted) abort();
+  });
+}
+
+async function pause({ scheduler }: LockContext, delayMs: number, signal: AbortSignal): Promise<void> {
+  let cancel: (() => void) | undefined;
+  try {
+    await unlessAborted(new Promise((resolve) => (cancel = scheduler.after(delayMs, resolve))), signal);
+  } finally {
+    cancel?.();
+  }
 }

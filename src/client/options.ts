@@ -29,6 +29,10 @@ const DURATION: Kind = {
   wanted: 'a number of milliseconds above 0, and below 2^31',
   fits: (value) => typeof value === 'number' && value > 0 && value < 2 ** 31,
 };
+const WAIT: Kind = {
+  wanted: 'a number of milliseconds from 0, and below 2^31',
+  fits: (value) => value === 0 || DURATION.fits(value),
+};
 const KEY: Kind = {
   wanted: 'a string or a Uint8Array',
   fits: (value) => typeof value === 'string' || ArrayBuffer.isView(value),
@@ -105,6 +109,7 @@ const KINDS = {
   user: TEXT,
   value: TEXT,
   wait: FLAG,
+  waitMs: WAIT,
   writeQuorum: COUNT,
 } as const satisfies Record<string, Kind>;
 

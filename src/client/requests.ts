@@ -108,6 +108,11 @@ export class Requests {
     return this.#closing.signal;
   }
 
+  /** Whether a replica has ever answered this client. */
+  get hadContact(): boolean {
+    return this.#hadContact;
+  }
+
   /** How many replicas may be asked. */
   get replicas(): number {
     return this.#discovery === null ? 1 : this.#endpoints.usable.length;

@@ -46,12 +46,12 @@ export const CONDITION_ERRORS = {
   ),
   // Locks of the client.
   lock_timeout: spec(
-    'The lock was not free in time',
+    'The lock was not acquired in time',
     409,
     'ERR',
     6,
     'after',
-    'Another client holds it. Wait longer, or try again.',
+    'Another client holds it, or the cluster did not answer in time: the message says which. Wait longer, or try again.',
   ),
   lock_lost: spec(
     'The lock may belong to another client',

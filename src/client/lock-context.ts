@@ -1,0 +1,88 @@
+import { randomBytes } from 'node:crypto';
+import { systemClock, type Clock } from '../base/clock.js';
+import { isKvorumError } from '../base/errors/error.js';
+import { backgroundScheduler, systemScheduler, type Scheduler } from '../base/scheduler.js';
+
+const BACKOFF_MS = 20;
+const BACKOFF_MS_MAX = 1000;
+
+/** The key of a holder or a waiter, as it is read. */
+export interface LockItem {
+  readonly key: string | null;
+  readonly keyBytes: Uint8Array;
+  readonly value: string | null;
+  readonly revision: number;
+  readonly createRevision: number | null;
+}
+
+/** Yields the changes of each revision; `item` is null for a key that was deleted or has expired. */
+export interface LockWatch extends AsyncIterable<{ readonly changes: readonly { readonly item: LockItem | null }[] }> {
+  readonly ready: Promise<void>;
+  close(): void;
+}
+
+interface Read {
+  readonly consistency: 'strong';
+  readonly signal?: AbortSignal;
+}
+
+/** The calls of KvorumClient that locks use. They fail with a KvorumError. */
+export interface LockStore {
+  put(
+    key: string,
+    value: string,
+    options: {
+      readonly ttlMs: number;
+      readonly ifAbsent?: boolean;
+      readonly ifRevision?: number;
+      readonly timeoutMs?: number;
+    },
+  ): Promise<{ readonly revision: number }>;
+  get(key: string | Uint8Array, options: Read): Promise<LockItem | null>;
+  delete(key: string): Promise<unknown>;
+  entries(options: Read & { readonly prefix: string }): AsyncIterable<LockItem>;
+  watch(options: { readonly key?: Uint8Array; readonly prefix?: string; readonly signal?: AbortSignal }): LockWatch;
+}
+
+/** Everything that locks take from outside, so that tests and the simulator can run them on virtual time. */
+export interface LockContext {
+  readonly store: LockStore;
+  /** Aborted when the client is closed. */
+  readonly closing: AbortSignal;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  /** Timers that keep the process running: those of a holder and of a waiter. */
+  readonly scheduler: Pick<Scheduler, 'after'>;
+  /** Timers that do not: those that retry the delete of a released key. */
+  readonly background: Pick<Scheduler, 'after'>;
+  /** A name that no other holder or waiter has. */
+  uniqueName(): string;
+  /** Whether a replica has ever answered the client. Until then a failed connection is taken for a wrong address. */
+  hadContact(): boolean;
+}
+
+export function systemLockContext(
+  store: LockStore,
+  requests: { readonly closing: AbortSignal; readonly hadContact: boolean },
+): LockContext {
+  return {
+    store,
+    closing: requests.closing,
+    clock: systemClock,
+    scheduler: systemScheduler,
+    background: backgroundScheduler,
+    uniqueName: () => randomBytes(9).toString('base64url'),
+    hadContact: () => requests.hadContact,
+  };
+}
+
+/** Whether a call that failed with `error` may succeed later, for example when there is a leader again. */
+export function isTransient(context: LockContext, error: unknown): boolean {
+  if (!isKvorumError(error) || error.code === 'internal') return false;
+  if (error.code === 'cannot_connect') return context.hadContact();
+  return error.spec.retry !== 'never';
+}
+
+/** The pause after so many earlier failures in a row. */
+export function backoffMs(failures: number): number {
+  return Math.min(BACKOFF_MS * 2 ** failures, BACKOFF_MS_MAX);
+}

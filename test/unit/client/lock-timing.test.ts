@@ -1,0 +1,232 @@
+import { once } from 'node:events';
+import t, { type Test } from 'tap';
+import type { ErrorCode } from '../../../src/base/errors/catalogue.js';
+import { KvorumError } from '../../../src/base/errors/error.js';
+import { TIME_DRIFT_MAX } from '../../../src/base/time-drift.js';
+import type { LockContext, LockItem, LockStore, LockWatch } from '../../../src/client/lock-context.js';
+import { acquire, holders, type Lock, type LockOptions } from '../../../src/client/lock.js';
+import { VirtualTime } from '../lab/workload/virtual-time.js';
+
+const DAY_MS = 86_400_000;
+
+/** A keyspace on virtual time, whose own time runs as fast as it may. */
+class Keyspace {
+  readonly time = new VirtualTime();
+  readonly items = new Map<string, LockItem & { readonly cancelExpiry: () => void }>();
+  readonly watchers = new Set<(key: string) => void>();
+  revision = 0;
+  names = 0;
+
+  get nowMs(): number {
+    return this.time.clock.monotonicMs();
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.time.scheduler.after(ms, resolve));
+  }
+
+  put(key: string, value: string, ttlMs: number): { revision: number } {
+    const before = this.items.get(key);
+    before?.cancelExpiry();
+    const revision = ++this.revision;
+    const cancelExpiry = this.time.scheduler.after(ttlMs / (1 + TIME_DRIFT_MAX), () => this.delete(key));
+    const createRevision = before?.createRevision ?? revision;
+    this.items.set(key, { key, keyBytes: Buffer.from(key), value, revision, createRevision, cancelExpiry });
+    return { revision };
+  }
+
+  delete(key: string): void {
+    this.items.get(key)?.cancelExpiry();
+    if (this.items.delete(key)) for (const watcher of this.watchers) watcher(key);
+  }
+
+  clear(): void {
+    for (const key of this.items.keys()) this.delete(key);
+  }
+}
+
+class Client implements LockStore {
+  readonly context: LockContext;
+  readonly #keyspace: Keyspace;
+  latencyMs = 2;
+  /** Every call fails with this code, and has no effect. */
+  failure: ErrorCode | null = null;
+  /** So many of the next writes take effect, and fail with `outcome_unknown`. */
+  answersToLose = 0;
+  hadContact = true;
+
+  constructor(keyspace: Keyspace) {
+    this.#keyspace = keyspace;
+    const after = (delayMs: number, task: () => void): (() => void) => {
+      if (delayMs >= 2 ** 31) throw new Error('Node would fire this timer at once');
+      return keyspace.time.scheduler.after(delayMs, task);
+    };
+    this.context = {
+      store: this,
+      closing: new AbortController().signal,
+      clock: keyspace.time.clock,
+      scheduler: { after },
+      background: { after },
+      uniqueName: () => String(keyspace.names++),
+      hadContact: () => this.hadContact,
+    };
+  }
+
+  lock(options: LockOptions = {}): Promise<Lock> {
+    return acquire(this.context, 'lock', 'job', options);
+  }
+
+  async #travel(): Promise<void> {
+    await this.#keyspace.sleep(this.latencyMs);
+    if (this.failure !== null) throw new KvorumError(this.failure);
+  }
+
+  async put(...[key, value, options]: Parameters<LockStore['put']>): Promise<{ revision: number }> {
+    await this.#travel();
+    if (this.#keyspace.items.get(key)?.revision !== options.ifRevision) throw new KvorumError('precondition_failed');
+    const result = this.#keyspace.put(key, value, options.ttlMs);
+    if (this.answersToLose-- > 0) throw new KvorumError('outcome_unknown');
+    return result;
+  }
+
+  async get(key: string | Uint8Array): Promise<LockItem | null> {
+    await this.#travel();
+    return this.#keyspace.items.get(Buffer.from(key).toString()) ?? null;
+  }
+
+  async delete(key: string): Promise<void> {
+    await this.#travel();
+    this.#keyspace.delete(key);
+  }
+
+  async *entries(): AsyncGenerator<LockItem> {
+    await this.#travel();
+    yield* Array.from(this.#keyspace.items.values());
+  }
+
+  /** Reports the first delete, and ends. */
+  watch({ key }: { readonly key?: Uint8Array }): LockWatch {
+    const { watchers } = this.#keyspace;
+    let notify = (): void => undefined;
+    const gone = new Promise<void>((resolve) => (notify = resolve));
+    const watcher = (deleted: string): void => {
+      if (key === undefined || Buffer.from(key).toString() === deleted) notify();
+    };
+    watchers.add(watcher);
+    return {
+      ready: this.#travel(),
+      close: () => void watchers.delete(watcher),
+      async *[Symbol.asyncIterator]() {
+        await gone;
+        yield { changes: [{ item: null }] };
+      },
+    };
+  }
+}
+
+function scenario(name: string, run: (t: Test, keyspace: Keyspace, a: Client, b: Client) => Promise<void>): void {
+  void t.test(name, async (t) => {
+    const keyspace = new Keyspace();
+    await keyspace.time.run(run(t, keyspace, new Client(keyspace), new Client(keyspace)));
+  });
+}
+
+for (const ttlMs of [100, 20_000]) {
+  scenario(`a holder that is cut off is told before the next one holds: ${ttlMs} ms`, async (t, _, a, b) => {
+    a.latencyMs = b.latencyMs = 0;
+    const first = await a.lock({ ttlMs });
+    a.failure = 'cannot_connect';
+    await b.lock();
+    t.match(first.lost.reason, { code: 'lock_lost', message: /not renewed in time/ });
+  });
+}
+
+scenario('a waiter whose key was deleted queues again', async (t, keyspace, a, b) => {
+  await a.lock();
+  const waiting = b.lock();
+  await keyspace.sleep(100);
+  keyspace.clear();
+  const second = await waiting;
+  t.equal(keyspace.items.get(second.key)?.createRevision, second.token);
+  await t.rejects(a.lock({ timeoutMs: 0 }), { code: 'lock_timeout' });
+});
+
+scenario('a lock of 30 days has one key, and notices within seconds that it is gone', async (t, keyspace, a) => {
+  const lock = await a.lock({ ttlMs: 30 * DAY_MS });
+  await keyspace.sleep(60_000);
+  t.same([lock.lost.aborted, keyspace.items.size], [false, 1]);
+  keyspace.clear();
+  await keyspace.sleep(5100);
+  t.match(lock.lost.reason, { code: 'lock_lost', message: /deleted/ });
+});
+
+scenario('a time to live below the time of a write is named, and the attempts end', async (t, keyspace, a) => {
+  a.latencyMs = 80;
+  const tooShort = { code: 'lock_timeout', message: /ttlMs is 30 .* takes 80 ms/ };
+  await t.rejects(a.lock({ ttlMs: 30, timeoutMs: 500 }), tooShort);
+  t.equal(keyspace.nowMs, 500);
+  await t.rejects(a.lock({ ttlMs: 30 }), tooShort);
+  t.ok(keyspace.revision < 20);
+});
+
+scenario('timeoutMs and signal hold while a write hangs, and its key is removed', async (t, keyspace, a) => {
+  a.latencyMs = 9000;
+  await t.rejects(a.lock({ ttlMs: DAY_MS, timeoutMs: 1 }), { code: 'lock_timeout', message: /had not answered/ });
+  t.equal(keyspace.nowMs, 1);
+  const controller = new AbortController();
+  keyspace.time.at(500, () => controller.abort(new Error('enough')));
+  await t.rejects(a.lock({ ttlMs: DAY_MS, signal: controller.signal }), { message: 'enough' });
+  t.equal(keyspace.nowMs, 500);
+  await keyspace.sleep(20_000);
+  t.same([keyspace.revision, keyspace.items.size], [2, 0]);
+});
+
+scenario('a lock and an observer wait for a leader as long as it takes', async (t, keyspace, a) => {
+  a.failure = 'no_leader';
+  keyspace.time.at(120_000, () => (a.failure = null));
+  await t.rejects(a.lock({ timeoutMs: 0 }), { code: 'no_leader' });
+  const observed = holders(a.context, 'lock', 'job', undefined).next();
+  t.equal((await a.lock()).lost.aborted, false);
+  t.equal((await observed).done, false);
+});
+
+scenario('a wrong address and a refusal end the call', async (t, _, a) => {
+  a.hadContact = false;
+  for (const code of ['cannot_connect', 'unknown_keyspace'] as const) {
+    a.failure = code;
+    await t.rejects(a.lock(), { code });
+  }
+});
+
+scenario('writes whose answers are lost leave one key, which is held', async (t, keyspace, a) => {
+  a.answersToLose = 2;
+  const lock = await a.lock();
+  a.answersToLose = 1;
+  await keyspace.sleep(30_000);
+  t.same([lock.token, lock.lost.aborted, keyspace.items.size], [1, false, 1]);
+});
+
+scenario('timeoutMs 0 takes a free lock, and leaves no key behind a held one', async (t, keyspace, a, b) => {
+  const lock = await a.lock({ timeoutMs: 0 });
+  await t.rejects(b.lock({ timeoutMs: 0 }), { code: 'lock_timeout', message: /not free/ });
+  t.same([...keyspace.items.keys()], [lock.key]);
+});
+
+scenario('a release that fails is repeated', async (t, keyspace, a) => {
+  const lock = await a.lock({ ttlMs: DAY_MS });
+  a.failure = 'no_leader';
+  await lock.release();
+  a.failure = null;
+  await keyspace.sleep(2000);
+  t.equal(keyspace.items.size, 0);
+});
+
+scenario('a dropped keyspace ends the holder and the waiter', async (t, keyspace, a, b) => {
+  const lock = await a.lock({ ttlMs: DAY_MS });
+  const waiting = b.lock({ ttlMs: DAY_MS });
+  await keyspace.sleep(100);
+  a.failure = b.failure = 'unknown_keyspace';
+  await Promise.all([once(lock.lost, 'abort'), t.rejects(waiting, { code: 'unknown_keyspace' })]);
+  t.match(lock.lost.reason, { code: 'lock_lost', cause: { code: 'unknown_keyspace' } });
+  t.ok(keyspace.nowMs < 5100);
+});
