@@ -8,8 +8,6 @@ const RENEWALS = 3;
 const RENEWAL_MS_MAX = 5000;
 /** One renewal may take so long, so that a replica that hangs is given up long before a long lease ends. */
 const ATTEMPT_MS_MAX = 10_000;
-/** Node fires a longer timer at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export interface LeaseOptions {
   readonly key: string;
@@ -93,7 +91,7 @@ export class Lease implements AsyncDisposable {
     this.#stop();
     const untilMs = this.#context.clock.monotonicMs() + this.#options.ttlMs;
     const deleted = this.#mayExist.then((mayExist) => (mayExist ? this.#delete(untilMs, 0) : undefined));
-    const leftMs = Math.min(this.#leftMs, TIMER_MS_MAX);
+    const leftMs = this.#leftMs;
     // The caller waits no longer than the lease would have lasted.
     this.#released = new Promise((resolve) => {
       if (leftMs <= 0) resolve();
@@ -149,8 +147,7 @@ export class Lease implements AsyncDisposable {
     this.#cancelDeadline?.();
     this.check();
     if (this.#isOver) return;
-    const delayMs = Math.min(Math.ceil(this.#leftMs), TIMER_MS_MAX);
-    this.#cancelDeadline = this.#context.scheduler.after(delayMs, () => this.#watchDeadline());
+    this.#cancelDeadline = this.#context.scheduler.after(Math.ceil(this.#leftMs), () => this.#watchDeadline());
   }
 
   #renewAfter(delayMs: number, failures: number): void {

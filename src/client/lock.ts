@@ -5,6 +5,8 @@ import { backoffMs, isTransient, type LockContext, type LockItem, type LockStore
 
 /** How long a holder that is gone keeps the lock. */
 const TTL_MS = 10_000;
+/** Almost 25 days: the longest timer of Node, and the limit of every duration of the client. */
+const TTL_MS_MAX = 2 ** 31 - 1;
 /** After so many leases in a row that were too short for a write, a call without `timeoutMs` gives up. */
 const TOO_SHORT_MAX = 10;
 
@@ -56,6 +58,10 @@ function prefixOf(kind: Kind, name: string): string {
  * other client waits for the key before its own to go: so clients take turns in the order of arrival, and only one is woken.
  */
 export function acquire(context: LockContext, kind: Kind, name: string, options: ElectionOptions): Promise<Lock> {
+  if ((options.ttlMs ?? TTL_MS) > TTL_MS_MAX) {
+    const detail = `ttlMs is at most ${TTL_MS_MAX} (24 days). It is the time for which a holder that is gone blocks others: a living holder keeps it without limit`;
+    throw new KvorumError('usage', detail);
+  }
   return new Waiter(context, prefixOf(kind, name), name, options).acquire();
 }
 

@@ -151,8 +151,9 @@ scenario('a waiter whose key was deleted queues again', async (t, keyspace, a, b
   await t.rejects(a.lock({ timeoutMs: 0 }), { code: 'lock_timeout' });
 });
 
-scenario('a lock of 30 days has one key, and notices within seconds that it is gone', async (t, keyspace, a) => {
-  const lock = await a.lock({ ttlMs: 30 * DAY_MS });
+scenario('a lock of 24 days has one key, and notices within seconds that it is gone', async (t, keyspace, a) => {
+  t.throws(() => a.lock({ ttlMs: 30 * DAY_MS }), { code: 'usage' });
+  const lock = await a.lock({ ttlMs: 24 * DAY_MS });
   await keyspace.sleep(60_000);
   t.same([lock.lost.aborted, keyspace.items.size], [false, 1]);
   keyspace.clear();
