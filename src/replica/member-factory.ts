@@ -13,6 +13,7 @@ import type { AgreedTime } from './agreed-time.js';
 import type { AnyMember } from './group-member.js';
 import { CacheBudget } from '../kv/cache.js';
 import { CheckpointQueue } from './group/checkpoint-queue.js';
+import { leaderWaitMsOf } from './group/parked.js';
 import { CopyPace } from './group/copy-pace.js';
 import { logBytesMax } from './groups.js';
 import { ClusterTime } from './leaderless/cluster-time.js';
@@ -89,6 +90,7 @@ export class MemberFactory {
       clock: this.#host.clock,
       logger,
       requestTimeoutMs: topology.timing.requestTimeoutMs,
+      leaderWaitMs: leaderWaitMsOf(topology.timing),
       sessionWaitMs: topology.session.waitMs,
       checkpointBytes: topology.storage.checkpointBytes,
       retainBytes: topology.storage.retainBytes,

@@ -17,6 +17,8 @@ export interface MemberOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly requestTimeoutMs: number;
+  /** How long a write waits for a leader. Default: PARKED_MS_MAX. */
+  readonly leaderWaitMs?: number;
   /** How long a request waits for what its session has seen, at most and by default. */
   readonly sessionWaitMs: number;
   /** Bytes applied since the last checkpoint that start the next one, at the latest. */

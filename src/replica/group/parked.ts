@@ -2,6 +2,12 @@ import type { WriteBatch } from './pending.js';
 
 /** How long a write waits for a leader before it is answered `no_leader`: a few elections at default timings. */
 export const PARKED_MS_MAX = 2000;
+
+/** The same wait for any timing: it covers the election timeout, and a second one after a split vote. */
+export function leaderWaitMsOf(timing: { readonly electionTimeoutMs: readonly [number, number] }): number {
+  return Math.max(PARKED_MS_MAX, 2 * timing.electionTimeoutMs[1]);
+}
+
 /** Bytes of writes that may wait for a leader; beyond it new ones are answered `busy`. */
 const PARKED_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -9,6 +15,11 @@ const PARKED_BYTES_MAX = 16 * 1024 * 1024;
 export class ParkedWrites {
   #batches: WriteBatch[] = [];
   #bytes = 0;
+  readonly #waitMs: number;
+
+  constructor(waitMs = PARKED_MS_MAX) {
+    this.#waitMs = waitMs;
+  }
 
   get count(): number {
     return this.#batches.length;
@@ -33,14 +44,14 @@ export class ParkedWrites {
   /** Takes out what has waited long enough, or is past its deadline. */
   takeExpired(nowMs: number): readonly WriteBatch[] {
     const [first] = this.#batches;
-    if (first === undefined || untilMs(first) > nowMs) return [];
-    const expired = this.#batches.filter((batch) => untilMs(batch) <= nowMs);
-    this.#batches = this.#batches.filter((batch) => untilMs(batch) > nowMs);
+    if (first === undefined || this.#untilMs(first) > nowMs) return [];
+    const expired = this.#batches.filter((batch) => this.#untilMs(batch) <= nowMs);
+    this.#batches = this.#batches.filter((batch) => this.#untilMs(batch) > nowMs);
     this.#bytes = this.#batches.reduce((sum, batch) => sum + batch.payload.length, 0);
     return expired;
   }
-}
 
-function untilMs(batch: WriteBatch): number {
-  return Math.min(batch.proposedMs + PARKED_MS_MAX, batch.deadlineMs);
+  #untilMs(batch: WriteBatch): number {
+    return Math.min(batch.proposedMs + this.#waitMs, batch.deadlineMs);
+  }
 }

@@ -70,6 +70,13 @@ export class ProposalTable {
     return false;
   }
 
+  /** The highest id that was proposed before `term` and has no outcome yet; 0: there is none. */
+  lastProposedBefore(term: Term): number {
+    let last = 0;
+    for (const [id, proposed] of this.#proposed) if (proposed.term < term && id > last) last = id;
+    return last;
+  }
+
   /** `leader` and `term` as known when the batch was handed to the engine: who is going to answer. */
   propose(batch: WriteBatch, leader: ReplicaId | null, term: Term): void {
     assert(!this.#proposed.has(batch.id), 'a proposal id is used once');

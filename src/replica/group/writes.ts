@@ -15,6 +15,8 @@ import { failBatch, ProposalTable, type WriteBatch } from './pending.js';
 export interface WritesOptions {
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
+  /** How long a write waits for a leader. Default: PARKED_MS_MAX. */
+  readonly leaderWaitMs?: number | undefined;
   /** Absent: batches stay as they are. */
   readonly compressor?: BatchCompressor;
   /** Makes sure that a turn runs, which calls `seal`. */
@@ -40,7 +42,7 @@ export abstract class Writes implements ResultSink {
   /** The batch whose entry is being applied: where onPut and onResult lead. */
   protected applying: WriteBatch | null = null;
   readonly #options: WritesOptions;
-  readonly #parked = new ParkedWrites();
+  readonly #parked: ParkedWrites;
   readonly #builder: BatchBuilder;
   #waiters: WriteWaiter[] = [];
   #tokens: number[] = [];
@@ -58,6 +60,7 @@ export abstract class Writes implements ResultSink {
   protected constructor(options: WritesOptions, builder = new BatchBuilder()) {
     this.#options = options;
     this.#builder = builder;
+    this.#parked = new ParkedWrites(options.leaderWaitMs);
   }
 
   /** Batches have a place for a time, whatever is in them. */

@@ -70,6 +70,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     };
     this.writes = new WritePath({
       compressor: this.compressor,
+      leaderWaitMs: options.leaderWaitMs,
       target: () => ({ leader: this.#raft.leader, term: this.#raft.term }),
       read: (waiter, token) => this.reads.read(waiter, token, false),
       ...shared,

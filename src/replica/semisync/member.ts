@@ -111,6 +111,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     this.writes = new WritePath({
       ...shared,
       compressor: this.compressor,
+      leaderWaitMs: options.leaderWaitMs,
       refusal: () => this.#establish.settle(),
       read: (waiter, token) => this.reads.leader(waiter, token),
       acksOf: (at) => (this.#core === null || at <= this.#core.commitIndex ? null : this.#core.acksOf(at)),

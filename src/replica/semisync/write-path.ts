@@ -102,7 +102,7 @@ export class WritePath extends OrderedWrites {
       return;
     }
     // Certain that nothing was appended: it may wait, unless a later write of ours is on its way already (order).
-    if (this.table.hasLater(batch.id)) this.refuse(batch, new KvorumError('no_leader'));
+    if (this.table.hasLater(batch.id)) this.refuse(batch, new KvorumError('lost_leadership'));
     else if (this.#options.leader() === this.#options.self) this.park(batch);
     else this.propose(batch);
   }

@@ -100,15 +100,16 @@ t.test('an isolated leader confirms nothing, and what waits there is answered tr
   const next = await cluster.leader(others);
   t.match(await caller.put(next.keyspace, 'x', 'after'), { ok: true });
   t.match(await blindRead, { ok: false }, 'no majority, no linearizable read');
+  t.same(await caller.read(next.keyspace, 'x'), { ok: true, value: 'after' });
   cluster.isolate(old.id, false);
   await cluster.converged();
   const outcome = await lost;
-  t.ok(!outcome.ok && ['lost_leadership', 'outcome_unknown'].includes(outcome.code), 'the write was not acknowledged');
-  t.same(await caller.read(old.keyspace, 'x'), { ok: true, value: 'after' });
+  const value = outcome.ok ? 'lost' : 'after';
+  t.same(await caller.read(old.keyspace, 'x'), { ok: true, value }, 'only the new leader can acknowledge the write');
   t.same(caller.answeredTwice, []);
 });
 
-t.test('a write that a deposed leader appended is reported as lost once that is certain', async (t) => {
+t.test('a write that a deposed leader appended is repeated once it is certainly lost', async (t) => {
   // An isolated leader steps down after an election timeout: all writes are in its log long before.
   const cluster = await LocalCluster.start({ timing: { requestTimeoutMs: 60_000, electionTimeoutMs: [500, 1000] } });
   t.teardown(() => cluster.close());
@@ -126,7 +127,9 @@ t.test('a write that a deposed leader appended is reported as lost once that is 
   await cluster.leader(cluster.running.filter((node) => node !== old));
   cluster.isolate(old.id, false);
   const outcomes = await Promise.all(lost);
-  for (const outcome of outcomes) t.match(outcome, { ok: false, code: 'lost_leadership' }, 'long before the deadline');
+  for (const outcome of outcomes) t.match(outcome, { ok: true }, 'long before the deadline');
+  t.same(await caller.read(old.keyspace, 'x'), { ok: true, value: 'lost 4' }, 'in their order');
+  t.same(caller.answeredTwice, []);
 });
 
 t.test('a forward that a leader took with it is proposed again, long before the deadline', async (t) => {

@@ -56,6 +56,11 @@ class Bench implements WriteWaiter {
     this.path.onOutcomes(outcomes, logIndex(0));
   }
 
+  /** The ids of all proposals so far. */
+  get ids(): readonly number[] {
+    return this.proposed.map(({ id }) => id);
+  }
+
   entry(id: number, index: number, of: number): Entry {
     const payload = this.proposed.find((proposal) => proposal.id === id)?.payload ?? new Uint8Array(0);
     return { index: logIndex(index), term: term(of), kind: 'commands', payload };
@@ -89,25 +94,52 @@ t.test('figure 8: an entry that a later leader seemed to replace may still be co
   bench.tell(accepted(second, 3, 3));
   t.same(bench.answers, [], 'nothing is certain yet');
   bench.path.applyEntry(bench.entry(first ?? 0, 3, 2), bench.kv);
-  t.same(bench.answers, ['1 ok', '2 lost_leadership']);
+  t.same(bench.answers, ['1 ok']);
+  t.same(bench.ids, [1, 2, 2], 'the other one is proposed again');
 });
 
 t.test('Raft paper §8: commands of another leader at the index of a write are not that write', async (t) => {
   const bench = new Bench();
-  const [mine, other] = [bench.write(1), bench.write(2)];
+  const mine = bench.write(1);
   bench.tell(accepted(mine, 3, 1));
-  bench.path.applyEntry(bench.entry(other ?? 0, 3, 2), bench.kv);
-  t.same(bench.answers, ['1 lost_leadership'], 'what was applied there is not what the client asked for');
+  bench.path.applyEntry(bench.entry(mine ?? 0, 3, 2), bench.kv);
+  t.same(bench.answers, [], 'what was applied there is not what the client asked for');
+  t.same(bench.ids, [1, 1]);
 });
 
-t.test('an entry of a newer term settles what cannot follow it any more', async (t) => {
+t.test('writes that a failover has lost are repeated once, in order, before newer ones', async (t) => {
   const bench = new Bench();
   const ids = [bench.write(1), bench.write(2), bench.write(3)];
   bench.tell(accepted(ids[0], 10, 1), accepted(ids[1], 11, 1));
+  bench.term = term(2);
+  t.equal(bench.write(4), undefined, 'it would overtake writes whose fate is open');
+  bench.tell(refused(ids[2]));
+  bench.path.retryParked();
+  t.same(bench.ids, [1, 2, 3]);
+  bench.nowMs = 3000;
   bench.path.applyEntry(noop(5, 2), bench.kv);
-  t.same(bench.answers, ['1 lost_leadership', '2 lost_leadership']);
-  bench.tell(accepted(ids[2], 12, 1));
-  t.equal(bench.answers[2], '3 lost_leadership', 'also what is reported late');
+  t.same(bench.ids, [1, 2, 3, 1, 2, 3, 4]);
+  for (const id of [1, 2, 3, 4]) bench.tell(accepted(id, 5 + id, 2));
+  for (const id of [1, 2, 3, 4]) bench.path.applyEntry(bench.entry(id, 5 + id, 2), bench.kv);
+  t.same(bench.answers, ['1 ok', '2 ok', '3 ok', '4 ok']);
+  t.equal(bench.path.pendingBatches, 0);
+});
+
+t.test('a forward that may be committed holds up no newer write, and no older one is repeated behind it', async (t) => {
+  const bench = new Bench();
+  const [first, second] = [bench.write(1), bench.write(2)];
+  bench.tell(refused(first));
+  bench.term = term(2);
+  bench.write(3);
+  bench.path.applyEntry(noop(5, 2), bench.kv);
+  t.same(bench.answers, ['1 lost_leadership']);
+  t.same(bench.ids, [1, 2, 3]);
+  bench.tell(accepted(3, 6, 2), accepted(second, 12, 1));
+  bench.path.retryParked();
+  t.same(bench.ids, [1, 2, 3], 'reported late as lost, it waits for the fate of the newer write');
+  bench.path.applyEntry(bench.entry(3, 6, 2), bench.kv);
+  bench.path.retryParked();
+  t.same(bench.answers, ['1 lost_leadership', '3 ok', '2 lost_leadership']);
 });
 
 t.test('without a leader writes wait, and go out in order when there is one', async (t) => {
@@ -124,14 +156,18 @@ t.test('without a leader writes wait, and go out in order when there is one', as
   );
 });
 
-t.test('a refused write is not tried again once a later one is on its way', async (t) => {
-  const bench = new Bench();
-  const first = bench.write(1);
-  const second = bench.write(2);
-  bench.tell(refused(first, 'not_leader'), accepted(second, 5));
-  t.same(bench.answers, ['1 no_leader']);
-  bench.path.applyEntry(bench.entry(second ?? 0, 5, 1), bench.kv);
-  t.same(bench.answers, ['1 no_leader', '2 ok']);
+t.test('a refused write is not tried again once a later one has taken effect, or may have', async (t) => {
+  for (const fate of ['ok', 'outcome_unknown']) {
+    const bench = new Bench();
+    const [first, second] = [bench.write(1), bench.write(2)];
+    bench.tell(refused(first, 'not_leader'), accepted(second, 5));
+    bench.path.retryParked();
+    if (fate === 'ok') bench.path.applyEntry(bench.entry(second ?? 0, 5, 1), bench.kv);
+    else bench.path.onSnapshotInstalled(logIndex(5), term(1));
+    bench.path.retryParked();
+    t.same(bench.answers, [`2 ${fate}`, '1 lost_leadership']);
+    t.same(bench.ids, [1, 2]);
+  }
 });
 
 t.test('deadlines: parked writes did not happen, proposed ones are unknown, each is answered once', async (t) => {
@@ -188,7 +224,7 @@ t.test('a snapshot of a newer term settles what was appended beyond it', async (
   const bench = new Bench();
   bench.tell(accepted(bench.write(1), 9, 1));
   bench.path.onSnapshotInstalled(logIndex(5), term(2));
-  t.same(bench.answers, ['1 lost_leadership']);
+  t.same(bench.ids, [1, 1]);
 });
 
 t.test('the end: unknown for what the engine has, certain for the rest and for what comes later', async (t) => {
