@@ -9,6 +9,7 @@ import type { EngineMessage } from '../engines/messages.js';
 import type { Membership } from '../engines/raft/membership.js';
 import type { Entry } from '../engines/raft/messages.js';
 import type { Discarded } from '../engines/semisync/events.js';
+import { TRANSACTIONS_VERSION } from '../wire/protocol.js';
 import type { AgreedTime } from './agreed-time.js';
 import type { AnyMember } from './group-member.js';
 import { CacheBudget } from '../kv/cache.js';
@@ -118,8 +119,12 @@ export class MemberFactory {
     nowMs: () => this.#clusterTime().nowMs(),
     agreedMs: () => this.#clusterTime().agreedMs(),
     observe: (from, wallMs, agreedMs) => this.#clusterTime().observe(from, wallMs, agreedMs),
+    floorMs: () => this.#clusterTime().floorMs(),
+    disputedMs: () => this.#clusterTime().disputedMs(),
     check: () => this.#clusterTime().check(),
-    isDue: (to) => this.#clusterTime().isDue(to),
+    knows: (peer) => this.#clusterTime().knows(peer),
+    isDue: (to, hasExpiries) =>
+      this.#options.transport.versionOf(to) >= TRANSACTIONS_VERSION && this.#clusterTime().isDue(to, hasExpiries),
   };
 
   #createRaft(group: GroupId, config: KeyspaceConfig, membership: Membership, floor?: Position): RaftMember {
@@ -176,6 +181,10 @@ export class MemberFactory {
     this.#time = new ClusterTime({ self, clock: this.#host.clock, logger });
     this.#time.onMembers(this.#host.clusterMembers());
     return this.#time;
+  }
+
+  onPeerUp(peer: ReplicaId): void {
+    this.#time?.onPeerUp(peer);
   }
 
   /** The clocks of all members of the cluster count, whichever partitions they hold. */

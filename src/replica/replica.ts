@@ -235,6 +235,7 @@ export class Replica {
       },
       onPeerUp: (peer) => {
         this.gate.onPeerUp(peer);
+        this.#factory.onPeerUp(peer);
         for (const member of this.members.values()) member.onPeerUp(peer);
       },
       onPeerDown: (peer) => {

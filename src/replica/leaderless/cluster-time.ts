@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
+import { TIME_DRIFT_MAX } from '../../base/time-drift.js';
 import type { Logger } from '../../base/logger.js';
 import type { AgreedTime } from '../agreed-time.js';
 
@@ -11,6 +12,8 @@ const PAUSE_MS = 5000;
 export const FOLLOW_MS = 60_000;
 /** What a member's clock is taken for: the latest of so many samples, since a sample is only ever too early. */
 const SAMPLES = 3;
+/** Reports that arrive this close together count as one sample: after a stall they come in a burst, and all of them are late. */
+const BURST_MS = 100;
 /** A clock that differs by more is reported, and no longer when it differs by less than half of it. */
 const DIFFERS_MS = 5000;
 /** An expired value is deleted when it is expired by the lowest time of at least the last ten minutes as well. */
@@ -18,6 +21,19 @@ export const DELETE_AFTER_MS = 10 * 60_000;
 const EVALUATE_MS = 100;
 /** How often another replica is sent what our clock shows. */
 const REPORT_MS = 1000;
+/** Without expiring keys a peer gets reports only after this replica's clock has moved by this much, ... */
+const MOVED_MS = 250;
+/** ... and after this time, in which the monotonic clocks of two machines drift apart by less than a second. */
+const REFRESH_MS = 30 * 60_000;
+
+/** The clock reports that a peer has been sent since it connected. */
+interface Reported {
+  atMs: number;
+  /** This replica's wall clock minus its monotonic clock at the last change. */
+  offsetMs: number;
+  /** Reports still to be sent, so that the new offset displaces all older samples at the peer. */
+  owed: number;
+}
 
 export interface ClusterTimeOptions {
   readonly self: ReplicaId;
@@ -42,14 +58,18 @@ export class ClusterTime implements AgreedTime {
   #members: readonly ReplicaId[];
   /** Per member, wall clock minus our monotonic clock, newest last. */
   readonly #samples = new Map<ReplicaId, number[]>();
-  /** Clocks that were reported. */
+  /** Per member, when its newest sample began. */
+  readonly #sampledMs = new Map<ReplicaId, number>();
+  /** Members whose clocks were logged as differing. */
   readonly #differing = new Set<ReplicaId>();
-  readonly #reportedMs = new Map<ReplicaId, number>();
+  readonly #reported = new Map<ReplicaId, Reported>();
   #agreed: number | null = null;
   /** Since when most clocks have been elsewhere; null: they have not. */
   #elsewhereMs: number | null = null;
   #earliest: number;
   #latest: number;
+  /** See `floorMs`, as an offset from the monotonic clock. */
+  #floor: number;
   #shownMs = 0;
   #evaluatedMs = Number.NEGATIVE_INFINITY;
   /** The lowest of `#earliest` in this window and in the one before. */
@@ -62,7 +82,7 @@ export class ClusterTime implements AgreedTime {
     this.#options = options;
     this.#members = [options.self];
     this.#startedMs = this.#windowMs = options.clock.monotonicMs();
-    this.#earliest = this.#latest = this.#own();
+    this.#earliest = this.#latest = this.#floor = this.#own();
   }
 
   /** Milliseconds since 1970: what expires up to it is hidden. */
@@ -111,25 +131,59 @@ export class ClusterTime implements AgreedTime {
     return this.#agreed === null ? 0 : Math.max(0, Math.floor(this.#options.clock.monotonicMs() + this.#agreed));
   }
 
+  floorMs(): number {
+    return Math.floor(this.#options.clock.monotonicMs() + this.#floor);
+  }
+
+  disputedMs(): number {
+    return this.#latest - this.#earliest > AGREE_MS ? Math.floor(this.#options.clock.monotonicMs() + this.#latest) : 0;
+  }
+
+  knows(peer: ReplicaId): boolean {
+    return this.#samples.has(peer) || !this.#members.includes(peer);
+  }
+
+  /** A peer that has connected may have restarted, and forgotten this replica's clock. */
+  onPeerUp(peer: ReplicaId): void {
+    this.#reported.delete(peer);
+  }
+
   /** What a member's wall clock shows, and its `agreedMs`. */
   observe(from: ReplicaId, wallMs: number, agreedMs = 0): void {
     if (!this.#members.includes(from) || from === this.#options.self || wallMs <= 0) return;
-    const samples = this.#samples.get(from) ?? [];
-    samples.push(wallMs - this.#options.clock.monotonicMs());
-    if (samples.length > SAMPLES) samples.shift();
-    this.#samples.set(from, samples);
+    const wasAgreed = this.#agreed !== null;
+    this.#addSample(from, wallMs);
     this.#evaluate();
     if (agreedMs === 0 || (this.#agreed !== null && this.#elsewhereMs === null)) return;
     const theirs = agreedMs - this.#options.clock.monotonicMs();
     if (this.#agreed !== null && Math.abs(theirs - this.#agreed) <= AGREE_MS) return;
     this.#agreed = theirs;
-    this.#evaluate();
+    this.#evaluate(wasAgreed);
   }
 
-  isDue(to: ReplicaId): boolean {
+  #addSample(from: ReplicaId, wallMs: number): void {
     const nowMs = this.#options.clock.monotonicMs();
-    if (nowMs - (this.#reportedMs.get(to) ?? Number.NEGATIVE_INFINITY) < REPORT_MS) return false;
-    this.#reportedMs.set(to, nowMs);
+    const samples = this.#samples.get(from) ?? [];
+    const isBurst = nowMs - (this.#sampledMs.get(from) ?? Number.NEGATIVE_INFINITY) < BURST_MS;
+    if (!isBurst) this.#sampledMs.set(from, nowMs);
+    const offset = wallMs - nowMs;
+    samples.push(isBurst ? Math.max(offset, samples.pop() ?? offset) : offset);
+    if (samples.length > SAMPLES) samples.shift();
+    this.#samples.set(from, samples);
+  }
+
+  isDue(to: ReplicaId, hasExpiries: boolean): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    const last = this.#reported.get(to);
+    if (last !== undefined && nowMs - last.atMs < REPORT_MS) return false;
+    const offsetMs = this.#own();
+    if (last === undefined || Math.abs(offsetMs - last.offsetMs) > MOVED_MS || nowMs - last.atMs >= REFRESH_MS) {
+      this.#reported.set(to, { atMs: nowMs, offsetMs, owed: SAMPLES - 1 });
+      return true;
+    }
+    if (!hasExpiries && last.owed === 0 && this.knows(to)) return false;
+    last.atMs = nowMs;
+    last.owed = Math.max(0, last.owed - 1);
     return true;
   }
 
@@ -149,8 +203,9 @@ export class ClusterTime implements AgreedTime {
     return offsets;
   }
 
-  #evaluate(): void {
+  #evaluate(wasAgreed = this.#agreed !== null): void {
     const nowMs = this.#options.clock.monotonicMs();
+    const passedMs = nowMs - this.#evaluatedMs;
     this.#evaluatedMs = nowMs;
     const sorted = [...this.#offsets().values()].sort((a, b) => a - b);
     const low = sorted[Math.floor((sorted.length - 1) / 2)] as number;
@@ -168,6 +223,7 @@ export class ClusterTime implements AgreedTime {
     }
     this.#earliest = this.#agreed ?? low;
     this.#latest = this.#agreed ?? high;
+    this.#moveFloor(sorted, wasAgreed ? passedMs * TIME_DRIFT_MAX : Number.POSITIVE_INFINITY);
     this.#lowest = Math.min(this.#lowest, this.#earliest);
     if (nowMs - this.#windowMs >= DELETE_AFTER_MS) {
       this.#lowestBefore = this.#lowest;
@@ -175,6 +231,16 @@ export class ClusterTime implements AgreedTime {
       this.#windowMs = nowMs;
     }
     this.#report();
+  }
+
+  /**
+   * The floor is the earliest of the right clocks, because a leader may have followed any of them. After a small step of the clocks
+   * it rises no faster than the time of a group does; after a large correction it jumps, and groups with it.
+   */
+  #moveFloor(sorted: readonly number[], riseMsMax: number): void {
+    const right = sorted.find((offset) => offset >= this.#earliest - AGREE_MS) ?? this.#earliest;
+    const target = Math.min(right, this.#earliest);
+    this.#floor = target - this.#floor > PAUSE_MS ? target : Math.min(target, this.#floor + riseMsMax);
   }
 
   #report(): void {

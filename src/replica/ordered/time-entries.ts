@@ -10,6 +10,8 @@ const ASK_MS_MAX = 500;
 /** A new leader that does not know these clocks asks for them this often, and for so long: then it goes by its own (group-time.ts). */
 const ASK_AGAIN_MS = 100;
 const LEADER_ASKS_MS_MAX = 5000;
+/** How often a group looks whether a peer is due a clock report. */
+const EXCHANGE_MS = 100;
 
 export interface TimeEntriesOptions extends GroupTimeOptions {
   readonly self: ReplicaId;
@@ -33,6 +35,7 @@ export class TimeEntries {
   /** The highest time that this leader has appended, whether or not it is applied. */
   #stampedMs = 0;
   #stampAtMs = 0;
+  #exchangeAtMs = 0;
   /** When the clocks of the others were asked for. */
   #askedMs: number | null = null;
   /** Leader: when it asks for them again, and until when it does. */
@@ -131,18 +134,24 @@ export class TimeEntries {
 
   /** Expired keys are removed also when no client asks for them, with each entry some; and the members of the group compare their clocks. */
   tick(atMs: number): void {
+    if (atMs >= this.#exchangeAtMs) this.#exchangeClocks(atMs);
     if (!this.hasExpiries) return;
-    const { agreed, state } = this.#options;
-    const { hasExpired, nextExpiryMs, timeMs } = state.kv;
-    agreed.check();
+    const { hasExpired, nextExpiryMs, timeMs } = this.#options.state.kv;
     this.#askAsLeader(atMs);
-    for (const to of this.#others) if (agreed.isDue(to)) this.#report(to, false);
     // One at a time.
     if (!this.#options.leads() || timeMs < this.#stampedMs) return;
     const isDue = atMs >= this.#stampAtMs && nextExpiryMs !== null && nextExpiryMs <= this.#time.nowMs();
     if (!hasExpired && !isDue) return;
     this.#stampAtMs = atMs + STAMP_MS;
     this.#stampAlone();
+  }
+
+  /** Also before the first key expires: a replica that is down by then still decides between two clocks that differ. */
+  #exchangeClocks(atMs: number): void {
+    const { agreed } = this.#options;
+    this.#exchangeAtMs = atMs + EXCHANGE_MS;
+    agreed.check();
+    for (const to of this.#others) if (agreed.isDue(to, this.hasExpiries)) this.#report(to, !agreed.knows(to));
   }
 
   #report(to: ReplicaId, asks: boolean): void {

@@ -1,20 +1,21 @@
 import t from 'tap';
+import { ownTime } from '../../../../src/replica/agreed-time.js';
 import { GroupTime } from '../../../../src/replica/ordered/group-time.js';
 
 const START_MS = 1_700_000_000_000;
 
 /** A group whose log says `START_MS`, on a replica that has just started and knows that the clocks of most are ahead of that. */
-function groupTime(aheadMs: number) {
+function groupTime(aheadMs: number, floorAheadMs = aheadMs) {
   const at = { monotonicMs: 0, aheadMs };
   const agreedMs = () => START_MS + at.monotonicMs + at.aheadMs;
-  const agreed = { nowMs: agreedMs, agreedMs, observe: () => {}, check: () => {}, isDue: () => false };
-  const clock = { monotonicMs: () => at.monotonicMs, wallMs: () => 0 };
+  const clock = { monotonicMs: () => at.monotonicMs, wallMs: agreedMs };
+  const agreed = { ...ownTime(clock), floorMs: () => START_MS + at.monotonicMs + floorAheadMs };
   return { at, time: new GroupTime({ clock, agreed, state: { kv: { timeMs: START_MS } as never } }) };
 }
 
 t.test('what right clocks differ by is made up for gradually, in both directions', async (t) => {
   for (const aheadMs of [-2000, 2000]) {
-    const { at, time } = groupTime(aheadMs);
+    const { at, time } = groupTime(aheadMs, Math.min(0, aheadMs));
     t.equal(time.take(), START_MS);
     at.monotonicMs = 1000;
     t.equal(time.nowMs(), START_MS + 1000 + Math.sign(aheadMs) * 100);

@@ -55,6 +55,14 @@ class Bench {
     this.wallMs += ms;
   }
 
+  /** Lets the time pass with ticks. */
+  run(ms: number): void {
+    for (let passed = 0; passed < ms; passed += 10) {
+      this.pass(10);
+      this.time.tick(this.monotonicMs);
+    }
+  }
+
   /** What the clocks of the others show, beside the right time. */
   hear(...wrongMs: readonly number[]): void {
     for (const [at, ms] of wrongMs.entries()) {
@@ -80,13 +88,13 @@ class Bench {
 
 const short = { op: 'put', key: 'a', value: bytes('1'), ttlMs: 1000 } as const;
 
-t.test('without a key that expires nothing is stamped, told nor sent', async (t) => {
+t.test('without a key that expires nothing is stamped or appended', async (t) => {
   const bench = new Bench();
   const payload = batchOf({ operations: [{ op: 'put', key: 'a', value: bytes('1') }] });
   bench.time.stamp(payload, (stamped) => t.equal(stamped, payload));
   bench.time.tick(bench.monotonicMs);
   t.notOk(bench.time.isBehind());
-  t.same([bench.log, bench.sent], [[], []]);
+  t.same(bench.log, []);
 });
 
 t.test('before a read the log learns that a key has expired, once', async (t) => {
@@ -135,7 +143,9 @@ t.test('keys that nobody asks for are removed', async (t) => {
     t.equal(bench.apply().length, 1, 'one at a time');
   }
   t.equal(entries, 3);
-  bench.pass(HOUR_MS);
+  bench.hear(0, 0);
+  bench.run(3000);
+  bench.pass(60_000);
   bench.sent.length = 0;
   bench.time.tick(bench.monotonicMs);
   t.same([bench.log, bench.sent], [[], []], 'then the group is at rest');
@@ -290,7 +300,7 @@ t.test('a new leader that does not know the clocks asks for them at once, and ag
     bench.pass(10);
     bench.time.tick(bench.monotonicMs);
   }
-  t.equal(asked(bench), 6);
+  t.equal(asked(bench), 6 + 2, 'beside the reports of every second');
   bench.hear(0);
   bench.pass(200);
   bench.time.tick(bench.monotonicMs);
@@ -299,8 +309,8 @@ t.test('a new leader that does not know the clocks asks for them at once, and ag
   alone.time.forget();
   alone.pass(5000);
   alone.sent.length = 0;
-  alone.time.tick(alone.monotonicMs);
-  t.equal(asked(alone), 0, 'it goes by its own clock then');
+  alone.run(1000);
+  t.equal(asked(alone), 2, 'it goes by its own clock then, and asks once a second');
 });
 
 t.test(
@@ -322,3 +332,64 @@ t.test(
     t.same(bench.apply(), [START_MS + 1000]);
   },
 );
+
+t.test('clocks are exchanged before any key expires, and again only when there is news', async (t) => {
+  const bench = new Bench();
+  const told = () => bench.sent.splice(0).map(({ asks, to }) => `${to}${asks ? '?' : ''}`);
+  bench.run(10);
+  t.same(told(), ['n2?', 'n3?']);
+  bench.hear(0, 0);
+  bench.run(60_000);
+  t.same(told(), ['n2', 'n3', 'n2', 'n3'], 'then an idle cluster stays idle');
+  bench.agreed.onPeerUp(replicaId('n3'));
+  bench.run(60_000);
+  t.same(told(), ['n3', 'n3', 'n3'], 'a peer that has connected again');
+  bench.wallMs -= 1000;
+  bench.run(60_000);
+  t.equal(told().length, 6, 'the own clock was set');
+});
+
+t.test('a slow clock that was one of two does not expire a key early when the third is back', async (t) => {
+  const bench = new Bench();
+  bench.hear(-HOUR_MS);
+  bench.write({ ...short, ttlMs: 600_000 });
+  t.same(bench.apply(), [START_MS - HOUR_MS], 'either clock may be the right one');
+  bench.pass(1000);
+  bench.hear(-HOUR_MS, 0);
+  bench.run(540_000);
+  t.notOk(bench.time.isBehind());
+  bench.run(5000);
+  bench.apply();
+  t.notOk(bench.kv.reader.has('a'));
+  t.equal(bench.time.nowMs(), bench.wallMs, 'with no expiry left the time is right at once');
+});
+
+t.test('of two clocks that differ after a restart, the log refutes a slow one and ignores a fast one', async (t) => {
+  for (const wrongMs of [-HOUR_MS, HOUR_MS]) {
+    const bench = new Bench(stopped());
+    bench.wallMs += 30_000;
+    bench.hear(wrongMs);
+    bench.write({ ...short, ttlMs: 10_000 });
+    t.same(bench.apply(), [bench.wallMs], `${wrongMs}`);
+    bench.pass(1000);
+    bench.hear(wrongMs, 0);
+    t.equal(bench.time.nowMs(), bench.wallMs);
+  }
+});
+
+t.test('a member that applied the log late leads at the time of the cluster, and at its pace', async (t) => {
+  const bench = new Bench();
+  bench.hear(0, 0);
+  bench.write({ ...short, ttlMs: HOUR_MS });
+  bench.pass(3000);
+  // The reports that waited in its sockets while it was paused.
+  for (const lateMs of [-3000, -2000, -1000]) bench.hear(lateMs, lateMs);
+  bench.apply();
+  bench.time.onApplied();
+  bench.write({ ...short, key: 'b', ttlMs: 20_000 });
+  t.same(bench.apply(), [bench.wallMs]);
+  bench.pass(19_999);
+  t.notOk(bench.time.isBehind());
+  bench.pass(1);
+  t.ok(bench.time.isBehind());
+});
