@@ -1,14 +1,23 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import { systemClock, type Clock } from '../base/clock.js';
-import type { KvorumError } from '../base/errors/error.js';
+import { KvorumError } from '../base/errors/error.js';
 import { systemScheduler, type Scheduler } from '../base/scheduler.js';
+import { Buckets } from './buckets.js';
+import type { Requester } from './fair-queue.js';
 import type { Role } from './grants.js';
 import { Principal } from './principal.js';
-import { hashToken, isPassword, sameHash, tokenId } from './secrets.js';
+import { networkOf } from './quota.js';
+import { hashToken, isPassword, passwordQueue, sameHash, tokenId } from './secrets.js';
 import type { KnownUsers, Token, User } from './users.js';
 
-/** Passwords that were found to be right and are recognised without another tenth of a second. */
+/** Passwords that were found to be right, and as many wrong ones, that are recognised without another tenth of a second. */
 const VERIFIED_MAX = 10_000;
+/** Wrong passwords a second for one user from one network: each costs a tenth of a second of a core. */
+const GUESSES_PER_SECOND = 5;
+/** Pairs of network and user whose guesses are counted: about 2 MB. */
+const GUESSERS_MAX = 10_000;
+/** No user has a longer name. */
+const NAME_LENGTH_MAX = 64;
 /** How far the clocks of two replicas may be apart. */
 const SIGNED_MS_MAX = 300_000;
 /** The longest delay of a timer. */
@@ -50,7 +59,10 @@ export class AccessControl {
   readonly #tokens = new Map<string, KnownToken>();
   /** By a keyed hash of name and password: the hash of the password that the user had then. */
   readonly #verified = new Map<string, string>();
+  /** The same for wrong passwords, so that a program which repeats an old one uses up no guesses. */
+  readonly #wrong = new Map<string, string>();
   readonly #verifying = new Map<string, Promise<Principal | null>>();
+  readonly #guesses = new Buckets(GUESSES_PER_SECOND, GUESSERS_MAX);
   readonly #key = randomBytes(32);
   /** Another replica, on its own account. */
   readonly #replica = new Principal('~replica', null, [{ role: 'admin' }]);
@@ -102,6 +114,15 @@ export class AccessControl {
   /** For questions about a user; null: there is none. */
   principalNamed(name: string): Principal | null {
     return this.#users.get(name)?.principal ?? (name === DEFAULT_USER ? this.anonymous : null);
+  }
+
+  /** The name of a failed login for the log; null unless there is such a user, since people type passwords and tokens as names. */
+  loggedName(name: string | null): string | null {
+    return name !== null && this.principalNamed(name) !== null ? name : null;
+  }
+
+  isDisabled({ user }: Principal): boolean {
+    return user !== null && this.#users.get(user)?.user.disabled === true;
   }
 
   get openMetrics(): boolean {
@@ -214,10 +235,10 @@ export class AccessControl {
 
   /**
    * Null: wrong, or no such user, which takes the same time. A token of the user may take the place of the password. A promise where the
-   * password has to be checked; it rejects with busy.
+   * password has to be checked; it rejects with rate_limited or busy. `address`: of the client.
    */
-  byPassword(name: string, password: string): Principal | null | Promise<Principal | null> {
-    if (this.#update !== null) return this.#update.then(() => this.byPassword(name, password));
+  byPassword(name: string, password: string, address = ''): Principal | null | Promise<Principal | null> {
+    if (this.#update !== null) return this.#update.then(() => this.byPassword(name, password, address));
     if (tokenId(password) !== null) {
       const found = this.#ownerOf(password);
       return found?.user === name || name === DEFAULT_USER ? found : null;
@@ -228,22 +249,52 @@ export class AccessControl {
     if (known !== undefined && verified !== undefined && verified === known.user.password?.hash) {
       return known.user.disabled === true ? null : known.principal;
     }
+    if (this.#wrong.get(key) === (known?.user.password?.hash ?? '')) return null;
     const underWay = this.#verifying.get(key);
     if (underWay !== undefined) return underWay;
-    const verifying = this.#verify(key, name, password).finally(() => this.#verifying.delete(key));
+    const requester = { network: networkOf(address), user: name.slice(0, NAME_LENGTH_MAX + 1) };
+    const refusal = this.#tooManyGuesses(requester);
+    if (refusal !== null) return Promise.reject(refusal);
+    const verifying = passwordQueue
+      .run(requester, () => this.#verify(key, requester, password))
+      .finally(() => this.#verifying.delete(key));
     this.#verifying.set(key, verifying);
     return verifying;
   }
 
-  async #verify(key: string, name: string, password: string): Promise<Principal | null> {
-    const kept = this.#users.get(name)?.user.password ?? null;
-    if (!(await isPassword(password, kept)) || kept === null) return null;
-    this.#verified.delete(key); // Set again as the newest.
-    if (this.#verified.size >= VERIFIED_MAX) this.#verified.delete(this.#verified.keys().next().value ?? '');
-    this.#verified.set(key, kept.hash);
-    const known = this.#users.get(name); // He may have been removed meanwhile, or have another password.
+  #tooManyGuesses(requester: Requester): KvorumError | null {
+    const waitMs = this.#guesses.waitMs(guesserOf(requester), this.#clock.monotonicMs());
+    if (waitMs === 0) return null;
+    const detail = `More than ${GUESSES_PER_SECOND} wrong passwords a second for this user came from this address: retry in ${waitMs} ms`;
+    return new KvorumError('rate_limited', detail, { extra: { retry_after_ms: waitMs } });
+  }
+
+  /** A guess is counted before its check, and taken back if it is right. */
+  async #verify(key: string, requester: Requester, password: string): Promise<Principal | null> {
+    const refusal = this.#tooManyGuesses(requester); // Others may have failed while this one waited.
+    if (refusal !== null) throw refusal;
+    this.#guesses.take(guesserOf(requester), 1, this.#clock.monotonicMs());
+    const kept = this.#users.get(requester.user)?.user.password ?? null;
+    if (!(await isPassword(password, kept)) || kept === null) {
+      remember(this.#wrong, key, kept?.hash ?? '');
+      return null;
+    }
+    this.#guesses.take(guesserOf(requester), -1, this.#clock.monotonicMs());
+    remember(this.#verified, key, kept.hash);
+    const known = this.#users.get(requester.user); // The user may have been removed meanwhile, or have another password.
     return known?.user.password?.hash === kept.hash && known.user.disabled !== true ? known.principal : null;
   }
+}
+
+function guesserOf({ network, user }: Requester): string {
+  return `${network} ${user}`;
+}
+
+/** Sets the entry as the newest, and drops the oldest beyond VERIFIED_MAX. */
+function remember(verdicts: Map<string, string>, key: string, hash: string): void {
+  verdicts.delete(key);
+  if (verdicts.size >= VERIFIED_MAX) verdicts.delete(verdicts.keys().next().value ?? '');
+  verdicts.set(key, hash);
 }
 
 function rightsOf({ disabled, grants }: User): User['grants'] {

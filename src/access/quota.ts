@@ -44,6 +44,11 @@ export class Quota {
     return waitMs;
   }
 
+  /** How long until the client is within its byte rate again. */
+  bytesWaitMs(client: string, nowMs: number): number {
+    return this.#bytes?.waitMs(client, nowMs) ?? 0;
+  }
+
   /** Of a request or an answer. */
   transferred(client: string, bytes: number, nowMs: number): void {
     this.#bytes?.take(client, bytes, nowMs);

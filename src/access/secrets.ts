@@ -1,5 +1,6 @@
-import { createHash, randomBytes, scrypt, timingSafeEqual, type ScryptOptions } from 'node:crypto';
+import { createHash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { KvorumError } from '../base/errors/error.js';
+import { FairQueue, type Requester } from './fair-queue.js';
 
 /** A password as it is kept: it cannot be computed from this. */
 export interface PasswordHash {
@@ -22,8 +23,10 @@ const WAITING_MAX = 64;
 const PASSWORD_BYTES_MIN = 8;
 const PASSWORD_BYTES_MAX = 512;
 
-let running = 0;
-const waiting: (() => void)[] = [];
+/** Every use of scrypt waits for its turn here. */
+export const passwordQueue = new FairQueue(RUNNING_MAX, WAITING_MAX);
+/** New passwords come from clients that have logged in: they share one place in the round. */
+const NEW_PASSWORDS: Requester = { network: 'new passwords', user: '' };
 
 /** Throws bad_request for one that is too easily guessed. */
 export function checkedPassword(password: unknown): string {
@@ -34,7 +37,7 @@ export function checkedPassword(password: unknown): string {
 
 export async function hashPassword(password: string): Promise<PasswordHash> {
   const salt = randomBytes(SALT_BYTES);
-  const hash = await derive(password, salt, COST);
+  const hash = await passwordQueue.run(NEW_PASSWORDS, () => derive(password, salt, COST));
   return { cost: COST, salt: salt.toString('base64'), hash: hash.toString('base64') };
 }
 
@@ -45,29 +48,15 @@ const NO_USER: PasswordHash = {
   hash: randomBytes(HASH_BYTES).toString('base64'),
 };
 
-/** Takes a tenth of a second, beside the event loop. Rejects with busy when too many are under way. */
+/** Takes a tenth of a second, beside the event loop. To be called from a task of `passwordQueue`. */
 export async function isPassword(password: string, kept: PasswordHash | null): Promise<boolean> {
   const { cost, hash, salt } = kept ?? NO_USER;
   const found = await derive(password, Buffer.from(salt, 'base64'), cost);
   return timingSafeEqual(found, Buffer.from(hash, 'base64')) && kept !== null;
 }
 
-async function derive(password: string, salt: Buffer, cost: number): Promise<Buffer> {
-  if (running < RUNNING_MAX) running++;
-  else {
-    if (waiting.length >= WAITING_MAX) throw new KvorumError('busy', 'Too many passwords are being checked');
-    await new Promise<void>((resolve) => waiting.push(resolve));
-  }
-  try {
-    return await run(password, salt, { N: cost, r: BLOCK, p: 1, maxmem: 256 * cost * BLOCK });
-  } finally {
-    const next = waiting.shift(); // It goes on in this one's place.
-    if (next === undefined) running--;
-    else next();
-  }
-}
-
-function run(password: string, salt: Buffer, options: ScryptOptions): Promise<Buffer> {
+function derive(password: string, salt: Buffer, cost: number): Promise<Buffer> {
+  const options = { N: cost, r: BLOCK, p: 1, maxmem: 256 * cost * BLOCK };
   return new Promise((resolve, reject) => {
     scrypt(password, salt, HASH_BYTES, options, (error, hash) => (error === null ? resolve(hash) : reject(error)));
   });
@@ -85,6 +74,14 @@ export function mintToken(): { readonly id: string; readonly text: string } {
 /** The id in a token; null: it is none. */
 export function tokenId(text: string): string | null {
   return TOKEN.exec(text)?.[1] ?? null;
+}
+
+/** Also matches a token that was cut short, or whose separators are percent-encoded. */
+const TOKEN_IN_TEXT = /(kvt(?:_|%5f)[a-z0-9]{8}(?:_|%5f))[\w%-]+/gi;
+
+/** The text with the secret part of each token masked. The id stays, as `kvorum token list` shows it too. */
+export function withoutTokens(text: string): string {
+  return text.replaceAll(TOKEN_IN_TEXT, '$1[redacted]');
 }
 
 /** Of all replicas together. */

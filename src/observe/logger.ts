@@ -1,4 +1,5 @@
 import { pino, type Level } from 'pino';
+import { withoutTokens } from '../access/secrets.js';
 import type { Logger } from '../base/logger.js';
 import { LogOutput } from './log-output.js';
 
@@ -29,7 +30,8 @@ export function createLogger(options: LoggerOptions): Logger {
       formatters: { level: (level) => ({ level }) },
       redact: { paths: [...REDACTED], censor: '[redacted]' },
     },
-    destination,
+    // Clients put tokens where names and ids belong, and these are logged.
+    { write: (line) => destination.write(withoutTokens(line)) },
   );
   const dropped = (lines: number): void => log.error({ event: 'log_lines_dropped', lines });
   const at =

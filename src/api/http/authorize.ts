@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AccessControl } from '../../access/access-control.js';
-import type { Principal } from '../../access/principal.js';
+import { Principal } from '../../access/principal.js';
 import { quotaName } from '../../access/quota.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import type { KeyString } from '../../kv/types.js';
@@ -51,8 +51,12 @@ export function identify(
   const refuse = (error: KvorumError): void => {
     const exchange = new Exchange(context, request, reply, spec.operation);
     if (spec.isAct && error.code === 'forbidden') exchange.act = { action: spec.schema.operationId, details: {} };
-    if (error.code === 'wrong_password') context.failedLogin(request.raw.socket.remoteAddress, userIn(request));
-    exchange.fail(error, error.spec.http === 401 ? CHALLENGE : []);
+    if (error.code === 'wrong_password') {
+      context.failedLogin(request.raw.socket.remoteAddress, access.loggedName(userIn(request)));
+    }
+    // A client that has not logged in is counted by its address.
+    const tooMany = error.spec.http === 401 ? exceeded(context, NOBODY, spec.needs, request) : null;
+    exchange.fail(tooMany ?? error);
   };
   const missing = spec.needs === 'nothing' ? null : access.missing;
   if (missing !== null) {
@@ -87,7 +91,7 @@ function exceeded(
   return waitMs === 0 ? null : tooMuch(waitMs);
 }
 
-const CHALLENGE = ['www-authenticate', 'Basic realm="kvorum", charset="UTF-8", Bearer'];
+const NOBODY = new Principal(null, null, []);
 
 const REPLICA_SCHEME = 'Kvorum-Replica';
 
@@ -110,7 +114,7 @@ function principalOf(access: AccessControl, request: FastifyRequest): ReturnType
   if (scheme === REPLICA_SCHEME) return access.byReplica(sent, `${request.method} ${request.originalUrl}`);
   if (scheme.toLowerCase() !== 'basic') return null;
   const [name, password] = pairIn(sent);
-  return password === null ? null : access.byPassword(name, password);
+  return password === null ? null : access.byPassword(name, password, request.raw.socket.remoteAddress);
 }
 
 function pairIn(sent: string): readonly [name: string, password: string | null] {
@@ -122,14 +126,23 @@ function pairIn(sent: string): readonly [name: string, password: string | null] 
 /** For the log. */
 function userIn({ headers }: FastifyRequest): string | null {
   const sent = /^basic +(\S+)/i.exec(headers.authorization ?? '')?.[1];
-  return sent === undefined ? null : pairIn(sent)[0].slice(0, 64);
+  return sent === undefined ? null : pairIn(sent)[0];
 }
 
 /** Why the client may not use the route, whatever it asks for there; null: it may. */
 function refusalOf(access: AccessControl, principal: Principal, needs: Need): KvorumError | null {
   if (principal.unlimited || needs === 'nothing' || (needs === 'metrics' && access.openMetrics)) return null;
-  if (principal.isNobody) return new KvorumError('unauthenticated');
+  if (principal.isNobody || access.isDisabled(principal)) return new KvorumError('unauthenticated');
   return needs === 'admin' ? new KvorumError('forbidden', 'This takes the role admin') : null;
+}
+
+/** Throws when the client may no longer use the route at all. */
+export function checkNeed({ access, principal }: Exchange, needs: Need): void {
+  if (principal.unlimited) return;
+  const refusal = refusalOf(access, principal, needs);
+  // A replica that does not know the users yet shows its status to everybody.
+  const isShown = (needs === 'user' || needs === 'metrics') && access.missing !== null;
+  if (refusal !== null && !isShown) throw refusal;
 }
 
 /** Throws forbidden when the client may not use the keys that its request is about. */

@@ -2,8 +2,10 @@ import { Buffer } from 'node:buffer';
 import type { ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { AccessControl } from '../../access/access-control.js';
 import type { Principal } from '../../access/principal.js';
 import { quotaName, type Quota } from '../../access/quota.js';
+import { withoutTokens } from '../../access/secrets.js';
 import { KvorumError, isKvorumError, toKvorumError } from '../../base/errors/error.js';
 import type { Acknowledged, Keyspace, Router } from '../../replica/router.js';
 import { ACTS_IN_PARTS, type Act } from './act.js';
@@ -11,12 +13,14 @@ import { percentDecode } from './bytes.js';
 import { endRefused, isArriving } from './closing.js';
 import { compressed, wantsGzip } from './coding.js';
 import type { ServerContext } from './context.js';
+import { paceStream } from './pace.js';
 import { problemDocument, secondsToWait } from './problem.js';
 import { parseQuery, printable } from './query.js';
 import { SessionScope } from './session.js';
 
 export const JSON_TYPE = 'application/json; charset=utf-8';
 const PROBLEM_TYPE = 'application/problem+json; charset=utf-8';
+const CHALLENGE = ['www-authenticate', 'Basic realm="kvorum", charset="UTF-8", Bearer'];
 
 /**
  * One request and its one answer. Answers are written to the socket directly: fastify routes, reads bodies and
@@ -37,7 +41,9 @@ export class Exchange {
   isRepeatable = false;
   /** What an operator does: the log has a line about it, whatever comes of it. Null: nothing that he would look for. */
   act: Act | null = null;
-  /** Throws forbidden when the client may not do any more what it has asked for. */
+  /** The request changes nothing, so it can still be refused when its answer is ready. */
+  onlyReads = false;
+  /** Throws when the client has lost the right to what it asked for. A handler calls it after a wait, before it changes anything. */
   checkRights: () => void = () => undefined;
   /** Of a write that named a level, once it is done. */
   acknowledged: Acknowledged | null = null;
@@ -55,6 +61,10 @@ export class Exchange {
   /** The replica ends: what would take long is given up. */
   get isDraining(): boolean {
     return this.#context.draining;
+  }
+
+  get access(): AccessControl {
+    return this.#context.access;
   }
 
   /** Who has sent the request. */
@@ -123,9 +133,13 @@ export class Exchange {
     if (socket instanceof Socket) socket.setTimeout(milliseconds); // Node restores its own after the answer.
   }
 
-  /** Runs a callback that the replica's loop calls: what it throws becomes the answer, and never reaches the loop. */
+  /**
+   * Runs a callback that the replica's loop calls: what it throws becomes the answer, and never reaches the loop. A read that has
+   * waited is served only if the client still has the right to it.
+   */
   run(handle: () => void): void {
     try {
+      if (this.onlyReads) this.checkRights();
       handle();
     } catch (error) {
       this.fail(toKvorumError(error));
@@ -171,7 +185,7 @@ export class Exchange {
     const after = retry === 'after' ? ['retry-after', String(secondsToWait(error))] : [];
     const type = this.errorDocument === null ? PROBLEM_TYPE : JSON_TYPE;
     const document = this.errorDocument?.(shown) ?? problemDocument(shown, this.request.id, status);
-    this.#write(status, type, document, [...after, ...headers]);
+    this.#write(status, type, document, [...after, ...(status === 401 ? CHALLENGE : []), ...headers]);
     this.router.countRefused('http', error.code);
     this.#audit(error.code);
     // That a key is absent is an answer, not a refusal.
@@ -199,7 +213,7 @@ export class Exchange {
     const { principal, request } = this;
     const { token, user } = principal;
     const who = { user, ...(token !== null && { token }), from: request.raw.socket.remoteAddress };
-    const path = this.url.split('?', 1)[0]?.slice(0, 200);
+    const path = withoutTokens(this.url.split('?', 1)[0] ?? '').slice(0, 200);
     const { logger, partsLogger } = this.#context;
     const written = ACTS_IN_PARTS.has(action) ? partsLogger : logger;
     written.warn('audit', { action, ...who, path, details, result, request: request.id });
@@ -219,8 +233,9 @@ export class Exchange {
   }
 
   /**
-   * Begins an answer that is written piece by piece, by the caller. Null: the client has gone, or asked for the head only. `end`: called when the
-   * server drains or the user loses the right to it, for an answer that has no end of its own.
+   * Begins an answer that is written piece by piece, by the caller. Null: the client has gone, or asked for the head only. The stream counts
+   * against the client's byte rate, and is cut off when the client loses the right to it. `end`: for an answer that has no end of its
+   * own; called instead of cutting it off, and when the server drains.
    */
   stream(contentType: string, end?: (reason: KvorumError) => void): ServerResponse | null {
     const begun = this.#begin([]);
@@ -234,23 +249,27 @@ export class Exchange {
       response.end();
       return null;
     }
-    if (end !== undefined) this.#keep(response, end);
+    this.#keep(response, end);
+    const { quota } = this.#context;
+    const client = (): string | null => quotaName(this.principal, this.request.raw.socket.remoteAddress ?? '');
+    if (quota !== null) paceStream(response, quota, client);
     return response;
   }
 
   /** Until the client goes, the server drains, or the user loses the right to it. */
-  #keep(response: ServerResponse, end: (reason: KvorumError) => void): void {
+  #keep(response: ServerResponse, end: ((reason: KvorumError) => void) | undefined): void {
     const { access, streams } = this.#context;
     const stopWatching = access.watch(() => {
       try {
         this.checkRights();
       } catch (error) {
-        end(toKvorumError(error));
+        if (end === undefined) response.destroy();
+        else end(toKvorumError(error));
       }
     });
-    streams.add(end);
+    if (end !== undefined) streams.add(end);
     response.once('close', () => {
-      streams.delete(end);
+      if (end !== undefined) streams.delete(end);
       stopWatching();
     });
   }

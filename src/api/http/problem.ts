@@ -1,3 +1,4 @@
+import { withoutTokens } from '../../access/secrets.js';
 import type { KvorumError } from '../../base/errors/error.js';
 
 /** Seconds until a client should try again: an election takes a few hundred milliseconds. */
@@ -14,7 +15,7 @@ export function problemDocument(error: KvorumError, requestId: string, status: n
     type: `urn:kvorum:error:${error.code}`,
     title,
     status,
-    detail: error.message,
+    detail: withoutTokens(error.message),
     code: error.code,
     retry,
     error: error.code,

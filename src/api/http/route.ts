@@ -1,6 +1,6 @@
 import type { Keyspace } from '../../replica/router.js';
 import { refusedWithoutOrder } from '../leaderless.js';
-import { checkUse, type Need, type Used } from './authorize.js';
+import { checkNeed, checkUse, type Need, type Used } from './authorize.js';
 import { detailsOf } from './act.js';
 import type { Exchange } from './exchange.js';
 import { BODIES } from './body.js';
@@ -107,7 +107,11 @@ export function route<const F extends Fields = Fields>(
   const expires = fields.some(([name]) => name === 'expiry');
   const described = fields.map(([, field]) => field);
   const schema = requestSchema(perKeyspace === true ? [SESSION_HEADERS, ...described] : described, bodyIs);
-  const names = declared.takesUnknownNames === true ? null : new KnownNames(method, perKeyspace === true, described);
+  const changes = method !== 'GET' && needs !== 'read';
+  const facts = { changes, perKeyspace: perKeyspace === true };
+  const names = declared.takesUnknownNames === true ? null : new KnownNames(facts, described);
+  const impliedKeyspace = (exchange: Exchange): string =>
+    exchange.parameter('keyspace') ?? (perKeyspace === true ? exchange.router.defaultKeyspace.name : '');
   const readBody = described.some(({ body }) => body !== undefined) ? BODIES[bodyIs ?? 'json'] : BODIES.none;
   return {
     method,
@@ -128,7 +132,10 @@ export function route<const F extends Fields = Fields>(
     },
     handle: (exchange) => {
       if (isAct) exchange.act = { action: id, details: {} };
-      names?.checkQuery(exchange.query);
+      exchange.onlyReads = !changes;
+      exchange.checkRights = () => checkNeed(exchange, needs);
+      exchange.checkRights(); // The body may have taken 30 s since the login.
+      if (exchange.query.size > 0) names?.checkQuery(exchange.query, impliedKeyspace(exchange));
       if (method !== 'GET' && conditional !== true) refuseConditions(exchange);
       if (perKeyspace === true) exchange.openSession(exchange.sessionHeader);
       const opened = open?.(exchange);
@@ -140,7 +147,7 @@ export function route<const F extends Fields = Fields>(
       const values: Record<string, unknown> = {};
       for (const [name, read] of first) values[name] = read(exchange, null, keyspace);
       const body = opened?.body ?? readBody(exchange);
-      if (body !== null) names?.checkBody(body);
+      if (body !== null) names?.checkBody(body, impliedKeyspace(exchange));
       if (exchange.act !== null) exchange.act.details = detailsOf(exchange.query, body, described);
       if (needsOrder !== undefined) refuseItemFields(exchange, body, keyspace, expires);
       for (const [name, read] of others) values[name] = read(exchange, body, keyspace);

@@ -1,4 +1,5 @@
 import { Command, InvalidArgumentError } from 'commander';
+import { tokenId } from '../../access/secrets.js';
 import type { TokenView } from '../../client/users.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
@@ -65,9 +66,10 @@ function createCommand(): Command {
 
 function revokeCommand(): Command {
   return clientCommand('revoke', 'Revoke a token: connections that use it lose their rights at once')
-    .argument('<id>', 'as kvorum token list shows it')
+    .argument('<id>', 'as kvorum token list shows it, or the token itself')
     .addHelpText('after', '\nExamples:\n  $ kvorum token revoke Ab3dE6gH')
-    .action(async (id: string, _flags: unknown, command: Command) => {
+    .action(async (given: string, _flags: unknown, command: Command) => {
+      const id = tokenId(given.trim()) ?? given; // The secret part is neither sent nor printed.
       await clientOf(command).revokeToken(id);
       if (wantsJson(command)) printJson({ revoked: id });
       else process.stdout.write(`token ${id} revoked\n`);

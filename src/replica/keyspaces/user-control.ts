@@ -35,9 +35,15 @@ export interface UserControlOptions {
 /** Changes the users, in the system group. */
 export class UserControl implements Control {
   readonly #options: UserControlOptions;
+  readonly #checkRights: () => void;
 
-  constructor(options: UserControlOptions) {
+  constructor(options: UserControlOptions, checkRights: () => void = () => undefined) {
     this.#options = options;
+    this.#checkRights = checkRights;
+  }
+
+  guardedBy(checkRights: () => void): UserControl {
+    return new UserControl(this.#options, checkRights);
   }
 
   get known(): KnownUsers {
@@ -153,6 +159,7 @@ export class UserControl implements Control {
         if (this.known.users.length === 0) this.#checkAllRun();
         throw error;
       });
+      this.#checkRights();
       const change = next(known);
       if (Object.keys(change).length === 0) return;
       const { operations } = await this.#options.submit(changeOfUsers(revision, known.secret ?? mintSecret(), change));

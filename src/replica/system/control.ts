@@ -35,6 +35,8 @@ export interface SystemControl {
 export interface UserControl {
   /** As far as this replica knows. */
   readonly known: KnownUsers;
+  /** The same changes on behalf of a client: `checkRights` is called after all waits, before a change is proposed, and may throw. */
+  guardedBy(checkRights: () => void): UserControl;
   /** `password` null: only with tokens. Rejects with user_exists, bad_request. */
   create(name: string, password: string | null, grants: readonly Grant[]): Promise<void>;
   /** The following reject with unknown_user. */

@@ -1,8 +1,10 @@
 import { ROLES, type Grant, type Role } from '../../../access/grants.js';
+import { tokenId } from '../../../access/secrets.js';
 import type { Token, User } from '../../../access/users.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { UserControl } from '../../../replica/system/control.js';
 import { refuseFirstFrom } from '../../first-user.js';
+import { checkNeed } from '../authorize.js';
 import type { Exchange } from '../exchange.js';
 import { converted, inQueryToo, integer, needed, text } from '../fields.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
@@ -16,6 +18,11 @@ export function usersOf({ system }: Exchange['router']): UserControl {
   const detail =
     'Where no keyspace of the topology votes (raft, semisync), the only user is the one of auth.password in the topology';
   throw new KvorumError('unsupported_operation', detail);
+}
+
+/** A change waits for its password hash and for the leader: the client's rights are checked again after that. */
+function usersFor(exchange: Exchange): UserControl {
+  return usersOf(exchange.router).guardedBy(() => exchange.checkRights());
 }
 
 function idOf(exchange: Exchange): string {
@@ -68,13 +75,13 @@ function create(exchange: Exchange, { name, password, ...given }: ValuesOf<typeo
   const { localAddress, remoteAddress } = exchange.request.raw.socket;
   refuseFirstFrom(remoteAddress, localAddress, isFirst);
   const grant = grantOf(exchange, { ...given, role: given.role ?? (isFirst ? 'admin' : 'read') });
-  const created = usersOf(exchange.router).create(name, password ?? null, [grant]);
+  const created = usersFor(exchange).create(name, password ?? null, [grant]);
   exchange.later(created, () => exchange.json(201, { user: name, grants: [grant], first: isFirst }));
 }
 
 /** Answers with what the user is now. */
 function change(exchange: Exchange, work: (users: UserControl, name: string) => Promise<void>): void {
-  const users = usersOf(exchange.router);
+  const users = usersFor(exchange);
   const name = idOf(exchange);
   const view = (): unknown => {
     const user = users.known.users.find((each) => each.name === name);
@@ -119,7 +126,7 @@ export const USER_ROUTES: readonly RouteSpec[] = [
       200: part.json('As this replica knows it', { users: part.list(part.record(USER)) }),
     }),
     handle: (exchange) => {
-      const { tokens, users } = usersOf(exchange.router).known;
+      const { tokens, users } = usersFor(exchange).known;
       exchange.json(200, { users: users.map((user) => userView(user, tokens)) });
     },
   }),
@@ -157,7 +164,8 @@ export const USER_ROUTES: readonly RouteSpec[] = [
     handle: (exchange, { password }) => {
       const { principal } = exchange;
       const isOwn = principal.user === idOf(exchange) && principal.token === null;
-      if (!principal.unlimited && !isOwn) throw new KvorumError('forbidden', 'This takes the role admin');
+      if (!isOwn) exchange.checkRights = () => checkNeed(exchange, 'admin');
+      exchange.checkRights();
       change(exchange, (users, name) => users.setPassword(name, password));
     },
   }),
@@ -193,7 +201,7 @@ export const USER_ROUTES: readonly RouteSpec[] = [
     tag: 'admin',
     summary: 'The tokens of all users, without what is secret in them',
     response: part.responses([400], { 200: part.json('Tokens', { tokens: part.list(part.record(TOKEN)) }) }),
-    handle: (exchange) => exchange.json(200, { tokens: usersOf(exchange.router).known.tokens.map(tokenView) }),
+    handle: (exchange) => exchange.json(200, { tokens: usersFor(exchange).known.tokens.map(tokenView) }),
   }),
   route('POST', '/admin/tokens', {
     id: 'createToken',
@@ -210,7 +218,7 @@ export const USER_ROUTES: readonly RouteSpec[] = [
       201: part.json('Created', { id: part.TEXT, token: part.TEXT, user: part.TEXT, expires_at_ms: part.MAYBE_COUNT }),
     }),
     handle: (exchange, { label = null, lifeMs = null, user }) => {
-      const created = usersOf(exchange.router).createToken(user, lifeMs, label?.slice(0, 128) ?? null);
+      const created = usersFor(exchange).createToken(user, lifeMs, label?.slice(0, 128) ?? null);
       exchange.later(created, ({ expiresAtMs, id, token }) =>
         exchange.json(201, { id, token, user, expires_at_ms: expiresAtMs }),
       );
@@ -220,13 +228,13 @@ export const USER_ROUTES: readonly RouteSpec[] = [
     id: 'revokeToken',
     needs: 'admin',
     tag: 'admin',
-    summary: 'Revoke a token; connections that use it lose their rights at once',
+    summary: 'Revoke a token, named by its id or by itself; connections that use it lose their rights at once',
     fields: { id: ID },
     response: part.responses([400, 404, 503, 504], { 200: part.json('Revoked', { revoked: part.TEXT }) }),
     handle: (exchange) => {
-      const id = idOf(exchange);
+      const id = tokenId(idOf(exchange)) ?? idOf(exchange);
       exchange.jsonLater(
-        usersOf(exchange.router)
+        usersFor(exchange)
           .revokeToken(id)
           .then(() => ({ revoked: id })),
       );

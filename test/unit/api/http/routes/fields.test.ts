@@ -40,7 +40,7 @@ t.test('what a write cannot do is refused wherever it is asked for', async (t) =
   t.equal((await app.ask('GET', '/kv/a')).status, 404);
 });
 
-t.test('an unknown name is refused, as it would change what the request does', async (t) => {
+t.test('an unknown name is refused where it asks for something that would not happen', async (t) => {
   const refused = async (method: Method, url: string, body: unknown, detail: RegExp): Promise<void> => {
     const answer = await app.ask(method, url, { body });
     t.match(answer.json, { status: 400, detail }, `${method} ${url} ${JSON.stringify(body)}`);
@@ -56,7 +56,7 @@ t.test('an unknown name is refused, as it would change what the request does', a
   await refused('DELETE', '/kv/a?consistancy=all', undefined, /did you mean consistency\?/);
   await refused('POST', '/kv/mput', { entries: [{ key: 'a', value: 'x', ttl: 5 }] }, /no member "ttl"/);
   await refused('POST', '/kv/mdelete', { keys: ['a'], session: 'b' }, /no member "session"/);
-  await refused('POST', '/admin/transfer-leader', { to: 'n2' }, /no member "to" here: there are keyspace, target/);
+  await refused('POST', '/admin/transfer-leader', { to: 'n2' }, /no member "to" here: did you mean target\?/);
   await refused('PUT', '/kv/a?keyspace=likes', 'x', /part of the path/);
   await refused('GET', '/kv/a?keyspace=likes', undefined, /part of the path/);
   await refused('GET', '/kv?perfix=a', undefined, /did you mean prefix\?/);

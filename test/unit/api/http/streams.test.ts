@@ -1,0 +1,31 @@
+import { once } from 'node:events';
+import { createServer, get, type IncomingMessage } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
+import t from 'tap';
+import { Quota } from '../../../../src/access/quota.js';
+import { paceStream } from '../../../../src/api/http/pace.js';
+
+t.test('a stream counts against the byte rate, and is held back beyond it', async (t) => {
+  const quota = new Quota({ requestsPerSecond: null, bytesPerSecond: 1024, connections: null }, 'secret');
+  const corked: number[] = [];
+  const server = createServer((_request, response) => {
+    paceStream(response, quota, () => 'ann');
+    response.write('x'.repeat(1_000_000));
+    response.once('drain', () => {
+      corked.push(response.writableCorked);
+      response.write('y');
+      setImmediate(() => {
+        corked.push(response.writableCorked);
+        response.end();
+      });
+    });
+  }).listen(0, '127.0.0.1');
+  t.teardown(() => void server.close());
+  await once(server, 'listening');
+  const asked = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port, agent: false });
+  const [response] = (await once(asked, 'response')) as [IncomingMessage];
+  t.equal((await text(response)).length, 1_000_001, 'nothing is lost');
+  t.same(corked, [0, 1]);
+  t.ok(quota.request('ann', performance.now()) > 0, 'further requests wait');
+});
