@@ -3,25 +3,26 @@ import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** What was released first. Its data, its peers, its topologies and the programs written for it go on working. */
-export const RELEASED = '5daa68d';
+/** The commits of the releases, oldest first. Their data, peers and topologies, and the programs written for them, go on working. */
+export const RELEASES = ['5daa68d', '4495295b'] as const;
+export type Release = (typeof RELEASES)[number];
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const BUILDS = join(ROOT, '.out');
 const SOURCES = ['src', 'native-like', 'configs', 'scripts/build.mjs', 'package.json', 'tsconfig.json'];
 
 /**
- * Builds the released version out of the history of this repository, once. Resolves to its folder; null where the history is not
+ * Builds a release out of the history of this repository, once. Resolves to its folder; null where the history is not
  * there (a shallow clone, an archive).
  */
-export function buildReleased(): string | null {
-  const folder = join(BUILDS, `released-${RELEASED}`);
+export function buildReleased(release: Release): string | null {
+  const folder = join(BUILDS, `released-${release}`);
   if (existsSync(folder)) return folder;
   const git = (...args: string[]): Buffer =>
     execFileSync('git', args, { cwd: ROOT, maxBuffer: 1 << 28, stdio: ['ignore', 'pipe', 'ignore'] });
   let archive: Buffer;
   try {
-    archive = git('archive', RELEASED, ...SOURCES);
+    archive = git('archive', release, ...SOURCES);
   } catch {
     return null;
   }
@@ -30,7 +31,7 @@ export function buildReleased(): string | null {
   mkdirSync(building, { recursive: true });
   execFileSync('tar', ['x', '-C', building], { input: archive });
   symlinkSync(join(ROOT, 'node_modules'), join(building, 'node_modules'));
-  // Its build needs protobufjs-cli, which nothing else uses.
+  // The build of the first release needs protobufjs-cli, which nothing else uses.
   // Without the hooks that the test runner gives to every process of Node.js: the compiler does not start with them.
   const build = ['-u', 'NODE_OPTIONS', process.execPath, 'scripts/build.mjs'];
   execFileSync('env', build, { cwd: building, stdio: ['ignore', 'ignore', 'inherit'] });

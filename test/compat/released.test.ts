@@ -9,39 +9,38 @@ import * as kvorum from '../../src/index.js';
 import { METRICS } from '../../src/observe/catalogue.js';
 import { eventually } from '../cluster/process-cluster.js';
 import { testDirectory } from '../fixtures/test-directory.js';
-import { buildReleased, CURRENT_CLI, RELEASED, releasedCli } from './build.js';
+import { buildReleased, CURRENT_CLI, RELEASES, type Release, releasedCli } from './build.js';
 import { Hosts, KEYSPACES, PATIENCE_MS } from './hosts.js';
 import { everything, Load } from './load.js';
 
 t.setTimeout(900_000);
 
-const folder = buildReleased();
-
 interface Released {
+  readonly release: Release;
   readonly folder: string;
   readonly cli: string;
 }
 
-/** Null, with the reason, where the released version cannot be built. */
-function released(t: Test): Released | null {
-  if (folder !== null) return { folder, cli: releasedCli(folder) };
-  t.plan(0, `the history of this repository does not hold ${RELEASED}`);
-  return null;
+/** Runs a test against each release. */
+function testReleases(name: string, test: (t: Test, from: Released) => Promise<void>): void {
+  for (const release of RELEASES) {
+    t.test(`${release}: ${name}`, async (t) => {
+      const folder = buildReleased(release);
+      if (folder === null) return t.plan(0, `the history of this repository does not hold ${release}`);
+      await test(t, { release, folder, cli: releasedCli(folder) });
+    });
+  }
 }
 
 async function load(from: Released, module: string): Promise<Record<string, unknown>> {
   return (await import(join(from.folder, 'dist/src', module))) as Record<string, unknown>;
 }
 
-t.test('what programs import is still exported', async (t) => {
-  const from = released(t);
-  if (from === null) return;
+testReleases('what programs import is still exported', async (t, from) => {
   for (const name of Object.keys(await load(from, 'index.js'))) t.ok(name in kvorum, name);
 });
 
-t.test('error codes mean what they meant', async (t) => {
-  const from = released(t);
-  if (from === null) return;
+testReleases('error codes mean what they meant', async (t, from) => {
   const { ERRORS } = (await load(from, 'index.js')) as Pick<typeof kvorum, 'ERRORS'>;
   for (const [code, before] of Object.entries(ERRORS)) {
     const now = kvorum.ERRORS[code as kvorum.ErrorCode];
@@ -50,18 +49,14 @@ t.test('error codes mean what they meant', async (t) => {
   }
 });
 
-t.test('metrics keep their names, types and labels', async (t) => {
-  const from = released(t);
-  if (from === null) return;
+testReleases('metrics keep their names, types and labels', async (t, from) => {
   const before = (await load(from, 'observe/catalogue.js'))['METRICS'] as typeof METRICS;
   for (const [name, { labels, type }] of Object.entries(before)) {
     t.match(METRICS[name as keyof typeof METRICS], { type, labels }, name);
   }
 });
 
-t.test('options keep their names, units and defaults', async (t) => {
-  const from = released(t);
-  if (from === null) return;
+testReleases('options keep their names, units and defaults', async (t, from) => {
   const before = (await load(from, 'config/options.js'))['OPTIONS'] as typeof OPTIONS;
   for (const option of before) {
     const now = OPTIONS.find(({ path, scope }) => path === option.path && scope === option.scope);
@@ -70,9 +65,7 @@ t.test('options keep their names, units and defaults', async (t) => {
   }
 });
 
-t.test('topology files are read as before', async (t) => {
-  const from = released(t);
-  if (from === null) return;
+testReleases('topology files are read as before', async (t, from) => {
   const before = (await load(from, 'index.js')) as Pick<typeof kvorum, 'loadTopology'>;
   const configs = join(from.folder, 'configs');
   const files = ['.', 'hosts'].flatMap((dir) =>
@@ -90,9 +83,7 @@ function flagsOf(cli: string): ReadonlyMap<string, readonly string[]> {
   return new Map(JSON.parse(flags) as [string, string[]][]);
 }
 
-t.test('commands keep their flags', async (t) => {
-  const from = released(t);
-  if (from === null) return;
+testReleases('commands keep their flags', async (t, from) => {
   const now = flagsOf(CURRENT_CLI);
   const before = flagsOf(from.cli);
   t.ok(before.size > 20, `${before.size} commands`);
@@ -137,9 +128,7 @@ async function startReleased(t: Test, { cli }: Released): Promise<{ hosts: Hosts
   return { hosts, load };
 }
 
-t.test('data directories of the released version open whole, after kill -9', async (t) => {
-  const from = released(t);
-  if (from === null) return;
+testReleases('data directories of the released version open whole, after kill -9', async (t, from) => {
   const { hosts, load } = await startReleased(t, from);
   const paths = await pathsOf(hosts.url('n1'));
   await hosts.stopAll('SIGKILL');
@@ -166,18 +155,16 @@ async function createUser(url: string): Promise<{ readonly status: number; reado
   return { ...((await answer.json()) as object), status: answer.status };
 }
 
-t.test('a cluster is upgraded replica by replica while it takes writes', async (t) => {
-  const from = released(t);
-  if (from === null) return;
+testReleases('a cluster is upgraded replica by replica while it takes writes', async (t, from) => {
   const { hosts, load } = await startReleased(t, from);
   for (const id of hosts.ids) {
     await hosts.stop(id);
     hosts.start(id, CURRENT_CLI);
     await hosts.ready();
     await load.until(load.least + WRITES / 10);
-    if (id === hosts.ids.at(-1)) break;
+    if (id === hosts.ids.at(-1) || from.release !== RELEASES[0]) continue;
     const early = await createUser(hosts.url(id));
-    t.match(early, { status: 503, code: 'not_enough_replicas' }, 'older replicas would ask for no user');
+    t.match(early, { status: 503, code: 'not_enough_replicas' }, 'replicas of the first release would ask for no user');
     t.equal((await fetch(`${hosts.url(id)}/kv/n1-0`)).status, 200, 'and nothing has changed');
   }
   await load.stop();

@@ -1,13 +1,11 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { Server } from '../cli/program.js';
-import { busyPorts } from '../fixtures/ports.js';
+import { requireFreePorts } from '../fixtures/ports.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 
 /** The causal document: its endpoints as written there, against r1, r2 and r3 on 8090 to 8092. About five seconds. */
 const PORTS = [6090, 6091, 6092, 7090, 7091, 7092, 8090, 8091, 8092];
-const busy = await busyPorts(PORTS);
-const skip = busy.length > 0 ? `in use: ${busy.join(', ')}` : false;
 
 interface Answer {
   readonly status: number;
@@ -26,7 +24,8 @@ function query(metadata: unknown): string {
   return `?causal-metadata=${encodeURIComponent(JSON.stringify(metadata))}`;
 }
 
-t.test('the causal document', { skip }, async (t) => {
+t.test('the causal document', async (t) => {
+  await requireFreePorts(PORTS);
   const server = new Server(['configs/causal.yaml', '--data-dir', join(testDirectory(t), 'data')]);
   t.teardown(() => server.kill());
   await server.ready();

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { run, Server, type Outcome } from '../cli/program.js';
-import { busyPorts } from '../fixtures/ports.js';
+import { requireFreePorts } from '../fixtures/ports.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 
 /**
@@ -11,8 +11,6 @@ import { testDirectory } from '../fixtures/test-directory.js';
 const IDS = ['A', 'B', 'C'] as const;
 type Id = (typeof IDS)[number];
 const PORTS = [6000, 6001, 6002, 7000, 7001, 7002, 8000, 8001, 8002];
-const busy = await busyPorts(PORTS);
-const skip = busy.length > 0 ? `in use: ${busy.join(', ')}` : false;
 
 interface Shown {
   readonly value?: string;
@@ -54,7 +52,8 @@ async function statusOf(node: Id): Promise<Status> {
   return JSON.parse((await client(node, 'status -o json')).stdout) as Status;
 }
 
-t.test('the document of the store with Lamport clocks', { skip }, async (t) => {
+t.test('the document of the store with Lamport clocks', async (t) => {
+  await requireFreePorts(PORTS);
   const dataDir = join(testDirectory(t), 'data');
   const start = (id: Id): Server => new Server(['configs/lww.yaml', '--data-dir', dataDir, `--replica=${id}`]);
   const processes = new Map(IDS.map((id) => [id, start(id)]));

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { Server } from '../cli/program.js';
-import { busyPorts } from '../fixtures/ports.js';
+import { requireFreePorts } from '../fixtures/ports.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 
 /**
@@ -54,10 +54,9 @@ function firstKeyspace({ body }: Answer): KeyspaceStatus | undefined {
   return (body['keyspaces'] as KeyspaceStatus[])[0];
 }
 
-const busy = await busyPorts(PORTS);
-const skip = busy.length > 0 ? `in use: ${busy.join(', ')}` : false;
 
-t.test('the document of the Raft key-value store', { skip }, async (t) => {
+t.test('the document of the Raft key-value store', async (t) => {
+  await requireFreePorts(PORTS);
   const dataDir = join(testDirectory(t), 'data');
   // A busy machine elects no other leader.
   const options = ['--data-dir', dataDir, '--timing-election-timeout-ms=1000,2000'];

@@ -10,7 +10,7 @@ import type { Findings } from './table.js';
  * The recorded seed comes first. The others are for the days on which the program or the plans of seeds have changed:
  * then other seeds than before fail, and `node scripts/mutants.mjs` records them.
  */
-const SEEDS = 40;
+const SEEDS = 600;
 
 export const findings = JSON.parse(readFileSync(join(projectRoot(), 'test/mutants/found.json'), 'utf8')) as Findings;
 
@@ -23,7 +23,7 @@ export function testNoticed(which: string, mutants: readonly Mutant[]): void {
   t.test(`rule T6: known bugs are noticed: ${which}`, async (t) => {
     const hunts: Hunt[] = mutants.map((mutant) => {
       const recorded = findings[mutant.name]?.seed ?? 1;
-      return { mutant, seeds: [recorded, ...seedsFrom(1, recorded + SEEDS)] };
+      return { mutant, seeds: [recorded, ...seedsFrom(1, SEEDS)] };
     });
     const outcomes: Outcome[] = [];
     await search(hunts, { children: 1, seedTimeoutMs: 240_000 }, (outcome) => outcomes.push(outcome));

@@ -8,50 +8,57 @@ const UNITS = readdirSync(`${TESTS}unit`).map((name) => `unit/${name}`);
 /** src/host puts replicas together, so its tests start whole clusters. */
 const HOST = 'unit/host';
 
-/** `npm test` runs the tests of single parts, `npm run test:system` those of whole clusters, and those that try thousands of cases. */
-export const KINDS = {
+/** The directories and files of the two tiers of CI: `npm test` runs single parts, `npm run test:system` whole clusters. */
+const QUICK = {
   parts: [...UNITS.filter((name) => name !== HOST), 'contract', 'scenarios', 'runner', 'lint.test.js', 'tidy.test.js'],
   system: [HOST, 'cli', 'cluster', 'compat', 'conformance', 'installation', 'mutants', 'recovery', 'sim'],
 } as const;
 
-export type Kind = keyof typeof KINDS;
+export const TIERS = ['parts', 'system', 'long'] as const;
+export type Tier = (typeof TIERS)[number];
 
+/** Directories and files that only `npm run test:long` runs: reports, procedures, and random faults in real time. */
+const LONG_ONLY: readonly string[] = [
+  'cli/bench.test.js',
+  'cli/memory.test.js',
+  'cli/sim.test.js',
+  'cluster/client',
+  'cluster/faults',
+  'cluster/membership.test.js',
+  'cluster/moves',
+  'cluster/procedures',
+  'cluster/report.test.js',
+  'cluster/semisync-members.test.js',
+  'installation/promtool.test.js',
+  'unit/host/moved-and-lost.test.js',
+  'unit/replica/leaderless/random.test.js',
+  'unit/replica/random.test.js',
+];
+/** The search for mutants runs only in the long tier, too. */
+const SEARCHES_MUTANTS = /^testNoticed\(/m;
+/** Files that run in CI with few cases, and in the long tier with many. */
+const SCALES = /from '[./]+(fixtures\/effort|sweep)\.js'/;
 /** These hooks of a file would run for the tests of all others, too: such files have a process of their own. */
 const HAS_HOOKS = /^t\.(beforeEach|afterEach)\(/m;
 
-/** Those that take longest, the longest first: begun last, one of them would run alone at the end. */
-const LONGEST: readonly string[] = [
-  'sim/semisync.test.js',
-  'sim/raft.test.js',
+/** The slowest processes, in the order in which they begin: begun last, one of them would run alone at the end. */
+const SLOWEST: readonly string[] = [
+  'mutants/',
   'sim',
-  'sim/causal.test.js',
-  'sim/placed.test.js',
-  'sim/splits.test.js',
-  'mutants/raft-service.test.js',
-  'sim/lww.test.js',
-  'sim/regressions.test.js',
-  'mutants/raft-disks.test.js',
-  'sim/runs.test.js',
-  'cluster/procedures/procedures.test.js',
+  'compat/',
+  'cluster/procedures/',
   'cluster/faults/membership.test.js',
-  'compat/released.test.js',
-  'cluster/kill.test.js',
-  'cluster/report.test.js',
+  'cluster/applications.test.js',
+  'cli/start.test.js',
   'unit/host',
   'unit/replica',
   'lint.test.js',
   'unit/lab',
   'unit/engines',
-  'unit/host/moves.test.js',
   'unit/api',
-  'unit/host/supervisor.test.js',
-  'unit/host/moved-and-lost.test.js',
-  'unit/host/placed-keyspaces.test.js',
-  'unit/host/split.test.js',
-  'unit/replica/random.test.js',
-  'unit/replica/leaderless/random.test.js',
-  'unit/replica/forwarding/cluster.test.js',
 ];
+/** Files that are too slow to share the process of their directory. */
+const ALONE = /^(sim\/(mixed|regressions)|unit\/host\/(moves|placed-keyspaces|split|supervisor))\.test\.js$/;
 
 function testFiles(path: string): string[] {
   if (path.endsWith('.js')) return [path];
@@ -61,21 +68,37 @@ function testFiles(path: string): string[] {
     .sort();
 }
 
+function textOf(file: string): string {
+  return readFileSync(`${TESTS}${file}`, 'utf8');
+}
+
+function isLongOnly(file: string): boolean {
+  return LONG_ONLY.some((path) => file === path || file.startsWith(`${path}/`)) || SEARCHES_MUTANTS.test(textOf(file));
+}
+
 /**
- * The files of a directory that run in one process: a process for each of them would take longer to load and compile the modules than
+ * The files of a directory that run in one process in CI: a process for each would take longer to load and compile the modules than
  * most of them take to run.
  */
 export function filesTogether(directory: string): readonly string[] {
-  return testFiles(directory).filter(
-    (file) => !LONGEST.includes(file) && !HAS_HOOKS.test(readFileSync(`${TESTS}${file}`, 'utf8')),
-  );
+  return testFiles(directory).filter((file) => !ALONE.test(file) && !isLongOnly(file) && !HAS_HOOKS.test(textOf(file)));
 }
 
-/** What processes run, in the order in which they begin: test files, and directories whose files run together. */
-export function processesOf(kind: Kind): readonly string[] {
-  const directories = KINDS[kind].filter((name) => name === 'sim' || UNITS.includes(name));
+function unordered(tier: Tier): string[] {
+  if (tier === 'long') {
+    const files = Object.values(QUICK).flat().flatMap(testFiles);
+    return files.filter((file) => isLongOnly(file) || SCALES.test(textOf(file)));
+  }
+  const directories = QUICK[tier].filter((name) => name === 'sim' || UNITS.includes(name));
   const together = new Set(directories.flatMap(filesTogether));
-  const alone = KINDS[kind].flatMap(testFiles).filter((file) => !together.has(file));
-  const rank = (name: string): number => (LONGEST.includes(name) ? LONGEST.indexOf(name) : LONGEST.length);
-  return [...directories, ...alone].sort((a, b) => rank(a) - rank(b));
+  return [...directories, ...QUICK[tier].flatMap(testFiles).filter((file) => !together.has(file) && !isLongOnly(file))];
+}
+
+/** The processes of a tier, in the order in which they begin: test files, and directories whose files run together. */
+export function processesOf(tier: Tier): readonly string[] {
+  const rank = (name: string): number => {
+    const at = SLOWEST.findIndex((prefix) => name.startsWith(prefix));
+    return at === -1 ? SLOWEST.length : at;
+  };
+  return unordered(tier).sort((a, b) => rank(a) - rank(b));
 }

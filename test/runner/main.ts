@@ -1,23 +1,23 @@
 import { availableParallelism } from 'node:os';
-import { KINDS, processesOf, type Kind } from './files.js';
-import { IdleTime } from './processors.js';
+import { processesOf, TIERS, type Tier } from './files.js';
 import { endAll, run, type Finished } from './run.js';
 
-/** `node dist/test/runner/main.js parts|system`: runs all test files of a kind, prints what failed, and how much passed. */
-const kind = process.argv[2] as Kind;
-if (!(kind in KINDS)) throw new Error(`Which tests: ${Object.keys(KINDS).join(' or ')}?`);
+/**
+ * `node dist/test/runner/main.js parts|system|long [prefix …]`: runs the test files of a tier, or those whose paths begin with a
+ * prefix, and prints what failed and how much passed.
+ */
+const [tier, ...prefixes] = process.argv.slice(2) as [Tier, ...string[]];
+if (!TIERS.includes(tier)) throw new Error(`Which tests: ${TIERS.join(', ')}?`);
 
-/** How often it looks whether processors have nothing to do. */
-const LOOK_MS = 1000;
-/** Many tests wait for processes, elections and disks most of the time: then more files run at once. */
-const IDLE_SHARE = 0.2;
-const atLeast = availableParallelism();
-const atMost = 4 * atLeast;
+/** Fixed, so that the load beside a test is the same in each run. Tests of clusters wait for processes and elections half of the time. */
+const concurrency = tier === 'system' ? 2 * availableParallelism() : availableParallelism() + 1;
 const SLOWEST = 10;
 
-const waiting = [...processesOf(kind)];
+const waiting = processesOf(tier).filter(
+  (name) => prefixes.length === 0 || prefixes.some((prefix) => name.startsWith(prefix)),
+);
+if (waiting.length === 0) throw new Error(`No test of ${tier} begins with ${prefixes.join(' or ')}`);
 const finished: Finished[] = [];
-let running = 0;
 const beganMs = performance.now();
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
@@ -27,33 +27,23 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   });
 }
 
-async function begin(): Promise<void> {
-  const next = waiting.shift();
-  if (next === undefined) return;
-  running += 1;
-  const result = await run(next);
-  running -= 1;
-  finished.push(result);
-  if (result.fail > 0) process.stdout.write(`\nFAILED ${result.name}\n${result.failures}\n`);
-  if (running < atLeast) void begin();
-  if (running === 0) clearInterval(look);
+async function work(): Promise<void> {
+  for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
+    const result = await run(next, tier === 'long');
+    finished.push(result);
+    if (result.fail > 0) process.stdout.write(`\nFAILED ${result.name}\n${result.failures}\n`);
+    else for (const line of result.skipped) process.stdout.write(`SKIPPED ${result.name}: ${line}\n`);
+  }
 }
 
-const idle = new IdleTime();
-const look = setInterval(() => {
-  if (idle.share() > IDLE_SHARE && running < atMost) void begin();
-}, LOOK_MS);
-for (let at = 0; at < atLeast; at++) void begin();
+await Promise.all(Array.from({ length: concurrency }, work));
 
-/** Nothing runs any more. */
-process.once('beforeExit', () => {
-  const sum = (count: (result: Finished) => number): number =>
-    finished.reduce((total, result) => total + count(result), 0);
-  const [pass, fail] = [sum((result) => result.pass), sum((result) => result.fail)];
-  const slowest = [...finished].sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST);
-  const lines = slowest.map(({ name, seconds }) => `# ${seconds.toFixed(1).padStart(6)} s  ${name}\n`);
-  const took = ((performance.now() - beganMs) / 1000).toFixed(0);
-  process.stdout.write(`# the slowest of ${finished.length} processes, in ${took} s:\n${lines.join('')}`);
-  process.stdout.write(`# { total: ${pass + fail}, pass: ${pass}${fail === 0 ? '' : `, fail: ${fail}`} }\n`);
-  process.exitCode = fail === 0 ? 0 : 1;
-});
+const sum = (count: (result: Finished) => number): number =>
+  finished.reduce((total, result) => total + count(result), 0);
+const [pass, fail] = [sum((result) => result.pass), sum((result) => result.fail)];
+const slowest = [...finished].sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST);
+const lines = slowest.map(({ name, seconds }) => `# ${seconds.toFixed(1).padStart(6)} s  ${name}\n`);
+const took = ((performance.now() - beganMs) / 1000).toFixed(0);
+process.stdout.write(`# the slowest of ${finished.length} processes, in ${took} s:\n${lines.join('')}`);
+process.stdout.write(`# { total: ${pass + fail}, pass: ${pass}${fail === 0 ? '' : `, fail: ${fail}`} }\n`);
+process.exitCode = fail === 0 ? 0 : 1;

@@ -4,21 +4,29 @@ export interface Result {
   readonly fail: number;
   /** Each failed assertion with its details, and what else says why the process failed. */
   readonly failures: string;
+  /** The lines of tests that were skipped. */
+  readonly skipped: readonly string[];
 }
 
 const SUMMARY = /^# \{ total: \d+(?:, pass: (\d+))?(?:, fail: (\d+))?/gm;
 /** A line `not ok` of TAP, with the details below it. */
 const FAILED = /^( *)not ok (?!.* # (?:skip|todo)).*(?:\n\1 {2}---\n[^]*?\n\1 {2}\.\.\.$)?/gim;
+const SKIPPED = /^ *(?:(?:not )?ok|1\.\.0)\b.* # (?:skip|todo)\b.*|^ *1\.\.0 # .*/gim;
 /** What a process says of an error that ended it comes last. */
 const LAST_LINES = 40;
 
-/** `reason`: why the process counts as failed whatever it printed, or null. */
-export function resultOf(output: string, reason: string | null): Result {
+/** `reason`: why the process counts as failed whatever it printed, or null. `isStrict`: a skipped test fails. */
+export function resultOf(output: string, reason: string | null, isStrict = false): Result {
   const summary = [...output.matchAll(SUMMARY)].at(-1);
   const [pass, fail] = [Number(summary?.[1] ?? 0), Number(summary?.[2] ?? 0)];
-  if (reason === null && summary !== undefined && fail === 0) return { pass, fail, failures: '' };
+  const skipped = [...output.matchAll(SKIPPED)].map(([line]) => line.trim());
+  const failure = (failures: string): Result => ({ pass, fail: Math.max(fail, 1), failures, skipped });
+  if (reason === null && summary !== undefined && fail === 0) {
+    if (isStrict && skipped.length > 0) return failure(`No test may be skipped in CI:\n${skipped.join('\n')}`);
+    return { pass, fail, failures: '', skipped };
+  }
   const failed = [...output.matchAll(FAILED)].map(([text]) => `${text}\n`).join('');
-  if (failed !== '') return { pass, fail: Math.max(fail, 1), failures: `${failed}${reason ?? ''}` };
+  if (failed !== '') return failure(`${failed}${reason ?? ''}`);
   const end = output.trimEnd().split('\n').slice(-LAST_LINES).join('\n');
-  return { pass, fail: Math.max(fail, 1), failures: `${end}\n${reason ?? 'it printed no result'}` };
+  return failure(`${end}\n${reason ?? 'it printed no result'}`);
 }

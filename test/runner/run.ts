@@ -1,11 +1,12 @@
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { IS_CI } from '../fixtures/ci.js';
 import { TESTS } from './files.js';
 import { resultOf, type Result } from './result.js';
 
 /** Bounds what hangs, also on a machine several times slower than a developer's. */
-const TIMEOUT_S = 600;
+const TIMEOUT_S = { quick: 600, long: 3600 };
 /** What each process printed. */
 const OUTPUT = '.out/tests';
 
@@ -30,7 +31,8 @@ function endGroup(pid: number): void {
 }
 
 /** Runs a test file, or those of a directory that run together, in a process of its own. */
-export async function run(name: string): Promise<Finished> {
+export async function run(name: string, isLong: boolean): Promise<Finished> {
+  const timeoutS = isLong ? TIMEOUT_S.long : TIMEOUT_S.quick;
   const path = `${OUTPUT}/${name.replace(/\.test\.js$/, '')}.tap`;
   mkdirSync(dirname(path), { recursive: true });
   const output = openSync(path, 'w');
@@ -39,7 +41,7 @@ export async function run(name: string): Promise<Finished> {
   const child = spawn(process.execPath, ['--enable-source-maps', ...entry], {
     detached: true, // A group, which can be ended as a whole.
     // No test connects to another host, and with extra authorities each process of Node.js takes three times as long to start.
-    env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined, TAP_TIMEOUT: String(TIMEOUT_S) },
+    env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined, TAP_TIMEOUT: String(timeoutS), KVORUM_TEST_LONG: isLong ? '1' : undefined },
     stdio: ['ignore', output, output],
   });
   closeSync(output);
@@ -51,16 +53,16 @@ export async function run(name: string): Promise<Finished> {
       isLate = true;
       if (pid !== undefined) endGroup(pid);
     },
-    (TIMEOUT_S + 60) * 1000,
+    (timeoutS + 60) * 1000,
   ); // tap itself ends a late test before, and says which one it is.
   const reason = await new Promise<string | null>((resolve) => {
     child.once('error', (error) => resolve(error.message));
     child.once('exit', (code, signal) => {
-      if (isLate) resolve(`it did not end within ${TIMEOUT_S} s`);
+      if (isLate) resolve(`it did not end within ${timeoutS} s`);
       else resolve(code === 0 ? null : `it ended with ${signal ?? `exit code ${code}`}`);
     });
   });
   clearTimeout(timer);
   if (pid !== undefined) running.delete(pid);
-  return { name, seconds: (performance.now() - beganMs) / 1000, ...resultOf(readFileSync(path, 'utf8'), reason) };
+  return { name, seconds: (performance.now() - beganMs) / 1000, ...resultOf(readFileSync(path, 'utf8'), reason, IS_CI) };
 }

@@ -3,26 +3,38 @@ import t from 'tap';
 import { filesTogether, processesOf, TESTS } from './files.js';
 import { resultOf } from './result.js';
 
-t.test('each test file runs once', async (t) => {
+t.test('each test file runs once in CI, or in the long tier', async (t) => {
   const all = readdirSync(TESTS, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.test.js'));
   const processes = [...processesOf('parts'), ...processesOf('system')];
   const run = processes.flatMap((name) => (name.endsWith('.js') ? [name] : filesTogether(name)));
-  t.same(run.sort(), all.sort());
+  t.equal(new Set(run).size, run.length);
+  const long = processesOf('long');
+  t.same([...new Set([...run, ...long])].sort(), all.sort());
+  t.ok(long.includes('sim/raft.test.js') && run.includes('sim/raft.test.js'), 'a sweep runs in both');
+  t.ok(long.includes('mutants/semisync.test.js') && !run.includes('mutants/semisync.test.js'));
 });
 
 t.test('assertions are counted, and those that failed are shown with their details', async (t) => {
-  t.same(resultOf('ok 1 - a\n1..1\n# { total: 3, pass: 3 }\n# time=5ms\n', null), { pass: 3, fail: 0, failures: '' });
+  t.has(resultOf('ok 1 - a\n1..1\n# { total: 3, pass: 3 }\n# time=5ms\n', null), { pass: 3, fail: 0, failures: '' });
   const failed = '    not ok 2 - b\n      ---\n      diff: x\n      ...\n';
   const output = `    ok 1 - a\n${failed}    not ok 3 - c # todo later\n    1..3\n# { total: 3, pass: 2, fail: 1 }\n`;
-  t.same(resultOf(output, 'exit code 1'), { pass: 2, fail: 1, failures: `${failed}exit code 1` });
+  t.has(resultOf(output, 'exit code 1'), { pass: 2, fail: 1, failures: `${failed}exit code 1` });
 });
 
 t.test('a process that ends without a result, or otherwise than with 0, has failed', async (t) => {
-  t.same(resultOf('Error: no such module\n', 'exit code 1'), {
+  t.has(resultOf('Error: no such module\n', 'exit code 1'), {
     pass: 0,
     fail: 1,
     failures: 'Error: no such module\nexit code 1',
   });
   t.match(resultOf('ok 1 - a\n', null), { fail: 1, failures: 'it printed no result' });
   t.match(resultOf('# { total: 1, pass: 1 }\n', 'SIGSEGV'), { pass: 1, fail: 1, failures: 'SIGSEGV' });
+});
+
+t.test('a skipped test is listed, and fails in CI', async (t) => {
+  for (const line of ['ok 1 - a # SKIP needs root', '1..0 # there is no redis-server']) {
+    const output = `    ${line}\nok 2 - skip list\n# { total: 2, pass: 1, skip: 1 }\n`;
+    t.same(resultOf(output, null), { pass: 1, fail: 0, failures: '', skipped: [line] });
+    t.has(resultOf(output, null, true), { fail: 1, failures: `No test may be skipped in CI:\n${line}` });
+  }
 });

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { checkLeaderlessPower, sweepOf } from './sweep.js';
+import { effort } from '../fixtures/effort.js';
 
-t.test('200 worlds of causal with every fault there is keep every promise (rule T2)', async (t) => {
-  checkLeaderlessPower(t, await sweepOf(t, 'causal', 200));
+t.test('seeds of causal with all faults violate no invariant (rule T2)', async (t) => {
+  checkLeaderlessPower(t, await sweepOf(t, 'causal', effort(24, 200)));
 });

@@ -9,8 +9,9 @@ import type { MembershipRequest } from '../../src/replica/router.js';
 import { SYSTEM_GROUP } from '../../src/replica/system/records.js';
 import { get, put } from '../fixtures/replica/semisync-caller.js';
 import { CALM, KNOBS, started } from '../unit/lab/sim/world/fixture.js';
+import { effort } from '../fixtures/effort.js';
 
-const SEEDS = Number(process.env['SIM_SEEDS'] ?? 10);
+const SEEDS = Number(process.env['SIM_SEEDS'] ?? effort(4, 20));
 const ROUNDS = 5;
 const MEMBERS_MAX = 5;
 const WRITE_MS = 7;

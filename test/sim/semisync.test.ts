@@ -1,15 +1,17 @@
 import t, { type Test } from 'tap';
 import { acknowledged, type Statistics } from '../../src/lab/sim/runner/statistics.js';
 import { sweepOf } from './sweep.js';
+import { effort, IS_LONG } from '../fixtures/effort.js';
 
-t.test('200 leader-follower worlds with every fault there is keep every promise (rule Q1)', async (t) => {
-  checkPower(t, await sweepOf(t, 'semisync', 200));
+t.test('seeds of semisync with all faults violate no invariant (rule Q1)', async (t) => {
+  checkPower(t, await sweepOf(t, 'semisync', effort(24, 200)));
 });
 
 /** Worlds in which nothing happens keep every promise, too (rule T6). */
 function checkPower(t: Test, statistics: Statistics): void {
   const { clients, runs, semisync } = statistics;
   t.ok(acknowledged(statistics) > 100 * runs, 'operations are acknowledged');
+  if (!IS_LONG) return; // Rare events need the seeds of a long run.
   t.ok(statistics.poorRuns < 0.1 * runs, `${statistics.poorRuns} worlds in which hardly anything was`);
   t.ok(clients.unknown > runs && clients.retries > runs, 'outcomes are unknown, requests are repeated');
   t.ok(semisync.epochs > 2 * runs && semisync.commits > 20 * runs, 'epochs begin, entries are committed');

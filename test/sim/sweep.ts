@@ -4,26 +4,27 @@ import { runChunk, type SeedViolation } from '../../src/lab/sim/job.js';
 import { FAULT_CLASSES } from '../../src/lab/sim/plan/faults.js';
 import type { SimulatedEngine } from '../../src/lab/sim/plan/plan.js';
 import { acknowledged, addStatistics, createStatistics, type Statistics } from '../../src/lab/sim/runner/statistics.js';
+import { FIRST_SEED, IS_LONG } from '../fixtures/effort.js';
 
 /** Every so many seeds one is run twice. */
 const DETERMINISM_EVERY = 20;
 
 /**
- * Runs seeds of an engine with every fault there is: none may break a promise. They run in this process, where the program is loaded
+ * Runs `seeds` seeds of an engine with all faults: none may violate an invariant. They run in this process, where the program is loaded
  * and compiled once for all sweeps of a file; test/runner keeps the processors busy.
  */
 export async function sweepOf(
   t: Test,
   engine: SimulatedEngine,
-  lastSeed: number,
+  seeds: number,
   ...worlds: readonly ('idle' | 'expiry' | 'transactions' | 'placed' | 'splits')[]
 ): Promise<Statistics> {
   const draw = { engine, faults: FAULT_CLASSES, ...Object.fromEntries(worlds.map((each) => [each, true])) };
-  const determinismEvery = Math.min(DETERMINISM_EVERY, lastSeed);
+  const determinismEvery = Math.min(DETERMINISM_EVERY, seeds);
   const beganMs = performance.now();
   const statistics = createStatistics();
   const violations: SeedViolation[] = [];
-  for (let seed = 1; seed <= lastSeed; seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
     const result = await runChunk({ firstSeed: seed, count: 1, draw, determinismEvery });
     addStatistics(statistics, result.statistics);
     violations.push(...result.violations);
@@ -31,7 +32,7 @@ export async function sweepOf(
   }
   const seconds = Math.round((performance.now() - beganMs) / 1000);
   t.comment(`${seconds} s, ${statistics.events} events, ${acknowledged(statistics)} operations`);
-  t.equal(statistics.runs, lastSeed);
+  t.equal(statistics.runs, seeds);
   t.same(
     violations.map(
       ({ detail, invariant, seed }) =>
@@ -51,6 +52,7 @@ export function applicationsOf(engine: SimulatedEngine): readonly ('expiry' | 't
 export function checkLeaderlessPower(t: Test, statistics: Statistics): void {
   const { clients, leaderless, runs } = statistics;
   t.ok(acknowledged(statistics) > 80 * runs, 'operations are acknowledged');
+  if (!IS_LONG) return; // Rare events need the seeds of a long run.
   t.ok(statistics.poorRuns < 0.1 * runs, `${statistics.poorRuns} worlds in which hardly anything was`);
   t.ok(statistics.excused < 0.03 * runs, `${statistics.excused} runs were inconclusive`);
   t.ok(clients.unknown > runs && clients.retries > runs, 'outcomes are unknown, requests are repeated');

@@ -1,27 +1,14 @@
-import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { parse } from 'yaml';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { METRICS } from '../../../src/observe/catalogue.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { eventually } from '../../cluster/process-cluster.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
+import { alerts, shown } from '../../fixtures/monitoring.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
-
-interface Target {
-  readonly expr: string;
-}
-const dashboard = JSON.parse(readFileSync('configs/monitoring/dashboard.json', 'utf8')) as {
-  readonly panels: readonly { readonly targets?: readonly Target[] }[];
-};
-const { groups } = parse(readFileSync('configs/monitoring/alerts.yaml', 'utf8')) as {
-  readonly groups: readonly { readonly rules: readonly Target[] }[];
-};
-const shown = dashboard.panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
-const alerts = groups.flatMap(({ rules }) => rules.map(({ expr }) => expr));
 
 t.test('alerts and dashboard use metrics that there are, with labels that they have', async (t) => {
   t.ok(shown.length > 10 && alerts.length > 5);
@@ -66,19 +53,4 @@ t.test('each of these metrics is in /metrics of a running cluster', async (t) =>
     return true;
   });
   t.equal(missing.size, 0);
-});
-
-const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
-t.test('promtool accepts all of it', { skip: hasPromtool ? false : 'promtool is not installed' }, async (t) => {
-  const expressions = shown.map((expr) => expr.replaceAll('$__rate_interval', '1m').replaceAll('$replica', '.*'));
-  const rules = expressions.map((expr, at) => ({ record: `panel:${at}`, expr }));
-  const file = join(testDirectory(t), 'dashboard.json');
-  writeFileSync(file, JSON.stringify({ groups: [{ name: 'dashboard', rules }] }));
-  const run = (...args: readonly string[]): void => {
-    const { status, stderr, stdout } = spawnSync('promtool', args, { encoding: 'utf8' });
-    t.equal(status, 0, `${args.join(' ')}: ${stdout}${stderr}`);
-  };
-  run('check', 'rules', file);
-  run('check', 'rules', 'configs/monitoring/alerts.yaml');
-  run('test', 'rules', 'configs/monitoring/alerts.test.yaml');
 });

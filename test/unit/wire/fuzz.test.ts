@@ -10,9 +10,10 @@ import { decodeAnswer, decodeHello, encodeAnswer, encodeHello } from '../../../s
 import { FRAME_BODY_BYTES_MAX } from '../../../src/wire/protocol.js';
 import { anyEnvelopes, appendOf, deltaOf, heartbeat, ROUTE } from './arbitraries.js';
 import { retainedMemory } from '../../fixtures/retained-memory.js';
+import { effort } from '../../fixtures/effort.js';
 
-// One million random and mutated frames (rule F7): only typed errors, no hang, no growth. About 4 s.
-const FRAMES = 1_000_000;
+// Random and mutated frames (rule F7): only typed errors, no hang, no growth.
+const FRAMES = effort(100_000, 1_000_000);
 const SEED = 20_240_607;
 
 // Making an Error is most of the cost, and its stack most of that.
@@ -89,7 +90,7 @@ function attempt(prng: Prng, decoder: FrameDecoder, frame: Buffer): string {
   }
 }
 
-t.test('one million bad frames', async (t) => {
+t.test('bad frames', async (t) => {
   const prng = createPrng(SEED);
   const outcomes = new Map<string, number>();
   const startedMs = performance.now();

@@ -7,9 +7,9 @@ import { COMMANDS } from '../../../../src/api/resp/commands/registry.js';
 import { createFakeRouter } from '../../../fixtures/fake-router-resp.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
 import { retainedMemory } from '../../../fixtures/retained-memory.js';
+import { effort } from '../../../fixtures/effort.js';
 
-/** Runs for about five seconds: a million requests. */
-const REQUESTS = 1_000_000;
+const REQUESTS = effort(200_000, 1_000_000);
 const REQUESTS_PER_ROUND = 2000;
 /** Growth of the heap that is not the fuzz's own garbage. */
 const GROWTH_BYTES_MAX = 64 * 1024 * 1024;
@@ -52,7 +52,7 @@ function mutate(prng: Prng, bytes: Buffer): void {
   }
 }
 
-t.test('a million random and mutated requests', async (t) => {
+t.test('random and mutated requests', async (t) => {
   const prng = createPrng(7);
   const router = createFakeRouter();
   const server = await createRespServer(router, { host: '127.0.0.1', port: 0 });

@@ -3,8 +3,9 @@ import type { LogIndex } from '../../../../src/base/brand.js';
 import type { PlacedQuorum, Tail } from '../../../../src/engines/semisync/messages.js';
 import { QUORUM_RULES, type Configuration, type QuorumRules } from '../../../../src/engines/semisync/quorum.js';
 import { Run, type RunOptions } from './model.js';
+import { effort } from '../../../fixtures/effort.js';
 
-const SEEDS = Number(process.env['SEMISYNC_SEEDS'] ?? 200);
+const SEEDS = Number(process.env['SEMISYNC_SEEDS'] ?? effort(80, 400));
 const FIRST_SEED = Number(process.env['SEMISYNC_FIRST_SEED'] ?? 1);
 const STEPS = Number(process.env['SEMISYNC_STEPS'] ?? 1500);
 

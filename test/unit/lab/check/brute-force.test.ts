@@ -5,6 +5,7 @@ import { createModel, MODEL_NAMES, type Model, type ModelOptions } from '../../.
 import type { Operation, OperationKind } from '../../../../src/lab/check/operation.js';
 import { isLinearizable } from './brute-force.js';
 import { randomHistory, withoutReports, type HistoryOptions } from './random-history.js';
+import { effort } from '../../../fixtures/effort.js';
 
 const MODEL_OPTIONS: readonly ModelOptions[] = [{}, { init: '' }, { init: 'a' }, { absentEmpty: true }];
 
@@ -68,8 +69,9 @@ for (const name of MODEL_NAMES) {
 
 t.test('the search agrees with the definition on longer histories, where sets of operations span words', async (t) => {
   const prng = createPrng(0xbeef);
+  const rounds = effort(200, 1200);
   const seen = { good: 0, bad: 0 };
-  for (let round = 0; round < 1200; round++) {
+  for (let round = 0; round < rounds; round++) {
     const model = createModel(pick(prng, MODEL_NAMES), pick(prng, MODEL_OPTIONS));
     const options = {
       ...drawOptions(prng, model),
@@ -87,5 +89,5 @@ t.test('the search agrees with the definition on longer histories, where sets of
       return;
     }
   }
-  t.ok(seen.good > 300 && seen.bad > 300, `${seen.good} good and ${seen.bad} bad ones`);
+  t.ok(seen.good > rounds / 4 && seen.bad > rounds / 4, `${seen.good} good and ${seen.bad} bad ones`);
 });
