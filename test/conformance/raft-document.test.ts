@@ -54,7 +54,6 @@ function firstKeyspace({ body }: Answer): KeyspaceStatus | undefined {
   return (body['keyspaces'] as KeyspaceStatus[])[0];
 }
 
-
 t.test('the document of the Raft key-value store', async (t) => {
   await requireFreePorts(PORTS);
   const dataDir = join(testDirectory(t), 'data');

@@ -8,7 +8,10 @@ import { testDirectory } from '../fixtures/test-directory.js';
 /** .ci/run where npm is a script that prints what tests print: the exit code and the last line decide about a change. */
 function run(t: Test, npm: string): { readonly status: number | null; readonly last: string | undefined } {
   const script = readFileSync(join(projectRoot(), '.ci/run'), 'utf8');
-  const folder = testDirectory(t, { '.ci': { run: script }, bin: { npm: `#!/bin/sh\n${npm}\n`, 'redis-server': '', 'apt-get': '#!/bin/sh\n' } });
+  const folder = testDirectory(t, {
+    '.ci': { run: script },
+    bin: { npm: `#!/bin/sh\n${npm}\n`, 'redis-server': '', 'apt-get': '#!/bin/sh\n' },
+  });
   const bin = join(folder, 'bin');
   spawnSync('chmod', ['+x', join(bin, 'npm'), join(bin, 'redis-server'), join(bin, 'apt-get')]);
   const env = { PATH: `${bin}:${process.env['PATH']}` };

@@ -41,7 +41,12 @@ export async function run(name: string, isLong: boolean): Promise<Finished> {
   const child = spawn(process.execPath, ['--enable-source-maps', ...entry], {
     detached: true, // A group, which can be ended as a whole.
     // No test connects to another host, and with extra authorities each process of Node.js takes three times as long to start.
-    env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined, TAP_TIMEOUT: String(timeoutS), KVORUM_TEST_LONG: isLong ? '1' : undefined },
+    env: {
+      ...process.env,
+      NODE_EXTRA_CA_CERTS: undefined,
+      TAP_TIMEOUT: String(timeoutS),
+      KVORUM_TEST_LONG: isLong ? '1' : undefined,
+    },
     stdio: ['ignore', output, output],
   });
   closeSync(output);
@@ -64,5 +69,9 @@ export async function run(name: string, isLong: boolean): Promise<Finished> {
   });
   clearTimeout(timer);
   if (pid !== undefined) running.delete(pid);
-  return { name, seconds: (performance.now() - beganMs) / 1000, ...resultOf(readFileSync(path, 'utf8'), reason, IS_CI) };
+  return {
+    name,
+    seconds: (performance.now() - beganMs) / 1000,
+    ...resultOf(readFileSync(path, 'utf8'), reason, IS_CI),
+  };
 }
