@@ -117,6 +117,13 @@ export class AdminClient {
     return (await this.#change('POST', path, {}, { timeoutMs: SPLIT_MS, ...options })) as unknown as KeyspaceView;
   }
 
+  /** Ends the split that is under way: the keyspace keeps its partitions. Rejects with `split_not_cancelled` when it is too late. */
+  async cancelSplit(name: string, options: CallOptions = {}): Promise<KeyspaceView> {
+    checkOptions('cancelSplit', options, CALL);
+    const path = `/admin/keyspaces/${percentEncode(toBytes(name))}/split`;
+    return (await this.#change('DELETE', path, {}, { timeoutMs: CREATE_MS, ...options })) as unknown as KeyspaceView;
+  }
+
   /** Deletes a keyspace with all its data. */
   async dropKeyspace(name: string, options: CallOptions = {}): Promise<void> {
     checkOptions('dropKeyspace', options, CALL);

@@ -15,6 +15,8 @@ export interface Status extends Readonly<Record<string, unknown>> {
   readonly time_ms?: number;
   /** The default one first. */
   readonly keyspaces: readonly KeyspaceStatus[];
+  /** Those that are under way; absent in answers of older replicas. */
+  readonly splits?: readonly SplitStatus[];
   readonly replicas: readonly {
     readonly id: string;
     readonly region: string | null;
@@ -32,6 +34,15 @@ export interface KeyspaceStatus extends Readonly<Record<string, unknown>> {
   /** Null: none is known; absent where there is none. */
   readonly leader?: string | null;
   readonly keys?: number;
+}
+
+export interface SplitStatus {
+  readonly keyspace: string;
+  /** False: replicas copy their data, and writes go on. */
+  readonly holds_writes: boolean;
+  /** Replicas. */
+  readonly waits_for: readonly string[];
+  readonly may_cancel: boolean;
 }
 
 export interface LinkStatus extends Readonly<Record<string, unknown>> {

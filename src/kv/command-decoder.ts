@@ -16,13 +16,13 @@ import {
   SESSION,
 } from './command-fields.js';
 import { DecodeError } from './decode-error.js';
-import type { CallRequest, Calls, Closing, Command, Condition, Guard, KeyString, Operation } from './types.js';
+import type { CallRequest, Calls, Command, Condition, Guard, KeyString, Operation } from './types.js';
 
 /** A command as the state machine takes it: the client's id stays a byte string, nothing needs it as text. */
 export interface DecodedCommand extends Pick<Command, 'calls' | 'guards' | 'otherwise'> {
   readonly operations: readonly Operation[];
   readonly session: { readonly client: KeyString; readonly seq: number } | null;
-  readonly closes?: Closing;
+  readonly closes?: number;
 }
 
 const EMPTY = new Uint8Array(0);
@@ -308,7 +308,7 @@ export function decodeCommand(source: Uint8Array, start: number, end: number): D
       session = decodeSession(nested(reader));
     } else if (tag === COMMAND.closes) {
       closes = reader.varint();
-      if (closes !== 1 && closes !== 2) throw new DecodeError('an unknown way to close a group');
+      if (closes === 0) throw new DecodeError('an unknown way to close a group');
     } else if (tag === COMMAND.calls) {
       add(calls, decodeCall(nested(reader)));
     } else if (tag === COMMAND.guards) {
@@ -333,5 +333,5 @@ export function decodeCommand(source: Uint8Array, start: number, end: number): D
   if (session !== null && operations.length > 1 && operations.some(asksForPrevious)) {
     throw new DecodeError('a session keeps the previous value of one operation only');
   }
-  return closes === 0 ? { operations, session } : { operations, session, closes: closes as Closing };
+  return closes === 0 ? { operations, session } : { operations, session, closes };
 }

@@ -260,7 +260,7 @@ export function writeCommand(writer: ByteWriter, command: Command, hasLeader: bo
     assert(Number.isSafeInteger(session.seq) && session.seq >= 0, 'a sequence number is a safe integer from 0');
     size += fieldSize(fieldSize(clientId.length) + 1 + varintSize(session.seq));
   }
-  if (command.closes !== undefined) size += 2;
+  if (command.closes !== undefined) size += 1 + varintSize(command.closes);
   const transaction = transactionFields(command, hasLeader);
   if (transaction !== null) size += transaction.length;
   writer.reserve(fieldSize(size));

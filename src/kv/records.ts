@@ -5,7 +5,7 @@ import { KvorumError } from '../base/errors/error.js';
 import { ByteReader } from './byte-reader.js';
 import { ByteWriter } from './byte-writer.js';
 import { DecodeError } from './decode-error.js';
-import type { Closing, Item, KeyString } from './types.js';
+import type { Item, KeyString } from './types.js';
 
 /**
  * What the state machine keeps in the checkpoint, an ordered byte map:
@@ -17,7 +17,7 @@ import type { Closing, Item, KeyString } from './types.js';
  *   'x' client id  varint evicted: the session was evicted as the evicted-th one
  *
  * and, beside the map, the meta: varint format | revision | keys | session clock | sessions evicted so far | a byte: 1 when an evicted
- * session was forgotten, and twice the way in which the group was closed (0: it was not) | in format 2: varint time of the state.
+ * session was forgotten, and twice the closing level (closing.ts), together a varint | in format 2: varint time of the state.
  *
  * Format 1 is written as long as nothing has needed the time: versions that do not know expiry read it.
  */
@@ -43,7 +43,7 @@ export interface KvMeta {
   readonly sessionClock: number;
   readonly evictions: number;
   readonly hasForgotten: boolean;
-  readonly closed: 0 | Closing;
+  readonly closed: number;
   /** See KvState.timeMs. */
   readonly timeMs: number;
 }
@@ -86,7 +86,7 @@ export function encodeMeta(meta: KvMeta): Uint8Array {
   writer.varint(meta.size);
   writer.varint(meta.sessionClock);
   writer.varint(meta.evictions);
-  writer.byte((meta.hasForgotten ? 1 : 0) + 2 * meta.closed);
+  writer.varint((meta.hasForgotten ? 1 : 0) + 2 * meta.closed);
   if (meta.timeMs > 0) writer.varint(meta.timeMs);
   return writer.take();
 }
@@ -103,9 +103,9 @@ export function decodeMeta(bytes: Uint8Array): KvMeta {
       sessionClock: reader.varint(),
       evictions: reader.varint(),
     };
-    const flags = reader.byte();
+    const flags = reader.varint();
     const timeMs = format === FORMAT ? 0 : reader.varint();
-    return { ...meta, hasForgotten: (flags & 1) === 1, closed: (flags >> 1) as KvMeta['closed'], timeMs };
+    return { ...meta, hasForgotten: (flags & 1) === 1, closed: flags >> 1, timeMs };
   });
 }
 

@@ -19,7 +19,6 @@ import { digestSteps } from './state-digest.js';
 import { KvState } from './state.js';
 import type {
   Calls,
-  Closing,
   CommandResult,
   Item,
   KeyString,
@@ -130,7 +129,7 @@ export class KvStateMachine {
 
   #applyCommand(command: DecodedCommand, position: number, sink: ResultSink | null): void {
     const { closes, operations, session } = command;
-    if (closes !== undefined) this.#state.closed = Math.max(this.#state.closed, closes) as Closing;
+    if (closes !== undefined) this.#state.closingLevel = Math.max(this.#state.closingLevel, closes);
     else if (this.#state.closed !== 0) return sink?.onClosed?.(position);
     const result = session === null ? completed(this.#run(command)) : this.#executeOnce(command, session);
     if (sink === null) return;
@@ -234,7 +233,7 @@ export class KvStateMachine {
    * written. Exactly one of `thaw` and `abandonFreeze` must follow before the next freeze.
    */
   freeze(): FrozenState {
-    const { closed, revision, size, timeMs } = this.#state;
+    const { closingLevel: closed, revision, size, timeMs } = this.#state;
     const data = this.#state.freeze();
     const sessions = this.#sessions.freeze();
     return {

@@ -3,6 +3,7 @@ import type { Revision } from '../base/brand.js';
 import { Cache, type CacheBudget } from './cache.js';
 import { Expiries } from './expiries.js';
 import type { ChangeHistory } from './history.js';
+import { stageOf } from './closing.js';
 import { changesOfAll, Layers, type LayerCodec } from './layers.js';
 import type { Overlay } from './overlay.js';
 import { decodeItem, encodeItem, PREFIX, PREFIX_END, type KvBase, type KvChange, type KvMeta } from './records.js';
@@ -44,7 +45,7 @@ function liveAt(timeMs: number, item: Item | null): Item | null {
  * as without them.
  */
 export class KvState implements KvReader {
-  closed: 0 | Closing;
+  closingLevel: number;
   /** Removed since the state was opened, what is applied again after a start included. */
   expiredKeys = 0;
   /** Puts may be blind. */
@@ -81,7 +82,7 @@ export class KvState implements KvReader {
     this.#keys = size;
     this.#revision = this.#sharedRevision = revision;
     this.#timeMs = this.#shownMs = timeMs;
-    this.closed = closed;
+    this.closingLevel = closed;
   }
 
   /** As Redis counts them: with those that have expired, until they are removed. Looks up what blind puts have left. */
@@ -123,6 +124,10 @@ export class KvState implements KvReader {
   /** Expired keys are still to be removed. */
   get hasExpired(): boolean {
     return this.#expiries.hasUntil(this.#timeMs);
+  }
+
+  get closed(): 0 | Closing {
+    return stageOf(this.closingLevel);
   }
 
   /** The commands of an entry of that time follow. A closed group stays as it is: its members copy it at different positions. */

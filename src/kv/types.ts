@@ -111,8 +111,8 @@ export interface Command {
    * command of several operations with a session may not ask for `returnPrevious`: its kept result must stay small.
    */
   readonly session?: Session;
-  /** The group ends: see Closing. The operations change nothing. */
-  readonly closes?: Closing;
+  /** Raises the closing level of the group (closing.ts). The operations change nothing. */
+  readonly closes?: number;
   /**
    * Run in place of operations, one after another: one that answers an error changes nothing, the others take effect all the same. All
    * changes share one revision. Not with a session: replies are not kept.
@@ -241,6 +241,8 @@ export interface KvReader {
   readonly revision: Revision;
   /** Absent: it goes on. */
   readonly closed?: 0 | Closing;
+  /** See closing.ts. */
+  readonly closingLevel?: number;
   /** Milliseconds since 1970, to compute the time to live of a value, whatever the clock of this machine shows. Null: none here expires. */
   readonly nowMs: number | null;
   /** Since clients of this replica have last used the key. */

@@ -28,6 +28,10 @@ export const HASH_SEED_VERSION = 6;
 export const BUSY_PING_VERSION = 6;
 /** The first version whose replicas acknowledge announced subscriptions. */
 export const SUBSCRIPTION_ACK_VERSION = 7;
+/** The first version that serves forwarded requests for partitions that every replica holds. */
+export const PARTITION_LEADERS_VERSION = 7;
+/** The first version that reopens the groups of a cancelled split (`closes` above 2 in command.proto). */
+export const SPLIT_ROLLBACK_VERSION = 7;
 
 /** The bytes "KVRM", read as a little-endian number. */
 export const HELLO_MAGIC = 0x4d52564b;

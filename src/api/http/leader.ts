@@ -12,7 +12,7 @@ export function redirectedToLeader(exchange: Exchange, keyspace: Keyspace): bool
   if (!forwardingDeclined(exchange)) return false;
   if (sentToHolder(exchange, keyspace)) return true;
   if (!keyspace.can.order) return false;
-  const leader = keyspace.leader();
+  const leader = keyspace.leader() ?? leaderOfKey(exchange, keyspace);
   if (leader === null && keyspace.partitions !== undefined) return false; // There are several, and one of them is asked from here.
   if (leader === null) throw new KvorumError('no_leader');
   if (leader.isSelf) return false;
@@ -25,6 +25,13 @@ export function redirectedToLeader(exchange: Exchange, keyspace: Keyspace): bool
   const headers = ['location', location, 'x-kvorum-leader', headerSafe(leader.id)];
   exchange.json(307, { leader: leader.id, location }, headers);
   return true;
+}
+
+/** Of the partition of the key in the path, where only the leader serves it. */
+function leaderOfKey(exchange: Exchange, { can, partitions }: Keyspace): ReturnType<Keyspace['leader']> {
+  const key = exchange.parameter('key');
+  if (!can.writeQuorum || partitions === undefined || key === undefined) return null;
+  return partitions.groups[partitions.of(key)]?.leader() ?? null;
 }
 
 /** True when the key of the path is in a partition that this replica does not hold, and the client was sent to one that does. */

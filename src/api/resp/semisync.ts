@@ -12,7 +12,7 @@ interface Asked {
 /** The leader, when it is another replica; null: it is this one, or it is not known, or this one forwards to those of the partitions. */
 function leaderElsewhere({ keyspace, server }: Asked): string | null {
   const leader = keyspace.leader();
-  if (leader === null || leader.isSelf || keyspace.partitions?.arePlaced === true) return null;
+  if (leader === null || leader.isSelf || keyspace.partitions !== undefined) return null;
   const redis = server.router.replicas.find(({ id }) => id === leader.id)?.redis ?? null;
   return redis === null ? `${leader.id}, which does not serve the Redis protocol` : `${leader.id} at ${redis}`;
 }
@@ -30,7 +30,7 @@ export function readAs(asked: Asked): Consistency | Refusal {
   const { keyspace, readOnly } = asked;
   const { can, defaultConsistency } = keyspace;
   if (!can.writeQuorum || defaultConsistency === 'follower') return defaultConsistency;
-  if (keyspace.partitions?.arePlaced === true) return readOnly ? 'follower' : defaultConsistency;
+  if (keyspace.partitions !== undefined) return readOnly ? 'follower' : defaultConsistency;
   const leader = leaderElsewhere(asked);
   if (leader === null) return defaultConsistency;
   if (readOnly) return 'follower';

@@ -18,6 +18,22 @@ export const ENGINE_ERRORS = {
     'never',
     'What depends on the value of a key is done within one partition. Give the keys a common {tag}, or send one request for each.',
   ),
+  split_cancelled: spec(
+    'The split was cancelled',
+    409,
+    'ERR',
+    6,
+    'never',
+    'The keyspace keeps its partitions and all its data, and takes writes. Split it again when all replicas are up.',
+  ),
+  split_not_cancelled: spec(
+    'The split cannot be cancelled',
+    409,
+    'ERR',
+    6,
+    'never',
+    'The detail gives the reason. A finished split is not undone; kvorum doctor shows those that are under way.',
+  ),
   session_token_invalid: spec(
     'The session token is not valid in this cluster',
     400,

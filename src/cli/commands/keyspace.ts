@@ -83,11 +83,14 @@ function settingsOf(set: readonly string[]): Record<string, unknown> {
 function splitCommand(): Command {
   return clientCommand('split', 'Make two partitions of each partition, while the keyspace is used', SPLIT_MS)
     .argument('<name>')
-    .addHelpText('after', '\nExamples:\n  $ kvorum keyspace split default')
-    .action(async (name: string, _flags: unknown, command: Command) => {
-      const { partitions } = await clientOf(command, SPLIT_MS).splitKeyspace(name);
-      if (wantsJson(command)) printJson({ keyspace: name, partitions });
-      else process.stdout.write(`keyspace ${name} has ${partitions} partitions\n`);
+    .option('--cancel', 'end the split that is under way: the keyspace keeps its partitions')
+    .addHelpText('after', '\nExamples:\n  $ kvorum keyspace split default\n  $ kvorum keyspace split default --cancel')
+    .action(async (name: string, { cancel = false }: { readonly cancel?: boolean }, command: Command) => {
+      const client = clientOf(command, cancel ? CREATE_MS : SPLIT_MS);
+      const { partitions } = await (cancel ? client.cancelSplit(name) : client.splitKeyspace(name));
+      const has = `keyspace ${name} has ${partitions} partition${partitions === 1 ? '' : 's'}`;
+      if (wantsJson(command)) printJson({ keyspace: name, partitions, ...(cancel && { cancelled: true }) });
+      else process.stdout.write(`${cancel ? 'split cancelled: ' : ''}${has}\n`);
     });
 }
 

@@ -39,6 +39,11 @@ export abstract class StateTransfers {
     });
   }
 
+  /** Stops tracking the changed records for the next `withCheckpoint`: the set grows with every key written. */
+  forgetWritten(): void {
+    this.checkpointer.forgetWritten();
+  }
+
   /** What is applied now, as it stays while it is read; null: nothing is. Writes and checkpoints go on meanwhile. Rejects as `withCheckpoint`. */
   copy(store: CheckpointStore): Promise<SnapshotSource | null> {
     return this.#afterCheckpoint(() => (store.mark === null ? null : store.openSnapshot()));

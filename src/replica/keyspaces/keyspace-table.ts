@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.js';
+import { assert, assertDefined } from '../../base/assert.js';
 import { groupId, parseGroupId, type GroupId, type ReplicaId, type Revision } from '../../base/brand.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
@@ -11,6 +11,8 @@ import { RoutedKeyspace } from './routed-keyspace.js';
 export interface KeyspaceTableOptions extends PlacedPartitionsOptions {
   readonly topology: Topology;
   readonly scheduler?: Scheduler;
+  /** Whether the replica serves forwarded requests for partitions that every replica holds. */
+  canAsk(replica: ReplicaId): boolean;
 }
 
 interface Entry {
@@ -21,6 +23,8 @@ interface Entry {
   /** As of the record that is followed. */
   partitions: number;
   created: Revision | null;
+  /** The record says that writes are held back. */
+  isHeld: boolean;
 }
 
 /** The keyspaces of a replica: those of its topology, and those that the system group has a record of. */
@@ -57,7 +61,7 @@ export class KeyspaceTable {
     const placed = config.placement === undefined ? null : new PlacedPartitions(this.#options, config, ids);
     const routing = { scheduler, holdMs: topology.timing.requestTimeoutMs };
     const keyspace = new RoutedKeyspace(placed?.keyspace ?? this.#ofGroups(config, ids), routing);
-    return { keyspace, placed, partitions: config.partitions, created };
+    return { keyspace, placed, partitions: config.partitions, created, isHeld: false };
   }
 
   /** The records have changed, or this replica's members. */
@@ -84,11 +88,18 @@ export class KeyspaceTable {
     }
     entry.created = created;
     entry.placed?.follow(record);
-    if (record.splitting?.isHeld === true) entry.keyspace.hold();
-    if (entry.partitions === partitions) return;
-    entry.partitions = partitions;
-    const target = entry.placed?.keyspace ?? this.#ofGroups(config, groupsOfRecord(record));
-    entry.keyspace.release(target, () => (target.partitions?.groups ?? [target]).every(takesWrites));
+    const { isHeld: wasHeld, keyspace } = entry;
+    entry.isHeld = record.splitting?.isHeld === true;
+    if (entry.partitions !== partitions) {
+      entry.partitions = partitions;
+      const target = entry.placed?.keyspace ?? this.#ofGroups(config, groupsOfRecord(record));
+      keyspace.release(target, () => (target.partitions?.groups ?? [target]).every(takesWrites));
+    } else if (wasHeld && !entry.isHeld) {
+      // The split was cancelled.
+      keyspace.release(keyspace.target, () => this.#options.replica.system?.isReopened(record) !== false);
+    }
+    // Last: a replica that was behind may learn of the end of one split and the hold of the next at once.
+    if (entry.isHeld) keyspace.hold();
   }
 
   /** Keyspaces of the topology whose replicas are not chosen yet. */
@@ -102,25 +113,43 @@ export class KeyspaceTable {
   }
 
   /**
-   * This replica's own part of a group that not all replicas hold, for requests of others; null: it has none, or, where each replica takes writes,
-   * takes none because of a split.
+   * This replica's own part of a partition, for requests of others; null: it has none, or, where each replica takes writes, takes none because
+   * of a split.
    */
   ownGroup(group: GroupId): Keyspace | null {
     const entry = this.#entryOf(group);
     if (entry === undefined || (entry.keyspace.isHeld && !entry.keyspace.can.order)) return null;
-    return entry.placed?.own(group) ?? null;
+    return entry.placed === null ? this.#unplacedGroup(entry, group) : entry.placed.own(group);
   }
 
   /** The replicas that hold the group; none: that is not known yet. */
   holders(group: GroupId): readonly ReplicaId[] {
-    return this.#entryOf(group)?.placed?.holders(group) ?? [];
+    const entry = this.#entryOf(group);
+    if (entry === undefined) return [];
+    if (entry.placed !== null) return entry.placed.holders(group);
+    const own = this.#unplacedGroup(entry, group);
+    return own?.memberships().latest.membership.voters ?? [];
+  }
+
+  /** A partition that every replica holds. Null: `group` is of another layout, or of another creation of the keyspace. */
+  #unplacedGroup({ keyspace }: Entry, group: GroupId): Keyspace | null {
+    if (!this.#options.replica.members.has(group)) return null;
+    return keyspace.partitions?.groups[parseGroupId(group).partition] ?? null;
   }
 
   /** A keyspace whose groups are all here. */
   #ofGroups(config: KeyspaceConfig, ids: readonly GroupId[]): Keyspace {
     const [first, ...others] = ids.map((group) => this.#options.groups.create(config, group));
     assert(first !== undefined, () => `keyspace ${config.name} has a group`);
-    return others.length === 0 ? first : new PartitionedKeyspace(config, [first, ...others]);
+    if (others.length === 0) return first;
+    if (!first.can.writeQuorum) return new PartitionedKeyspace(config, [first, ...others]);
+    // Such groups do not forward by themselves, and each may have another leader.
+    const remote = ids.map((group) => this.#options.remote(config, group));
+    return new PartitionedKeyspace(config, [first, ...others], {
+      arePlaced: false,
+      remote: (partition) => assertDefined(remote[partition], 'each partition can be remote'),
+      canAsk: (replica) => this.#options.canAsk(replica),
+    });
   }
 }
 

@@ -30,7 +30,10 @@ export class PlacedPartitions {
   constructor(options: PlacedPartitionsOptions, config: KeyspaceConfig, ids: readonly GroupId[]) {
     this.#options = options;
     this.#name(config, ids);
-    this.keyspace = new PartitionedKeyspace(config, this.#partitions, (partition) => this.#elsewhere(partition));
+    this.keyspace = new PartitionedKeyspace(config, this.#partitions, {
+      arePlaced: true,
+      remote: (partition) => this.#elsewhere(partition),
+    });
   }
 
   #name(config: KeyspaceConfig, ids: readonly GroupId[]): void {

@@ -162,7 +162,10 @@ function isBeingSplit({ splitting }: KeyspaceRecord): boolean {
 }
 
 function isSplitting({ config }: KeyspaceRecord): KvorumError {
-  return new KvorumError('busy', `The partitions of ${config.name} are being split: try again when that is done`);
+  return new KvorumError(
+    'busy',
+    `The partitions of ${config.name} are being split: wait for that, or run kvorum keyspace split ${config.name} --cancel`,
+  );
 }
 
 function planOf({ config, ...record }: PlacedRecord, candidates: readonly Candidate[]): Plan {

@@ -5,7 +5,7 @@ import type { Scheduler } from '../../base/scheduler.js';
 import type { Topology } from '../../config/topology.js';
 import type { Storage } from '../../storage/storage.js';
 import type { Transport } from '../../transport/transport.js';
-import { FORWARDING_VERSION, TRANSACTIONS_VERSION } from '../../wire/protocol.js';
+import { FORWARDING_VERSION, PARTITION_LEADERS_VERSION, TRANSACTIONS_VERSION } from '../../wire/protocol.js';
 import { RemotePartition, type Forwarder } from '../forwarding/index.js';
 import type { Replica } from '../replica.js';
 import type { Keyspace, ReplicaInfo } from '../router.js';
@@ -69,6 +69,7 @@ export class ReplicaKeyspaces {
       replica,
       groups,
       ...(scheduler && { scheduler }),
+      canAsk: (id) => !transport.isUp(id) || transport.versionOf(id) >= PARTITION_LEADERS_VERSION,
       remote: (config, group) => {
         const { engine, reads } = config;
         return new RemotePartition({

@@ -8,14 +8,22 @@ import type { Json } from '../../config/option.js';
 import { KEYSPACES_MAX, PARTITIONS_MAX } from '../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Command, CommandResult, Operation } from '../../kv/types.js';
-import { HASH_SEED_VERSION } from '../../wire/protocol.js';
+import { HASH_SEED_VERSION, SPLIT_ROLLBACK_VERSION } from '../../wire/protocol.js';
 import type { Forwarder } from '../forwarding/index.js';
 import type { Replica } from '../replica.js';
 import type { Keyspace } from '../router.js';
-import type { SystemControl } from '../system/control.js';
+import type { SplitProgress, SystemControl } from '../system/control.js';
 import { candidatesOf, firstPlacement } from '../system/first-placement.js';
-import { creation, removal, replacement, type KeyspaceRecord, type PlacedRecord } from '../system/records.js';
-import { splitBegun } from '../system/split.js';
+import {
+  attemptOf,
+  cancelledSplitOf,
+  creation,
+  removal,
+  replacement,
+  type KeyspaceRecord,
+  type PlacedRecord,
+} from '../system/records.js';
+import { cancellation, mayCancel, splitBegun } from '../system/split.js';
 import type { SystemGroup } from '../system/system-group.js';
 import { Everywhere } from './everywhere.js';
 import { PlacementControl } from './placement-control.js';
@@ -26,7 +34,9 @@ const READY_MS = 10_000;
 const POLL_MS = 5;
 /** Before a request is sent again. */
 const PAUSE_MS = 50;
-/** How often a number may be taken by another keyspace that is created at the same time. */
+/** How long a request waits for the end of a split: as long as clients do. */
+const SPLIT_MS = 600_000;
+/** How often a conditional change of a record may lose against another one. */
 const ATTEMPTS_MAX = 16;
 
 export interface RuntimeKeyspacesOptions {
@@ -130,43 +140,128 @@ export class RuntimeKeyspaces implements SystemControl {
     this.#placing = false;
   }
 
+  #find(name: string): PlacedRecord | undefined {
+    return this.#options.group.records.find(({ config }) => config.name === name);
+  }
+
+  /**
+   * Submits the conditional change that `next` makes of the record of a keyspace, until `next` has none. Each round goes by the record that the last
+   * one led to, which another request may have written.
+   */
+  async #change(name: string, next: (record: PlacedRecord | undefined) => readonly Operation[] | null): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      const record = this.#find(name);
+      const operations = next(record);
+      if (operations === null) return;
+      if (attempt > ATTEMPTS_MAX) throw new KvorumError('busy', `Keyspace ${name} is changed by others all the time`);
+      await this.#submit(operations);
+      await this.#until(() => this.#find(name)?.revision !== record?.revision);
+    }
+  }
+
   async drop(name: string): Promise<void> {
-    const { group } = this.#options;
-    const find = (): PlacedRecord | undefined => group.records.find(({ config }) => config.name === name);
-    const record = find();
+    const record = this.#find(name);
     if (record === undefined || record.database < KEYSPACES_MAX) {
-      if (this.#options.keyspace(name) === undefined)
-        throw new KvorumError('unknown_keyspace', `There is no keyspace ${name}`);
+      if (this.#options.keyspace(name) === undefined) throw unknown(name);
       const detail = `Keyspace ${name} is one of the topology: remove it from the file of every replica, and restart them`;
       throw new KvorumError('unsupported_operation', detail);
     }
-    for (let there = find(); there?.created === record.created; there = find()) {
-      const current = there;
-      await this.#submit(removal(current)); // It may have been dropped already, or changed.
-      await this.#until(() => !group.records.includes(current));
-    }
+    await this.#change(name, (now) => (now?.created === record.created ? removal(now) : null));
     await this.#everywhere.holds();
   }
 
   async split(name: string): Promise<Keyspace> {
-    const { group, topology } = this.#options;
-    const keyspace = this.#options.keyspace(name);
-    if (keyspace === undefined) throw new KvorumError('unknown_keyspace', `There is no keyspace ${name}`);
-    const find = (): PlacedRecord | undefined => group.records.find(({ config }) => config.name === name);
-    const config = find()?.config ?? topology.keyspaces.find((each) => each.name === name);
+    if (this.#options.keyspace(name) === undefined) throw unknown(name);
+    const config = this.#find(name)?.config ?? this.#options.topology.keyspaces.find((each) => each.name === name);
     // Its partitions are placed as soon as the cluster is formed. Adopted before, it would be on every replica.
-    if (config?.placement !== undefined) await this.#until(() => find() !== undefined);
-    if (config === undefined || (config.placement !== undefined && find() === undefined)) {
+    if (config?.placement !== undefined) await this.#until(() => this.#find(name) !== undefined);
+    const before = this.#find(name);
+    if (config === undefined || (config.placement !== undefined && before === undefined)) {
       throw new KvorumError('starting', `Keyspace ${name} is being created`);
     }
-    for (let record = find(); record?.splitting === undefined; record = find()) {
-      if (record !== undefined && record.config.partitions > config.partitions) break;
-      this.#refuseSplit(config, record);
-      await this.#submit(record === undefined ? this.#adoption(config) : replacement(record, splitBegun(record)));
-      await this.#until(() => find()?.revision !== record?.revision);
+    // A keyspace of the topology may have no record yet, and is never dropped.
+    const isSame = (record: PlacedRecord | undefined): boolean =>
+      before === undefined || record?.created === before.created;
+    const isWhole = (record: PlacedRecord | undefined): boolean =>
+      (record?.config ?? config).partitions === config.partitions;
+    const isCancelled = (record: PlacedRecord | undefined): boolean =>
+      record !== undefined && record.splitting === undefined && cancellationsOf(record) > cancellationsOf(before);
+    const hasEnded = (record: PlacedRecord | undefined): boolean =>
+      !isSame(record) || !isWhole(record) || isCancelled(record);
+    await this.#change(name, (record) =>
+      hasEnded(record) || record?.splitting !== undefined ? null : this.#beginning(config, record),
+    );
+    await this.#until(() => hasEnded(this.#find(name)), SPLIT_MS);
+    const after = this.#find(name);
+    if (after === undefined || !isSame(after))
+      throw new KvorumError('unknown_keyspace', `Keyspace ${name} was dropped meanwhile`);
+    if (!isWhole(after)) return await this.#ready(name);
+    if (!isCancelled(after)) {
+      throw new KvorumError(
+        'outcome_unknown',
+        `The split of ${name} is still under way: kvorum doctor shows what it waits for`,
+      );
     }
-    while (find()?.config.partitions === config.partitions) await this.#until(() => find()?.splitting === undefined);
-    return await this.#ready(name);
+    throw new KvorumError('split_cancelled', `The split of ${name} was cancelled: ${cancelledSplitOf(after)?.reason}`);
+  }
+
+  #beginning(config: KeyspaceConfig, record: PlacedRecord | undefined): readonly Operation[] {
+    this.#refuseSplit(config, record);
+    const mayRollBack = this.#absent(SPLIT_ROLLBACK_VERSION).length === 0;
+    return record === undefined
+      ? this.#adoption(config, mayRollBack)
+      : replacement(record, splitBegun(record, mayRollBack));
+  }
+
+  async cancelSplit(name: string): Promise<Keyspace> {
+    await this.#catchUp();
+    if (this.#options.keyspace(name) === undefined) throw unknown(name);
+    const before = this.#find(name);
+    if (before?.splitting === undefined)
+      throw new KvorumError('split_not_cancelled', `No split of ${name} is under way`);
+    await this.#change(name, (record) => {
+      if (record?.created !== before.created) throw unknown(name);
+      const { partitions } = record.config;
+      if (partitions !== before.config.partitions) {
+        throw new KvorumError(
+          'split_not_cancelled',
+          `The split of ${name} has finished: it has ${partitions} partitions`,
+        );
+      }
+      if (cancellationsOf(record) > cancellationsOf(before)) return null;
+      if (mayCancel(record)) return cancellation(record, 'an operator asked for that');
+      const awaited = this.#options.group.awaitedBySplit(record).join(', ');
+      const detail =
+        `The split of ${name} holds writes already, and began while a replica ran an older version, which cannot undo that. ` +
+        `It ends when the replicas that it waits for (${awaited}) are back, or removed`;
+      throw new KvorumError('split_not_cancelled', detail);
+    });
+    await this.#everywhere.holds();
+    const keyspace = this.#options.keyspace(name);
+    if (keyspace === undefined) throw unknown(name);
+    return keyspace;
+  }
+
+  get splits(): readonly SplitProgress[] {
+    const { group } = this.#options;
+    return group.records.flatMap((record) => {
+      if (record.splitting === undefined) return [];
+      const waitsFor = group.awaitedBySplit(record);
+      return {
+        keyspace: record.config.name,
+        holdsWrites: record.splitting.isHeld,
+        waitsFor,
+        mayCancel: mayCancel(record),
+      };
+    });
+  }
+
+  /** Resolves when the records here are at least as new as those of the cluster were at the call. */
+  #catchUp(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const waiter = { onReadable: () => resolve(), onError: (_token: number, error: KvorumError) => reject(error) };
+      this.#options.store.read('linearizable', waiter, 0);
+    });
   }
 
   #refuseSplit({ name, partitions }: KeyspaceConfig, record: PlacedRecord | undefined): void {
@@ -176,7 +271,7 @@ export class RuntimeKeyspaces implements SystemControl {
     if (record?.target !== undefined || (record?.moves?.length ?? 0) > 0) {
       throw new KvorumError('busy', `Partitions of ${name} are being moved: kvorum rebalance --status`);
     }
-    this.#requireAll();
+    this.#requireAll(record !== undefined && attemptOf(record) > 0 ? SPLIT_ROLLBACK_VERSION : undefined);
   }
 
   #requireAll(version?: number): void {
@@ -195,12 +290,12 @@ export class RuntimeKeyspaces implements SystemControl {
   }
 
   /** The first record of a keyspace of the topology that every replica holds. */
-  #adoption(config: KeyspaceConfig): readonly Operation[] {
+  #adoption(config: KeyspaceConfig, mayRollBack: boolean): readonly Operation[] {
     const { replica, topology } = this.#options;
     const membership = replica.cluster.committed;
     if (membership === null) throw new KvorumError('starting', 'The cluster has no members yet');
     const database = topology.keyspaces.findIndex(({ name }) => name === config.name);
-    return creation(splitBegun({ config, database, membership, isOfTopology: true }));
+    return creation(splitBegun({ config, database, membership, isOfTopology: true }, mayRollBack));
   }
 
   /** Those below belong to the keyspaces of the topology, which may become more. */
@@ -249,16 +344,21 @@ export class RuntimeKeyspaces implements SystemControl {
     return created;
   }
 
-  /** Returns after READY_MS as well: what was agreed upon will come. */
-  #until(isSo: () => boolean): Promise<void> {
+  /**
+   * Returns after `timeoutMs` as well: what was agreed upon will come. Rejects when the replica stops. It does not yield to the event loop if it is so
+   * already: a loop around it needs a bound.
+   */
+  #until(isSo: () => boolean, timeoutMs = READY_MS): Promise<void> {
     if (isSo()) return Promise.resolve();
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       let waitedMs = 0;
       const stop = this.#scheduler.every(POLL_MS, () => {
         waitedMs += POLL_MS;
-        if (!isSo() && waitedMs < READY_MS) return;
+        const hasStopped = this.#options.group.member.closed;
+        if (!hasStopped && !isSo() && waitedMs < timeoutMs) return;
         stop();
-        resolve();
+        if (hasStopped) reject(new KvorumError('outcome_unknown', 'The replica stopped'));
+        else resolve();
       });
     });
   }
@@ -275,4 +375,12 @@ function serves(group: Keyspace): boolean {
 
 function exists(name: string): KvorumError {
   return new KvorumError('keyspace_exists', `There is a keyspace ${name}`);
+}
+
+function unknown(name: string): KvorumError {
+  return new KvorumError('unknown_keyspace', `There is no keyspace ${name}`);
+}
+
+function cancellationsOf(record: KeyspaceRecord | undefined): number {
+  return record === undefined ? 0 : (cancelledSplitOf(record)?.count ?? 0);
 }

@@ -353,6 +353,11 @@ export class LeaderlessMember implements GroupMember {
     return this.#transfers.withCheckpoint(this.#options.store, task);
   }
 
+  /** See StateTransfers. */
+  forgetWritten(): void {
+    this.#transfers.forgetWritten();
+  }
+
   /** Compares range hashes with all members that are alive. */
   scrub(): Promise<readonly ReplicaId[]> {
     const { self } = this.#options;

@@ -347,6 +347,11 @@ export abstract class OrderedMember<
   }
 
   /** See StateTransfers. */
+  forgetWritten(): void {
+    this.transfers.forgetWritten();
+  }
+
+  /** See StateTransfers. */
   async copy(): Promise<StateCopy> {
     return copyOfOrdered(await this.transfers.copy(this.#options.store), this.group);
   }

@@ -34,6 +34,16 @@ import { redirectedRead, redirectedWrite } from './redirected.js';
 
 export type PartitionKeyspace = Keyspace & ReadablePartition;
 
+/** How partitions are reached on other replicas. */
+export interface RemotePartitions {
+  /** Each partition is on some of the replicas only. */
+  readonly arePlaced: boolean;
+  /** The partition on its other members. */
+  remote(partition: number): PartitionKeyspace;
+  /** Whether the replica serves forwarded requests for this keyspace. Absent: all do. */
+  canAsk?(replica: ReplicaId): boolean;
+}
+
 /**
  * A keyspace whose keys are spread over partitions, each a group of its own. A request for keys of one partition goes to that one as it
  * is; others are split and gathered.
@@ -46,24 +56,21 @@ export class PartitionedKeyspace implements Keyspace {
   defaultConsistency: Consistency;
   readonly #groups: readonly PartitionKeyspace[];
   readonly #partitionOf: (key: KeyString) => number;
-  readonly #remote: ((partition: number) => PartitionKeyspace) | null;
+  readonly #others: RemotePartitions | null;
   readonly #answering = new Answering();
 
-  /**
-   * `groups`: by partition. `remote`: the same on other replicas, where each is on some of them only; one that comes to this replica, or
-   * leaves it, is replaced in `groups`.
-   */
+  /** `groups`: by partition; one that comes to this replica, or leaves it, is replaced there. */
   constructor(
     { hashSeed, name }: Pick<KeyspaceConfig, 'name' | 'hashSeed'>,
     groups: readonly PartitionKeyspace[],
-    remote: ((partition: number) => PartitionKeyspace) | null = null,
+    others: RemotePartitions | null = null,
   ) {
     this.name = name;
     this.#groups = groups;
-    this.#remote = remote;
+    this.#others = others;
     this.#partitionOf = (key) => partitionOf(key, groups.length, hashSeed);
     this.partitions = {
-      arePlaced: remote !== null,
+      arePlaced: others?.arePlaced === true,
       groups,
       hashSeed,
       of: this.#partitionOf,
@@ -102,9 +109,11 @@ export class PartitionedKeyspace implements Keyspace {
   /** The group as it is to be asked: what only a leader does is forwarded to it, which groups with a write quorum do not do by themselves. */
   #serving(partition: number, consistency?: Consistency): PartitionKeyspace {
     const group = this.#group(partition);
-    if (this.#remote === null || !group.can.writeQuorum || group.reader === null) return group;
+    if (this.#others === null || !group.can.writeQuorum || group.reader === null) return group;
     if (consistency === 'follower' || consistency === 'bounded') return group;
-    return (group.leader()?.isSelf ?? true) ? group : this.#remote(partition);
+    const leader = group.leader();
+    if (leader === null || leader.isSelf || this.#others.canAsk?.(leader.id) === false) return group;
+    return this.#others.remote(partition);
   }
 
   /**
@@ -112,7 +121,7 @@ export class PartitionedKeyspace implements Keyspace {
    * forwarded to the leader.
    */
   #mayRedirect(group: PartitionKeyspace): boolean {
-    return this.#remote !== null && group.can.writeQuorum && group.reader !== null && group.leader() === null;
+    return this.#others !== null && group.can.writeQuorum && group.reader !== null && group.leader() === null;
   }
 
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number, options?: WriteOptions): void {

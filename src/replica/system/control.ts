@@ -17,15 +17,27 @@ export interface SystemControl {
   drop(name: string): Promise<void>;
   /**
    * Makes two partitions of each one while the keyspace is used. Resolves when this replica uses them. Rejects with unknown_keyspace, busy,
-   * not_enough_replicas, unsupported_operation, outcome_unknown.
+   * not_enough_replicas, unsupported_operation, split_cancelled, outcome_unknown.
    */
   split(name: string): Promise<Keyspace>;
+  /** Ends the split of the keyspace, which keeps its partitions. Rejects with unknown_keyspace, split_not_cancelled, outcome_unknown. */
+  cancelSplit(name: string): Promise<Keyspace>;
+  /** Splits that are under way, as far as this replica knows. */
+  readonly splits: readonly SplitProgress[];
   /** The system group itself: where no keyspace is on all replicas, it decides who belongs to the cluster. */
   readonly group: Keyspace;
   /** Whether the keyspace was created at run time. */
   isCreated(name: string): boolean;
   readonly placement: PlacementControl;
   readonly users: UserControl;
+}
+
+export interface SplitProgress {
+  readonly keyspace: string;
+  /** Writes wait for its end. */
+  readonly holdsWrites: boolean;
+  readonly waitsFor: readonly ReplicaId[];
+  readonly mayCancel: boolean;
 }
 
 /**

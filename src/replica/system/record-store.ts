@@ -2,7 +2,15 @@ import { KvorumError } from '../../base/errors/error.js';
 import type { Command, CommandResult, KvReader } from '../../kv/types.js';
 import type { RaftMember } from '../raft/member.js';
 import type { SemisyncMember } from '../semisync/member.js';
-import { guardOf, replacement, revisionOfRecord, type KeyspaceRecord, type PlacedRecord } from './records.js';
+import {
+  guardOf,
+  replacement,
+  reportsPrefix,
+  revisionOfRecord,
+  type KeyspaceRecord,
+  type PlacedRecord,
+} from './records.js';
+import { cancellation } from './split.js';
 import { reportOperation, withoutReports, type SplitReport } from './split-reports.js';
 
 /** Changes what the system group has agreed upon. */
@@ -35,7 +43,16 @@ export class RecordStore {
 
   /** Of a split that goes on. Resolves when it is known here. Rejects as `replace`. */
   async report(record: PlacedRecord, report: SplitReport): Promise<void> {
-    await submitTo(this.#system, { operations: [reportOperation(record, report)], guards: [guardOf(record)] });
+    await submitTo(this.#system, {
+      operations: [reportOperation(reportsPrefix(record), report)],
+      guards: [guardOf(record)],
+    });
+  }
+
+  /** False: the record has changed. Rejects as `replace`. */
+  async cancelSplit(record: PlacedRecord, reason: string): Promise<boolean> {
+    const { operations } = await submitTo(this.#system, { operations: cancellation(record, reason) });
+    return operations[0]?.status === 'replaced';
   }
 
   /** The split is over. The command also brings the other replicas that news: they learn of a commit with the next entry. */

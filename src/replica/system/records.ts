@@ -48,12 +48,36 @@ export interface KeyspaceRecord {
   readonly isSplit?: true;
   /** Each partition is about to become two. */
   readonly splitting?: Splitting | undefined;
+  /** Read it with `cancelledSplitOf`: older replicas keep it when they finish a split. */
+  readonly cancelledSplit?: CancelledSplit | undefined;
+}
+
+/** The last cancelled split of one layout. */
+export interface CancelledSplit {
+  /** Of the keyspace at that time. */
+  readonly partitions: number;
+  /** How many splits were cancelled. */
+  readonly count: number;
+  /** How many of them held writes: the number of the next attempt (kv/closing.ts). */
+  readonly rollbacks: number;
+  readonly reason: string;
+}
+
+export function cancelledSplitOf({ cancelledSplit, config }: KeyspaceRecord): CancelledSplit | undefined {
+  return cancelledSplit?.partitions === config.partitions ? cancelledSplit : undefined;
+}
+
+/** The number of the split that is under way, or of the next one. */
+export function attemptOf(record: KeyspaceRecord): number {
+  return cancelledSplitOf(record)?.rollbacks ?? 0;
 }
 
 /** How far a split is: see split.ts. */
 export interface Splitting {
   /** No replica takes writes. */
   readonly isHeld: boolean;
+  /** All replicas knew how to reopen closed groups when the split began. */
+  readonly mayRollBack?: true;
   /** What replicas have reported. Absent in what is stored: each report has a key of its own (split-reports.ts). */
   readonly reports?: SplitReports;
 }
@@ -108,7 +132,13 @@ export function readRecords(reader: KvReader): readonly PlacedRecord[] {
 function withReports(reader: KvReader, record: PlacedRecord): PlacedRecord {
   const { splitting } = record;
   if (splitting === undefined) return record;
-  return { ...record, splitting: { ...splitting, reports: readReports(reader, record) } };
+  return { ...record, splitting: { ...splitting, reports: readReports(reader, reportsPrefix(record)) } };
+}
+
+/** Each attempt has keys of its own: reports of a cancelled one may be left over. */
+export function reportsPrefix(record: PlacedRecord): string {
+  const attempt = attemptOf(record);
+  return `split/${record.created}x${record.config.partitions}${attempt === 0 ? '' : `.${attempt}`}/`;
 }
 
 /** Undefined: there is none. */
@@ -217,9 +247,9 @@ export function groupBetween(record: PlacedRecord, partition: number, one: Repli
   return groupId(stay === 0 ? name : `${name}.${stay}`, partition);
 }
 
-/** Of a split that is under way: they are on the disk already. */
+/** The halves of a split that is under way or was cancelled: the Splitter writes and deletes them. */
 export function preparedGroups(record: PlacedRecord): readonly GroupId[] {
-  if (record.splitting === undefined) return [];
+  if (record.splitting === undefined && cancelledSplitOf(record) === undefined) return [];
   return groupsOfRecord(record).flatMap((_, partition) => halvesOf(record, partition));
 }
 

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import type { ReplicaId, Revision } from '../../base/brand.js';
+import type { ReplicaId } from '../../base/brand.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Membership } from '../../engines/raft/membership.js';
 import type { KeyString, KvReader, Operation } from '../../kv/types.js';
@@ -33,15 +33,9 @@ export type SplitReport =
   | { readonly kind: 'closed'; readonly partition: number }
   | { readonly kind: 'membership'; readonly partition: number; readonly membership: HalvesMembers };
 
-/** The keyspace that is split, as it was before. */
-interface Whole {
-  readonly created: Revision;
-  readonly config: { readonly partitions: number };
-}
-
 /** Each report has a key of its own, so that replicas do not wait for each other. */
-export function reportOperation(whole: Whole, report: SplitReport): Operation {
-  const key = `${prefixOf(whole)}${report.kind}/${'partition' in report ? report.partition : 0}`;
+export function reportOperation(prefix: string, report: SplitReport): Operation {
+  const key = `${prefix}${report.kind}/${'partition' in report ? report.partition : 0}`;
   const value = Buffer.from(JSON.stringify(report));
   const isFirst = { condition: { kind: 'absent' } } as const;
   // All members of a group have to begin with the same: the first one counts.
@@ -49,12 +43,7 @@ export function reportOperation(whole: Whole, report: SplitReport): Operation {
   return { op: 'put', key: `${key}/${report.by}`, value, returnPrevious: true };
 }
 
-function prefixOf({ config, created }: Whole): string {
-  return `split/${created}x${config.partitions}/`;
-}
-
-export function readReports(reader: KvReader, whole: Whole): SplitReports {
-  const prefix = prefixOf(whole);
+export function readReports(reader: KvReader, prefix: string): SplitReports {
   const found = { copied: [], holding: [], closed: [], keys: [] } as Record<'copied' | 'holding', ReplicaId[]> & {
     closed: number[];
     keys: KeyString[];

@@ -1,6 +1,15 @@
 import { split as doubled } from '../../cluster/planner/split.js';
 import { logIndex, term } from '../../base/brand.js';
-import type { KeyspaceRecord, Moved } from './records.js';
+import type { Operation } from '../../kv/types.js';
+import {
+  attemptOf,
+  cancelledSplitOf,
+  replacement,
+  type KeyspaceRecord,
+  type Moved,
+  type PlacedRecord,
+} from './records.js';
+import { withoutReports } from './split-reports.js';
 
 /**
  * What a record becomes while the partitions of a keyspace are split, each into two (partition p into 2p and 2p + 1), and what replicas report
@@ -15,13 +24,34 @@ import type { KeyspaceRecord, Moved } from './records.js';
  *   prepared    a member has its halves
  *   closed      enough members have them: the group serves no more reads
  *   done        when all groups are closed. All replicas use the new groups, and delete the old ones
+ *   cancelled   in place of any step before `done`. The leaders reopen their groups, and each replica deletes its halves
+ *
+ * `done` and `cancelled` both replace the record on the condition of its revision, so only one of them happens. Until `done` the old groups have
+ * all writes, and the halves serve nothing.
  */
-export function splitBegun(record: KeyspaceRecord): KeyspaceRecord {
-  return { ...record, splitting: { isHeld: false } };
+export function splitBegun(record: KeyspaceRecord, mayRollBack: boolean): KeyspaceRecord {
+  return { ...record, splitting: { isHeld: false, ...(mayRollBack && { mayRollBack }) } };
 }
 
 export function held(record: KeyspaceRecord): KeyspaceRecord {
-  return { ...record, splitting: { isHeld: true } };
+  return { ...record, splitting: { ...record.splitting, isHeld: true } };
+}
+
+/** Before the hold nothing is closed, so replicas of older versions can follow a cancellation. */
+export function mayCancel({ splitting }: KeyspaceRecord): boolean {
+  return splitting !== undefined && (!splitting.isHeld || splitting.mayRollBack === true);
+}
+
+/** Takes effect only while the record is the same. */
+export function cancellation(record: PlacedRecord, reason: string): readonly Operation[] {
+  const { config, splitting } = record;
+  const rollbacks = attemptOf(record) + (splitting?.isHeld === true ? 1 : 0);
+  const count = (cancelledSplitOf(record)?.count ?? 0) + 1;
+  const cancelledSplit = { partitions: config.partitions, count, rollbacks, reason };
+  return [
+    ...replacement(record, { ...record, splitting: undefined, cancelledSplit }),
+    ...withoutReports(splitting?.reports),
+  ];
 }
 
 /** Where the halves of a closed group begin, on every member: a state without a history. */
@@ -40,5 +70,6 @@ export function splitDone(record: KeyspaceRecord): KeyspaceRecord {
     moved: Object.fromEntries(Array.from({ length: partitions }, (_, partition) => [partition, moved])),
     isSplit: true,
     splitting: undefined,
+    cancelledSplit: undefined,
   };
 }

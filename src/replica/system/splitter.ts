@@ -1,9 +1,10 @@
 import type { GroupId, ReplicaId, Revision } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
+import type { Logger } from '../../base/logger.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { dotsOf } from '../../engines/leaderless/vector.js';
 import type { Membership } from '../../engines/raft/membership.js';
-import type { Closing } from '../../kv/types.js';
+import { closingLevel } from '../../kv/closing.js';
 import type { Storage } from '../../storage/storage.js';
 import { isLeaderless, type AnyMember } from '../group-member.js';
 import type { LeaderlessMember } from '../leaderless/member.js';
@@ -12,9 +13,18 @@ import type { SemisyncMember } from '../semisync/member.js';
 import { copyHalves, writeHalves, type HalvesOptions } from './halves.js';
 import { coreOf, isReplicated } from './move-driver.js';
 import { submitTo, type RecordStore } from './record-store.js';
-import { groupBetween, groupsOfRecord, halvesOf, type PlacedRecord } from './records.js';
-import { held, splitDone } from './split.js';
+import {
+  attemptOf,
+  cancelledSplitOf,
+  groupBetween,
+  groupsOfRecord,
+  halvesOf,
+  preparedGroups,
+  type PlacedRecord,
+} from './records.js';
+import { held, mayCancel, splitDone } from './split.js';
 import type { HalvesMembers, SplitReport, SplitReports } from './split-reports.js';
+import { awaitedBy, holdersOf, isReady, toleratesMinority, type Replicas } from './split-waits.js';
 
 /** A replica that does not say by then that it holds back writes may be down, or cut off: its clients get an error. */
 const AHEAD_MS = 250;
@@ -22,12 +32,19 @@ const AHEAD_MS = 250;
 const URGENT_MS = 2000;
 /** A copy that has been written is brought up to date as often, until all replicas have theirs. */
 const COPY_AGAIN_MS = 1000;
+/** A hold without progress is rolled back after this time if a replica that it needs is down: before the held writes time out. */
+const ROLLBACK_MS = 3000;
+/** The same if all are connected: a disk may hang, while the last copy of a large partition takes seconds. */
+const ROLLBACK_CONNECTED_MS = 60_000;
 
 export interface SplitterOptions {
   readonly self: ReplicaId;
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly store: RecordStore;
-  readonly storage: Pick<Storage, 'checkpoint' | 'log'>;
+  readonly storage: Pick<Storage, 'checkpoint' | 'forget' | 'groups' | 'log'>;
+  readonly logger: Pick<Logger, 'warn'>;
+  /** The longest election timeout. */
+  readonly electionMs: number;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** Connected, or this replica itself. */
@@ -40,16 +57,31 @@ export interface SplitterOptions {
 
 type Step = () => Promise<unknown>;
 
+/** This replica's work on one revision of a record. */
+interface Work {
+  readonly revision: Revision;
+  readonly isHeld: boolean;
+  /** When this replica learned of the revision. */
+  readonly sinceMs: number;
+  /** When it last copied its partitions. */
+  copiedMs: number | null;
+  /** How many reports there are, and since when. */
+  reports: number;
+  reportedMs: number;
+  /** Halves of cancelled splits are deleted. */
+  isDiscarded: boolean;
+  /** The members here have applied the end of cancelled splits. */
+  isReopened: boolean;
+}
+
 /** Carries out this replica's part of the splits that the records list (split.ts), step by step as MoveDriver does. */
 export class Splitter {
   readonly #options: SplitterOptions;
   readonly #busy = new Set<string>();
-  /** When this replica last copied its partitions, by keyspace. */
-  readonly #copiedMs = new Map<number, number>();
+  /** By the creation of the keyspace. */
+  readonly #work = new Map<Revision, Work>();
   /** The groups whose first state is being written: in each set, those of one task. */
   readonly #writing = new Set<readonly GroupId[]>();
-  /** When this replica learned that writes are held back, by keyspace. */
-  readonly #sinceMs = new Map<number, number>();
 
   constructor(options: SplitterOptions) {
     this.#options = options;
@@ -57,7 +89,7 @@ export class Splitter {
 
   /** Writes wait for the next steps. */
   isUrgent(nowMs: number): boolean {
-    return [...this.#sinceMs.values()].some((sinceMs) => nowMs - sinceMs < URGENT_MS);
+    return [...this.#work.values()].some(({ isHeld, sinceMs }) => isHeld && nowMs - sinceMs < URGENT_MS);
   }
 
   get writes(): boolean {
@@ -82,24 +114,131 @@ export class Splitter {
   }
 
   check(records: readonly PlacedRecord[], nowMs: number): void {
+    for (const created of this.#work.keys()) {
+      if (!records.some((record) => record.created === created && isConcerned(record))) this.#work.delete(created);
+    }
     for (const record of records) {
-      const { created, splitting } = record;
-      if (splitting?.reports === undefined) {
-        this.#copiedMs.delete(created);
-        this.#sinceMs.delete(created);
-      } else if (splitting.isHeld) this.#advance(record, splitting.reports, nowMs);
-      else this.#copy(record, splitting.reports, nowMs);
+      if (!isConcerned(record)) continue;
+      const work = this.#workOn(record, nowMs);
+      const reports = record.splitting?.reports;
+      if (!work.isHeld && !work.isReopened) this.#reopen(record, work);
+      if (reports !== undefined && work.isHeld && this.#rollsBack(record, reports, work, nowMs)) continue;
+      if (this.#busy.has(`${record.created}/discard`)) continue;
+      if (reports === undefined) this.#discard(record, work);
+      else if (work.isHeld) this.#advance(record, reports, nowMs - work.sinceMs >= AHEAD_MS);
+      else this.#copy(record, reports, work, nowMs);
     }
   }
 
-  /** Writes go on meanwhile. They are held back when every replica that is up has its copy. */
-  #copy(record: PlacedRecord, { copied }: SplitReports, nowMs: number): void {
+  #workOn({ created, revision, splitting }: PlacedRecord, nowMs: number): Work {
+    const known = this.#work.get(created);
+    if (known?.revision === revision) return known;
+    const times = { sinceMs: nowMs, copiedMs: null, reports: 0, reportedMs: nowMs };
+    const work = { revision, isHeld: splitting?.isHeld === true, ...times, isDiscarded: false, isReopened: false };
+    this.#work.set(created, work);
+    return work;
+  }
+
+  /** Null: the members of the cluster are not known yet. */
+  get #replicas(): Replicas | null {
+    const membership = this.#options.clusterMembership();
+    if (membership === null) return null;
+    return { voters: membership.voters, learners: membership.learners, isUp: (id) => this.#options.isUp(id) };
+  }
+
+  /** The replicas that a split waits for, as far as known here. */
+  awaited(record: PlacedRecord): readonly ReplicaId[] {
+    const replicas = this.#replicas;
+    const reports = record.splitting?.reports;
+    return replicas === null || reports === undefined ? [] : awaitedBy(record, reports, replicas);
+  }
+
+  /** This replica's members of the keyspace. */
+  #membersOf(record: PlacedRecord): readonly AnyMember[] {
+    const { members, self } = this.#options;
+    return groupsOfRecord(record).flatMap((_, partition) => members.get(groupBetween(record, partition, self)) ?? []);
+  }
+
+  /** Members here that have not applied the end of a cancelled split. */
+  #closedMembers(record: PlacedRecord): readonly (RaftMember | SemisyncMember)[] {
+    const open = closingLevel(attemptOf(record), 0);
+    return this.#membersOf(record).flatMap((member) =>
+      isLeaderless(member) || (member.reader.closingLevel ?? 0) >= open ? [] : member,
+    );
+  }
+
+  /** After a cancellation: whether the groups here take writes again. One without a leader must not hold up the others. */
+  isReopened(record: PlacedRecord): boolean {
+    return this.#closedMembers(record).every((member) => (coreOf(member)?.leader ?? null) === null);
+  }
+
+  /** Groups that were not closed yet get the command as well: the one that closes them may be on its way. */
+  #reopen(record: PlacedRecord, work: Work): void {
+    const closed = this.#closedMembers(record);
+    work.isReopened = closed.length === 0;
+    for (const member of closed) {
+      if (coreOf(member)?.role !== 'leader') continue;
+      this.#do(`reopen ${member.group}`, () => raise(member, closingLevel(attemptOf(record), 0)));
+    }
+  }
+
+  /** The leader of the system group cancels a split that holds writes and makes no progress. */
+  #rollsBack(record: PlacedRecord, reports: SplitReports, work: Work, nowMs: number): boolean {
+    const { electionMs, logger, store } = this.#options;
+    if (reports.keys.length !== work.reports) {
+      work.reports = reports.keys.length;
+      work.reportedMs = nowMs;
+    }
+    const stalledMs = nowMs - work.reportedMs;
+    // Groups whose leader was lost have the time to elect another one.
+    if (!store.leads || !mayCancel(record) || stalledMs < Math.max(ROLLBACK_MS, 2 * electionMs)) return false;
+    const awaited = this.awaited(record);
+    const down = awaited.filter((id) => !this.#options.isUp(id));
+    if (down.length === 0 && stalledMs < ROLLBACK_CONNECTED_MS) return false;
+    const missing =
+      down.length > 0
+        ? `${down.join(', ')} could not be reached`
+        : `${awaited.join(', ') || 'the leaders'} did not go on`;
+    const reason = `${missing} while writes were held`;
+    this.#do(`${record.created}`, async () => {
+      if (await store.cancelSplit(record, reason))
+        logger.warn('split_rolled_back', { keyspace: record.config.name, reason });
+    });
+    return true;
+  }
+
+  /** Deletes the halves of cancelled splits, when no step writes them any more. */
+  #discard(record: PlacedRecord, work: Work): void {
+    const { created } = record;
+    if (work.isDiscarded || [...this.#busy].some((key) => key.startsWith(`${created}/`))) return;
+    const { storage, store } = this.#options;
+    this.#do(`${created}/discard`, async () => {
+      // A restart must not find the cancelled split and write its halves again; and an outdated record must not delete halves that are in use.
+      await store.remember();
+      if (!(await store.isCurrent(record))) return;
+      const stored = new Set(storage.groups());
+      const halves = preparedGroups(record).filter((group) => stored.has(group));
+      for (const member of this.#membersOf(record)) member.forgetWritten();
+      await this.#write(halves, async () => {
+        for (const group of halves) await storage.forget(group);
+      });
+      work.isDiscarded = true;
+    });
+  }
+
+  /** Writes go on meanwhile. They are held back only when the split can end with the replicas that are up, and these have their copies. */
+  #copy(record: PlacedRecord, reports: SplitReports, work: Work, nowMs: number): void {
     const { self, store } = this.#options;
     const { created } = record;
-    const copiedMs = this.#copiedMs.get(created) ?? Number.NEGATIVE_INFINITY;
-    if (nowMs - copiedMs >= COPY_AGAIN_MS) this.#do(`${created}/copy`, () => this.#copyOwn(record));
-    if (copiedMs > 0 && !copied.includes(self)) this.#report(record, { kind: 'copied', by: self });
-    else if (store.leads && this.#areAllIn(copied)) this.#do(`${created}`, () => store.replace(record, held(record)));
+    const hasReported = reports.copied.includes(self);
+    if (attemptOf(record) > 0 && !hasReported && !work.isDiscarded) return this.#discard(record, work);
+    const { copiedMs } = work;
+    if (copiedMs === null || nowMs - copiedMs >= COPY_AGAIN_MS)
+      this.#do(`${created}/copy`, () => this.#copyOwn(record, work));
+    if (copiedMs !== null && !hasReported) this.#report(record, { kind: 'copied', by: self });
+    else if (store.leads && this.#replicas !== null && this.awaited(record).length === 0) {
+      this.#do(`${created}`, () => store.replace(record, held(record)));
+    }
   }
 
   /** Those that are up. */
@@ -108,14 +247,15 @@ export class Splitter {
     return voters?.every((id) => replicas.includes(id) || !this.#options.isUp(id)) === true;
   }
 
-  async #copyOwn(record: PlacedRecord): Promise<void> {
+  async #copyOwn(record: PlacedRecord, work: Work): Promise<void> {
     const { clock, members, self } = this.#options;
     for (let partition = 0; partition < record.config.partitions; partition++) {
+      if (this.#work.get(record.created) !== work) return; // The split has gone on, or was cancelled.
       const member = members.get(groupBetween(record, partition, self));
       const halves = this.#halves(record, partition);
       if (member !== undefined) await this.#write(halves.groups, () => copyHalves(member, halves));
     }
-    this.#copiedMs.set(record.created, clock.monotonicMs());
+    work.copiedMs = clock.monotonicMs();
   }
 
   #halves(record: PlacedRecord, partition: number): HalvesOptions {
@@ -126,17 +266,16 @@ export class Splitter {
   }
 
   /** The keyspaces of this replica hold back writes since it learned of the record. */
-  #advance(record: PlacedRecord, reports: SplitReports, nowMs: number): void {
+  #advance(record: PlacedRecord, reports: SplitReports, isLate: boolean): void {
     const { config, created } = record;
     const { members, self, store } = this.#options;
-    const sinceMs = this.#sinceMs.get(created) ?? nowMs;
-    this.#sinceMs.set(created, sinceMs);
-    const isLate = nowMs - sinceMs >= AHEAD_MS;
+    const replicas = this.#replicas;
+    if (replicas === null) return;
     if (!reports.holding.includes(self) && (isLate || this.#isQuiet(record))) {
       this.#report(record, { kind: 'holding', by: self });
     }
     const partitions = Array.from({ length: config.partitions }, (_, partition) => partition);
-    if (store.leads && partitions.every((partition) => this.#isReady(record, reports, partition))) {
+    if (store.leads && partitions.every((partition) => isReady(record, reports, partition, replicas))) {
       return this.#do(`${created}`, async () => {
         if (await store.replace(record, splitDone(record))) await store.forgetReports(record);
       });
@@ -146,7 +285,7 @@ export class Splitter {
       const member = members.get(groupBetween(record, partition, self));
       if (member === undefined) continue;
       const step = isLeaderless(member)
-        ? this.#leaderless(record, reports, partition, member)
+        ? this.#leaderless(record, reports, partition, member, holdersOf(record, partition, replicas))
         : this.#ordered(record, reports, partition, member, mayClose);
       if (step !== null) this.#do(`${created}/${partition}`, step);
     }
@@ -154,22 +293,7 @@ export class Splitter {
 
   /** No write that came before is on its way to a leader: a closed group refuses it. */
   #isQuiet(record: PlacedRecord): boolean {
-    const { forwarded, members, self } = this.#options;
-    const own = groupsOfRecord(record).map((_, partition) => members.get(groupBetween(record, partition, self)));
-    return forwarded() === 0 && own.every((member) => (member?.writes.pendingWrites ?? 0) === 0);
-  }
-
-  /** In a group without a leader every replica must have its halves: it takes writes as soon as it uses them. */
-  #isReady(record: PlacedRecord, { closed, prepared }: SplitReports, partition: number): boolean {
-    const { engine } = record.config;
-    if (engine !== 'lww' && engine !== 'causal') return closed.includes(partition);
-    return this.#haveAll(record, partition, prepared[partition]);
-  }
-
-  /** Those that hold the partition. */
-  #haveAll({ assignment }: PlacedRecord, partition: number, replicas: readonly ReplicaId[] = []): boolean {
-    const holders = assignment?.[partition] ?? this.#options.clusterMembership()?.voters;
-    return holders?.every((id) => replicas.includes(id)) === true;
+    return this.#options.forwarded() === 0 && this.#membersOf(record).every(({ writes }) => writes.pendingWrites === 0);
   }
 
   /** What fails is tried again. */
@@ -186,7 +310,13 @@ export class Splitter {
   }
 
   /** Null: others have to do something first. */
-  #leaderless(record: PlacedRecord, reports: SplitReports, partition: number, member: LeaderlessMember): Step | null {
+  #leaderless(
+    record: PlacedRecord,
+    reports: SplitReports,
+    partition: number,
+    member: LeaderlessMember,
+    holders: readonly ReplicaId[],
+  ): Step | null {
     const { self, store } = this.#options;
     const { prepared, settled } = reports;
     if (settled[partition]?.includes(self) !== true) {
@@ -197,7 +327,7 @@ export class Splitter {
         if (isReplicated(member)) await store.report(record, { kind: 'settled', partition, by: self });
       };
     }
-    if (prepared[partition]?.includes(self) === true || !this.#haveAll(record, partition, settled[partition]))
+    if (prepared[partition]?.includes(self) === true || !holders.every((id) => settled[partition]?.includes(id)))
       return null;
     return () => this.#prepare(record, partition, member);
   }
@@ -211,8 +341,11 @@ export class Splitter {
     mayClose: boolean,
   ): Step | null {
     const leads = coreOf(member)?.role === 'leader';
-    const state = member.reader.closed ?? 0;
-    if (state === 0) return leads && mayClose ? () => close(member, 1) : null;
+    const attempt = attemptOf(record);
+    const level = member.reader.closingLevel ?? 0;
+    if (level > closingLevel(attempt, 2)) return null; // The split was cancelled: the record here is outdated.
+    if (level < closingLevel(attempt, 1))
+      return leads && mayClose ? () => raise(member, closingLevel(attempt, 1)) : null;
     const membership = reports.memberships[partition];
     if (membership === undefined) return leads ? this.#settle(record, partition, member) : null;
     if (reports.prepared[partition]?.includes(this.#options.self) !== true) {
@@ -240,10 +373,9 @@ export class Splitter {
     if (member.reader.closed === 2) return () => this.#options.store.report(record, { kind: 'closed', partition });
     const { voters } = member.memberships.committed.membership;
     const missing = voters.filter((id) => prepared[partition]?.includes(id) !== true);
-    // A member of a leader-follower group that has nothing would be taken for one that never started.
-    const mayMiss = member.engine === 'raft' && 2 * missing.length < voters.length;
+    const mayMiss = toleratesMinority(record) && 2 * missing.length < voters.length;
     const isEnough = missing.length === 0 || (mayMiss && !missing.some((id) => this.#options.isUp(id)));
-    return isEnough ? () => close(member, 2) : null;
+    return isEnough ? () => raise(member, closingLevel(attemptOf(record), 2)) : null;
   }
 
   async #prepare(
@@ -259,8 +391,12 @@ export class Splitter {
   }
 }
 
-/** Changes nothing but that: the operation has a condition that does not hold. */
-function close(member: RaftMember | SemisyncMember, closes: Closing): Promise<unknown> {
+function isConcerned(record: PlacedRecord): boolean {
+  return record.splitting !== undefined || cancelledSplitOf(record) !== undefined;
+}
+
+/** Raises the closing level of the group, and changes nothing else: the operation has a condition that does not hold. */
+function raise(member: RaftMember | SemisyncMember, closes: number): Promise<unknown> {
   const nothing = { op: 'delete', key: '\0', condition: { kind: 'revision', revision: 0 as Revision } } as const;
   return submitTo(member, { operations: [nothing], closes });
 }

@@ -1,6 +1,7 @@
 import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
+import type { Logger } from '../../base/logger.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, OrderedKeyspaceConfig, Topology } from '../../config/topology.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../engines/raft/membership.js';
@@ -61,7 +62,8 @@ export interface SystemGroupOptions {
   isUp(replica: ReplicaId): boolean;
   /** Requests that wait for the answer of another replica. */
   readonly forwarded: () => number;
-  readonly topology: Pick<Topology, 'memory' | 'replicas'>;
+  readonly topology: Pick<Topology, 'memory' | 'replicas' | 'timing'>;
+  readonly logger: Logger;
 }
 
 /**
@@ -108,7 +110,12 @@ export class SystemGroup {
     this.#moves = new MoveDriver({ self: options.self, members: options.members, store: this.store, cluster });
     const isUp = (replica: ReplicaId): boolean => replica === options.self || options.isUp(replica);
     this.#semisync = new SemisyncMembers({ ...options, isUp, cluster });
-    this.#splitter = new Splitter({ ...options, store: this.store, isUp });
+    this.#splitter = new Splitter({
+      ...options,
+      store: this.store,
+      isUp,
+      electionMs: options.topology.timing.electionTimeoutMs[1],
+    });
     this.#founder = new Founder(options.members);
     this.#dropped = new DroppedGroups(options);
     this.#rebalancer = new Rebalancer({
@@ -136,6 +143,16 @@ export class SystemGroup {
   /** Replicas that are to hold no partitions. */
   get drained(): readonly ReplicaId[] {
     return readDrained(this.member.reader);
+  }
+
+  /** The replicas that the split of the keyspace waits for. */
+  awaitedBySplit(record: PlacedRecord): readonly ReplicaId[] {
+    return this.#splitter.awaited(record);
+  }
+
+  /** After a cancelled split: whether the groups of the keyspace take writes again. */
+  isReopened(record: PlacedRecord): boolean {
+    return this.#splitter.isReopened(record);
   }
 
   /** Whether its members are those of its record, not all of the cluster. */

@@ -105,6 +105,20 @@ export const KEYSPACE_ROUTES: readonly RouteSpec[] = [
       exchange.later(controlOf(router).split(name), (keyspace) => exchange.json(200, view(router, keyspace)));
     },
   }),
+  route('DELETE', '/admin/keyspaces/:keyspace/split', {
+    id: 'cancelSplit',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Cancel the split that is under way',
+    description: 'The keyspace keeps its partitions and all its data. Refused when the split has finished.',
+    fields: { name: { path: { keyspace: part.TEXT } } },
+    response: part.responses([400, 404, 409, 503, 504], { 200: part.json('Cancelled', KEYSPACE) }),
+    handle: (exchange, _values, { name }) => {
+      exchange.mayTake(CREATE_MS);
+      const { router } = exchange;
+      exchange.later(controlOf(router).cancelSplit(name), (keyspace) => exchange.json(200, view(router, keyspace)));
+    },
+  }),
   route('DELETE', '/admin/keyspaces/:keyspace', {
     id: 'dropKeyspace',
     needs: 'admin',

@@ -26,6 +26,12 @@ function statusDocument(router: Router): Record<string, unknown> {
         ? ENGINE_VIEWS[keyspace.engine].status(keyspace, router.self)
         : partitionedStatus(keyspace, keyspace.partitions),
     ),
+    splits: (router.system?.splits ?? []).map(({ holdsWrites, keyspace, mayCancel, waitsFor }) => ({
+      keyspace,
+      holds_writes: holdsWrites,
+      waits_for: waitsFor,
+      may_cancel: mayCancel,
+    })),
     replicas: router.replicas.map(({ id, region, peer, http, redis }) => ({ id, region, peer, http, redis })),
     links: router.links().map((link) => ({
       peer: link.peer,
@@ -64,6 +70,7 @@ export const STATUS_ROUTES: readonly RouteSpec[] = [
         warnings: part.OBJECTS,
         time_ms: part.COUNT,
         keyspaces: part.OBJECTS,
+        splits: part.OBJECTS,
         replicas: part.OBJECTS,
         links: part.OBJECTS,
       }),

@@ -24,7 +24,11 @@ function undecided() {
       group.release();
     }
   };
-  return { keyspace: new PartitionedKeyspace({ name: 'feed' }, here, () => leader), leader, learn };
+  return {
+    keyspace: new PartitionedKeyspace({ name: 'feed' }, here, { arePlaced: true, remote: () => leader }),
+    leader,
+    learn,
+  };
 }
 
 function ended<T>(

@@ -51,7 +51,7 @@ t.test('a start deletes only what the newest records do not list', async (t) => 
     clusterMembership: () => membership,
     isUp: () => true,
     forwarded: () => 0,
-    topology: { memory: false, replicas: [] },
+    topology: { memory: false, replicas: [], timing: { electionTimeoutMs: [150, 300] } },
   } as unknown as SystemGroupOptions);
   // All that the group has agreed upon is applied between two ticks.
   system.revision = 1;

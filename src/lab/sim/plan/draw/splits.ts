@@ -2,7 +2,7 @@ import { createPrng } from '../../../../base/prng.js';
 import { assertDefined } from '../../../../base/assert.js';
 import { chance, pick } from '../dice.js';
 import { NEMESES } from '../nemesis/index.js';
-import { SPLIT_NEMESES } from '../nemesis/split.js';
+import { LOST_MS, SPLIT_NEMESES } from '../nemesis/split.js';
 import type { NemesisAction, Plan } from '../plan.js';
 import { drawAction } from './nemeses.js';
 import type { DrawOptions } from './options.js';
@@ -43,6 +43,6 @@ export function withSplits(engines: Plan, seed: number, options: DrawOptions): P
     ...plan,
     placed: { ...assertDefined(placed, 'it has placed partitions'), partitions },
     nemeses,
-    safetyMs: plan.safetyMs + SPLIT_MS,
+    safetyMs: plan.safetyMs + SPLIT_MS + (added.some(({ nemesis }) => nemesis === 'lose-in-split') ? LOST_MS : 0),
   };
 }

@@ -7,6 +7,9 @@ import { nemesis, type Nemesis, type Stage } from './stage.js';
 /** A split has not begun by then: replicas are down, or partitions move all the time. */
 const WITHIN_MS = 10_000;
 
+/** Longer than a split holds writes for a replica that is down. */
+export const LOST_MS = 4500;
+
 /** A split has some steps for each partition and replica. */
 const STEPS = [1, 2, 3, 5, 8, 12] as const;
 
@@ -38,6 +41,15 @@ export const SPLIT_NEMESES: readonly Nemesis[] = [
   // The replica that leads the system group is mostly the first one to apply what it agrees upon.
   nemesis('crash-driver-in-split', ['crash'], { steps: STEPS, loss: LOSSES }, (stage, { loss, steps }) => {
     afterSteps(stage, steps, (process) => crashAll(stage, [process], loss));
+  }),
+  // It stays away until the split is rolled back, or has ended without it.
+  nemesis('lose-in-split', ['crash'], { steps: STEPS, loss: LOSSES }, (stage, { loss, steps }, prng) => {
+    afterSteps(stage, steps, () => {
+      for (const process of anyOf(stage, prng)) stage.crash(process, loss, LOST_MS);
+    });
+  }),
+  nemesis('cancel-split', [], { steps: STEPS }, (stage, { steps }) => {
+    afterSteps(stage, steps, () => stage.placements?.cancelSplit());
   }),
   nemesis('lose-region-in-split', ['region'], { steps: STEPS, loss: LOSSES }, (stage, { loss, steps }, prng) => {
     afterSteps(stage, steps, () => crashAll(stage, pickRegion(stage, prng), loss));

@@ -98,6 +98,8 @@ export interface PlacementOperator {
   cancel(): void;
   /** Makes two partitions of each one, as soon as that is possible. */
   split(): void;
+  /** Cancels the split that is under way. Its operator asks for it again. */
+  cancelSplit(): void;
 }
 
 /** What an option may be: drawn from these. */

@@ -28,6 +28,7 @@ export class PlacedStage extends FaultStage implements Stage {
       ),
     cancel: () => this.#ask(({ placement }) => placement.cancel()),
     split: () => this.#split(this.#options.view.groups.length),
+    cancelSplit: () => this.#ask((system) => system.cancelSplit('default')),
   };
   readonly supervisor: Supervisor;
   readonly #options: PlacedStageOptions;
@@ -56,12 +57,12 @@ export class PlacedStage extends FaultStage implements Stage {
     this.supervisor.crash(process, loss, restartMs);
   }
 
-  /** Refused while a replica is down, or partitions move: asks until it has begun. */
+  /** Refused while a replica is down, or partitions move: asks until it has begun, and again when it was cancelled. */
   #split(partitions: number): void {
     const { view } = this.#options;
     const isDue = (): boolean => view.groups.length === partitions && !view.splitting;
-    if (!isDue()) return;
-    this.#ask((system) => (isDue() ? system.split('default') : Promise.reject(new Error('It has begun'))));
+    if (view.groups.length !== partitions) return;
+    if (isDue()) this.#ask((system) => (isDue() ? system.split('default') : Promise.reject(new Error('It has begun'))));
     this.after(SPLIT_AGAIN_MS, () => this.#split(partitions));
   }
 
