@@ -18,6 +18,10 @@ export const LIMITS = {
   batchOperations: 10_000,
   /** Bytes of one client request after decoding (keys, values, framing) in one atomic batch. */
   requestBytes: 16 * MIB,
+  /** One encoded command, which is never split: with the rest of its entry and the envelope it fits a frame. */
+  commandBytes: 31 * MIB,
+  /** Replies to one Redis request, and values that one command reads: as much as a connection may have unsent. */
+  replyBytes: 64 * MIB,
   /** Payload bytes of one log entry: commands of one turn are packed up to this, a single larger command goes alone. */
   entryPayloadBytes: 256 * KIB,
   /** One frame between replicas, header included: the largest request with room for its envelope. */

@@ -68,9 +68,15 @@ export class BatchBuilder {
     this.#count++;
   }
 
-  /** Any command. Throws InvariantViolation when it is not within the bounds of command.proto. */
+  /** Any command. Throws as `writeCommand` does, and leaves the batch as it was then. */
   addCommand(command: Command): void {
-    writeCommand(this.#writer, command, this.#hasLeader);
+    const start = this.#writer.at;
+    try {
+      writeCommand(this.#writer, command, this.#hasLeader);
+    } catch (error) {
+      this.#writer.at = start;
+      throw error;
+    }
     this.#count++;
     this.#needsTime ||= this.#hasLeader && needsTime(command);
   }

@@ -41,8 +41,8 @@ function byteString(reader: ByteReader, bytesMax: number): string {
   return latin1Slice(reader.source, start, start + length);
 }
 
-function valueBytes(reader: ByteReader): Uint8Array {
-  const length = fieldLength(reader, LIMITS.valueBytesCeiling);
+function valueBytes(reader: ByteReader, bytesMax: number = LIMITS.valueBytesCeiling): Uint8Array {
+  const length = fieldLength(reader, bytesMax);
   const start = reader.take(length);
   return length === 0 ? EMPTY : reader.source.subarray(start, start + length);
 }
@@ -75,7 +75,8 @@ function decodeCondition(reader: ByteReader): Condition {
         condition = { kind: 'revision', revision: reader.varint() as Revision };
         break;
       case CONDITION.value:
-        condition = { kind: 'value', value: valueBytes(reader) };
+        // Logs of earlier releases may compare with a longer value than a key can have: the condition is not met.
+        condition = { kind: 'value', value: valueBytes(reader, LIMITS.frameBytes) };
         break;
       default:
         // A condition that this version does not know must not be taken for none.

@@ -1,8 +1,10 @@
 import { varintSize } from '../../native-like/bytes/index.js';
 import { assert, unreachable } from '../base/assert.js';
+import { isOrigin } from '../base/brand.js';
 import type { Dot } from '../base/dot.js';
+import { KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
-import { ByteWriter } from './byte-writer.js';
+import type { ByteWriter } from './byte-writer.js';
 import {
   BATCH,
   CALL,
@@ -171,6 +173,7 @@ function checkContext(context: readonly Dot[]): void {
   assert(context.length <= LIMITS.contextDots, 'a context has at most limits.contextDots dots');
   for (const { origin, seq } of context) {
     assert(origin.length <= LIMITS.originBytes && BYTE_STRING.test(origin), 'an origin is a short byte string');
+    assert(isOrigin(origin), 'a dot names an origin');
     assert(Number.isSafeInteger(seq) && seq >= 1, 'a dot is a position from 1');
   }
 }
@@ -178,6 +181,23 @@ function checkContext(context: readonly Dot[]): void {
 function checkKey(key: string): void {
   assert(key.length >= 1 && key.length <= LIMITS.keyBytesCeiling, 'a key has 1 to limits.keyBytesCeiling bytes');
   assert(BYTE_STRING.test(key), 'a key is a byte string');
+}
+
+function checkCondition(condition: Condition | undefined): void {
+  if (condition?.kind === 'revision') {
+    assert(Number.isSafeInteger(condition.revision) && condition.revision >= 0, 'a revision is a safe integer from 0');
+  } else if (condition?.kind === 'value' && condition.value.length > LIMITS.valueBytesCeiling) {
+    const detail = `The value to compare with has ${condition.value.length} bytes; no value has more than ${LIMITS.valueBytesCeiling}`;
+    throw new KvorumError('value_too_large', detail);
+  }
+}
+
+function checkCall({ args, name }: CallRequest): void {
+  checkKey(name);
+  assert(
+    args.every(({ length }) => length <= LIMITS.requestBytes),
+    'an argument is within limits.requestBytes',
+  );
 }
 
 /** Asserts that `command` is as command.proto specifies: callers checked requests against their limits before. */
@@ -191,7 +211,11 @@ function checkCommand(command: Command): void {
   for (const list of [operations, calls?.list ?? [], guards, otherwise]) {
     assert(list.length <= LIMITS.batchOperations, 'a command has at most limits.batchOperations operations');
   }
-  for (const { key } of guards) checkKey(key);
+  for (const call of calls?.list ?? []) checkCall(call);
+  for (const { condition, key } of guards) {
+    checkKey(key);
+    checkCondition(condition);
+  }
   checkOperations(operations, session !== undefined && !isTransaction);
   checkOperations(otherwise, false);
 }
@@ -203,7 +227,10 @@ function checkOperations(operations: readonly Operation[], keepsOneValue: boolea
       assert(operation.value.length <= LIMITS.valueBytesCeiling, 'a value is within limits.valueBytesCeiling');
     }
     if (operation.op === 'put') checkExpiry(operation);
-    if (operation.op === 'put' || operation.op === 'delete') checkContext(operation.context ?? []);
+    if (operation.op === 'put' || operation.op === 'delete') {
+      checkContext(operation.context ?? []);
+      checkCondition(operation.condition);
+    }
     const returnsPrevious = (operation.op === 'put' || operation.op === 'delete') && operation.returnPrevious === true;
     const isWithin = operations.length === 1 || !keepsOneValue || !returnsPrevious;
     assert(isWithin, 'a command with a session asks for the previous value of one operation only');
@@ -216,38 +243,57 @@ function writeSession(writer: ByteWriter, clientId: Uint8Array, session: Session
   writeHead(writer, SESSION.seq, session.seq);
 }
 
-function writeCall(writer: ByteWriter, { args, name }: CallRequest): void {
-  const size = args.reduce((sum, { length }) => sum + fieldSize(length), fieldSize(name.length));
-  writeHead(writer, COMMAND.calls, size);
+function callSize({ args, name }: CallRequest): number {
+  return args.reduce((sum, { length }) => sum + fieldSize(length), fieldSize(name.length));
+}
+
+function guardSize({ condition, key }: Guard): number {
+  return fieldSize(key.length) + fieldSize(conditionSize(condition));
+}
+
+function writeCall(writer: ByteWriter, call: CallRequest): void {
+  const { args, name } = call;
+  writeHead(writer, COMMAND.calls, callSize(call));
   writeHead(writer, CALL.name, name.length);
   writer.text(name);
   for (const argument of args) writeBytes(writer, CALL.arguments, argument);
 }
 
-function writeGuard(writer: ByteWriter, { condition, key }: Guard): void {
-  writeHead(writer, COMMAND.guards, fieldSize(key.length) + fieldSize(conditionSize(condition)));
+function writeGuard(writer: ByteWriter, guard: Guard): void {
+  const { condition, key } = guard;
+  writeHead(writer, COMMAND.guards, guardSize(guard));
   writeHead(writer, GUARD.key, key.length);
   writer.text(key);
   writeCondition(writer, condition, GUARD.condition);
 }
 
-const fields = new ByteWriter();
-
-/** Null: the command has none. */
-function transactionFields({ calls, guards = [], otherwise = [] }: Command, hasLeader: boolean): Uint8Array | null {
-  if (calls === undefined && guards.length === 0) return null;
-  for (const call of calls?.list ?? []) writeCall(fields, call);
-  for (const guard of guards) writeGuard(fields, guard);
-  for (const operation of otherwise) writeOperation(fields, operation, COMMAND.otherwise, hasLeader);
-  if (calls !== undefined) {
-    writeHead(fields, COMMAND.keyBytes, calls.keyBytes);
-    writeHead(fields, COMMAND.valueBytes, calls.valueBytes);
-    if (calls.isPartition === true) writeHead(fields, COMMAND.isPartition, 1);
-  }
-  return fields.take();
+function transactionSize({ calls, guards = [], otherwise = [] }: Command, hasLeader: boolean): number {
+  let size = 0;
+  for (const guard of guards) size += fieldSize(guardSize(guard));
+  for (const operation of otherwise) size += fieldSize(operationSize(operation, hasLeader));
+  if (calls === undefined) return size;
+  for (const call of calls.list) size += fieldSize(callSize(call));
+  return size + 2 + varintSize(calls.keyBytes) + varintSize(calls.valueBytes) + (calls.isPartition === true ? 2 : 0);
 }
 
-/** Appends `command` as one member of a Batch. Throws InvariantViolation when it is not within command.proto's bounds. */
+function writeTransaction(
+  writer: ByteWriter,
+  { calls, guards = [], otherwise = [] }: Command,
+  hasLeader: boolean,
+): void {
+  for (const call of calls?.list ?? []) writeCall(writer, call);
+  for (const guard of guards) writeGuard(writer, guard);
+  for (const operation of otherwise) writeOperation(writer, operation, COMMAND.otherwise, hasLeader);
+  if (calls === undefined) return;
+  writeHead(writer, COMMAND.keyBytes, calls.keyBytes);
+  writeHead(writer, COMMAND.valueBytes, calls.valueBytes);
+  if (calls.isPartition === true) writeHead(writer, COMMAND.isPartition, 1);
+}
+
+/**
+ * Appends `command` as one member of a Batch. Every replica can decode what it accepts. Throws KvorumError for a command that is too large, and
+ * InvariantViolation for one that is not within the other bounds of command.proto.
+ */
 export function writeCommand(writer: ByteWriter, command: Command, hasLeader: boolean): void {
   checkCommand(command);
   const { session } = command;
@@ -261,14 +307,17 @@ export function writeCommand(writer: ByteWriter, command: Command, hasLeader: bo
     size += fieldSize(fieldSize(clientId.length) + 1 + varintSize(session.seq));
   }
   if (command.closes !== undefined) size += 1 + varintSize(command.closes);
-  const transaction = transactionFields(command, hasLeader);
-  if (transaction !== null) size += transaction.length;
+  size += transactionSize(command, hasLeader);
+  if (size > LIMITS.commandBytes) {
+    const detail = `The command takes ${size} bytes in the log, scripts with their source; the limit is ${LIMITS.commandBytes}`;
+    throw new KvorumError('request_too_large', detail);
+  }
   writer.reserve(fieldSize(size));
   writeHead(writer, BATCH.commands, size);
   const start = writer.at;
   for (const operation of command.operations) writeOperation(writer, operation, COMMAND.operations, hasLeader);
   if (session !== undefined && clientId !== null) writeSession(writer, clientId, session);
   if (command.closes !== undefined) writeHead(writer, COMMAND.closes, command.closes);
-  if (transaction !== null) writer.bytes(transaction, 0, transaction.length);
+  writeTransaction(writer, command, hasLeader);
   assert(writer.at - start === size, 'a command is as long as its head states');
 }

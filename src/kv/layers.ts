@@ -7,6 +7,12 @@ import type { KeyString } from './types.js';
 
 const EMPTY_BASE: KvBase = { get: () => undefined, has: () => false, range: () => [] };
 
+/**
+ * No stored key is this long, and LMDB fails when it is asked for a longer one. Clients may ask for any key, so a longer key is absent, and
+ * the bound of a range is cut to this length, which does not change the keys in the range.
+ */
+const LOOKUP_BYTES_MAX = 1977;
+
 /** How what a map holds is kept in the checkpoint: under `prefix` followed by the key. */
 export interface LayerCodec<T> {
   readonly prefix: string;
@@ -52,6 +58,7 @@ export class Layers<T> {
   has(key: KeyString): boolean {
     const known = this.inMemory(key);
     if (known !== undefined) return known !== null;
+    if (key.length >= LOOKUP_BYTES_MAX) return false;
     return this.#cache?.get(key) !== undefined || this.#base.has(this.#codec.prefix + key);
   }
 
@@ -83,6 +90,7 @@ export class Layers<T> {
   findBelow(key: KeyString): T | null {
     const value = this.#findFrozen(key);
     if (value !== undefined) return value;
+    if (key.length >= LOOKUP_BYTES_MAX) return null;
     const cached = this.#cache?.get(key);
     if (cached !== undefined) return cached;
     const record = this.#base.get(this.#codec.prefix + key);
@@ -125,7 +133,9 @@ export class Layers<T> {
     return this.#cursorOver([this.#frozen], start, end);
   }
 
-  #cursorOver(overlays: readonly Overlay<T>[], start: KeyString, end: KeyString | null): LayerCursor<T> {
+  #cursorOver(overlays: readonly Overlay<T>[], from: KeyString, to: KeyString | null): LayerCursor<T> {
+    const start = from.slice(0, LOOKUP_BYTES_MAX);
+    const end = to?.slice(0, LOOKUP_BYTES_MAX) ?? null;
     const last = overlays.findIndex(({ hidesBelow }) => hidesBelow);
     if (last === -1) return new LayerCursor(overlays, this.#base, this.#codec, start, end);
     return new LayerCursor(overlays.slice(0, last + 1), EMPTY_BASE, this.#codec, start, end);

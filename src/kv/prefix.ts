@@ -2,7 +2,7 @@ import type { KeyString } from './types.js';
 
 /** The first key after all keys with the prefix; null when there is none. */
 export function afterPrefix(prefix: KeyString): KeyString | null {
-  const kept = prefix.replace(/\xff+$/, '');
-  if (kept === '') return null;
-  return kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1);
+  let last = prefix.length - 1;
+  while (prefix[last] === '\xff') last--;
+  return last < 0 ? null : prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
 }

@@ -1,6 +1,7 @@
 import { latin1Slice } from '../../native-like/bytes/index.js';
 import { assert, InvariantViolation } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
+import { KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
 import { BatchReader } from './batch-reader.js';
 import { runCalls } from './calls/execute.js';
@@ -8,6 +9,7 @@ import { StagedKeys } from './calls/staged-keys.js';
 import type { CacheBudget } from './cache.js';
 import type { DecodedCommand } from './command-decoder.js';
 import { digestCommand } from './command-digest.js';
+import { CommandFailure, contained } from './containment.js';
 import { DecodeError } from './decode-error.js';
 import { ChangeHistory } from './history.js';
 import { changesOfAll } from './layers.js';
@@ -51,6 +53,13 @@ const REMOVED_MIN = 300;
 const REMOVED_PER_COMMAND = 2;
 
 type Outcome = Pick<CommandResult, 'revision' | 'operations' | 'held' | 'replies' | 'published'>;
+
+/** The results of a command's operations, and the changes that are still to be committed. */
+interface Staged {
+  readonly results: readonly OperationResult[];
+  readonly changes: ReadonlyMap<KeyString, Item | null>;
+  readonly sizeDelta: number;
+}
 
 /**
  * The state machine of one group: applies batches of commands in log order. Deterministic: the state and the results
@@ -97,7 +106,8 @@ export class KvStateMachine {
   /**
    * Applies the commands of one log entry and passes their results to `sink` in order (null on replicas where no client waits).
    * `payload` is kept, and must not change. Throws InvariantViolation when it is not a batch: payloads are encoded by
-   * BatchBuilder or checked by `validateBatch` before they are proposed, and protected by checksums since.
+   * BatchBuilder or checked by `validateBatch` before they are proposed, and protected by checksums since. A command
+   * that fails on every replica ends with an error; any other exception is a failure of this replica (containment.ts).
    */
   applyBatch(payload: Uint8Array, sink: ResultSink | null): void {
     const state = this.#state;
@@ -133,6 +143,7 @@ export class KvStateMachine {
     else if (this.#state.closed !== 0) return sink?.onClosed?.(position);
     const result = session === null ? completed(this.#run(command)) : this.#executeOnce(command, session);
     if (sink === null) return;
+    if (result instanceof CommandFailure) return sink.onFailed?.(position, new KvorumError('internal', result.error));
     // A plain put is reported by `onPut`, however it was encoded.
     const only = operations.length === 1 ? result.operations[0] : undefined;
     if (session === null && result.held === undefined && only !== undefined && isPlainPut(operations[0])) {
@@ -142,11 +153,15 @@ export class KvStateMachine {
     }
   }
 
-  #executeOnce(command: DecodedCommand, { client, seq }: { client: KeyString; seq: number }): CommandResult {
+  #executeOnce(
+    command: DecodedCommand,
+    { client, seq }: { client: KeyString; seq: number },
+  ): CommandResult | CommandFailure {
     const digest = digestCommand(command);
     const admission = this.#sessions.admit(client, seq, digest);
     if (admission.verdict === 'execute') {
       const outcome = this.#run(command);
+      if (outcome instanceof CommandFailure) return outcome;
       this.#sessions.remember(client, seq, digest, encodeResult(outcome));
       return completed(outcome);
     }
@@ -157,12 +172,14 @@ export class KvStateMachine {
     return { revision: this.#state.revision, operations: [], error: admission.verdict, duplicate: false };
   }
 
-  #run({ calls, guards, operations, otherwise = [], session }: DecodedCommand): Outcome {
+  #run({ calls, guards, operations, otherwise = [], session }: DecodedCommand): Outcome | CommandFailure {
     const readBytesMax = session === null ? Number.POSITIVE_INFINITY : LIMITS.sessionResultBytes;
-    const run = (): Outcome => (calls === undefined ? this.#execute(operations, readBytesMax) : this.#call(calls));
+    const run = (): Outcome | CommandFailure =>
+      calls === undefined ? this.#execute(operations, readBytesMax) : this.#call(calls);
     if (guards === undefined) return run();
     const held = guards.every(({ condition, key }) => isMet(condition, this.#state.find(key)));
-    return { ...(held ? run() : this.#execute(otherwise, readBytesMax)), held };
+    const outcome = held ? run() : this.#execute(otherwise, readBytesMax);
+    return outcome instanceof CommandFailure ? outcome : { ...outcome, held };
   }
 
   #call(calls: Calls): Outcome {
@@ -179,7 +196,18 @@ export class KvStateMachine {
   }
 
   /** All operations or none (rule X4): changes are staged, and reach the state only when nothing failed. */
-  #execute(operations: readonly Operation[], readBytesMax: number): Outcome {
+  #execute(operations: readonly Operation[], readBytesMax: number): Outcome | CommandFailure {
+    const state = this.#state;
+    const staged = contained(() => this.#stage(operations, readBytesMax));
+    if (staged instanceof CommandFailure) return staged;
+    if (staged.changes.size > 0) {
+      state.commit(staged.changes, staged.sizeDelta);
+      state.history?.explain({ operations });
+    }
+    return { revision: state.revision, operations: staged.results };
+  }
+
+  #stage(operations: readonly Operation[], readBytesMax: number): Staged {
     const state = this.#state;
     const revision = (state.revision + 1) as Revision;
     const staged = new Map<KeyString, Item | null>();
@@ -196,20 +224,17 @@ export class KvStateMachine {
       if (isFailure(outcome.status) || isTooLong) {
         const status = isTooLong ? 'value_would_be_too_large' : outcome.status;
         const failed = failedBatch(operations.length, results.length, status, current);
-        return { revision: state.revision, operations: failed };
+        return { results: failed, changes: new Map(), sizeDelta: 0 };
       }
       if (outcome.next !== undefined) {
         staged.set(operation.key, outcome.next);
         sizeDelta += Number(outcome.next !== null) - Number(current !== null);
       }
-      results.push(succeeded(operation, outcome, current, revision));
+      // Values from the checkpoint are copies: keeping them all could exhaust the memory of every replica.
+      results.push(succeeded(operation, outcome, readBytes > LIMITS.replyBytes ? null : current, revision));
     }
     assert(results.length === operations.length, 'every operation has a result');
-    if (staged.size > 0) {
-      state.commit(staged, sizeDelta);
-      state.history?.explain({ operations });
-    }
-    return { revision: state.revision, operations: results };
+    return { results, changes: staged, sizeDelta };
   }
 
   /** Until `settle`, the puts of entries that no client waits for do not look up their keys: see KvState. */
@@ -315,8 +340,8 @@ export class KvStateMachine {
   }
 }
 
-function completed(outcome: Outcome): CommandResult {
-  return { ...outcome, error: null, duplicate: false };
+function completed(outcome: Outcome | CommandFailure): CommandResult | CommandFailure {
+  return outcome instanceof CommandFailure ? outcome : { ...outcome, error: null, duplicate: false };
 }
 
 function isPlainPut(operation: Operation | undefined): boolean {

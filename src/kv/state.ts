@@ -1,6 +1,7 @@
 import { assert } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { Cache, type CacheBudget } from './cache.js';
+import { localError } from './containment.js';
 import { Expiries } from './expiries.js';
 import type { ChangeHistory } from './history.js';
 import { stageOf } from './closing.js';
@@ -87,7 +88,11 @@ export class KvState implements KvReader {
 
   /** As Redis counts them: with those that have expired, until they are removed. Looks up what blind puts have left. */
   get size(): number {
-    this.settle(Number.POSITIVE_INFINITY);
+    try {
+      this.settle(Number.POSITIVE_INFINITY);
+    } catch (error) {
+      throw localError(error);
+    }
     return this.#keys;
   }
 
@@ -177,7 +182,11 @@ export class KvState implements KvReader {
   /** The live item of `key`, or null. */
   find(key: KeyString): Item | null {
     this.#sharedRevision = this.#revision;
-    return liveAt(this.#shownMs, this.#held(key, this.#layers.findActive(key)));
+    try {
+      return liveAt(this.#shownMs, this.#held(key, this.#layers.findActive(key)));
+    } catch (error) {
+      throw localError(error);
+    }
   }
 
   /** `active`: what the active layer has of the key. */
@@ -192,9 +201,13 @@ export class KvState implements KvReader {
     const shownMs = this.#shownMs;
     this.#sharedRevision = this.#revision;
     const source = { cursor: (start: KeyString, end: KeyString | null) => layers.cursor(start, end, above) };
-    return scanLayers(source, options, (item, key) => {
-      return liveAt(shownMs, item.version < 0 ? this.#settled(key, item) : item);
-    });
+    try {
+      return scanLayers(source, options, (item, key) => {
+        return liveAt(shownMs, item.version < 0 ? this.#settled(key, item) : item);
+      });
+    } catch (error) {
+      throw localError(error);
+    }
   }
 
   /** As `scan`, of what was frozen (see Layers.frozenCursor) when the time was `timeMs`. */

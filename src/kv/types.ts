@@ -1,5 +1,6 @@
 import type { Revision, Term } from '../base/brand.js';
 import type { Dot } from '../base/dot.js';
+import type { KvorumError } from '../base/errors/error.js';
 import type { Reply } from './calls/types.js';
 
 /**
@@ -149,7 +150,10 @@ export type OperationStatus =
 
 export interface OperationResult {
   readonly status: OperationStatus;
-  /** The item before the operation: for `get`, `returnPrevious` and `unmet` (null when the key was absent). */
+  /**
+   * The item before the operation: for `get`, `returnPrevious` and `unmet` (null when the key was absent). Also null once the command has read
+   * more than LIMITS.replyBytes, which no answer can hold.
+   */
   readonly previous: Item | null;
   /** `increment`: the sum. `append`: the new length. */
   readonly integer: bigint | number | null;
@@ -195,6 +199,8 @@ export interface ResultSink {
   onResult(position: number, result: CommandResult): void;
   /** The group was closed before: nothing happened. */
   onClosed?(position: number): void;
+  /** The command failed on every replica, and nothing happened: see containment.ts. */
+  onFailed?(position: number, error: KvorumError): void;
 }
 
 export interface ScanOptions {

@@ -5,7 +5,7 @@ import { Interpreter } from './interpreter.js';
 import type { WasmRuntime } from './lua-exports.js';
 import { METERED_LUA } from './metering.js';
 
-export { ScriptTooLong } from './interpreter.js';
+export { ScriptAborted, ScriptTooLong } from './aborts.js';
 export { readShebang } from './shebang.js';
 
 let interpreter: Interpreter | KvorumError | null = null;

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { InvariantViolation } from '../base/assert.js';
+import { ScriptAborted, ScriptOutOfMemory, ScriptTooLong } from './aborts.js';
 import type { Reply } from './reply.js';
 import { bitFunctions } from './bits.js';
 import { decodeJson } from './json-decode.js';
@@ -8,6 +9,7 @@ import { encodeJson } from './json-encode.js';
 import { GLOBALS, TYPE, type LuaState, type WasmModule } from './lua-exports.js';
 import { Lua, LuaError, type LuaFunction } from './lua.js';
 import { messagePackFunctions } from './message-pack.js';
+import { Output } from './output.js';
 import { PRELUDE } from './prelude.js';
 import { ScriptRandom } from './random.js';
 import { pushLibrary, pushRedisLibrary, sha1, type RunningScript, type ScriptCall } from './redis-library.js';
@@ -19,15 +21,6 @@ import { readReply } from './values.js';
  * one or two. That is up to about 100 ms, in which the replica does nothing else: less than it takes to be missed by the others.
  */
 export const SCRIPT_STEPS = 20_000_000;
-
-const TOO_LONG = 'ERR Script ended: it took more steps than a script may. Its changes are undone';
-
-/** The script did too much: whatever it has changed is to be undone. */
-export class ScriptTooLong extends Error {
-  constructor() {
-    super(TOO_LONG);
-  }
-}
 
 interface Script {
   readonly source: Uint8Array;
@@ -88,6 +81,11 @@ export class Interpreter {
     const failure = this.#load(Buffer.from(PRELUDE), this.#text('=kvorum'));
     if (failure !== null) throw new InvariantViolation(`the prelude of scripts is wrong: ${failure}`);
     exports.lua_call(l, 0, 0);
+    // Outside of a protected call Lua only allocates, so an error there is a lack of memory.
+    const panic = lua.function(() => {
+      throw new ScriptOutOfMemory();
+    });
+    exports.lua_atpanic(l, panic);
     lua.keep();
   }
 
@@ -133,7 +131,9 @@ export class Interpreter {
     return {
       encode: (l) => {
         one(l, 'encode');
-        lua.pushText(l, encodeJson(lua, l));
+        const output = new Output();
+        encodeJson(lua, l, output);
+        lua.pushOutput(l, output);
         return 1;
       },
       decode: (l) => {
@@ -167,7 +167,12 @@ export class Interpreter {
 
   /** What is wrong with the script; null: it can be run. */
   check(source: Uint8Array): string | null {
-    return this.#bounded(() => this.#compile(source));
+    try {
+      return this.#bounded(() => this.#compile(source));
+    } catch (error) {
+      if (error instanceof ScriptAborted) return error.message;
+      throw error;
+    }
   }
 
   #compile(source: Uint8Array): string | null {
@@ -180,7 +185,7 @@ export class Interpreter {
     return failure === null ? null : `ERR Error compiling script (new function): ${failure}`;
   }
 
-  /** Throws ScriptTooLong. */
+  /** Throws ScriptAborted. */
   run(script: Script, call: ScriptCall): Reply {
     this.#running.call = call;
     this.#running.version = 2;
@@ -238,9 +243,9 @@ export class Interpreter {
       if (exports.steps.value <= 0) throw new ScriptTooLong();
       return result;
     } catch (error) {
-      // Whatever else ends the module does so on every replica. The stack of JavaScript may end elsewhere on each.
-      if (exports.steps.value <= 0 || isTrap(error)) throw new ScriptTooLong();
-      throw error;
+      if (isTrap(error)) throw new ScriptTooLong();
+      // A LuaError gets here when there was no memory to raise it in Lua, or no protected call. For other errors see kv/containment.ts.
+      throw error instanceof LuaError ? new ScriptOutOfMemory() : error;
     } finally {
       exports.steps.value = 2 ** 31 - 1;
       exports.stackRestore(stack);

@@ -1,6 +1,8 @@
 import { Buffer } from 'node:buffer';
+import { assertDefined } from '../base/assert.js';
 import type { LuaState } from './lua-exports.js';
 import { LuaError, type Lua } from './lua.js';
+import { Output } from './output.js';
 
 /** As lua-cjson has it in redis-server, errors included. */
 const DEPTH_MAX = 1000;
@@ -56,6 +58,8 @@ class Decoder {
   readonly #lua: Lua;
   readonly #l: LuaState;
   readonly #text: string;
+  /** The string that is being read. Concatenation would take 32 bytes of the heap for each escape. */
+  readonly #unescaped = new Output();
   #at = 0;
 
   constructor(lua: Lua, l: LuaState, text: string) {
@@ -93,18 +97,19 @@ class Decoder {
   #string(start: number): Token {
     const text = this.#text;
     const failed = (at: number, what: string): Token => ({ kind: 'T_ERROR', at, text: what, number: 0 });
-    let value = '';
+    const value = this.#unescaped;
+    value.length = 0;
     let at = start + 1;
     for (;;) {
       const from = at;
       while (at < text.length && text[at] !== '"' && text[at] !== '\\') at++;
-      value += text.slice(from, at);
+      value.text(text.slice(from, at));
       if (at >= text.length) return failed(at, 'unexpected end of string');
       if (text[at] === '"') break;
       const escape = text[at + 1] ?? '';
       const plain = UNESCAPED[escape];
       if (plain !== undefined) {
-        value += plain;
+        value.text(plain);
         at += 2;
         continue;
       }
@@ -116,11 +121,12 @@ class Decoder {
       if (matched === undefined || (code >= 0xdc00 && code < 0xe000) || (isHigh && low === undefined)) {
         return failed(at, 'invalid unicode escape code');
       }
-      value += utf8(isHigh ? 0x10000 + ((code - 0xd800) << 10) + Number.parseInt(low ?? '', 16) - 0xdc00 : code);
+      value.text(utf8(isHigh ? 0x10000 + ((code - 0xd800) << 10) + Number.parseInt(low ?? '', 16) - 0xdc00 : code));
       at += isHigh ? 12 : 6;
     }
     this.#at = at + 1;
-    return { kind: 'T_STRING', at: start, text: value, number: 0 };
+    const bytes = assertDefined(value.bytes, 'a string is shorter than its JSON, which Lua holds');
+    return { kind: 'T_STRING', at: start, text: bytes.toString('latin1'), number: 0 };
   }
 
   #expected(what: string, { at, kind, text }: Token): LuaError {

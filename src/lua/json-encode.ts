@@ -1,6 +1,7 @@
 import { TYPE, type LuaState } from './lua-exports.js';
 import { LuaError, type Lua } from './lua.js';
 import { general } from './numbers.js';
+import type { Output } from './output.js';
 
 /** As lua-cjson has it in redis-server: https://github.com/mpx/lua-cjson */
 const DEPTH_MAX = 1000;
@@ -20,13 +21,26 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '\r': '\\r',
 };
 
-function quoted(text: string): string {
-  // Control characters are what is to be found.
-  // eslint-disable-next-line no-control-regex
-  const escaped = text.replace(/["\\/\u0000-\u001f\u007f]/g, (char) => {
-    return ESCAPES[char] ?? `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  });
-  return `"${escaped}"`;
+const QUOTE = 0x22;
+
+/** By byte; undefined: the byte stands for itself. */
+const ESCAPED: readonly (string | undefined)[] = Array.from({ length: 256 }, (_, byte) => {
+  const isControl = byte < 0x20 || byte === 0x7f;
+  return ESCAPES[String.fromCharCode(byte)] ?? (isControl ? `\\u${byte.toString(16).padStart(4, '0')}` : undefined);
+});
+
+function writeQuoted(output: Output, bytes: Uint8Array): void {
+  output.byte(QUOTE);
+  let plainFrom = 0;
+  for (let at = 0; at < bytes.length; at++) {
+    const escaped = ESCAPED[bytes[at] as number];
+    if (escaped === undefined) continue;
+    if (at > plainFrom) output.append(bytes.subarray(plainFrom, at));
+    output.text(escaped);
+    plainFrom = at + 1;
+  }
+  output.append(plainFrom === 0 ? bytes : bytes.subarray(plainFrom));
+  output.byte(QUOTE);
 }
 
 function numberText(value: number): string {
@@ -34,54 +48,58 @@ function numberText(value: number): string {
   return general(value, DIGITS);
 }
 
-/** The value on top of the stack as JSON, a byte string. */
-export function encodeJson(lua: Lua, l: LuaState, depth = 0): string {
+/** Writes the value on top of the stack as JSON. */
+export function encodeJson(lua: Lua, l: LuaState, output: Output, depth = 0): void {
   const { exports } = lua;
   lua.charge(10);
   switch (exports.lua_type(l, -1)) {
     case TYPE.string:
-      return quoted(lua.textAt(l, -1));
+      return writeQuoted(output, lua.viewAt(l, -1));
     case TYPE.number:
-      return numberText(exports.lua_tonumber(l, -1));
+      return output.text(numberText(exports.lua_tonumber(l, -1)));
     case TYPE.boolean:
-      return exports.lua_toboolean(l, -1) === 0 ? 'false' : 'true';
+      return output.text(exports.lua_toboolean(l, -1) === 0 ? 'false' : 'true');
     case TYPE.table:
       if (depth >= DEPTH_MAX) throw new LuaError(`Cannot serialise, excessive nesting (${depth + 1})`);
       if (exports.lua_checkstack(l, 4) === 0) throw new LuaError('stack overflow');
-      return encodeTable(lua, l, depth + 1);
+      return encodeTable(lua, l, output, depth + 1);
     case TYPE.nil:
-      return 'null';
+      return output.text('null');
     case TYPE.lightUserdata:
-      if (exports.lua_touserdata(l, -1) === 0) return 'null';
+      if (exports.lua_touserdata(l, -1) === 0) return output.text('null');
       break;
   }
   throw new LuaError(`Cannot serialise ${lua.typeName(l, -1)}: type not supported`);
 }
 
-function encodeTable(lua: Lua, l: LuaState, depth: number): string {
+function encodeTable(lua: Lua, l: LuaState, output: Output, depth: number): void {
   const { exports } = lua;
   const length = listLength(lua, l);
-  const parts: string[] = [];
   if (length > 0) {
     for (let at = 1; at <= length; at++) {
       exports.lua_rawgeti(l, -1, at);
-      parts.push(encodeJson(lua, l, depth));
+      output.text(at === 1 ? '[' : ',');
+      encodeJson(lua, l, output, depth);
       exports.lua_settop(l, -2);
     }
-    return `[${parts.join(',')}]`;
+    return output.text(']');
   }
+  output.text('{');
   exports.lua_pushnil(l);
-  while (exports.lua_next(l, -2) !== 0) {
+  for (let members = 0; exports.lua_next(l, -2) !== 0; members++) {
     const type = exports.lua_type(l, -2);
     if (type !== TYPE.string && type !== TYPE.number) {
       const name = lua.typeName(l, -2);
       throw new LuaError(`Cannot serialise ${name}: table key must be a number or string`);
     }
-    const key = type === TYPE.string ? quoted(lua.textAt(l, -2)) : `"${numberText(exports.lua_tonumber(l, -2))}"`;
-    parts.push(`${key}:${encodeJson(lua, l, depth)}`);
+    if (members > 0) output.text(',');
+    if (type === TYPE.string) writeQuoted(output, lua.viewAt(l, -2));
+    else output.text(`"${numberText(exports.lua_tonumber(l, -2))}"`);
+    output.text(':');
+    encodeJson(lua, l, output, depth);
     exports.lua_settop(l, -2);
   }
-  return `{${parts.join(',')}}`;
+  output.text('}');
 }
 
 /** The highest index of a table whose keys are all positive integers; 0: it is an object, or empty. */

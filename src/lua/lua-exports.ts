@@ -40,6 +40,7 @@ export interface LuaExports {
   readonly luaopen_string: (l: LuaState) => number;
   readonly luaopen_math: (l: LuaState) => number;
   readonly luaopen_debug: (l: LuaState) => number;
+  readonly lua_atpanic: (l: LuaState, fn: number) => number;
   readonly lua_call: (l: LuaState, args: number, results: number) => void;
   readonly lua_pcall: (l: LuaState, args: number, results: number, handler: number) => number;
   readonly lua_checkstack: (l: LuaState, extra: number) => number;

@@ -10,13 +10,14 @@ import {
   type WasmModule,
   type WasmRuntime,
 } from './lua-exports.js';
+import { MEMORY_BYTES_MAX, type Output } from './output.js';
 
 const { Instance, Module } = (globalThis as unknown as { readonly WebAssembly: WasmRuntime }).WebAssembly;
 
 /** Memory of a module comes in pages. */
 const PAGE_BYTES = 64 * 1024;
-/** What a script may use, the 4 MiB of its stack included: it finds no more memory then, on every replica at the same place. */
-const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
+/** More than the module ever has, and less than a 32-bit address can count. */
+const UNAVAILABLE_BYTES = 1.5 * 2 ** 30;
 const ZEROS = Buffer.alloc(PAGE_BYTES);
 /** What emscripten throws in place of C's longjmp, which ends the innermost protected call of Lua. */
 const LONGJMP = Number.POSITIVE_INFINITY;
@@ -104,7 +105,7 @@ export class Lua {
         throw LONGJMP;
       },
       emscripten_memcpy_js: (to: Address, from: Address, bytes: number) => this.#copy(to, from, bytes),
-      emscripten_resize_heap: (bytes: number) => this.#grow(bytes),
+      emscripten_resize_heap: (bytes: number) => this.#grow(bytes >>> 0), // Unsigned in C.
       // Lua seeds nothing with it: only `os` would show it to a script.
       emscripten_date_now: () => 0,
     });
@@ -212,26 +213,40 @@ export class Lua {
     free(at);
   }
 
+  /** Throws LuaError when Lua has no memory for it. */
+  pushOutput(l: LuaState, { bytes, length }: Output): void {
+    if (bytes !== null) return this.pushBytes(l, bytes);
+    // The allocation fails, but takes steps, which decide how a script in the log ends.
+    this.exports.malloc(Math.min(length, UNAVAILABLE_BYTES) + 1);
+    throw new LuaError('not enough memory', false);
+  }
+
   /** A byte string. */
   pushText(l: LuaState, text: string): void {
     this.pushBytes(l, latin1ToBytes(text));
   }
 
-  /** A copy of a string, or of the text of a number, which stays a number. */
-  bytesAt(l: LuaState, index: number): Uint8Array<ArrayBuffer> {
+  /**
+   * A string, or the text of a number, which stays a number, in Lua's memory. Valid until Lua next allocates. Any other value is empty, as
+   * `lua_tolstring` has it.
+   */
+  viewAt(l: LuaState, index: number): Buffer {
     const { lua_pushvalue, lua_settop, lua_tolstring } = this.exports;
     lua_pushvalue(l, index); // A number is turned into a string where it is.
     const at = lua_tolstring(l, -1, this.#length);
     const length = this.#memory.readUInt32LE(this.#length);
-    if (at === 0) throw new InvariantViolation('only strings and numbers have bytes');
     this.charge(length / 64);
-    const bytes = Uint8Array.from(this.#memory.subarray(at, at + length));
     lua_settop(l, -2);
-    return bytes;
+    return this.#memory.subarray(at, at + length);
+  }
+
+  /** A copy of `viewAt`. */
+  bytesAt(l: LuaState, index: number): Uint8Array<ArrayBuffer> {
+    return new Uint8Array(this.viewAt(l, index));
   }
 
   textAt(l: LuaState, index: number): string {
-    return Buffer.from(this.bytesAt(l, index)).toString('latin1');
+    return this.viewAt(l, index).toString('latin1');
   }
 
   /** The named value of the table at `index`, which must be a table, is pushed. */

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { TYPE, type LuaState } from './lua-exports.js';
 import { LuaError, type Lua, type LuaFunction } from './lua.js';
+import { Output } from './output.js';
 
 /** Tables in tables beyond it become nil, as in lua-cmsgpack (https://github.com/antirez/lua-cmsgpack). */
 const DEPTH_MAX = 16;
@@ -51,34 +52,34 @@ function packNumber(value: number): Buffer {
   return packed;
 }
 
-/** Appends the value on top of the stack to `parts`. */
-function pack(lua: Lua, l: LuaState, parts: Uint8Array[], depth: number): void {
+/** Writes the value on top of the stack. */
+function pack(lua: Lua, l: LuaState, output: Output, depth: number): void {
   const { exports } = lua;
   lua.charge(20);
   switch (exports.lua_type(l, -1)) {
     case TYPE.string: {
-      const bytes = lua.bytesAt(l, -1);
-      parts.push(lengthHead(bytes.length, 0xa0, 31, HEADS.string, true), bytes);
+      const bytes = lua.viewAt(l, -1);
+      output.append(lengthHead(bytes.length, 0xa0, 31, HEADS.string, true));
+      output.append(bytes);
       return;
     }
     case TYPE.number:
-      parts.push(packNumber(exports.lua_tonumber(l, -1)));
+      output.append(packNumber(exports.lua_tonumber(l, -1)));
       return;
     case TYPE.boolean:
-      parts.push(Buffer.from([exports.lua_toboolean(l, -1) === 0 ? 0xc2 : 0xc3]));
+      output.byte(exports.lua_toboolean(l, -1) === 0 ? 0xc2 : 0xc3);
       return;
     case TYPE.table:
-      if (depth < DEPTH_MAX && exports.lua_checkstack(l, 4) !== 0) return packTable(lua, l, parts, depth + 1);
+      if (depth < DEPTH_MAX && exports.lua_checkstack(l, 4) !== 0) return packTable(lua, l, output, depth + 1);
   }
-  parts.push(Buffer.from([0xc0]));
+  output.byte(0xc0);
 }
 
-function packTable(lua: Lua, l: LuaState, parts: Uint8Array[], depth: number): void {
+function packTable(lua: Lua, l: LuaState, output: Output, depth: number): void {
   const { exports } = lua;
   let items = 0;
   let highest = 0;
   let isList = true;
-  const inner: Uint8Array[] = [];
   exports.lua_pushnil(l);
   while (exports.lua_next(l, -2) !== 0) {
     const key = exports.lua_type(l, -2) === TYPE.number ? exports.lua_tonumber(l, -2) : 0;
@@ -88,24 +89,25 @@ function packTable(lua: Lua, l: LuaState, parts: Uint8Array[], depth: number): v
     exports.lua_settop(l, -2);
   }
   isList &&= highest === items;
+  output.append(
+    isList ? lengthHead(items, 0x90, 15, HEADS.list, false) : lengthHead(items, 0x80, 15, HEADS.map, false),
+  );
   if (isList) {
     for (let at = 1; at <= items; at++) {
       exports.lua_rawgeti(l, -1, at);
-      pack(lua, l, inner, depth);
+      pack(lua, l, output, depth);
       exports.lua_settop(l, -2);
     }
   } else {
     exports.lua_pushnil(l);
     while (exports.lua_next(l, -2) !== 0) {
       exports.lua_pushvalue(l, -2);
-      pack(lua, l, inner, depth);
+      pack(lua, l, output, depth);
       exports.lua_settop(l, -2);
-      pack(lua, l, inner, depth);
+      pack(lua, l, output, depth);
       exports.lua_settop(l, -2);
     }
   }
-  parts.push(isList ? lengthHead(items, 0x90, 15, HEADS.list, false) : lengthHead(items, 0x80, 15, HEADS.map, false));
-  for (const part of inner) parts.push(part);
 }
 
 class Unpacker {
@@ -219,13 +221,13 @@ export function messagePackFunctions(lua: Lua): Readonly<Record<string, LuaFunct
     pack: (l) => {
       const count = exports.lua_gettop(l);
       if (count === 0) throw new LuaError("bad argument #0 to 'pack' (MessagePack pack needs input.)");
-      const parts: Uint8Array[] = [];
+      const output = new Output();
       for (let at = 1; at <= count; at++) {
         exports.lua_pushvalue(l, at);
-        pack(lua, l, parts, 0);
+        pack(lua, l, output, 0);
         exports.lua_settop(l, -2);
       }
-      lua.pushBytes(l, Buffer.concat(parts));
+      lua.pushOutput(l, output);
       return 1;
     },
     unpack: (l) => unpack(l, 0, 0),

@@ -21,7 +21,9 @@ export interface RunningScript {
 
 /** `-CODE message`, `CODE message` or a single word, as an error of Redis without its minus. */
 export function errorText(text: string): string {
-  const line = (text.startsWith('-') ? text.slice(1) : text).replace(/[\r\n]+$/, '');
+  let end = text.length;
+  while (text[end - 1] === '\r' || text[end - 1] === '\n') end--;
+  const line = text.slice(text.startsWith('-') ? 1 : 0, end);
   return line.includes(' ') ? line : `ERR ${line}`;
 }
 
@@ -94,7 +96,7 @@ export function pushRedisLibrary(lua: Lua, l: LuaState, script: RunningScript): 
     status_reply: single('ok', (text) => text),
     sha1hex: (from) => {
       if (exports.lua_gettop(from) !== 1) throw new LuaError('wrong number of arguments', false);
-      lua.pushText(from, sha1(lua.bytesAt(from, 1)));
+      lua.pushText(from, sha1(lua.viewAt(from, 1)));
       return 1;
     },
     setresp: (from) => {

@@ -24,15 +24,17 @@ export function readShebang(source: Uint8Array): Shebang | string {
   if (source[0] !== 35 || source[1] !== 33) return NONE;
   const start = source.indexOf(NEWLINE);
   if (start === -1) return 'Invalid script shebang';
-  const [engine = '', ...options] = latin1Slice(source, 0, start).trim().split(/\s+/);
-  if (engine !== '#!lua') return `Unexpected engine in script shebang: ${engine}`;
+  // Word by word: the line may have megabytes.
+  const words = latin1Slice(source, 0, start).matchAll(/\S+/g);
+  const [engine] = words.next().value ?? [];
+  if (engine !== '#!lua') return `Unexpected engine in script shebang: ${engine ?? ''}`;
   let isReadOnly = false;
-  for (const option of options) {
+  for (const [option] of words) {
     if (!option.startsWith('flags=')) return `Unknown lua shebang option: ${option}`;
-    const flags = option.slice('flags='.length).split(',');
-    const unknown = flags.find((flag) => flag !== '' && !FLAGS.has(flag));
-    if (unknown !== undefined) return `Unexpected flag in script shebang: ${unknown}`;
-    isReadOnly ||= flags.includes('no-writes');
+    for (const [flag] of option.slice('flags='.length).matchAll(/[^,]+/g)) {
+      if (!FLAGS.has(flag)) return `Unexpected flag in script shebang: ${flag}`;
+      isReadOnly ||= flag === 'no-writes';
+    }
   }
   return { start, isReadOnly };
 }

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { TYPE, type LuaState } from './lua-exports.js';
 import { LuaError, type Lua, type LuaFunction } from './lua.js';
+import { Output } from './output.js';
 
 /** The library `struct`, as redis-server has it: http://www.inf.puc-rio.br/~roberto/struct/ */
 interface Item {
@@ -13,6 +14,8 @@ interface Item {
 
 const SIZES: Readonly<Record<string, number>> = { b: 1, h: 2, l: 8, T: 8, i: 4, f: 4, d: 8, x: 1, s: 0, c: 1 };
 const INTEGER_BYTES_MAX = 32;
+const PAD = new Uint8Array(1);
+const TOO_SHORT = "bad argument #2 to 'unpack' (data string too short)";
 
 class Format {
   readonly #text: string;
@@ -94,6 +97,8 @@ function readInteger(data: Uint8Array, at: number, { bytes, isLittle, kind }: It
 }
 
 function readFloat(data: Uint8Array, at: number, { bytes, isLittle }: Item): number {
+  // `at` is NaN after a `c0` whose length was NaN, which passes every comparison with the end.
+  if (bytes > data.length) throw new LuaError(TOO_SHORT);
   const view = new DataView(data.buffer, data.byteOffset + at, bytes);
   return bytes === 4 ? view.getFloat32(0, isLittle) : view.getFloat64(0, isLittle);
 }
@@ -142,16 +147,15 @@ class StructLibrary {
 
   pack(l: LuaState): number {
     const format = this.#format(l, 'pack');
-    const parts: Uint8Array[] = [];
-    let size = 0;
+    const output = new Output();
     let at = 2;
-    for (let item = format.next(0); item !== null; item = format.next(size)) {
-      const bytes = item.kind === 'pad' ? new Uint8Array(1) : this.#packed(l, item, at++);
-      parts.push(new Uint8Array(item.gap), bytes);
-      size += item.gap + bytes.length;
+    for (let item = format.next(0); item !== null; item = format.next(output.length)) {
+      const bytes = item.kind === 'pad' ? PAD : this.#packed(l, item, at++);
+      for (let gap = item.gap; gap > 0; gap--) output.byte(0);
+      output.append(bytes);
       this.#lua.charge(20 + bytes.length / 64);
     }
-    this.#lua.pushBytes(l, Buffer.concat(parts));
+    this.#lua.pushOutput(l, output);
     return 1;
   }
 
@@ -189,9 +193,7 @@ class StructLibrary {
       }
       if (item.kind === 'string') bytes = data.indexOf(0, position) + 1 - position;
       if (item.kind === 'string' && bytes < 1) throw new LuaError('unfinished string in data');
-      if (bytes < 0 || position + bytes > data.length) {
-        throw new LuaError("bad argument #2 to 'unpack' (data string too short)");
-      }
+      if (bytes < 0 || position + bytes > data.length) throw new LuaError(TOO_SHORT);
       if (exports.lua_checkstack(l, 3) === 0) throw new LuaError('too many results');
       this.#lua.charge(20);
       if (item.kind !== 'pad') {

@@ -3,6 +3,8 @@ import { parseInt64 } from '../integer.js';
 import type { Item, KeyString } from '../types.js';
 
 const NUL = '\0';
+/** Longer than the name of any option. */
+const WORD_BYTES_MAX = 64;
 const EMPTY = new Uint8Array(0);
 
 /** The argument as a byte string: as a key, for example. */
@@ -17,9 +19,11 @@ export function cStringOf(argument: Uint8Array | undefined): string {
   return end === -1 ? text : text.slice(0, end);
 }
 
-/** The argument as the name of an option, in lower case. */
+/** The argument as the name of an option, in lower case; cut off where it is too long to be one. */
 export function wordOf(argument: Uint8Array | undefined): string {
-  return cStringOf(argument).replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+  const head =
+    argument !== undefined && argument.length > WORD_BYTES_MAX ? argument.subarray(0, WORD_BYTES_MAX) : argument;
+  return cStringOf(head).replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
 
 /** A signed 64-bit integer, spelled as strictly as Redis wants it; null: it is none. */

@@ -53,7 +53,7 @@ function parseSteps(state: CallState, args: readonly Uint8Array[], readOnly: boo
     }
     const operation = OPERATIONS.get(word);
     if (operation === undefined || at + operation.arguments >= args.length) return SYNTAX_ERROR;
-    const [type, position] = args.slice(at + 1) as [Uint8Array, Uint8Array];
+    const [type, position] = args.slice(at + 1, at + 3) as [Uint8Array, Uint8Array];
     const field = parseField(state, type, position, !readOnly && operation.op !== 'get');
     if (isError(field)) return field;
     if (operation.op === 'get') {
@@ -121,7 +121,7 @@ function bitfield(readOnly: boolean): Call {
     const changes = steps.filter(({ op }) => op !== 'get');
     if (changes.length === 0) return steps.map((step) => run(valueOf(before), step));
     if (readOnly) return { error: 'ERR BITFIELD_RO only supports the GET subcommand' };
-    const length = Math.ceil(Math.max(...changes.map(({ field }) => field.offset + field.bits)) / 8);
+    const length = Math.ceil(changes.reduce((end, { field }) => Math.max(end, field.offset + field.bits), 0) / 8);
     if (length > state.valueBytes) return BAD_OFFSET;
     const valueBefore = valueOf(before);
     const value = extended(valueBefore, length);

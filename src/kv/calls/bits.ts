@@ -133,7 +133,7 @@ const bitop: Call = (state, args) => {
   }
   const values = args.slice(2).map((key) => valueOf(state.get(stringOf(key))));
   const target = stringOf(args[1]);
-  const length = Math.max(...values.map((value) => value.length));
+  const length = values.reduce((longest, value) => Math.max(longest, value.length), 0);
   if (length === 0) {
     state.delete(target);
     return 0;

@@ -1,4 +1,5 @@
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
+import { DecodeError } from '../decode-error.js';
 import { parseInt64 } from '../integer.js';
 import { crc64 } from './crc64.js';
 import { decompressLzf } from './lzf.js';
@@ -97,18 +98,17 @@ class DumpReader {
     try {
       return this.#string();
     } catch (error) {
-      // What DataView throws where the bytes end too early.
-      if (error instanceof RangeError) return 'other';
+      if (error instanceof DecodeError) return 'other';
       throw error;
     }
   }
 
   #string(): Uint8Array | 'other' | 'too_long' {
-    const kind = this.#view.getUint8(0);
-    if (kind === INTEGER_8) return latin1ToBytes(`${this.#view.getInt8(1)}`);
-    if (kind === INTEGER_16) return latin1ToBytes(`${this.#view.getInt16(1, true)}`);
-    if (kind === INTEGER_32) return latin1ToBytes(`${this.#view.getInt32(1, true)}`);
-    if (kind === COMPRESSED) this.#at = 1;
+    const kind = this.#view.getUint8(this.#take(1));
+    if (kind === INTEGER_8) return latin1ToBytes(`${this.#view.getInt8(this.#take(1))}`);
+    if (kind === INTEGER_16) return latin1ToBytes(`${this.#view.getInt16(this.#take(2), true)}`);
+    if (kind === INTEGER_32) return latin1ToBytes(`${this.#view.getInt32(this.#take(4), true)}`);
+    if (kind !== COMPRESSED) this.#at = 0;
     const stored = this.#length();
     const length = kind === COMPRESSED ? this.#length() : stored;
     if (length > this.#maxBytes) return 'too_long';
@@ -117,17 +117,19 @@ class DumpReader {
     return kind === COMPRESSED ? (decompressLzf(bytes, length) ?? 'other') : bytes;
   }
 
+  /** Returns the position of the next `count` bytes. */
+  #take(count: number): number {
+    if (this.#at + count > this.#bytes.length) throw new DecodeError('the dump ends too early');
+    this.#at += count;
+    return this.#at - count;
+  }
+
   #length(): number {
-    const first = this.#view.getUint8(this.#at++);
+    const first = this.#view.getUint8(this.#take(1));
     if (first >> 6 === LENGTH_6) return first;
-    if (first >> 6 === LENGTH_14) return ((first & 0x3f) << 8) | this.#view.getUint8(this.#at++);
-    const at = this.#at;
-    if (first === LENGTH_32) {
-      this.#at += 4;
-      return this.#view.getUint32(at);
-    }
-    if (first !== LENGTH_64) throw new RangeError('no length');
-    this.#at += 8;
-    return Number(this.#view.getBigUint64(at));
+    if (first >> 6 === LENGTH_14) return ((first & 0x3f) << 8) | this.#view.getUint8(this.#take(1));
+    if (first === LENGTH_32) return this.#view.getUint32(this.#take(4));
+    if (first !== LENGTH_64) throw new DecodeError('an unknown kind of length');
+    return Number(this.#view.getBigUint64(this.#take(8)));
   }
 }

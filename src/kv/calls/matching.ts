@@ -1,4 +1,4 @@
-import { globMatches } from '../../base/glob.js';
+import { globMatcher } from '../../base/glob.js';
 import { LIMITS } from '../../base/limits.js';
 import { afterPrefix } from '../prefix.js';
 import type { KeyString, ScanOptions, ScanPage } from '../types.js';
@@ -30,6 +30,7 @@ export function matchingKeys(
   passedMax = Number.POSITIVE_INFINITY,
 ): KeyString[] | 'too_large' | 'incomplete' {
   const range = candidates(pattern);
+  const matches = globMatcher(pattern);
   const found: KeyString[] = [];
   let bytes = 0;
   let passed = 0;
@@ -37,7 +38,7 @@ export function matchingKeys(
     const page = reader.scan({ ...range, start });
     if (page.items.length === 0 && page.next !== null) return 'incomplete';
     for (const [key] of page.items) {
-      if (!globMatches(pattern, key)) continue;
+      if (!matches(key)) continue;
       found.push(key);
       bytes += key.length;
       if (bytes > KEYS_BYTES_MAX) return 'too_large';
@@ -61,7 +62,9 @@ export interface ScanRequest {
 /** As strtoul reads it for Redis: nothing counts as 0, and a minus counts from 2^64 down. */
 function parseCursor(text: string): number | null {
   if (!/^([+-]?\d+)?$/.test(text)) return null;
-  const value = BigInt(text.replace(/^[+-]/, ''));
+  const digits = text.replace(/^[+-]?0*/, '');
+  if (digits.length > String(ULONG_MAX).length) return null;
+  const value = BigInt(digits);
   if (value > ULONG_MAX) return null;
   return Number(text.startsWith('-') && value > 0n ? ULONG_MAX + 1n - value : value);
 }

@@ -1,5 +1,7 @@
 import { InvariantViolation } from '../../base/assert.js';
+import { CommandFailure, contained } from '../containment.js';
 import type { Item, KeyString, KvReader, ScanOptions, ScanPage } from '../types.js';
+import { ReplyRoom } from './reply-room.js';
 import { runCall } from './table.js';
 import type { CallSpec, CallState, Reply } from './types.js';
 
@@ -47,5 +49,11 @@ export class ReadableKeys implements CallState {
 
 /** Runs a call that does not write, without an entry in the log. */
 export function readCall(reader: KvReader, spec: CallSpec, args: readonly Uint8Array[]): Reply {
-  return runCall(new ReadableKeys(reader), spec, args);
+  return readContained(() => runCall(new ReadableKeys(reader), spec, args));
+}
+
+/** A read fails, and its reply is bounded, as it would in the log. */
+export function readContained(read: () => Reply): Reply {
+  const reply = contained(read);
+  return reply instanceof CommandFailure ? { error: reply.error } : new ReplyRoom().take(reply, false);
 }

@@ -1,5 +1,5 @@
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
-import { readShebang, scriptCache, scriptInterpreter, ScriptTooLong } from '../../lua/index.js';
+import { readShebang, scriptCache, scriptInterpreter } from '../../lua/index.js';
 import type { CallRequest, ScriptMessage } from '../types.js';
 import { integerOf, stringOf } from './arguments.js';
 import { NOT_AN_INTEGER, wrongArity, type ErrorReply } from './replies.js';
@@ -108,7 +108,7 @@ function runScriptCommand(args: readonly Uint8Array[]): Reply {
   return failure === null ? latin1ToBytes(scriptCache.add(script)) : { error: failure };
 }
 
-/** Throws ScriptTooLong: what it has changed is to be undone. */
+/** Throws ScriptAborted: what it has changed is to be undone. */
 export function runScript(request: CallRequest, state: CallState, host: ScriptHost): Reply {
   const { args, name } = request;
   if (name === 'script') return runScriptCommand(args);
@@ -169,5 +169,3 @@ function runSimple(command: string, args: readonly Uint8Array[], { nowMs }: Call
   }
   return undefined;
 }
-
-export { ScriptTooLong };

@@ -17,6 +17,7 @@ export interface KeysBelow {
 /** Changes that one command has made so far, over the keys as they were: nothing reaches them before the command has ended. */
 export class StagedKeys implements CallState {
   readonly valueBytes: number;
+  replyBytes = Number.POSITIVE_INFINITY;
   readonly #useTime: () => number;
   readonly #below: KeysBelow;
   /** What the command gets if it changes anything. */

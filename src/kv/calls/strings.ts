@@ -1,13 +1,27 @@
 import { integerOf, stringOf, valueOf } from './arguments.js';
 import { clampRange, isReversed } from './range.js';
 import { NOT_AN_INTEGER, TOO_LONG } from './replies.js';
+import { REPLY_TOO_LARGE } from './reply-room.js';
 import type { Call, CallSpec, CallState, Reply } from './types.js';
 import { extended, updateInPlace } from './write.js';
 
-function read(state: CallState, key: Uint8Array | undefined): Reply {
+function read(state: CallState, key: Uint8Array | undefined): Uint8Array | null {
   const item = state.get(stringOf(key));
   return item === null ? null : valueOf(item);
 }
+
+/** Gives up early: values that come from the checkpoint are copies. */
+const mget: Call = (state, args) => {
+  const values: Reply[] = [];
+  let room = state.replyBytes ?? Number.POSITIVE_INFINITY;
+  for (const key of args) {
+    const value = read(state, key);
+    if (value !== null) room -= value.length;
+    if (value !== null && room < 0) return REPLY_TOO_LARGE;
+    values.push(value);
+  }
+  return values;
+};
 
 const getdel: Call = (state, args) => {
   const value = read(state, args[0]);
@@ -60,7 +74,7 @@ const CHANGES = { writes: true, creates: true, keys: [1, 1, 1] } as const;
 
 export const STRING_CALLS: readonly CallSpec[] = [
   { ...READS, name: 'get', arity: 2, call: (state, args) => read(state, args[0]) },
-  { ...READS, name: 'mget', arity: -2, keys: [1, -1, 1], call: (state, args) => args.map((key) => read(state, key)) },
+  { ...READS, name: 'mget', arity: -2, keys: [1, -1, 1], call: mget },
   { ...READS, name: 'strlen', arity: 2, call: (state, args) => valueOf(state.get(stringOf(args[0]))).length },
   { ...READS, name: 'getrange', arity: 4, call: getrange },
   { ...READS, name: 'substr', arity: 4, call: getrange },

@@ -44,14 +44,19 @@ export function hasArity({ arity }: CallSpec, args: readonly Uint8Array[]): bool
   return arity < 0 ? count >= -arity : count === arity;
 }
 
-/** The keys that are named in `args` (without the name), in their order, as often as they are named. */
-export function keysOf(spec: CallSpec, args: readonly Uint8Array[]): KeyString[] {
+/** The arguments of `args` (without the name) that are keys, in their order, as often as they are named. */
+export function keyArguments(spec: CallSpec, args: readonly Uint8Array[]): Uint8Array[] {
   const [first, last, step] = spec.keys;
-  const found: KeyString[] = [];
+  const found: Uint8Array[] = [];
   if (first === 0) return found;
   const end = last < 0 ? args.length + 1 + last : last;
-  for (let at = first; at <= end && at <= args.length; at += step) found.push(stringOf(args[at - 1]));
-  return found.concat(spec.optionKeys?.(args).map(stringOf) ?? []);
+  for (let at = first; at <= end && at <= args.length; at += step) found.push(args[at - 1] as Uint8Array);
+  return found.concat(spec.optionKeys?.(args) ?? []);
+}
+
+/** `keyArguments` as byte strings. */
+export function keysOf(spec: CallSpec, args: readonly Uint8Array[]): KeyString[] {
+  return keyArguments(spec, args).map(stringOf);
 }
 
 /** Runs it, if the number of arguments is right. */

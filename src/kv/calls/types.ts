@@ -14,6 +14,8 @@ export interface CallState {
   readonly size: number;
   /** The longest value that may result, in bytes. */
   readonly valueBytes: number;
+  /** A call that reads many values may give up when they have more bytes. Absent: no bound. */
+  readonly replyBytes?: number;
   /** Null: there is no such key, or it has expired. */
   get(key: KeyString): Item | null;
   /** Takes the place of the key's value. `expiresAtMs` null: it does not expire. `isRaw`: see Item. */

@@ -178,10 +178,13 @@ export class DottedKv implements DottedStateMachine {
 
   #applyCommand({ operations, session }: DecodedCommand, position: number, context: BatchContext): void {
     const [operation] = operations;
-    assert(operation !== undefined && operations.length === 1 && session === null, 'batches were validated');
-    assert(operation.op === 'put' || operation.op === 'delete', 'batches were validated');
-    assert(operation.condition === undefined, 'batches were validated');
     const { write, dot, sink } = context;
+    const isWrite = operation?.op === 'put' || operation?.op === 'delete';
+    // Members apply batches in different orders, so only the form of a command can fail on all of them alike.
+    if (!isWrite || operations.length !== 1 || session !== null || operation.condition !== undefined) {
+      const detail = 'A keyspace without a leader applies only single puts and deletes without a condition';
+      return sink?.onFailed?.(position, new KvorumError('unsupported_operation', detail));
+    }
     const revision = (context.counter + position) as Revision;
     const previous = sink !== null && operation.returnPrevious === true ? this.reader.get(operation.key) : undefined;
     const existed =

@@ -84,7 +84,11 @@ export class RemotePartition implements Keyspace {
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
-    this.#builder.addCommand(command);
+    try {
+      this.#builder.addCommand(command);
+    } catch (error) {
+      return waiter.onError(token, toKvorumError(error));
+    }
     this.#write(waiter, token, options);
   }
 

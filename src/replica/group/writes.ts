@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import type { Dot } from '../../base/dot.js';
-import { KvorumError } from '../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import type { BatchCompressor } from '../../kv/compressed-batch.js';
 import { BatchBuilder } from '../../kv/index.js';
@@ -112,7 +112,11 @@ export abstract class Writes implements ResultSink {
 
   submit(command: Command, waiter: WriteWaiter, token: number, level?: Level, seenCounter?: number): void {
     if (this.#stopped !== null) return waiter.onError(token, this.#stopped);
-    this.#builder.addCommand(command);
+    try {
+      this.#builder.addCommand(command);
+    } catch (error) {
+      return waiter.onError(token, toKvorumError(error));
+    }
     this.#enqueued(waiter, token, level, seenCounter);
   }
 
@@ -232,8 +236,12 @@ export abstract class Writes implements ResultSink {
   }
 
   onClosed(position: number): void {
+    this.onFailed(position, closedGroup());
+  }
+
+  onFailed(position: number, error: KvorumError): void {
     const batch = this.applying;
-    batch?.waiters[position]?.onError(batch.tokens[position] ?? 0, closedGroup());
+    batch?.waiters[position]?.onError(batch.tokens[position] ?? 0, error);
     if (position + 1 === this.#nextRead) this.serveReads(position + 1);
   }
 
