@@ -1,8 +1,9 @@
-import { statSync } from 'node:fs';
+import { chmodSync, statSync } from 'node:fs';
 import { open, type Database, type RootDatabase, type Transaction } from 'lmdb';
 import { assert, assertDefined } from '../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
+import { errorCode } from '../file-system.js';
 import type { CheckpointChange, CheckpointMark } from '../storage.js';
 import { Attempts, compressWell } from '../../base/snappy/index.js';
 import { checkAddressSpace, mapBytesFor } from './address-space.js';
@@ -13,6 +14,8 @@ import { inSlices } from './slices.js';
 
 /** Snapshot streams of one group at a time, plus readers' own: far above the number of followers. */
 const MAX_READERS = 126;
+/** A checkpoint holds all values, password hashes and secrets of its group. */
+const FILE_MODE = 0o600;
 const MARK_KEY = 'mark';
 /** Part of the name, so that a file of another format is seen to have none of our databases. */
 const STATE_NAME = 'state.2';
@@ -24,6 +27,17 @@ const byteStringKeys = {
   writeKey: (key: string, target: Buffer, at: number): number => at + target.write(key, at, 'latin1'),
   readKey: (source: Buffer, start: number, end: number): string => source.toString('latin1', start, end),
 };
+
+/** Earlier releases made the file readable by all. Only its owner may change the mode; another user who may write it leaves it as it is. */
+function makePrivate(path: string): void {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (stats === undefined || (stats.mode & 0o077) === 0) return;
+  try {
+    chmodSync(path, FILE_MODE);
+  } catch (error) {
+    if (!['EPERM', 'ENOTSUP'].includes(errorCode(error))) throw error;
+  }
+}
 
 /** lmdb-js counts the users of a read transaction; its types show only half of that. */
 type SharedTransaction = Transaction & { use(): void };
@@ -73,7 +87,10 @@ export class Generation {
     this.path = path;
     this.#mapBytes = mapBytesFor(path, mapBytes);
     reserveLockFile(path);
+    makePrivate(path);
+    const mode = { permissionsMode: FILE_MODE }; // Missing in the types of lmdb-js.
     this.#root = open({
+      ...mode,
       path,
       noSubdir: true,
       mapSize: this.#mapBytes,
