@@ -1,6 +1,7 @@
 import { latin1Slice } from '../../native-like/bytes/index.js';
 import { assert, assertDefined } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
+import { LIMITS } from '../base/limits.js';
 import { BatchReader } from './batch-reader.js';
 import type { Calls, Item, KeyString, Operation } from './types.js';
 
@@ -40,6 +41,8 @@ const NUMBERS = 3;
 const FIRST_CAPACITY = 16;
 /** What a changed key costs beside its value. */
 const CHANGE_BYTES = 128;
+/** Changes that may pile up between two calls of `trim`: as much as one largest request writes. */
+const UNTRIMMED_BYTES_MAX = LIMITS.requestBytes;
 
 /**
  * The last changes of a state machine, by revision. Each command that changes something takes the next revision, so that they have no
@@ -66,6 +69,11 @@ export class ChangeHistory {
   keepsCauses = false;
   /** Looks up a key whose last puts were blind, which ends with `settle`. */
   onBlind: (key: KeyString) => void = () => undefined;
+  /** Called between two commands when much was added since the last `trim`: the owner is to read the changes, and trim. */
+  onCrowded: () => void = () => undefined;
+  /** Of all changes ever added but plain puts, whose values are in their entries. */
+  addedBytes = 0;
+  #addedBytesAtTrim = 0;
   /** Where the last revision is in the ring. */
   #lastSlot = FIRST_CAPACITY - 1;
   #bytes = 0;
@@ -110,9 +118,16 @@ export class ChangeHistory {
 
   /** Keeps `changes`, which must not change any more. */
   commit(changes: Changes): void {
-    this.#begin(changes, bytesOf(changes));
+    const bytes = bytesOf(changes);
+    this.addedBytes += bytes;
+    this.#begin(changes, bytes);
     this.#payload = null;
     this.#next();
+  }
+
+  /** A small command may make a whole new version of a large value, and one entry may have thousands of such commands. */
+  afterCommand(): void {
+    if (this.addedBytes - this.#addedBytesAtTrim > UNTRIMMED_BYTES_MAX) this.onCrowded();
   }
 
   /** What was committed last has removed keys whose time was over. */
@@ -203,6 +218,7 @@ export class ChangeHistory {
 
   /** Forgets the oldest changes until at most so many, with so many bytes, are left. */
   trim(changesMax: number, bytesMax: number): void {
+    this.#addedBytesAtTrim = this.addedBytes;
     this.first = Math.max(this.first, this.last + 1 - Math.floor(changesMax)) as Revision;
     for (;;) {
       const run = this.#runs[this.#oldest];

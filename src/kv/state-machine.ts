@@ -129,6 +129,7 @@ export class KvStateMachine {
           }
         } else {
           this.#applyCommand(reader.decode(), position, sink);
+          state.history?.afterCommand();
         }
       }
     } catch (error) {
@@ -307,6 +308,11 @@ export class KvStateMachine {
     this.#state.showAll();
     const { revision, size, timeMs } = this.#state;
     return digestSteps({ revision, size, timeMs, scan }, this.#sessions);
+  }
+
+  /** Rises by the bytes of values that commands compute, while a history is kept. */
+  get computedBytes(): number {
+    return this.#state.history?.addedBytes ?? 0;
   }
 
   /** How many changes are in memory, and not in a checkpoint. */

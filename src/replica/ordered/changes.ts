@@ -22,8 +22,16 @@ export class AppliedChanges implements ChangeFeed {
   constructor(state: AppliedState, bytesMax: number) {
     this.#state = state;
     this.#bytesMax = Math.max(bytesMax, BYTES_MIN);
-    this.#history = state.kv.keepHistory();
+    this.#history = this.#currentHistory();
     this.#seen = this.#history.last;
+  }
+
+  readonly #onCrowded = (): void => this.onApplied();
+
+  #currentHistory(): ChangeHistory {
+    const history = this.#state.kv.keepHistory();
+    history.onCrowded = this.#onCrowded;
+    return history;
   }
 
   get first(): Revision {
@@ -52,9 +60,9 @@ export class AppliedChanges implements ChangeFeed {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** At the end of a turn, and when a snapshot has taken the place of the state. */
+  /** At the end of a turn, within a turn that changes much, and when a snapshot has taken the place of the state. */
   onApplied(): void {
-    const history = this.#state.kv.keepHistory();
+    const history = this.#currentHistory();
     const isReplaced = history !== this.#history;
     if (!isReplaced && history.last === this.#seen) return;
     this.#history = history;
