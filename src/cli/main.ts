@@ -1,8 +1,9 @@
 import { Command, CommanderError, Option } from 'commander';
-import { isKvorumError, toKvorumError } from '../base/errors/error.js';
+import { isKvorumError } from '../base/errors/error.js';
 import { VERSION } from '../version.js';
 import { typedArguments } from './arguments.js';
 import { addCredentialOptions } from './credentials.js';
+import { failureOf, withoutPasswords } from './failure.js';
 import { ownCluster } from './own-cluster.js';
 
 const EXIT_CODES = `
@@ -113,23 +114,43 @@ function pemOption(flags: string, description: string, variable: string, fallbac
 /** Usage errors are thrown, so that they end with the exit code of the catalogue instead of commander's. */
 function exitWithErrors(command: Command): void {
   command.exitOverride();
+  command.configureOutput({ outputError: printMasked });
   command.configureHelp({ showGlobalOptions: command.parent !== null });
   for (const child of command.commands) exitWithErrors(child);
+}
+
+/** Errors repeat arguments, and an address among them may hold a password. */
+function printMasked(text: string): void {
+  const { KVORUM_MIRROR_TO, KVORUM_NODE } = process.env;
+  process.stderr.write(withoutPasswords(text, [...process.argv, KVORUM_MIRROR_TO, KVORUM_NODE]));
 }
 
 function onStreamErrors(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit(0); // `kvorum scan | head` is not an error.
-    throw error;
+    void failAtOnce(failureOf(error, 'stdout'));
   });
   process.stderr.on('error', () => undefined); // stderr has no reader: not a reason to end.
 }
 
-async function fail(error: unknown): Promise<void> {
-  const failure = toKvorumError(error);
-  const { printError } = await import('./output/error.js');
-  printError(failure);
-  if (!isKvorumError(error) && error instanceof Error) process.stderr.write(`${error.stack ?? ''}\n`);
+/** A failure of stdout also rejects the write that waits for it: only the first failure is reported. */
+let reported: Promise<void> | null = null;
+
+function fail(error: unknown): Promise<void> {
+  return (reported ??= report(error));
+}
+
+async function failAtOnce(error: unknown): Promise<never> {
+  await fail(error);
+  process.exit();
+}
+
+async function report(error: unknown): Promise<void> {
+  const failure = failureOf(error);
+  const { formatError } = await import('./output/error.js');
+  printMasked(`${formatError(failure)}\n`);
+  const isBug = failure.code === 'internal' && !isKvorumError(error);
+  if (isBug && error instanceof Error) printMasked(`${error.stack ?? ''}\n`);
   process.exitCode = failure.spec.exit;
 }
 

@@ -6,6 +6,7 @@ import { REQUEST_ERRORS } from './request-errors.js';
 import type { ErrorSpec } from './spec.js';
 import { START_ERRORS } from './start-errors.js';
 import { STORAGE_ERRORS } from './storage-errors.js';
+import { TOOL_ERRORS } from './tool-errors.js';
 
 export type { ErrorSpec, RetryHint } from './spec.js';
 
@@ -18,6 +19,7 @@ export const ERRORS = {
   ...START_ERRORS,
   ...STORAGE_ERRORS,
   ...BACKUP_ERRORS,
+  ...TOOL_ERRORS,
 } as const satisfies Record<string, ErrorSpec>;
 
 export type ErrorCode = keyof typeof ERRORS;

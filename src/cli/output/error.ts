@@ -47,7 +47,3 @@ function keyspaceResults({ extra }: KvorumError): string[] {
       : `  failed   ${keyspace}: ${[...done, code].join(', then ')}`;
   });
 }
-
-export function printError(error: KvorumError): void {
-  process.stderr.write(`${formatError(error)}\n`);
-}
