@@ -82,4 +82,8 @@ export interface KeyspaceView {
   readonly created: boolean;
   /** It is used where a request names none. */
   readonly default: boolean;
+  /** Bytes of the longest key and value that it takes; absent in answers of older replicas. */
+  readonly limits?: { readonly key_bytes: number; readonly value_bytes: number };
+  /** It keeps concurrent values of a key side by side; absent in answers of older replicas. */
+  readonly siblings?: boolean;
 }

@@ -20,13 +20,15 @@ function controlOf({ system }: Router): SystemControl {
   throw new KvorumError('unsupported_operation', detail);
 }
 
-function view(router: Router, { engine, name, partitions }: Keyspace): Record<string, unknown> {
+function view(router: Router, { engine, leaderless, limits, name, partitions }: Keyspace): Record<string, unknown> {
   return {
     keyspace: name,
     engine,
     partitions: partitions?.groups.length ?? 1,
     created: router.system?.isCreated(name) === true,
     default: router.defaultKeyspace.name === name,
+    limits: { key_bytes: limits.keyBytes, value_bytes: limits.valueBytes },
+    siblings: leaderless?.conflicts === 'siblings',
   };
 }
 
@@ -61,6 +63,8 @@ const KEYSPACE = {
   partitions: part.COUNT,
   created: { ...part.FLAG, description: 'At run time; false: the topology lists it' },
   default: { ...part.FLAG, description: 'It is used where a request names none' },
+  limits: part.record({ key_bytes: part.COUNT, value_bytes: part.COUNT }),
+  siblings: { ...part.FLAG, description: 'It keeps concurrent values of a key side by side' },
 } as const;
 
 function create(exchange: Exchange, name: string, options: Readonly<Record<string, Json>>): void {
