@@ -74,7 +74,7 @@ export class PlacementControl implements Control {
   #candidates(drained: readonly ReplicaId[]): readonly Candidate[] {
     const { replica, topology } = this.#options;
     const members = replica.cluster.committed;
-    if (members === null) throw new KvorumError('starting', 'The cluster has no members yet');
+    if (!members?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
     return candidatesOf(members, topology, drained);
   }
 

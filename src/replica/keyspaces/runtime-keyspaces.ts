@@ -112,7 +112,7 @@ export class RuntimeKeyspaces implements SystemControl {
         return;
       }
       const membership = replica.cluster.committed;
-      if (membership === null) throw new KvorumError('starting', 'The cluster has no members yet');
+      if (!membership?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
       const placement = firstPlacement(config, candidatesOf(membership, topology, group.drained));
       const record: KeyspaceRecord = { config, membership, database: database ?? this.#freeDatabase(), ...placement };
       const { operations } = await this.#submit(creation(record));
@@ -293,7 +293,7 @@ export class RuntimeKeyspaces implements SystemControl {
   #adoption(config: KeyspaceConfig, mayRollBack: boolean): readonly Operation[] {
     const { replica, topology } = this.#options;
     const membership = replica.cluster.committed;
-    if (membership === null) throw new KvorumError('starting', 'The cluster has no members yet');
+    if (!membership?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
     const database = topology.keyspaces.findIndex(({ name }) => name === config.name);
     return creation(splitBegun({ config, database, membership, isOfTopology: true }, mayRollBack));
   }
