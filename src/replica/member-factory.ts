@@ -183,6 +183,11 @@ export class MemberFactory {
     return this.#time;
   }
 
+  /** The cluster's time, as far as this replica knows it. */
+  get time(): Pick<ClusterTime, 'ahead' | 'disputedMs' | 'expiryMs'> {
+    return this.#clusterTime();
+  }
+
   onPeerUp(peer: ReplicaId): void {
     this.#time?.onPeerUp(peer);
   }

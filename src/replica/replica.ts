@@ -317,6 +317,10 @@ export class Replica {
     this.#rest.onIdle = listener;
   }
 
+  get time(): MemberFactory['time'] {
+    return this.#factory.time;
+  }
+
   uptimeMs(): number {
     return this.#clock.monotonicMs() - this.#startedMs;
   }

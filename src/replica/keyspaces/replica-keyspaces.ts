@@ -79,6 +79,7 @@ export class ReplicaKeyspaces {
           limits: topology.limits,
           consistency: reads,
           forwarder,
+          expiryMs: (ttlMs) => replica.time.expiryMs(ttlMs),
           ...('conflicts' in config && { conflicts: config.conflicts }),
           refusal: () => replica.failure ?? (options.draining() ? new KvorumError('draining') : this.outsider()),
         });

@@ -221,6 +221,8 @@ export class ClusterTime implements AgreedTime {
         this.#elsewhereMs = null;
       }
     }
+    // A time that came from a wrong clock, before the others were known, is given up at once: a pause would go on hiding keys.
+    if (!wasAgreed && this.#earliest - (this.#agreed ?? low) > AGREE_MS) this.#shownMs = 0;
     this.#earliest = this.#agreed ?? low;
     this.#latest = this.#agreed ?? high;
     this.#moveFloor(sorted, wasAgreed ? passedMs * TIME_DRIFT_MAX : Number.POSITIVE_INFINITY);

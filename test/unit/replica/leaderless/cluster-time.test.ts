@@ -97,6 +97,16 @@ t.test('one clock of three changes no time to live, whatever it does', (t) => {
   t.end();
 });
 
+t.test('a replica that starts with a clock some seconds ahead does not pause its time there', (t) => {
+  const clocks = new Clocks(3);
+  clocks.wrong.set('n3', 4500);
+  clocks.restart('n3');
+  t.same(clocks.errors, [0, 0, 4500], 'it knows only its own clock');
+  clocks.run(100);
+  t.same(clocks.errors, [0, 0, 0]);
+  t.end();
+});
+
 t.test('a replica that is cut off keeps the time that all agreed on', (t) => {
   const clocks = new Clocks(3);
   clocks.run(10_000);
