@@ -23,20 +23,21 @@ const ESCAPES: Readonly<Record<string, string>> = {
 
 const QUOTE = 0x22;
 
-/** By byte; undefined: the byte stands for itself. */
-const ESCAPED: readonly (string | undefined)[] = Array.from({ length: 256 }, (_, byte) => {
+/** By byte; empty: the byte stands for itself. */
+const ESCAPED: readonly string[] = Array.from({ length: 256 }, (_, byte) => {
   const isControl = byte < 0x20 || byte === 0x7f;
-  return ESCAPES[String.fromCharCode(byte)] ?? (isControl ? `\\u${byte.toString(16).padStart(4, '0')}` : undefined);
+  return ESCAPES[String.fromCharCode(byte)] ?? (isControl ? `\\u${byte.toString(16).padStart(4, '0')}` : '');
 });
+const IS_ESCAPED = Uint8Array.from(ESCAPED, ({ length }) => length);
 
 function writeQuoted(output: Output, bytes: Uint8Array): void {
   output.byte(QUOTE);
   let plainFrom = 0;
-  for (let at = 0; at < bytes.length; at++) {
-    const escaped = ESCAPED[bytes[at] as number];
-    if (escaped === undefined) continue;
+  for (let at = 0, { length } = bytes; at < length; at++) {
+    const byte = bytes[at] as number;
+    if (IS_ESCAPED[byte] === 0) continue;
     if (at > plainFrom) output.append(bytes.subarray(plainFrom, at));
-    output.text(escaped);
+    output.text(ESCAPED[byte] as string);
     plainFrom = at + 1;
   }
   output.append(plainFrom === 0 ? bytes : bytes.subarray(plainFrom));

@@ -6,6 +6,7 @@ export type RespVersion = 2 | 3;
 
 const CR = 13;
 const LF = 10;
+const SPACE = 32;
 const ZERO = 48;
 const MINUS = 45;
 const ERROR_CODE_BYTES_MAX = 32;
@@ -141,7 +142,13 @@ export class ReplyWriter {
 
   /** `message` starts with its prefix, for example `ERR syntax error`. Line ends become blanks as in Redis, but at its end. */
   error(message: string): void {
-    this.#line(MINUS, message.replace(/[\r\n]+$/, '').replace(/[\r\n]/g, ' '));
+    // Without regular expressions: a script may raise megabytes of line ends.
+    let length = message.length;
+    while (message[length - 1] === '\r' || message[length - 1] === '\n') length--;
+    const start = this.#length + 1;
+    this.#line(MINUS, message.slice(0, length));
+    const buffer = this.#reserve(0);
+    for (let at = start; at < start + length; at++) if (buffer[at] === CR || buffer[at] === LF) buffer[at] = SPACE;
   }
 
   #line(type: number, text: string): void {
