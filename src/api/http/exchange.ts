@@ -146,9 +146,14 @@ export class Exchange {
     }
   }
 
-  /** `body`: as text, or what is to be written as JSON. */
+  /** `body`: as text or its bytes, or what is to be written as JSON. */
   json(status: number, body: unknown, headers: readonly string[] = []): void {
-    this.send(status, JSON_TYPE, typeof body === 'string' ? body : JSON.stringify(body), headers);
+    this.send(
+      status,
+      JSON_TYPE,
+      typeof body === 'string' || Buffer.isBuffer(body) ? body : JSON.stringify(body),
+      headers,
+    );
   }
 
   /** Answers when the work is done: with what it comes to, or with its error. */

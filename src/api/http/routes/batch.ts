@@ -9,6 +9,7 @@ import type { Exchange } from '../exchange.js';
 import { checkedKey, EXPIRY, KEY, READ, SESSION, VALUE, WRITE } from '../item-fields.js';
 import { itemMembers } from '../item-view.js';
 import { isJsonObject, member, type JsonObject } from '../json.js';
+import { jsonList } from '../json-list.js';
 import { route, type Field, type RouteSpec, type ValuesOf } from '../route.js';
 import * as part from '../schema.js';
 import { observeReading } from '../session.js';
@@ -81,9 +82,9 @@ function change(
   });
 }
 
-function lookUp(reader: KvReader, keys: readonly KeyString[]): string {
+function lookUp(reader: KvReader, keys: readonly KeyString[]): string | Buffer {
   let bytes = 0;
-  const found = keys.map((key) => {
+  const entry = (key: KeyString): string => {
     const item = reader.get(key);
     if (item === undefined) return `{${keyMembers(key)},"found":false}`;
     bytes += item.end - item.start;
@@ -92,8 +93,8 @@ function lookUp(reader: KvReader, keys: readonly KeyString[]): string {
       throw new KvorumError('request_too_large', detail);
     }
     return `{${keyMembers(key)},"found":true,${itemMembers(item)}}`;
-  });
-  return found.join(',');
+  };
+  return jsonList(`{"revision":${reader.revision},"entries":[`, keys, entry, ']}');
 }
 
 const ATOMIC = part.maybe({
@@ -150,8 +151,7 @@ export const BATCH_ROUTES: readonly RouteSpec[] = [
     handle: (exchange, { keys }, keyspace) =>
       read(exchange, keyspace, keys, (reader) => {
         observeReading(exchange, keyspace, reader, keys);
-        const body = `{"revision":${reader.revision},"entries":[${lookUp(reader, keys)}]}`;
-        exchange.json(200, body, revisionHeader(reader.revision));
+        exchange.json(200, lookUp(reader, keys), revisionHeader(reader.revision));
       }),
   }),
   route('POST', '/kv/mdelete', {

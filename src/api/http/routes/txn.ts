@@ -1,18 +1,29 @@
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
-import type { CommandResult, Condition, Guard, Operation, OperationResult } from '../../../kv/types.js';
-import type { Keyspace } from '../../../replica/router.js';
+import type {
+  CommandResult,
+  Condition,
+  Guard,
+  Item,
+  KeyString,
+  KvReader,
+  Operation,
+  OperationResult,
+} from '../../../kv/types.js';
+import type { Keyspace, ReadWaiter } from '../../../replica/router.js';
 import { acknowledgedMembers } from '../acknowledged.js';
 import { bytesMember } from '../body.js';
 import { keyMembers } from '../bytes.js';
 import type { Exchange } from '../exchange.js';
+import { failOrForward, forwardedToLeader } from '../forward-to-leader.js';
 import { KEY, SESSION, VALUE, WRITE } from '../item-fields.js';
 import { itemMembers } from '../item-view.js';
 import { isJsonObject, member, type JsonObject } from '../json.js';
+import { jsonList } from '../json-list.js';
 import { route, type Field, type RouteSpec, type ValuesOf } from '../route.js';
 import * as part from '../schema.js';
-import { submitCommand } from '../write.js';
+import { submitCommand, type AnswerWrite } from '../write.js';
 
 type Read<T> = (element: JsonObject, exchange: Exchange, keyspace: Keyspace) => T;
 
@@ -97,24 +108,101 @@ function resultJson(operation: Operation | undefined, { previous, status }: Oper
   return previous === null ? `{${head}}` : `{${head},${itemMembers(previous)}}`;
 }
 
+/** The values that the gets of one branch return: as much as `mget` returns. */
+const READ_BYTES_MAX = LIMITS.requestBytes;
+
+function readsTooMuch(): KvorumError {
+  const detail = `The gets of "then" or "else" return more than ${READ_BYTES_MAX} bytes: read fewer keys at once. Nothing was changed`;
+  return new KvorumError('request_too_large', detail);
+}
+
+/** What the gets of `operations` would return in the state of `reader`. */
+function readBytes(operations: readonly Operation[], reader: KvReader): number {
+  const sizes = new Map<KeyString, number>();
+  let bytes = 0;
+  for (const operation of operations) {
+    const { key } = operation;
+    if (operation.op !== 'get') {
+      sizes.set(key, operation.op === 'put' ? operation.value.length : 0);
+      continue;
+    }
+    const size = sizes.get(key) ?? sizeOf(reader.get(key) ?? null);
+    sizes.set(key, size);
+    bytes += size;
+    if (bytes > READ_BYTES_MAX) break;
+  }
+  return bytes;
+}
+
+function sizeOf(item: Item | null): number {
+  return item === null ? 0 : item.end - item.start;
+}
+
+/**
+ * Calls `submit` unless a branch would read too much. The sizes are read before the transaction is proposed, so that a refused one has no
+ * effect, and replicas of every version apply an accepted one alike.
+ */
+function whenAnswerFits(
+  exchange: Exchange,
+  keyspace: Keyspace,
+  branches: readonly (readonly Operation[])[],
+  submit: () => void,
+): void {
+  const gets = (branch: readonly Operation[]): KeyString[] =>
+    branch.filter(({ op }) => op === 'get').map(({ key }) => key);
+  const large = branches.filter((branch) => gets(branch).length * keyspace.limits.valueBytes > READ_BYTES_MAX);
+  if (large.length === 0) return submit();
+  if (forwardedToLeader(exchange, keyspace, 'write')) return;
+  const waiter: ReadWaiter = {
+    onReadable: (_token, reader) =>
+      exchange.run(() => {
+        if (large.some((branch) => readBytes(branch, reader) > READ_BYTES_MAX)) throw readsTooMuch();
+        exchange.checkRights();
+        submit();
+      }),
+    onError: (_token, error) => exchange.run(() => failOrForward(exchange, keyspace, 'write', error)),
+  };
+  const keys = [...new Set(large.flatMap(gets))];
+  keyspace.read(keyspace.can.reads.has('leader') ? 'leader' : 'linearizable', waiter, 0, { keys });
+}
+
+/** Throws when the results cannot be sent. */
+function checkResults({ held, operations, revision }: CommandResult): void {
+  if (operations.some(({ status }) => status === 'value_would_be_too_large')) {
+    const detail = `With client_id and seq, what is read has at most ${LIMITS.sessionResultBytes} bytes`;
+    throw new KvorumError('request_too_large', detail);
+  }
+  if (operations.reduce((sum, { previous }) => sum + sizeOf(previous), 0) <= READ_BYTES_MAX) return;
+  // Values have grown since their sizes were read.
+  if (operations.every((each) => each.revision === 0)) throw readsTooMuch();
+  const detail = `The transaction has taken effect, but its gets return more than ${READ_BYTES_MAX} bytes: read the keys again`;
+  throw new KvorumError('outcome_unknown', detail, { extra: { succeeded: held !== false, revision } });
+}
+
 function run(exchange: Exchange, values: ValuesOf<typeof FIELDS>, keyspace: Keyspace): void {
   const { conditions, operations, otherwise, session } = values;
   if (operations.length + otherwise.length === 0) throw new KvorumError('bad_request', '"then" and "else" are empty');
+  if (operations.length + conditions.length === 0)
+    throw new KvorumError('bad_request', '"else" needs a condition in "if"');
   const command = {
     operations,
     ...(conditions.length > 0 && { guards: conditions, otherwise }),
     ...(session !== null && { session }),
   };
-  submitCommand(exchange, keyspace, command, (result: CommandResult, headers) => {
+  const answer: AnswerWrite = (result, headers) => {
+    checkResults(result);
     const done = result.held === false ? otherwise : operations;
-    if (result.operations.some(({ status }) => status === 'value_would_be_too_large')) {
-      const detail = `With client_id and seq, what is read has at most ${LIMITS.sessionResultBytes} bytes`;
-      throw new KvorumError('request_too_large', detail);
-    }
-    const results = result.operations.map((each, at) => resultJson(done[at], each)).join(',');
-    const head = `"succeeded":${String(result.held !== false)},"revision":${result.revision}`;
-    exchange.json(200, `{${head},"results":[${results}]${acknowledgedMembers(exchange)}}`, headers);
-  });
+    const head = `{"succeeded":${String(result.held !== false)},"revision":${result.revision},"results":[`;
+    const tail = `]${acknowledgedMembers(exchange)}}`;
+    exchange.json(
+      200,
+      jsonList(head, result.operations, (each, at) => resultJson(done[at], each), tail),
+      headers,
+    );
+  };
+  // The state machine bounds what a command with a session reads.
+  const branches = session === null ? [operations, command.otherwise ?? []] : [];
+  whenAnswerFits(exchange, keyspace, branches, () => submitCommand(exchange, keyspace, command, answer));
 }
 
 export const TXN_ROUTES: readonly RouteSpec[] = [
