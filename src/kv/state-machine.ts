@@ -7,6 +7,7 @@ import { BatchReader } from './batch-reader.js';
 import { runCalls } from './calls/execute.js';
 import { StagedKeys } from './calls/staged-keys.js';
 import type { CacheBudget } from './cache.js';
+import { givenClientId, sessionKey } from './client-ids.js';
 import type { DecodedCommand } from './command-decoder.js';
 import { digestCommand } from './command-digest.js';
 import { CommandFailure, contained } from './containment.js';
@@ -21,6 +22,7 @@ import { digestSteps } from './state-digest.js';
 import { KvState } from './state.js';
 import type {
   Calls,
+  Command,
   CommandResult,
   Item,
   KeyString,
@@ -236,6 +238,19 @@ export class KvStateMachine {
     }
     assert(results.length === operations.length, 'every operation has a result');
     return { results, changes: staged, sizeDelta };
+  }
+
+  /**
+   * The command to propose for `command`. Earlier releases keep a session under the id that the client gave, without its user. A retry of
+   * the very command that is kept there gets that id, and so is answered as a duplicate; it can never execute under it.
+   */
+  asRetry(command: Command): Command {
+    if (command.session === undefined) return command;
+    const { seq } = command.session;
+    const clientId = givenClientId(command.session.clientId);
+    if (clientId === command.session.clientId) return command;
+    const isRetry = this.#sessions.isLast(sessionKey(clientId), seq, () => digestCommand(command));
+    return isRetry ? { ...command, session: { clientId, seq } } : command;
   }
 
   /** Until `settle`, the puts of entries that no client waits for do not look up their keys: see KvState. */

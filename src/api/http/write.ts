@@ -1,8 +1,10 @@
+import { createHash } from 'node:crypto';
 import type { Revision } from '../../base/brand.js';
 import { assertDefined } from '../../base/assert.js';
 import type { Dot } from '../../base/dot.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { keysOfCommand } from '../../kv/calls/command-keys.js';
+import { scopedClientId } from '../../kv/client-ids.js';
 import type { Command, CommandResult, KeyString, Operation, OperationResult } from '../../kv/types.js';
 import type { Keyspace, WriteOptions, WriteWaiter } from '../../replica/router.js';
 import { levelOptions } from './acknowledged.js';
@@ -38,7 +40,24 @@ export function submitCommand(
   exchange.isRepeatable = command.session !== undefined;
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
   const [key = ''] = keysOfCommand(command);
-  keyspace.submit(command, new Writing(exchange, keyspace, key, answer), 0, options);
+  keyspace.submit(withUser(exchange, command), new Writing(exchange, keyspace, key, answer), 0, options);
+}
+
+/** Replicas of older versions of the peer protocol share client ids between users. */
+const SCOPED_CLIENT_IDS_VERSION = 7;
+
+/** While a replica is known to be older, ids stay as they are: the client may send its retry there. */
+function withUser({ principal, router }: Exchange, command: Command): Command {
+  const { session } = command;
+  if (session === undefined) return command;
+  const clientId = scopedClientId(principal.user, session.clientId, sha256);
+  if (clientId === session.clientId) return command;
+  const hasOlder = router.links().some(({ version }) => version !== undefined && version < SCOPED_CLIENT_IDS_VERSION);
+  return hasOlder ? command : { ...command, session: { ...session, clientId } };
+}
+
+function sha256(text: string): string {
+  return createHash('sha256').update(text).digest('base64url');
 }
 
 /** What a write asks of its keyspace beside the change; undefined when nothing. */

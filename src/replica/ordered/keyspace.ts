@@ -41,6 +41,7 @@ interface KeyspaceMember {
   readonly levels: Pick<WriteLevels, 'begin'>;
   readonly feed: ChangeFeed;
   copy(): Promise<StateCopy>;
+  asRetry(command: Command): Command;
 }
 
 /** A keyspace with one log: all its writes have one order. */
@@ -84,8 +85,9 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     }
   }
 
-  submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
+  submit(given: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const { writes } = this.#member;
+    const command = this.#member.asRetry(given);
     const refusal = this.refusal() ?? this.#tooNew(command) ?? this.full();
     const answered = refusal ?? this.#atLevel(waiter, options);
     if (answered instanceof KvorumError) waiter.onError(token, answered);

@@ -4,7 +4,7 @@ import type { Entry } from '../../engines/entry.js';
 import type { EngineMessage } from '../../engines/messages.js';
 import type { MembershipPair } from '../../engines/raft/membership.js';
 import { BatchCompressor } from '../../kv/compressed-batch.js';
-import type { KvReader } from '../../kv/types.js';
+import type { Command, KvReader } from '../../kv/types.js';
 import type { CheckpointMark } from '../../storage/storage.js';
 import type { MemberOptions } from '../group/options.js';
 import type { CheckpointTask } from '../group/state-transfers.js';
@@ -160,6 +160,11 @@ export abstract class OrderedMember<
 
   get reader(): KvReader {
     return this.applied.reader;
+  }
+
+  /** See KvStateMachine. */
+  asRetry(command: Command): Command {
+    return this.applied.kv.asRetry(command);
   }
 
   /** A hash over the state machine: equal on replicas that applied the same entries. Reads everything. */

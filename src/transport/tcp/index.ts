@@ -108,8 +108,10 @@ class TcpLinks implements TcpTransport {
     return [...this.peers.values()].map(({ id, host, port }) => {
       const status = this.countersOf(id).status(id, formatAddress({ host, port }), this.isUp(id), this.queuedBytes(id));
       const addressConflict = this.conflictWith(id);
+      const version = this.outbound.get(id)?.version ?? 0;
       return {
         ...status,
+        ...(version > 0 && { version }),
         ...(this.outbound.get(id)?.isEncrypted === true && { encrypted: true as const }),
         ...(addressConflict !== null && { addressConflict }),
       };

@@ -1,4 +1,5 @@
 import { KvorumError } from '../../../base/errors/error.js';
+import { givenClientId } from '../../../kv/client-ids.js';
 import type { CallRequest, Operation, ValueRef } from '../../../kv/types.js';
 import type { DiscardedWrites, Failover, LostWrites } from '../../../replica/router.js';
 import { keyMembers, valueMembers } from '../bytes.js';
@@ -62,7 +63,8 @@ function callJson({ args, name }: CallRequest): string {
 
 function commandJson({ command, epoch, index }: LostWrites['commands'][number]): string {
   const { calls, operations, session } = command;
-  const client = session === undefined ? '' : `,"client_id":${JSON.stringify(session.clientId)},"seq":${session.seq}`;
+  const client =
+    session === undefined ? '' : `,"client_id":${JSON.stringify(givenClientId(session.clientId))},"seq":${session.seq}`;
   const called = calls === undefined ? '' : `,"calls":[${calls.list.map(callJson).join(',')}]`;
   return `{"offset":${index},"epoch":${epoch}${client},"operations":[${operations.map(operationJson).join(',')}]${called}}`;
 }

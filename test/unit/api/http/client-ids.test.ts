@@ -1,0 +1,47 @@
+import t from 'tap';
+import { replicaId } from '../../../../src/base/brand.js';
+import { scopedClientId } from '../../../../src/kv/client-ids.js';
+import type { Command } from '../../../../src/kv/types.js';
+import type { PeerLinkStatus } from '../../../../src/transport/transport.js';
+import { createHttpApp } from '../../../fixtures/http-app.js';
+import { accessWith, basic, USERS } from '../../../fixtures/users.js';
+import { fresh, put, run } from '../../kv/support.js';
+
+t.test("one user's client_id is not another's", async (t) => {
+  const app = await createHttpApp({ access: accessWith({ users: USERS }, { anonymous: 'write' }) });
+  t.teardown(() => app.close());
+  const write = async (user: string | null, id: string, seq: number): Promise<unknown> => {
+    const headers = user === null ? {} : basic(user);
+    const answer = await app.ask('PUT', '/kv/part-a', { headers, body: { value: 'v', client_id: id, seq } });
+    return answer.json['code'] ?? (answer.headers['x-kvorum-duplicate'] === 'true' ? 'duplicate' : 'done');
+  };
+
+  for (const id of ['worker', 'w'.repeat(128)]) {
+    t.equal(await write('writer', id, 1), 'done');
+    t.equal(await write('part', id, 100), 'done');
+    t.equal(await write(null, id, 100), 'done');
+    t.equal(await write(null, `writer\0${id}`.slice(0, 128), 100), 'done');
+    t.equal(await write('writer', id, 1), 'duplicate');
+    t.equal(await write('writer', id, 2), 'done');
+    t.equal(await write('part', id, 2), 'stale_seq');
+  }
+
+  // The older replica, which shares ids, is being restarted: retries of what it has taken arrive here.
+  t.equal(await write(null, 'upgrading', 1), 'done');
+  app.router.links = () => [{ peer: replicaId('n2'), connected: false, version: 6 } as PeerLinkStatus];
+  t.equal(await write('writer', 'upgrading', 1), 'duplicate');
+});
+
+t.test('a retry of a write from before the upgrade is applied once', async (t) => {
+  const machine = fresh();
+  const of = (user: string | null, seq: number, value: string): Command => ({
+    operations: [put('a', value)],
+    session: { clientId: scopedClientId(user, 'café', () => 'unused'), seq },
+  });
+  run(machine, of(null, 5, 'x'));
+  t.match(run(machine, machine.asRetry(of('ann', 5, 'x'))), { duplicate: true, revision: 1 });
+  t.match(run(machine, machine.asRetry(of('bob', 5, 'y'))), { duplicate: false, error: null, revision: 2 });
+  t.match(run(machine, machine.asRetry(of('bob', 9, 'y'))), { duplicate: false, error: null, revision: 3 });
+  t.match(run(machine, machine.asRetry(of('ann', 6, 'x'))), { duplicate: false, error: null, revision: 4 });
+  t.match(run(machine, machine.asRetry(of('ann', 6, 'x'))), { duplicate: true, revision: 4 });
+});
