@@ -20,3 +20,13 @@ export function encodingOf(bytes: Uint8Array): TextEncoding {
   if (isZeroAt(1)) return 'utf-16le';
   return isZeroAt(0) ? 'utf-16be' : 'utf-8';
 }
+
+/** The text of a file, without its byte-order mark. */
+export function decodeText(bytes: Uint8Array): string {
+  return new TextDecoder(encodingOf(bytes)).decode(bytes);
+}
+
+/** The password or token in a file: its first line. */
+export function secretIn(bytes: Uint8Array): string {
+  return decodeText(bytes).split(/\r?\n/, 1)[0] ?? '';
+}

@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { Option, type Command } from 'commander';
 import { KvorumError } from '../base/errors/error.js';
+import { secretIn } from '../base/text-encoding.js';
 import type { Credentials } from '../client/users.js';
 import type { Terminal } from './commands/confirm.js';
 
@@ -50,14 +51,15 @@ async function passwordOf({ passwordFile, user }: CredentialFlags, given: string
 /** What a client is to say who it is. */
 export function credentialsOf(command: Command): Credentials {
   const { password, token, user } = command.optsWithGlobals<CredentialFlags>();
-  if (token !== undefined) return { token };
+  // `$(cat file)` keeps a byte-order mark and a carriage return; no token has either.
+  if (token !== undefined) return { token: token.trim() };
   return user === undefined || password === undefined ? {} : { user, password };
 }
 
 /** The first line of a file, or of stdin for `-`. */
 export function passwordIn(path: string): string {
   try {
-    const [password = ''] = readFileSync(path === '-' ? 0 : path, 'utf8').split(/\r?\n/, 1);
+    const password = secretIn(readFileSync(path === '-' ? 0 : path));
     if (password !== '') return password;
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);

@@ -12,8 +12,8 @@ type EndSignal = 'SIGINT' | 'SIGTERM' | 'SIGHUP';
 const EXIT_CODES: Readonly<Record<EndSignal, number>> = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 };
 
 export interface Ending {
-  /** Instead of draining on SIGHUP, where no terminal can have sent it. */
-  readonly reload?: () => void;
+  /** Instead of draining on SIGHUP, where no terminal can have sent it: a service manager asks for a reload. */
+  reload(): void;
   /** Resolves when everything has ended in order. */
   drain(): Promise<void>;
   /** The same, without waiting for requests. */
@@ -21,7 +21,7 @@ export interface Ending {
 }
 
 /**
- * Drains after the first SIGINT, SIGTERM or SIGHUP, or when npm, which was to wait for this process, is gone. The second signal ends
+ * Drains after the first SIGINT, SIGTERM or SIGHUP of a terminal, or when npm, which was to wait for this process, is gone. The second signal ends
  * the process at once. Resolves when everything has drained.
  */
 export function drainWhenSignalled(ending: Ending): Promise<void> {
@@ -35,7 +35,7 @@ export function drainWhenSignalled(ending: Ending): Promise<void> {
     };
     const onSignal = (signal: EndSignal): void => {
       if (signal === 'SIGHUP' && startedWithNohup()) return;
-      if (signal === 'SIGHUP' && ending.reload !== undefined && !terminal) {
+      if (signal === 'SIGHUP' && !terminal) {
         process.stderr.write('SIGHUP: looking at the certificates\n');
         ending.reload();
         return;

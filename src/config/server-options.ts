@@ -296,7 +296,7 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     type: 'integer',
     min: 1024,
     max: 1_000_000_000_000,
-    doc: 'The same for what a client sends and receives. What is under way is finished, and paid for by a longer wait.',
+    doc: 'The same for what a client sends and receives. What is under way is finished, and paid for by a longer wait; a watch is slowed down to this rate.',
   },
   {
     path: 'api.clientConnectionsMax',
@@ -305,6 +305,16 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     min: 1,
     max: 1_000_000,
     doc: 'Connections from one address to one replica, HTTP and Redis together. Further ones get an error and are closed.',
+  },
+  {
+    path: 'api.allowedHosts',
+    scope: 'api',
+    type: 'list',
+    pattern: '^(\\*|(\\*\\.)?[A-Za-z0-9_][A-Za-z0-9._-]{0,252})$',
+    patternDoc: 'a host name without a port, `*.example.com`, or `*` for all',
+    mayBeEmpty: true,
+    default: [],
+    doc: 'While a cluster has no users, an HTTP port on loopback without TLS answers only requests whose `Host` is an IP address, `localhost`, the name of the machine or that of a replica: a web page could reach it otherwise, by DNS rebinding. List here the names that a proxy in front of it passes on.',
   },
   {
     path: 'api.redirect',

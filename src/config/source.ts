@@ -1,16 +1,21 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument, type Document, type Node } from 'yaml';
-import { encodingOf } from '../base/text-encoding.js';
+import { decodeText } from '../base/text-encoding.js';
 import { printable, Reporter, type Diagnostic, type Origin } from './diagnostics.js';
 import { ConfigError } from './errors.js';
 import { findForeignText } from './foreign-text.js';
+import { secretLines } from './secret-text.js';
 import { suggest } from './suggest.js';
 
 /** A topology is written by hand; anything larger is another file by mistake. */
 const FILE_BYTES_MAX = 1024 * 1024;
 /** After the first few, errors of syntax are consequences of these. */
 const SYNTAX_ERRORS_MAX = 5;
+
+/** Instead of the parser's message, which may quote the line. */
+const UNQUOTED =
+  'look at indentation, brackets and quotes; a password or key with special characters needs single quotes';
 
 export type SourcePath = readonly (string | number)[];
 
@@ -26,12 +31,13 @@ export interface Source {
   /** The place of a value, or of its key. Walks up to the nearest parent that is there. */
   locate(path: SourcePath, what: 'key' | 'value'): Place;
   /** What was located at this place earlier; null when the origin is not in the file. */
-  excerptAt(origin: Origin): Place['excerpt'] | null;
+  excerptAt(origin: Origin): Place['excerpt'];
 }
 
 export interface Place {
   readonly at: Origin & { readonly kind: 'file' };
-  readonly excerpt: { readonly line: string; readonly length: number };
+  /** Null: the line may hold a secret. */
+  readonly excerpt: Diagnostic['excerpt'];
 }
 
 /** Reads a file. Throws ConfigError when it is not there, not readable, or not YAML. */
@@ -42,7 +48,7 @@ export function readSource(file: string): Source {
 function readText(file: string): string {
   try {
     const { size } = statSync(file);
-    if (size <= FILE_BYTES_MAX) return decode(readFileSync(file));
+    if (size <= FILE_BYTES_MAX) return decodeText(readFileSync(file));
     return fail(`${file} is ${size} bytes long: a topology has at most ${FILE_BYTES_MAX}`);
   } catch (error) {
     if (error instanceof ConfigError) throw error;
@@ -52,11 +58,6 @@ function readText(file: string): string {
     const near = nearbyFile(file);
     return fail(`there is no file ${file}${near === null ? '' : `; did you mean ${near}?`}`);
   }
-}
-
-/** Windows PowerShell and Notepad write UTF-16. */
-function decode(bytes: Uint8Array): string {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes);
 }
 
 function fail(message: string): never {
@@ -81,9 +82,11 @@ export function parseSource(given: string, file: string): Source {
   const counter = new LineCounter();
   const document = parseDocument(text, { lineCounter: counter, prettyErrors: false });
   const lines = text.split('\n');
+  const isSecret = secretLines(lines);
   const place = (start: number, end: number): Place => {
     const { line, col } = counter.linePos(Math.min(start, text.length));
     const at = { kind: 'file', file, line: Math.max(1, line), column: Math.max(1, col) } as const;
+    if (isSecret[at.line - 1] === true) return { at, excerpt: null };
     return { at, excerpt: { line: printable(lines[at.line - 1] ?? ''), length: Math.max(1, end - start) } };
   };
   const toDiagnostic = (start: number, end: number, message: string): Diagnostic => {
@@ -94,7 +97,9 @@ export function parseSource(given: string, file: string): Source {
   const isWrong = document.errors.length > 0 || found.some(({ certain }) => certain);
   if (isWrong && foreign.length > 0) throw new ConfigError(foreign);
   const problems = document.errors
-    .map(({ code, message, pos }) => toDiagnostic(pos[0], pos[1], syntaxMessage(code, message)))
+    .map(({ code, message, pos }) =>
+      toDiagnostic(pos[0], pos[1], syntaxMessage(code, place(...pos).excerpt === null ? UNQUOTED : message)),
+    )
     .filter((each, at, all) => at === 0 || lineOf(all[at - 1]) !== lineOf(each))
     .slice(0, SYNTAX_ERRORS_MAX);
   if (problems.length > 0) throw new ConfigError(problems);
@@ -123,7 +128,9 @@ function plainValue(document: Document, start: Place): unknown {
     return document.toJS({ maxAliasCount: 100 }) as unknown;
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error);
-    throw new ConfigError([{ severity: 'error', ...start, message: printable(message) }]);
+    // The name of the alias is left out: it may be a password that begins with a star.
+    const shown = message.replace(/^(Unresolved alias.*?\)): .*/s, '$1: a value that begins with * needs quotes');
+    throw new ConfigError([{ severity: 'error', ...start, message: printable(shown) }]);
   }
 }
 

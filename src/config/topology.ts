@@ -257,6 +257,8 @@ export interface ApiConfig {
   readonly clientBytesPerSecond: number | null;
   /** From one address, to each listener. */
   readonly clientConnectionsMax: number | null;
+  /** Host names of proxies, under which a loopback cluster without users is served beside its own. */
+  readonly allowedHosts: readonly string[];
   /** Redis clients are sent to the replica that holds a key. */
   readonly redirect: boolean;
 }

@@ -4,6 +4,7 @@ import type { Reporter } from './diagnostics.js';
 import { describeAllowed, optionSchema, type OptionSpec } from './option.js';
 import { findOption, KEYSPACE_NAME, KEYSPACES_MAX, OPTIONS, REPLICAS_MAX } from './options.js';
 import { topologySchema } from './schema.js';
+import { beforeSecret, isSecretSection } from './secret-text.js';
 import type { Source, SourcePath } from './source.js';
 import { valueHint } from './hints.js';
 import { suggest } from './suggest.js';
@@ -42,8 +43,7 @@ export function checkFile(source: Source, reporter: Reporter): ReadonlySet<strin
     seen.add(`${pathName(source.value, finding.path)}\n${finding.once}`);
     if (finding.once === 'value') bad.add(pathName(source.value, finding.path));
     const { at, excerpt } = source.locate(finding.path, finding.what);
-    const secret = findOption(genericName(finding.path))?.secret === true;
-    reporter.report('error', at, finding.message, secret ? null : excerpt);
+    reporter.report('error', at, finding.message, excerpt);
   }
   return bad;
 }
@@ -96,7 +96,8 @@ function badValue(source: Source, path: SourcePath): Finding {
     };
   }
   const name = pathName(root, path);
-  const message = `${name} is ${show(valueAt(root, path))}: ${containerAllowed(path)}`;
+  const read = isSecretSection(path[0]) ? 'not shown here' : show(valueAt(root, path));
+  const message = `${name} is ${read}: ${containerAllowed(path)}`;
   return { path, what: 'value', message, once: 'value' };
 }
 
@@ -120,10 +121,12 @@ function unknownOption(root: unknown, parent: SourcePath, key: string): Finding 
   const near = suggest(key, allowed);
   const hint = near === null ? `allowed are ${allowed.join(', ')}` : `did you mean "${near}"?`;
   const where = parent.length === 0 ? '' : ` in ${pathName(root, parent)}`;
+  // In { password: a,b } the rest of the password is read as an option without a value.
+  const mayBeSecret = isSecretSection(parent[0]) && valueAt(root, [...parent, key]) === null;
   return {
     path: [...parent, key],
     what: 'key',
-    message: `unknown option ${show(key)}${where}: ${hint}`,
+    message: `unknown option${mayBeSecret ? '' : ` ${show(key)}`}${where}: ${hint}`,
     once: 'unknown',
   };
 }
@@ -217,6 +220,6 @@ export function isRecord(value: unknown): value is Record<string, unknown> {
 /** A value as it is shown in messages: JSON, cut to a length that fits a line. */
 export function show(value: unknown): string {
   if (value === undefined) return 'nothing';
-  const text = JSON.stringify(value);
+  const text = beforeSecret(JSON.stringify(value));
   return text.length <= 60 ? text : `${text.slice(0, 57)}...`;
 }

@@ -5,6 +5,7 @@ import { hashPassword, type PasswordHash } from '../access/secrets.js';
 import type { User } from '../access/users.js';
 import { KvorumError, toKvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
+import { secretIn } from '../base/text-encoding.js';
 import type { Topology } from '../config/topology.js';
 import type { UserControl } from '../replica/system/control.js';
 
@@ -26,14 +27,13 @@ function administrator(name: string, password: PasswordHash): User {
 }
 
 async function passwordIn(path: string): Promise<string> {
-  let text: string;
+  let password: string;
   try {
-    text = await readFile(path, 'utf8');
+    password = secretIn(await readFile(path));
   } catch (error) {
     const { message } = toKvorumError(error);
     throw new KvorumError('config_invalid', `auth.passwordFile cannot be read: ${message}`, { cause: error });
   }
-  const [password = ''] = text.split(/\r?\n/, 1);
   if (Buffer.byteLength(password) >= 8 && Buffer.byteLength(password) <= 512) return password;
   throw new KvorumError('config_invalid', `auth.passwordFile: the first line of ${path} has to have 8 to 512 bytes`);
 }

@@ -79,7 +79,7 @@ async function start(options: NodeOptions, closers: (() => Promise<void>)[]): Pr
     topology.replicas.find(({ id }) => id === options.replica),
     `the topology lists ${options.replica}`,
   );
-  const certificates = await openCertificates(topology, logger);
+  const certificates = await openCertificates(topology, config, logger);
   closers.push(async () => certificates?.close());
   const firstUser = await userOfTopology(topology);
   const startMs = performance.now();
@@ -208,8 +208,16 @@ function createReplica(
   });
 }
 
-function openCertificates({ tls }: Topology, logger: Logger): Promise<Certificates> | null {
-  return tls === undefined ? null : Certificates.open(tls, { logger, clock: systemClock, scheduler: systemScheduler });
+function openCertificates(
+  topology: Topology,
+  { id, peer }: ReplicaConfig,
+  logger: Logger,
+): Promise<Certificates> | null {
+  const { local, replicas, tls } = topology;
+  if (tls === undefined) return null;
+  const others = replicas.map((replica) => replica.id).filter((other) => other !== id);
+  const replica = { id, host: peer.advertise.host, others, sharesFiles: local.length > 1 };
+  return Certificates.open(tls, { logger, clock: systemClock, scheduler: systemScheduler, replica });
 }
 
 function openReplicaStorage({ clock, topology, replica, logger }: NodeOptions): Promise<Storage> {
@@ -242,7 +250,8 @@ async function startHttp(
   if (config.http === null) return null;
   const { host, port } = config.http.listen;
   const tls = router.certificates?.http ?? null;
-  return createHttpServer(router, { host, port, logger, tls, connectionsMax: topology.api.connectionsMax });
+  const { allowedHosts, connectionsMax } = topology.api;
+  return createHttpServer(router, { host, port, logger, tls, allowedHosts, connectionsMax });
 }
 
 async function startResp(

@@ -66,14 +66,17 @@ export class Warnings {
       links: transport.status(),
       followers: [...ofRaft(replica), ...ofSemisync(replica)],
       restarts,
-      certificates: (certificates?.infos ?? []).map(({ authorityExpiresMs, expiresMs, file, port, refused }) => {
-        return {
-          port,
-          file,
-          refused,
-          leftMs: Math.min(expiresMs, authorityExpiresMs ?? expiresMs) - systemClock.wallMs(),
-        };
-      }),
+      certificates: (certificates?.infos ?? []).map(
+        ({ authorityExpiresMs, expiresMs, file, port, problem, refused }) => {
+          return {
+            port,
+            file,
+            refused,
+            problem,
+            leftMs: Math.min(expiresMs, authorityExpiresMs ?? expiresMs) - systemClock.wallMs(),
+          };
+        },
+      ),
       uptimeMs: replica.uptimeMs(),
     };
   }

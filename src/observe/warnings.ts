@@ -54,6 +54,8 @@ export interface Vitals {
     readonly file: string;
     readonly leftMs: number;
     readonly refused: string | null;
+    /** Why other replicas may refuse the certificate in use. */
+    readonly problem?: string | null;
   }[];
   readonly uptimeMs: number;
 }
@@ -200,10 +202,14 @@ function certificates({ certificates: all = [] }: Vitals): Warning[] {
     const detail = `the new certificate of the ${of} is not used, the one before is kept: ${why}`;
     return { name: 'certificate_refused' as const, detail };
   });
+  for (const { file, problem = null } of all) {
+    if (problem === null) continue;
+    warnings.push({ name: 'certificate_refused', detail: `other replicas may refuse ${file}: ${problem}` });
+  }
   if (soon === undefined) return warnings;
   const { file, leftMs, port } = soon;
   const when = leftMs <= 0 ? 'has expired' : `expires in ${Math.floor(leftMs / DAY_MS)} days`;
-  const detail = `the certificate of the ${port} port, ${file}, or its authority ${when}: replace the file, the replica takes it by itself`;
+  const detail = `the certificate of the ${port} port, ${file}, or an authority of its chain ${when}: replace the file, the replica takes it by itself`;
   return [...warnings, { name: 'certificate_expires', detail }];
 }
 

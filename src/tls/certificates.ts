@@ -2,8 +2,8 @@ import type { Clock } from '../base/clock.js';
 import { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
 import type { Scheduler } from '../base/scheduler.js';
-import type { TlsConfig } from '../config/topology.js';
-import { Credentials, type CertificateInfo } from './credentials.js';
+import type { TlsConfig, TlsPortConfig } from '../config/topology.js';
+import { Credentials, type CertificateInfo, type OwnReplica } from './credentials.js';
 import { PeerHttp } from './peer-http.js';
 
 /** How often files are looked at: programs that renew certificates do not report it. */
@@ -15,6 +15,8 @@ export interface CertificatesOptions {
   readonly logger: Logger;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  /** Absent: the names in the certificate of the peer port are not checked. */
+  readonly replica?: OwnReplica;
 }
 
 /** The certificates of one replica, of all its ports. */
@@ -39,11 +41,17 @@ export class Certificates {
 
   /** Reads the files. Rejects with `certificate_invalid`. */
   static async open({ http, peer, redis }: TlsConfig, options: CertificatesOptions): Promise<Certificates> {
+    const { logger, replica = null } = options;
+    // A port with the files of the peer port keeps its certificate when that port does.
+    const checked = ({ ca, cert }: TlsPortConfig) => ({ asPeer: cert === peer?.cert && ca === peer.ca, replica });
     const opened = await Promise.all([
-      http === null ? null : Credentials.open('http', http),
-      redis === null ? null : Credentials.open('redis', redis),
-      peer === null ? null : Credentials.open('peer', peer),
+      http === null ? null : Credentials.open('http', http, checked(http)),
+      redis === null ? null : Credentials.open('redis', redis, checked(redis)),
+      peer === null ? null : Credentials.open('peer', peer, checked(peer)),
     ]);
+    const { file, problem = null } = opened[2]?.info ?? {};
+    if (problem !== null)
+      logger.error('certificate_refused', { port: 'peer', file, detail: `other replicas may refuse it: ${problem}` });
     return new Certificates(opened, options);
   }
 

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { decodeText } from '../base/text-encoding.js';
 import type { Topology } from '../config/topology.js';
 
 interface ClientFiles {
@@ -10,6 +11,6 @@ export function clientFiles({ tls }: Pick<Topology, 'tls'>): ClientFiles {
   const http = tls?.http ?? null;
   if (http === null) return {};
   const { cert, key } = tls?.peer ?? http;
-  const text = (path: string): string => readFileSync(path, 'utf8');
+  const text = (path: string): string => decodeText(readFileSync(path));
   return { tls: { cert: text(cert), key: text(key), ...(http.ca !== null && { ca: text(http.ca) }) } };
 }

@@ -2,7 +2,24 @@ import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { KvorumError } from '../base/errors/error.js';
+import { decodeText } from '../base/text-encoding.js';
 import type { PortKind, TlsPortConfig } from '../config/topology.js';
+import { isForServers, type ExpectedReplica } from './identity.js';
+import { peerProblem, type PeerProblem } from './self-check.js';
+
+/** The replica whose certificate it is. */
+export interface OwnReplica extends ExpectedReplica {
+  /** Other replicas run in the same process, and so trust the same authorities. */
+  readonly sharesFiles: boolean;
+}
+
+/** What is checked beyond the files fitting together. */
+export interface Checks {
+  /** The certificate must be one that other replicas accept. */
+  readonly asPeer: boolean;
+  /** Null: its names are not checked. */
+  readonly replica: OwnReplica | null;
+}
 
 /** The three files as text; `ca` null: the authorities that Node.js knows. */
 interface Files {
@@ -16,8 +33,9 @@ interface Loaded {
   readonly files: Files;
   readonly context: SecureContext;
   readonly certificate: X509Certificate;
-  /** The authority that has signed it, as far as a file holds that. */
-  readonly issuer: X509Certificate | null;
+  /** The authorities from its issuer up to the root, as far as the files hold them. */
+  readonly issuers: readonly X509Certificate[];
+  readonly problem: PeerProblem | null;
 }
 
 /** A certificate as operators see it. Times are milliseconds since 1970. */
@@ -28,10 +46,12 @@ export interface CertificateInfo {
   readonly names: string | null;
   readonly issuer: string;
   readonly expiresMs: number;
-  /** Null: the authority is in none of the files. */
+  /** The earliest end among the authorities of its chain; null: none of them is in the files. */
   readonly authorityExpiresMs: number | null;
   /** Why the files as they are now are not used; null: they are. */
   readonly refused: string | null;
+  /** Why other replicas may refuse the certificate that the peer port uses; null: no reason is known. */
+  readonly problem: string | null;
 }
 
 /** Certificate, key and authorities of one kind of port, as last read and found to be good. */
@@ -39,22 +59,31 @@ export class Credentials {
   readonly port: PortKind;
   readonly config: TlsPortConfig;
   #loaded: Loaded;
-  /** The content that was looked at last, good or not. */
-  #seen: Files;
+  readonly #checks: Checks;
+  /** Reloads run one after the other, so that older files never replace newer ones. */
+  #reloading: Promise<unknown> = Promise.resolve();
   #refused: string | null = null;
   readonly #watchers = new Set<() => void>();
 
-  private constructor(port: PortKind, config: TlsPortConfig, loaded: Loaded) {
+  private constructor(port: PortKind, config: TlsPortConfig, checks: Checks, loaded: Loaded) {
     this.port = port;
     this.config = config;
     this.#loaded = loaded;
-    this.#seen = loaded.files;
+    this.#checks = checks;
   }
 
   /** Rejects with `certificate_invalid`. An expired certificate is taken here: the process then waits for a new one. */
-  static async open(port: PortKind, config: TlsPortConfig): Promise<Credentials> {
+  static async open(
+    port: PortKind,
+    config: TlsPortConfig,
+    checks: Checks = { asPeer: port === 'peer', replica: null },
+  ): Promise<Credentials> {
     try {
-      return new Credentials(port, config, load(port, config, await read(config)));
+      const loaded = await load(port, config, checks, await read(config));
+      if (port === 'peer' && loaded.problem !== null && preventsStart(loaded.problem, config, checks.replica)) {
+        throw refusedByPeers(config, loaded.problem);
+      }
+      return new Credentials(port, config, checks, loaded);
     } catch (error) {
       const detail = `The ${port} port cannot use its certificate: ${reasonOf(error)}`;
       throw new KvorumError('certificate_invalid', detail, { cause: error });
@@ -77,17 +106,24 @@ export class Credentials {
   }
 
   /**
-   * Looks at the files again. What cannot be used, or has expired, is not taken: the certificate in use stays. `same`: the files have
-   * not changed since they were looked at.
+   * Looks at the files again. What cannot be used, or has expired, is not taken: the certificate in use stays. Refused files are
+   * judged anew each time, as the verdict depends on the time. `same`: nothing is new since the last look.
    */
-  async reload(nowMs: number): Promise<'same' | 'taken' | 'refused'> {
-    let files: Files;
+  reload(nowMs: number): Promise<'same' | 'taken' | 'refused'> {
+    const outcome = this.#reloading.then(() => this.#reload(nowMs));
+    this.#reloading = outcome.catch(() => undefined);
+    return outcome;
+  }
+
+  async #reload(nowMs: number): Promise<'same' | 'taken' | 'refused'> {
     try {
-      files = await read(this.config);
-      if (isSame(files, this.#seen)) return 'same';
-      this.#seen = files;
-      const loaded = load(this.port, this.config, files);
-      checkPeriod(loaded.certificate, nowMs);
+      const files = await read(this.config);
+      if (isSame(files, this.#loaded.files)) {
+        this.#refused = null;
+        return 'same';
+      }
+      const loaded = await load(this.port, this.config, this.#checks, files);
+      checkSuccessor(this.config, loaded, this.#loaded, nowMs);
       this.#loaded = loaded;
     } catch (error) {
       const refused = reasonOf(error);
@@ -101,7 +137,7 @@ export class Credentials {
   }
 
   get info(): CertificateInfo {
-    const { certificate, issuer } = this.#loaded;
+    const { certificate, issuers, problem } = this.#loaded;
     return {
       port: this.port,
       file: this.config.cert,
@@ -109,14 +145,16 @@ export class Credentials {
       names: certificate.subjectAltName ?? null,
       issuer: oneLine(certificate.issuer),
       expiresMs: Date.parse(certificate.validTo),
-      authorityExpiresMs: issuer === null ? null : Date.parse(issuer.validTo),
+      authorityExpiresMs: issuers.length === 0 ? null : Math.min(...issuers.map(endOf)),
       refused: this.#refused,
+      // The end of a certificate has a warning of its own.
+      problem: this.port !== 'peer' || problem === null || problem.kind === 'period' ? null : problem.text,
     };
   }
 }
 
 async function read({ ca, cert, key }: TlsPortConfig): Promise<Files> {
-  const text = (path: string): Promise<string> => readFile(path, 'utf8');
+  const text = async (path: string): Promise<string> => decodeText(await readFile(path));
   return { cert: await text(cert), key: await text(key), ca: ca === null ? null : await text(ca) };
 }
 
@@ -125,18 +163,71 @@ function isSame(one: Files, other: Files): boolean {
 }
 
 /** Throws what is wrong with the files. */
-function load(port: PortKind, config: TlsPortConfig, files: Files): Loaded {
+async function load(port: PortKind, config: TlsPortConfig, checks: Checks, files: Files): Promise<Loaded> {
   const [certificate, ...chain] = certificatesIn(files.cert, config.cert);
   const authorities = files.ca === null ? [] : certificatesIn(files.ca, config.ca ?? '');
   if (certificate === undefined) throw new Error(`${config.cert} holds no certificate`);
-  const issuer = [...chain, ...authorities].find((each) => isIssuedBy(certificate, each)) ?? null;
+  const issuers = issuersOf(certificate, authorities, chain);
   // The other replicas trust the same authorities, and would refuse it.
-  if (port === 'peer' && issuer === null)
+  if (port === 'peer' && issuers.length === 0)
     throw new Error(`${config.cert} was not issued by an authority in ${config.ca}`);
-  return { files, certificate, issuer, context: contextOf(config, files) };
+  const context = contextOf(config, files);
+  const problem = checks.asPeer
+    ? await peerProblem(contextOptions(config, files), certificate, config.ca, checks.replica)
+    : null;
+  return { files, certificate, issuers, context, problem };
 }
 
+/** As OpenSSL builds a chain: trusted authorities first, and of a renewed one the certificate that lasts longest. */
+function issuersOf(
+  certificate: X509Certificate,
+  trusted: readonly X509Certificate[],
+  chain: readonly X509Certificate[],
+): X509Certificate[] {
+  const candidates = [trusted, chain].flatMap((list) => list.toSorted((one, other) => endOf(other) - endOf(one)));
+  const issuers: X509Certificate[] = [];
+  for (let last = certificate; ;) {
+    const issuer = candidates.find(isIssuedBy.bind(null, last));
+    if (issuer === undefined || issuers.includes(issuer)) return issuers;
+    issuers.push(issuer);
+    last = issuer;
+  }
+}
+
+function endOf({ validTo }: X509Certificate): number {
+  return Date.parse(validTo);
+}
+
+/** True only where no link can come up. Elsewhere the replica starts with a warning: its peers may have other files and addresses. */
+function preventsStart({ kind }: PeerProblem, { accept }: TlsPortConfig, replica: OwnReplica | null): boolean {
+  if (replica === null || replica.others.length === 0 || accept === 'both') return false;
+  return kind === 'use' || (kind === 'trust' && replica.sharesFiles);
+}
+
+function refusedByPeers({ cert }: TlsPortConfig, { text }: PeerProblem): Error {
+  return new Error(`other replicas would refuse ${cert}: ${text}`);
+}
+
+/** Throws unless `next` may replace the certificate in use. A replica that runs with a problem may be renewed with the same one. */
+function checkSuccessor(config: TlsPortConfig, next: Loaded, current: Loaded, nowMs: number): void {
+  const { certificate, problem } = next;
+  checkPeriod(certificate, nowMs);
+  if (problem !== null && (problem.kind === 'period' || problem.text !== current.problem?.text)) {
+    throw refusedByPeers(config, problem);
+  }
+  if (!isForServers(certificate) && isForServers(current.certificate)) {
+    throw new Error(`${config.cert} is for clients, not for servers`);
+  }
+}
+
+/** PKCS #8, and OpenSSL's older format. */
+const ENCRYPTED_KEY = /^(?:-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: *4, *ENCRYPTED)/m;
+
 function contextOf(config: TlsPortConfig, files: Files): SecureContext {
+  if (ENCRYPTED_KEY.test(files.key)) {
+    const remedy = `openssl pkey -in ${config.key} -out <new file> writes it without one`;
+    throw new Error(`${config.key} is encrypted, and a replica cannot ask for its passphrase: ${remedy}`);
+  }
   try {
     return createSecureContext(contextOptions(config, files));
   } catch (error) {

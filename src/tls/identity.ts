@@ -34,7 +34,8 @@ export function isForServers({ keyUsage }: X509Certificate): boolean {
   return purposes === undefined || purposes.includes(SERVER);
 }
 
-function names(certificate: X509Certificate, id: string): boolean {
+/** Whether the id is the common name or one of the host names. */
+export function names(certificate: X509Certificate, id: string): boolean {
   return commonNames(certificate).includes(id) || certificate.checkHost(id, { subject: 'never' }) !== undefined;
 }
 

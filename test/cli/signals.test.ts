@@ -91,15 +91,29 @@ t.test('it goes on without the shell that has put it into the background', async
   }
 });
 
-t.test('SIGHUP drains, and as often as a terminal sends it', async (t) => {
-  const { file } = await writeTopology(testDirectory(t));
-  const server = await new Server([file, '--memory', '--replica', 'n1']).ready();
-  t.teardown(() => server.kill());
-  server.signal('SIGHUP');
-  await server.until('stderr', /^SIGHUP: draining/m);
-  server.signal('SIGHUP');
-  t.equal(await server.ended(), 0);
-  t.notMatch(server.stderr, /stopped at once/);
+t.test('SIGHUP of a service manager stops no server, with or without tls', async (t) => {
+  const started = await shell(t, testDirectory(t), 'setsid KVORUM > log 2>&1 & echo $! > pid');
+  process.kill(started.pid, 'SIGHUP');
+  await until('the reload', () => /^SIGHUP: /m.test(started.log()) || undefined, 60_000);
+  t.match(started.log(), /^SIGHUP: looking at the certificates/m);
+  t.ok(runs(started.pid));
+});
+
+t.test('a terminal that closes drains the server', async (t) => {
+  const folder = testDirectory(t);
+  const { file } = await writeTopology(folder);
+  const command = `exec '${process.execPath}' '${KVORUM}' start '${file}' --memory --replica n1 > log 2>&1`;
+  const terminal = spawn('script', ['-qec', `echo $$ > pid; ${command}`, '/dev/null'], { cwd: folder });
+  t.teardown(() => void terminal.kill('SIGKILL'));
+  const read = (name: string): string =>
+    existsSync(join(folder, name)) ? readFileSync(join(folder, name), 'utf8') : '';
+  await until('its start', () => read('log').includes('http://') || undefined, 60_000);
+  const ended = once(terminal, 'exit');
+  process.kill(Number(read('pid')), 'SIGHUP');
+  await until('the drain', () => /^SIGHUP: draining/m.test(read('log')) || undefined, 60_000);
+  if (runs(Number(read('pid')))) process.kill(Number(read('pid')), 'SIGHUP'); // A terminal sends it more than once.
+  t.same(await ended, [0, null]);
+  t.notMatch(read('log'), /stopped at once/);
 });
 
 t.test('SIGHUP does nothing to a server that nohup has started', async (t) => {

@@ -108,7 +108,7 @@ t.test('a second signal ends at once', async (t) => {
   const socket = connect(Number(new URL(url).port), '127.0.0.1');
   t.teardown(() => socket.destroy());
   socket.on('error', () => undefined);
-  socket.write('PUT /kv/x HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 10\r\n\r\n');
+  socket.write('PUT /kv/x HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 10\r\n\r\n');
   await once(socket, 'data');
   server.signal('SIGTERM');
   await server.until('stderr', /draining/);

@@ -1,3 +1,4 @@
+/* oxlint-disable unicorn/no-thenable -- `then` is a member of the body of /txn */
 import t from 'tap';
 import { createHttpApp, type Method } from '../fixtures/http-app.js';
 

@@ -5,6 +5,7 @@ import type { Quota } from '../../access/quota.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import { silentLogger, type Logger } from '../../base/logger.js';
+import { isLoopback } from '../../config/address.js';
 import type { Router } from '../../replica/router.js';
 import type { Arrivals } from '../../tls/accept.js';
 import type { Credentials } from '../../tls/credentials.js';
@@ -13,6 +14,7 @@ import { createContext, type ServerContext } from './context.js';
 import { isRefused } from './closing.js';
 import { acceptAbsoluteForm, parserRefusal, refusalOf, refuse, refuseSocket } from './guard.js';
 import { mayConnect } from './may-connect.js';
+import { OwnNames } from './own-names.js';
 import { createSecureServer } from './secure-server.js';
 
 export interface HttpServerOptions {
@@ -22,6 +24,8 @@ export interface HttpServerOptions {
   readonly logger?: Logger;
   /** Absent: connections are not encrypted. */
   readonly tls?: Credentials | null;
+  /** Further names under which a loopback port is served while the cluster has no users: see ./own-names.ts. */
+  readonly allowedHosts?: readonly string[];
   /** Client connections at the same time; further ones are closed at once. */
   readonly connectionsMax?: number;
   /** A body larger than this is answered 413. Defaults to LIMITS.requestBytes. */
@@ -104,13 +108,18 @@ function createSocketServer(
     router.countRefused('http', error.code);
     refuse(request, response, error);
   };
+  let ownNames: OwnNames | null = null;
+  server.once('listening', () => {
+    const { address } = server.address() as AddressInfo;
+    if (isLoopback(address)) ownNames = new OwnNames(router, [options.host, ...(options.allowedHosts ?? [])]);
+  });
   const serve = (request: IncomingMessage, response: ServerResponse): void => {
     if (request.url === '*' && request.method === 'OPTIONS') {
       response.writeHead(204, { allow: METHODS }).end();
       return;
     }
     acceptAbsoluteForm(request);
-    const refusal = refusalOf(request);
+    const refusal = refusalOf(request) ?? ownNames?.refusalOf(request) ?? null;
     if (refusal === null) {
       dropIdleType(request);
       app.routing(request, response);

@@ -138,7 +138,7 @@ export const REQUEST_ERRORS = {
     'NOPERM',
     2,
     'never',
-    'The detail names the role that it takes. An administrator gives it with `kvorum user grant`.',
+    'The detail says what it takes: a role (`kvorum user grant`), or for the first user `kvorum user create` on the machine of a replica.',
   ),
   rate_limited: spec(
     'This client asks for more than it may',
@@ -171,6 +171,14 @@ export const REQUEST_ERRORS = {
     6,
     'never',
     'A cluster with users has at least one with the role admin and a password: give it to another one first.',
+  ),
+  forbidden_host: spec(
+    'The cluster does not answer to this host name',
+    403,
+    'ERR',
+    2,
+    'never',
+    'Use the address of the replica or `localhost`, add the name to `api.allowedHosts`, or create a user.',
   ),
   forbidden_origin: spec(
     'Another web site may not do this',

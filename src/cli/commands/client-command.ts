@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
+import { decodeText } from '../../base/text-encoding.js';
 import {
   connect,
   type Bytes,
@@ -114,7 +115,7 @@ export function tlsOf(command: Command): TlsOptions | null {
 
 function readPem(flag: string, path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return decodeText(readFileSync(path));
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new KvorumError('usage', `${flag} cannot be read: ${reason}`, { cause: error });

@@ -28,7 +28,7 @@ Examples:
   $ kvorum start my.yaml --replica n4 --join                 # a new replica of an existing cluster
   $ KVORUM_TIMING_HEARTBEAT_MS=100 kvorum start my.yaml      # any option may come from the environment
 
-Ctrl-C (or SIGTERM, SIGHUP) drains: leadership is handed over, requests are finished, the log is synced. A second Ctrl-C ends at
+Ctrl-C (or SIGTERM, or closing the terminal) drains: leadership is handed over, requests are finished, the log is synced. A second Ctrl-C ends at
 once. docs/service.md describes how to run it as a service.
 Every option is described in docs/configuration.md.`;
 
@@ -70,7 +70,7 @@ async function run(file: string, command: Command): Promise<void> {
   const drained = drainWhenSignalled({
     drain: () => launcher.drain(),
     stop: () => launcher.stop(),
-    ...(topology.tls !== undefined && { reload: () => launcher.reloadCertificates() }),
+    reload: () => launcher.reloadCertificates(),
   });
   const ended = Promise.race([drained, untilHung(launcher)]);
   const started = await launcher.start().catch((error: unknown) => {

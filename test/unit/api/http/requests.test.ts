@@ -6,7 +6,7 @@ import t from 'tap';
 import { exchangeBytes, startHttpServer } from '../../../fixtures/http-socket.js';
 
 /** A request is read as its head defines it: real sockets, since Node's parser has its own ideas of headers. */
-const CLOSE = 'Host: a\r\nConnection: close\r\n';
+const CLOSE = 'Host: localhost\r\nConnection: close\r\n';
 
 t.test('no header is left out, however many there are', async (t) => {
   const { server } = await startHttpServer(t);
@@ -39,18 +39,18 @@ t.test('targets in absolute form and OPTIONS *', async (t) => {
   const { server } = await startHttpServer(t);
   const ask = (line: string, more = ''): Promise<string> =>
     exchangeBytes(server, [`${line} HTTP/1.1\r\n${more}${CLOSE}\r\n`]);
-  t.match(await ask('PUT http://db:8101/kv/%2f?seq=1&client_id=c', 'Content-Length: 0\r\n'), /^HTTP\/1\.1 201 /);
-  t.match(await ask('GET http://db:8101/kv/%2f'), /^HTTP\/1\.1 200 [^]*"key":"\/"/);
-  t.match(await ask('GET http://db:8101?x'), /^HTTP\/1\.1 404 /);
+  t.match(await ask('PUT http://localhost:8101/kv/%2f?seq=1&client_id=c', 'Content-Length: 0\r\n'), /^HTTP\/1\.1 201 /);
+  t.match(await ask('GET http://localhost:8101/kv/%2f'), /^HTTP\/1\.1 200 [^]*"key":"\/"/);
+  t.match(await ask('GET http://localhost:8101?x'), /^HTTP\/1\.1 404 /);
   t.match(await ask('OPTIONS *'), /^HTTP\/1\.1 204 [^]*allow: DELETE, GET, HEAD, OPTIONS, POST, PUT/i);
-  const own = 'Origin: http://db:8101\r\nContent-Length: 0\r\n';
-  t.match(await ask('PUT http://db:8101/kv/a', own), /^HTTP\/1\.1 201 /, 'its host is the one that counts');
-  t.match(await ask('PUT http://other/kv/a', own), /^HTTP\/1\.1 403 /);
+  const own = 'Origin: http://localhost:8101\r\nContent-Length: 0\r\n';
+  t.match(await ask('PUT http://localhost:8101/kv/a', own), /^HTTP\/1\.1 201 /, 'its host is the one that counts');
+  t.match(await ask('PUT http://127.0.0.1/kv/a', own), /^HTTP\/1\.1 403 /);
 });
 
 t.test('a client that closes its half after the request is answered', async (t) => {
   const { server, router } = await startHttpServer(t);
-  const put = 'PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx';
+  const put = 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx';
   router.defaultKeyspace.held = [];
   const answer = exchangeBytes(server, [put], { halfClose: true });
   while (router.defaultKeyspace.held.length === 0) await pause(1);
@@ -63,7 +63,7 @@ t.test('a client that closes its half after the request is answered', async (t) 
 t.test('a client that is still sending reads why it is refused', async (t) => {
   const { server } = await startHttpServer(t, { bodyBytesMax: 100_000 });
   const piece = Buffer.alloc(1024 * 1024, 'x');
-  const head = 'PUT /kv/a HTTP/1.1\r\nHost: a\r\n';
+  const head = 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\n';
   const declared = [`${head}Content-Length: ${64 * piece.length}\r\n\r\n`, ...Array<Buffer>(64).fill(piece)];
   t.match(await exchangeBytes(server, declared), /^HTTP\/1\.1 413 [^]*request_too_large/);
   const chunk = [`${piece.length.toString(16)}\r\n`, piece, '\r\n'];
@@ -85,8 +85,8 @@ t.test('nothing behind a refused request takes effect', async (t) => {
     headersTimeoutMs: 1000,
     timeoutCheckMs: 20,
   });
-  const put = 'PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx';
-  t.match(await exchangeBytes(server, [`GET * HTTP/1.1\r\nHost: a\r\n\r\n${put}`]), /^HTTP\/1\.1 400 /);
+  const put = 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx';
+  t.match(await exchangeBytes(server, [`GET * HTTP/1.1\r\nHost: localhost\r\n\r\n${put}`]), /^HTTP\/1\.1 400 /);
   t.equal(router.defaultKeyspace.reader.size, 0);
 });
 

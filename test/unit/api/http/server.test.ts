@@ -78,8 +78,8 @@ t.test('requests over a socket', async (t) => {
 
 t.test('a GET may have a body at /kvs', async (t) => {
   const { server } = await start(t);
-  const metadata = 'GET /kvs/a HTTP/1.1\r\nHost: a\r\nContent-Length: 24\r\n\r\n{"causal-metadata":null}';
-  const head = 'GET /health HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
+  const metadata = 'GET /kvs/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 24\r\n\r\n{"causal-metadata":null}';
+  const head = 'GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n';
   const text = await talk(server, metadata + head);
   t.match(text, /^HTTP\/1\.1 404 [^]*Key does not exist[^]*HTTP\/1\.1 200 OK[^]*OK$/, 'and the next request is read');
 });
@@ -87,7 +87,7 @@ t.test('a GET may have a body at /kvs', async (t) => {
 t.test('the Content-Type of a GET without a body means nothing', async (t) => {
   const { server } = await start(t);
   for (const type of ['application/json', ';;', '']) {
-    const head = `Host: a\r\nContent-Type: ${type}\r\n`;
+    const head = `Host: localhost\r\nContent-Type: ${type}\r\n`;
     const requests = `GET /kv/a HTTP/1.1\r\n${head}\r\nGET /health HTTP/1.1\r\n${head}Connection: close\r\n\r\n`;
     const text = await talk(server, requests);
     t.match(text, /^HTTP\/1\.1 404 [^]*HTTP\/1\.1 200 OK[^]*OK$/, JSON.stringify(type));
@@ -97,18 +97,24 @@ t.test('the Content-Type of a GET without a body means nothing', async (t) => {
 t.test('what the parser lets through is refused', async (t) => {
   const { server, router } = await start(t);
   for (const [name, bytes] of [
-    ['duplicate Host', 'GET /health HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n'],
-    ['duplicate Host in another case', 'GET /health HTTP/1.1\r\nHost: a\r\nhOST: a\r\n\r\n'],
-    ['absolute-form target without a host', 'GET http:///health HTTP/1.1\r\nHost: a\r\n\r\n'],
-    ['asterisk-form target', 'GET * HTTP/1.1\r\nHost: a\r\n\r\n'],
+    ['duplicate Host', 'GET /health HTTP/1.1\r\nHost: localhost\r\nHost: b\r\n\r\n'],
+    ['duplicate Host in another case', 'GET /health HTTP/1.1\r\nHost: localhost\r\nhOST: a\r\n\r\n'],
+    ['absolute-form target without a host', 'GET http:///health HTTP/1.1\r\nHost: localhost\r\n\r\n'],
+    ['asterisk-form target', 'GET * HTTP/1.1\r\nHost: localhost\r\n\r\n'],
     ['chunked on HTTP/1.0', 'PUT /kv/a HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n'],
-    ['body on GET', 'GET /health HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx'],
-    ['chunked body on GET', 'GET /health HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n'],
+    ['body on GET', 'GET /health HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx'],
+    [
+      'chunked body on GET',
+      'GET /health HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n',
+    ],
     [
       'two types',
-      'PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Type: a/b\r\ncontent-type: c/d\r\nContent-Length: 1\r\n\r\nx',
+      'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Type: a/b\r\ncontent-type: c/d\r\nContent-Length: 1\r\n\r\nx',
     ],
-    ['two clients', 'DELETE /kv/a HTTP/1.1\r\nHost: a\r\nX-Kvorum-Client-Id: a\r\nX-Kvorum-Client-Id: b\r\n\r\n'],
+    [
+      'two clients',
+      'DELETE /kv/a HTTP/1.1\r\nHost: localhost\r\nX-Kvorum-Client-Id: a\r\nX-Kvorum-Client-Id: b\r\n\r\n',
+    ],
   ] as const) {
     const before = router.refused.get('bad_request') ?? 0;
     const text = await talk(server, bytes);
@@ -117,9 +123,9 @@ t.test('what the parser lets through is refused', async (t) => {
     t.match(text, /connection: close/i, name);
     t.equal(router.refused.get('bad_request'), before + 1, `${name} is counted`);
   }
-  t.match(await talk(server, 'CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\n'), /^HTTP\/1\.1 405 /);
+  t.match(await talk(server, 'CONNECT a:1 HTTP/1.1\r\nHost: localhost\r\n\r\n'), /^HTTP\/1\.1 405 /);
   t.match(
-    await talk(server, 'TRACE /kv/a HTTP/1.1\r\nHost: a\r\n\r\n', (text) => text.includes('}')),
+    await talk(server, 'TRACE /kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n', (text) => text.includes('}')),
     /^HTTP\/1\.1 405 /,
   );
 });
@@ -129,18 +135,21 @@ t.test('what the parser refuses is answered as a problem', async (t) => {
   for (const [name, bytes] of [
     ['no HTTP', 'hello\r\n\r\n'],
     ['RESP', '*1\r\n$4\r\nPING\r\n'],
-    ['length and chunked', 'PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\nx'],
-    ['two lengths', 'PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nx'],
-    ['folded header', 'GET /health HTTP/1.1\r\nHost: a\r\nX: a\r\n b\r\n\r\n'],
+    [
+      'length and chunked',
+      'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\nx',
+    ],
+    ['two lengths', 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nx'],
+    ['folded header', 'GET /health HTTP/1.1\r\nHost: localhost\r\nX: a\r\n b\r\n\r\n'],
     ['space before the colon', 'GET /health HTTP/1.1\r\nHost : a\r\n\r\n'],
-    ['bad chunk size', 'PUT /kv/a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n'],
+    ['bad chunk size', 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n'],
   ] as const) {
     const text = await talk(server, bytes);
     t.match(text, /^HTTP\/1\.1 400 /, name);
     t.match(text, PROBLEM, name);
   }
   t.match(await talk(server, 'GET /health HTTP/1.1\r\n\r\n'), /^HTTP\/1\.1 400 /, 'no Host');
-  const large = await talk(server, `GET /health HTTP/1.1\r\nHost: a\r\nX: ${'x'.repeat(20_000)}\r\n\r\n`);
+  const large = await talk(server, `GET /health HTTP/1.1\r\nHost: localhost\r\nX: ${'x'.repeat(20_000)}\r\n\r\n`);
   t.match(large, /^HTTP\/1\.1 431 /);
   t.match(large, /"code":"headers_too_large"/);
 });
@@ -149,7 +158,7 @@ t.test('garbage behind a request in progress is not its answer', async (t) => {
   const { server, router } = await start(t);
   router.defaultKeyspace.held = [];
   const body = '{"value":"1"}';
-  const put = `PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+  const put = `PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
   t.equal(await talk(server, `${put}garbage\r\n\r\n`), '', 'closed without an answer: the write may take effect');
   router.defaultKeyspace.release();
   t.equal((await ask(server, 'GET', '/kv/a')).status, 200);
@@ -160,16 +169,16 @@ t.test('a web page of another site changes nothing', async (t) => {
   const put = (origin: string): Promise<string> =>
     talk(
       server,
-      `PUT /kv/a HTTP/1.1\r\nHost: db:1\r\nConnection: close\r\nOrigin: ${origin}\r\nContent-Length: 1\r\n\r\nx`,
+      `PUT /kv/a HTTP/1.1\r\nHost: localhost:1\r\nConnection: close\r\nOrigin: ${origin}\r\nContent-Length: 1\r\n\r\nx`,
     );
   t.match(await put('http://evil.example'), /^HTTP\/1\.1 403 [^]*forbidden_origin/);
   t.match(await put('null'), /^HTTP\/1\.1 403 /);
-  t.match(await put('http://db:1'), /^HTTP\/1\.1 201 /, 'its own pages may');
+  t.match(await put('http://localhost:1'), /^HTTP\/1\.1 201 /, 'its own pages may');
 });
 
 t.test('a large body is refused while it arrives', async (t) => {
   const { server } = await start(t, { bodyBytesMax: 100_000 });
-  const head = 'POST /kv/mput HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n';
+  const head = 'POST /kv/mput HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n';
   const declared = await talk(server, `${head}Content-Length: 200000\r\n\r\n`, (text) => text.includes('}'));
   t.match(declared, /^HTTP\/1\.1 413 /, 'before a byte of the body was sent');
   const chunk = `8000\r\n${'x'.repeat(0x8000)}\r\n`;
@@ -184,26 +193,26 @@ t.test('a large body is refused while it arrives', async (t) => {
 t.test('slow requests are ended', async (t) => {
   const { server } = await start(t, { headersTimeoutMs: 100, requestTimeoutMs: 200, timeoutCheckMs: 20 });
   t.match(await talk(server, 'GET /health HTTP/1.1\r\nHos'), /^HTTP\/1\.1 408 [^]*request_timeout/, 'headers');
-  const body = 'PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\nabc';
+  const body = 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\nabc';
   t.match(await talk(server, body), /^HTTP\/1\.1 408 [^]*request_timeout/, 'body');
 });
 
 t.test('idle connections are closed', async (t) => {
   const { server } = await start(t, { keepAliveTimeoutMs: 50, timeoutCheckMs: 20 });
-  const text = await talk(server, 'GET /health HTTP/1.1\r\nHost: a\r\n\r\n');
+  const text = await talk(server, 'GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n');
   t.match(text, /^HTTP\/1\.1 200 /);
 });
 
 t.test('connections are bounded', async (t) => {
   const { server } = await start(t, { connectionsMax: 2 });
   const kept = [await open(server), await open(server)];
-  t.equal(await talk(server, 'GET /health HTTP/1.1\r\nHost: a\r\n\r\n'), '', 'the third is closed');
+  t.equal(await talk(server, 'GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n'), '', 'the third is closed');
   for (const socket of kept) socket.destroy();
 });
 
 t.test('pipelined requests are answered in order', async (t) => {
   const { server } = await start(t);
-  const get = (path: string, more = ''): string => `GET ${path} HTTP/1.1\r\nHost: a\r\n${more}\r\n`;
+  const get = (path: string, more = ''): string => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n${more}\r\n`;
   const text = await talk(server, get('/kv/a') + get('/health') + get('/none', 'Connection: close\r\n'));
   t.same(
     [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, status]) => status),
@@ -215,14 +224,14 @@ t.test('a client that closes its connection does not affect others', async (t) =
   const { server, router } = await start(t);
   router.defaultKeyspace.held = [];
   const socket = await open(server);
-  socket.write('PUT /kv/gone HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx');
+  socket.write('PUT /kv/gone HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx');
   while (router.defaultKeyspace.held.length === 0) await new Promise(setImmediate);
   socket.destroy();
   await once(socket, 'close');
   router.defaultKeyspace.release();
   t.equal((await ask(server, 'GET', '/kv/gone')).status, 200, 'its write took effect');
   const half = await open(server);
-  half.write('PUT /kv/half HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\nabc');
+  half.write('PUT /kv/half HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\nabc');
   half.destroy();
   t.equal((await ask(server, 'GET', '/kv/half')).status, 404);
 });

@@ -1,0 +1,64 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { isPassword } from '../../../src/access/secrets.js';
+import { passwordIn } from '../../../src/cli/credentials.js';
+import { isConfigError } from '../../../src/config/errors.js';
+import { loadTopology } from '../../../src/config/load.js';
+import { userOfTopology } from '../../../src/host/first-user.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
+
+const HEAD = 'cluster: a\nreplicas: [{ id: n1, peer: "127.0.0.1:7101" }]\n';
+
+function messageOf(text: string): string {
+  try {
+    loadTopology({ text });
+    return 'no error';
+  } catch (error) {
+    return isConfigError(error) ? error.format() : String(error);
+  }
+}
+
+t.test('no message about a topology shows a secret', async (t) => {
+  for (const text of [
+    `${HEAD}session: { key: hunter2-hunter2-hunter2, waitMs: 1s }`,
+    `${HEAD}session:\n  kye: hunter2-hunter2-hunter2`,
+    `${HEAD}auth:\n  pasword: hunter2-hunter2`,
+    `${HEAD}auth:\n  password: "hunter2-hunter2`,
+    `${HEAD}auth:\n  password: *hunter2-hunter2`,
+    `${HEAD}auth:\n  password: |hunter2-hunter2`,
+    `${HEAD}auth:\n  password: [hunter2-hunter2]`,
+    `${HEAD}auth:\n  password:\n\thunter2-hunter2: x`,
+    `${HEAD}auth:\n  password: “hunter2”\n  password: hunter2-hunter2`,
+    `${HEAD}auth: { password:hunter2-hunter2 }`,
+    `${HEAD}auth: { password: abcdefgh,hunter2 }`,
+    `${HEAD}auth: hunter2-hunter2`,
+    `${HEAD}auth:\n  - password: hunter2-hunter2`,
+    `${HEAD}auth:\npassword: hunter2-hunter2`,
+    `${HEAD}memory: { password: hunter2-hunter2 }`,
+    `${HEAD}memory: perhaps # password: hunter2-hunter2`,
+    '{"cluster":"a","replicas":7,"auth":{"password":"hunter2-hunter2"}}',
+    'password=hunter2-hunter2',
+  ]) {
+    const message = messageOf(text);
+    t.ok(message.includes('error: ') && !message.includes('hunter2'), JSON.stringify(text.replace(HEAD, '')), {
+      message,
+    });
+  }
+  t.match(
+    messageOf(`${HEAD}auth:\n  password: hunter2-hunter2\nmemory: perhaps`),
+    /\| memory: perhaps/,
+    'other lines are shown',
+  );
+});
+
+t.test('password files are decoded alike by the replica and the command line', async (t) => {
+  const path = join(testDirectory(t), 'password');
+  const utf16 = Buffer.from('\ufeffsécret-123\r\n', 'utf16le');
+  for (const bytes of [Buffer.from('\ufeffsécret-123\r\n'), utf16.subarray(2), Buffer.from(utf16).swap16(), utf16]) {
+    writeFileSync(path, bytes);
+    t.equal(passwordIn(path), 'sécret-123');
+  }
+  const { topology } = loadTopology({ text: `${HEAD}auth: { passwordFile: ${JSON.stringify(path)} }` });
+  t.ok(await isPassword('sécret-123', (await userOfTopology(topology))?.password ?? null));
+});
