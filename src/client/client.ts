@@ -16,7 +16,7 @@ import { CONNECT, type ConnectOptions } from './connect-options.js';
 import type { Level, ReadConsistency } from './levels.js';
 import { systemLockContext } from './lock-context.js';
 import { acquire, holders, type ElectionOptions, type Leader, type Lock, type LockOptions } from './lock.js';
-import { checkOptions, type CallOptions, type OptionName } from './options.js';
+import { checkOptions, ttlOf, type CallOptions, type OptionName } from './options.js';
 import { notKvorum } from './problems.js';
 import { defined, query } from './query.js';
 import { Requests, type Request } from './requests.js';
@@ -57,7 +57,7 @@ export interface BatchOptions extends CallOptions {
 export interface WriteOptions extends BatchOptions {
   /** Only when the key is absent. Not with `ifRevision`. */
   readonly ifAbsent?: boolean;
-  /** Only when the key's revision is this one. */
+  /** Only when the key's revision is this one; 0: when it is absent. */
   readonly ifRevision?: number;
   /** The value expires after this time. */
   readonly ttlMs?: number;
@@ -157,6 +157,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     checkOptions('mget', options, READ);
     const { consistency } = options;
     const body = { keys: keyList('mget', keys) };
+    if (body.keys.length === 0) return [];
     const request = { ...read('POST', `${this.#prefix}/mget${query({ consistency })}`, consistency), body };
     const { entries } = await this.requests.call(request, options);
     if (!Array.isArray(entries)) throw notKvorum(this.requests.base, 'no entries');
@@ -174,7 +175,9 @@ export class KvorumClient extends AdminClient implements Disposable {
 
   /** Sets all keys or none. Not in leaderless keyspaces. */
   async mput(
-    entries: Iterable<readonly [Bytes, Value] | { readonly key: Bytes; readonly value: Value }>,
+    entries: Iterable<
+      readonly [Bytes, Value] | { readonly key: Bytes; readonly value: Value; readonly ttlMs?: number }
+    >,
     options: BatchOptions = {},
   ): Promise<BatchResult> {
     checkOptions('mput', options, BATCH);
@@ -186,8 +189,10 @@ export class KvorumClient extends AdminClient implements Disposable {
       if (bytes > LIMITS.requestBytes) {
         throw new KvorumError('request_too_large', `A batch has at most ${LIMITS.requestBytes} bytes: split it`);
       }
-      return { ...bytesMember('key', keyPart), ...bytesMember('value', valuePart) };
+      const expiry = 'key' in entry ? defined({ ttl_ms: ttlOf('An entry of mput', entry) }) : {};
+      return { ...bytesMember('key', keyPart), ...bytesMember('value', valuePart), ...expiry };
     });
+    if (list.length === 0) return { revision: 0, results: [] };
     const request = write(
       'POST',
       `${this.#prefix}/mput${levelOf(options)}`,
@@ -209,6 +214,7 @@ export class KvorumClient extends AdminClient implements Disposable {
   async mdelete(keys: readonly Bytes[], options: BatchOptions = {}): Promise<BatchResult> {
     checkOptions('mdelete', options, BATCH);
     const body = { keys: keyList('mdelete', keys), ...writeBody(options) };
+    if (body.keys.length === 0) return { revision: 0, results: [] };
     return toBatchResult(
       await this.requests.call(write('POST', `${this.#prefix}/mdelete${levelOf(options)}`, body, options), options),
     );
@@ -218,8 +224,13 @@ export class KvorumClient extends AdminClient implements Disposable {
    * Sets `value` if the current one is `expected` (null: absent). Fails with `cas_mismatch` otherwise, with the current
    * value in the error's `extra`.
    */
-  async cas(key: Bytes, expected: Value | null, value: Value, options: BatchOptions = {}): Promise<WriteResult> {
-    checkOptions('cas', options, BATCH);
+  async cas(
+    key: Bytes,
+    expected: Value | null,
+    value: Value,
+    options: BatchOptions & Pick<WriteOptions, 'ttlMs'> = {},
+  ): Promise<WriteResult> {
+    checkOptions('cas', options, [...BATCH, 'ttlMs']);
     const expectation = expected === null ? { expected: null } : bytesMember('expected', valueBytes(expected));
     const body = { ...expectation, ...bytesMember('value', valueBytes(value)), ...writeBody(options) };
     return toWriteResult(
@@ -367,6 +378,6 @@ function conditions({ ifAbsent, ifRevision }: WriteOptions): Record<string, stri
   if (ifAbsent === true && ifRevision !== undefined) {
     throw new KvorumError('bad_request', 'A key cannot be absent and at a revision: ifAbsent or ifRevision');
   }
-  if (ifAbsent === true) return { 'if-none-match': '*' };
+  if (ifAbsent === true || ifRevision === 0) return { 'if-none-match': '*' };
   return ifRevision === undefined ? {} : { 'if-match': `"${ifRevision}"` };
 }

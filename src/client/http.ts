@@ -229,6 +229,10 @@ class Attempt {
 
 /** Throws `usage` for what is no certificate or key. */
 function contextOf({ ca, cert, key }: TlsOptions): SecureContext {
+  for (const [name, given] of Object.entries({ ca, cert, key })) {
+    if (typeof given !== 'string' || given === '' || given.includes('-----BEGIN')) continue;
+    throw new KvorumError('usage', `tls.${name} takes the PEM text, not the path of its file: readFileSync(path)`);
+  }
   const pem = (given: string | Uint8Array): string | Buffer => (typeof given === 'string' ? given : Buffer.from(given));
   try {
     return createSecureContext({

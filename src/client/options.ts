@@ -140,6 +140,9 @@ const OTHER_NAMES: Readonly<Record<string, readonly OptionName[]>> = {
   servers: ['nodes'],
   size: ['replicas', 'limit'],
   ssl: ['tls'],
+  ttl: ['ttlMs'],
+  ttl_ms: ['ttlMs'],
+  ttlms: ['ttlMs'],
   url: ['node'],
   urls: ['nodes'],
   username: ['user'],
@@ -167,6 +170,16 @@ export function checkOptions(
       throw new KvorumError('usage', `The option ${name} of ${call} takes ${kind.wanted}, not ${nameOf(value)}`);
     }
   }
+}
+
+/**
+ * The time to live of an entry of a batch. Other members are ignored, so that an item that was read can be written back; only one that
+ * evidently means a time to live is refused, because the key would never expire.
+ */
+export function ttlOf(call: string, entry: { readonly ttlMs?: number }): number | undefined {
+  const named = Object.entries(entry).filter(([name]) => OTHER_NAMES[name.toLowerCase()]?.includes('ttlMs'));
+  checkOptions(call, Object.fromEntries(named), ['ttlMs']);
+  return entry.ttlMs;
 }
 
 function meant(name: string, names: readonly OptionName[]): string {

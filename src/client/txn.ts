@@ -1,6 +1,7 @@
 import { KvorumError } from '../base/errors/error.js';
 import { toItem, type Body, type GetResult } from './answers.js';
 import { bytesMember, keyBytes, nameOf, valueBytes, type Bytes, type Value } from './bytes.js';
+import { ttlOf } from './options.js';
 import { defined } from './query.js';
 
 /** What a key must be: whether it `exists`, its `revision` (0: it does not exist), or its `value`. One of them. */
@@ -60,7 +61,11 @@ function operationBody(operation: TxnOperation): Body {
   const { op } = operation;
   const head = { op, ...bytesMember('key', keyBytes(operation.key)) };
   if (operation.op !== 'put') return head;
-  return { ...head, ...bytesMember('value', valueBytes(operation.value)), ...defined({ ttl_ms: operation.ttlMs }) };
+  return {
+    ...head,
+    ...bytesMember('value', valueBytes(operation.value)),
+    ...defined({ ttl_ms: ttlOf('A put of txn', operation) }),
+  };
 }
 
 export function toTxnResult({ results, revision, succeeded }: Body): TxnResult {

@@ -14,7 +14,8 @@ export function authorizationOf({ password, token, user }: Credentials): string 
     throw new KvorumError('usage', 'A client has a token, or a user and a password');
   }
   if (token !== undefined) {
-    if (/^[\x21-\x7e]+$/.test(token)) return `Bearer ${token}`;
+    const trimmed = token.trim(); // A token that was read from a file ends with a newline.
+    if (/^[\x21-\x7e]+$/.test(trimmed)) return `Bearer ${trimmed}`;
     throw new KvorumError('usage', 'The token has characters that no token has');
   }
   if (user === undefined && password === undefined) return null;

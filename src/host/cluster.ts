@@ -10,7 +10,7 @@ import { checkOptions } from '../client/options.js';
 import { loadTopology } from '../config/load.js';
 import type { Topology } from '../config/topology.js';
 import { clientFiles } from '../tls/client-files.js';
-import { startNode, type ReplicaNode } from './node.js';
+import type { ReplicaNode } from './node.js';
 import { checkRunsHere } from './runs-here.js';
 
 export interface CreateClusterOptions {
@@ -46,6 +46,8 @@ export async function createCluster(options: CreateClusterOptions = {}): Promise
   checkOptions('createCluster', options, ['replicas', 'dataDir', 'topology', 'logger']);
   const topology = options.topology ?? (await makeTopology(options));
   checkRunsHere(topology);
+  // Loaded here, so that a program that imports the package for its client loads no server and no native addon.
+  const { startNode } = await import('./node.js');
   const logger = options.logger ?? silentLogger;
   const incarnation = Math.floor(systemClock.wallMs());
   const isWhole = topology.local.length === topology.replicas.length;

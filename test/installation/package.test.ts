@@ -40,6 +40,14 @@ t.test('the package can be required by CommonJS programs', async (t) => {
   t.equal(node(['--disable-warning=ExperimentalWarning', '-e', program]), '1\n');
 });
 
+t.test('importing the client loads no native addon', async (t) => {
+  for (const name of ['kvorum', 'kvorum/client']) {
+    const program = `const { connect } = await import('${name}');
+      console.log(typeof connect, process.report.getReport().sharedObjects.filter((path) => path.endsWith('.node')));`;
+    t.equal(node(['--input-type=module', '-e', program]), 'function []\n', name);
+  }
+});
+
 t.test('the package holds what a server needs, and nothing else', async (t) => {
   const listed = execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], {
     cwd: root,
