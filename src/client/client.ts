@@ -87,6 +87,8 @@ export interface ScanResult {
   readonly cursor: string | null;
   /** The state that this page shows. */
   readonly revision: number;
+  /** For `after` of a watch, which goes on behind this page. Null in leaderless keyspaces, and from older replicas. */
+  readonly position: string | null;
 }
 
 const CALL = ['signal', 'timeoutMs'] as const satisfies OptionName[];
@@ -148,7 +150,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     checkOptions('get', options, READ);
     const { consistency } = options;
     const path = `${this.#path(key)}${query({ consistency })}`;
-    const body = await this.#nullWhenAbsent(read('GET', path, consistency), options);
+    const body = await this.#nullWhenAbsent({ ...read('GET', path, consistency), keys: [key] }, options);
     return body === null ? null : toItem(body);
   }
 
@@ -156,9 +158,10 @@ export class KvorumClient extends AdminClient implements Disposable {
   async mget(keys: readonly Bytes[], options: ReadOptions = {}): Promise<(GetResult | null)[]> {
     checkOptions('mget', options, READ);
     const { consistency } = options;
-    const body = { keys: keyList('mget', keys) };
+    const list = [...listOf('mget', keys)];
+    const body = { keys: keyList('mget', list) };
     if (body.keys.length === 0) return [];
-    const request = { ...read('POST', `${this.#prefix}/mget${query({ consistency })}`, consistency), body };
+    const request = { ...read('POST', `${this.#prefix}/mget${query({ consistency })}`, consistency), body, keys: list };
     const { entries } = await this.requests.call(request, options);
     if (!Array.isArray(entries)) throw notKvorum(this.requests.base, 'no entries');
     return (entries as readonly Body[]).map((entry) => (entry['found'] === true ? toItem(entry) : null));
@@ -169,7 +172,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     checkOptions('put', options, WRITE);
     const path = this.#writePath(key, options);
     const body = { ...bytesMember('value', valueBytes(value)), ...writeBody(options) };
-    const request = write('PUT', path, body, options);
+    const request = { ...write('PUT', path, body, options), keys: [key] };
     return toWriteResult(await this.requests.call({ ...request, headers: conditions(options) }, options));
   }
 
@@ -182,9 +185,11 @@ export class KvorumClient extends AdminClient implements Disposable {
   ): Promise<BatchResult> {
     checkOptions('mput', options, BATCH);
     let bytes = 0;
+    const keys: Bytes[] = [];
     const list = Array.from(listOf('mput', entries), (entry) => {
       const [key, value] = 'key' in entry ? [entry.key, entry.value] : entry;
       const [keyPart, valuePart] = [keyBytes(key), valueBytes(value)];
+      keys.push(keyPart);
       bytes += keyPart.length + valuePart.length;
       if (bytes > LIMITS.requestBytes) {
         throw new KvorumError('request_too_large', `A batch has at most ${LIMITS.requestBytes} bytes: split it`);
@@ -199,25 +204,25 @@ export class KvorumClient extends AdminClient implements Disposable {
       { entries: list, ...writeBody(options) },
       options,
     );
-    return toBatchResult(await this.requests.call(request, options));
+    return toBatchResult(await this.requests.call({ ...request, keys }, options));
   }
 
   /** Null when the key does not exist. */
   async delete(key: Bytes, options: WriteOptions = {}): Promise<WriteResult | null> {
     checkOptions('delete', options, WRITE);
     const request = write('DELETE', this.#writePath(key, options), writeBody(options), options);
-    const body = await this.#nullWhenAbsent({ ...request, headers: conditions(options) }, options);
+    const body = await this.#nullWhenAbsent({ ...request, keys: [key], headers: conditions(options) }, options);
     return body === null ? null : toWriteResult(body);
   }
 
   /** Deletes those that exist, all at once. Not in leaderless keyspaces. */
   async mdelete(keys: readonly Bytes[], options: BatchOptions = {}): Promise<BatchResult> {
     checkOptions('mdelete', options, BATCH);
-    const body = { keys: keyList('mdelete', keys), ...writeBody(options) };
+    const list = [...listOf('mdelete', keys)];
+    const body = { keys: keyList('mdelete', list), ...writeBody(options) };
     if (body.keys.length === 0) return { revision: 0, results: [] };
-    return toBatchResult(
-      await this.requests.call(write('POST', `${this.#prefix}/mdelete${levelOf(options)}`, body, options), options),
-    );
+    const request = write('POST', `${this.#prefix}/mdelete${levelOf(options)}`, body, options);
+    return toBatchResult(await this.requests.call({ ...request, keys: list }, options));
   }
 
   /**
@@ -233,9 +238,8 @@ export class KvorumClient extends AdminClient implements Disposable {
     checkOptions('cas', options, [...BATCH, 'ttlMs']);
     const expectation = expected === null ? { expected: null } : bytesMember('expected', valueBytes(expected));
     const body = { ...expectation, ...bytesMember('value', valueBytes(value)), ...writeBody(options) };
-    return toWriteResult(
-      await this.requests.call(write('POST', `${this.#path(key)}/cas${levelOf(options)}`, body, options), options),
-    );
+    const request = write('POST', `${this.#path(key)}/cas${levelOf(options)}`, body, options);
+    return toWriteResult(await this.requests.call({ ...request, keys: [key] }, options));
   }
 
   /** Compares keys, and changes or reads others, with nothing in between. Not in leaderless keyspaces. */
@@ -243,20 +247,34 @@ export class KvorumClient extends AdminClient implements Disposable {
     checkOptions('txn', options, BATCH);
     const path = `${this.#prefix.replace(/kv$/, 'txn')}${levelOf(options)}`;
     const request = write('POST', path, { ...txnBody(txn), ...writeBody(options) }, options);
-    return toTxnResult(await this.requests.call(request, options));
+    const keys = [txn.if, txn.then, txn.else].flatMap((part) => part?.map(({ key }) => key) ?? []);
+    return toTxnResult(await this.requests.call({ ...request, keys }, options));
   }
 
-  /** One page of keys in the order of their bytes. */
+  /** One page of keys in the order of their bytes. It is empty only at the end. */
   async scan(options: ScanOptions = {}): Promise<ScanResult> {
     checkOptions('scan', options, [...RANGE, 'cursor']);
+    let page = await this.#page(options);
+    const { position } = page;
+    // A replica passes over a bounded number of expired keys for one request.
+    while (page.items.length === 0 && page.cursor !== null)
+      page = await this.#page({ ...options, cursor: page.cursor });
+    return { ...page, position };
+  }
+
+  async #page(options: ScanOptions): Promise<ScanResult> {
     const { consistency, cursor, end, limit, prefix, start } = options;
     const path = `${this.#prefix}${query({ prefix, start, end, limit, cursor, consistency })}`;
-    const { items, next_cursor, revision } = await this.requests.call(read('GET', path, consistency), options);
+    const { items, next_cursor, position, revision } = await this.requests.call(
+      read('GET', path, consistency),
+      options,
+    );
     if (!Array.isArray(items)) throw notKvorum(this.requests.base, 'a page without items');
     return {
       items: items.map((item) => toItem(item as Body)),
       cursor: typeof next_cursor === 'string' ? next_cursor : null,
       revision: Number(revision),
+      position: typeof position === 'string' ? position : null,
     };
   }
 
@@ -285,10 +303,31 @@ export class KvorumClient extends AdminClient implements Disposable {
    * leaderless keyspaces.
    */
   watch(options: WatchOptions): Watch {
-    checkOptions('watch', options, ['key', 'prefix', 'partition', 'from', 'after', 'signal', 'timeoutMs']);
-    const { after, from, key, partition, prefix, signal, timeoutMs = this.#timeoutMs } = options;
-    const path = `${this.#prefix.replace(/kv$/, 'watch')}${query({ key, prefix, partition, from })}`;
-    return new Watch(this.requests, { path, after, signal, timeoutMs });
+    checkOptions('watch', options, [
+      'key',
+      'prefix',
+      'partition',
+      'partitions',
+      'from',
+      'after',
+      'state',
+      'signal',
+      'timeoutMs',
+    ]);
+    const {
+      after,
+      from,
+      key,
+      partition,
+      partitions,
+      prefix,
+      signal,
+      state = false,
+      timeoutMs = this.#timeoutMs,
+    } = options;
+    const asked = query({ key, prefix, partition, partitions, from, state: state ? 'true' : undefined });
+    const path = `${this.#prefix.replace(/kv$/, 'watch')}${asked}`;
+    return new Watch(this.requests, { path, after, state, signal, timeoutMs });
   }
 
   /** Waits for the lock, and keeps it until it is released. */

@@ -48,6 +48,8 @@ export interface Answer {
   readonly body: Buffer;
   /** X-Kvorum-Session. */
   readonly session: string | null;
+  /** X-Kvorum-Session-Dropped was sent. */
+  readonly isSessionDropped?: boolean;
   /** X-Kvorum-Served-By: the id of the replica; null when something else has answered. */
   readonly servedBy: string | null;
 }
@@ -273,6 +275,7 @@ function headOf({ headers, statusCode }: IncomingMessage): Omit<Answer, 'body'> 
   return {
     status: statusCode ?? 0,
     session: typeof session === 'string' ? session : null,
+    ...(headers['x-kvorum-session-dropped'] !== undefined && { isSessionDropped: true }),
     servedBy: typeof servedBy === 'string' ? servedBy : null,
   };
 }

@@ -4,6 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvorumError } from '../base/errors/error.js';
 import type { Body } from './answers.js';
+import type { Bytes } from './bytes.js';
 import { Discovery } from './discovery.js';
 import { Endpoint, Endpoints } from './endpoints.js';
 import { CallError, type Answer, type Call, type TlsOptions } from './http.js';
@@ -34,6 +35,8 @@ export interface Request {
   /** Instead of `body`. */
   readonly bytes?: Uint8Array;
   readonly headers?: Readonly<Record<string, string>>;
+  /** All keys that it concerns: it carries the session of their partitions. Absent: of all partitions. */
+  readonly keys?: readonly Bytes[];
   /** Others would only pass it on to the leader. */
   readonly forLeader?: boolean;
   /** The caller has chosen (client_id, seq); they are in the body. */
@@ -310,7 +313,7 @@ export class Requests {
     const { body = {}, bytes, headers, kind, method, path } = request;
     const { base, caller } = endpoint;
     const { tokens } = this.#options;
-    const sent = tokens?.header ?? null;
+    const sent = tokens?.forRequest(request.keys);
     const hasBody = Object.keys(body).length > 0;
     let answer: Answer;
     try {
@@ -322,7 +325,7 @@ export class Requests {
           ...headers,
           ...this.#identity,
           ...(name !== null && { 'x-kvorum-client-id': name.clientId, 'x-kvorum-seq': String(name.seq) }),
-          ...(sent !== null && { 'x-kvorum-session': sent }),
+          ...sent?.headers,
           ...(hasBody && { 'content-type': 'application/json' }),
           ...(bytes && { 'content-type': 'application/octet-stream' }),
         },
@@ -334,18 +337,24 @@ export class Requests {
       if (error instanceof CallError) return withoutAnswer(base, kind !== 'read', error);
       throw error;
     }
-    if (answer.session !== null) tokens?.received(sent, answer.session);
     const document = parseObject(answer.body);
     const failure =
       document !== null && answer.status >= 200 && answer.status < 300
         ? null
         : refusalOf(base, kind !== 'read', answer, document);
+    if (sent !== undefined) tokens?.received(sent, answer, lostKeyspace(failure));
     if (failure?.noAnswer !== true) {
       this.#hadContact = true;
       endpoint.succeeded(answer.servedBy);
     }
     return failure ?? { body: document ?? {} };
   }
+}
+
+/** The keyspace whose history has changed, if the request was refused for that. */
+function lostKeyspace(failure: Failure | null): string | undefined {
+  const extra = failure?.error.extra;
+  return extra?.['new_history'] === true ? String(extra['keyspace']) : undefined;
 }
 
 /** Any number of watches and locks end with it. */

@@ -1,45 +1,232 @@
-/** More requests than this at the same time, and what the oldest of them saw is forgotten. */
-const TOKENS_MAX = 32;
-/** Headers of one request are limited; tokens beyond it are left out, the oldest first. */
+import { Buffer } from 'node:buffer';
+import { partitionOf } from '../base/hash-slot.js';
+import {
+  isLabel,
+  keyspaceOfEntry,
+  parseLabel,
+  parseScope,
+  readEntries,
+  TOKEN_MAC_BYTES,
+  type Label,
+  type TokenEntry,
+} from '../base/session-format.js';
+import { toBytes, type Bytes } from './bytes.js';
+
+/** Tokens in one request: replicas before peer protocol 7 take no more. */
+const TOKENS_MAX = 64;
+/** Of the header: proxies take 8 KiB. Two tokens are sent in any case, so that an answer can merge them. */
 const HEADER_CHARACTERS_MAX = 8192;
+/** In a session that is handed to another client: it has seen more than its tokens list. */
+const UNLISTED = '~';
+
+/** When and where the client has seen something. */
+interface Sighting {
+  readonly atMs: number;
+  /** Null: not known, or several. */
+  readonly replica: string | null;
+}
+
+interface Token extends Sighting {
+  readonly text: string;
+}
+
+/** The highest revision, counter and position of each origin in one partition, each with the token that proves it. */
+type Slot = Map<string, { readonly value: number; readonly token: Token }>;
+
+/** The session in one history of one keyspace. */
+interface Table {
+  readonly keyspace: string;
+  label: Label;
+  /** By partition. */
+  slots: Map<number, Slot>;
+}
+
+/** The part of a session that goes with one request. */
+export interface SentSession {
+  readonly tokens: readonly Token[];
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+/** What an answer says about its session. */
+export interface SessionAnswer {
+  readonly session: string | null;
+  /** The token lacks a part of what the request was sent with, or has seen. */
+  readonly isSessionDropped?: boolean;
+  readonly servedBy: string | null;
+}
 
 /**
- * What a client has seen, by the tokens of the replicas. An answer's token holds what its request was sent with: with requests
- * one after another there is one token. Answers to requests at the same time know nothing of each other; their tokens are
- * kept side by side, until an answer to a request that was sent with all of them.
+ * What a client has seen. It keeps the newest token of each partition, and a request carries those of its keys' partitions, so that
+ * neither concurrency nor the number of partitions makes it forget anything. Whatever no header can carry is reported by its age:
+ * the replica then makes sure that it has all writes that were acknowledged by that time.
  */
 export class SessionTokens {
-  #tokens: readonly string[];
+  #tables: Table[] = [];
+  /** Tokens that do not tell their layout: those of older replicas. They go with every request, until an answer has merged them. */
+  readonly #loose = new Map<string, Token>();
+  /** The last time that a replica could not put everything into a token. */
+  #unlisted: Sighting | null = null;
+  /** The token of a session that has seen nothing. */
+  #empty: string | null = null;
 
-  constructor(token: string | null) {
-    this.#tokens = token === null ? [] : splitTokens(token);
-  }
-
-  /** For the next request: X-Kvorum-Session, and for `received`. Null: nothing was seen yet. */
-  get header(): string | null {
-    return this.#tokens.length === 0 ? null : this.#tokens.join(',');
-  }
-
-  /** `sent`: the header of the request that was answered with `token`. */
-  received(sent: string | null, token: string): void {
-    const superseded = new Set([...splitTokens(sent ?? ''), token]);
-    const kept = [token];
-    let characters = token.length;
-    for (const other of this.#tokens) {
-      characters += other.length + 1;
-      if (kept.length < TOKENS_MAX && characters <= HEADER_CHARACTERS_MAX && !superseded.has(other)) kept.push(other);
+  constructor(session: string | null) {
+    const given = { atMs: performance.now(), replica: null };
+    for (const text of (session ?? '').split(',').map((each) => each.trim())) {
+      if (text === UNLISTED) this.#unlisted = given;
+      else if (text !== '') this.#add({ ...given, text });
     }
-    this.#tokens = kept;
+  }
+
+  /** The whole session, for another client. Null: nothing was seen yet. */
+  get header(): string | null {
+    const texts = this.#tokensFor(undefined).map(({ text }) => text);
+    if (this.#unlisted !== null) texts.push(UNLISTED);
+    return texts.length === 0 ? this.#empty : texts.join(',');
+  }
+
+  /** `keys`: those of the request; undefined: it may concern any. */
+  forRequest(keys: readonly Bytes[] | undefined): SentSession {
+    const all = this.#tokensFor(keys).sort((one, other) => other.atMs - one.atMs);
+    const tokens = all.slice(0, fittingCount(all));
+    const unlisted = all.slice(tokens.length).reduce<Sighting | null>(latest, this.#unlisted);
+    const preferences = this.#loose.size === 0 ? ['session-increment'] : [];
+    if (unlisted !== null) {
+      const at = unlisted.replica === null ? '' : `;at=${unlisted.replica}`;
+      preferences.push(`session-unlisted=${Math.floor(performance.now() - unlisted.atMs)}${at}`);
+    }
+    const headers = {
+      ...(tokens.length > 0 && { 'x-kvorum-session': tokens.map(({ text }) => text).join(',') }),
+      ...(preferences.length > 0 && { prefer: preferences.join(', ') }),
+    };
+    return { tokens, headers };
+  }
+
+  #tokensFor(keys: readonly Bytes[] | undefined): Token[] {
+    const tokens = new Map(this.#loose);
+    for (const { label, slots } of this.#tables) {
+      const isAll = keys === undefined || label.partitions === 1;
+      const concerned = isAll ? slots.values() : keys.map((key) => slots.get(partitionOfKey(key, label)));
+      for (const slot of concerned) for (const { token } of slot?.values() ?? []) tokens.set(token.text, token);
+    }
+    return [...tokens.values()];
+  }
+
+  /** `lostKeyspace`: the request was refused because this keyspace has another history than the session has seen. */
+  received(sent: SentSession, answer: SessionAnswer, lostKeyspace?: string): void {
+    if (answer.session === null) return;
+    const sighting = { atMs: performance.now(), replica: answer.servedBy };
+    if (answer.isSessionDropped === true) this.#unlisted = latest(this.#unlisted, sighting);
+    for (const { text } of sent.tokens) this.#loose.delete(text);
+    if (lostKeyspace !== undefined) {
+      const texts = new Set(sent.tokens.map(({ text }) => text));
+      this.#tables = this.#tables.filter((table) => table.keyspace !== lostKeyspace || !holdsAny(table, texts));
+    }
+    this.#add({ ...sighting, text: answer.session });
+  }
+
+  #add(token: Token): void {
+    const entries = readEntries(Buffer.from(token.text, 'base64url').subarray(0, -TOKEN_MAC_BYTES));
+    const placed = entries === null ? null : placeEntries(entries);
+    if (placed === null) this.#loose.set(token.text, token);
+    else if (placed.length === 0) this.#empty = token.text;
+    for (const { entry, keyspace, label, partition } of placed ?? []) {
+      const table = this.#tableFor(keyspace, label);
+      // A late answer of a parent partition counts for its halves, until they have answered themselves.
+      const factor = table.label.partitions / label.partitions;
+      for (let part = partition * factor; part < (partition + 1) * factor; part++) {
+        const slot: Slot = table.slots.get(part) ?? new Map();
+        table.slots.set(part, slot);
+        for (const [name, value] of measuresOf(entry)) {
+          if (value >= (slot.get(name)?.value ?? 0)) slot.set(name, { value, token });
+        }
+      }
+    }
+  }
+
+  /** The table of the label's history, in at least the label's layout. */
+  #tableFor(keyspace: string, label: Label): Table {
+    const { cluster, created } = label.history;
+    const isSame = ({ history }: Label): boolean =>
+      history.created === created && (history.cluster ?? cluster) === (cluster ?? history.cluster);
+    const table = this.#tables.find((each) => each.keyspace === keyspace && isSame(each.label));
+    if (table === undefined) {
+      const added = { keyspace, label, slots: new Map<number, Slot>() };
+      this.#tables.push(added);
+      return added;
+    }
+    const factor = label.partitions / table.label.partitions;
+    if (factor > 1) table.slots = splitSlots(table.slots, factor);
+    if (factor > 1 || (factor === 1 && cluster !== null)) table.label = label;
+    return table;
   }
 
   forget(): void {
-    this.#tokens = [];
+    this.#tables = [];
+    this.#loose.clear();
+    this.#unlisted = this.#empty = null;
   }
 }
 
-function splitTokens(header: string): readonly string[] {
-  return header
-    .split(',')
-    .map((token) => token.trim())
-    .filter((token) => token !== '');
+interface PlacedEntry {
+  readonly keyspace: string;
+  readonly label: Label;
+  readonly partition: number;
+  readonly entry: TokenEntry;
+}
+
+/** Null: some entry has no label of its layout. */
+function placeEntries(entries: ReadonlyMap<string, TokenEntry>): readonly PlacedEntry[] | null {
+  const labels = new Map<string, Label | null>();
+  for (const name of entries.keys()) {
+    // A keyspace with two labels is of joined tokens, which only a replica can sort out.
+    if (isLabel(name)) labels.set(keyspaceOfEntry(name), labels.has(keyspaceOfEntry(name)) ? null : parseLabel(name));
+  }
+  const placed: PlacedEntry[] = [];
+  for (const [name, entry] of entries) {
+    if (isLabel(name)) continue;
+    const keyspace = keyspaceOfEntry(name);
+    const label = labels.get(keyspace) ?? null;
+    const { partition, partitions } = parseScope(name);
+    if (label === null || (partitions === null ? label.isSplit : partitions !== label.partitions)) return null;
+    placed.push({ keyspace, label, partition, entry });
+  }
+  return placed;
+}
+
+function measuresOf({ counter, dots = [], revision }: TokenEntry): readonly (readonly [string, number])[] {
+  if (revision !== undefined) return [['revision', revision]];
+  return [['counter', counter ?? 0], ...dots.map(({ origin, seq }) => [origin, seq] as const)];
+}
+
+/** Both halves of a partition begin with its revision and its vector. */
+function splitSlots(slots: ReadonlyMap<number, Slot>, factor: number): Map<number, Slot> {
+  const split = new Map<number, Slot>();
+  for (const [partition, slot] of slots) {
+    for (let part = 0; part < factor; part++) split.set(partition * factor + part, new Map(slot));
+  }
+  return split;
+}
+
+function holdsAny({ slots }: Table, texts: ReadonlySet<string>): boolean {
+  return [...slots.values()].some((slot) => [...slot.values()].some(({ token }) => texts.has(token.text)));
+}
+
+function partitionOfKey(key: Bytes, { hashSeed, partitions }: Label): number {
+  return partitionOf(Buffer.from(toBytes(key)).toString('latin1'), partitions, hashSeed);
+}
+
+/** How many of the first tokens go into one header. */
+function fittingCount(tokens: readonly Token[]): number {
+  let characters = 0;
+  const beyond = tokens.findIndex(({ text }, at) => {
+    characters += text.length + 1;
+    return at >= TOKENS_MAX || (at >= 2 && characters > HEADER_CHARACTERS_MAX);
+  });
+  return beyond < 0 ? tokens.length : beyond;
+}
+
+/** The sighting that covers both. */
+function latest(one: Sighting | null, other: Sighting): Sighting {
+  if (one === null) return other;
+  return { atMs: Math.max(one.atMs, other.atMs), replica: one.replica === other.replica ? one.replica : null };
 }

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isKvorumError, type KvorumError } from '../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import { toItem, type Body, type GetResult } from './answers.js';
 import type { Bytes } from './bytes.js';
 import { EventParser, type StreamEvent } from './event-stream.js';
@@ -16,11 +16,15 @@ export interface WatchOptions {
   /** One key, or all keys that begin with `prefix` (empty: all keys). */
   readonly key?: Bytes;
   readonly prefix?: Bytes;
-  /** Only the keys of this partition: where no replica holds all of them. */
+  /** Only the keys of this partition, and after a split those of its halves: where no replica holds all keys. */
   readonly partition?: number;
+  /** Of how many `partition` is one; as many as there are when absent. With it a split between the starts of two watches does no harm. */
+  readonly partitions?: number;
+  /** Begins with the keys as they are now: see `synced` of an event. Without effect beside `after`. */
+  readonly state?: boolean;
   /** First revision of interest; what is written from now on when absent. */
   readonly from?: number;
-  /** `id` of an event: the watch goes on behind it. */
+  /** `id` of an event, or `position` of a listing: the watch goes on behind it. */
   readonly after?: string;
   /** Ends the watch, which rejects with the signal's reason. */
   readonly signal?: AbortSignal;
@@ -44,14 +48,24 @@ export interface WatchEvent {
   readonly id: string;
   readonly revision: number;
   readonly changes: readonly Change[];
+  /**
+   * Only in the events that bring the present state, as puts and as changes of keys that came before. True in the last of them: all changes so
+   * far add up to the state at its `id`.
+   */
+  readonly synced?: boolean;
 }
 
 /** What a watch needs beside the replicas. */
 interface Start {
   readonly path: string;
   readonly after: string | undefined;
+  readonly state: boolean;
   readonly signal: AbortSignal | undefined;
   readonly timeoutMs: number;
+}
+
+interface Connection extends OpenStream {
+  readonly events: AsyncIterable<StreamEvent>;
 }
 
 /**
@@ -69,6 +83,8 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
   #id: string | null;
   /** Replicas that have forgotten what comes next, since one of them knew it. */
   #compacted = 0;
+  /** Replicas that were asked for the present state and do not know that option. */
+  #older = 0;
 
   constructor(requests: Requests, start: Start) {
     this.#requests = requests;
@@ -126,15 +142,15 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
     return Promise.resolve();
   }
 
-  async *#follow(first: Promise<OpenStream>): AsyncGenerator<WatchEvent, void, undefined> {
+  async *#follow(first: Promise<Connection>): AsyncGenerator<WatchEvent, void, undefined> {
     const { signal } = this.#controller;
     for (let answer = await first; !signal.aborted; answer = await this.#connect(Infinity)) {
       try {
-        for await (const event of eventsOf(answer.response)) {
+        for await (const event of answer.events) {
           if (event.name === 'end') throw this.#problem(event);
           this.#id = event.id ?? this.#id;
           this.#compacted = 0;
-          if (event.name === 'message') yield toEvent(event);
+          if (event.name === 'message' || event.name === 'state') yield toEvent(event);
         }
         answer.broken();
       } catch (error) {
@@ -146,15 +162,37 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
     }
   }
 
-  async #connect(untilMs: number): Promise<OpenStream> {
+  /**
+   * A watch has begun when it knows its first id: without it, a connection that breaks before the first event is read would be replaced by
+   * one that begins later.
+   */
+  async #begin(answer: OpenStream): Promise<Connection> {
+    const events = eventsOf(answer.response);
+    if (this.#id !== null) return { ...answer, events };
+    const { value: first } = await events.next().catch(() => ({ value: undefined }));
+    // A replica of an older version ignores `state`, and would send changes only.
+    const isOlder =
+      this.#start.state && first?.name === 'progress' && parseObject(Buffer.from(first.data))?.['synced'] !== false;
+    if (first !== undefined && !isOlder) {
+      if (first.name === 'progress') this.#id = first.id;
+      return { ...answer, events: following(first, events) };
+    }
+    answer.response.destroy();
+    this.#controller.signal.throwIfAborted();
+    answer.broken();
+    if (!isOlder) throw new KvorumError('watch_ended', 'The connection broke before the watch had begun');
+    const code = ++this.#older < this.#requests.replicas ? 'watch_ended' : 'unsupported_operation';
+    throw new KvorumError(code, 'A watch with state needs a newer version of Kvorum: upgrade the replicas');
+  }
+
+  async #connect(untilMs: number): Promise<Connection> {
     const { signal } = this.#controller;
     for (let pauses = 0; ; pauses++) {
       signal.throwIfAborted();
       const headers = { accept: 'text/event-stream', ...(this.#id !== null && { 'last-event-id': this.#id }) };
       try {
-        return this.#untilClosed(
-          await this.#requests.follow(this.#start.path, headers, { signal, timeoutMs: SILENCE_MS }),
-        );
+        const answer = await this.#requests.follow(this.#start.path, headers, { signal, timeoutMs: SILENCE_MS });
+        return await this.#begin(this.#untilClosed(answer));
       } catch (error) {
         if (!isKvorumError(error) || performance.now() >= untilMs) throw error;
         await this.#pause(error, pauses);
@@ -194,9 +232,18 @@ async function* eventsOf(response: IncomingMessage): AsyncGenerator<StreamEvent,
   for await (const piece of response.setEncoding('utf8') as AsyncIterable<string>) yield* parser.push(piece);
 }
 
+async function* following(
+  first: StreamEvent,
+  rest: AsyncIterable<StreamEvent>,
+): AsyncGenerator<StreamEvent, void, undefined> {
+  yield first;
+  yield* rest;
+}
+
 function toEvent({ data, id }: StreamEvent): WatchEvent {
-  const { changes, revision } = JSON.parse(data) as Body;
-  return { id: id ?? '', revision: Number(revision), changes: (changes as readonly Body[]).map(toChange) };
+  const { changes, revision, synced } = JSON.parse(data) as Body;
+  const event = { id: id ?? '', revision: Number(revision), changes: (changes as readonly Body[]).map(toChange) };
+  return typeof synced === 'boolean' ? { ...event, synced } : event;
 }
 
 function toChange(body: Body): Change {

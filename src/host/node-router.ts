@@ -166,7 +166,7 @@ export class NodeRouter implements Router {
   /** What sessions call the group: each partition counts for itself. */
   #scopeOf(group: GroupId): string {
     const { keyspace, partition } = parseGroupId(group);
-    return this.keyspace(keyspace)?.partitions === undefined ? keyspace : `${keyspace}/${partition}`;
+    return this.keyspace(keyspace)?.partitions?.groups[partition]?.scope ?? keyspace;
   }
 
   get keyspaces(): readonly Keyspace[] {

@@ -13,6 +13,8 @@ import type { PeerLinkStatus } from '../transport/transport.js';
 import type { Capabilities } from './capabilities.js';
 import type { ChangeFeed } from './change-feed.js';
 import type { StateCopy } from './group/state-copy.js';
+import type { LineageTracker } from './position/lineage-tracker.js';
+import type { Position } from './position/position.js';
 import type { SessionTokens } from './session/types.js';
 import type { SemisyncControl } from './semisync-control.js';
 import type { SystemControl } from './system/control.js';
@@ -81,6 +83,10 @@ export interface Seen {
 export interface RequestOptions {
   /** Serve only when everything in it has been applied here; else wait, fetch, and refuse with what is missing. */
   readonly seen?: Seen;
+  /** For a keyspace with a `lineage`, which translates it into `seen` when the request runs. */
+  readonly position?: Position;
+  /** For the same: the session has seen more than it lists, so many ms ago. Every write acknowledged by then must be applied. */
+  readonly unlistedMs?: number;
   /** How long to wait for that; at most and by default session.waitMs. */
   readonly waitMs?: number;
 }
@@ -132,8 +138,10 @@ export interface ReadOptions extends RequestOptions {
 
 export interface Keyspace {
   readonly name: string;
-  /** Its name in session tokens. A split changes it, because positions in the old partitions mean nothing in the new ones. Absent: `name`. */
+  /** Its name in session tokens, which includes the layout after a split. Absent: `name`. */
   readonly scope?: string | undefined;
+  /** Its history and layout. Absent: it is one partition, or the system group. */
+  readonly lineage?: LineageTracker | undefined;
   readonly engine: EngineName;
   /** What the engine can do: refusals and branches follow from it. */
   readonly can: Capabilities;

@@ -28,6 +28,8 @@ export const HASH_SEED_VERSION = 6;
 export const BUSY_PING_VERSION = 6;
 /** The first version whose replicas acknowledge announced subscriptions. */
 export const SUBSCRIPTION_ACK_VERSION = 7;
+/** From this version on a replica takes watch ids and listing cursors that name a history. */
+export const POSITIONS_VERSION = 7;
 /** The first version that serves forwarded requests for partitions that every replica holds. */
 export const PARTITION_LEADERS_VERSION = 7;
 /** The first version that reopens the groups of a cancelled split (`closes` above 2 in command.proto). */

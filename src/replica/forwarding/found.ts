@@ -58,6 +58,7 @@ function pageOf(reader: KvReader, range: ScanOptions): Fields<'peer.ClientState'
     ...range,
     limit: Math.min(Math.max(range.limit, 1), LIMITS.scanKeys),
     maxBytes: Math.min(range.maxBytes, LIMITS.scanBytes),
+    expiredMax: LIMITS.scanKeys, // A request does not carry it.
   });
   const room = new Room();
   const keys: Fields<'peer.ClientKey'>[] = [];

@@ -5,12 +5,14 @@ import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import { PartitionedKeyspace } from '../partitioned/keyspace.js';
 import type { Keyspace } from '../router.js';
 import { groupsCreatedAt, groupsOfRecord, type PlacedRecord } from '../system/records.js';
+import type { Lineages } from './lineages.js';
 import { PlacedPartitions, type PlacedPartitionsOptions } from './placed-partitions.js';
 import { RoutedKeyspace } from './routed-keyspace.js';
 
 export interface KeyspaceTableOptions extends PlacedPartitionsOptions {
   readonly topology: Topology;
   readonly scheduler?: Scheduler;
+  readonly lineages: Lineages;
   /** Whether the replica serves forwarded requests for partitions that every replica holds. */
   canAsk(replica: ReplicaId): boolean;
 }
@@ -59,7 +61,11 @@ export class KeyspaceTable {
   #create(config: KeyspaceConfig, ids: readonly GroupId[], created: Revision | null): Entry {
     const { scheduler = systemScheduler, topology } = this.#options;
     const placed = config.placement === undefined ? null : new PlacedPartitions(this.#options, config, ids);
-    const routing = { scheduler, holdMs: topology.timing.requestTimeoutMs };
+    const routing = {
+      scheduler,
+      holdMs: topology.timing.requestTimeoutMs,
+      lineage: this.#options.lineages.track(config),
+    };
     const keyspace = new RoutedKeyspace(placed?.keyspace ?? this.#ofGroups(config, ids), routing);
     return { keyspace, placed, partitions: config.partitions, created, isHeld: false };
   }
@@ -76,6 +82,7 @@ export class KeyspaceTable {
     const databases: (Keyspace | undefined)[] = [...ofTopology];
     for (const { config, database } of records) databases[database] ??= this.#created.get(config.name)?.keyspace;
     this.databases = databases;
+    this.#options.lineages.follow();
   }
 
   #followRecord(record: PlacedRecord): void {

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import type { ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
@@ -7,6 +8,7 @@ import type { Storage } from '../../storage/storage.js';
 import type { Transport } from '../../transport/transport.js';
 import { FORWARDING_VERSION, PARTITION_LEADERS_VERSION, TRANSACTIONS_VERSION } from '../../wire/protocol.js';
 import { RemotePartition, type Forwarder } from '../forwarding/index.js';
+import { IdentityProposer } from '../position/cluster-identity.js';
 import type { Replica } from '../replica.js';
 import type { Keyspace, ReplicaInfo } from '../router.js';
 import type { SystemControl } from '../system/control.js';
@@ -14,6 +16,7 @@ import { SYSTEM_GROUP } from '../system/records.js';
 import type { SystemGroup } from '../system/system-group.js';
 import { GroupKeyspaces, namesOf } from './group-keyspaces.js';
 import { KeyspaceTable } from './keyspace-table.js';
+import { Lineages } from './lineages.js';
 import { RuntimeKeyspaces } from './runtime-keyspaces.js';
 
 export interface ReplicaKeyspacesOptions {
@@ -68,6 +71,7 @@ export class ReplicaKeyspaces {
       topology,
       replica,
       groups,
+      lineages: new Lineages(options),
       ...(scheduler && { scheduler }),
       canAsk: (id) => !transport.isUp(id) || transport.versionOf(id) >= PARTITION_LEADERS_VERSION,
       remote: (config, group) => {
@@ -103,9 +107,11 @@ export class ReplicaKeyspaces {
       ...(scheduler && { scheduler }),
       ...(mintClientId && { mintClientId }),
     });
+    const identity = new IdentityProposer(group.member, mintClientId ?? randomUUID);
     group.onApplied = () => this.#options.onSystemChanged?.();
     group.onChanged = () => this.table.follow();
     group.onLeading = () => {
+      identity.propose();
       control.placeFirst();
       this.#options.onSystemLeading?.(control);
     };

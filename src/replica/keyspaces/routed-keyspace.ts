@@ -1,12 +1,16 @@
 import { Buffer } from 'node:buffer';
+import { assertDefined } from '../../base/assert.js';
 import type { ReplicaId } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { MembershipPair } from '../../engines/raft/membership.js';
 import { copyOfValue } from '../../kv/byte-writer.js';
-import type { Command, KeyString, ValueRef } from '../../kv/types.js';
+import { keysOfCommand } from '../../kv/calls/command-keys.js';
+import type { Command, CommandResult, KeyString, ValueRef } from '../../kv/types.js';
 import type { Capabilities } from '../capabilities.js';
+import type { LineageTracker } from '../position/lineage-tracker.js';
+import { lineageOf, locate, seenOfMarks } from '../position/position.js';
 import type {
   Consistency,
   Keyspace,
@@ -16,6 +20,7 @@ import type {
   Partitions,
   ReadOptions,
   ReadWaiter,
+  RequestOptions,
   WriteOptions,
   WriteWaiter,
 } from '../router.js';
@@ -24,10 +29,13 @@ export interface RoutedKeyspaceOptions {
   readonly scheduler: Scheduler;
   /** A request is held back for so long at most. */
   readonly holdMs: number;
+  readonly lineage?: LineageTracker;
 }
 
 /** New groups elect their leaders. */
 const READY_POLL_MS = 5;
+/** Reads of a keyspace with a leader that any member serves from its own state. */
+const LOCAL_READS: ReadonlySet<Consistency> = new Set(['stale', 'follower', 'bounded']);
 
 interface Held {
   readonly run: () => void;
@@ -36,9 +44,10 @@ interface Held {
 
 /**
  * A keyspace, or a partition, whose groups are replaced by others while it is used. In between, requests are held back, in their order:
- * writes, and those reads that the old groups refuse.
+ * writes, and those reads that the old groups refuse. A request's position is translated when it runs, for the groups that it goes to.
  */
 export class RoutedKeyspace implements Keyspace {
+  readonly lineage: LineageTracker | undefined;
   readonly #options: RoutedKeyspaceOptions;
   #target: Keyspace;
   /** Null: everything is passed on. */
@@ -49,6 +58,7 @@ export class RoutedKeyspace implements Keyspace {
   constructor(target: Keyspace, options: RoutedKeyspaceOptions) {
     this.#target = target;
     this.#options = options;
+    this.lineage = options.lineage;
   }
 
   get target(): Keyspace {
@@ -98,7 +108,8 @@ export class RoutedKeyspace implements Keyspace {
   }
 
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
-    if (this.#held === null) return this.#target.put(key, value, waiter, token, options);
+    const located = this.#held === null ? this.#located(options) : null;
+    if (located !== null) return this.#target.put(key, value, waiter, token, located);
     const { end, source, start } = key;
     const name = Buffer.from(source.buffer, source.byteOffset + start, end - start).toString('latin1');
     const operation = { op: 'put', key: name, value: copyOfValue(value) } as const;
@@ -106,24 +117,90 @@ export class RoutedKeyspace implements Keyspace {
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
-    if (this.#held === null) return this.#target.submit(command, waiter, token, options);
+    const located = this.#held === null ? this.#located(options) : null;
+    if (located !== null) return this.#target.submit(command, this.#acrossSplit(command, waiter), token, located);
     const kept = structuredClone(command); // The caller reuses the bytes of its values.
-    const run = (): void => this.submit(kept, waiter, token, options);
-    this.#later(this.#held, run, (error) => waiter.onError(token, error));
+    const run = (rest = options): void => this.submit(kept, waiter, token, rest);
+    const fail = (error: KvorumError): void => waiter.onError(token, error);
+    if (this.#held === null) this.#catchUp(options ?? {}, keysOfCommand(kept), run, fail);
+    else this.#later(this.#held, run, fail);
   }
 
   read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
-    if (this.#held === null) return this.#target.read(consistency, waiter, token, options);
+    if (options?.unlistedMs !== undefined && this.can.order)
+      return this.#readBounded(consistency, waiter, token, options);
+    const located = this.#located(options);
+    if (located === null) {
+      const run = (rest: ReadOptions): void => this.read(consistency, waiter, token, rest);
+      return this.#catchUp(options ?? {}, options?.keys, run, (error) => waiter.onError(token, error));
+    }
+    const isGathered = this.partitions !== undefined && options?.keys?.length !== 1;
+    if (this.#held === null && !isGathered) return this.#target.read(consistency, waiter, token, located);
+    const wasHeld = this.#held !== null;
+    const layout = this.#layout;
+    const run = (): void => this.read(consistency, waiter, token, options);
     const retrying: ReadWaiter = {
-      onReadable: (sent, reader) => waiter.onReadable(sent, reader),
+      // A reader of several partitions numbers them by the layout in which the read began.
+      onReadable: (sent, reader) => (isGathered && this.#layout !== layout ? run() : waiter.onReadable(sent, reader)),
       onError: (sent, error) => {
-        const run = (): void => this.read(consistency, waiter, token, options);
-        if (error.code !== 'not_member') waiter.onError(sent, error);
+        if (error.code !== 'not_member' || !(wasHeld || this.#layout !== layout)) waiter.onError(sent, error);
         else if (this.#held === null) run();
         else this.#later(this.#held, run, (late) => waiter.onError(token, late));
       },
     };
-    this.#target.read(consistency, retrying, token, options);
+    this.#target.read(consistency, retrying, token, located);
+  }
+
+  get #layout(): number {
+    return this.partitions?.groups.length ?? 1;
+  }
+
+  /** The options with their position translated into the present layout. Null: the request needs `#catchUp` first. */
+  #located<Options extends RequestOptions>(options: Options | undefined): Options | undefined | null {
+    if (options?.unlistedMs !== undefined && !this.can.order) return null;
+    if (options?.position === undefined) return options;
+    const located = locate(options.position, lineageOf(this), this.name);
+    if (located.kind !== 'here') return null;
+    const seen = seenOfMarks(located.marks, this);
+    return seen === undefined ? options : { ...options, seen };
+  }
+
+  /** Waits for the session's history and layout, or else for the writes that it does not list. `run` gets the options that are left. */
+  #catchUp<Options extends RequestOptions>(
+    options: Options,
+    keys: readonly KeyString[] | undefined,
+    run: (rest: Options) => void,
+    fail: (error: KvorumError) => void,
+  ): void {
+    const { unlistedMs, ...rest } = options;
+    const { position, waitMs } = options;
+    if (unlistedMs !== undefined && !this.can.order) {
+      const waiter: ReadWaiter = { onReadable: () => run(rest as Options), onError: (_token, error) => fail(error) };
+      return this.read('bounded', waiter, 0, { maxStalenessMs: unlistedMs, ...(keys !== undefined && { keys }) });
+    }
+    const tracker = assertDefined(this.lineage, 'only a keyspace with a lineage is given positions');
+    tracker.reach(assertDefined(position, 'the request waits for a position'), waitMs, () => run(options), fail);
+  }
+
+  /** A read at the leader shows every acknowledged write anyway; a local one gets the age of the unlisted writes as its bound. */
+  #readBounded(consistency: Consistency, waiter: ReadWaiter, token: number, options: ReadOptions): void {
+    const { unlistedMs = 0, ...rest } = options;
+    if (!LOCAL_READS.has(consistency)) return this.read(consistency, waiter, token, rest);
+    this.read('bounded', waiter, token, {
+      ...rest,
+      maxStalenessMs: Math.min(unlistedMs, rest.maxStalenessMs ?? Infinity),
+    });
+  }
+
+  /** Another replica may answer a write to several partitions after they were split here: its parts are renumbered then. */
+  #acrossSplit(command: Command, waiter: WriteWaiter): WriteWaiter {
+    if (this.partitions === undefined || command.operations.length < 2) return waiter;
+    const layout = this.#layout;
+    return {
+      onPut: (...answer) => waiter.onPut(...answer),
+      onResult: (token, result) => waiter.onResult(token, withSplitParts(result, this.#layout / layout)),
+      onError: (...answer) => waiter.onError(...answer),
+    };
   }
 
   /** Writes before it may be held back. */
@@ -203,4 +280,17 @@ export class RoutedKeyspace implements Keyspace {
   changeMembership(request: MembershipRequest, timeoutMs?: number): Promise<MembershipResult> {
     return this.#target.changeMembership(request, timeoutMs);
   }
+}
+
+/** The result of a write after each of its partitions has become `factor` partitions. */
+function withSplitParts(result: CommandResult, factor: number): CommandResult {
+  if (factor === 1 || result.parts === undefined) return result;
+  const parts = result.parts.flatMap(({ dot, partition, revision }) =>
+    Array.from({ length: factor }, (_, half) => ({
+      partition: partition * factor + half,
+      revision,
+      ...(dot && { dot }),
+    })),
+  );
+  return { ...result, parts };
 }

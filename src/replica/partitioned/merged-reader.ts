@@ -7,7 +7,8 @@ const SLICE_ITEMS_MIN = 8;
 /** What to ask each of so many partitions for, so that a page of `range` is seldom shorter than it may be. */
 export function shareOf(range: ScanOptions, partitions: number): ScanOptions {
   const limit = Math.max(SLICE_ITEMS_MIN, Math.ceil((2 * range.limit) / partitions));
-  return { ...range, limit, maxBytes: Math.ceil((2 * range.maxBytes) / partitions) };
+  const expired = range.expiredMax === undefined ? {} : { expiredMax: Math.ceil(range.expiredMax / partitions) };
+  return { ...range, limit, maxBytes: Math.ceil((2 * range.maxBytes) / partitions), ...expired };
 }
 
 /** Where a scan is in one partition. */
@@ -82,10 +83,10 @@ export class MergedReader implements KvReader {
   }
 
   scan(range: ScanOptions): ScanPage {
-    const { end, limit, maxBytes, start } = range;
-    const { limit: slice } = shareOf(range, this.#readers.size);
+    const { limit, maxBytes, start } = range;
+    const share = shareOf(range, this.#readers.size);
     const fill = (cursor: Cursor, from: KeyString): void => {
-      const { items, next } = cursor.reader.scan({ start: from, end, limit: slice, maxBytes });
+      const { items, next } = cursor.reader.scan({ ...share, start: from, maxBytes });
       cursor.items = items;
       cursor.at = 0;
       cursor.next = next;
@@ -98,7 +99,7 @@ export class MergedReader implements KvReader {
       const first = lowest(cursors);
       if (first === null) return { items: found, next: null };
       const entry = first.items[first.at];
-      // The partition is on another replica, which has sent no more: the page ends before the keys that are not known.
+      // The partition is on another replica, which has sent no more, or has passed its share of expired keys: the page ends before the keys that are not known.
       if (entry === undefined) return { items: found, next: first.next };
       const [key, item] = entry;
       const size = key.length + item.end - item.start;
@@ -106,7 +107,9 @@ export class MergedReader implements KvReader {
       found.push(entry);
       bytes += size;
       first.at++;
-      if (first.at === first.items.length && first.next !== null) fill(first, first.next);
+      // A short slice may have ended at the bound on expired keys, which each further one would pass again.
+      const mayFill = share.expiredMax === undefined || first.items.length >= share.limit;
+      if (first.at === first.items.length && first.next !== null && mayFill) fill(first, first.next);
     }
   }
 }

@@ -13,6 +13,7 @@ import type {
   WriteWaiter,
 } from '../router.js';
 import { OrderedKeyspace, type OrderedKeyspaceOptions } from '../ordered/keyspace.js';
+import { forcedEpoch } from '../position/position.js';
 import { MemberControl } from './control.js';
 import type { SemisyncMember } from './member.js';
 
@@ -105,11 +106,7 @@ export class SemisyncKeyspace extends OrderedKeyspace {
     const epoch = options?.seen?.epoch;
     const { forcedTerm } = this.#member;
     if (epoch === undefined || epoch >= forcedTerm) return null;
-    return new KvorumError(
-      'causal_history_lost',
-      `The session has seen epoch ${epoch}; epoch ${forcedTerm} began by force, and may lack what it has seen`,
-      { extra: { seen_epoch: epoch, forced_epoch: forcedTerm } },
-    );
+    return forcedEpoch(epoch, forcedTerm);
   }
 
   protected notMember(): KvorumError | null {

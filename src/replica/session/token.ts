@@ -1,33 +1,30 @@
 import { Buffer } from 'node:buffer';
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { assert, assertDefined } from '../../base/assert.js';
-import { originId, revision, term, type OriginId } from '../../base/brand.js';
 import type { Dot } from '../../base/dot.js';
 import { KvorumError } from '../../base/errors/error.js';
+import {
+  HAS_COUNTER,
+  HAS_EPOCH,
+  HAS_REVISION,
+  isLabel,
+  readEntries,
+  TOKEN_MAC_BYTES,
+  TOKEN_VERSION,
+} from '../../base/session-format.js';
 import type { Seen } from '../router.js';
 import type { Session, SessionKey, SessionTokenOptions, SessionTokens } from './types.js';
-import { TokenReader } from './token-reader.js';
 
 /** Longest token, in characters: headers of proxies are limited to 8 KiB, and there are other headers. */
 export const TOKEN_CHARACTERS_MAX = 4096;
 /** Keyspaces and origins in one token, together (rule D3). */
 export const TOKEN_ENTRIES_MAX = 64;
 
-const VERSION = 1;
-/** HMAC-SHA-256 cut to 128 bits: it cannot be guessed, and it is a third of a small token already. */
-const MAC_BYTES = 16;
-const HAS_REVISION = 1;
-const HAS_COUNTER = 2;
-/** Since keyspaces with a write quorum: older tokens have none, and stay valid. */
-const HAS_EPOCH = 4;
 /** How an incarnation is written: eight bytes, or (for origins that are not ours) its text. */
 const SHORT_INCARNATION = /^[0-9a-f]{16}$/;
 const BASE64URL = /^[A-Za-z0-9_-]+$/;
 
-/**
- * version | key id | keyspaces: [name, flags, revision?, counter?, epoch?, dots: [replica, incarnation, seq]] | mac, as base64url.
- * Numbers are varints, texts carry their length.
- */
+/** Signs and verifies tokens, as base64url. src/base/session-format.ts describes their contents. */
 export function createSessionTokens(options: SessionTokenOptions): SessionTokens {
   return new SignedTokens(options);
 }
@@ -53,14 +50,18 @@ class SignedTokens implements SessionTokens {
     if (token.length > TOKEN_CHARACTERS_MAX) throw invalid('It is longer than any that was given out');
     if (!BASE64URL.test(token)) throw invalid('It holds characters that no token has');
     const bytes = Buffer.from(token, 'base64url');
-    if (bytes.length < 2 + MAC_BYTES || bytes.toString('base64url') !== token) throw invalid('It is cut short');
-    const body = bytes.subarray(0, -MAC_BYTES);
+    if (bytes.length < 2 + TOKEN_MAC_BYTES || bytes.toString('base64url') !== token) throw invalid('It is cut short');
+    const body = bytes.subarray(0, -TOKEN_MAC_BYTES);
     const key = this.#keys.get(body[1] ?? 0);
     // The mac first: nothing of a forged token is looked at.
-    if (body[0] !== VERSION || key === undefined || !timingSafeEqual(sign(key, body), bytes.subarray(-MAC_BYTES))) {
+    if (
+      body[0] !== TOKEN_VERSION ||
+      key === undefined ||
+      !timingSafeEqual(sign(key, body), bytes.subarray(-TOKEN_MAC_BYTES))
+    ) {
       throw invalid('It was not given out by this cluster');
     }
-    const session = readSession(body);
+    const session = readEntries(body);
     if (session === null) throw invalid('It was given out by another version');
     return session;
   }
@@ -86,7 +87,7 @@ class SignedTokens implements SessionTokens {
     const pruned = new Map<string, Seen>();
     for (const [keyspace, seen] of session) {
       const dots = (seen.dots ?? []).filter((dot) => options.everywhere?.(keyspace, dot) !== true);
-      if (dots.length > 0 || seen.revision !== undefined) pruned.set(keyspace, { ...seen, dots });
+      if (dots.length > 0 || seen.revision !== undefined || isLabel(keyspace)) pruned.set(keyspace, { ...seen, dots });
     }
     return pruned;
   }
@@ -98,17 +99,17 @@ function invalid(why: string): KvorumError {
 
 function sign(key: Buffer, body: Uint8Array): Buffer {
   // As a Buffer the digest would get memory of its own, which takes half as long as to compute it.
-  return Buffer.from(createHmac('sha256', key).update(body).digest('binary').slice(0, MAC_BYTES), 'binary');
+  return Buffer.from(createHmac('sha256', key).update(body).digest('binary').slice(0, TOKEN_MAC_BYTES), 'binary');
 }
 
 function entriesOf(session: Session): number {
   let entries = 0;
-  for (const { dots } of session.values()) entries += Math.max(1, dots?.length ?? 0);
+  for (const [name, { dots }] of session) entries += isLabel(name) ? 0 : Math.max(1, dots?.length ?? 0);
   return entries;
 }
 
 function writeSession(session: Session, keyId: number): Buffer {
-  const out: number[] = [VERSION, keyId];
+  const out: number[] = [TOKEN_VERSION, keyId];
   number(out, session.size);
   for (const [keyspace, seen] of session) {
     const { counter, dots = [], epoch, revision: seenRevision } = seen;
@@ -151,38 +152,4 @@ function text(out: number[], value: string): void {
   const bytes = Buffer.from(value);
   number(out, bytes.length);
   out.push(...bytes);
-}
-
-/** Null: the bytes, although signed by us, say something else than this version writes. */
-function readSession(body: Uint8Array): Session | null {
-  const reader = new TokenReader(body, 2);
-  const session = new Map<string, Seen>();
-  try {
-    for (let left = reader.number(); left > 0; left--) {
-      const keyspace = reader.text();
-      const flags = reader.number();
-      const seen = {
-        ...(flags & HAS_REVISION ? { revision: revision(reader.number()) } : {}),
-        ...(flags & HAS_COUNTER ? { counter: reader.number() } : {}),
-        ...(flags & HAS_EPOCH ? { epoch: term(reader.number()) } : {}),
-      };
-      const dots: Dot[] = [];
-      for (let dotsLeft = reader.number(); dotsLeft > 0; dotsLeft--) dots.push(readDot(reader));
-      session.set(keyspace, dots.length === 0 ? seen : { ...seen, dots });
-    }
-  } catch (error) {
-    if (error instanceof RangeError) return null;
-    throw error;
-  }
-  return reader.done ? session : null;
-}
-
-function readDot(reader: TokenReader): Dot {
-  const replica = reader.text();
-  const length = reader.number();
-  const incarnation =
-    length === 0 ? Buffer.from(reader.bytes(8)).toString('hex') : Buffer.from(reader.bytes(length)).toString();
-  if (replica === '' || incarnation === '') throw new RangeError('an origin without a name');
-  const origin: OriginId = originId(`${replica}~${incarnation}`);
-  return { origin, seq: reader.number() };
 }

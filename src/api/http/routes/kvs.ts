@@ -16,7 +16,7 @@ import { parseJsonObject, type JsonObject } from '../json.js';
 import { leaderlessView } from '../leaderless-view.js';
 import { route, type Field, type RouteSpec, type ValuesOf } from '../route.js';
 import * as part from '../schema.js';
-import { groupOf, observeReading } from '../session.js';
+import { observeReading } from '../session.js';
 import { onlyOperation, submit, writeOptions } from '../write.js';
 import { answerAbsent } from './item.js';
 
@@ -118,7 +118,7 @@ const SYNC_FIELDS = {
 
 /** Where siblings are kept, what the client has seen is what its write replaces. */
 function optionsOf(exchange: Exchange, keyspace: Keyspace, key: KeyString): WriteOptions | undefined {
-  const dots = exchange.session?.seen(groupOf(keyspace, key).name)?.dots;
+  const dots = exchange.session?.seenAt(keyspace, key)?.dots;
   const siblings = keyspace.leaderless?.conflicts === 'siblings';
   return writeOptions(exchange, keyspace, siblings && dots !== undefined ? { context: dots } : undefined);
 }
@@ -172,11 +172,12 @@ function remove(exchange: Exchange, { key, session }: ValuesOf<typeof DELETE_FIE
  */
 function sync(exchange: Exchange, { after, size }: ValuesOf<typeof SYNC_FIELDS>, keyspace: Keyspace): void {
   const start = after === undefined ? '' : `${after}\0`;
-  const range = { start, end: null, limit: size, maxBytes: LIMITS.scanBytes };
+  const range = { start, end: null, limit: size, maxBytes: LIMITS.scanBytes, expiredMax: LIMITS.scanKeys };
   const use = (reader: KvReader): void => {
     const { items, next } = reader.scan(range);
     const shown = items.map(([key, item]) => `{${keyMembers(key)},${itemMembers(item)}}`).join(',');
-    const last = next === null ? undefined : items.at(-1)?.[0];
+    // A page without items ends at a key that has expired or was deleted.
+    const last = next === null ? undefined : (items.at(-1)?.[0] ?? next);
     const nextAfter = last === undefined ? 'null' : `{${keyMembers(last)}}`;
     const clock = JSON.stringify(vectorClock(keyspace));
     const head = `"replica":${JSON.stringify(exchange.router.self)},"vector-clock":${clock}`;

@@ -2,7 +2,16 @@ import { Buffer } from 'node:buffer';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { KeyString, KvReader, ScanOptions } from '../../../kv/types.js';
+import {
+  compareHistories,
+  lineageOf,
+  newHistory,
+  unknownHistory,
+  type History,
+} from '../../../replica/position/position.js';
+import { historyText, wholeId, type Mark } from '../../../replica/position/text.js';
 import type { Keyspace } from '../../../replica/router.js';
+import { epochOf } from '../../../replica/session/scope.js';
 import { afterPrefix } from '../../../kv/prefix.js';
 import { keyMembers } from '../bytes.js';
 import { read } from '../consistency.js';
@@ -36,6 +45,8 @@ interface Cursor {
   readonly next: KeyString;
   /** The revision that the first page showed. */
   readonly revision: number;
+  /** Null: given out beside replicas before peer protocol 7, which take no other cursors. */
+  readonly history: History | null;
 }
 
 /**
@@ -51,7 +62,7 @@ function scan(exchange: Exchange, values: ValuesOf<typeof FIELDS>, keyspace: Key
     throw new KvorumError('bad_request', 'The cursor belongs to another prefix, start or end');
   }
   const start = cursor === null ? range.start : cursor.next;
-  const page = { start, end: range.end, limit: values.limit, maxBytes: LIMITS.scanBytes };
+  const page = { start, end: range.end, limit: values.limit, maxBytes: LIMITS.scanBytes, expiredMax: LIMITS.scanKeys };
   read(exchange, keyspace, null, (reader) => answerPage(exchange, keyspace, reader, page, cursor), page);
 }
 
@@ -62,6 +73,9 @@ function answerPage(
   range: ScanOptions,
   cursor: Cursor | null,
 ): void {
+  const lineage = lineageOf(keyspace);
+  checkHistory(keyspace.name, cursor?.history ?? null, lineage.history);
+  const named = keyspace.lineage?.hasOlderPeers === false ? lineage : null;
   const empty = range.end !== null && range.start >= range.end;
   const page = empty ? { items: [], next: null } : reader.scan(range);
   observeReading(
@@ -72,11 +86,31 @@ function answerPage(
   );
   const items = page.items.map(([key, item]) => `{${keyMembers(key)},${itemMembers(item)}}`).join(',');
   const first = cursor?.revision ?? reader.revision;
-  const next = page.next === null ? 'null' : `"${encodeCursor({ next: page.next, revision: first })}"`;
+  const next =
+    page.next === null
+      ? 'null'
+      : `"${encodeCursor({ next: page.next, revision: first, history: named?.history ?? null })}"`;
   const complete = page.next === null;
-  const state = `"revision":${reader.revision},"first_revision":${first}`;
+  const position = keyspace.can.order ? `"${wholeId(marksOf(keyspace, reader), named)}"` : 'null';
+  const state = `"revision":${reader.revision},"first_revision":${first},"position":${position}`;
   const body = `{"items":[${items}],"next_cursor":${next},"complete":${complete},"limit":${range.limit},${state}}`;
   exchange.json(200, body, revisionHeader(reader.revision));
+}
+
+/** The pages of one listing are of one history. */
+function checkHistory(keyspace: string, cursor: History | null, known: History): void {
+  const relation = compareHistories(cursor, known);
+  if (relation === 'lost') throw newHistory(keyspace, cursor, known);
+  if (relation === 'ahead') throw unknownHistory(keyspace);
+}
+
+/** The revision of each partition that the reader shows. */
+function marksOf(keyspace: Keyspace, reader: KvReader): readonly Mark[] {
+  return (keyspace.partitions?.groups ?? [keyspace]).map((_, partition) => {
+    const revision = reader.revisionOf?.(partition) ?? reader.revision;
+    const epoch = reader.epochOf?.(partition) ?? epochOf(keyspace, partition);
+    return epoch === undefined ? { revision } : { revision, epoch };
+  });
 }
 
 const LISTING: readonly string[] = ['prefix', 'start', 'end', 'limit', 'cursor'];
@@ -97,16 +131,17 @@ function lesser(one: KeyString, other: KeyString): KeyString {
   return one < other ? one : other;
 }
 
-function encodeCursor({ next, revision }: Cursor): string {
-  return Buffer.from(`1:${revision}:${next}`, 'latin1').toString('base64url');
+function encodeCursor({ history, next, revision }: Cursor): string {
+  const head = history === null ? '1' : `2:${historyText(history)}`;
+  return Buffer.from(`${head}:${revision}:${next}`, 'latin1').toString('base64url');
 }
 
 function decodeCursor(text: string): Cursor {
   const decoded = /^[\w-]*$/.test(text) ? Buffer.from(text, 'base64url').toString('latin1') : '';
-  const match = /^1:(\d{1,16}):([^]+)$/.exec(decoded);
-  const revision = Number(match?.[1]);
-  const next = match?.[2];
-  if (next !== undefined && Number.isSafeInteger(revision)) return { next, revision };
+  const [, cluster, created, first, next] = /^(?:1|2:([0-9a-f]*)\.(\d{1,15})):(\d{1,16}):([^]+)$/.exec(decoded) ?? [];
+  const revision = Number(first);
+  const history = cluster === undefined ? null : { cluster: cluster === '' ? null : cluster, created: Number(created) };
+  if (next !== undefined && Number.isSafeInteger(revision)) return { next, revision, history };
   throw new KvorumError('bad_request', 'The cursor is not one that this server has given out');
 }
 
@@ -120,7 +155,7 @@ export const SCAN_ROUTES: readonly RouteSpec[] = ['/kv', '/kv/'].map((path) =>
     summary: 'List keys in byte order',
     description:
       'Each page is one consistent state. Old states are not kept: when first_revision differs from revision, ' +
-      'something changed since the first page.',
+      'something changed since the first page. While many keys expire a page may be short or empty: only complete ends a listing.',
     perKeyspace: true,
     fields: FIELDS,
     response: part.readResponses([], {
@@ -131,6 +166,10 @@ export const SCAN_ROUTES: readonly RouteSpec[] = ['/kv', '/kv/'].map((path) =>
         limit: { ...part.COUNT, description: 'Keys that this page could hold' },
         revision: part.COUNT,
         first_revision: part.COUNT,
+        position: {
+          ...part.MAYBE_TEXT,
+          description: 'For after of a watch, which goes on behind this page; null without a leader',
+        },
       }),
     }),
     handle: scan,

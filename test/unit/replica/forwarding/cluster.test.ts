@@ -2,6 +2,7 @@ import t, { type Test } from 'tap';
 import { assertDefined } from '../../../../src/base/assert.js';
 import type { GroupId, ReplicaId } from '../../../../src/base/brand.js';
 import { createPrng } from '../../../../src/base/prng.js';
+import { isLabel } from '../../../../src/base/session-format.js';
 import { connect, type KvorumClient } from '../../../../src/client/client.js';
 import { loadTopology } from '../../../../src/config/load.js';
 import { createCluster, type Cluster } from '../../../../src/host/cluster.js';
@@ -150,7 +151,9 @@ t.test('a replica without partitions', async (t) => {
         t.ok(answer.ok, `${keyspace}: ${await answer.text()}`);
         session = answer.headers.get('x-kvorum-session') ?? '';
       }
-      const seen = cluster.nodes[0]?.router.sessions.decode(session) ?? new Map();
+      const seen = new Map(
+        [...(cluster.nodes[0]?.router.sessions.decode(session) ?? [])].filter(([name]) => !isLabel(name)),
+      );
       t.same(new Set(seen.keys()), new Set(groups));
       if (keyspace === 'default') for (const each of seen.values()) t.ok((each.epoch ?? 0) > 0, 'with its epoch');
       const read = await ask('GET', `${prefix}/a`, session);

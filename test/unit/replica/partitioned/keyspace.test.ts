@@ -1,5 +1,6 @@
 import t from 'tap';
 import { createPrng } from '../../../../src/base/prng.js';
+import { isLabel } from '../../../../src/base/session-format.js';
 import { connect, type KvorumClient } from '../../../../src/client/client.js';
 import { loadTopology } from '../../../../src/config/load.js';
 import { createCluster } from '../../../../src/host/cluster.js';
@@ -83,7 +84,7 @@ t.test('a session has what it saw of each partition', async (t) => {
       t.equal(answer.status, 201);
       session = answer.headers.get('x-kvorum-session') ?? '';
     }
-    const seen = [...(cluster.nodes[0]?.router.sessions.decode(session) ?? [])];
+    const seen = [...(cluster.nodes[0]?.router.sessions.decode(session) ?? [])].filter(([name]) => !isLabel(name));
     // Hash slots of a to d: 15495, 3300, 7365 and 11298.
     t.same(seen.map(([name]) => name).sort(), [1, 3, 5, 7].map((partition) => `${keyspace}/${partition}`)); // prettier-ignore
     const read = await fetch(`${url}/keyspaces/${keyspace}/kv/a`, { headers: { 'x-kvorum-session': session } });
