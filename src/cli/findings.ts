@@ -1,4 +1,4 @@
-import type { Status } from '../client/status.js';
+import type { SplitStatus, Status } from '../client/status.js';
 
 /** What one replica answered, and when: two clocks are compared by it. */
 export interface Examined {
@@ -28,8 +28,14 @@ const CLOCK_MS_MAX = 1000;
 /** What is wrong with a cluster: what each replica says of itself, and what only a comparison shows. */
 export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
   const answered = examined.filter((each): each is Answered => typeof each.status !== 'string');
+  const down = downReplicas(examined, answered);
+  const regions = downRegions(answered, down);
+  const inRegions = new Set([...regions.values()].flat());
   return [
-    ...examined.flatMap(ofReplica),
+    ...[...regions].map(regionDown),
+    ...examined.flatMap((each) => (inRegions.has(each.id) ? [] : ofReplica(each, down))),
+    ...writeQuorums(answered),
+    ...splits(answered, down),
     ...versions(answered),
     ...clocks(answered),
     ...addresses(answered),
@@ -37,19 +43,79 @@ export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
   ];
 }
 
-function ofReplica({ id, node, status }: Examined): Finding[] {
-  if (node === null) {
+/** Replicas that answer neither us nor any replica that does. What the others say about them adds nothing. */
+function downReplicas(examined: readonly Examined[], answered: readonly Answered[]): ReadonlySet<string> {
+  const links = answered.flatMap(({ status }) => status.links);
+  const isApart = (id: string): boolean => {
+    const own = links.filter(({ peer }) => peer === id);
+    return own.length > 0 && !own.some(({ connected }) => connected);
+  };
+  return new Set(examined.flatMap(({ id, status }) => (typeof status === 'string' && isApart(id) ? id : [])));
+}
+
+/** By region: its replicas, if there are several and all are down. */
+function downRegions(answered: readonly Answered[], down: ReadonlySet<string>): ReadonlyMap<string, readonly string[]> {
+  const regions = new Map<string, string[]>();
+  for (const { id, region } of answered[0]?.status.replicas ?? []) {
+    if (region !== null) regions.set(region, [...(regions.get(region) ?? []), id]);
+  }
+  return new Map([...regions].filter(([, ids]) => ids.length > 1 && ids.every((id) => down.has(id))));
+}
+
+function regionDown([region, ids]: readonly [string, readonly string[]]): Finding {
+  const detail = `region ${region} is down: ${ids.join(', ')} do not answer, and no other replica has a link with them. Do they run, and is the region cut off?`;
+  return { replica: 'cluster', finding: 'region_down', detail };
+}
+
+function ofReplica({ id, node, status }: Examined, down: ReadonlySet<string>): Finding[] {
+  if (node === null && !down.has(id)) {
     return [{ replica: id, finding: 'not_examined', detail: 'it has no HTTP address to ask' }];
   }
   if (typeof status === 'string') {
-    const detail = `${status}. Does it run, and can this machine reach ${node}?`;
-    return [{ replica: id, finding: 'no_answer', detail }];
+    const question = down.has(id)
+      ? 'No other replica has a link with it. Does it run?'
+      : `Does it run, and can this machine reach ${node}?`;
+    return [{ replica: id, finding: 'no_answer', detail: `${status}. ${question}` }];
   }
   const { not_ready: failed = [], warnings = [] } = status;
+  const own = warnings.filter(({ peer }) => peer === undefined || !down.has(peer));
   return [
     ...failed.map(({ detail, name }) => ({ replica: id, finding: `not_ready: ${name}`, detail })),
-    ...warnings.map(({ detail, name }) => ({ replica: id, finding: name, detail })),
+    ...own.map(({ detail, name }) => ({ replica: id, finding: name, detail })),
   ];
+}
+
+/** One finding for each keyspace. A replica that is cut off sees a shortage that the others do not have: only one that leads counts. */
+function writeQuorums(answered: readonly Answered[]): Finding[] {
+  const found = new Map<string, string>();
+  for (const { id, status } of answered) {
+    for (const { detail, keyspace } of status.without_write_quorum ?? []) {
+      const { leader, leaders = {} } = status.keyspaces.find((each) => each.keyspace === keyspace) ?? {};
+      if ((leader === id || id in leaders) && !found.has(keyspace)) found.set(keyspace, detail);
+    }
+  }
+  return [...found].map(([keyspace, detail]) => ({
+    replica: 'cluster',
+    finding: 'no_write_quorum',
+    detail: `keyspace ${keyspace} refuses writes: ${detail}`,
+  }));
+}
+
+/** One finding for each keyspace, by the replica that has got furthest. */
+function splits(answered: readonly Answered[], down: ReadonlySet<string>): Finding[] {
+  const found = new Map<string, SplitStatus>();
+  for (const split of answered.flatMap(({ status }) => status.splits ?? [])) {
+    if (found.get(split.keyspace)?.holds_writes !== true) found.set(split.keyspace, split);
+  }
+  return [...found.values()].map(({ holds_writes: holds, keyspace, may_cancel: mayCancel, waits_for: awaited }) => {
+    const names = awaited.map((id) => (down.has(id) ? `${id} (down)` : id));
+    const waits = names.length === 0 ? '' : ` waits for ${names.join(', ')}, and`;
+    const remedy = mayCancel
+      ? `kvorum keyspace split ${keyspace} --cancel ends it`
+      : 'It ends when they are back, or removed';
+    const detail = `the split of keyspace ${keyspace}${waits} ${holds ? 'holds all writes' : 'lets writes go on'}. ${remedy}`;
+    return { replica: 'cluster', finding: 'split_under_way', detail };
+  });
 }
 
 function versions(answered: readonly Answered[]): Finding[] {

@@ -205,10 +205,15 @@ export class AdminClient {
     target?: string,
     keyspace?: string,
     options: CallOptions = {},
-  ): Promise<{ keyspace: string; leader: string }> {
+  ): Promise<{ keyspace: string; leader: string; partitions?: number }> {
     checkOptions('transferLeader', options, CALL);
     const body = await this.#change('POST', '/admin/transfer-leader', defined({ target, keyspace }), options);
-    return { keyspace: String(body['keyspace']), leader: String(body['leader']) };
+    const { partitions } = body;
+    return {
+      keyspace: String(body['keyspace']),
+      leader: String(body['leader']),
+      ...(typeof partitions === 'number' && { partitions }),
+    };
   }
 
   /** Sets how many followers have a write before it is answered, in a keyspace whose engine counts them. */

@@ -41,6 +41,8 @@ export interface KeyspaceMembers {
   readonly keyspace: string;
   readonly leader: string | null;
   readonly leader_http: string | null;
+  /** With partitions: how many each replica leads. */
+  readonly leaders?: Readonly<Record<string, number>>;
   readonly index: number;
   readonly committed_index: number;
   /** False: what is in force may still be undone. */

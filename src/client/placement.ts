@@ -21,7 +21,7 @@ export interface PartitionMove {
 export interface RebalancePlan {
   readonly dry_run: boolean;
   readonly moves: number;
-  /** To be sent, by the sizes of the last checkpoints. */
+  /** To be sent, estimated from the last checkpoints and the logs since. */
   readonly bytes: number;
   /** How long it takes at least. */
   readonly seconds: number;

@@ -16,6 +16,9 @@ export interface QuorumView {
 
 export interface QuorumChanged {
   readonly keyspace: string;
+  /** How many were changed; the other figures are those of one of them. Absent: the keyspace has none. */
+  readonly partitions?: number;
+  readonly follower_count: number;
   readonly old: number;
   readonly new: number;
   /** Entries of the log after this one take the new quorum. */
@@ -50,6 +53,8 @@ export interface FailoversView {
   readonly acknowledged_lost: number;
   readonly maybe_acknowledged_lost: number;
   readonly failovers: readonly {
+    /** Absent: the keyspace has none. */
+    readonly partition?: number;
     readonly epoch: number;
     readonly leader: string;
     readonly before: string | null;

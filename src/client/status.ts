@@ -10,13 +10,15 @@ export interface Status extends Readonly<Record<string, unknown>> {
   readonly not_ready?: readonly { readonly name: string; readonly detail: string }[];
   readonly draining: boolean;
   /** What to look at although it serves; absent in answers of older replicas. */
-  readonly warnings?: readonly { readonly name: string; readonly detail: string }[];
+  readonly warnings?: readonly { readonly name: string; readonly detail: string; readonly peer?: string }[];
   /** By its wall clock, milliseconds since 1970; absent in answers of older replicas. */
   readonly time_ms?: number;
   /** The default one first. */
   readonly keyspaces: readonly KeyspaceStatus[];
   /** Those that are under way; absent in answers of older replicas. */
   readonly splits?: readonly SplitStatus[];
+  /** Keyspaces that refuse writes for lack of followers, as far as this replica can reach them; absent in answers of older replicas. */
+  readonly without_write_quorum?: readonly { readonly keyspace: string; readonly detail: string }[];
   readonly replicas: readonly {
     readonly id: string;
     readonly region: string | null;
@@ -33,6 +35,10 @@ export interface KeyspaceStatus extends Readonly<Record<string, unknown>> {
   readonly engine: 'raft' | 'semisync' | 'lww' | 'causal';
   /** Null: none is known; absent where there is none. */
   readonly leader?: string | null;
+  /** Absent: the keyspace is one group. */
+  readonly partitions?: number;
+  /** By replica: how many of the partitions that are held here it leads. */
+  readonly leaders?: Readonly<Record<string, number>>;
   readonly keys?: number;
 }
 
@@ -86,4 +92,6 @@ export interface KeyspaceView {
   readonly limits?: { readonly key_bytes: number; readonly value_bytes: number };
   /** It keeps concurrent values of a key side by side; absent in answers of older replicas. */
   readonly siblings?: boolean;
+  /** In the answer to its creation: options that are allowed, and risky. */
+  readonly warnings?: readonly string[];
 }

@@ -42,9 +42,11 @@ function checkPartitions(context: CheckContext, name: string): void {
   report(context, 'error', given, message);
 }
 
-/** True when a majority decides about anything; a write quorum of followers is no majority. */
+/** True when writes need a majority of all replicas; a write quorum of followers is none, and a placed partition has its own. */
 export function votes(context: CheckContext): boolean {
-  return names(context.values, 'keyspaces').some((name) => engineOf(context, name) === 'raft');
+  const isPlaced = (name: string): boolean =>
+    ['replicasPerRegion', 'replicationFactor'].some((option) => givenOf(context, name, option) !== null);
+  return names(context.values, 'keyspaces').some((name) => engineOf(context, name) === 'raft' && !isPlaced(name));
 }
 
 /** Null: the value in the file was refused already. */

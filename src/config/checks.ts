@@ -61,7 +61,8 @@ function checkVoters(context: CheckContext): void {
     (id) => context.values.get(`replicas.${id}.joining`)?.value === true,
   );
   const count = Array.isArray(replicas) ? replicas.length - joining.length : 0;
-  if (count <= 0 || count % 2 === 1 || !votes(context)) return;
+  // Where replicas have joined, the file does not tell how many voters there are: `kvorum doctor` does.
+  if (count <= 0 || count % 2 === 1 || joining.length > 0 || !votes(context)) return;
   const survives = count / 2 - 1;
   const message =
     `${count} voters survive ${survives === 0 ? 'no failure' : failures(survives)}, ` +

@@ -178,7 +178,8 @@ export class NodeRouter implements Router {
   }
 
   get replicas(): readonly ReplicaInfo[] {
-    const memberships = this.keyspaces.map((keyspace) => keyspace.memberships().latest.membership);
+    const groups = this.system === undefined ? this.keyspaces : [...this.keyspaces, this.system.group];
+    const memberships = groups.map((keyspace) => keyspace.memberships().latest.membership);
     return knownReplicas(this.#topologyReplicas, memberships);
   }
 

@@ -5,7 +5,7 @@ const STAGES = 3;
 
 /**
  * A split closes a group, and its cancellation reopens it. Both raise one number, the closing level, which never falls: a delayed command of an
- * earlier attempt therefore changes nothing. `attempt`: how many splits of the group were cancelled after they had begun to close it.
+ * earlier attempt therefore changes nothing (rule P4). `attempt`: how many splits of the group were cancelled after they had begun to close it.
  */
 export function closingLevel(attempt: number, stage: 0 | Closing): number {
   return STAGES * attempt + stage;

@@ -242,8 +242,8 @@ export interface KvReader {
   readonly changes?: number;
   /** How many have expired since the replica was started. Absent: they are not counted. */
   readonly expiredKeys?: number;
-  /** What another replica has on its disk, where it was asked for no key. */
-  readonly checkpointBytes?: number;
+  /** The estimated size of the state on another replica, where it was asked for no key. */
+  readonly dataBytes?: number;
   readonly revision: Revision;
   /** Absent: it goes on. */
   readonly closed?: 0 | Closing;

@@ -3,6 +3,8 @@ export interface Warning {
   readonly name: WarningName;
   /** What is wrong, and what to do. */
   readonly detail: string;
+  /** The other replica that it is about. */
+  readonly peer?: string;
 }
 
 export const WARNING_NAMES = [
@@ -133,15 +135,15 @@ export class WarningJudge {
       if (lastsMs < UNREACHABLE_MS) return [];
       const reason = lastError === null ? '' : `: ${lastError}`;
       const detail = `no link with ${peer} at ${address} for ${seconds(lastsMs)}${reason}`;
-      return [{ name: 'peer_unreachable' as const, detail }];
+      return [{ name: 'peer_unreachable' as const, detail, peer }];
     });
   }
 
-  /** One warning for each peer: it mostly concerns all groups. */
+  /** One warning for each peer: it mostly concerns all groups. A peer without a link is `peer_unreachable`. */
   #followers({ followers, nowMs }: Vitals): Warning[] {
     const positions = new Map<string, Since>();
     const stuck = new Map<string, { readonly follower: FollowerPosition; readonly lastsMs: number; groups: number }>();
-    for (const follower of followers.filter(({ has, last }) => has < last)) {
+    for (const follower of followers.filter(({ has, last, peer }) => has < last && !this.#apart.has(peer))) {
       const { group, has, peer } = follower;
       const name = `${group} ${peer}`;
       const before = this.#positions.get(name);
@@ -156,7 +158,7 @@ export class WarningJudge {
     return [...stuck.values()].map(({ follower: { group, has, last, peer }, groups, lastsMs }) => {
       const others = groups === 1 ? '' : `, and of ${groups - 1} further groups`;
       const detail = `${peer} has been at entry ${has} of ${last} of ${group}${others} for ${seconds(lastsMs)}: its log says why`;
-      return { name: 'member_stuck', detail };
+      return { name: 'member_stuck', detail, peer };
     });
   }
 }

@@ -105,7 +105,11 @@ export class ClusterGate {
     const { logger, topology } = this.#options;
     const formed = this.#bootstrap?.prepared.map(({ id }) => id) ?? [];
     const first = firstOf(topology);
-    if (formed.length === 0 || (first.length === formed.length && first.every((id) => formed.includes(id)))) return;
+    // `kvorum member remove` asks to take a replica out of the topology.
+    const removed = this.#options.memberships().flatMap((membership) => membership.removed);
+    const isSame =
+      first.every((id) => formed.includes(id)) && formed.every((id) => first.includes(id) || removed.includes(id));
+    if (formed.length === 0 || isSame) return;
     logger.warn('topology_differs', {
       formed,
       topology: first,

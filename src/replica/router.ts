@@ -261,8 +261,8 @@ export interface KeyspaceStatus {
   readonly expiredKeys?: number | undefined;
   /** Of a leaderless keyspace: how many checkpoints there were. */
   readonly checkpointIndex: LogIndex;
-  /** Of the checkpoint on the disk. Absent: it is on other replicas. */
-  readonly checkpointBytes?: number;
+  /** An estimate: the checkpoint and the log since. Absent: it is on other replicas. */
+  readonly dataBytes?: number;
 }
 
 export interface HealthCheck {

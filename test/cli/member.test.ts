@@ -68,10 +68,10 @@ t.test('members are added, promoted, listed and removed', async (t) => {
   await kvorum('leader transfer --to n2 --keyspace other');
   t.match(await kvorum('leader show', n3.http), { stdout: new RegExp(`^default +n2 +http://${n2.http}$`, 'm') });
   const list = await kvorum('member list', n2.http);
-  t.match(list.stdout, /^id +role +keyspaces +peer +http +match +lag +folder +connected\n/);
-  t.match(list.stdout, /^n3 +voter +default other +127\.0\.0\.1:\d+ .* \d+ \d+ +\d+ \d+ +known +yes$/m);
+  t.match(list.stdout, /^id +role +keyspaces +peer +http +lag +folder +connected\n/);
+  t.match(list.stdout, /^n3 +voter +default other +127\.0\.0\.1:\d+ +\S+ +\d+(?: \(\w+\))? +known +yes$/m);
   t.match(list.stdout, /^n2 +leader /m);
-  t.match((await kvorum('member list')).stdout, /^n3 +voter .* \d+ \d+ +\d+ \d+ +known +yes$/m, 'asked of a follower');
+  t.match((await kvorum('member list')).stdout, /^n3 +voter .* \d+(?: \(\w+\))? +known +yes$/m, 'asked of a follower');
   t.match((await kvorum('status')).stdout, /^default +voter +n1 n2 n3 +-$/m);
 
   // SIGTERM drains: leadership is handed over before the process goes.

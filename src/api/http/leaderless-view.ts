@@ -5,6 +5,7 @@ import type { LeaderlessStatus, MemberView } from '../../engines/leaderless/even
 import type { Overwritten } from '../../kv/dotted/types.js';
 import type { Keyspace, LeaderlessControl, Router } from '../../replica/router.js';
 import { keyMembers, valueMembers } from './bytes.js';
+import { heldGroups } from './each-partition.js';
 import { versionName } from './item-view.js';
 import type { MemberInKeyspace } from './membership-view.js';
 
@@ -21,9 +22,31 @@ export interface LeaderlessView {
 export function leaderlessView(keyspace: Keyspace): LeaderlessView | null {
   const control = keyspace.leaderless;
   if (control === null) return null;
-  const { engine } = keyspace.status();
-  assert(engine.engine === 'lww' || engine.engine === 'causal', 'such keyspaces have no leader');
+  const [first = keyspace, ...others] = heldGroups(keyspace);
+  const engine = others.map(engineOf).reduce(together, engineOf(first));
   return { keyspace, control, engine, members: keyspace.memberships().latest.membership.voters };
+}
+
+function engineOf(group: Keyspace): LeaderlessStatus {
+  const { engine } = group.status();
+  assert(engine.engine === 'lww' || engine.engine === 'causal', 'such keyspaces have no leader');
+  return engine;
+}
+
+/** Two partitions: what either lacks counts. Clock and vector stay those of the first, as they cannot be added. */
+function together(one: LeaderlessStatus, other: LeaderlessStatus): LeaderlessStatus {
+  const lagAt = (id: ReplicaId): number => other.members.find((member) => member.id === id)?.lag ?? 0;
+  return {
+    ...one,
+    state: one.state === 'ready' ? other.state : one.state,
+    behind: [...one.behind, ...other.behind],
+    buffered: [...one.buffered, ...other.buffered],
+    stableBlockedBy: [...new Set([...one.stableBlockedBy, ...other.stableBlockedBy])],
+    members: [
+      ...one.members.map((member) => ({ ...member, lag: member.lag + lagAt(member.id) })),
+      ...other.members.filter(({ id }) => !one.members.some((member) => member.id === id)),
+    ],
+  };
 }
 
 export function leaderlessViews(router: Router): readonly LeaderlessView[] {

@@ -2,6 +2,7 @@ import type { ReplicaId } from '../../base/brand.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import type { Keyspace, MembershipRequest, Router } from '../../replica/router.js';
 import { leaderUrl } from './leader.js';
+import { shortageOf, wayOutOf } from './semisync-view.js';
 
 /** What became of a change in one keyspace. */
 export interface KeyspaceOutcome {
@@ -94,19 +95,32 @@ export class FollowingKeyspaces {
   /** Waits for them. Those in which nothing was to be done are left out. */
   async outcomes(deadline: Deadline): Promise<readonly KeyspaceOutcome[]> {
     const late = (): readonly string[] => this.#router.lateKeyspaces ?? [];
-    while (late().length > 0 && deadline.leftMs > 0) await new Promise((resolve) => setTimeout(resolve, CHECK_MS));
+    // Without its write quorum a keyspace changes nothing, however long it is waited for.
+    const mayFollow = (keyspace: Keyspace): boolean =>
+      late().includes(keyspace.name) && shortageOf(this.#router, keyspace) === null;
+    while (this.keyspaces.some(mayFollow) && deadline.leftMs > 0)
+      await new Promise((resolve) => setTimeout(resolve, CHECK_MS));
     const after = this.#withMember();
     return this.keyspaces.flatMap((keyspace): readonly KeyspaceOutcome[] => {
       const { name } = keyspace;
-      if (late().includes(name)) return [{ keyspace: name, ok: false, done: [], error: stillFollows(keyspace) }];
+      if (late().includes(name))
+        return [{ keyspace: name, ok: false, done: [], error: stillFollows(this.#router, keyspace) }];
       if (this.#before.has(keyspace) === after.has(keyspace)) return [];
       return [{ keyspace: name, ok: true, done: [after.has(keyspace) ? 'added' : 'removed'] }];
     });
   }
 }
 
-function stillFollows(keyspace: Keyspace): KvorumError {
+function stillFollows(router: Router, keyspace: Keyspace): KvorumError {
   const { voters } = keyspace.memberships().latest.membership;
+  const shortage = shortageOf(router, keyspace);
+  if (shortage !== null) {
+    const { reachable, writeQuorum } = shortage;
+    const detail =
+      `The cluster has its new members, and this keyspace cannot follow: it takes no writes, because ${reachable} of ${writeQuorum} required ` +
+      `followers can be reached. ${wayOutOf(shortage, router.self, keyspace.name)}. Then ask again`;
+    return new KvorumError('change_pending', detail);
+  }
   return new KvorumError(
     'change_pending',
     `The cluster has its new members, and this keyspace still has ${voters.join(', ')}: it changes them when all replicas run this ` +

@@ -3,7 +3,7 @@ import type { MemberInfo } from '../../engines/raft/membership.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { ENGINE_VIEWS } from './engine-views.js';
 import { leaderlessViews, type LeaderlessView } from './leaderless-view.js';
-import { keyspaceMembership, type MemberRole } from './membership-view.js';
+import { keyspaceMembership, type MemberInKeyspace, type MemberRole } from './membership-view.js';
 
 /** From most to least: what a replica counts as when it is not the same in every keyspace. */
 const ROLES: readonly MemberRole[] = ['leader', 'voter', 'leaving', 'learner', 'member', 'removed'];
@@ -49,9 +49,7 @@ function memberIds(router: Router): ReplicaId[] {
 
 function memberDocument(router: Router, id: ReplicaId): Record<string, unknown> {
   const shown = new Set([...router.keyspaces.filter(isEverywhere), ...withLeader(router)]);
-  const keyspaces = [...shown].flatMap(
-    (keyspace) => ENGINE_VIEWS[keyspace.engine].member(keyspace, id, router.self) ?? [],
-  );
+  const keyspaces = [...shown].flatMap((keyspace) => memberIn(keyspace, id, router.self) ?? []);
   const infos = withLeader(router).flatMap((keyspace) => infoIn(keyspace, id) ?? []);
   const replica = router.replicas.find((candidate) => candidate.id === id);
   const link = router.links().find(({ peer }) => peer === id);
@@ -66,6 +64,24 @@ function memberDocument(router: Router, id: ReplicaId): Record<string, unknown> 
     folder_known: infos.some(({ folder }) => folder !== null),
     connected: id === router.self ? true : (link?.connected ?? false),
     keyspaces,
+  };
+}
+
+/** With partitions: its highest role and greatest lag in those that this replica knows about. Their logs have no common position. */
+function memberIn(keyspace: Keyspace, id: ReplicaId, self: ReplicaId): MemberInKeyspace | null {
+  const view = ENGINE_VIEWS[keyspace.engine];
+  if (keyspace.partitions === undefined) return view.member(keyspace, id, self);
+  const all = keyspace.partitions.groups.flatMap((group) => view.member(group, id, self) ?? []);
+  const role = ROLES.find((each) => all.some((there) => there.role === each));
+  if (role === undefined) return null;
+  const lags = all.flatMap(({ lag }) => lag ?? []);
+  const actives = all.flatMap(({ active }) => active ?? []);
+  return {
+    keyspace: keyspace.name,
+    role,
+    match_index: null,
+    lag: lags.length === 0 ? null : Math.max(...lags),
+    active: actives.length === 0 ? null : actives.includes(true),
   };
 }
 

@@ -3,6 +3,7 @@ import type { RaftStatus } from '../../engines/engine.js';
 import type { SemisyncStatus } from '../../engines/semisync/semisync.js';
 import { membershipStatusOf } from '../../replica/raft/membership-effect.js';
 import type { Keyspace } from '../../replica/router.js';
+import { leaderCounts } from './each-partition.js';
 
 export type MemberRole = 'leader' | 'voter' | 'leaving' | 'learner' | 'member' | 'removed';
 
@@ -34,6 +35,7 @@ export function keyspaceMembership(keyspace: Keyspace): Record<string, unknown> 
     keyspace: keyspace.name,
     leader: leader?.id ?? null,
     leader_http: leader?.http ?? null,
+    ...(keyspace.partitions !== undefined && { leaders: leaderCounts(keyspace) }),
     index: latest.index,
     committed_index: committed.index,
     committed: committed.index === latest.index,

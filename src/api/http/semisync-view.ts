@@ -3,6 +3,7 @@ import type { ReplicaId } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { FollowerStatus, SemisyncStatus } from '../../engines/semisync/semisync.js';
 import type { Keyspace, Router, SemisyncControl } from '../../replica/router.js';
+import { groupsOf, heldGroups } from './each-partition.js';
 import type { Exchange } from './exchange.js';
 import { converted, queryText, text } from './fields.js';
 import { leaderUrl } from './leader.js';
@@ -27,12 +28,11 @@ export function semisyncView(keyspace: Keyspace): SemisyncView | null {
 }
 
 /** The keyspace that is named; else the default one if it has a write quorum, else the first that has. */
-function semisyncNamed(name: string | undefined, exchange: Exchange): SemisyncView {
+function keyspaceWithQuorum(name: string | undefined, exchange: Exchange): Keyspace {
   const { defaultKeyspace, keyspaces } = exchange.router;
   const wanted = name === undefined ? [defaultKeyspace, ...keyspaces] : [exchange.keyspaceNamed(name)];
   const keyspace = wanted.find(({ can }) => can.writeQuorum);
-  const view = keyspace === undefined ? null : semisyncView(keyspace);
-  if (view !== null) return view;
+  if (keyspace !== undefined) return keyspace;
   const which = name === undefined ? 'No keyspace of this cluster has' : `The keyspace ${name} does not have`;
   throw new KvorumError(
     'unsupported_operation',
@@ -40,11 +40,60 @@ function semisyncNamed(name: string | undefined, exchange: Exchange): SemisyncVi
   );
 }
 
-const NAMED = { description: 'The default one, or else the first that has a write quorum' } as const;
+/** The same, where a request is about one log. */
+function groupWithQuorum(name: string | undefined, exchange: Exchange): SemisyncView {
+  const keyspace = keyspaceWithQuorum(name, exchange);
+  const view = semisyncView(keyspace);
+  if (view !== null) return view;
+  const last = groupsOf(keyspace).length - 1;
+  const detail = `Each partition of ${keyspace.name} has a log of its own: name one, ${keyspace.name}/0 to ${keyspace.name}/${last}`;
+  throw new KvorumError('bad_request', detail);
+}
+
+/** The group, or the partitions that this replica holds: at least one. */
+export function heldViews(router: Router, keyspace: Keyspace): readonly [SemisyncView, ...SemisyncView[]] {
+  const groups = keyspace.partitions === undefined ? [keyspace] : heldGroups(keyspace);
+  const [first, ...others] = groups.flatMap((group) => semisyncView(group) ?? []);
+  if (first === undefined) throw new KvorumError('not_member', `${router.self} holds no partition of ${keyspace.name}`);
+  return [first, ...others];
+}
+
+const NAMED = {
+  description: 'The default one, or else the first that has a write quorum; or one partition, feed/3',
+} as const;
 
 /** The keyspace of a request about a write quorum. */
-export const WITH_QUORUM = converted(text('keyspace', NAMED), semisyncNamed);
-export const WITH_QUORUM_QUERY = converted(queryText('keyspace', NAMED), semisyncNamed);
+export const WITH_QUORUM = converted(text('keyspace', NAMED), keyspaceWithQuorum);
+export const WITH_QUORUM_QUERY = converted(queryText('keyspace', NAMED), keyspaceWithQuorum);
+export const GROUP_WITH_QUORUM_QUERY = converted(queryText('keyspace', NAMED), groupWithQuorum);
+
+/** A group that takes no writes, and so no change of its members or of its write quorum. */
+export interface Shortage {
+  /** Followers. */
+  readonly reachable: number;
+  readonly writeQuorum: number;
+}
+
+/** Of the first group here whose members cannot make its write quorum, by the links of this replica; null: there is none. */
+export function shortageOf(router: Router, keyspace: Keyspace): Shortage | null {
+  const connected = new Set([
+    router.self,
+    ...router.links().flatMap(({ connected: isUp, peer }) => (isUp ? peer : [])),
+  ]);
+  for (const group of heldGroups(keyspace)) {
+    const writeQuorum = semisyncView(group)?.engine.writeQuorum ?? 0;
+    const { voters } = group.memberships().committed.membership;
+    const reachable = voters.filter((id) => connected.has(id)).length - 1;
+    if (voters.includes(router.self) && reachable < writeQuorum) return { reachable, writeQuorum };
+  }
+  return null;
+}
+
+/** For an operator whose followers do not come back. */
+export function wayOutOf({ reachable }: Shortage, self: ReplicaId, keyspace: string): string {
+  const command = `kvorum leader transfer --keyspace ${keyspace} --to ${self} --force --write-quorum ${reachable}`;
+  return `Bring the followers back, or, if they are gone for good: ${command}${reachable === 0 ? ' (0 takes allowAsync)' : ''}`;
+}
 
 export function followerLag({ durableIndex }: FollowerStatus, { lastIndex }: SemisyncStatus): number {
   return Math.max(0, lastIndex - durableIndex);

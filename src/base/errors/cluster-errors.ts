@@ -77,7 +77,7 @@ export const CLUSTER_ERRORS = {
   unknown_replica: spec('There is no such replica', 404, 'ERR', 7, 'never', 'Replicas are listed at /status.'),
   // Membership.
   change_pending: spec(
-    'Another change of membership is under way',
+    'A change of membership is still under way',
     503,
     'TRYAGAIN',
     5,

@@ -80,7 +80,7 @@ export const ENGINE_ERRORS = {
     'NOREPLICAS',
     5,
     'after',
-    'Nothing was written. Ask for a lower level or write quorum, or bring members back.',
+    'Nothing was written. Bring members back, or ask for a lower level. Where followers of a semisync keyspace are gone for good, `kvorum leader transfer --force --write-quorum <n>` lowers its write quorum.',
   ),
   not_enough_promises: spec(
     'Too few members have promised to follow the new leader',

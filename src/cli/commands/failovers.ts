@@ -26,7 +26,8 @@ async function list(command: Command, keyspace: string | undefined): Promise<voi
   const view = await clientOf(command).failovers(keyspace);
   if (wantsJson(command)) printJson(view);
   else {
-    const rows = view.failovers.map(({ before, discarded, epoch, forced, leader, start_offset }) => [
+    const rows = view.failovers.map(({ before, discarded, epoch, forced, leader, partition, start_offset }) => [
+      ...(partition === undefined ? [] : [String(partition)]),
       String(epoch),
       leader,
       before ?? '-',
@@ -36,7 +37,11 @@ async function list(command: Command, keyspace: string | undefined): Promise<voi
       discarded === null ? '0' : acknowledgedOf(discarded),
       discarded?.file ?? '-',
     ]);
-    printTable(['epoch', 'leader', 'before', 'from offset', 'forced', 'discarded', 'acknowledged', 'file'], rows);
+    const partition = view.failovers[0]?.partition === undefined ? [] : ['partition'];
+    printTable(
+      [...partition, 'epoch', 'leader', 'before', 'from offset', 'forced', 'discarded', 'acknowledged', 'file'],
+      rows,
+    );
   }
   const { acknowledged_lost: lost, maybe_acknowledged_lost: maybe } = view;
   const where = `of ${view.keyspace} were rolled back on ${view.id}`;

@@ -61,6 +61,7 @@ function createCommand(): Command {
       const created = await clientOf(command, CREATE_MS).createKeyspace(name, settings);
       if (wantsJson(command)) printJson(created);
       else process.stdout.write(`keyspace ${created.keyspace} created (engine ${created.engine})\n`);
+      for (const warning of created.warnings ?? []) process.stderr.write(`warning: ${warning}\n`);
     });
 }
 

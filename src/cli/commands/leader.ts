@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
+import type { KeyspaceStatus, Status } from '../../client/status.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-command.js';
@@ -7,6 +8,9 @@ import { confirm, yesOption } from './confirm.js';
 
 /** A promotion waits for answers, for several election timeouts. */
 const PROMOTION_MS = 60_000;
+
+/** A replica that takes longer counts as one that leads nothing. */
+const STATUS_MS = 3000;
 
 const TRANSFER_EXAMPLES = `
 Examples:
@@ -34,14 +38,58 @@ function showCommand(): Command {
   return clientCommand('show', 'Show who leads each keyspace')
     .addHelpText('after', '\nExamples:\n  $ kvorum leader show\n  $ kvorum leader show -o json')
     .action(async (_flags: unknown, command: Command) => {
-      const { keyspaces } = await clientOf(command).members();
-      const leaders = keyspaces.map(({ keyspace, leader, leader_http: http }) => ({ keyspace, leader, http }));
+      const leaders = await leadersOf(command);
       if (wantsJson(command)) printJson(leaders);
-      else {
-        const rows = leaders.map(({ http, keyspace, leader }) => [keyspace, leader ?? '-', http ?? '-']);
-        printTable(['keyspace', 'leader', 'http'], rows);
-      }
+      else printLeaders(leaders);
     });
+}
+
+/** A keyspace with partitions has one of these for each replica that leads some, and one for those without a leader. */
+interface Leadership {
+  readonly keyspace: string;
+  readonly leader: string | null;
+  readonly http: string | null;
+  readonly partitions?: number;
+}
+
+async function leadersOf(command: Command): Promise<readonly Leadership[]> {
+  const first = await clientOf(command).status();
+  const ordered = first.keyspaces.filter(({ engine }) => engine === 'raft' || engine === 'semisync');
+  const httpOf = (leader: string | null): string | null => first.replicas.find(({ id }) => id === leader)?.http ?? null;
+  // A replica knows the leaders of the partitions that it holds: where these are not all, each is asked about itself.
+  const isPartial = ({ held, partitions }: KeyspaceStatus): boolean => held !== undefined && held !== partitions;
+  const others = ordered.some(isPartial) ? await statusesOf(command, first) : [];
+  return ordered.flatMap((status): readonly Leadership[] => {
+    const { keyspace, leader = null, partitions } = status;
+    if (partitions === undefined) return [{ keyspace, leader, http: httpOf(leader) }];
+    const rows = first.replicas.flatMap(({ http, id }) => {
+      const own = others.find((other) => other.id === id)?.keyspaces.find((each) => each.keyspace === keyspace);
+      const led = (isPartial(status) ? (own ?? status) : status).leaders?.[id] ?? 0;
+      return led === 0 ? [] : { keyspace, leader: id, http, partitions: led };
+    });
+    const unled = partitions - rows.reduce((sum, row) => sum + row.partitions, 0);
+    return unled > 0 ? [...rows, { keyspace, leader: null, http: null, partitions: unled }] : rows;
+  });
+}
+
+/** Of the other replicas that answer. */
+async function statusesOf(command: Command, { id: asked, replicas }: Status): Promise<readonly Status[]> {
+  const nodes = replicas.flatMap(({ http, id }) => (id === asked || http === null ? [] : http));
+  const answers = await Promise.allSettled(nodes.map((node) => clientOf(command, STATUS_MS, node).status()));
+  return answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []));
+}
+
+function printLeaders(leaders: readonly Leadership[]): void {
+  const hasPartitions = leaders.some(({ partitions }) => partitions !== undefined);
+  printTable(
+    ['keyspace', 'leader', 'http', ...(hasPartitions ? ['partitions'] : [])],
+    leaders.map(({ http, keyspace, leader, partitions = 1 }) => [
+      keyspace,
+      leader ?? '-',
+      http ?? '-',
+      ...(hasPartitions ? [String(partitions)] : []),
+    ]),
+  );
 }
 
 function transferCommand(): Command {
@@ -57,9 +105,11 @@ function transferCommand(): Command {
       if (writeQuorum !== undefined && !force) throw new KvorumError('usage', '--write-quorum needs --force');
       if (force) await promoteByForce(command, flags);
       else {
-        const { keyspace: name, leader } = await clientOf(command, PROMOTION_MS).transferLeader(to, keyspace);
-        if (wantsJson(command)) printJson({ keyspace: name, leader });
-        else process.stdout.write(`${leader} leads (keyspace ${name})\n`);
+        const transferred = await clientOf(command, PROMOTION_MS).transferLeader(to, keyspace);
+        const { keyspace: name, leader, partitions } = transferred;
+        const share = partitions === undefined ? '' : ` ${partitions} partition${partitions === 1 ? '' : 's'}`;
+        if (wantsJson(command)) printJson(transferred);
+        else process.stdout.write(`${leader} leads${share} (keyspace ${name})\n`);
       }
     });
 }

@@ -220,20 +220,21 @@ function listCommand(): Command {
 
 /** Only the leaders know the positions of the members, so they are asked too, whichever replica was asked first. */
 async function withFigures(view: MembersView, command: Command): Promise<MembersView> {
-  const keyspaces = new Map<string, MembersView>();
-  const asked = new Map<string, Promise<MembersView | null>>();
-  for (const { keyspace, leader_http: http } of view.keyspaces) {
-    if (http === null || !view.members.some((member) => isUnknown(member, keyspace))) continue;
-    const answer = asked.get(http) ?? membersAt(command, http);
-    asked.set(http, answer);
-    const known = await answer;
-    if (known !== null) keyspaces.set(keyspace, known);
-  }
+  const nodes = view.keyspaces.flatMap(({ keyspace, leader_http: http, leaders }) => {
+    if (leaders !== undefined)
+      return view.members.flatMap((member) => (member.id in leaders ? (member.http ?? []) : []));
+    return http !== null && view.members.some((member) => isUnknown(member, keyspace)) ? http : [];
+  });
+  const answers = await Promise.all([...new Set(nodes)].map((node) => membersAt(command, node)));
+  const ordered = new Set(view.keyspaces.map(({ keyspace }) => keyspace));
   const members = view.members.map((member) => ({
     ...member,
     keyspaces: member.keyspaces.map((there) => {
-      const known = keyspaces.get(there.keyspace)?.members.find(({ id }) => id === member.id);
-      return known?.keyspaces.find(({ keyspace }) => keyspace === there.keyspace) ?? there;
+      const known = answers
+        .flatMap((answer) => answer?.members.find(({ id }) => id === member.id)?.keyspaces ?? [])
+        .filter(({ keyspace, lag }) => keyspace === there.keyspace && ordered.has(keyspace) && lag !== null);
+      // Each leader of partitions knows its own.
+      return known.toSorted((one, other) => (other.lag ?? 0) - (one.lag ?? 0))[0] ?? there;
     }),
   }));
   return { ...view, members };
@@ -253,16 +254,19 @@ function membersAt(command: Command, node: string): Promise<MembersView | null> 
 function printMembers(view: MembersView, all: boolean): void {
   const removed = view.members.filter(({ role }) => role === 'removed').map(({ id }) => id);
   const shown = all ? view.members : view.members.filter(({ role }) => role !== 'removed');
+  // Logs of several groups have no common position.
+  const isOneLog =
+    view.keyspaces.length === 1 && view.leaderless.length === 0 && view.keyspaces[0]?.leaders === undefined;
   printTable(
-    ['id', 'role', 'keyspaces', 'peer', 'http', 'match', 'lag', 'folder', 'connected'],
+    ['id', 'role', 'keyspaces', 'peer', 'http', ...(isOneLog ? ['match'] : []), 'lag', 'folder', 'connected'],
     shown.map((member) => [
       member.id,
       roleCell(member),
       member.keyspaces.map(({ keyspace }) => keyspace).join(' '),
       member.peer ?? '-',
       member.http ?? '-',
-      figures(member, 'match_index'),
-      figures(member, 'lag'),
+      ...(isOneLog ? [String(member.keyspaces[0]?.match_index ?? '-')] : []),
+      lagCell(member),
       member.folder_known ? 'known' : '-',
       member.connected ? 'yes' : 'no',
     ]),
@@ -280,13 +284,20 @@ function printMembers(view: MembersView, all: boolean): void {
   }
 }
 
-/** The one role, or one per keyspace where they differ. */
+/** The highest role; one per keyspace while the replica is a full member of some only. */
 function roleCell({ keyspaces, role }: MemberView): string {
-  const same = keyspaces.every((there) => there.role === role);
+  const isFull = keyspaces.every(
+    (there) => there.role === 'leader' || there.role === 'voter' || there.role === 'member',
+  );
+  const same = isFull || keyspaces.every((there) => there.role === role);
   return same ? role : keyspaces.map((there) => `${there.keyspace}: ${there.role}`).join(', ');
 }
 
-/** In the order of the keyspaces. */
-function figures({ keyspaces }: MemberView, name: 'match_index' | 'lag'): string {
-  return keyspaces.map((there) => String(there[name] ?? '-')).join(' ');
+/** The greatest lag, and its keyspace where there are several. */
+function lagCell({ keyspaces }: MemberView): string {
+  const [most] = keyspaces
+    .filter(({ lag }) => lag !== null)
+    .toSorted((one, other) => (other.lag ?? 0) - (one.lag ?? 0));
+  if (most === undefined) return '-';
+  return keyspaces.length === 1 || most.lag === 0 ? String(most.lag) : `${most.lag} (${most.keyspace})`;
 }

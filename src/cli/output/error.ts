@@ -24,8 +24,17 @@ export function formatError(error: KvorumError): string {
   const current = currentValue(error);
   if (current !== null) lines.push(`  current  ${current}`);
   lines.push(...keyspaceResults(error));
-  lines.push(`  help     ${spec.help}`, `  see      docs/errors.md, ${code}`);
+  lines.push(`  help     ${helpOf(error)}`, `  see      docs/errors.md, ${code}`);
   return lines.join('\n');
+}
+
+/** The catalogue speaks of one group: a change of several keyspaces or partitions may be done in some of them. */
+function helpOf({ extra, spec }: KvorumError): string {
+  const results = (Array.isArray(extra?.['results']) ? extra['results'] : []) as readonly Partial<KeyspaceResult>[];
+  const isPartly =
+    results.some(({ done = [], ok }) => ok === true || done.length > 0) || Number(extra?.['done_partitions']) > 0;
+  if (!isPartly || !/Nothing (?:happened|was written)/.test(spec.help)) return spec.help;
+  return 'What is done stays done. The same command again finishes the rest.';
 }
 
 /** Why a compare-and-set failed. */

@@ -89,7 +89,7 @@ function versionFields({ counter, dots: [dot, ...others] }: KeyVersion): Fields<
  */
 export class FoundReader implements KvReader {
   readonly size: number;
-  readonly checkpointBytes: number;
+  readonly dataBytes: number;
   readonly revision: Revision;
   readonly nowMs: number | null;
   readonly #items = new Map<KeyString, Item>();
@@ -102,7 +102,7 @@ export class FoundReader implements KvReader {
   /** Throws WireError. */
   constructor(state: Messages['peer.ClientState'], range: ScanOptions | undefined) {
     this.size = state.size;
-    this.checkpointBytes = state.bytes;
+    this.dataBytes = state.bytes;
     this.revision = state.revision as Revision;
     this.nowMs = state.nowMs ?? null;
     this.#range = range ?? null;

@@ -141,7 +141,7 @@ class Answering implements WriteWaiter {
     const state = stateOf(reader, asked);
     if (state instanceof KvorumError) return this.fail(state);
     const isEmpty = asked.keys === undefined && asked.range === undefined;
-    const bytes = isEmpty ? (this.keyspace?.status().checkpointBytes ?? 0) : 0;
+    const bytes = isEmpty ? (this.keyspace?.status().dataBytes ?? 0) : 0;
     this.#answer({ kind: 'state', state: bytes === 0 ? state : { ...state, bytes } });
   }
 

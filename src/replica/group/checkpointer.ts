@@ -137,6 +137,11 @@ export class Checkpointer {
     this.#dueBytes = Math.min(checkpointBytes, Math.max(DUE_BYTES_MIN, store.bytes * DUE_OF_STATE));
   }
 
+  /** About the size of the state: the checkpoint, and the log since, in which a key may have been written several times. */
+  get dataBytes(): number {
+    return this.#options.member.store.bytes + this.#bytesApplied - this.#bytesAtCheckpoint;
+  }
+
   get #holdBytesMax(): number {
     const { logBytesMax = Number.POSITIVE_INFINITY, store } = this.#options.member;
     const ownBytes = this.#bytesApplied - (this.#milestones[0]?.bytesApplied ?? this.#bytesApplied);

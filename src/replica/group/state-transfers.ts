@@ -39,6 +39,11 @@ export abstract class StateTransfers {
     });
   }
 
+  /** See Checkpointer. */
+  get dataBytes(): number {
+    return this.checkpointer.dataBytes;
+  }
+
   /** Stops tracking the changed records for the next `withCheckpoint`: the set grows with every key written. */
   forgetWritten(): void {
     this.checkpointer.forgetWritten();

@@ -187,12 +187,12 @@ function refuseImpossible({ config }: PlacedRecord, { violations }: Plan): void 
 
 /** As far as a replica that holds it says so. */
 function bytesOf(group: Keyspace): Promise<number> {
-  const { checkpointBytes } = group.status();
-  if (checkpointBytes !== undefined) return Promise.resolve(checkpointBytes);
+  const { dataBytes } = group.status();
+  if (dataBytes !== undefined) return Promise.resolve(dataBytes);
   const here = CAPABILITIES[group.engine].aliases.get('one') ?? 'one';
   return new Promise((resolve) => {
-    const onReadable = (_token: number, reader: { readonly checkpointBytes?: number }): void =>
-      resolve(reader.checkpointBytes ?? 0);
+    const onReadable = (_token: number, reader: { readonly dataBytes?: number }): void =>
+      resolve(reader.dataBytes ?? 0);
     group.read(here, { onReadable, onError: () => resolve(0) }, 0);
   });
 }

@@ -267,7 +267,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       revision: reader.revision,
       keys: reader.size,
       checkpointIndex: this.#member.checkpoint.count,
-      checkpointBytes: this.#member.checkpoint.bytes,
+      dataBytes: this.#member.checkpoint.dataBytes,
     };
   }
 

@@ -151,8 +151,8 @@ export class LeaderlessMember implements GroupMember {
     return this.#core.status();
   }
 
-  get checkpoint(): { readonly count: LogIndex; readonly bytes: number } {
-    return { count: this.#transfers.checkpointCount, bytes: this.#options.store.bytes };
+  get checkpoint(): { readonly count: LogIndex; readonly dataBytes: number } {
+    return { count: this.#transfers.checkpointCount, dataBytes: this.#transfers.dataBytes };
   }
 
   /** Peers refuse this replica because it was removed, from every group. */

@@ -184,8 +184,8 @@ export abstract class OrderedMember<
     return this.applied.checkpointIndex;
   }
 
-  get checkpointBytes(): number {
-    return this.#options.store.bytes;
+  get dataBytes(): number {
+    return this.transfers.dataBytes;
   }
 
   /** True when a leader is known and what it had a moment ago is applied here. */

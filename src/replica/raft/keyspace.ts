@@ -115,7 +115,7 @@ export class RaftKeyspace extends OrderedKeyspace {
       ...this.keyCount,
       expiredKeys: this.#member.reader.expiredKeys,
       checkpointIndex: this.#member.checkpointIndex,
-      checkpointBytes: this.#member.checkpointBytes,
+      dataBytes: this.#member.dataBytes,
     };
   }
 

@@ -1,3 +1,4 @@
+import type { ReplicaId } from '../../base/brand.js';
 import type { MemberInfo, Membership } from '../../engines/raft/membership.js';
 import { httpUrlLike } from '../member-url.js';
 import type { ReplicaInfo } from '../router.js';
@@ -5,16 +6,20 @@ import type { ReplicaInfo } from '../router.js';
 /**
  * Every replica that is known: those of the topology, and members that it does not list, at the addresses that they were
  * added with. The topology knows better, as it does when peers are dialled: a member moves by a new address there. Without
- * those that were removed everywhere.
+ * those that were removed and are left in no group. Only raft groups list removed ids.
  */
 export function knownReplicas(
   topology: readonly ReplicaInfo[],
   memberships: readonly Membership[],
 ): readonly ReplicaInfo[] {
   const added = new Map<string, MemberInfo>();
-  for (const { members } of memberships) for (const info of members) if (!added.has(info.id)) added.set(info.id, info);
-  const gone = (id: string): boolean =>
-    memberships.length > 0 && memberships.every(({ removed }) => removed.some((other) => other === id));
+  for (const { members } of memberships) {
+    // Leaderless groups and placed partitions know the ids of their members only.
+    for (const info of members) if ((added.get(info.id)?.peer ?? null) === null) added.set(info.id, info);
+  }
+  const gone = (id: ReplicaId): boolean =>
+    memberships.some(({ removed }) => removed.includes(id)) &&
+    !memberships.some(({ learners, outgoing, voters }) => [voters, outgoing, learners].some((ids) => ids.includes(id)));
   const url = (address: string): string => httpUrlLike(topology, address);
   const listed = topology
     .filter(({ id }) => !gone(id))

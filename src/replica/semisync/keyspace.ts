@@ -134,7 +134,7 @@ export class SemisyncKeyspace extends OrderedKeyspace {
       ...this.keyCount,
       expiredKeys: this.#member.reader.expiredKeys,
       checkpointIndex: this.#member.checkpointIndex,
-      checkpointBytes: this.#member.checkpointBytes,
+      dataBytes: this.#member.dataBytes,
     };
   }
 

@@ -72,3 +72,51 @@ t.test('replicas are compared', async (t) => {
     { replica: 'cluster', finding: 'even_voters', detail: /has 2 voters, and stops when 1 are lost/ },
   ]);
 });
+
+const LINK = { address: null, connected: false };
+
+t.test('a lost region is one finding, without what the others say about its replicas', async (t) => {
+  const replicas = REPLICAS.map((replica) => ({ ...replica, region: replica.id === 'n1' ? 'us-east' : 'eu-west' }));
+  const warnings = [
+    { name: 'peer_unreachable', detail: 'no link with n2', peer: 'n2' },
+    { name: 'peer_unreachable', detail: 'no link with n3', peer: 'n3' },
+    { name: 'slow_disk', detail: 'slow' },
+  ];
+  const found = (connected: boolean): readonly unknown[] => {
+    const links = [
+      { ...LINK, peer: 'n2' },
+      { ...LINK, peer: 'n3', connected },
+    ];
+    const first = examined('n1', { replicas, links, warnings: connected ? [] : warnings });
+    return findingsOf([first, examined('n2', 'refused'), examined('n3', 'refused')]).map(
+      ({ finding, replica }) => `${replica} ${finding}`,
+    );
+  };
+  t.same(found(false), ['cluster region_down', 'n1 slow_disk']);
+  t.same(found(true), ['n2 no_answer', 'n3 no_answer'], 'a replica that only this machine cannot reach is not down');
+});
+
+t.test('a split is named once, with the replicas that it waits for', async (t) => {
+  const splits = [{ keyspace: 'carts', holds_writes: false, waits_for: ['n3'], may_cancel: true }];
+  const changed = { splits, links: [{ ...LINK, peer: 'n3' }] };
+  const found = findingsOf([examined('n1', changed), examined('n2', changed), examined('n3', 'refused')]);
+  t.same(
+    found.map(({ finding }) => finding),
+    ['no_answer', 'split_under_way'],
+  );
+  t.match(
+    found[1]?.detail,
+    /carts waits for n3 \(down\), and lets writes go on\. kvorum keyspace split carts --cancel/,
+  );
+});
+
+t.test('a keyspace without its write quorum is named by its leader only', async (t) => {
+  const short = (leader: string): Partial<Status> => ({
+    keyspaces: [{ keyspace: 'feed', engine: 'semisync', leader }],
+    without_write_quorum: [{ keyspace: 'feed', detail: 'the way out' }],
+  });
+  t.same(findingsOf([examined('n2', short('n1'))]), []);
+  t.same(findingsOf([examined('n1', short('n1')), examined('n2', short('n1'))]), [
+    { replica: 'cluster', finding: 'no_write_quorum', detail: 'keyspace feed refuses writes: the way out' },
+  ]);
+});

@@ -90,3 +90,14 @@ t.test('a certificate file that several ports have is refused in one warning', a
   ]);
   t.equal(warnings.length, 2);
 });
+
+t.test('a follower without a link is unreachable, not stuck', async (t) => {
+  const judge = new WarningJudge();
+  const links = [{ peer: 'n2', address: 'b:7101', connected: false, lastError: null }];
+  const vitals = { ...HEALTHY, links, followers: [{ group: 'default/0', peer: 'n2', has: 0, last: 397 }] };
+  judge.judge(vitals);
+  t.same(
+    judge.judge({ ...vitals, nowMs: 60_000 }).map(({ name, peer }) => [name, peer]),
+    [['peer_unreachable', 'n2']],
+  );
+});

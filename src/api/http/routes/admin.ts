@@ -1,10 +1,14 @@
+import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import type { Consistency, Keyspace } from '../../../replica/router.js';
+import type { Consistency, Keyspace, Router } from '../../../replica/router.js';
 import { consistencyNamed } from '../consistency.js';
+import { atLeader, groupsOf, inEachGroup } from '../each-partition.js';
 import type { Exchange } from '../exchange.js';
 import { KEYSPACE, needed, text } from '../fields.js';
+import { wasForwarded } from '../forward.js';
+import type { JsonObject } from '../json.js';
 import { leaderUrl } from '../leader.js';
-import { promoteTarget } from '../promote.js';
+import { promoteTarget, PROMOTION_MS_MAX } from '../promote.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema.js';
 
@@ -31,22 +35,63 @@ function transferLeader(exchange: Exchange, keyspace: Keyspace, target: string |
       `The keyspace ${keyspace.name} has no leader: every member takes writes`,
     );
   }
-  if (keyspace.can.writeQuorum) {
-    promoteTarget(exchange, keyspace, replica ?? null);
-    return;
-  }
+  const { router } = exchange;
+  const to = replica?.id ?? null;
+  exchange.mayTake(PROMOTION_MS_MAX);
+  if (keyspace.partitions === undefined)
+    exchange.jsonLater(transferGroup(router, keyspace, to, !wasForwarded(exchange)));
+  else
+    exchange.jsonLater(to === null ? handOverPartitions(router, keyspace) : transferPartitions(router, keyspace, to));
+}
+
+async function transferGroup(
+  router: Router,
+  group: Keyspace,
+  target: ReplicaId | null,
+  mayAsk = true,
+): Promise<JsonObject> {
+  if (group.can.writeQuorum) return await promoteTarget(router, group, target, mayAsk);
+  requireLeading(group);
+  return { keyspace: group.name, leader: await group.transferLeader(target) };
+}
+
+function requireLeading(keyspace: Keyspace): void {
   const leader = keyspace.leader();
   if (leader === null) throw new KvorumError('no_leader');
-  if (!leader.isSelf) {
-    const url = leaderUrl(leader.http);
-    const extra = { leader: leader.id, leader_http: url };
-    throw new KvorumError('not_leader', `The leader is ${leader.id}: ask it${url === null ? '' : ` at ${url}`}`, {
-      extra,
-    });
+  if (leader.isSelf) return;
+  const url = leaderUrl(leader.http);
+  const extra = { leader: leader.id, leader_http: url };
+  throw new KvorumError('not_leader', `The leader is ${leader.id}: ask it${url === null ? '' : ` at ${url}`}`, {
+    extra,
+  });
+}
+
+/** `target` is to lead every partition that it holds. */
+async function transferPartitions(router: Router, keyspace: Keyspace, target: ReplicaId): Promise<JsonObject> {
+  const groups = groupsOf(keyspace).filter((group) => group.memberships().latest.membership.voters.includes(target));
+  if (groups.length === 0)
+    throw new KvorumError('transfer_failed', `${target} is no voter in any partition of ${keyspace.name}`);
+  const request = { path: '/admin/transfer-leader', body: { target }, timeoutMs: PROMOTION_MS_MAX };
+  await inEachGroup(groups, (group) => {
+    const here = (): Promise<JsonObject> => transferGroup(router, group, target);
+    return group.can.writeQuorum ? here() : atLeader(router, group, request, here);
+  });
+  return { keyspace: keyspace.name, leader: target, partitions: groups.length };
+}
+
+/** This replica gives up the partitions that it leads. `leader`: the one that got most of them. */
+async function handOverPartitions(router: Router, keyspace: Keyspace): Promise<JsonObject> {
+  const groups = groupsOf(keyspace).filter((group) => group.leader()?.isSelf === true);
+  if (groups.length === 0) {
+    if (keyspace.leader() !== null) requireLeading(keyspace);
+    const detail = `${router.self} leads no partition of ${keyspace.name}: name the target, or ask the replica that is to give up its partitions`;
+    throw new KvorumError('bad_request', detail);
   }
-  exchange.jsonLater(
-    keyspace.transferLeader(replica?.id ?? null).then((id) => ({ keyspace: keyspace.name, leader: id })),
-  );
+  const results = await inEachGroup(groups, (group) => transferGroup(router, group, null));
+  const leaders = results.map(({ leader }) => leader);
+  const share = (id: unknown): number => leaders.filter((leader) => leader === id).length;
+  const [leader] = [...new Set(leaders)].toSorted((one, other) => share(other) - share(one));
+  return { keyspace: keyspace.name, leader, partitions: share(leader) };
 }
 
 const POLICY = { keyspace: part.TEXT, policy: part.TEXT, consistency: part.TEXT } as const;
@@ -114,11 +159,16 @@ export const ADMIN_ROUTES: readonly RouteSpec[] = [
     summary: 'Hand leadership to another replica',
     description:
       'Ask the leader. Without target the most advanced follower is chosen. Where there is a write quorum any replica may be ' +
-      'asked with a target, which is promoted.',
+      'asked with a target, which is promoted. With partitions any replica may be asked: the target gets all that it holds; without ' +
+      'target the replica that is asked gives up those that it leads.',
     fields: { keyspace: KEYSPACE, target: text('target') },
     bodyIs: 'optional',
     response: part.responses([400, 404, 415, 503], {
-      200: part.json('The new leader', { keyspace: part.TEXT, leader: part.TEXT }),
+      200: part.json('The new leader', {
+        keyspace: part.TEXT,
+        leader: part.TEXT,
+        partitions: part.maybe({ ...part.COUNT, description: 'How many it was given' }),
+      }),
     }),
     handle: (exchange, { keyspace, target }) => transferLeader(exchange, keyspace, target),
   }),

@@ -1,14 +1,14 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import { givenClientId } from '../../../kv/client-ids.js';
 import type { CallRequest, Operation, ValueRef } from '../../../kv/types.js';
-import type { DiscardedWrites, Failover, LostWrites } from '../../../replica/router.js';
+import type { DiscardedWrites, Failover, Keyspace, LostWrites } from '../../../replica/router.js';
 import { keyMembers, valueMembers } from '../bytes.js';
 import type { Exchange } from '../exchange.js';
 import { queryText } from '../fields.js';
 import { printable } from '../query.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema.js';
-import { WITH_QUORUM_QUERY, type SemisyncView } from '../semisync-view.js';
+import { heldViews, WITH_QUORUM_QUERY } from '../semisync-view.js';
 
 function discardedDocument({
   acknowledged,
@@ -69,20 +69,24 @@ function commandJson({ command, epoch, index }: LostWrites['commands'][number]):
   return `{"offset":${index},"epoch":${epoch}${client},"operations":[${operations.map(operationJson).join(',')}]${called}}`;
 }
 
-async function failovers(
-  exchange: Exchange,
-  { control, keyspace }: SemisyncView,
-  file: string | undefined,
-): Promise<string> {
+async function failovers(exchange: Exchange, keyspace: Keyspace, file: string | undefined): Promise<string> {
   const head = JSON.stringify({ id: exchange.router.self, keyspace: keyspace.name }).slice(1, -1);
+  const views = heldViews(exchange.router, keyspace);
   if (file === undefined) {
-    const known = await control.failovers();
+    const known: (Failover & { readonly partition?: number })[] = [];
+    for (const { control, keyspace: group } of views) {
+      const where = keyspace.partitions === undefined ? {} : { partition: group.status().partition };
+      for (const failover of await control.failovers()) known.push({ ...failover, ...where });
+    }
     const acknowledged = known.reduce((sum, { discarded }) => sum + (discarded?.acknowledged ?? 0), 0);
     const maybe = known.reduce((sum, { discarded }) => sum + (discarded?.maybeAcknowledged ?? 0), 0);
-    const shown = JSON.stringify(known.map(failoverDocument));
+    const shown = JSON.stringify(
+      known.map(({ partition, ...failover }) => ({ partition, ...failoverDocument(failover) })),
+    );
     return `{${head},"acknowledged_lost":${acknowledged},"maybe_acknowledged_lost":${maybe},"failovers":${shown}}`;
   }
-  const lost = await control.lostWrites(file);
+  let lost: LostWrites | null = null;
+  for (const { control } of views) lost ??= await control.lostWrites(file);
   if (lost === null) {
     throw new KvorumError(
       'lost_writes_not_found',
@@ -119,7 +123,7 @@ export const FAILOVER_ROUTES: readonly RouteSpec[] = [
     needs: 'admin',
     tag: 'admin',
     summary: 'Changes of leader that this replica knows of, newest first, and the writes that it rolled back',
-    fields: { view: WITH_QUORUM_QUERY, file: queryText('file', { description: 'The writes in this file' }) },
+    fields: { keyspace: WITH_QUORUM_QUERY, file: queryText('file', { description: 'The writes in this file' }) },
     response: part.responses([400, 404], {
       200: part.document(
         'Failovers, or the commands of a file',
@@ -131,6 +135,7 @@ export const FAILOVER_ROUTES: readonly RouteSpec[] = [
             maybe_acknowledged_lost: part.COUNT,
             failovers: part.list(
               part.record({
+                partition: part.maybe(part.COUNT),
                 epoch: part.COUNT,
                 leader: part.TEXT,
                 before: part.MAYBE_TEXT,
@@ -146,6 +151,6 @@ export const FAILOVER_ROUTES: readonly RouteSpec[] = [
         ),
       ),
     }),
-    handle: (exchange, { file, view }) => exchange.jsonLater(failovers(exchange, view, file)),
+    handle: (exchange, { file, keyspace }) => exchange.jsonLater(failovers(exchange, keyspace, file)),
   }),
 ];

@@ -32,6 +32,17 @@ function view(router: Router, { engine, leaderless, limits, name, partitions }: 
   };
 }
 
+/** What a topology file with the same options is warned of. */
+function warningsOf(router: Router, keyspace: Keyspace): readonly string[] {
+  const config = router.configOf(keyspace.name);
+  const followers = keyspace.memberships().latest.membership.voters.length - 1;
+  if (config?.engine !== 'semisync' || followers < 1 || config.writeQuorum < followers) return [];
+  return [
+    `writeQuorum is ${config.writeQuorum}, all followers: while any replica of ${keyspace.name} is away, nothing can be written, and ` +
+      'it cannot be replaced without kvorum leader transfer --force --write-quorum',
+  ];
+}
+
 function checkedName(name: unknown): string {
   if (typeof name === 'string' && NAME.test(name)) return name;
   throw new KvorumError('bad_request', 'The name of a keyspace has 1 to 64 characters a-z 0-9 _ -');
@@ -70,7 +81,10 @@ const KEYSPACE = {
 function create(exchange: Exchange, name: string, options: Readonly<Record<string, Json>>): void {
   const { router } = exchange;
   exchange.mayTake(CREATE_MS);
-  exchange.later(controlOf(router).create(name, options), (keyspace) => exchange.json(201, view(router, keyspace)));
+  exchange.later(controlOf(router).create(name, options), (keyspace) => {
+    const warnings = warningsOf(router, keyspace);
+    exchange.json(201, { ...view(router, keyspace), ...(warnings.length > 0 && { warnings }) });
+  });
 }
 
 export const KEYSPACE_ROUTES: readonly RouteSpec[] = [
@@ -92,7 +106,9 @@ export const KEYSPACE_ROUTES: readonly RouteSpec[] = [
     summary: 'Create a keyspace on every replica',
     description: 'Any replica takes the request, and answers when it serves the keyspace.',
     fields: { name: NAME_FIELD, options: OPTIONS },
-    response: part.responses([400, 409, 415, 503, 504], { 201: part.json('Created', KEYSPACE) }),
+    response: part.responses([400, 409, 415, 503, 504], {
+      201: part.json('Created', { ...KEYSPACE, warnings: part.maybe(part.list(part.TEXT)) }),
+    }),
     handle: (exchange, { name, options }) => create(exchange, name, options),
   }),
   route('POST', '/admin/keyspaces/:keyspace/split', {

@@ -169,6 +169,7 @@ const KEYSPACE = part.record({
   keyspace: part.TEXT,
   leader: part.MAYBE_TEXT,
   leader_http: part.MAYBE_TEXT,
+  leaders: part.maybe({ type: 'object', description: 'With partitions: how many each replica leads' }),
   index: { ...part.COUNT, description: 'Of the log entry that brought the membership in force' },
   committed_index: part.COUNT,
   committed: { ...part.FLAG, description: 'false: what is in force may still be undone' },

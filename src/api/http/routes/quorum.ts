@@ -1,14 +1,20 @@
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import type { Keyspace, QuorumChange } from '../../../replica/router.js';
+import type { Keyspace, QuorumChange, Router } from '../../../replica/router.js';
+import { atLeader, groupsOf, inEachGroup } from '../each-partition.js';
 import type { Exchange } from '../exchange.js';
 import { flag, number } from '../fields.js';
+import { wasForwarded } from '../forward.js';
+import type { JsonObject } from '../json.js';
 import { PROMOTION_MS_MAX, promotionDocument } from '../promote.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema.js';
 import {
+  heldViews,
   leaderMembers,
   notLeader,
   quorumMembers,
+  shortageOf,
+  wayOutOf,
   WITH_QUORUM,
   WITH_QUORUM_QUERY,
   type SemisyncView,
@@ -17,11 +23,28 @@ import {
 /** As the leader-follower document has it: a follower forbids what the leader alone may do. */
 const FORBIDDEN = 403;
 
-function showQuorum(exchange: Exchange, { control, engine, keyspace, members }: SemisyncView): void {
-  const { self } = exchange.router;
-  if (!members.includes(self)) throw new KvorumError('not_member', `${self} is no member of ${keyspace.name}`);
-  const { leader, leader_http } = leaderMembers(exchange.router, keyspace);
-  exchange.json(200, { keyspace: keyspace.name, ...quorumMembers(control, engine), leader, leader_http });
+/** With partitions: the figures of the weakest one that this replica holds. */
+function showQuorum(exchange: Exchange, keyspace: Keyspace): void {
+  const { router } = exchange;
+  const views = heldViews(router, keyspace);
+  const { control, engine, members } = views.reduce((one, other) => (isWeaker(other, one) ? other : one));
+  if (!members.includes(router.self))
+    throw new KvorumError('not_member', `${router.self} is no member of ${keyspace.name}`);
+  const { leader, leader_http } = leaderMembers(router, keyspace);
+  const partitions = keyspace.partitions === undefined ? {} : { partitions: views.length };
+  exchange.json(200, {
+    keyspace: keyspace.name,
+    ...quorumMembers(control, engine),
+    leader,
+    leader_http,
+    ...partitions,
+  });
+}
+
+function isWeaker({ engine: one }: SemisyncView, { engine: other }: SemisyncView): boolean {
+  if (one.writeQuorum !== other.writeQuorum) return one.writeQuorum < other.writeQuorum;
+  // Only a leader knows how many followers are available.
+  return one.role === 'leader' && (other.role !== 'leader' || one.available < other.available);
 }
 
 function writeQuorumOf(given: unknown, followers: number): number {
@@ -36,13 +59,23 @@ function forbid(exchange: Exchange, keyspace: Keyspace): void {
   exchange.fail(error, [], error.code === 'not_leader' ? FORBIDDEN : error.spec.http);
 }
 
-function failHere(exchange: Exchange, keyspace: Keyspace, failure: unknown): void {
+/** A change is committed with the old quorum: the refusal names the way that does without it. */
+function withWayOut(router: Router, keyspace: Keyspace, failure: unknown): KvorumError {
   const error = toKvorumError(failure);
+  const shortage = error.code === 'not_enough_replicas' ? shortageOf(router, keyspace) : null;
+  if (shortage === null) return error;
+  const detail = `${error.message}, and a change of the write quorum needs the old one. ${wayOutOf(shortage, router.self, keyspace.name)}`;
+  return new KvorumError(error.code, detail, { cause: error, extra: error.extra ?? {} });
+}
+
+function failHere(exchange: Exchange, keyspace: Keyspace, failure: unknown): void {
+  // The replica that has asked for a partition adds that for its keyspace.
+  const error = wasForwarded(exchange) ? toKvorumError(failure) : withWayOut(exchange.router, keyspace, failure);
   if (error.code === 'not_leader') forbid(exchange, keyspace);
   else exchange.fail(error);
 }
 
-function changeDocument({ name }: Keyspace, followers: number, change: QuorumChange): Record<string, unknown> {
+function changeDocument({ name }: Keyspace, followers: number, change: QuorumChange): JsonObject {
   const { before, effectiveIndex, failoverTolerance, writeQuorum } = change;
   return {
     keyspace: name,
@@ -55,7 +88,33 @@ function changeDocument({ name }: Keyspace, followers: number, change: QuorumCha
   };
 }
 
-function setQuorum(exchange: Exchange, { control, keyspace }: SemisyncView, given: unknown): void {
+/** Any replica takes the request, and sends it to the leader of each partition. Figures are those of one of them. */
+function setQuorumOfPartitions(exchange: Exchange, keyspace: Keyspace, given: unknown): void {
+  const { router } = exchange;
+  const groups = groupsOf(keyspace);
+  const writeQuorum = writeQuorumOf(given, Math.min(...groups.map(({ semisync }) => semisync?.followers ?? 0)));
+  const request = { path: '/admin/quorum', body: { write_quorum: writeQuorum }, timeoutMs: PROMOTION_MS_MAX };
+  const changed = inEachGroup(groups, (group) =>
+    atLeader(router, group, request, async () => {
+      const [{ control }] = heldViews(router, group);
+      return changeDocument(group, control.followers, await control.setWriteQuorum(writeQuorum));
+    }),
+  );
+  exchange.mayTake(PROMOTION_MS_MAX);
+  changed.then(
+    (all) =>
+      exchange.json(200, {
+        ...(all.find(({ old }) => old !== writeQuorum) ?? all[0]),
+        keyspace: keyspace.name,
+        partitions: all.length,
+      }),
+    (failure: unknown) => exchange.fail(withWayOut(router, keyspace, failure)),
+  );
+}
+
+function setQuorum(exchange: Exchange, keyspace: Keyspace, given: unknown): void {
+  if (keyspace.partitions !== undefined) return setQuorumOfPartitions(exchange, keyspace, given);
+  const [{ control }] = heldViews(exchange.router, keyspace);
   const leader = keyspace.leader();
   // The members are not known before the cluster is bootstrapped: which numbers there can be is not, either.
   const noMembersYet = leader === null && control.followers === 0;
@@ -69,8 +128,12 @@ function setQuorum(exchange: Exchange, { control, keyspace }: SemisyncView, give
   );
 }
 
-function promote(exchange: Exchange, { control, keyspace }: SemisyncView, force: boolean, given: unknown): void {
-  const writeQuorum = given === undefined ? undefined : writeQuorumOf(given, control.followers);
+/** With partitions: in all that this replica holds. The answer has the figures of the promotion with the greatest risk. */
+function promote(exchange: Exchange, keyspace: Keyspace, force: boolean, given: unknown): void {
+  const { router } = exchange;
+  const views = heldViews(router, keyspace);
+  const followers = Math.min(...views.map(({ control }) => control.followers));
+  const writeQuorum = given === undefined ? undefined : writeQuorumOf(given, followers);
   if (writeQuorum !== undefined && !force) {
     throw new KvorumError('bad_request', '"write_quorum" takes "force": true; POST /admin/quorum changes it otherwise');
   }
@@ -78,11 +141,27 @@ function promote(exchange: Exchange, { control, keyspace }: SemisyncView, force:
   const leaving = exchange.router.readiness().some(({ name, ok }) => name === 'draining' && !ok);
   if (leaving) throw new KvorumError('draining', `${exchange.router.self} is about to stop`);
   exchange.mayTake(PROMOTION_MS_MAX);
-  exchange.jsonLater(control.promote(force, writeQuorum).then((promotion) => promotionDocument(keyspace, promotion)));
+  const groups = views.map((view) => view.keyspace);
+  const promoted = inEachGroup(groups, (group) => heldViews(router, group)[0].control.promote(force, writeQuorum));
+  exchange.jsonLater(
+    promoted.then((all) => {
+      const shown = all.reduce((one, other) => (one.lossPossible || other.promised.length === 0 ? one : other));
+      return {
+        ...promotionDocument(keyspace, shown),
+        ...(keyspace.partitions !== undefined && { partitions: all.length }),
+      };
+    }),
+  );
 }
+
+const PARTITIONS = part.maybe({
+  ...part.COUNT,
+  description: 'Of a keyspace with partitions: how many the answer is about',
+});
 
 const QUORUM = {
   keyspace: part.TEXT,
+  partitions: PARTITIONS,
   write_quorum: { ...part.COUNT, description: 'In followers' },
   follower_count: part.COUNT,
   failover_tolerance: {
@@ -97,7 +176,7 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
     needs: 'user',
     tag: 'admin',
     summary: 'How many followers a write takes, as far as this replica knows',
-    fields: { view: WITH_QUORUM_QUERY },
+    fields: { keyspace: WITH_QUORUM_QUERY },
     response: part.responses([400, 404, 503], {
       200: part.json('The write quorum, and what it means for a promotion', {
         ...QUORUM,
@@ -110,7 +189,7 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
         leader_http: part.MAYBE_TEXT,
       }),
     }),
-    handle: (exchange, { view }) => showQuorum(exchange, view),
+    handle: (exchange, { keyspace }) => showQuorum(exchange, keyspace),
   }),
   route('POST', '/admin/quorum', {
     id: 'setQuorum',
@@ -119,10 +198,10 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
     summary: 'Change how many followers have a write before it is answered; leader only',
     description:
       'Answered when the change itself is committed, with the old quorum. Writes in progress keep theirs. It is part of the ' +
-      'log: it survives restarts and promotions.',
+      'log: it survives restarts and promotions. For a keyspace with partitions any replica may be asked, and changes all of them.',
     fields: {
       writeQuorum: { ...number('write_quorum', { description: '1 to the number of followers' }), isNeeded: true },
-      view: WITH_QUORUM,
+      keyspace: WITH_QUORUM,
     },
     response: part.responses([400, 403, 404, 415, 503, 504], {
       200: part.json('In force for every later write', {
@@ -132,7 +211,7 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
         effective_offset: { ...part.COUNT, description: 'Entries after it take the new quorum' },
       }),
     }),
-    handle: (exchange, { view, writeQuorum }) => setQuorum(exchange, view, writeQuorum),
+    handle: (exchange, { keyspace, writeQuorum }) => setQuorum(exchange, keyspace, writeQuorum),
   }),
   route('POST', '/admin/promote', {
     id: 'promote',
@@ -144,7 +223,7 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
       'the members that answer, even if acknowledged writes may be lost; /admin/failovers lists those. write_quorum, with force only: ' +
       'where followers are gone for good, and too few are left to change it. The leader itself may be asked for that.',
     fields: {
-      view: WITH_QUORUM,
+      keyspace: WITH_QUORUM,
       force: flag('force'),
       writeQuorum: number('write_quorum', { description: 'What the new epoch begins with; with force only' }),
     },
@@ -153,6 +232,7 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
       200: part.json('It leads', {
         keyspace: part.TEXT,
         leader: part.TEXT,
+        partitions: PARTITIONS,
         epoch: part.COUNT,
         promised: { ...part.list(part.TEXT), description: 'Who promised to follow' },
         required: { ...part.COUNT, description: 'With so many promises nothing acknowledged is lost' },
@@ -160,6 +240,6 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
         write_quorum: { ...part.COUNT, description: 'For the next write' },
       }),
     }),
-    handle: (exchange, { force, view, writeQuorum }) => promote(exchange, view, force, writeQuorum),
+    handle: (exchange, { force, keyspace, writeQuorum }) => promote(exchange, keyspace, force, writeQuorum),
   }),
 ];

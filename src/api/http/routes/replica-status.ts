@@ -12,7 +12,7 @@ import { askPeer } from '../peer-request.js';
 import { printable } from '../query.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema.js';
-import { followerDocument, leaderMembers, WITH_QUORUM_QUERY, type SemisyncView } from '../semisync-view.js';
+import { followerDocument, leaderMembers, GROUP_WITH_QUORUM_QUERY, type SemisyncView } from '../semisync-view.js';
 
 /** The data itself is shown up to here, for every replica. */
 const SHOWN_KEYS_MAX = 1000;
@@ -248,7 +248,7 @@ export const REPLICA_STATUS_ROUTES: readonly RouteSpec[] = [
     summary: 'The data of the leader, and what each follower has of it',
     description:
       'With more than 1000 keys: hashes at the same position of the log. A follower shows itself and names the leader.',
-    fields: { view: WITH_QUORUM_QUERY },
+    fields: { view: GROUP_WITH_QUORUM_QUERY },
     response: part.responses([400, 404, 503], {
       200: part.json('Leader and followers', {
         keyspace: part.TEXT,
@@ -277,7 +277,7 @@ export const REPLICA_STATUS_ROUTES: readonly RouteSpec[] = [
     summary: 'Everything that this replica has applied',
     description: 'For looking at and for tests: beyond 10000 keys or 16 MiB there is a hash instead of the data.',
     fields: {
-      view: WITH_QUORUM_QUERY,
+      view: GROUP_WITH_QUORUM_QUERY,
       hash: { query: { hash: { ...part.FLAG, description: 'The hash only' } }, read: asksForHash },
       at: {
         query: { at: { ...part.OFFSET, description: 'The hash at exactly this position; waits for it' } },

@@ -1,11 +1,12 @@
 import { systemClock } from '../../../base/clock.js';
-import type { Router } from '../../../replica/router.js';
+import type { Keyspace, Router } from '../../../replica/router.js';
 import { VERSION } from '../../../version.js';
 import { allOk } from '../../../observe/health.js';
 import { ENGINE_VIEWS } from '../engine-views.js';
 import { partitionedStatus } from '../partitions-view.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema.js';
+import { shortageOf, wayOutOf } from '../semisync-view.js';
 
 /** What /status shows: this replica, its members, the topology and its links. */
 function statusDocument(router: Router): Record<string, unknown> {
@@ -32,6 +33,7 @@ function statusDocument(router: Router): Record<string, unknown> {
       waits_for: waitsFor,
       may_cancel: mayCancel,
     })),
+    without_write_quorum: router.keyspaces.flatMap((keyspace) => withoutWriteQuorum(router, keyspace)),
     replicas: router.replicas.map(({ id, region, peer, http, redis }) => ({ id, region, peer, http, redis })),
     links: router.links().map((link) => ({
       peer: link.peer,
@@ -48,6 +50,13 @@ function statusDocument(router: Router): Record<string, unknown> {
       last_error: link.lastError,
     })),
   };
+}
+
+function withoutWriteQuorum(router: Router, keyspace: Keyspace): readonly Record<string, unknown>[] {
+  const shortage = keyspace.can.writeQuorum ? shortageOf(router, keyspace) : null;
+  if (shortage === null) return [];
+  const detail = `${router.self} reaches ${shortage.reachable} of ${shortage.writeQuorum} required followers. ${wayOutOf(shortage, router.self, keyspace.name)}`;
+  return [{ keyspace: keyspace.name, detail }];
 }
 
 export const STATUS_ROUTES: readonly RouteSpec[] = [
@@ -71,6 +80,7 @@ export const STATUS_ROUTES: readonly RouteSpec[] = [
         time_ms: part.COUNT,
         keyspaces: part.OBJECTS,
         splits: part.OBJECTS,
+        without_write_quorum: part.OBJECTS,
         replicas: part.OBJECTS,
         links: part.OBJECTS,
       }),

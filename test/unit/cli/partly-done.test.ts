@@ -1,0 +1,12 @@
+import t from 'tap';
+import { KvorumError } from '../../../src/base/errors/error.js';
+import { formatError } from '../../../src/cli/output/error.js';
+
+t.test('an error of a change that is partly done does not say that nothing happened', async (t) => {
+  const failed = { keyspace: 'feed', ok: false, done: [], code: 'change_pending' };
+  const shown = (extra: Record<string, unknown>): string =>
+    formatError(new KvorumError('change_pending', 'late', { extra }));
+  t.match(shown({ results: [failed, failed] }), /Nothing happened/);
+  t.notMatch(shown({ results: [{ keyspace: 'default', ok: true, done: ['removed'] }, failed] }), /Nothing happened/);
+  t.notMatch(shown({ failed_partitions: [1], done_partitions: 3 }), /Nothing happened/);
+});
