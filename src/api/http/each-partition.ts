@@ -73,7 +73,10 @@ export interface AdminRequest {
 /** Resolves to the answer of the replica; rejects with its refusal. */
 export function askReplica(router: Router, id: string, { body, path, timeoutMs }: AdminRequest): Promise<JsonObject> {
   const base = leaderUrl(router.replicas.find((replica) => replica.id === id)?.http ?? null);
-  if (base === null) return Promise.reject(new KvorumError('cannot_connect', `${id} has no HTTP address to ask`));
+  if (base === null)
+    return Promise.reject(
+      new KvorumError('cannot_connect', `${id} has no HTTP address, and cannot be asked over HTTP`),
+    );
   const method = 'POST';
   const headers = {
     'content-type': 'application/json',

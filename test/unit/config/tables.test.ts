@@ -73,8 +73,8 @@ for (const file of SHIPPED) {
     const { topology, warnings } = loadTopology({ file });
     t.equal(topology.replicas.length, /semisync|geo/.test(file) ? 6 : 3);
     t.equal(topology.defaultKeyspace, 'default');
-    const expected = file.includes('geo') ? 2 : /hosts|semisync/.test(file) ? 1 : 0;
-    t.equal(warnings.length, expected, 'the exposure of a real network, a slow one, an even number of voters');
+    const expected = /geo|hosts|semisync/.test(file) ? 1 : 0;
+    t.equal(warnings.length, expected, 'the exposure of a real network, or a slow one');
     t.match(readFileSync(file, 'utf8'), /^# yaml-language-server: \$schema=(\.\.?\/)+schema\.json\n/);
     t.end();
   });

@@ -1,4 +1,6 @@
 import t from 'tap';
+import { closingLevel } from '../../../src/kv/closing.js';
+import { decodeMeta } from '../../../src/kv/records.js';
 import { sameCommands, timeBatch, timeOf, withTime } from '../../../src/kv/batch-time.js';
 import { Expiries } from '../../../src/kv/expiries.js';
 import { KvStateMachine, type Command, type KeyString, type Operation } from '../../../src/kv/index.js';
@@ -135,6 +137,22 @@ t.test('a closed group stays as it is', async (t) => {
   machine.applyBatch(timeBatch(2000), null);
   t.ok(machine.reader.has('a'));
   t.equal(machine.timeMs, 1001);
+});
+
+t.test('a reopened group takes writes, whatever comes late of the cancelled split (rule P4)', async (t) => {
+  const machine = fresh();
+  const raise = (closes: number): void =>
+    machine.applyBatch(batchOf({ operations: [{ op: 'delete', key: 'none' }], closes }), null);
+  raise(closingLevel(99, 2));
+  raise(closingLevel(100, 0));
+  raise(closingLevel(99, 1));
+  apply(machine, 1000, putFor('a', 5));
+  t.ok(machine.reader.has('a'));
+  raise(closingLevel(100, 1));
+  raise(closingLevel(100, 0));
+  apply(machine, 1001, putFor('b', 5));
+  t.notOk(machine.reader.has('b'), 'a late reopening does not undo the next closing');
+  t.equal(decodeMeta(machine.freeze().meta).closed, closingLevel(100, 1));
 });
 
 t.test('the parts of a group have its expiries', async (t) => {
