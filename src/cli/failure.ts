@@ -30,21 +30,24 @@ export function failureOf(error: unknown, subject?: string): KvorumError {
   return new KvorumError(PATH_CODES.has(code) ? 'file_unusable' : 'system_failed', detail, options);
 }
 
-const PASSWORDS: readonly (readonly [pattern: RegExp, mask: string])[] = [
+/** A pattern captures a label and the secret behind it. In a message `lead` precedes them, which tells an address from a key like `user:ann@b`. */
+const PASSWORDS: readonly (readonly [pattern: RegExp, lead: string, mask: string])[] = [
   // From the colon behind the user to the last `@`: a password that lacks percent-encoding may contain any character.
-  [/^(?:[^:]*:\/+)?[^:/]*(:.+@)/s, ':***@'],
-  [/[?& ](password=[^& ]+)/i, 'password=***'],
+  [/^(?:[^:]*:\/+)?([^:/]*:)(.+@)/s, '/', '***@'],
+  [/[?& ](password=)([^& ]+)/i, '', '***'],
 ];
 
 /** Masks the passwords in the addresses among `inputs` (arguments, environment), wherever a message repeats them. */
 export function withoutPasswords(text: string, inputs: readonly (string | undefined)[]): string {
   let masked = text;
   for (const input of inputs.flatMap((each = '') => [each, ...each.split(',')])) {
-    for (const [pattern, mask] of PASSWORDS) {
-      const secret = pattern.exec(input)?.[1];
+    for (const [pattern, lead, mask] of PASSWORDS) {
+      const [, label, secret] = pattern.exec(input) ?? [];
       if (secret === undefined) continue;
       // Messages quote some inputs as JSON.
-      masked = masked.replaceAll(secret, mask).replaceAll(JSON.stringify(secret).slice(1, -1), mask);
+      for (const form of [secret, JSON.stringify(secret).slice(1, -1)]) {
+        masked = masked.replaceAll(`${lead}${label}${form}`, () => `${lead}${label}${mask}`);
+      }
     }
   }
   return masked;
