@@ -10,6 +10,7 @@ import { createCluster, freePorts } from '../../src/host/cluster.js';
 import { spawnCluster } from '../../src/lab/report/cluster.js';
 import { PICTURE } from '../../src/lab/report/pictures.js';
 import type { Summary } from '../../src/lab/report/summary.js';
+import { invalidReasons } from '../../src/lab/report/verdicts.js';
 import { TestAuthority } from '../fixtures/certificates.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { PASSWORD } from '../fixtures/users.js';
@@ -62,6 +63,16 @@ function summaryIn(folder: string): Summary {
   return JSON.parse(readFileSync(join(folder, 'perf_summary.json'), 'utf8')) as Summary;
 }
 
+/** 9 when the machine that runs the tests was too busy for valid figures. */
+function exitCodeFor(folder: string): number {
+  const { engines, quorum } = summaryIn(folder);
+  const reasons = [
+    ...(quorum?.quorums.flatMap(invalidReasons) ?? []),
+    ...(engines?.rows.flatMap(({ figures }) => figures.invalid) ?? []),
+  ];
+  return reasons.length === 0 ? 0 : 9;
+}
+
 function checkPicture(t: Test, file: string): void {
   const png = readFileSync(file);
   t.equal(png.subarray(0, 8).toString('latin1'), '\u0089PNG\r\n\u001a\n', `${file} is a PNG`);
@@ -95,7 +106,7 @@ t.test('kvorum report starts its clusters, measures, draws, and leaves nothing b
   });
   const args = [...SMALL, '--out', out, '--topology', quorumTopology(folder), '--engines-topology', engines];
   const ran = await kvorumReport([...args, '--seconds', '0.3', '--repeat', '1']);
-  t.equal(ran.code, 0, ran.stderr);
+  t.equal(ran.code, exitCodeFor(out), ran.stderr);
   t.match(ran.stdout, /W {2}expected ms/);
   t.same(
     readdirSync(out).toSorted(),
@@ -146,7 +157,7 @@ t.test('SPAWN_CLUSTER=0: a cluster that is running, asked at a follower; its wri
   const [leader, follower = ''] = cluster.nodes;
   const out = join(folder, 'reports');
   const ran = await kvorumReport([...SMALL, '--out', out], { SPAWN_CLUSTER: '0', KVORUM_URL: follower });
-  t.equal(ran.code, 0, ran.stderr);
+  t.equal(ran.code, exitCodeFor(out), ran.stderr);
   const summary = summaryIn(out);
   checkQuorums(t, summary);
   t.equal(summary.engines, null, 'one engine is nothing to compare');
@@ -178,6 +189,6 @@ t.test('it measures a cluster with TLS and users', async (t) => {
   t.match(await kvorumReport(args, env), { code: 2, stderr: /Authentication required/ });
   const login = ['--user', 'admin', '--password-file', join(folder, 'password')];
   const ran = await kvorumReport([...args, ...login], env);
-  t.equal(ran.code, 0, ran.stderr);
+  t.equal(ran.code, exitCodeFor(out), ran.stderr);
   checkQuorums(t, summaryIn(out));
 });

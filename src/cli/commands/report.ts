@@ -1,7 +1,15 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
-import { drawPictures, makeReport, readSummary, SUMMARY_FILE, type RunningCluster } from '../../lab/report/run.js';
+import {
+  drawPictures,
+  makeReport,
+  readSummary,
+  SUMMARY_FILE,
+  type ReportRequest,
+  type RunningCluster,
+} from '../../lab/report/run.js';
 import type { Summary } from '../../lab/report/summary.js';
+import { invalidReasons, withinFivePercent } from '../../lab/report/verdicts.js';
 import { setCredentialsOfRun } from '../../lab/workload/credentials.js';
 import { parseSweep } from '../../lab/workload/sweep.js';
 import { httpUrl } from '../../config/address.js';
@@ -25,7 +33,8 @@ Examples:
   $ kvorum report --redraw                             # the pictures again, from the summary
 
 A running cluster gets writes to keys key:000000000000 and up, and its write quorum is restored at the end. Only
-the quorum part is measured there, unless --only engines asks for the other. See docs/benchmarking.md.`;
+the quorum part is measured there, unless --only engines asks for the other. Exit code 9 when followers
+differ or a measured figure is invalid; the files are written all the same. See docs/benchmarking.md.`;
 
 interface ReportFlags {
   readonly only?: 'quorum' | 'engines';
@@ -83,9 +92,28 @@ async function report(flags: ReportFlags, command: Command): Promise<void> {
   if (wantsJson(command)) printJson(summary);
   else process.stdout.write(formatReport(summary));
   failWhenDifferent(summary);
+  if (flags.redraw !== true) failWhenInvalid(summary, partsOf(flags));
 }
 
-/** A slow machine is not a failure; replicas that differ are one. */
+/** A running cluster of one leader and its followers has no other engines to compare. */
+function partsOf({ only }: ReportFlags): ReportRequest['parts'] {
+  if (only !== undefined) return [only];
+  return process.env['SPAWN_CLUSTER'] === '0' ? ['quorum'] : ['quorum', 'engines'];
+}
+
+/** As `kvorum bench` does. Only the parts of this run count: the summary may hold others from earlier runs. */
+export function failWhenInvalid({ engines, quorum }: Summary, parts: ReportRequest['parts']): void {
+  const quorums = parts.includes('quorum') ? (quorum?.quorums ?? []) : [];
+  const rows = parts.includes('engines') ? (engines?.rows ?? []) : [];
+  const invalid = [
+    ...quorums.filter((row) => invalidReasons(row).length > 0).map(({ writeQuorum }) => `W=${writeQuorum}`),
+    ...new Set(rows.filter(({ figures }) => figures.invalid.length > 0).map(({ engine }) => engine)),
+  ];
+  if (invalid.length === 0) return;
+  const detail = `Figures of ${invalid.join(', ')} are INVALID: the machine was too busy to measure the store. ${SUMMARY_FILE} has the reasons`;
+  throw new KvorumError('check_failed', detail);
+}
+
 function failWhenDifferent({ quorum }: Summary): void {
   const different = (quorum?.quorums ?? []).filter(({ parity }) => !parity.inSync);
   if (different.length === 0) return;
@@ -107,19 +135,12 @@ function redrawn(outDir: string, say: (line: string) => void): Summary {
 async function measured(flags: ReportFlags, command: Command, say: (line: string) => void): Promise<Summary | null> {
   const { KVORUM_URL: url, SPAWN_CLUSTER: spawns } = process.env;
   const running = spawns === '0' ? await runningCluster(url, flags.topology, command) : null;
-  // A cluster of one leader and its followers has no other engines to compare.
-  const parts =
-    flags.only !== undefined
-      ? [flags.only]
-      : running === null
-        ? (['quorum', 'engines'] as const)
-        : (['quorum'] as const);
   const abort = new AbortController();
   const onSignal = (): void => abort.abort();
   process.once('SIGINT', onSignal); // A second one ends the process.
   try {
     return await makeReport({
-      parts,
+      parts: partsOf(flags),
       outDir: flags.out,
       topology: flags.topology,
       enginesTopology: flags.enginesTopology,
@@ -150,27 +171,37 @@ async function runningCluster(url: string | undefined, file: string, command: Co
   return { nodes, tls: given ?? clientFiles(topology).tls ?? null };
 }
 
-function formatReport({ engines, quorum }: Summary): string {
+export function formatReport({ engines, quorum }: Summary): string {
   const parts: string[] = [];
   const ms = (value: number | null): string => (value === null ? '-' : value.toFixed(2));
   if (quorum !== null) {
-    const headings = ['W', 'expected ms', 'one by one ms', 'not delayed ms', 'within 5 %', 'of medians %'];
+    const headings = [
+      'W',
+      'expected ms',
+      'one by one ms',
+      'not delayed ms',
+      'deviation %',
+      'within 5 %',
+      'of medians %',
+    ];
     headings.push('at once ms', 'p99 ms', 'failed', 'valid', 'in sync');
-    const rows = quorum.quorums.map(
-      ({ concurrent, deviation, expectedMs, parity, sequential, undelayed, writeQuorum }) => [
+    const rows = quorum.quorums.map((row) => {
+      const { concurrent, deviation, expectedMs, parity, sequential, undelayed, writeQuorum } = row;
+      return [
         String(writeQuorum),
         ms(expectedMs),
         ms(sequential.meanMs),
         ms(undelayed?.meanMs ?? null),
-        deviation === null ? '-' : deviation.within5PercentAndOverhead ? 'yes' : 'no',
+        deviation === null ? '-' : deviation.percent.toFixed(1),
+        withinFivePercent(row) ?? '-',
         deviation === null ? '-' : deviation.p50Percent.toFixed(1),
         ms(concurrent.meanMs),
         ms(concurrent.p99Ms),
         String(concurrent.failed + concurrent.unknown + sequential.failed + sequential.unknown),
-        [concurrent, sequential, undelayed].every((each) => (each?.invalid.length ?? 0) === 0) ? 'yes' : 'NO',
+        invalidReasons(row).length === 0 ? 'yes' : 'NO',
         parity.inSync ? 'yes' : 'NO',
-      ],
-    );
+      ];
+    });
     parts.push(formatTable(headings, rows));
   }
   if (engines !== null) {

@@ -5,12 +5,15 @@ import { groupThousands } from './plot/scale.js';
 import { COLOURS } from './plot/svg.js';
 import type { Figures } from './figures.js';
 import type { EngineRow, EnginesReport, QuorumReport, QuorumRow } from './summary.js';
+import { invalidReasons, withinFivePercent } from './verdicts.js';
 
 /** Of both pictures; what fits on any screen at its own size. */
 export const PICTURE = { width: 1100, height: 900 } as const;
 
 /** Of the cores: with more at work before a measurement, its figures are not those of a machine of one's own. */
 const BUSY_SHARE = 0.5;
+
+const TOO_BUSY = 'the machine was too busy to measure the store';
 
 const ENGINE_COLOURS: Readonly<Record<string, string>> = {
   raft: COLOURS.blue,
@@ -24,12 +27,16 @@ export function quorumPicture(report: QuorumReport): string {
   const { cluster, quorums, settings } = report;
   const { concurrentWrites, rounds, sequentialWrites, spacingMs, valueBytes } = settings;
   const burst = `${concurrentWrites} writes at once`;
+  const invalid = quorums.filter((row) => invalidReasons(row).length > 0);
+  const isLogarithmic = needsLogAxis(quorums);
   return drawLineChart({
     ...PICTURE,
     title: 'Write latency against write quorum',
     subtitle: `One leader, ${cluster.followers} followers; a write is answered when W followers have it on their disks`,
     xLabel: `write quorum W (followers, of ${cluster.followers})`,
-    yLabel: 'latency of a write (ms)',
+    yLabel: isLogarithmic ? 'latency of a write (ms, logarithmic)' : 'latency of a write (ms)',
+    isLogarithmic,
+    warning: invalid.length === 0 ? null : `NOT VALID at ${named(invalid)}: ${TOO_BUSY}`,
     xTicks: quorums.map(({ writeQuorum }) => writeQuorum),
     series: [
       ...curves(quorums, 'concurrent', burst, COLOURS.orange, 'square'),
@@ -131,14 +138,38 @@ function chanceOf({ deviation, expectedMs }: QuorumRow): string {
   return `± ${inMs((expectedMs * 2 * deviation.standardErrorPercent) / 100)}`;
 }
 
+const VERDICTS = [
+  ['yes', 'within 5 % of the expected one'],
+  ['no', 'NOT within 5 % of the expected one'],
+  ['unclear', 'too low, perhaps because the overhead is overestimated,'],
+] as const;
+
 function deviationText(quorums: readonly QuorumRow[]): string {
-  const found = quorums.filter(({ deviation }) => deviation !== null);
-  if (found.length === 0) return '';
-  const far = found.filter(({ deviation }) => deviation?.within5PercentAndOverhead === false);
-  const overhead = found.some(({ undelayed }) => undelayed !== null) ? ' and what they take without delays' : '';
-  return far.length === 0
-    ? `Its means are within 5 %${overhead} of it at every W.`
-    : `Its means are NOT within 5 %${overhead} of it at W = ${far.map(({ writeQuorum }) => writeQuorum).join(', ')}.`;
+  const findings = VERDICTS.flatMap(([verdict, text]) => {
+    const rows = quorums.filter((row) => withinFivePercent(row) === verdict);
+    return rows.length === 0 ? [] : [`${text} at ${rows.length === quorums.length ? 'every W' : named(rows)}`];
+  });
+  if (findings.length === 0) return '';
+  const subject = quorums.some(({ undelayed }) => undelayed !== null)
+    ? 'Less the overhead (the mean without delays), its mean'
+    : 'Its mean';
+  return `${subject} is ${findings.join('; ')}.`;
+}
+
+function named(quorums: readonly QuorumRow[]): string {
+  return `W = ${quorums.map(({ writeQuorum }) => writeQuorum).join(', ')}`;
+}
+
+/** The curve that follows the formula keeps at least this share of a linear axis; otherwise the axis is logarithmic. */
+const SEQUENTIAL_SHARE_MIN = 0.25;
+
+function needsLogAxis(quorums: readonly QuorumRow[]): boolean {
+  const highest = (of: (row: QuorumRow) => number | null): number => Math.max(0, ...quorums.map((row) => of(row) ?? 0));
+  const top = Math.max(
+    highest(({ concurrent }) => concurrent.p99Ms),
+    highest(({ sequential }) => sequential.p99Ms),
+  );
+  return highest(({ sequential }) => sequential.meanMs) < SEQUENTIAL_SHARE_MIN * top;
 }
 
 function delaysText({ cluster: { delaysMs } }: QuorumReport): string {
@@ -157,15 +188,7 @@ function parityText(quorums: readonly QuorumRow[]): string {
     broken.length === 0
       ? 'every follower had what the leader had'
       : `followers DIFFERED after W = ${broken.join(', ')}`;
-  const invalid = quorums.filter(
-    ({ concurrent, sequential, undelayed }) =>
-      concurrent.invalid.length + sequential.invalid.length + (undelayed?.invalid.length ?? 0) > 0,
-  );
-  const mark =
-    invalid.length === 0
-      ? ''
-      : ` NOT VALID at W = ${invalid.map(({ writeQuorum }) => writeQuorum).join(', ')}: the machine was too busy.`;
-  return `${errors}; ${parity}.${mark}`;
+  return `${errors}; ${parity}.`;
 }
 
 function lost({ failed, unknown }: Figures): number {
@@ -190,6 +213,7 @@ export function enginesPicture(report: EnginesReport): string {
     ...PICTURE,
     title: 'Writes: the engines beside each other',
     subtitle: `${replicas} replicas on one machine, the same load on one keyspace after the other, no delays`,
+    warning: rows.some(({ figures }) => figures.invalid.length > 0) ? `NOT VALID where marked: ${TOO_BUSY}` : null,
     pair: ['p50', 'p99'],
     rows: [
       shapes.map((shape) => throughputPanel(shape, of(shape))),

@@ -14,6 +14,7 @@ import { orderStatistic, type DelayRange, type OrderStatistic } from './expected
 import { figuresOf, rounded, type Figures } from './figures.js';
 import { parityOf } from './parity.js';
 import type { Deviation, Parity, QuorumReport, QuorumRow, QuorumSettings } from './summary.js';
+import { invalidReasons } from './verdicts.js';
 
 export interface QuorumRequest {
   /** HTTP addresses of replicas, one at least. */
@@ -285,8 +286,7 @@ function reading(delaysKnown: boolean, overheadKnown: boolean): string[] {
 
 /** Why figures are not valid, each once: the lines above only say that they are not. */
 function reasonsOf(rows: readonly QuorumRow[]): ReadonlySet<string> {
-  const all = rows.flatMap(({ concurrent, sequential, undelayed }) => [concurrent, sequential, undelayed]);
-  return new Set(all.flatMap((figures) => figures?.invalid ?? []));
+  return new Set(rows.flatMap(invalidReasons));
 }
 
 function described({ count, failed, invalid, meanMs, p50Ms, p99Ms, unknown }: Figures): string {

@@ -1,5 +1,5 @@
 import { linearScale, threeDigits } from './scale.js';
-import { COLOURS, document, element, FONT_PX_MIN, frame, line, text, widthOf, type Svg } from './svg.js';
+import { COLOURS, document, element, FONT_PX_MIN, frame, line, text, widthOf, type Framed, type Svg } from './svg.js';
 
 /** One bar; several of one category stand side by side. */
 export interface Bar {
@@ -24,12 +24,7 @@ export interface Panel {
   readonly categories: readonly Category[];
 }
 
-export interface BarPanels {
-  readonly width: number;
-  readonly height: number;
-  readonly title: string;
-  readonly subtitle: string;
-  readonly caption: readonly string[];
+export interface BarPanels extends Framed {
   /** Rows of the same number of panels, each with an axis of its own. */
   readonly rows: readonly (readonly Panel[])[];
   /** What the first and the second bar of a pair are. */
@@ -47,7 +42,7 @@ const GAP = 26;
 
 export function drawBarPanels(chart: BarPanels): string {
   const { height, rows, width } = chart;
-  const { bottom, parts, top } = frame({ width, height }, chart.title, chart.subtitle, chart.caption);
+  const { bottom, parts, top } = frame(chart);
   const rowHeight = (bottom - top) / rows.length;
   const panels = rows.flatMap((row, rowAt) => {
     const each = (width - 48) / Math.max(1, row.length);

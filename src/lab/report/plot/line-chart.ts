@@ -1,5 +1,5 @@
-import { linearScale } from './scale.js';
-import { COLOURS, document, element, FONT_PX_MIN, frame, line, text, type Svg } from './svg.js';
+import { linearScale, logarithmicScale } from './scale.js';
+import { COLOURS, document, element, FONT_PX_MIN, frame, line, text, type Framed, type Svg } from './svg.js';
 
 export interface Point {
   readonly x: number;
@@ -31,15 +31,11 @@ export interface TableRow {
   readonly cells: readonly string[];
 }
 
-export interface LineChart {
-  readonly width: number;
-  readonly height: number;
-  readonly title: string;
-  readonly subtitle: string;
-  /** Paragraphs below the picture. */
-  readonly caption: readonly string[];
+export interface LineChart extends Framed {
   readonly xLabel: string;
   readonly yLabel: string;
+  /** Of the y axis. */
+  readonly isLogarithmic: boolean;
   /** Whole numbers at which there are points. */
   readonly xTicks: readonly number[];
   readonly series: readonly Series[];
@@ -64,15 +60,17 @@ const MARGIN = 24;
 
 export function drawLineChart(chart: LineChart): string {
   const { height, series, width, xTicks } = chart;
-  const { bottom, parts, top } = frame({ width, height }, chart.title, chart.subtitle, chart.caption);
+  const { bottom, parts, top } = frame(chart);
   const place: Place = {
     left: LEFT,
     right: width - 32,
     top: top + legendRows(chart) * LEGEND_ROW + 18,
     bottom: bottom - 62 - chart.table.length * TABLE_ROW,
   };
-  const values = [...series.flatMap(({ points }) => points.map(({ y }) => y)), ...chart.bands.flatMap(highs)];
-  const y = linearScale(Math.max(0, ...values), 9, place.bottom, place.top);
+  const values = [...series.flatMap(({ points }) => points.map(({ y }) => y)), ...chart.bands.flatMap(ends)];
+  const y = chart.isLogarithmic
+    ? logarithmicScale(values, place.bottom, place.top)
+    : linearScale(Math.max(0, ...values), 9, place.bottom, place.top);
   const step = (place.right - place.left) / Math.max(1, xTicks.length);
   const x = (value: number): number => place.left + (xTicks.indexOf(value) + 0.5) * step;
   return document(width, height, [
@@ -96,8 +94,8 @@ export function drawLineChart(chart: LineChart): string {
   ]);
 }
 
-function highs({ points }: Band): number[] {
-  return points.map(({ high }) => high);
+function ends({ points }: Band): number[] {
+  return points.flatMap(({ high, low }) => [low, high]);
 }
 
 type At = (value: number) => number;

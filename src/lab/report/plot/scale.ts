@@ -33,6 +33,22 @@ export function linearScale(max: number, ticksMax: number, from: number, to: num
   };
 }
 
+/** Covers the values above 0, with ticks at 1, 2 and 5 times a power of ten; over more than three decades, at the powers alone. */
+export function logarithmicScale(values: readonly number[], from: number, to: number): Scale {
+  const positive = values.filter((value) => value > 0);
+  const [min, max] = positive.length === 0 ? [1, 1] : [Math.min(...positive), Math.max(...positive)];
+  const first = Math.floor(Math.log10(min));
+  const powers = Array.from({ length: Math.floor(Math.log10(max)) - first + 2 }, (_, at) => 10 ** (first + at));
+  const round = powers.flatMap((power) => (max / min > 1000 ? [power] : [power, 2 * power, 5 * power]));
+  const low = round.findLast((tick) => tick <= min) ?? min;
+  const high = round.find((tick) => tick > max) ?? max;
+  return {
+    ticks: round.filter((tick) => tick >= low && tick <= high),
+    format: (tick) => groupThousands(tick.toFixed(digitsOf(tick))),
+    at: (value) => from + (Math.log(Math.max(value, low) / low) / Math.log(high / low)) * (to - from),
+  };
+}
+
 /** Decimals that the step needs: 2.5 has one, 0.25 two, 50 none. */
 function digitsOf(step: number): number {
   for (let digits = 0; digits <= 6; digits++)

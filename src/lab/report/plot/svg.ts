@@ -64,6 +64,7 @@ export const COLOURS = {
   sky: '#56b4e9',
   pink: '#cc79a7',
   yellow: '#e69f00',
+  warning: '#b00020',
 } as const;
 
 export function widthOf(content: string, size: number): number {
@@ -81,14 +82,26 @@ export function wrap(content: string, size: number, width: number): string[] {
   return lines;
 }
 
-/** Title above, caption below: what every picture has. Returns the space that is left between them. */
-export function frame(
-  size: { readonly width: number; readonly height: number },
-  title: string,
-  subtitle: string,
-  caption: readonly string[],
-): { readonly parts: readonly Svg[]; readonly top: number; readonly bottom: number } {
-  const { height, width } = size;
+/** The texts that every picture has. */
+export interface Framed {
+  readonly width: number;
+  readonly height: number;
+  readonly title: string;
+  readonly subtitle: string;
+  /** A banner below the title, for what a reader must know before reading any figure. */
+  readonly warning: string | null;
+  /** Paragraphs below the picture. */
+  readonly caption: readonly string[];
+}
+
+const BANNER_PX = 32;
+
+/** Draws them, and returns the space that is left between title and caption. */
+export function frame({ caption, height, subtitle, title, warning, width }: Framed): {
+  readonly parts: readonly Svg[];
+  readonly top: number;
+  readonly bottom: number;
+} {
   const margin = 24;
   const lines = caption.flatMap((paragraph) => wrap(paragraph, FONT_PX_MIN, width - 2 * margin));
   const lineHeight = 17;
@@ -99,7 +112,13 @@ export function frame(
     line(margin, bottom, width - margin, bottom, COLOURS.grid),
     ...lines.map((each, at) => text(margin, bottom + (at + 1) * lineHeight, each, { colour: COLOURS.faint })),
   ];
-  return { parts, top: 76, bottom: bottom - 10 };
+  const top = 76;
+  if (warning === null) return { parts, top, bottom: bottom - 10 };
+  const banner = [
+    element('rect', { x: margin, y: top, width: width - 2 * margin, height: BANNER_PX, fill: COLOURS.warning }),
+    text(width / 2, top + 22, warning, { size: 16, bold: true, anchor: 'middle', colour: '#ffffff' }),
+  ];
+  return { parts: [...parts, ...banner], top: top + BANNER_PX + 8, bottom: bottom - 10 };
 }
 
 function format(value: string | number): string {

@@ -51,6 +51,11 @@ const pictures = {
   'a quorum that nothing reached': quorumPicture(
     quorumReport({ quorums: [quorumRow(1), quorumRow(2, { sequential: figures(null), concurrent: figures(null) })] }),
   ),
+  'a busy machine': quorumPicture(
+    quorumReport({
+      quorums: [1, 2, 3, 4, 5].map((each) => quorumRow(each, { concurrent: figures(900, { invalid: ['busy'] }) })),
+    }),
+  ),
   engines: enginesPicture(enginesReport()),
   'engines, not valid': enginesPicture(enginesReport(['the generator was busy'])),
 };
@@ -121,14 +126,30 @@ t.test('every figure can be read, and how far the sequential means are from the 
   t.match(picture, 'mean above the expected 2.0 2.0');
   t.match(picture, 'chance alone, 95 % ± 0.9 ± 1.4');
   t.match(picture, '100 writes at once: mean 16.3 26.0 35.8 45.5 55.3 p50 ');
-  t.match(picture, 'within 5 % and what they take without delays of it at every W');
+  t.match(
+    picture,
+    'Less the overhead (the mean without delays), its mean is within 5 % of the expected one at every W.',
+  );
   const { deviation } = quorumRow(2);
   t.ok(deviation);
   if (deviation === null) return;
   const far = quorumRow(2, { deviation: { ...deviation, within5PercentAndOverhead: false } });
   const other = words(quorumPicture(quorumReport({ quorums: [quorumRow(1), far] })));
-  t.match(other, 'NOT within 5 % and what they take without delays of it at W = 2.');
+  t.match(other, 'at W = 1; NOT within 5 % of the expected one at W = 2.');
   t.notMatch(words(pictures['unknown delays']), 'chance alone', 'where nothing is expected');
+});
+
+t.test('invalid figures get a banner and no verdict, and a high curve does not flatten the other', async (t) => {
+  const svg = pictures['a busy machine'];
+  const banner = labelsOf(svg).find(({ content }) => content.startsWith('NOT VALID at W = 1, 2, 3, 4, 5'));
+  t.ok(banner !== undefined && banner.y < 120 && banner.size > FONT_PX_MIN);
+  t.notMatch(svg, 'within 5 %');
+  const heights = [...svg.matchAll(/<circle cx="[^"]*" cy="([^"]*)"/g)].slice(0, 5).map(([, y]) => Number(y));
+  t.ok(
+    Math.max(...heights) - Math.min(...heights) > 50,
+    `the means of one write at a time are at ${heights.join(', ')}`,
+  );
+  t.notMatch(pictures.quorums, /NOT VALID|logarithmic/);
 });
 
 t.test('what went wrong is in the picture', async (t) => {
