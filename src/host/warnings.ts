@@ -2,7 +2,13 @@ import { systemClock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
 import type { Metrics } from '../observe/metrics.js';
-import { WarningJudge, type FollowerPosition, type Vitals, type Warning } from '../observe/warnings.js';
+import {
+  certificateWarnings,
+  WarningJudge,
+  type FollowerPosition,
+  type Vitals,
+  type Warning,
+} from '../observe/warnings.js';
 import type { Replica } from '../replica/replica.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { Transport } from '../transport/transport.js';
@@ -39,8 +45,10 @@ export class Warnings {
     });
   }
 
+  /** Those about certificates are current, as operators ask right after a start or a reload. */
   get all(): readonly Warning[] {
-    return this.#all;
+    const others = this.#all.filter(({ name }) => !name.startsWith('certificate_'));
+    return [...others, ...certificateWarnings({ certificates: this.#certificates() })];
   }
 
   #look(): void {
@@ -55,7 +63,7 @@ export class Warnings {
   }
 
   #vitals(): Vitals {
-    const { certificates, heap, metrics, replica, restarts, space, transport } = this.#sources;
+    const { heap, metrics, replica, restarts, space, transport } = this.#sources;
     return {
       nowMs: performance.now(),
       slowDisk: replica.disk.trouble,
@@ -66,19 +74,18 @@ export class Warnings {
       links: transport.status(),
       followers: [...ofRaft(replica), ...ofSemisync(replica)],
       restarts,
-      certificates: (certificates?.infos ?? []).map(
-        ({ authorityExpiresMs, expiresMs, file, port, problem, refused }) => {
-          return {
-            port,
-            file,
-            refused,
-            problem,
-            leftMs: Math.min(expiresMs, authorityExpiresMs ?? expiresMs) - systemClock.wallMs(),
-          };
-        },
-      ),
+      certificates: this.#certificates(),
       uptimeMs: replica.uptimeMs(),
     };
+  }
+
+  #certificates(): NonNullable<Vitals['certificates']> {
+    return (this.#sources.certificates?.infos ?? []).map(
+      ({ authorityExpiresMs, expiresMs, file, port, problem, refused }) => {
+        const leftMs = Math.min(expiresMs, authorityExpiresMs ?? expiresMs) - systemClock.wallMs();
+        return { port, file, refused, problem, leftMs };
+      },
+    );
   }
 
   close(): void {

@@ -108,7 +108,7 @@ export class WarningJudge {
       ...this.#links(vitals),
       ...this.#followers(vitals),
       ...restarts(vitals),
-      ...certificates(vitals),
+      ...certificateWarnings(vitals),
     ];
   }
 
@@ -194,7 +194,7 @@ function restarts({ restarts: count, uptimeMs }: Vitals): Warning[] {
   return [{ name: 'replica_restarted', detail }];
 }
 
-function certificates({ certificates: all = [] }: Vitals): Warning[] {
+export function certificateWarnings({ certificates: all = [] }: Pick<Vitals, 'certificates'>): Warning[] {
   // Mostly all ports have the same files.
   const refused = new Map<string, string[]>();
   for (const { port, refused: why } of all) if (why !== null) refused.set(why, [...(refused.get(why) ?? []), port]);

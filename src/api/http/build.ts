@@ -4,11 +4,11 @@ import { fastify, type FastifyInstance } from 'fastify';
 import { isKvorumError, KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { identify } from './authorize.js';
 import { isRefused } from './closing.js';
-import { decodeBody } from './coding.js';
 import { refusedContent } from './content.js';
 import type { ServerContext } from './context.js';
 import { Exchange } from './exchange.js';
 import { NO_COMPILERS, openApiDocument, type DescribedRoute } from './openapi.js';
+import { readBody } from './read-body.js';
 import { route, type RouteSpec } from './route.js';
 import { RouteTable } from './route-table.js';
 import { ADMIN_ROUTES } from './routes/admin.js';
@@ -66,14 +66,18 @@ export async function buildApplication(context: ServerContext, bodyBytesMax: num
   // The causal document's clients send metadata in the body of a GET; guard.ts lets it through for them alone.
   app.addHttpMethod('GET', { hasBody: true, overrideExisting: true });
   app.decorateRequest('principal', null);
+  app.decorateRequest('response', null);
   app.removeAllContentTypeParsers();
-  app.addContentTypeParser('*', { parseAs: 'buffer' }, (request, body, done) =>
-    decodeBody(request, body as Buffer, done),
-  );
+  app.addContentTypeParser('*', (request, payload, done) => readBody(context.buffers, request, payload, done));
   app.setErrorHandler((error, request, reply) => {
-    new Exchange(context, request, reply, 'other').fail(translate(error, request.routeOptions.bodyLimit));
+    new Exchange(context, request, reply, 'other').fail(translate(error));
   });
-  app.setNotFoundHandler((request, reply) => answerNotFound(new Exchange(context, request, reply, 'other'), routes));
+  // Before the body is read: no route has asked who the client is.
+  app.addHook('onRequest', (request, reply, done) => {
+    request.response = reply.raw;
+    if (request.is404) answerNotFound(new Exchange(context, request, reply, 'other'), routes);
+    else done();
+  });
   registerAll(app, routes, context, bodyBytesMax);
   await app.ready();
   return { app, routes };
@@ -225,16 +229,12 @@ function answerNotFound(exchange: Exchange, routes: RouteTable): void {
 }
 
 /** fastify's own errors as errors of the catalogue. */
-function translate(error: unknown, bodyLimit?: number): KvorumError {
+function translate(error: unknown): KvorumError {
   const { code, statusCode } = error instanceof Error ? (error as { code?: unknown; statusCode?: unknown }) : {};
   if (isKvorumError(error)) return error;
   switch (code) {
-    case 'FST_ERR_CTP_BODY_TOO_LARGE':
-      return new KvorumError('request_too_large', `The body has more than the ${bodyLimit} bytes that this path takes`);
     case 'FST_ERR_CTP_INVALID_MEDIA_TYPE':
       return new KvorumError('unsupported_media_type', 'The Content-Type is malformed');
-    case 'FST_ERR_CTP_INVALID_CONTENT_LENGTH':
-      return new KvorumError('bad_request', 'The body does not have the length of its Content-Length');
     case 'FST_ERR_BAD_URL':
       return new KvorumError('bad_request', 'The path is malformed');
     default:

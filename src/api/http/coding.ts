@@ -1,27 +1,9 @@
-import { constants, gunzip, gzip } from 'node:zlib';
-import type { FastifyRequest } from 'fastify';
-import { KvorumError } from '../../base/errors/error.js';
+import { constants, gzip } from 'node:zlib';
 
 /** Shorter answers are not worth the trip to another thread. */
 const GZIP_BYTES_MIN = 16 * 1024;
 /** A third of the time of the usual level, for a tenth more bytes. */
 const LEVEL = constants.Z_BEST_SPEED;
-
-/** The body as it was before gzip; others are as they came, and refused later (content.ts). Refuses more than the path takes. */
-export function decodeBody(
-  { headers, routeOptions }: FastifyRequest,
-  body: Buffer,
-  done: (error: KvorumError | null, body?: Buffer) => void,
-): void {
-  if (body.length === 0 || !isGzip(headers['content-encoding'])) return done(null, body);
-  const limit = routeOptions.bodyLimit ?? 0;
-  gunzip(body, { maxOutputLength: limit }, (error, decoded) => {
-    if (error === null) done(null, decoded);
-    else if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') {
-      done(new KvorumError('request_too_large', `The body has more than the ${limit} bytes that this path takes`));
-    } else done(new KvorumError('bad_request', `The body is not what gzip writes: ${error.message}`));
-  });
-}
 
 export function isGzip(coding: string | undefined): boolean {
   return coding !== undefined && /^\s*gzip\s*$/i.test(coding);

@@ -5,6 +5,8 @@ import type { Logger } from '../../base/logger.js';
 import { limitRepeats } from '../../observe/rate-limit.js';
 import type { Router } from '../../replica/router.js';
 import { failedLogins, type FailedLogin } from '../logins.js';
+import { BufferBudget } from './buffer-budget.js';
+import { Strangers } from './strangers.js';
 
 /** What all requests of one server share. */
 export interface ServerContext {
@@ -15,6 +17,8 @@ export interface ServerContext {
   readonly access: AccessControl;
   /** Null: clients are not limited. */
   readonly quota: Quota | null;
+  readonly buffers: BufferBudget;
+  readonly strangers: Strangers;
   readonly failedLogin: FailedLogin;
   /** True while the server drains: answers then close their connection. */
   draining: boolean;
@@ -22,7 +26,7 @@ export interface ServerContext {
   readonly streams: Set<(reason: KvorumError) => void>;
 }
 
-export function createContext(router: Router, logger: Logger): ServerContext {
+export function createContext(router: Router, logger: Logger, bufferBytesMax?: number): ServerContext {
   const access = router.access ?? new AccessControl({ anonymous: null, first: null });
   return {
     router,
@@ -33,6 +37,8 @@ export function createContext(router: Router, logger: Logger): ServerContext {
     }),
     access,
     quota: router.quota ?? null,
+    buffers: new BufferBudget(bufferBytesMax),
+    strangers: new Strangers(),
     failedLogin: failedLogins(logger, 'http'),
     draining: false,
     streams: new Set(),

@@ -9,6 +9,7 @@ import { withoutTokens } from '../../access/secrets.js';
 import { KvorumError, isKvorumError, toKvorumError } from '../../base/errors/error.js';
 import type { Acknowledged, Keyspace, Router } from '../../replica/router.js';
 import { ACTS_IN_PARTS, type Act } from './act.js';
+import { holderOf, UNCOUNTED_BYTES } from './buffer-budget.js';
 import { percentDecode } from './bytes.js';
 import { endRefused, isArriving } from './closing.js';
 import { compressed, wantsGzip } from './coding.js';
@@ -140,10 +141,24 @@ export class Exchange {
   run(handle: () => void): void {
     try {
       if (this.onlyReads) this.checkRights();
-      handle();
+      // Thousands of such reads arrive in one turn: their answers are not built only to be refused.
+      const mayBeLarge = this.onlyReads && (this.body !== null || this.#reply.raw.socket === null);
+      if (!mayBeLarge || !this.#refusedForRoom()) handle();
     } catch (error) {
       this.fail(toKvorumError(error));
     }
+  }
+
+  /** True when a read was answered busy, because its client has no room for a large answer. */
+  #refusedForRoom(): boolean {
+    const { buffers } = this.#context;
+    const refusal = buffers.heldBytes === 0 ? null : buffers.refusalOf(this.#holder);
+    if (refusal !== null) this.fail(refusal);
+    return refusal !== null;
+  }
+
+  get #holder(): string {
+    return holderOf(this.principal, this.request.raw.socket);
   }
 
   /** `body`: as text or its bytes, or what is to be written as JSON. */
@@ -170,6 +185,7 @@ export class Exchange {
 
   /** `headers` is a flat list: name, value, name, value. */
   send(status: number, contentType: string | null, body: string | Buffer, headers: readonly string[] = []): void {
+    if (body.length > UNCOUNTED_BYTES && this.onlyReads && this.#refusedForRoom()) return;
     this.#write(status, contentType, body, headers);
     this.#account('ok');
     this.#audit(status < 400 ? 'ok' : `status ${status}`);
@@ -286,6 +302,11 @@ export class Exchange {
     this.#reply.hijack();
     const response = this.#reply.raw;
     if (response.destroyed || response.headersSent) return null;
+    const { socket } = this.request.raw;
+    if (this.principal.isNobody && !this.#context.strangers.mayAnswer(socket)) {
+      socket.destroy();
+      return null;
+    }
     const head = [
       'x-request-id',
       this.request.id,
@@ -301,16 +322,30 @@ export class Exchange {
     return { head, response };
   }
 
+  /** Counts a large answer until it is sent, and moves it off the heap. Null: the client reads too little, and is cut off. */
+  #hold(response: ServerResponse, content: string | Buffer): Buffer | null {
+    const { buffers } = this.#context;
+    if (buffers.isOverrun(this.#holder)) {
+      this.request.raw.socket.destroy();
+      return null;
+    }
+    const bytes = typeof content === 'string' ? Buffer.from(content) : content;
+    buffers.holdFor(response, this.#holder, bytes.length);
+    return bytes;
+  }
+
   #write(
     status: number,
     contentType: string | null,
-    body: string | Buffer,
+    content: string | Buffer,
     headers: readonly string[],
-    length = String(Buffer.byteLength(body)),
+    length = String(Buffer.byteLength(content)),
   ): void {
     const begun = this.#begin(headers);
     if (begun === null) return;
     const { head, response } = begun;
+    const body = content.length > UNCOUNTED_BYTES ? this.#hold(response, content) : content;
+    if (body === null) return;
     const { quota } = this.#context;
     if (quota !== null) this.#countBytes(quota, Number(length));
     if (contentType !== null) head.push('content-type', contentType);

@@ -19,7 +19,8 @@ export function findJsonError(text: string): JsonPosition {
 function positionAt(text: string, at: number): JsonPosition {
   const before = text.slice(0, at);
   const lineStart = before.lastIndexOf('\n') + 1;
-  const line = before.split('\n').length;
+  let line = 1;
+  for (let each = 0; each < lineStart; each++) if (text.charCodeAt(each) === 0x0a) line++;
   const char = text[at];
   const printable = char !== undefined && char >= ' ' && char <= '~';
   const found =
@@ -29,6 +30,10 @@ function positionAt(text: string, at: number): JsonPosition {
 
 const LITERALS = ['true', 'false', 'null'] as const;
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+
+function isSpace(code: number): boolean {
+  return code === 0x20 || code === 0x0a || code === 0x0d || code === 0x09;
+}
 
 class Scanner {
   readonly #text: string;
@@ -43,7 +48,7 @@ class Scanner {
   /** The offset of the first error, or the length of the text. */
   scan(): number {
     for (;;) {
-      while (/[ \t\n\r]/.test(this.#text[this.#at] ?? '')) this.#at++;
+      while (isSpace(this.#text.charCodeAt(this.#at))) this.#at++;
       const char = this.#text[this.#at];
       if (char === undefined || !this.#take(char)) return this.#at;
     }

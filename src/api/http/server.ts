@@ -30,6 +30,8 @@ export interface HttpServerOptions {
   readonly connectionsMax?: number;
   /** A body larger than this is answered 413. Defaults to LIMITS.requestBytes. */
   readonly bodyBytesMax?: number;
+  /** Bodies and unsent answers of all clients together; the default follows the heap (./buffer-budget.ts). */
+  readonly bufferBytesMax?: number;
   /** How long a client may take to send the headers of a request. Default 10 s. */
   readonly headersTimeoutMs?: number;
   /** How long a client may take to send a whole request. Default 30 s. */
@@ -59,10 +61,10 @@ const DRAIN_SWEEP_MS = 20;
 
 /** Starts the HTTP API of one replica. Rejects with `address_in_use`. */
 export async function createHttpServer(router: Router, options: HttpServerOptions): Promise<HttpServer> {
-  const context = createContext(router, options.logger ?? silentLogger);
+  const context = createContext(router, options.logger ?? silentLogger, options.bufferBytesMax);
   const bodyBytesMax = options.bodyBytesMax ?? LIMITS.requestBytes;
   const application = await buildApplication(context, bodyBytesMax);
-  const { arrivals, server } = createSocketServer(application, router, options, bodyBytesMax);
+  const { arrivals, server } = createSocketServer(application, context, options, bodyBytesMax);
   try {
     await listen(server, options);
   } catch (error) {
@@ -81,7 +83,7 @@ interface Sockets {
 /** Node's defaults are made for servers behind a proxy; these are rule F6. */
 function createSocketServer(
   { app }: Application,
-  router: Router,
+  { buffers, router }: ServerContext,
   options: HttpServerOptions,
   bodyBytesMax: number,
 ): Sockets {
@@ -114,6 +116,8 @@ function createSocketServer(
     if (isLoopback(address)) ownNames = new OwnNames(router, [options.host, ...(options.allowedHosts ?? [])]);
   });
   const serve = (request: IncomingMessage, response: ServerResponse): void => {
+    if (request.socket.destroyed) return; // The parser goes on to the end of what it has read.
+    if (response.socket === null && !buffers.admitPipelined(request.socket, response)) return;
     if (request.url === '*' && request.method === 'OPTIONS') {
       response.writeHead(204, { allow: METHODS }).end();
       return;
