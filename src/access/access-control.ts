@@ -63,6 +63,8 @@ export class AccessControl {
   readonly #wrong = new Map<string, string>();
   readonly #verifying = new Map<string, Promise<Principal | null>>();
   readonly #guesses = new Buckets(GUESSES_PER_SECOND, GUESSERS_MAX);
+  /** By network and user: the different passwords that wait for their check. At most one of them is right. */
+  readonly #unchecked = new Map<string, number>();
   readonly #key = randomBytes(32);
   /** Another replica, on its own account. */
   readonly #replica = new Principal('~replica', null, [{ role: 'admin' }]);
@@ -253,26 +255,32 @@ export class AccessControl {
     const underWay = this.#verifying.get(key);
     if (underWay !== undefined) return underWay;
     const requester = { network: networkOf(address), user: name.slice(0, NAME_LENGTH_MAX + 1) };
-    const refusal = this.#tooManyGuesses(requester);
-    if (refusal !== null) return Promise.reject(refusal);
+    const guesser = guesserOf(requester);
+    const waitMs = (this.#unchecked.get(guesser) ?? 0) > GUESSES_PER_SECOND ? 1000 : this.#guessWaitMs(requester);
+    if (waitMs > 0) return Promise.reject(tooManyGuesses(waitMs));
+    this.#countUnchecked(guesser, 1);
     const verifying = passwordQueue
       .run(requester, () => this.#verify(key, requester, password))
-      .finally(() => this.#verifying.delete(key));
+      .finally(() => {
+        this.#verifying.delete(key);
+        this.#countUnchecked(guesser, -1);
+      });
     this.#verifying.set(key, verifying);
     return verifying;
   }
 
-  #tooManyGuesses(requester: Requester): KvorumError | null {
-    const waitMs = this.#guesses.waitMs(guesserOf(requester), this.#clock.monotonicMs());
-    if (waitMs === 0) return null;
-    const detail = `More than ${GUESSES_PER_SECOND} wrong passwords a second for this user came from this address: retry in ${waitMs} ms`;
-    return new KvorumError('rate_limited', detail, { extra: { retry_after_ms: waitMs } });
+  #countUnchecked(guesser: string, more: 1 | -1): void {
+    const count = (this.#unchecked.get(guesser) ?? 0) + more;
+    if (count === 0) this.#unchecked.delete(guesser);
+    else this.#unchecked.set(guesser, count);
+  }
+
+  #guessWaitMs(requester: Requester): number {
+    return this.#guesses.waitMs(guesserOf(requester), this.#clock.monotonicMs());
   }
 
   /** A guess is counted before its check, and taken back if it is right. */
   async #verify(key: string, requester: Requester, password: string): Promise<Principal | null> {
-    const refusal = this.#tooManyGuesses(requester); // Others may have failed while this one waited.
-    if (refusal !== null) throw refusal;
     this.#guesses.take(guesserOf(requester), 1, this.#clock.monotonicMs());
     const kept = this.#users.get(requester.user)?.user.password ?? null;
     if (!(await isPassword(password, kept)) || kept === null) {
@@ -284,6 +292,11 @@ export class AccessControl {
     const known = this.#users.get(requester.user); // The user may have been removed meanwhile, or have another password.
     return known?.user.password?.hash === kept.hash && known.user.disabled !== true ? known.principal : null;
   }
+}
+
+function tooManyGuesses(waitMs: number): KvorumError {
+  const detail = `More than ${GUESSES_PER_SECOND} wrong passwords a second for this user came from this address: retry in ${waitMs} ms`;
+  return new KvorumError('rate_limited', detail, { extra: { retry_after_ms: waitMs } });
 }
 
 function guesserOf({ network, user }: Requester): string {

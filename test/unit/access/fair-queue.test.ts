@@ -22,6 +22,7 @@ t.test('wrong passwords are limited for each user and address', async (t) => {
     Promise.resolve(access.byPassword(name, password, address)).then((found) => found?.user ?? 'wrong', codeOf);
   const flood = await Promise.all(Array.from({ length: 40 }, (_, at) => login('reader', `guess ${at}`, '10.0.0.1')));
   t.same(flood, [...Array<string>(6).fill('wrong'), ...Array<string>(34).fill('rate_limited')]);
+  t.equal(await login('reader', 'a later guess', '10.0.0.1'), 'rate_limited');
   t.equal(access.byPassword('reader', 'guess 0', '10.0.0.1'), null, 'a repeated one is not checked again');
   t.equal(await login('root', PASSWORD, '10.0.0.1'), 'root', 'another user from that address');
   t.equal(await login('reader', PASSWORD, '10.0.0.2'), 'reader', 'that user from another address');
