@@ -38,6 +38,10 @@ export interface Subscribed {
   readonly anew: boolean;
   /** The receiver is asked for all of its own. */
   readonly ask: boolean;
+  /** The receiver is to acknowledge this number once it knows the names up to here; 0: it is not. */
+  readonly sequence: number;
+  /** The receiver's last `sequence`; 0: nothing is acknowledged. */
+  readonly acknowledged: number;
   readonly names: readonly {
     readonly kind: number;
     readonly name: Uint8Array;

@@ -1,6 +1,7 @@
 import { KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import type { WriteLimits } from './commands/command.js';
+import { LOOKUPS_MAX } from './limits.js';
 import { Refusal } from './replies.js';
 import type { Request } from './request.js';
 
@@ -33,4 +34,10 @@ export function checkBatch(operations: number): Refusal | null {
       `The command changes ${operations} keys, the limit is ${LIMITS.batchOperations}`,
     ),
   );
+}
+
+/** Of a subcommand that looks up each of its arguments. */
+export function checkLookups(request: Request): Refusal | null {
+  if (request.count - 2 <= LOOKUPS_MAX) return null;
+  return new Refusal(`ERR At most ${LOOKUPS_MAX} names can be looked up at once`, 'too_many_operations');
 }

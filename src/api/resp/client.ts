@@ -1,5 +1,6 @@
 import type { AccessControl } from '../../access/access-control.js';
 import type { Principal } from '../../access/principal.js';
+import type { Shares } from '../../base/shares.js';
 import type { PubSub } from '../../replica/pubsub/pubsub.js';
 import type { Quota } from '../../access/quota.js';
 import type { Keyspace, Router } from '../../replica/router.js';
@@ -56,6 +57,8 @@ export interface ServerView {
   readonly notifications: Notifications;
   readonly pause: Pause;
   readonly watched: WatchedKeys;
+  /** Heap for queued commands and watched keys. */
+  readonly transactionMemory: Shares;
   readonly limits: RespLimits;
   readonly port: number;
   readonly host: string;
@@ -132,6 +135,13 @@ export interface Client extends PushTarget {
   readonly watches: Watches;
   readonly silence: Silence;
   readonly subscriber: ClientSubscriber;
+  /** Steps of pattern matching that the running command has taken (patterns.ts). */
+  matchSteps: number;
+  /** The user has lost a right since the oldest unanswered command was checked. */
+  readonly hasLostRights: boolean;
+  readonly closed: boolean;
+  /** Holds back all replies until the other replicas know the connection's subscriptions. */
+  announceSubscriptions(): void;
   /** Close when every reply so far was sent; read no further command. */
   closing: boolean;
   /** Close at once, without a reply. */
@@ -143,6 +153,11 @@ export interface Client extends PushTarget {
   buffers(): ClientBuffers;
   /** Closes at once. Commands in progress are done, without an answer. */
   destroy(): void;
+}
+
+/** Whose share of the replica's memory the client uses: its user's, or that of its address. */
+export function shareName({ address, principal }: Client): string {
+  return principal.user === null ? `address ${hostIn(address)}` : `user ${principal.user}`;
 }
 
 /** The keyspace that the connection's commands go to. */

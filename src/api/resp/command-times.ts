@@ -4,7 +4,7 @@ import { CommandUsage } from './command-usage.js';
 import type { CommandFacts } from './commands/command.js';
 import { LatencyMonitor } from './latency-monitor.js';
 import type { Settings } from './settings.js';
-import { redacted, shownWords } from './shown-request.js';
+import { slowWords } from './shown-request.js';
 import { SlowLog } from './slow-log.js';
 
 /** Records how long commands took, from the request to the answer; those that took long one by one: for SLOWLOG and LATENCY. */
@@ -34,7 +34,7 @@ export class CommandTimes {
     const { latencyThresholdMs, slowLogMax, slowerThanMicros } = this.#settings;
     const micros = Math.round(tookMs * 1000);
     if (slowerThanMicros >= 0 && micros >= slowerThanMicros) {
-      const words = redacted(shownWords(request.head, request.start));
+      const words = slowWords(request.head, request.start);
       this.slowLog.add({ atSeconds, micros, words, address: client.address, clientName: client.name }, slowLogMax);
     }
     const milliseconds = Math.round(tookMs);

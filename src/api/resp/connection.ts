@@ -1,5 +1,6 @@
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
+import { isDeepStrictEqual } from 'node:util';
 import {
   createRespScan,
   growSlots,
@@ -9,16 +10,19 @@ import {
   scanRequest,
   type RespLimits as ScanLimits,
 } from '../../../native-like/resp-scan/index.js';
+import type { Grant } from '../../access/grants.js';
 import type { Principal } from '../../access/principal.js';
 import { quotaName } from '../../access/quota.js';
 import { assert } from '../../base/assert.js';
 import type { KvorumError } from '../../base/errors/error.js';
 import type { CommandResult, KvReader } from '../../kv/types.js';
 import type { Keyspace, ReadWaiter, WriteWaiter } from '../../replica/router.js';
+import type { BufferHolder, BufferPool } from './buffer-pool.js';
 import { addressText, keyspaceOf, type Client, type ClientBuffers, type ServerView } from './client.js';
 import { endUnread } from './closing.js';
 import type { WritePlan } from './commands/command.js';
 import { Dispatcher } from './dispatcher.js';
+import { LOGIN_PAUSE_BYTES } from './limits.js';
 import type { Lookups } from './lookups.js';
 import { QueryBuffer } from './query-buffer.js';
 import { ReplyQueue } from './reply-queue.js';
@@ -26,13 +30,23 @@ import { Request } from './request.js';
 import type { Silence } from './silence.js';
 import { PushLimit } from './push-limit.js';
 import type { RespVersion } from './reply-writer.js';
+import { lostRights } from './rights.js';
 import { PHASE } from './slots.js';
 import { ClientSubscriber } from './subscriber.js';
+import type { SubscriptionBudget } from './subscription-budget.js';
 import { Watches, type Transaction } from './transaction.js';
+
+/** Messages below this many unsent bytes are counted at the end of the turn only. */
+const PUSH_COUNTED_BYTES = 64 * 1024;
 
 /** What a connection needs of the server beyond what commands see. */
 export interface ConnectionHost extends ServerView {
   readonly scanLimits: ScanLimits;
+  /** For a connection that has to log in first. */
+  readonly loginScanLimits: ScanLimits;
+  readonly buffers: BufferPool;
+  readonly loginBuffers: BufferPool;
+  readonly subscriptionBudget: SubscriptionBudget;
   readonly lookups: Lookups;
   onClosed(connection: Connection): void;
   warn(event: string, fields: Readonly<Record<string, unknown>>): void;
@@ -42,7 +56,7 @@ export interface ConnectionHost extends ServerView {
  * One client. Bytes come in, requests are scanned in place and dispatched; answers arrive through the waiter interfaces
  * with the slot's token; replies leave once per turn of the replica, in the order of the requests.
  */
-export class Connection implements Client, WriteWaiter, ReadWaiter {
+export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder {
   readonly id: number;
   readonly server: ConnectionHost;
   readonly address: string;
@@ -61,7 +75,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
   readonly watches = new Watches();
   closing = false;
   killed = false;
-  principal: Principal;
+  matchSteps = 0;
   /** The keyspace of `database`. */
   keyspace: Keyspace;
   readonly subscriber: ClientSubscriber;
@@ -72,6 +86,18 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
   readonly #scan = createRespScan();
   readonly #dispatcher: Dispatcher;
   readonly #pushLimit: PushLimit;
+  #principal: Principal;
+  /** The principal's grants when they were last looked at. */
+  #grants: readonly Grant[];
+  /** Commands in slots before this one were checked against rights that the user has lost since. */
+  #revokedBefore = 0;
+  /** Where the connection's buffers are counted; null: it holds none. */
+  #pool: BufferPool | null = null;
+  /** Replies confirm subscriptions that the peers have yet to be asked about; and how many such questions are open. */
+  #isAnnouncementDue = false;
+  #announcing = 0;
+  /** Time that commands have taken since the last flush. */
+  #busyMs = 0;
   #database = 0;
   /** Requests wait in the query buffer for answers, for the socket, or for other connections' turn. */
   #stalled = false;
@@ -90,11 +116,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
     this.#socket = socket;
     this.address = addressText(socket.remoteAddress, socket.remotePort);
     this.localAddress = addressText(socket.localAddress, socket.localPort);
-    this.principal = server.access.anonymous;
+    this.#principal = server.access.anonymous;
+    this.#grants = this.#principal.grants;
     this.keyspace = server.router.defaultKeyspace;
     this.replies = new ReplyQueue(this, this.#query);
     this.#dispatcher = new Dispatcher(this);
-    this.subscriber = new ClientSubscriber(server.pubsub, this);
+    this.subscriber = new ClientSubscriber(server.pubsub, server.subscriptionBudget, this);
     this.#pushLimit = new PushLimit(server.limits);
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
@@ -103,6 +130,34 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
     socket.on('end', () => this.finish());
     socket.on('error', () => this.destroy());
     socket.on('close', () => this.destroy());
+  }
+
+  get principal(): Principal {
+    return this.#principal;
+  }
+
+  set principal(principal: Principal) {
+    this.#principal = principal;
+    this.#grants = principal.grants;
+  }
+
+  /** Commands that are checked but not answered yet must not use a right that is gone now. */
+  onRightsChanged(): void {
+    const { grants, unlimited } = this.#principal;
+    const isKept = (grant: Grant): boolean => grants.some((other) => isDeepStrictEqual(grant, other));
+    if (this.replies.pending > 0 && !unlimited && !this.#grants.every(isKept)) {
+      this.#revokedBefore = this.replies.slots.tail;
+    }
+    this.#grants = grants;
+  }
+
+  get hasLostRights(): boolean {
+    return this.replies.slots.head < this.#revokedBefore;
+  }
+
+  /** There are users, and the client is none of them. */
+  get #mustLogIn(): boolean {
+    return !this.#principal.unlimited && this.#principal.isNobody && !this.server.access.isOpen;
   }
 
   get database(): number {
@@ -158,7 +213,35 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
     if (this.server.quota !== null) this.#countBytes(chunk.length);
     this.lastActiveMs = performance.now();
     if (!this.#stalled) this.#process(this.lastActiveMs);
-    if (this.#stalled && this.#query.length > limits.queryPauseBytes) this.#pause();
+    if (this.#query.length === 0) return;
+    if (this.#stalled && this.#query.length > (this.#mustLogIn ? LOGIN_PAUSE_BYTES : limits.queryPauseBytes))
+      this.#pause();
+    this.#countBuffers();
+  }
+
+  #countBuffers(): void {
+    const { replies, server } = this;
+    const received = this.#query.bytes.length + (this.#paused ? this.#socket.readableLength : 0);
+    const unsent = replies.out.length + replies.waitingBytes + this.#socket.writableLength;
+    const bytes = this.#closed ? 0 : received + unsent + (this.transaction?.bytes ?? 0);
+    if (bytes === 0 && this.#pool === null) return;
+    const pool = bytes === 0 ? null : this.#mustLogIn ? server.loginBuffers : server.buffers;
+    if (pool !== this.#pool) this.#pool?.set(this, 0);
+    this.#pool = pool;
+    pool?.set(this, bytes);
+  }
+
+  evict(limitBytes: number): void {
+    const { replies, server } = this;
+    server.warn('client_buffers_exceeded', { client: this.address, limitBytes });
+    server.router.countRefused('resp', 'busy');
+    // Behind other replies the reason would be taken for the answer to another command.
+    if (replies.slots.size + replies.out.length + this.#socket.writableLength > 0) return this.destroy();
+    this.#socket.write(
+      `-BUSY The buffers of all connections take up more than ${limitBytes} bytes, and this one has the most\r\n`,
+    );
+    this.closing = true;
+    this.#end();
   }
 
   #pause(): void {
@@ -173,9 +256,18 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
     const scan = this.#scan;
     this.#stalled = false;
     this.server.uses.nowMs = nowMs;
-    let budget = this.server.limits.commandsPerTurn;
+    const { commandsPerTurn, turnMs } = this.server.limits;
+    const busyBeforeMs = this.#busyMs;
+    let budget = commandsPerTurn;
     while (query.start < query.end) {
-      const status = scanRequest(query.bytes, query.start, query.end, this.server.scanLimits, scan);
+      // The limits of the request behind a login depend on its outcome, so it is not even scanned.
+      if (this.#dispatcher.isHeld || this.#announcing > 0) {
+        this.#stalled = true;
+        this.#outOfBudget = false;
+        break;
+      }
+      const limits = this.#mustLogIn ? this.server.loginScanLimits : this.server.scanLimits;
+      const status = scanRequest(query.bytes, query.start, query.end, limits, scan);
       if (status === RespStatus.INCOMPLETE) break;
       if (status === RespStatus.NEED_MORE_SLOTS) {
         growSlots(scan);
@@ -183,7 +275,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
       }
       if (status === RespStatus.REQUEST || status === RespStatus.INLINE) {
         this.#readRequest(status === RespStatus.INLINE);
-        this.#outOfBudget = budget-- === 0;
+        this.#outOfBudget = budget-- === 0 || this.#busyMs > turnMs;
         if (this.#outOfBudget || !this.#dispatcher.dispatch(nowMs)) {
           this.#stalled = true;
           break;
@@ -192,9 +284,14 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
           this.destroy();
           return;
         }
+        // GET and SET are always quick, and are spared the look at the clock.
+        if (this.lastCommand !== 'get' && this.lastCommand !== 'set') {
+          this.#busyMs = busyBeforeMs + performance.now() - nowMs;
+        }
       } else if (status !== RespStatus.EMPTY) {
         this.#protocolError(protocolErrorText(status, scan.unexpectedByte) ?? 'ERR Protocol error', nowMs);
       }
+      if (this.#closed) return; // For example by a message that it has published to itself.
       query.start += scan.requestBytes;
       if (this.closing) query.clear();
     }
@@ -253,6 +350,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
 
   onReadable(token: number, reader: KvReader): void {
     if (this.#closed) return;
+    if (token < this.#revokedBefore) return this.onError(token, lostRights());
     const { slots } = this.replies;
     const command = slots.command(token);
     assert(command?.kind === 'read', 'a read is answered to a command that reads');
@@ -270,7 +368,31 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
   /** Sends what answers no request, between two replies. */
   push(bytes: Uint8Array): void {
     if (this.#closed || this.closing) return;
-    this.replies.out.raw(bytes);
+    const { out } = this.replies;
+    // One message may match thousands of the client's patterns, all in one turn.
+    if (out.length > this.server.limits.pushBytes) return this.#cutOff(out.length);
+    out.raw(bytes);
+    this.scheduleFlush();
+    if (out.length > PUSH_COUNTED_BYTES) this.#countBuffers();
+  }
+
+  announceSubscriptions(): void {
+    this.#isAnnouncementDue = true;
+  }
+
+  /** True while replies have to wait for the peers. */
+  #awaitsPeers(): boolean {
+    if (this.#isAnnouncementDue) {
+      this.#isAnnouncementDue = false;
+      if (this.server.pubsub.peers?.whenKnown(() => this.#onAnnounced()) === true) this.#announcing++;
+    }
+    return this.#announcing > 0;
+  }
+
+  #onAnnounced(): void {
+    if (this.#closed) return;
+    this.#announcing--;
+    this.#send(); // At once: the flush may run the next SUBSCRIBE first.
     this.scheduleFlush();
   }
 
@@ -285,6 +407,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
     if (this.#closed) return;
     const nowMs = performance.now();
     this.replies.socketBytes = this.#socket.writableLength;
+    this.#busyMs = 0;
     if (this.#stalled) {
       // The waiting request is scanned again: its bytes may have moved.
       resetRespScan(this.#scan);
@@ -294,12 +417,13 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
     if (this.#closed) return;
     this.#send();
     this.replies.accounting.flush(nowMs);
+    this.#countBuffers();
     this.#goOn();
   }
 
   /** What the flush has made possible. */
   #goOn(): void {
-    if (this.#closed) return;
+    if (this.#closed || this.#announcing > 0) return;
     const { replies } = this;
     if (this.#stalled) {
       // Answers of a keyspace, the end of a pause and the socket's `drain` wake us; nothing else would.
@@ -319,7 +443,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
     const socket = this.#socket;
     do {
       replies.writeReady();
-      if (replies.out.length === 0) break;
+      if (this.#awaitsPeers() || replies.out.length === 0) break;
       if (this.server.quota !== null) this.#countBytes(replies.out.length);
       socket.write(replies.out.take());
       replies.socketBytes = socket.writableLength;
@@ -332,8 +456,11 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
       replies.socketBytes > outputBytes ||
       ((this.subscriber.active || this.monitoring) &&
         this.#pushLimit.isExceeded(replies.socketBytes, performance.now()));
-    if (!exceeded) return;
-    this.server.warn('client_output_buffer_exceeded', { client: this.address, unsentBytes: replies.socketBytes });
+    if (exceeded) this.#cutOff(replies.socketBytes);
+  }
+
+  #cutOff(unsentBytes: number): void {
+    this.server.warn('client_output_buffer_exceeded', { client: this.address, unsentBytes });
     this.destroy();
   }
 
@@ -364,6 +491,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter {
     this.server.monitors.delete(this);
     this.server.pause.forget(this);
     this.watches.clear();
+    this.transaction?.release();
+    this.#countBuffers();
     this.server.onClosed(this);
   }
 }

@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import { describeClient } from './describe-client.js';
 import type { Client } from './client.js';
 
@@ -24,10 +25,11 @@ export class Denials {
     return this.#entries;
   }
 
-  /** `user`: of a login that failed. */
+  /** `user`: of a login that failed; never a name that the client has made up. */
   add(client: Client, reason: DenialEntry['reason'], object: string, user = client.principal.user ?? 'default'): void {
     const nowMs = performance.now();
-    const name = object.slice(0, OBJECT_LENGTH_MAX);
+    // A copy: a slice would keep the whole string alive.
+    const name = Buffer.from(object.slice(0, OBJECT_LENGTH_MAX), 'latin1').toString('latin1');
     const same = this.#entries.find(
       (entry) =>
         entry.reason === reason && entry.object === name && entry.user === user && nowMs - entry.firstMs < SAME_MS,

@@ -63,7 +63,9 @@ export class Dispatcher {
   #waits = false;
   #blocked: Blocked | null = null;
   /** A command finds out what to answer, and nothing runs until then. */
-  #isHeld = false;
+  isHeld = false;
+  /** The slot of the last read of a range of keys. */
+  #rangeSlot = -1;
   /** The scanned request is counted. */
   #isCounted = false;
   /** The keyspace of all pending writes; null: there are several. */
@@ -87,7 +89,7 @@ export class Dispatcher {
   dispatch(nowMs: number): boolean {
     const connection = this.#connection;
     const { request, replies, server } = connection;
-    if (this.#isHeld || replies.blocked || replies.slots.size >= server.limits.outstandingCommands) return false;
+    if (replies.full || replies.slots.size >= server.limits.outstandingCommands) return false;
     const command = findCommand(request);
     connection.lastCommand = command === undefined ? 'NULL' : fullName(command, request);
     const notRun = connection.transactionRefused ? refusedInTransaction(connection, command) : null;
@@ -209,6 +211,11 @@ export class Dispatcher {
     if (pending === 0) this.#waits = false;
     if (this.#waits) return false;
     if (command.kind === 'read') {
+      if (command.range !== undefined) {
+        // Waiting reads are served together: a pipeline of KEYS or SCAN gets one turn for each.
+        if (this.#rangeSlot >= replies.slots.head && pending > 0) return false;
+        this.#rangeSlot = replies.slots.tail;
+      }
       if (pendingWrites > 0) return this.#writesTo === keyspace && this.#readInOrder(command, nowMs);
       this.#read(command, nowMs);
       return true;
@@ -224,6 +231,7 @@ export class Dispatcher {
 
   #runLocal(command: LocalCommand, nowMs: number): void {
     const connection = this.#connection;
+    connection.matchSteps = 0;
     connection.replies.local(command, nowMs, (out) => command.run(connection, connection.request, out));
   }
 
@@ -322,9 +330,9 @@ export class Dispatcher {
       return;
     }
     const token = replies.open(command, null, nowMs);
-    this.#isHeld = true;
+    this.isHeld = true;
     const end = (settle: () => void): void => {
-      this.#isHeld = false;
+      this.isHeld = false;
       if (connection.closed) return;
       settle();
       connection.scheduleFlush();

@@ -1,9 +1,13 @@
 import { Buffer } from 'node:buffer';
 import { systemClock } from '../../base/clock.js';
 import type { CommandFacts } from './commands/command.js';
+import { subcommandNamed } from './commands/subcommands.js';
 import type { Request } from './request.js';
-import { redacted } from './shown-request.js';
+import { shownWords } from './shown-request.js';
 import type { PushTarget } from './subscriber.js';
+
+/** Of one command, each argument counting at least a byte: escaping makes up to four times as much, and takes time. */
+const SHOWN_BYTES_MAX = 64 * 1024;
 
 const ESCAPED: Readonly<Record<string, string>> = {
   '\\': String.raw`\\`,
@@ -45,18 +49,19 @@ export class Monitors {
   }
 
   /** As in Redis, commands for administrators are not shown. */
-  show(
-    { flags, subcommands }: CommandFacts,
-    request: Request,
-    client: { readonly address: string; readonly database: number },
-  ): void {
-    const name = request.count > 1 ? request.byteString(1).toLowerCase() : '';
-    const subcommand = subcommands?.find((one) => one.name.endsWith(`|${name}`));
-    if ((subcommand?.flags ?? flags).includes('admin')) return;
-    const words = Array.from({ length: request.count }, (_, at) => request.byteString(at));
+  show(command: CommandFacts, request: Request, client: { readonly address: string; readonly database: number }): void {
+    const subcommand = request.count > 1 ? subcommandNamed(command, request) : undefined;
+    if ((subcommand ?? command).flags.includes('admin')) return;
+    const words = [];
+    for (let at = 0, left = SHOWN_BYTES_MAX; at < request.count && left > 0; at++) {
+      const start = request.start(at);
+      const head = request.buffer.toString('latin1', start, Math.min(request.end(at), start + left));
+      words.push({ head, bytes: request.byteLength(at) });
+      left -= head.length + 1;
+    }
     const micros = Math.round(systemClock.wallMs() * 1000);
     const time = `${Math.floor(micros / 1_000_000)}.${String(micros % 1_000_000).padStart(6, '0')}`;
-    const line = `+${time} [${client.database} ${client.address}] ${redacted(words).map(quoted).join(' ')}\r\n`;
+    const line = `+${time} [${client.database} ${client.address}] ${shownWords({ count: request.count, words }).map(quoted).join(' ')}\r\n`;
     const bytes = Buffer.from(line, 'latin1');
     for (const target of this.#targets) target.push(bytes);
   }

@@ -1,4 +1,5 @@
 import type { KvorumError } from '../../base/errors/error.js';
+import type { ExceededShare } from '../../base/shares.js';
 
 /** The request is answered with an error at once; `message` starts with the prefix (`ERR …`). */
 export class Refusal {
@@ -31,4 +32,10 @@ export const INTEGER_OVERFLOW = new Refusal('ERR increment or decrement would ov
 
 export function wrongArity(name: string): Refusal {
   return new Refusal(`ERR wrong number of arguments for '${name}' command`);
+}
+
+/** `what`: the plural subject of the sentence. */
+export function overShare(what: string, { limit, of }: ExceededShare, unit = 'bytes of memory'): Refusal {
+  const whose = of === 'user' ? 'user or address' : of;
+  return new Refusal(`ERR The ${what} of this ${whose} would take up more than ${limit} ${unit}`, 'request_too_large');
 }

@@ -16,6 +16,7 @@ const MINUS = 45;
 /** A request that takes long is shown later. Where it lies in a larger buffer, so much of it is copied. */
 const KEPT_BUFFER_BYTES = 256 * 1024;
 const KEPT_HEAD_BYTES = 1024;
+const SCRATCH_BYTES_MAX = 64 * 1024;
 
 /** Whose replies they are. */
 interface Owner {
@@ -51,6 +52,8 @@ export class ReplyQueue {
   pendingWrites = 0;
   /** Bytes that the socket holds, as of the last flush. */
   socketBytes = 0;
+  /** Bytes of encoded replies that wait in their slots. */
+  waitingBytes = 0;
   readonly #owner: Owner;
   readonly #pauseBytes: number;
   /** Begins with the request that is run. */
@@ -67,6 +70,20 @@ export class ReplyQueue {
 
   get blocked(): boolean {
     return this.out.length + this.socketBytes >= this.#pauseBytes;
+  }
+
+  /** No further command should run until replies were sent. */
+  get full(): boolean {
+    return this.blocked || this.waitingBytes >= this.#pauseBytes;
+  }
+
+  #encoded(): Buffer {
+    this.waitingBytes += this.#scratch.length;
+    // The scratch buffer keeps its size: a large one is given away.
+    if (this.#scratch.capacity <= SCRATCH_BYTES_MAX) return this.#scratch.takeCopy();
+    const bytes = this.#scratch.take();
+    this.#scratch.forget();
+    return bytes;
   }
 
   /** A slot that a keyspace will answer. */
@@ -121,7 +138,7 @@ export class ReplyQueue {
     const out = this.#scratch;
     out.version = this.out.version;
     write(out);
-    this.settle(token, PHASE.bytes, out.takeCopy());
+    this.settle(token, PHASE.bytes, this.#encoded());
   }
 
   fail(token: number, error: KvorumError): void {
@@ -144,6 +161,7 @@ export class ReplyQueue {
   /** A reply that is known at once. It still waits for its turn. `isRefused`: the command was not run. */
   local(command: RespCommand | null, startedMs: number, write: (out: ReplyWriter) => void, isRefused = false): void {
     const fullName = this.#fullName(command);
+    const { bytes: head, start } = this.#query; // The command may close the connection, which clears the buffer.
     const direct = this.slots.size === 0;
     const out = direct ? this.out : this.#scratch;
     out.version = this.out.version;
@@ -161,11 +179,11 @@ export class ReplyQueue {
       const isMessage = command?.kind === 'barrier' && command.sendsMessages === true && !rejected;
       if (this.silence.now && !isMessage) out.rewind(mark);
       const tookMs = this.accounting.answered(fullName, outcomeOf(rejected, isRefused), startedMs);
-      this.#onAnswered(command, tookMs, { head: this.#query.bytes, start: this.#query.start });
+      this.#onAnswered(command, tookMs, { head, start });
     } else {
       const token = this.slots.open(command, new LocalReply(fullName, isRefused), startedMs);
       this.silence.opened(token);
-      this.slots.settle(token, PHASE.bytes, out.takeCopy());
+      this.slots.settle(token, PHASE.bytes, this.#encoded());
     }
   }
 
@@ -214,6 +232,7 @@ export class ReplyQueue {
         out.ok();
         return;
       case PHASE.bytes:
+        this.waitingBytes -= (payload as Uint8Array).length;
         out.raw(payload as Uint8Array);
         return;
       case PHASE.found:

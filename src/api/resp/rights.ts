@@ -1,4 +1,5 @@
 import type { Principal } from '../../access/principal.js';
+import { KvorumError } from '../../base/errors/error.js';
 import type { Client } from './client.js';
 import { keyspaceOf } from './client.js';
 import type { CommandFlag, RespCommand } from './commands/command.js';
@@ -96,6 +97,21 @@ export function denialOf(
 function mayUseChannel(principal: Principal, command: string, name: string): boolean {
   const known = command === 'psubscribe' ? name.replace(/[*?[\\][^]*$/, '') : name;
   return principal.mayUse(CHANNEL_COMMANDS[command] ?? 'read', NO_KEYSPACE, known);
+}
+
+/** Whether the user may subscribe to the channel, and so know of it. */
+export function mayReadChannel(principal: Principal, name: string): boolean {
+  return principal.unlimited || mayUseChannel(principal, 'subscribe', name);
+}
+
+/** The answer to a command that was still waiting when its user lost a right. */
+export function lostRights(): KvorumError {
+  return new KvorumError('forbidden', 'The rights of this user were reduced while the command was waiting');
+}
+
+/** Throws `lostRights`. A command of several steps calls it before each one. */
+export function checkRightsKept(client: Client): void {
+  if (client.hasLostRights) throw lostRights();
 }
 
 /** Whether the client may still have what it has subscribed to. */

@@ -1,8 +1,9 @@
 import { randomInt } from 'node:crypto';
 import type { KeyString } from '../../kv/types.js';
+import { memoryLimitBytes } from './memory.js';
 
-/** Scans that a client may continue. What they may take together is more than 50,000 of the longest keys. */
-const WAITING_BYTES_MAX = 64 * 1024 * 1024;
+/** Scans that a client may continue. With a heap of 1 GiB they may hold more than 50,000 of the longest keys. */
+const WAITING_BYTES_MAX = Math.min(64 * 1024 * 1024, memoryLimitBytes() / 16);
 /** What a place takes beside its key, roughly. */
 const PLACE_BYTES = 200;
 /** Cursors that a scan has already gone on from: for clients that ask again because an answer was lost. */

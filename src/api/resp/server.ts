@@ -5,6 +5,9 @@ import type { Quota } from '../../access/quota.js';
 import { assert } from '../../base/assert.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { silentLogger, type Logger } from '../../base/logger.js';
+import { Shares } from '../../base/shares.js';
+import { limitRepeats } from '../../observe/rate-limit.js';
+import { BufferPool } from './buffer-pool.js';
 import { Pause } from './pause.js';
 import { WatchedKeys } from './watched-keys.js';
 import { PubSub } from '../../replica/pubsub/pubsub.js';
@@ -29,9 +32,12 @@ import { Rate } from './rate.js';
 import { maySubscribe } from './rights.js';
 import { ScanCursors } from './scan-cursors.js';
 import { Settings } from './settings.js';
+import { SubscriptionBudget } from './subscription-budget.js';
 
 /** At most one line a minute about browsers and port scanners. */
 const CROSS_PROTOCOL_WARNING_MS = 60_000;
+/** At most one line a second about connections that were closed for their buffers: a client can open any number. */
+const WARNING_MS = 1000;
 /** Encrypted ports: connections beyond the limit that are not known to be clients yet, or are sent why they are none. */
 const HANDSHAKES_MAX = 256;
 
@@ -47,6 +53,11 @@ class RespListener implements RespServer, ConnectionHost {
   readonly pubsub: PubSub;
   readonly limits: RespLimits;
   readonly scanLimits: ConnectionHost['scanLimits'];
+  readonly loginScanLimits: ConnectionHost['scanLimits'];
+  readonly buffers: BufferPool;
+  readonly loginBuffers: BufferPool;
+  readonly subscriptionBudget: SubscriptionBudget;
+  readonly transactionMemory: Shares;
   readonly #databases: readonly Keyspace[];
   readonly stats: ServerStats = {
     connectionsAccepted: 0,
@@ -63,6 +74,7 @@ class RespListener implements RespServer, ConnectionHost {
   readonly lookups = new Lookups(this);
   readonly #options: RespServerOptions;
   readonly #logger: Logger;
+  readonly #warnings: Logger;
   readonly #server: Server;
   /** Null: connections are not encrypted. */
   readonly #arrivals: Arrivals | null;
@@ -95,10 +107,11 @@ class RespListener implements RespServer, ConnectionHost {
     this.pubsub = options.pubsub ?? new PubSub();
     this.#options = options;
     this.#logger = options.logger ?? silentLogger;
+    this.#warnings = limitRepeats(this.#logger, { intervalMs: WARNING_MS });
     this.access = router.access ?? new AccessControl({ anonymous: null, first: null });
     this.quota = router.quota ?? null;
     this.failedLogin = failedLogins(this.#logger, 'redis');
-    this.#stopWatching = this.access.watch(() => this.#endSubscriptions());
+    this.#stopWatching = this.access.watch(() => this.#onRightsChanged());
     const connections = options.connectionsMax ?? RESP_LIMITS.connections;
     this.limits = { ...RESP_LIMITS, connections, ...options.limits };
     this.scanLimits = {
@@ -108,6 +121,11 @@ class RespListener implements RespServer, ConnectionHost {
       requestBytesMax: this.limits.queryBytes,
       authenticated: true,
     };
+    this.loginScanLimits = { ...this.scanLimits, authenticated: false };
+    this.buffers = new BufferPool(this.limits.bufferBytes);
+    this.loginBuffers = new BufferPool(this.limits.loginBufferBytes);
+    this.subscriptionBudget = new SubscriptionBudget(this.limits);
+    this.transactionMemory = new Shares(this.limits.transactionBytes);
     const { defaultKeyspace } = router;
     this.#databases = [defaultKeyspace, ...router.keyspaces.filter((keyspace) => keyspace !== defaultKeyspace)];
     this.#address = { host: options.host, port: options.port };
@@ -243,7 +261,7 @@ class RespListener implements RespServer, ConnectionHost {
   }
 
   warn(event: string, fields: Readonly<Record<string, unknown>>): void {
-    this.#logger.warn(event, fields);
+    this.#warnings.warn(event, fields);
   }
 
   warnCrossProtocol(client: Client): void {
@@ -260,8 +278,9 @@ class RespListener implements RespServer, ConnectionHost {
   }
 
   /** Messages come without a request: a client that may not have them any more is disconnected, as by Redis. */
-  #endSubscriptions(): void {
+  #onRightsChanged(): void {
     for (const connection of this.#connections) {
+      connection.onRightsChanged();
       const monitors = this.monitors.has(connection) && !connection.principal.unlimited;
       if (monitors || (connection.subscriber.active && !maySubscribe(connection))) connection.destroy();
     }

@@ -1,59 +1,79 @@
-import type { Buffer } from 'node:buffer';
+import { Buffer } from 'node:buffer';
+import { createRespScan, RESP_LIMITS, RespStatus, scanRequest } from '../../../native-like/resp-scan/index.js';
+import { withoutTokens } from '../../access/secrets.js';
 
 /** As Redis' slow log: so many arguments of a request, and so many bytes of each. */
-const WORDS_MAX = 32;
-const WORD_BYTES_MAX = 128;
+const SLOW_WORDS_MAX = 32;
+const SLOW_WORD_BYTES_MAX = 128;
 const REDACTED = '(redacted)';
-const SECRET_SETTINGS: ReadonlySet<string> = new Set(['requirepass', 'masterauth', 'masteruser', 'tls-key-file-pass']);
+/** Names of settings whose values are secret, also those that only Redis has. */
+const SECRET_SETTING = /pass|auth|user|secret|token/;
 
-/** Where a line of the protocol ends; the end of the bytes when it is not there. */
-function lineEnd(bytes: Buffer, start: number): number {
-  const end = bytes.indexOf('\r\n', start, 'latin1');
-  return end === -1 ? bytes.length : end;
+/** A request as the parser has read it. */
+export interface ParsedWords {
+  /** Of the whole request. */
+  readonly count: number;
+  /** Its first arguments, each with its first bytes, and its whole length. */
+  readonly words: readonly { readonly head: string; readonly bytes: number }[];
 }
 
-/**
- * The words of the request that begins at `start`, as people are shown them: long ones are cut. `bytes` may end within it, as only its head
- * may have been kept.
- */
-export function shownWords(bytes: Buffer, start: number): readonly string[] {
-  const end = lineEnd(bytes, start);
-  if (bytes[start] !== 42) {
-    const line = bytes.indexOf('\n', start);
-    return bytes
-      .toString('latin1', start, line === -1 ? bytes.length : line)
-      .trim()
-      .split(/\s+/)
-      .slice(0, WORDS_MAX);
-  }
-  const count = Number(bytes.toString('latin1', start + 1, end));
-  const words: string[] = [];
-  let at = end + 2;
-  while (words.length < Math.min(count, WORDS_MAX) && at < bytes.length) {
-    if (words.length === WORDS_MAX - 1 && count > WORDS_MAX) {
-      words.push(`... (${count - WORDS_MAX + 1} more arguments)`);
-      break;
+/** The request that begins at `start`, for SLOWLOG. `bytes` may end within it, as only its head may have been kept. */
+export function slowWords(bytes: Buffer, start: number): readonly string[] {
+  const scan = createRespScan(); // With slots for SLOW_WORDS_MAX arguments.
+  const status = scanRequest(bytes, start, bytes.length, RESP_LIMITS, scan);
+  const wordAt = (source: Uint8Array, from: number, length: number): ParsedWords['words'][number] => ({
+    head: Buffer.from(source.subarray(from, from + Math.min(length, SLOW_WORD_BYTES_MAX))).toString('latin1'),
+    bytes: length,
+  });
+  let count = scan.inline.length;
+  const words = scan.inline.slice(0, SLOW_WORDS_MAX).map((word) => wordAt(word, 0, word.length));
+  if (status !== RespStatus.INLINE) {
+    const isWhole = status === RespStatus.REQUEST;
+    const read = isWhole ? scan.argumentCount : scan.argumentsRead;
+    count = isWhole ? read : read + scan.argumentsLeft;
+    for (let at = 0; at < read; at++) {
+      const [from = 0, to = 0] = scan.slots.subarray(2 * at);
+      words.push(wordAt(bytes, start + from, to - from));
     }
-    const from = lineEnd(bytes, at);
-    const length = Number(bytes.toString('latin1', at + 1, from));
-    const shown = bytes.toString('latin1', from + 2, from + 2 + Math.min(length, WORD_BYTES_MAX));
-    words.push(length > WORD_BYTES_MAX ? `${shown}... (${length - WORD_BYTES_MAX} more bytes)` : shown);
-    at = from + 2 + length + 2;
+    if (scan.bulkBytes >= 0) words.push(wordAt(bytes, start + scan.at, scan.bulkBytes));
   }
-  return words;
+  return shownWords({ count, words: words.slice(0, count > SLOW_WORDS_MAX ? SLOW_WORDS_MAX - 1 : count) });
 }
 
-/** Without passwords. */
-export function redacted(words: readonly string[]): readonly string[] {
-  const [name = '', second = ''] = words.map((word) => word.toLowerCase());
-  const keep = (isShown: (word: string, at: number) => boolean): readonly string[] =>
-    words.map((word, at) => (isShown(word, at) ? word : REDACTED));
-  if (name === 'auth') return keep((_, at) => at === 0);
-  if (name === 'acl' && second === 'setuser') return keep((_, at) => at < 2);
+/** The arguments as people are shown them: without secrets, and with a note where something was cut. */
+export function shownWords({ count, words }: ParsedWords): readonly string[] {
+  const isSecret = secretsIn(words.map(({ head }) => head.toLowerCase()));
+  const shown = words.map(({ bytes, head }, at) => {
+    if (isSecret(at)) return REDACTED;
+    return withoutTokens(head) + (bytes > head.length ? `... (${bytes - head.length} more bytes)` : '');
+  });
+  return count > words.length ? [...shown, `... (${count - words.length} more arguments)`] : shown;
+}
+
+/** Which arguments may hold a password. What does not parse counts as secret: the password may be anywhere in it. */
+function secretsIn(words: readonly string[]): (at: number) => boolean {
+  const [name, second] = words;
+  if (name === 'auth') return (at) => at > 0;
   if (name === 'hello') {
-    const auth = words.findIndex((word) => word.toLowerCase() === 'auth');
-    return keep((_, at) => auth === -1 || at <= auth || at > auth + 2);
+    const shown = shownOfHello(words);
+    return (at) => !shown.has(at);
   }
-  if (name !== 'config' || second !== 'set') return words;
-  return keep((_, at) => at < 3 || at % 2 === 0 || !SECRET_SETTINGS.has((words[at - 1] ?? '').toLowerCase()));
+  if (name === 'acl' && second === 'dryrun') return (at) => at > 3;
+  if (name === 'acl') return (at) => at > (/^(cat|deluser|genpass|getuser|log)$/.test(second ?? '') ? Infinity : 1);
+  if (name !== 'config' || second === 'get') return () => false;
+  const secret = words.findIndex((word, at) => at > 0 && SECRET_SETTING.test(word));
+  if (secret === -1) return () => false;
+  const isPaired = second === 'set' && secret % 2 === 0 && words.length % 2 === 0;
+  return (at) => at > secret && (!isPaired || (at % 2 === 1 && SECRET_SETTING.test(words[at - 1] ?? '')));
+}
+
+/** HELLO version [AUTH user password] [SETNAME name], read as the command reads it. */
+function shownOfHello(words: readonly string[]): ReadonlySet<number> {
+  if (!/^\d+$/.test(words[1] ?? '')) return new Set([0]);
+  const shown = new Set([0, 1]);
+  for (let at = 2; words[at] === 'auth' || words[at] === 'setname'; at += words[at] === 'auth' ? 3 : 2) {
+    shown.add(at);
+    if (words[at] === 'setname') shown.add(at + 1);
+  }
+  return shown;
 }

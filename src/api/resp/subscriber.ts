@@ -1,7 +1,9 @@
 import type { Buffer } from 'node:buffer';
 import type { Delivery, PubSub, Subscriber } from '../../replica/pubsub/pubsub.js';
 import type { SubscriptionKind } from '../../replica/pubsub/subscriptions.js';
+import type { Refusal } from './replies.js';
 import { ReplyWriter, type RespVersion } from './reply-writer.js';
+import type { SubscriberShare, SubscriptionBudget } from './subscription-budget.js';
 
 /** What receives messages that answer no request. */
 export interface PushTarget {
@@ -9,49 +11,76 @@ export interface PushTarget {
   push(bytes: Uint8Array): void;
 }
 
+interface Subscribed extends Readonly<Record<SubscriptionKind, Set<string>>> {
+  readonly share: SubscriberShare;
+}
+
 /** What one client has subscribed to. */
 export class ClientSubscriber implements Subscriber {
   readonly #pubsub: PubSub;
+  readonly #budget: SubscriptionBudget;
   readonly #target: PushTarget;
   /** Most clients never subscribe to anything. */
-  #names: Readonly<Record<SubscriptionKind, Set<string>>> | null = null;
+  #subscribed: Subscribed | null = null;
 
-  constructor(pubsub: PubSub, target: PushTarget) {
+  constructor(pubsub: PubSub, budget: SubscriptionBudget, target: PushTarget) {
     this.#pubsub = pubsub;
+    this.#budget = budget;
     this.#target = target;
   }
 
   /** The client has subscribed to something. */
   get active(): boolean {
-    return this.#names !== null;
+    return this.#subscribed !== null;
   }
 
   names(kind: SubscriptionKind): readonly string[] {
-    return this.#names === null ? [] : [...this.#names[kind]];
+    return [...(this.#subscribed?.[kind] ?? [])];
   }
 
   count(kind: SubscriptionKind): number {
-    return this.#names?.[kind].size ?? 0;
+    return this.#subscribed?.[kind].size ?? 0;
   }
 
-  subscribe(kind: SubscriptionKind, name: string): void {
-    this.#names ??= { channel: new Set(), pattern: new Set(), shard: new Set() };
-    const names = this.#names[kind];
-    if (names.has(name)) return;
-    names.add(name);
-    this.#pubsub.subscribe(kind, name, this);
+  /** Subscribes to all names, or to none and returns why. `user`: whose share they count for. `confirm` is called after each name. */
+  subscribe(
+    kind: SubscriptionKind,
+    names: readonly string[],
+    user: string,
+    confirm: (name: string) => void,
+  ): Refusal | null {
+    const subscribed = this.#subscribed ?? {
+      channel: new Set(),
+      pattern: new Set(),
+      shard: new Set(),
+      share: this.#budget.open(user),
+    };
+    const added = new Set(names.filter((name) => !subscribed[kind].has(name)));
+    const refusal = this.#budget.refusal(subscribed.share, kind, added);
+    if (refusal !== null) return refusal;
+    this.#subscribed = subscribed;
+    for (const name of names) {
+      if (added.delete(name)) {
+        subscribed[kind].add(name);
+        this.#budget.add(subscribed.share, kind, name);
+        this.#pubsub.subscribe(kind, name, this);
+      }
+      confirm(name);
+    }
+    return null;
   }
 
   unsubscribe(kind: SubscriptionKind, name: string): void {
-    const names = this.#names;
-    if (names?.[kind].delete(name) !== true) return;
+    const subscribed = this.#subscribed;
+    if (subscribed?.[kind].delete(name) !== true) return;
+    this.#budget.delete(subscribed.share, kind, name);
     this.#pubsub.unsubscribe(kind, name, this);
-    if (names.channel.size + names.pattern.size + names.shard.size === 0) this.#names = null;
+    if (subscribed.channel.size + subscribed.pattern.size + subscribed.shard.size === 0) this.#subscribed = null;
   }
 
   /** Of everything. */
   end(): void {
-    if (this.#names === null) return;
+    if (this.#subscribed === null) return;
     for (const kind of ['channel', 'pattern', 'shard'] as const) {
       for (const name of this.names(kind)) this.unsubscribe(kind, name);
     }

@@ -1,22 +1,45 @@
+import { Buffer } from 'node:buffer';
 import { KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
+import type { Share } from '../../base/shares.js';
 import { CALLS } from '../../kv/calls/index.js';
 import { isScript } from '../../kv/calls/scripts.js';
 import type { CallRequest, Guard, KeyString, KvReader } from '../../kv/types.js';
 import type { Keyspace } from '../../replica/router.js';
+import { keyspaceOf, shareName, type Client } from './client.js';
 import { callOf } from './commands/calls.js';
 import { scriptCall, scriptEntry } from './commands/scripts.js';
 import type { RespCommand } from './commands/command.js';
 import { whyMalformed } from './commands/subcommands.js';
 import { writes } from './pause.js';
-import { Refusal } from './replies.js';
+import { overShare, Refusal } from './replies.js';
 import { Request } from './request.js';
-import type { WatchedKeys, Watcher } from './watched-keys.js';
+import type { Watcher } from './watched-keys.js';
 
 /** A command between MULTI and EXEC: the state machine runs it, or this replica when it writes the reply. */
-export type Queued =
-  | { readonly kind: 'call'; readonly call: CallRequest }
-  | { readonly kind: 'local'; readonly command: RespCommand; readonly request: Request };
+export type Queued = { readonly kind: 'call'; readonly command: RespCommand; readonly call: CallRequest } | QueuedLocal;
+
+export interface QueuedLocal {
+  readonly kind: 'local';
+  readonly command: RespCommand;
+  readonly request: Request;
+}
+
+/** Heap bytes of a queued command, of each of its arguments (their bytes are outside the heap), and of a watched key beside its name. */
+const COMMAND_BYTES = 100;
+const ARGUMENT_BYTES = 200;
+const WATCH_BYTES = 600;
+
+/** A queued command as a request again, for the check of its rights. */
+export function requestOf(queued: Queued): Request {
+  if (queued.kind === 'local') return queued.request;
+  const request = new Request();
+  request.setInline([
+    Buffer.from(queued.command.name),
+    ...(queued.command.flags.includes('movablekeys') ? [] : queued.call.args),
+  ]);
+  return request;
+}
 
 const NOT_INSIDE = new Refusal('ERR Command not allowed inside a transaction');
 
@@ -34,22 +57,41 @@ export class Transaction {
   writes = false;
   /** A command that may be refused for want of memory; null: there is none. */
   needsMemory: RespCommand | null = null;
-  #bytes = 0;
+  /** Of the arguments. */
+  bytes = 0;
+  /** Commands that this replica runs itself. */
+  locals = 0;
+  readonly #memory: Share;
+
+  constructor(memory: Share) {
+    this.#memory = memory;
+  }
+
+  /** The transaction is over. */
+  release(): void {
+    this.#memory.release();
+  }
 
   /** Takes the request; else why not. */
   add(command: RespCommand, request: Request, database: number, number: (name: string) => number): Refusal | null {
     const { name } = command;
     this.writes ||= writes(command);
     if (command.flags.includes('denyoom')) this.needsMemory = command;
-    for (let at = 1; at < request.count; at++) this.#bytes += request.byteLength(at);
-    if (this.queued.length >= LIMITS.batchOperations || this.#bytes > LIMITS.requestBytes) {
+    let { bytes } = this;
+    for (let at = 1; at < request.count; at++) bytes += request.byteLength(at);
+    if (this.queued.length >= LIMITS.batchOperations || bytes > LIMITS.requestBytes) {
       const detail = `A transaction has at most ${LIMITS.batchOperations} commands and ${LIMITS.requestBytes} bytes`;
       return Refusal.of(new KvorumError('request_too_large', detail));
     }
+    const heapBytes = COMMAND_BYTES + ARGUMENT_BYTES * Math.max(2, request.count - 1);
+    const exceeded = this.#memory.exceededBy(heapBytes);
+    if (exceeded !== null) return overShare('transactions', exceeded);
+    this.#memory.take(heapBytes);
+    this.bytes = bytes;
     if (command.kind === 'read' || command.kind === 'write') {
       const call = CALLS.has(name) ? callOf(name, request) : scriptIn(name, request);
       if (call === null) return NOT_INSIDE;
-      this.queued.push({ kind: 'call', call });
+      this.queued.push({ kind: 'call', command, call });
       return null;
     }
     // The first would take more than the entry.
@@ -63,6 +105,7 @@ export class Transaction {
     const words = Array.from({ length: request.count }, (_, at) => new Uint8Array(request.bytes(at)));
     kept.setInline(words);
     this.queued.push({ kind: 'local', command, request: kept });
+    this.locals++;
     return null;
   }
 
@@ -81,6 +124,7 @@ export class Watches implements Watcher {
   /** Ends the watch of each key that was absent. */
   #absent: (() => void)[] = [];
   #isTouched = false;
+  #memory: Share | null = null;
 
   /** A request to watch has failed: nothing is known of its keys. */
   get isIncomplete(): boolean {
@@ -101,18 +145,32 @@ export class Watches implements Watcher {
     this.#isTouched = true;
   }
 
-  /** One that is watched already stays as it was. */
-  add(keyspace: Keyspace, keys: readonly KeyString[], reader: KvReader, watched: WatchedKeys): void {
+  /** Watches all keys, or none and returns why. One that is watched already stays as it was; one that cannot exist never changes. */
+  add(client: Client, keys: readonly KeyString[], reader: KvReader): Refusal | null {
+    const keyspace = keyspaceOf(client);
+    const { transactionMemory, watched } = client.server;
+    const added = new Set(
+      keys.filter((key) => key !== '' && key.length <= LIMITS.keyBytesCeiling && !this.#guards.has(key)),
+    );
+    if (this.#guards.size + added.size > LIMITS.batchOperations) {
+      return new Refusal(`ERR A connection watches at most ${LIMITS.batchOperations} keys`, 'too_many_operations');
+    }
+    let heapBytes = 0;
+    for (const key of added) heapBytes += WATCH_BYTES + key.length;
+    this.#memory ??= transactionMemory.open(shareName(client));
+    const exceeded = this.#memory.exceededBy(heapBytes);
+    if (exceeded !== null) return overShare('watched keys', exceeded);
+    this.#memory.take(heapBytes);
     this.#answered++;
     this.#keyspace = keyspace;
-    for (const key of keys) {
-      if (key === '' || this.#guards.has(key)) continue;
+    for (const key of added) {
       const revision = reader.get(key)?.modRevision;
       const condition =
         revision === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision } as const);
       this.#guards.set(key, { key, condition });
       if (revision === undefined) this.#absent.push(watched.watch(keyspace, key, this));
     }
+    return null;
   }
 
   /** What must still hold; nothing is watched any more. */
@@ -125,6 +183,8 @@ export class Watches implements Watcher {
   clear(): void {
     for (const end of this.#absent) end();
     this.#absent = [];
+    this.#memory?.release();
+    this.#memory = null;
     this.#isTouched = false;
     this.#guards.clear();
     this.#keyspace = null;

@@ -1,14 +1,11 @@
 import type { ReplicaId } from '../../base/brand.js';
 import { FRAME_BODY_BYTES_MAX } from '../../wire/protocol.js';
 import type { PublishedBody } from './codec.js';
+import { SUBSCRIPTION_LIMITS } from './costs.js';
 import { Subscriptions, type SubscriptionKind } from './subscriptions.js';
 
 /** Channel and payload together, with room for what is around them in a frame. */
 export const PUBLISHED_BYTES_MAX = FRAME_BODY_BYTES_MAX - 1024;
-/** What names of subscriptions may take up at one replica: all others know them as well. */
-const SUBSCRIPTION_BYTES_MAX = 128 * 1024 * 1024;
-/** Of one subscription, beside its name. */
-const OVERHEAD_BYTES = 100;
 
 /** A message on its way to one client. */
 export interface Delivery extends PublishedBody {
@@ -25,6 +22,8 @@ export interface Subscriber {
 export interface PubSubPeers {
   /** Clients of this replica have subscribed to something, or have ended it. */
   onSubscriptions(): void;
+  /** Calls `done` in a later turn, when the connected peers know the present subscriptions. False: there is no peer to wait for. */
+  whenKnown(done: () => void): boolean;
   /** Copies the payload. */
   publish(message: PublishedBody, to: ReadonlySet<ReplicaId>): void;
 }
@@ -34,30 +33,26 @@ export interface PubSubPeers {
  * in which one client has published them.
  */
 export class PubSub {
-  readonly subscriptions = new Subscriptions<Subscriber>();
+  readonly subscriptions: Subscriptions<Subscriber>;
   /** Null: there are none. */
   peers: PubSubPeers | null = null;
   readonly stats = { published: 0, delivered: 0 };
   /** Subscriptions of this replica's clients. */
   count = 0;
-  #bytes = 0;
 
-  /** No more subscriptions are to be taken. */
-  get full(): boolean {
-    return this.#bytes > SUBSCRIPTION_BYTES_MAX;
+  constructor(limits = SUBSCRIPTION_LIMITS) {
+    this.subscriptions = new Subscriptions(limits);
   }
 
   /** To be called once for each subscription. */
   subscribe(kind: SubscriptionKind, name: string, subscriber: Subscriber): void {
     this.subscriptions.add(kind, name, subscriber);
-    this.#bytes += OVERHEAD_BYTES + name.length;
     this.count++;
     this.peers?.onSubscriptions();
   }
 
   unsubscribe(kind: SubscriptionKind, name: string, subscriber: Subscriber): void {
     this.subscriptions.delete(kind, name, subscriber);
-    this.#bytes -= OVERHEAD_BYTES + name.length;
     this.count--;
     this.peers?.onSubscriptions();
   }

@@ -285,6 +285,8 @@ const anySubscribed: fc.Arbitrary<EngineMessage> = fc.record({
   to: fc.constant(ROUTE.to),
   anew: flag,
   ask: flag,
+  sequence: number,
+  acknowledged: number,
   names: fc.array(fc.record({ kind: fc.nat(2), name: bytes, subscribers: fc.nat(1000) }), { maxLength: 4 }),
 });
 

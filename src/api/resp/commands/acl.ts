@@ -9,7 +9,7 @@ import { refuseFirstFrom } from '../../first-user.js';
 import { errorLine, wrongArity } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
-import { askedIn, denialOf } from '../rights.js';
+import { askedIn, checkRightsKept, denialOf } from '../rights.js';
 import type { Answer, LaterCommand } from './command.js';
 import type { CommandTable } from './introspection.js';
 import { arityMatches, container, cString, subcommandNamed, type Subcommand } from './subcommands.js';
@@ -190,16 +190,19 @@ function setUser(client: Client, request: Request): Promise<Answer> {
   const name = request.text(2);
   const rules = Array.from({ length: request.count - 3 }, (_, at) => request.text(at + 3));
   const { access, router } = client.server;
-  const shown = rules.filter((rule) => !/^[><#!]/.test(rule));
-  return act(client, 'aclSetUser', { name: name.slice(0, 64), rules: shown.join(' ').slice(0, 200) }, async () => {
+  const change = applyRules(name, access.users.find((user) => user.name === name) ?? null, rules);
+  // A rule that is not understood may be a password that has lost its `>`.
+  const shown = typeof change === 'string' ? [] : rules.filter((rule) => !/^[><#!]/.test(rule));
+  const shownName = name.replace(/[\s>][^]*/, '').slice(0, 64);
+  return act(client, 'aclSetUser', { name: shownName, rules: shown.join(' ').slice(0, 200) }, async () => {
     refuseFirstFrom(hostIn(client.address), hostIn(client.localAddress), access.isOpen);
     const { system } = router;
     if (system === undefined) throw new KvorumError('unsupported_operation', 'This cluster keeps no users');
-    const change = applyRules(name, access.users.find((user) => user.name === name) ?? null, rules);
     if (typeof change === 'string') throw new RuleError(change);
     const { password } = change;
     const hash = typeof password === 'string' ? await hashPassword(checkedPassword(password)) : password;
     await system.users.replace(name, (before) => {
+      checkRightsKept(client);
       const after = applyRules(name, before, rules);
       if (typeof after === 'string') throw new RuleError(after);
       return { ...after.user, password: hash === undefined ? (before?.password ?? null) : hash };
@@ -225,8 +228,11 @@ function deleteUsers(client: Client, request: Request): Answer | Promise<Answer>
   return act(client, 'aclDelUser', { names: names.join(' ').slice(0, 200) }, async () => {
     const { system } = router;
     let deleted = 0;
-    for (const name of names) {
+    const isOwn = (name: string): number => Number(name === client.principal.user);
+    // The client's own user goes last, as its rights go with it.
+    for (const name of names.toSorted((one, other) => isOwn(one) - isOwn(other))) {
       if (!access.users.some((user) => user.name === name) || system === undefined) continue;
+      checkRightsKept(client);
       await system.users.delete(name);
       deleted++;
     }

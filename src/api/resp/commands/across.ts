@@ -9,6 +9,7 @@ import { neededOrder } from '../leaderless.js';
 import { errorLine, NOT_AN_INTEGER, Refusal } from '../replies.js';
 import type { Request } from '../request.js';
 import { readOf, submitted } from '../requests.js';
+import { checkRightsKept } from '../rights.js';
 import { readAs, writeRefusal } from '../semisync.js';
 import type { Answer, CommandFacts, LaterCommand } from './command.js';
 
@@ -32,6 +33,7 @@ function copyOf(reader: KvReader, key: KeyString): Found | null {
 }
 
 interface Route {
+  readonly client: Client;
   readonly from: Keyspace;
   readonly to: Keyspace;
   readonly key: KeyString;
@@ -56,7 +58,8 @@ function targetOf(client: Client, request: Request, at: number, key: KeyString):
 }
 
 /** Puts what the key holds into the other keyspace. Returns the revision there; null: there is nothing to copy, or something is there already. */
-async function put({ replaces, target, to }: Route, found: Found): Promise<Revision | null> {
+async function put({ client, replaces, target, to }: Route, found: Found): Promise<Revision | null> {
+  checkRightsKept(client);
   const { expiresAtMs, value } = found;
   const result = await submitted(to, {
     operations: [
@@ -142,7 +145,7 @@ function across(client: Client, request: Request, { at, replaces, run, targetAt 
   if (why !== null) return refused(why);
   if (consistency instanceof Refusal) return refused(consistency);
   if (from === to && key === target) return refused(new Refusal('ERR source and destination objects are the same'));
-  return answerOf(run({ from, to, key, target, replaces, consistency }));
+  return answerOf(run({ client, from, to, key, target, replaces, consistency }));
 }
 
 export const MOVE: LaterCommand = {
@@ -188,8 +191,9 @@ function whyNotEmptied(keyspace: Keyspace, { server }: Client): Refusal | null {
   return new Refusal(`ERR FLUSHALL cannot empty all keyspaces: ${why}`, 'unsupported_by_engine');
 }
 
-async function emptyAll(keyspaces: readonly Keyspace[]): Promise<Answer> {
+async function emptyAll(client: Client, keyspaces: readonly Keyspace[]): Promise<Answer> {
   for (const keyspace of keyspaces) {
+    checkRightsKept(client);
     const { keyBytes, valueBytes } = keyspace.limits;
     await submitted(keyspace, {
       operations: [],
@@ -209,7 +213,7 @@ export function flushAcross(facts: CommandFacts): Across {
     const writable = keyspaces.filter(
       (keyspace) => keyspace.can.order && writeRefusal({ keyspace, readOnly: false, server: client.server }) === null,
     );
-    const run: LaterCommand['run'] = () => (refusal === undefined ? emptyAll(writable) : refused(refusal));
+    const run: LaterCommand['run'] = () => (refusal === undefined ? emptyAll(client, writable) : refused(refusal));
     return { ...facts, kind: 'later', run };
   };
 }

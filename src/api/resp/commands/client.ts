@@ -5,31 +5,24 @@ import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { kill, ofType } from './client-kill.js';
 import type { RespCommand } from './command.js';
-import { BAD_CLIENT_NAME, isClientName } from './handshake.js';
+import { whyBadName } from './handshake.js';
 import { container, type Subcommand } from './subcommands.js';
 
 function setName(client: Client, request: Request, out: ReplyWriter): void {
-  const name = request.byteString(2);
-  if (!isClientName(name)) {
-    out.error(BAD_CLIENT_NAME);
-    return;
-  }
-  client.name = name;
+  const error = whyBadName(request, 2);
+  if (error !== null) return out.error(error);
+  client.name = request.byteString(2);
   out.ok();
 }
 
 function setInfo(client: Client, request: Request, out: ReplyWriter): void {
-  const value = request.byteString(3);
   const isName = request.is(2, 'lib-name');
-  if (!isName && !request.is(2, 'lib-ver')) {
-    out.error(`ERR Unrecognized option '${request.byteString(2)}'`);
-  } else if (!isClientName(value)) {
-    out.error(`ERR ${isName ? 'lib-name' : 'lib-ver'} cannot contain spaces, newlines or special characters.`);
-  } else {
-    if (isName) client.libName = value;
-    else client.libVersion = value;
-    out.ok();
-  }
+  if (!isName && !request.is(2, 'lib-ver'))
+    return out.error(`ERR Unrecognized option '${request.byteString(2).slice(0, 128)}'`);
+  const error = whyBadName(request, 3, isName ? 'lib-name' : 'lib-ver');
+  if (error !== null) return out.error(error);
+  client[isName ? 'libName' : 'libVersion'] = request.byteString(3);
+  out.ok();
 }
 
 function list(client: Client, request: Request, out: ReplyWriter): void {

@@ -1,5 +1,7 @@
-import { globMatches } from '../../../base/glob.js';
+import { globMatcher } from '../../../base/glob.js';
 import type { Client } from '../client.js';
+import { checkLookups } from '../checks.js';
+import { checkPattern } from '../patterns.js';
 import { SYNTAX_ERROR } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
@@ -12,11 +14,14 @@ import { container, cString, type Subcommand } from './subcommands.js';
 function get(client: Client, request: Request, out: ReplyWriter): void {
   const found = new Map<string, readonly [shown: string, value: string]>();
   for (let at = 2; at < request.count; at++) {
+    const refusal = checkLookups(request) ?? checkPattern(request.byteLength(at));
+    if (refusal !== null) return out.error(refusal.message);
     const pattern = request.byteString(at);
+    const matches = globMatcher(pattern, true);
     const isGlob = /[*?[]/.test(pattern);
     for (const setting of SETTINGS.values()) {
       const { name } = setting;
-      if (found.has(name) || !globMatches(pattern, name, true)) continue;
+      if (found.has(name) || !matches(name)) continue;
       found.set(name, [isGlob ? name : pattern, setting.value(client)]);
     }
   }
@@ -51,12 +56,14 @@ function set(client: Client, request: Request, out: ReplyWriter): void {
     return;
   }
   const given = new Map<string, string>();
+  const seen = new Set<string>();
   for (let at = 2; at < request.count; at += 2) {
     const name = request.byteString(at);
-    if ([...given.keys()].some((other) => other.toLowerCase() === name.toLowerCase())) {
+    if (seen.has(name.toLowerCase())) {
       out.error(failed(name, 'duplicate parameter'));
       return;
     }
+    seen.add(name.toLowerCase());
     given.set(name, request.text(at + 1));
   }
   for (const settings of [new Settings(), client.server.settings]) {

@@ -1,6 +1,7 @@
 import { DEFAULT_USER } from '../../../access/access-control.js';
 import type { Client } from '../client.js';
 import { keyspaceOf } from '../client.js';
+import { CLIENT_NAME_BYTES_MAX } from '../limits.js';
 import { login } from '../login.js';
 import type { Refusal } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
@@ -13,12 +14,14 @@ export const REDIS_VERSION = '7.0.15';
 
 const FACTS = { flags: SESSION_FLAGS, keys: [0, 0, 0], group: 'connection' } as const;
 
-/** Printable ASCII without blanks: what CLIENT LIST can show. */
-export function isClientName(name: string): boolean {
-  return /^[!-~]*$/.test(name);
+/** Why CLIENT LIST cannot show argument `at`, which has to be printable ASCII without blanks; null: it can. `what`: its name. */
+export function whyBadName(request: Request, at: number, what = 'Client names'): string | null {
+  if (request.byteLength(at) > CLIENT_NAME_BYTES_MAX)
+    return `ERR ${what} cannot be longer than ${CLIENT_NAME_BYTES_MAX} bytes.`;
+  return /^[!-~]*$/.test(request.byteString(at))
+    ? null
+    : `ERR ${what} cannot contain spaces, newlines or special characters.`;
 }
-
-export const BAD_CLIENT_NAME = 'ERR Client names cannot contain spaces, newlines or special characters.';
 
 /**
  * Clients use the terms master and slave for replicas that take writes and those that do not: many look for a master and refuse to
@@ -34,6 +37,14 @@ interface Login {
   readonly password: string;
 }
 
+/** Longer than any name, password or token. A login that waits for its check keeps no more of them. */
+const CREDENTIAL_BYTES_MAX = 1024;
+
+function credential(request: Request, at: number): string {
+  const start = request.start(at);
+  return request.buffer.toString('utf8', start, Math.min(request.end(at), start + CREDENTIAL_BYTES_MAX));
+}
+
 interface HelloOptions {
   /** Who the client says it is. */
   readonly found: Login | null;
@@ -47,15 +58,14 @@ function applyHelloOptions(client: Client, request: Request): HelloOptions {
   for (let at = 2; at < request.count; at++) {
     const more = request.count - 1 - at;
     if (request.is(at, 'auth') && more >= 2) {
-      found = { name: request.text(at + 1), password: request.text(at + 2) };
+      found = { name: credential(request, at + 1), password: credential(request, at + 2) };
       at += 2;
     } else if (request.is(at, 'setname') && more >= 1) {
-      const name = request.byteString(at + 1);
-      if (!isClientName(name)) return { found, error: BAD_CLIENT_NAME };
-      client.name = name;
-      at++;
+      const error = whyBadName(request, ++at);
+      if (error !== null) return { found, error };
+      client.name = request.byteString(at);
     } else {
-      return { found, error: `ERR Syntax error in HELLO option '${cString(request.byteString(at))}'` };
+      return { found, error: `ERR Syntax error in HELLO option '${cString(request.byteString(at)).slice(0, 128)}'` };
     }
   }
   return { found };
@@ -112,9 +122,9 @@ function auth(client: Client, request: Request): Answer | Promise<Answer> {
   if (request.count > 3) return failed('ERR syntax error');
   const isAlone = request.count === 2;
   if (isAlone && access.isOpen) return failed(NO_PASSWORD);
-  const name = isAlone ? DEFAULT_USER : request.text(1);
+  const name = isAlone ? DEFAULT_USER : credential(request, 1);
   const answer = (refusal: Refusal | null): Answer => (refusal === null ? (out) => out.ok() : failed(refusal.message));
-  const found = login(client, name, request.text(request.count - 1));
+  const found = login(client, name, credential(request, request.count - 1));
   return found instanceof Promise ? found.then(answer) : answer(found);
 }
 

@@ -139,6 +139,8 @@ function consensus(client: Client): Fields {
     ['region', router.region ?? ''],
   ];
   for (const keyspace of router.keyspaces) {
+    const { readPrefixes, reads } = client.principal.rightsIn(keyspace.name);
+    if (!reads && readPrefixes.length === 0) continue;
     const { engine, revision } = keyspace.status();
     const state =
       'appliedIndex' in engine
@@ -173,12 +175,13 @@ function errorStats({ server }: Client): Fields {
   return codes.map(([code, count]) => [`errorstat_${code.replace(/[:#\n\r]/g, '_')}`, `count=${count}`] as const);
 }
 
-/** As in Redis an empty database is not listed. Expiring keys of a large one may not have been counted yet. */
+/** An empty database is not listed, as in Redis, nor is one for which the user may not run DBSIZE. Expiring keys of a large one may not have been counted yet. */
 function keyspace(client: Client): Fields {
   const { databases, expiring } = client.server;
   return databases.flatMap((database, at) => {
-    const keys = database?.status().keys ?? 0;
-    if (database === undefined || keys === 0) return [];
+    if (database === undefined || !client.principal.mayUseAll('read', database.name)) return [];
+    const { keys } = database.status();
+    if (keys === 0) return [];
     const expires = expiring.of(database);
     const counted = expires === null ? '' : `,expires=${expires.keys},avg_ttl=${expires.meanLeftMs}`;
     return [[`db${at}`, `keys=${keys}${counted}`] as const];

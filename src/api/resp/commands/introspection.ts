@@ -1,6 +1,8 @@
 import { categoriesOf } from '../categories.js';
 import type { Client } from '../client.js';
-import { globMatches } from '../../../base/glob.js';
+import { globMatcher } from '../../../base/glob.js';
+import { checkLookups } from '../checks.js';
+import { checkPattern } from '../patterns.js';
 import { SYNTAX_ERROR } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
@@ -100,10 +102,13 @@ function list(table: CommandTable, request: Request, out: ReplyWriter): void {
     return;
   }
   const wanted = by === undefined ? '' : request.byteString(4);
+  const tooLong = checkPattern(wanted.length);
+  if (tooLong !== null) return out.error(tooLong.message);
   const category = wanted.toLowerCase();
+  const matches = globMatcher(wanted, true);
   const found = all.filter(({ command, described }) => {
     if (by === 'aclcat') return categoriesOf(described, command).some((one) => one === category);
-    return by === 'pattern' ? globMatches(wanted, described.name, true) : by === undefined;
+    return by === 'pattern' ? matches(described.name) : by === undefined;
   });
   out.array(found.length);
   for (const { described } of found) out.text(described.name);
@@ -147,6 +152,8 @@ function subcommands(table: CommandTable): readonly Subcommand[] {
       summary: 'Get array of specific command details, or all when no argument is given.',
       help: ['[<command-name> ...]', 'Return details about the commands, or about all when none is named.'],
       run: (_client, request, out) => {
+        const tooMany = checkLookups(request);
+        if (tooMany !== null) return out.error(tooMany.message);
         const commands = request.count === 2 ? table.all : named(table, request);
         out.array(commands.length);
         for (const command of commands) writeInfo(out, command, parentOf(table, command));
@@ -160,6 +167,8 @@ function subcommands(table: CommandTable): readonly Subcommand[] {
       summary: 'Get array of specific command documentation',
       help: ['[<command-name> ...]', 'Return documentation of the commands, or of all when none is named.'],
       run: (_client, request, out) => {
+        const tooMany = checkLookups(request);
+        if (tooMany !== null) return out.error(tooMany.message);
         const asked = request.count === 2 ? table.all : named(table, request);
         const commands = asked.filter((command) => command !== undefined);
         out.map(commands.length);

@@ -5,7 +5,8 @@ import type { KeyString, KvReader, ScanOptions } from '../../../kv/types.js';
 import { candidates, KEYS_BYTES_MAX, matchingKeys, parseScan } from '../../../kv/calls/matching.js';
 import { isError } from '../../../kv/calls/replies.js';
 import { keyspaceOf, type Client } from '../client.js';
-import { globMatches } from '../../../base/glob.js';
+import { globMatcher } from '../../../base/glob.js';
+import { checkPattern, keysPerMatch } from '../patterns.js';
 import { errorLine, Refusal } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
@@ -65,7 +66,9 @@ function prepareScan(request: Request, client: Client): ScanState | Refusal {
   const asked = parseScan(request.arguments());
   if (isError(asked)) return new Refusal(asked.error);
   const { count, cursor, pattern, strings } = asked;
-  const { name } = keyspaceOf(client);
+  const tooLong = checkPattern(pattern?.length ?? 0);
+  if (tooLong !== null) return tooLong;
+  const { limits, name } = keyspaceOf(client);
   const { scans } = client.server;
   const start = cursor === 0 ? '' : scans.find(cursor, name);
   if (start === undefined) return UNKNOWN_CURSOR;
@@ -75,7 +78,7 @@ function prepareScan(request: Request, client: Client): ScanState | Refusal {
     keyspace: name,
     start,
     pattern,
-    count: Number(count < BigInt(LIMITS.scanKeys) ? count : LIMITS.scanKeys),
+    count: Math.min(Number(count), LIMITS.scanKeys, keysPerMatch(pattern ?? '*', limits.keyBytes)),
     strings,
   };
 }
@@ -92,7 +95,7 @@ function scan(reader: KvReader, state: ScanState): Scanned {
   if (next === null) cursors.pass(from);
   return {
     cursor: next === null ? 0 : cursors.add(keyspace, next, from),
-    keys: pattern === null ? keys : keys.filter((key) => globMatches(pattern, key)),
+    keys: pattern === null ? keys : keys.filter(globMatcher(pattern)),
   };
 }
 
@@ -118,7 +121,7 @@ export const ITERATION_COMMANDS: readonly RespCommand[] = [
     ...KEYS,
     kind: 'read',
     inSlices: keysInSlices(KEYS),
-    prepare: (request) => request.byteString(1),
+    prepare: (request) => checkPattern(request.byteLength(1)) ?? request.byteString(1),
     range: candidates,
     look: matching,
     answer: writeKeys,

@@ -1,16 +1,19 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { KvorumError } from '../../../base/errors/error.js';
-import { globMatches } from '../../../base/glob.js';
+import { globMatcher } from '../../../base/glob.js';
 import { LIMITS } from '../../../base/limits.js';
 import { candidates, KEYS_BYTES_MAX } from '../../../kv/calls/matching.js';
 import type { KeyString, ScanOptions, ScanPage } from '../../../kv/types.js';
 import type { Consistency, Keyspace } from '../../../replica/router.js';
 import { keyspaceOf, type Client } from '../client.js';
+import { checkPattern, keysPerMatch } from '../patterns.js';
 import { Refusal } from '../replies.js';
+import { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { readOf } from '../requests.js';
+import { checkRightsKept } from '../rights.js';
 import { readAs } from '../semisync.js';
-import type { CommandFacts, LaterCommand } from './command.js';
+import type { Answer, CommandFacts, LaterCommand } from './command.js';
 
 /** Some milliseconds: others are answered between two slices. */
 const SLICE_KEYS = 2000;
@@ -20,43 +23,59 @@ export function tooManyKeys(why: string): KvorumError {
   return new KvorumError('request_too_large', `${why}: use SCAN`);
 }
 
-async function findKeys(keyspace: Keyspace, consistency: Consistency, pattern: string): Promise<readonly KeyString[]> {
-  const range = { ...candidates(pattern), limit: SLICE_KEYS, expiredMax: SLICE_KEYS };
-  const found: KeyString[] = [];
+async function findKeys(
+  client: Client,
+  keyspace: Keyspace,
+  consistency: Consistency,
+  pattern: string,
+): Promise<Answer> {
+  const limit = Math.min(SLICE_KEYS, keysPerMatch(pattern, keyspace.limits.keyBytes));
+  const range = { ...candidates(pattern), limit, expiredMax: SLICE_KEYS };
+  const matches = globMatcher(pattern);
+  // Encoded at once: millions of short keys would fill the heap.
+  const found = new ReplyWriter();
+  let count = 0;
   let bytes = 0;
-  for (let start: KeyString | null = range.start; start !== null; await nextTurn()) {
+  for (let start: KeyString | null = range.start; start !== null && !client.closed; await nextTurn()) {
     const slice: ScanOptions = { ...range, start };
     const { items, next }: ScanPage = await readOf(keyspace, consistency, { range: slice }, (reader) =>
       reader.scan(slice),
     );
+    checkRightsKept(client);
     if (items.length === 0 && next === start) throw tooManyKeys('Another replica holds keys that it does not send');
     for (const [key] of items) {
-      if (!globMatches(pattern, key)) continue;
-      found.push(key);
+      if (!matches(key)) continue;
+      found.byteString(key);
+      count++;
       bytes += key.length;
     }
     if (bytes > KEYS_BYTES_MAX) throw tooManyKeys(`The keys have more than ${KEYS_BYTES_MAX} bytes`);
     start = next;
   }
-  return found;
+  return (out) => {
+    out.array(count);
+    out.raw(found.take());
+  };
 }
 
 /**
- * KEYS of a large keyspace: to read all keys at once would stop the replica for seconds. What it answers is not the state of one moment, but a
+ * KEYS of a large keyspace, or with a costly pattern: to read all keys at once would stop the replica for seconds. What it answers is not the state of one moment, but a
  * key that exists all the time is there.
  */
 export function keysInSlices(facts: CommandFacts): (client: Client, request: Request) => LaterCommand | null {
-  return (client) => {
+  return (client, request) => {
+    if (checkPattern(request.byteLength(1)) !== null) return null;
+    const pattern = request.byteString(1);
     const keyspace = keyspaceOf(client);
-    if (keyspace.status().keys <= LIMITS.scanKeys) return null;
-    const run: LaterCommand['run'] = (_client, request) => {
+    const atOnce = keysPerMatch(pattern, keyspace.limits.keyBytes);
+    // The number of keys on other replicas is not known before they are read.
+    const isKnown = keyspace.isRemote !== true && keyspace.partitions?.arePlaced !== true;
+    if (keyspace.status().keys <= Math.min(atOnce, LIMITS.scanKeys) && (isKnown || atOnce >= LIMITS.scanKeys))
+      return null;
+    const run: LaterCommand['run'] = () => {
       const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });
       if (consistency instanceof Refusal) return (out) => out.error(consistency.message);
-      const level = keyspace.can.order ? consistency : 'one';
-      return findKeys(keyspace, level, request.byteString(1)).then((keys) => (out) => {
-        out.array(keys.length);
-        for (const key of keys) out.byteString(key);
-      });
+      return findKeys(client, keyspace, keyspace.can.order ? consistency : 'one', pattern);
     };
     return { ...facts, kind: 'later', run };
   };

@@ -40,8 +40,11 @@ const USAGE = readCommand<string, number | null>({
   },
 });
 
-function keysOf({ server }: Client): number {
-  return server.databases.reduce((sum, keyspace) => sum + (keyspace?.status().keys ?? 0), 0);
+function keysOf({ principal, server }: Client): number {
+  const readable = server.databases.filter(
+    (keyspace) => keyspace !== undefined && principal.mayUseAll('read', keyspace.name),
+  );
+  return readable.reduce((sum, keyspace) => sum + (keyspace?.status().keys ?? 0), 0);
 }
 
 /** Of the replica's thread; those of Redis' numbers that there are here. */

@@ -1,11 +1,14 @@
-import { globMatches } from '../../../base/glob.js';
-import type { SubscriptionKind } from '../../../replica/pubsub/subscriptions.js';
+import { stepsPerByte } from '../../../replica/pubsub/costs.js';
+import { channelMatcher, type SubscriptionKind } from '../../../replica/pubsub/subscriptions.js';
 import { PUBLISHED_BYTES_MAX } from '../../../replica/pubsub/pubsub.js';
-import type { Client } from '../client.js';
+import { shareName, type Client } from '../client.js';
+import { checkPattern, spendSteps } from '../patterns.js';
 import { Refusal } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
+import { mayReadChannel } from '../rights.js';
 import type { LocalCommand, RespCommand } from './command.js';
+import { keysOf } from './keys.js';
 import { arityMatches, container, subcommandNamed, type Subcommand } from './subcommands.js';
 
 /** RESP2 has no other way to distinguish messages from replies: a client with subscriptions sends nothing else. */
@@ -53,15 +56,15 @@ function confirm(client: Client, out: ReplyWriter, kind: SubscriptionKind, word:
 
 function subscribe(kind: SubscriptionKind): LocalCommand['run'] {
   return (client, request, out) => {
-    if (client.server.pubsub.full) {
-      out.error('ERR The subscriptions of this replica take up all the memory that they may');
-      return;
-    }
-    for (let at = 1; at < request.count; at++) {
-      const name = request.byteString(at);
-      client.subscriber.subscribe(kind, name);
-      confirm(client, out, kind, WORDS[kind], name);
-    }
+    const names = keysOf(request);
+    const longest = kind === 'pattern' ? names.reduce((most, { length }) => Math.max(most, length), 0) : 0;
+    const refusal =
+      checkPattern(longest) ??
+      client.subscriber.subscribe(kind, names, shareName(client), (name) =>
+        confirm(client, out, kind, WORDS[kind], name),
+      );
+    if (refusal === null) client.announceSubscriptions();
+    else out.error(refusal.message);
   };
 }
 
@@ -69,9 +72,7 @@ function subscribe(kind: SubscriptionKind): LocalCommand['run'] {
 function unsubscribe(kind: SubscriptionKind): LocalCommand['run'] {
   const word = WORDS[kind].replace('sub', 'unsub');
   return (client, request, out) => {
-    const names: string[] = [];
-    for (let at = 1; at < request.count; at++) names.push(request.byteString(at));
-    if (names.length === 0) names.push(...client.subscriber.names(kind));
+    const names = request.count > 1 ? keysOf(request) : client.subscriber.names(kind);
     for (const name of names) {
       client.subscriber.unsubscribe(kind, name);
       confirm(client, out, kind, word, name);
@@ -86,30 +87,40 @@ function publish(kind: 'channel' | 'shard'): LocalCommand['run'] {
       out.error(`ERR Channel and message have more than ${PUBLISHED_BYTES_MAX} bytes`);
       return;
     }
+    const { pubsub } = client.server;
+    const refusal =
+      kind === 'shard' ? null : spendSteps(client, pubsub.subscriptions.matchSteps(request.byteLength(1)));
+    if (refusal !== null) return out.error(refusal.message);
     const message = { kind, channel: request.byteString(1), payload: request.bytes(2) };
-    out.integer(client.server.pubsub.publish(message));
+    out.integer(pubsub.publish(message));
   };
 }
 
 const FACTS = { flags: ['pubsub', 'loading', 'stale'] } as const;
 
 function listNames(kind: SubscriptionKind): Subcommand['run'] {
-  return ({ server: { pubsub } }, request, out) => {
-    const all = [...pubsub.subscriptions.names(kind)];
-    const pattern = request.count === 3 ? request.byteString(2) : null;
-    const names = pattern === null ? all : all.filter((name) => globMatches(pattern, name));
+  return (client, request, out) => {
+    const { principal, server } = client;
+    const all = [...server.pubsub.subscriptions.names(kind)].filter((name) => mayReadChannel(principal, name));
+    const pattern = request.count === 3 ? request.byteString(2) : '*';
+    const bytes = all.reduce((sum, { length }) => sum + length, 0);
+    // Also without a matcher each name is looked at.
+    const refusal = checkPattern(pattern.length) ?? spendSteps(client, all.length + bytes * stepsPerByte(pattern));
+    if (refusal !== null) return out.error(refusal.message);
+    const names = all.filter(channelMatcher(pattern));
     out.array(names.length);
     for (const name of names) out.byteString(name);
   };
 }
 
+/** A channel that the user may not read has no subscribers, as far as that user can tell. */
 function listCounts(kind: SubscriptionKind): Subcommand['run'] {
-  return ({ server: { pubsub } }: Client, request: Request, out: ReplyWriter) => {
+  return ({ principal, server: { pubsub } }: Client, request: Request, out: ReplyWriter) => {
     out.array((request.count - 2) * 2);
     for (let at = 2; at < request.count; at++) {
       const name = request.byteString(at);
       out.byteString(name);
-      out.integer(pubsub.subscriptions.subscribers(kind, name));
+      out.integer(mayReadChannel(principal, name) ? pubsub.subscriptions.subscribers(kind, name) : 0);
     }
   };
 }

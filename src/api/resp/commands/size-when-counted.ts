@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { keyspaceOf, type Client } from '../client.js';
 import { Refusal } from '../replies.js';
 import { readOf } from '../requests.js';
+import { checkRightsKept } from '../rights.js';
 import { readAs } from '../semisync.js';
 import type { CommandFacts, LaterCommand } from './command.js';
 
@@ -18,6 +19,7 @@ export function sizeWhenCounted(facts: CommandFacts): (client: Client) => LaterC
       const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });
       if (consistency instanceof Refusal) return (out) => out.error(consistency.message);
       const size = await readOf(keyspace, consistency, {}, (reader) => reader.size);
+      checkRightsKept(client);
       return (out) => out.integer(size);
     };
     return { ...facts, kind: 'later', run };

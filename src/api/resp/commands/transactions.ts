@@ -1,12 +1,14 @@
+import { LIMITS } from '../../../base/limits.js';
 import type { CommandResult } from '../../../kv/types.js';
 import type { Client } from '../client.js';
-import { keyspaceOf } from '../client.js';
+import { keyspaceOf, shareName } from '../client.js';
 import { neededOrder } from '../leaderless.js';
 import { writeReply } from '../reply-values.js';
 import { Refusal, wrongArity } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
-import { Transaction, type Queued } from '../transaction.js';
+import { refusedTo } from '../rights.js';
+import { requestOf, Transaction, type QueuedLocal } from '../transaction.js';
 import { callsOf } from './calls.js';
 import {
   readCommand,
@@ -50,7 +52,7 @@ function multi(client: Client, request: Request, out: ReplyWriter): void {
   const { router } = client.server;
   const why = neededOrder({ keyspace: keyspaceOf(client), request, server: client.server });
   if (why === null) {
-    client.transaction = new Transaction();
+    client.transaction = new Transaction(client.server.transactionMemory.open(shareName(client)));
     out.ok();
     return;
   }
@@ -61,6 +63,7 @@ function multi(client: Client, request: Request, out: ReplyWriter): void {
 
 /** The transaction is over, and nothing is watched any more. */
 export function endTransaction(client: Client): void {
+  client.transaction?.release();
   client.transaction = null;
   client.transactionRefused = false;
   client.watches.clear();
@@ -86,7 +89,9 @@ function planExec(client: Client, request: Request, limits: WriteLimits): WriteP
   endTransaction(client);
   if (why !== null || transaction === null) return why ?? NOT_RUN;
   const { calls, queued } = transaction;
-  const answer: WritePlan['answer'] = (out, result) => answerExec(client, queued, out, result);
+  // The arguments of calls are not kept until the answer.
+  const locals = queued.map((each) => (each.kind === 'local' ? each : null));
+  const answer = answerOf(client, locals);
   if (isTouched) return { operations: [], answer: nilReply };
   if (calls.length === 0 && guards.length === 0) return { operations: [], answer };
   const command = {
@@ -104,6 +109,11 @@ function whyNot(client: Client, request: Request): Refusal | null {
   if (request.count > 1) return discarded(`: ${wrongArity('exec').message.slice('ERR '.length)}`);
   if (transactionRefused || transaction?.aborted === true) return discarded(' previous errors.');
   if (transaction === null) return null;
+  // Rights may have been taken away since the commands were queued.
+  for (const queued of client.principal.unlimited ? [] : transaction.queued) {
+    const denied = refusedTo(client, queued.command, requestOf(queued));
+    if (denied !== null) return new Refusal(discarded(`: ${denied.message}`).message, denied.code);
+  }
   const { needsMemory } = transaction;
   const full = needsMemory && client.server.memoryCap.refusal(needsMemory, performance.now());
   if (full !== null) return discarded(`: ${full.message}`);
@@ -116,18 +126,27 @@ function nilReply(out: ReplyWriter): void {
   else out.nil();
 }
 
-/** One reply for each command that was queued; null where a watched key has changed. */
-function answerExec(client: Client, queued: readonly Queued[], out: ReplyWriter, result: CommandResult): void {
-  if (result.held === false) return nilReply(out);
-  const replies = result.replies?.values();
-  out.array(queued.length);
-  for (const each of queued) {
-    if (each.kind === 'call') writeReply(out, replies?.next().value ?? null);
-    else runHere(client, each, out);
-  }
+/** One reply for each command that was queued, or nil where a watched key has changed. `locals`: null stands for a call. */
+function answerOf(client: Client, locals: readonly (QueuedLocal | null)[]): WritePlan['answer'] {
+  return (out, result: CommandResult) => {
+    if (result.held === false) return nilReply(out);
+    const replies = result.replies?.values();
+    client.matchSteps = 0;
+    out.array(locals.length);
+    for (const local of locals) {
+      if (local === null) writeReply(out, replies?.next().value ?? null);
+      else runHere(client, local, out);
+    }
+  };
 }
 
-function runHere(client: Client, { command, request }: Extract<Queued, { kind: 'local' }>, out: ReplyWriter): void {
+function runHere(client: Client, { command, request }: QueuedLocal, out: ReplyWriter): void {
+  // It runs when the transaction is committed and the client has read the replies before it, which may be much later.
+  const denied = client.principal.unlimited ? null : refusedTo(client, command, request);
+  if (denied !== null) return out.error(denied.message);
+  const { outputBytes } = client.server.limits;
+  if (out.length > outputBytes)
+    return out.error(`ERR The command was not run: the replies have more than ${outputBytes} bytes`);
   if (command.kind === 'local' || command.kind === 'barrier') return command.run(client, request, out);
   const waiting = command.kind === 'wait' ? command.prepare(request, client) : null;
   if (waiting instanceof Refusal) return out.error(waiting.message);
@@ -151,7 +170,9 @@ const EXEC: WriteCommand = {
   group: 'transactions',
   since: '1.2.0',
   summary: 'Execute all commands issued after MULTI',
-  isReady: ({ watches }, pending) => watches.asked === 0 || pending === 0,
+  isReady: ({ transaction, watches }, pending) =>
+    // Local commands are kept until their transaction is answered, so few transactions with many of them may be pending.
+    pending === 0 || (watches.asked === 0 && pending * (transaction?.locals ?? 0) <= LIMITS.batchOperations),
   plan: (request, limits, _keyspace, client) => planExec(client, request, limits),
 };
 
@@ -160,7 +181,7 @@ interface Watched {
   readonly keys: readonly string[];
 }
 
-const WATCH: RespCommand = readCommand<Watched, null>({
+const WATCH: RespCommand = readCommand<Watched, Refusal | null>({
   ...FACTS,
   name: 'watch',
   takes: 'read',
@@ -176,11 +197,8 @@ const WATCH: RespCommand = readCommand<Watched, null>({
     client.watches.asked++;
     return { client, keys: keysOf(request) };
   },
-  look: (reader, { client, keys }) => {
-    client.watches.add(keyspaceOf(client), keys, reader, client.server.watched);
-    return null;
-  },
-  answer: (out) => out.ok(),
+  look: (reader, { client, keys }) => client.watches.add(client, keys, reader),
+  answer: (out, refusal) => (refusal === null ? out.ok() : out.error(refusal.message)),
 });
 
 export const TRANSACTION_COMMANDS: readonly RespCommand[] = [

@@ -1,0 +1,29 @@
+import { MATCH_STEPS_MAX, stepsPerByte } from '../../replica/pubsub/costs.js';
+import type { Client } from './client.js';
+import { Refusal } from './replies.js';
+
+/** Room for the longest key with every character escaped. */
+const PATTERN_BYTES_MAX = 4096;
+
+const TOO_LONG = new Refusal(`ERR A pattern has at most ${PATTERN_BYTES_MAX} bytes`, 'request_too_large');
+const TOO_MANY_STEPS = new Refusal(
+  `ERR Matching would take more than ${MATCH_STEPS_MAX} steps: use shorter channel names or patterns`,
+  'request_too_large',
+);
+
+/** Null: a pattern may have that length. */
+export function checkPattern(bytes: number): Refusal | null {
+  return bytes > PATTERN_BYTES_MAX ? TOO_LONG : null;
+}
+
+/** How many keys may be matched against the pattern before other clients are served. */
+export function keysPerMatch(pattern: string, keyBytes: number): number {
+  return Math.floor(MATCH_STEPS_MAX / Math.max(1, stepsPerByte(pattern) * keyBytes));
+}
+
+/** Counts matching against the limit of the running command; the commands of one transaction share it. Null: it may be done. */
+export function spendSteps(client: Client, steps: number): Refusal | null {
+  if (client.matchSteps + steps > MATCH_STEPS_MAX) return TOO_MANY_STEPS;
+  client.matchSteps += steps;
+  return null;
+}

@@ -1,0 +1,53 @@
+import { getHeapStatistics } from 'node:v8';
+
+/** What the subscriptions of a replica's own clients may cost; those of all its peers together may cost as much again. */
+export interface SubscriptionLimits {
+  /** Bytes of the heap. */
+  readonly subscriptionBytes: number;
+  /** The sum of `patternWeight`: every message is matched against every pattern. */
+  readonly patternWeight: number;
+}
+
+export const SUBSCRIPTION_LIMITS: SubscriptionLimits = {
+  subscriptionBytes: Math.floor(getHeapStatistics().heap_size_limit / 16),
+  patternWeight: 65_536,
+};
+
+/**
+ * Steps of pattern matching for one command or message: some tens of milliseconds. With all the patterns that the limits allow, it
+ * is enough for a channel name of 2 KiB.
+ */
+export const MATCH_STEPS_MAX = 2 ** 24;
+
+/** Heap bytes of a name in the tables of a replica, and of one client's subscription to it, beside the name itself. */
+const NAME_BYTES = 600;
+const SUBSCRIBER_BYTES = 80;
+/** A matcher (base/glob.ts) takes one step per byte of a name, and a table of 1 KiB, for so many pattern characters. */
+const CHARS_PER_STEP = 32;
+const TABLE_BYTES = 1024;
+/** A matcher takes about so many times as long for a usual name as the comparison of a prefix. */
+const MATCHER_WEIGHT = 16;
+
+/** The prefix of a pattern that has a final `*` and no other special character; null for other patterns. */
+export function plainPrefix(pattern: string): string | null {
+  return pattern.search(/[*?[\\]/) === pattern.length - 1 && pattern.endsWith('*') ? pattern.slice(0, -1) : null;
+}
+
+/** Steps per byte of a name that is matched, at most. A plain prefix needs no matcher. */
+export function stepsPerByte(pattern: string): number {
+  return plainPrefix(pattern) === null ? Math.floor(pattern.length / CHARS_PER_STEP) + 1 : 0;
+}
+
+/** What the first subscriber of a name adds to the cost of a replica. */
+export function costOfName(name: string, isPattern: boolean): SubscriptionLimits {
+  const steps = isPattern ? stepsPerByte(name) : 0;
+  return {
+    subscriptionBytes: NAME_BYTES + name.length + steps * TABLE_BYTES,
+    patternWeight: isPattern ? Math.max(1, steps * MATCHER_WEIGHT) : 0,
+  };
+}
+
+/** What each subscriber of a name adds. */
+export function subscriberBytes(name: string): number {
+  return SUBSCRIBER_BYTES + name.length;
+}
