@@ -324,6 +324,13 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     doc: 'Answer Redis clients `-MOVED` for a key that this replica does not hold, instead of forwarding the request: for clients that know Redis Cluster, which learn where keys are from `CLUSTER SLOTS` anyway. Over HTTP `?forward=false` asks for it.',
   },
   {
+    path: 'api.redisCluster',
+    scope: 'api',
+    type: 'boolean',
+    default: false,
+    doc: 'Answer Redis clients as a node of Redis Cluster does: `KEYS`, `SCAN`, `DBSIZE`, `RANDOMKEY` and `FLUSHDB` cover the hash slots of this replica only, and keys of other masters get `-MOVED`. All Redis clients then have to be cluster clients. Give every replica the same value.',
+  },
+  {
     path: 'supervisor.backoffMinMs',
     scope: 'supervisor',
     type: 'integer',

@@ -261,6 +261,8 @@ export interface ApiConfig {
   readonly allowedHosts: readonly string[];
   /** Redis clients are sent to the replica that holds a key. */
   readonly redirect: boolean;
+  /** Each replica answers Redis clients as a node of Redis Cluster. */
+  readonly redisCluster: boolean;
 }
 
 export interface SupervisorConfig {

@@ -264,8 +264,8 @@ async function startResp(
   if (config.redis === null) return null;
   const { host, port } = config.redis.listen;
   const tls = router.certificates?.redis ?? null;
-  const { connectionsMax, redirect } = topology.api;
-  return createRespServer(router, { host, port, logger, tls, connectionsMax, redirects: redirect, pubsub });
+  const { connectionsMax, redirect: redirects, redisCluster: isCluster } = topology.api;
+  return createRespServer(router, { host, port, logger, tls, connectionsMax, redirects, isCluster, pubsub });
 }
 
 interface Parts {

@@ -11,6 +11,7 @@ import { Forwarding, type Forwarder, type HeldGroups } from './forwarding/index.
 import { ClusterMembers } from './cluster-members.js';
 import { ClusterGate } from './gate.js';
 import { groupsOfTopology, membershipsOf } from './groups.js';
+import { leaderWaitMsOf } from './group/parked.js';
 import { isLeaderless, MemberMap, type AnyMember } from './group-member.js';
 import type { LeaderlessMember } from './leaderless/member.js';
 import { MemberFactory } from './member-factory.js';
@@ -180,6 +181,7 @@ export class Replica {
       prng,
       requestTimeoutMs: topology.timing.requestTimeoutMs,
       sessionWaitMs: topology.session.waitMs,
+      leaderWaitMs: leaderWaitMsOf(topology.timing),
       canAsk: (peer) => transport.versionOf(peer) >= FORWARDING_VERSION,
       send: (group, message) => {
         this.#outbox.addNamed(group, message);

@@ -89,6 +89,8 @@ export interface RequestOptions {
   readonly unlistedMs?: number;
   /** How long to wait for that; at most and by default session.waitMs. */
   readonly waitMs?: number;
+  /** A request that names no key covers these partitions only; at least one. Default: all. */
+  readonly partitions?: readonly number[];
 }
 
 /** The members that are known to have a write on their disks when it is answered. */

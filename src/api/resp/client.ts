@@ -62,8 +62,10 @@ export interface ServerView {
   readonly limits: RespLimits;
   readonly port: number;
   readonly host: string;
-  /** Clients are sent to the replica that holds a key, instead of their requests. */
+  /** Clients may be answered -MOVED, and so are told that this is a cluster (option api.redirect or api.redisCluster). */
   readonly redirects: boolean;
+  /** The replica answers as a node of Redis Cluster, for the keys of its shard (option api.redisCluster). */
+  readonly isCluster: boolean;
   readonly stats: ServerStats;
   /** Keyspaces by database number: the default one is 0, the others follow in topology order; there are gaps. */
   readonly databases: readonly (Keyspace | undefined)[];

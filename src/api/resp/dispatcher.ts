@@ -30,6 +30,7 @@ import type { Connection } from './connection.js';
 import { movedAway } from './moved.js';
 import { Refusal, wrongArity } from './replies.js';
 import type { Request } from './request.js';
+import { ownPartitions } from './shards.js';
 import { unknownCommand } from './unknown-command.js';
 import { refusedTo } from './rights.js';
 
@@ -252,8 +253,8 @@ export class Dispatcher {
     const refusal =
       checkKey(request, 1, keyspace.limits) ??
       checkValue(request, 2, keyspace.limits) ??
-      writeRefusal(connection) ??
-      (connection.server.redirects ? movedAway(connection, [request.byteString(1)]) : null);
+      (connection.server.redirects ? movedAway(connection, [request.byteString(1)]) : null) ??
+      writeRefusal(connection);
     if (refusal !== null) {
       this.#refuse(SET, refusal, nowMs);
       return;
@@ -278,7 +279,7 @@ export class Dispatcher {
       return;
     }
     const { request, server } = connection;
-    const moved = server.redirects ? movedAway(connection, keysRead(command, request) ?? []) : null;
+    const moved = server.redirects ? movedAway(connection, keysRead(command, request) ?? [], true) : null;
     const consistency = moved ?? readAs(connection);
     if (consistency instanceof Refusal) {
       this.#refuse(command, consistency, nowMs);
@@ -354,7 +355,7 @@ export class Dispatcher {
     const submitted: Command = plan.command ?? { operations: plan.operations };
     const keys = keysOfCommand(submitted);
     for (const key of keys) connection.server.uses.use(connection.database, key);
-    const refused = engineRefusal(connection, plan) ?? writeRefusal(connection) ?? movedAway(connection, keys);
+    const refused = engineRefusal(connection, plan) ?? movedAway(connection, keys) ?? writeRefusal(connection);
     if (refused !== null) {
       this.#refuse(command, refused, nowMs);
       return;
@@ -364,8 +365,9 @@ export class Dispatcher {
       return;
     }
     const token = replies.open(command, plan, nowMs);
+    const options = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);
     try {
-      keyspace.submit(submitted, connection, token, optionsOf(keyspace));
+      keyspace.submit(submitted, connection, token, options);
     } catch (error) {
       // Nothing was taken over: the command could not be encoded.
       replies.fail(token, toKvorumError(error));

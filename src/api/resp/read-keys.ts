@@ -1,6 +1,7 @@
 import type { Consistency, Keyspace, ReadWaiter } from '../../replica/router.js';
 import type { AnyReadCommand } from './commands/command.js';
 import type { Request } from './request.js';
+import { ownPartitions, type ShardedServer } from './shards.js';
 
 /** The keys that a command reads; undefined: it names none (SCAN, KEYS, DBSIZE, RANDOMKEY). */
 export function keysRead(command: AnyReadCommand, request: Request): readonly string[] | undefined {
@@ -19,7 +20,7 @@ export function keysRead(command: AnyReadCommand, request: Request): readonly st
  * to send, and levels above one compare versions. Commands that name no keys report what one replica holds.
  */
 export function readKeys(
-  connection: ReadWaiter & { readonly keyspace: Keyspace; readonly request: Request },
+  connection: ReadWaiter & { readonly keyspace: Keyspace; readonly request: Request; readonly server: ShardedServer },
   consistency: Consistency,
   command: AnyReadCommand,
   state: unknown,
@@ -35,5 +36,7 @@ export function readKeys(
   const keys = keysRead(command, request);
   if (keys !== undefined) return keyspace.read(consistency, connection, token, { keys });
   const range = command.range?.(state);
-  keyspace.read(can.order ? consistency : 'one', connection, token, range === undefined ? undefined : { range });
+  const shard = command.coversShard === true ? ownPartitions(connection.server, keyspace) : undefined;
+  const options = range === undefined ? shard : { ...shard, range };
+  keyspace.read(can.order ? consistency : 'one', connection, token, options);
 }

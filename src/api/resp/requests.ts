@@ -1,8 +1,15 @@
 import type { CommandResult, Command, KvReader } from '../../kv/types.js';
-import type { Consistency, Keyspace, ReadOptions, ReadWaiter, WriteWaiter } from '../../replica/router.js';
+import type {
+  Consistency,
+  Keyspace,
+  ReadOptions,
+  ReadWaiter,
+  WriteOptions,
+  WriteWaiter,
+} from '../../replica/router.js';
 
 /** Requests of commands that use more than one keyspace, one after another. */
-export function submitted(keyspace: Keyspace, command: Command): Promise<CommandResult> {
+export function submitted(keyspace: Keyspace, command: Command, options?: WriteOptions): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const waiter: WriteWaiter = {
       onPut: (_token, created, revision) =>
@@ -15,7 +22,7 @@ export function submitted(keyspace: Keyspace, command: Command): Promise<Command
       onResult: (_token, result) => resolve(result),
       onError: (_token, error) => reject(error),
     };
-    keyspace.submit(command, waiter, 0);
+    keyspace.submit(command, waiter, 0, options);
   });
 }
 

@@ -152,7 +152,11 @@ class RespListener implements RespServer, ConnectionHost {
   }
 
   get redirects(): boolean {
-    return this.#options.redirects === true;
+    return this.#options.redirects === true || this.isCluster;
+  }
+
+  get isCluster(): boolean {
+    return this.#options.isCluster === true;
   }
 
   get databases(): readonly (Keyspace | undefined)[] {

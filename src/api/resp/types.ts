@@ -15,6 +15,8 @@ export interface RespServerOptions {
   readonly connectionsMax?: number;
   /** Answer -MOVED for keys that other replicas hold (option api.redirect). */
   readonly redirects?: boolean;
+  /** Answer as a node of Redis Cluster (option api.redisCluster). */
+  readonly isCluster?: boolean;
   /** Absent: clients of this port publish and subscribe among themselves. */
   readonly pubsub?: PubSub;
   /** Overrides of RESP_LIMITS. */

@@ -15,6 +15,8 @@ export interface ForwardingHost {
   readonly requestTimeoutMs: number;
   /** The longest time that it waits for that. */
   readonly sessionWaitMs: number;
+  /** How long a request that was refused is tried at other members. Default: PARKED_MS_MAX. */
+  readonly leaderWaitMs?: number;
   /** The replicas that hold a group, in the order in which they are to be asked. */
   holders(group: GroupId): readonly ReplicaId[];
   /** Whether the replica is connected, and speaks a version that has these messages. */

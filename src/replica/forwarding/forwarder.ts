@@ -95,10 +95,10 @@ export class Forwarder {
   }
 
   #forwarded(body: Uint8Array, waitMs: number | undefined, onAnswer: Forwarded['onAnswer']): Forwarded {
-    const { clock, requestTimeoutMs, sessionWaitMs } = this.#host;
+    const { clock, leaderWaitMs = PARKED_MS_MAX, requestTimeoutMs, sessionWaitMs } = this.#host;
     const nowMs = clock.monotonicMs();
     const deadlineMs = nowMs + requestTimeoutMs + Math.min(waitMs ?? sessionWaitMs, sessionWaitMs) + ANSWER_MS;
-    return { body, deadlineMs, untilMs: Math.min(nowMs + PARKED_MS_MAX, deadlineMs), onAnswer, refusal: null };
+    return { body, deadlineMs, untilMs: Math.min(nowMs + leaderWaitMs, deadlineMs), onAnswer, refusal: null };
   }
 
   #laneOf(group: GroupId): Lane {

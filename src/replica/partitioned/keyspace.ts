@@ -138,7 +138,7 @@ export class PartitionedKeyspace implements Keyspace {
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
-    const parts = this.#partsOf(command);
+    const parts = this.#partsOf(command, options?.partitions);
     const [first] = parts;
     const level = options?.level;
     assert(first !== undefined, 'a command has operations');
@@ -159,9 +159,10 @@ export class PartitionedKeyspace implements Keyspace {
     }
   }
 
-  #partsOf(command: Command): readonly CommandPart[] {
+  #partsOf(command: Command, only?: readonly number[]): readonly CommandPart[] {
     if (command.calls === undefined && command.guards === undefined) return splitCommand(command, this.#partitionOf);
-    return partsOfTransaction(command, this.#groups.length, this.#partitionOf);
+    const parts = partsOfTransaction(command, this.#groups.length, this.#partitionOf);
+    return only === undefined ? parts : parts.filter(({ partition }) => only.includes(partition));
   }
 
   #submitTo(partition: number, command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
@@ -190,7 +191,7 @@ export class PartitionedKeyspace implements Keyspace {
   }
 
   read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
-    const asked = this.#asked(options?.keys);
+    const asked = this.#asked(options?.keys, options?.partitions);
     const [first] = asked.keys();
     if (asked.size === 1 && first !== undefined) {
       this.#readFrom(first, consistency, token, seenOf(first, options), (group) =>
@@ -227,8 +228,11 @@ export class PartitionedKeyspace implements Keyspace {
   }
 
   /** The partitions that a read concerns, with their keys; null: all that the partition has. */
-  #asked(keys: readonly KeyString[] | undefined): ReadonlyMap<number, readonly KeyString[] | null> {
-    if (keys === undefined) return new Map(this.#groups.map((_, partition) => [partition, null]));
+  #asked(
+    keys: readonly KeyString[] | undefined,
+    only?: readonly number[],
+  ): ReadonlyMap<number, readonly KeyString[] | null> {
+    if (keys === undefined) return new Map([...(only ?? this.#groups.keys())].map((partition) => [partition, null]));
     return byPartition(keys, this.#partitionOf);
   }
 

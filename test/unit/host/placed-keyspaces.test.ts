@@ -174,5 +174,5 @@ t.test('clients that know Redis Cluster find the replicas that hold their keys',
   t.equal(nodes.length, REGIONS.length);
   t.equal(nodes.filter((line) => line.includes('myself')).length, 1);
   const shards = (await single.call('CLUSTER', 'SHARDS')) as readonly unknown[];
-  t.equal(shards.length, ((await single.call('CLUSTER', 'SLOTS')) as readonly unknown[]).length);
+  t.equal(shards.length, nodes.filter((line) => line.includes('master')).length);
 });

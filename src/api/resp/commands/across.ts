@@ -11,6 +11,7 @@ import type { Request } from '../request.js';
 import { readOf, submitted } from '../requests.js';
 import { checkRightsKept } from '../rights.js';
 import { readAs, writeRefusal } from '../semisync.js';
+import { ownPartitions } from '../shards.js';
 import type { Answer, CommandFacts, LaterCommand } from './command.js';
 
 type Across = (client: Client, request: Request) => LaterCommand | null;
@@ -195,10 +196,10 @@ async function emptyAll(client: Client, keyspaces: readonly Keyspace[]): Promise
   for (const keyspace of keyspaces) {
     checkRightsKept(client);
     const { keyBytes, valueBytes } = keyspace.limits;
-    await submitted(keyspace, {
-      operations: [],
-      calls: { list: [{ name: 'flushdb', args: [] }], keyBytes, valueBytes },
-    });
+    const calls = { list: [{ name: 'flushdb', args: [] }], keyBytes, valueBytes };
+    // A cluster client knows the masters of the selected keyspace only.
+    const shard = keyspace === keyspaceOf(client) ? ownPartitions(client.server, keyspace) : undefined;
+    await submitted(keyspace, { operations: [], calls }, shard);
   }
   return (out) => out.ok();
 }

@@ -98,6 +98,7 @@ function writing(facts: CommandFacts): RespCommand {
     kind: 'write',
     ...(name === 'copy' && { across: copyAcross(facts) }),
     ...(name === 'flushall' && { across: flushAcross(facts) }),
+    coversShard: name === 'flushdb' || name === 'flushall',
     plan: (request, limits) => {
       const command: Command = { operations: [], calls: callsOf([callOf(name, request)], limits) };
       return {

@@ -1,65 +1,96 @@
+import { createHash } from 'node:crypto';
 import type { ReplicaId } from '../../../base/brand.js';
 import { HASH_SLOTS, hashSlot } from '../../../base/hash-slot.js';
+import type { Router } from '../../../replica/router.js';
 import { keyspaceOf, type Client } from '../client.js';
 import type { ReplyWriter } from '../reply-writer.js';
-import { nodeId, slotRanges, type SlotRange } from '../../slot-ranges.js';
+import { isUp, shardsOf, type Shard } from '../shards.js';
 import type { LocalCommand, RespCommand } from './command.js';
 import { redisAddress } from './role.js';
 import { container, type Subcommand } from './subcommands.js';
 
 /** A replica that clients can reach with this protocol. */
 interface Node {
-  readonly replica: ReplicaId;
   readonly id: string;
   readonly host: string;
-  readonly port: string;
+  readonly port: number;
+  readonly isSelf: boolean;
+  readonly isUp: boolean;
+  /** The id of its master; null: it is one. */
+  readonly master: string | null;
 }
 
 /** Redis' nodes listen for each other 10000 above the port for clients. Ours do not, and clients do not ask. */
 const BUS_PORT_OFFSET = 10_000;
 
-function nodeOf({ server: { router } }: Client, replica: ReplicaId): Node[] {
-  const address = redisAddress(router, replica);
-  return address === null ? [] : [{ replica, id: nodeId(router, replica), ...address }];
+/** What Redis calls a node: 40 hexadecimal digits. */
+function nodeId({ cluster }: Router, id: ReplicaId): string {
+  return createHash('sha1').update(`${cluster}/${id}`).digest('hex');
 }
 
-function rangesOf(client: Client): readonly (SlotRange & { readonly nodes: readonly Node[] })[] {
-  const ranges = slotRanges(client.server.router, keyspaceOf(client));
-  return ranges.map((range) => ({ ...range, nodes: range.replicas.flatMap((replica) => nodeOf(client, replica)) }));
+/** The shards of the selected keyspace, each with its master as the first node. */
+function describeShards(
+  client: Client,
+): readonly { readonly ranges: Shard['ranges']; readonly nodes: readonly Node[] }[] {
+  const { server } = client;
+  const { router } = server;
+  return shardsOf(server, keyspaceOf(client)).map(({ master, ranges, slaves }) => ({
+    ranges,
+    nodes: [master, ...slaves].map((replica) => {
+      const { host, port } = redisAddress(router, replica) ?? server;
+      return {
+        id: nodeId(router, replica),
+        host,
+        port: Number(port),
+        isSelf: replica === router.self,
+        isUp: isUp(router, replica),
+        master: replica === master ? null : nodeId(router, master),
+      };
+    }),
+  }));
 }
 
+/** As in Redis, slaves that are down are left out. */
 function slots(client: Client, out: ReplyWriter): void {
-  const ranges = rangesOf(client);
+  const ranges = describeShards(client)
+    .flatMap((shard) =>
+      shard.ranges.map(([first, last]) => ({ first, last, up: shard.nodes.filter((node) => node.isUp) })),
+    )
+    .sort((one, other) => one.first - other.first);
   out.array(ranges.length);
-  for (const { first, last, nodes } of ranges) {
-    out.array(2 + nodes.length);
+  for (const { first, last, up } of ranges) {
+    out.array(2 + up.length);
     out.integer(first);
     out.integer(last);
-    for (const { host, id, port } of nodes) {
+    for (const { host, id, port } of up) {
       out.array(4);
       out.text(host);
-      out.integer(Number(port));
+      out.integer(port);
       out.text(id);
-      out.array(0);
+      out.map(0);
     }
   }
 }
 
 function shards(client: Client, out: ReplyWriter): void {
-  const ranges = rangesOf(client);
-  out.array(ranges.length);
-  for (const { first, last, nodes } of ranges) {
+  const all = describeShards(client);
+  out.array(all.length);
+  for (const shard of all) {
     out.map(2);
     out.text('slots');
-    out.array(2);
-    out.integer(first);
-    out.integer(last);
+    out.array(2 * shard.ranges.length);
+    for (const slot of shard.ranges.flat()) out.integer(slot);
     out.text('nodes');
-    out.array(nodes.length);
-    for (const [at, { host, id, port }] of nodes.entries()) {
-      const fields = { id, port: Number(port), ip: host, endpoint: host, role: at === 0 ? 'master' : 'replica' };
+    out.array(shard.nodes.length);
+    for (const node of shard.nodes) {
+      const { host, id, master, port } = node;
+      const fields = { id, port, ip: host, endpoint: host, role: master === null ? 'master' : 'replica' };
       out.map(7);
-      for (const [name, value] of Object.entries({ ...fields, 'replication-offset': 0, health: 'online' })) {
+      for (const [name, value] of Object.entries({
+        ...fields,
+        'replication-offset': 0,
+        health: node.isUp ? 'online' : 'fail',
+      })) {
         out.text(name);
         if (typeof value === 'number') out.integer(value);
         else out.text(value);
@@ -68,37 +99,32 @@ function shards(client: Client, out: ReplyWriter): void {
   }
 }
 
-/** One line for each replica, with the slots that it is asked for first. */
+/** One line for each replica. */
 function nodes(client: Client): string {
-  const { router } = client.server;
-  const ranges = rangesOf(client);
-  const links = new Map(router.links().map(({ connected, peer }) => [peer, connected]));
-  const lines = router.replicas.flatMap(({ id: replica }) =>
-    nodeOf(client, replica).map(({ host, id, port }) => {
-      const own = ranges.filter((range) => range.nodes[0]?.replica === replica);
-      const flags = `${replica === router.self ? 'myself,' : ''}master`;
-      const state = replica === router.self || links.get(replica) === true ? 'connected' : 'disconnected';
-      const held = own.map(({ first, last }) => ` ${first === last ? first : `${first}-${last}`}`).join('');
-      return `${id} ${host}:${port}@${Number(port) + BUS_PORT_OFFSET} ${flags} - 0 0 1 ${state}${held}\n`;
+  const lines = describeShards(client).flatMap((shard) =>
+    shard.nodes.map((node) => {
+      const { host, id, isSelf, master, port } = node;
+      const flags = `${isSelf ? 'myself,' : ''}${master === null ? 'master' : 'slave'}${node.isUp ? '' : ',fail'}`;
+      const ranges = master === null ? shard.ranges : [];
+      const held = ranges.map(([first, last]) => ` ${first === last ? first : `${first}-${last}`}`).join('');
+      const link = node.isUp ? 'connected' : 'disconnected';
+      return `${id} ${host}:${port}@${port + BUS_PORT_OFFSET} ${flags} ${master ?? '-'} 0 0 1 ${link}${held}\n`;
     }),
   );
   return lines.join('');
 }
 
+/** Every slot has a master that is up: if need be this replica, which forwards the requests. */
 function info(client: Client): string {
-  const ranges = rangesOf(client);
-  const served = ranges.filter((range) => range.nodes.length > 0);
-  const count = served.reduce((sum, { first, last }) => sum + last - first + 1, 0);
-  const masters = new Set(served.map((range) => range.nodes[0]?.id));
-  const known = client.server.router.replicas.flatMap(({ id }) => nodeOf(client, id)).length;
+  const all = describeShards(client);
   const fields = {
-    cluster_state: count === HASH_SLOTS ? 'ok' : 'fail',
-    cluster_slots_assigned: count,
-    cluster_slots_ok: count,
+    cluster_state: 'ok',
+    cluster_slots_assigned: HASH_SLOTS,
+    cluster_slots_ok: HASH_SLOTS,
     cluster_slots_pfail: 0,
-    cluster_slots_fail: HASH_SLOTS - count,
-    cluster_known_nodes: known,
-    cluster_size: masters.size,
+    cluster_slots_fail: 0,
+    cluster_known_nodes: all.flatMap((shard) => shard.nodes).length,
+    cluster_size: all.length,
     cluster_current_epoch: 1,
     cluster_my_epoch: 1,
   };

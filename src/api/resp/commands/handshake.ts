@@ -1,4 +1,5 @@
 import { DEFAULT_USER } from '../../../access/access-control.js';
+import type { ReplicaId } from '../../../base/brand.js';
 import type { Client } from '../client.js';
 import { keyspaceOf } from '../client.js';
 import { CLIENT_NAME_BYTES_MAX } from '../limits.js';
@@ -6,6 +7,7 @@ import { login } from '../login.js';
 import type { Refusal } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
+import { ownShard } from '../shards.js';
 import { SESSION_FLAGS, type Answer, type RespCommand } from './command.js';
 import { cString } from './subcommands.js';
 
@@ -25,11 +27,24 @@ export function whyBadName(request: Request, at: number, what = 'Client names'):
 
 /**
  * Clients use the terms master and slave for replicas that take writes and those that do not: many look for a master and refuse to
- * work with anything else. Every replica takes the writes of a raft keyspace, and of one without a leader.
+ * work with anything else. Every replica takes the writes of a raft keyspace, and of one without a leader. As a node of Redis
+ * Cluster it has the role that CLUSTER NODES shows.
  */
 export function roleOf(client: Client): 'master' | 'slave' {
+  const { isCluster, router } = client.server;
+  const isMaster = (!isCluster && !keyspaceOf(client).can.writeQuorum) || masterFollowed(client) === router.self;
+  return isMaster ? 'master' : 'slave';
+}
+
+/** The master of a replica whose role is slave; null: it is not known. */
+export function masterFollowed(client: Client): ReplicaId | null {
   const keyspace = keyspaceOf(client);
-  return !keyspace.can.writeQuorum || keyspace.leader()?.isSelf === true ? 'master' : 'slave';
+  return (client.server.isCluster ? ownShard(client.server, keyspace)?.master : keyspace.leader()?.id) ?? null;
+}
+
+/** For INFO and HELLO. */
+export function modeOf({ server }: Client): 'cluster' | 'standalone' {
+  return server.redirects ? 'cluster' : 'standalone';
 }
 
 interface Login {
@@ -110,7 +125,7 @@ function writeHello(client: Client, out: ReplyWriter): void {
   out.text('id');
   out.integer(client.id);
   out.text('mode');
-  out.text('standalone');
+  out.text(modeOf(client));
   out.text('role');
   out.text(roleOf(client) === 'master' ? 'master' : 'replica');
   out.text('modules');

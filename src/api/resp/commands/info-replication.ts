@@ -1,5 +1,5 @@
 import { keyspaceOf, type Client } from '../client.js';
-import { roleOf } from './handshake.js';
+import { masterFollowed, roleOf } from './handshake.js';
 import type { Fields } from './info.js';
 import { followersOf, redisAddress, type Follower } from './role.js';
 
@@ -30,10 +30,11 @@ function master(client: Client, offset: number): Fields {
 export function replication(client: Client): Fields {
   const keyspace = keyspaceOf(client);
   const { engine } = keyspace.status();
-  if (!('appliedIndex' in engine)) return master(client, engine.counter);
-  if (roleOf(client) === 'master') return master(client, engine.commitIndex);
-  const leader = keyspace.leader();
-  const address = redisAddress(client.server.router, leader?.id ?? null);
+  const [applied, committed] =
+    'appliedIndex' in engine ? [engine.appliedIndex, engine.commitIndex] : [engine.counter, engine.counter];
+  if (roleOf(client) === 'master') return master(client, committed);
+  const leader = masterFollowed(client);
+  const address = redisAddress(client.server.router, leader);
   return [
     ['role', 'slave'],
     ...(address === null
@@ -44,8 +45,8 @@ export function replication(client: Client): Fields {
         ] as const)),
     ['master_link_status', leader === null ? 'down' : 'up'],
     ['slave_read_only', 1],
-    ['slave_repl_offset', engine.appliedIndex],
+    ['slave_repl_offset', applied],
     ['connected_slaves', 0],
-    ['master_repl_offset', engine.commitIndex],
+    ['master_repl_offset', committed],
   ];
 }

@@ -7,8 +7,9 @@ import type { ReplyWriter } from '../reply-writer.js';
 import { countExpired } from '../expired-keys.js';
 import type { Request } from '../request.js';
 import { humanBytes, memoryLimitBytes, TOTAL_SYSTEM_MEMORY_BYTES } from '../memory.js';
+import { ownPartitions, slotGroups } from '../shards.js';
 import type { RespCommand } from './command.js';
-import { REDIS_VERSION } from './handshake.js';
+import { modeOf, REDIS_VERSION } from './handshake.js';
 import { replication } from './info-replication.js';
 import { VERSION } from '../../../version.js';
 
@@ -30,7 +31,7 @@ function server(client: Client): Fields {
   return [
     ['redis_version', REDIS_VERSION],
     ['kvorum_version', VERSION],
-    ['redis_mode', 'standalone'],
+    ['redis_mode', modeOf(client)],
     ['os', `${type()} ${release()} ${machine()}`],
     ['arch_bits', 64],
     ['node_version', process.versions.node],
@@ -180,10 +181,16 @@ function keyspace(client: Client): Fields {
   const { databases, expiring } = client.server;
   return databases.flatMap((database, at) => {
     if (database === undefined || !client.principal.mayUseAll('read', database.name)) return [];
-    const { keys } = database.status();
+    const partitions = ownPartitions(client.server, database)?.partitions;
+    const groups =
+      partitions === undefined ? [database] : slotGroups(database).filter((_, each) => partitions.includes(each));
+    const keys = groups.reduce((sum, group) => sum + group.status().keys, 0);
     if (keys === 0) return [];
-    const expires = expiring.of(database);
-    const counted = expires === null ? '' : `,expires=${expires.keys},avg_ttl=${expires.meanLeftMs}`;
+    const counts = groups.flatMap((group) => expiring.of(group) ?? []);
+    const expires = counts.reduce((sum, count) => sum + count.keys, 0);
+    const leftMs = counts.reduce((sum, count) => sum + count.keys * count.meanLeftMs, 0);
+    const counted =
+      counts.length < groups.length ? '' : `,expires=${expires},avg_ttl=${Math.round(leftMs / Math.max(1, expires))}`;
     return [[`db${at}`, `keys=${keys}${counted}`] as const];
   });
 }
@@ -200,7 +207,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'Commandstats', fields: commandStats, isExtra: true },
   { title: 'Errorstats', fields: errorStats },
   { title: 'Latencystats', fields: latencyStats, isExtra: true },
-  { title: 'Cluster', fields: () => [['cluster_enabled', 0]] },
+  { title: 'Cluster', fields: (client) => [['cluster_enabled', Number(client.server.redirects)]] },
   { title: 'Keyspace', fields: keyspace },
 ];
 

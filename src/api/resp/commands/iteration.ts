@@ -11,6 +11,7 @@ import { errorLine, Refusal } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import type { ScanCursors } from '../scan-cursors.js';
+import { ownPartitions } from '../shards.js';
 import { readCommand, type CommandFacts, type RespCommand } from './command.js';
 import { keysInSlices, tooManyKeys } from './keys-in-slices.js';
 
@@ -43,6 +44,7 @@ interface ScanState {
   /** The cursor that was asked with. */
   readonly from: number;
   readonly cursors: ScanCursors;
+  /** With the partitions that are scanned, unless that is all of them. */
   readonly keyspace: string;
   readonly start: KeyString;
   readonly pattern: string | null;
@@ -68,7 +70,10 @@ function prepareScan(request: Request, client: Client): ScanState | Refusal {
   const { count, cursor, pattern, strings } = asked;
   const tooLong = checkPattern(pattern?.length ?? 0);
   if (tooLong !== null) return tooLong;
-  const { limits, name } = keyspaceOf(client);
+  const keyspace = keyspaceOf(client);
+  const { limits } = keyspace;
+  // A scan cannot go on when the replica has become the master of other partitions.
+  const name = [keyspace.name, ...(ownPartitions(client.server, keyspace)?.partitions ?? [])].join(' ');
   const { scans } = client.server;
   const start = cursor === 0 ? '' : scans.find(cursor, name);
   if (start === undefined) return UNKNOWN_CURSOR;
@@ -106,7 +111,7 @@ function randomKey(reader: KvReader): KeyString | null {
   return items.length === 0 ? null : (items[randomInt(items.length)]?.[0] ?? null);
 }
 
-const FACTS = { kind: 'read', keys: [0, 0, 0], group: 'generic' } as const;
+const FACTS = { kind: 'read', keys: [0, 0, 0], group: 'generic', coversShard: true } as const;
 const KEYS: CommandFacts = {
   ...FACTS,
   name: 'keys',

@@ -13,6 +13,7 @@ import type { Request } from '../request.js';
 import { readOf } from '../requests.js';
 import { checkRightsKept } from '../rights.js';
 import { readAs } from '../semisync.js';
+import { ownPartitions } from '../shards.js';
 import type { Answer, CommandFacts, LaterCommand } from './command.js';
 
 /** Some milliseconds: others are answered between two slices. */
@@ -31,6 +32,7 @@ async function findKeys(
 ): Promise<Answer> {
   const limit = Math.min(SLICE_KEYS, keysPerMatch(pattern, keyspace.limits.keyBytes));
   const range = { ...candidates(pattern), limit, expiredMax: SLICE_KEYS };
+  const shard = ownPartitions(client.server, keyspace);
   const matches = globMatcher(pattern);
   // Encoded at once: millions of short keys would fill the heap.
   const found = new ReplyWriter();
@@ -38,7 +40,7 @@ async function findKeys(
   let bytes = 0;
   for (let start: KeyString | null = range.start; start !== null && !client.closed; await nextTurn()) {
     const slice: ScanOptions = { ...range, start };
-    const { items, next }: ScanPage = await readOf(keyspace, consistency, { range: slice }, (reader) =>
+    const { items, next }: ScanPage = await readOf(keyspace, consistency, { ...shard, range: slice }, (reader) =>
       reader.scan(slice),
     );
     checkRightsKept(client);

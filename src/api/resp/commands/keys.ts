@@ -7,6 +7,7 @@ import type { Request } from '../request.js';
 
 const DBSIZE: CommandFacts = {
   name: 'dbsize',
+  coversShard: true,
   arity: 1,
   flags: ['readonly', 'fast'],
   keys: [0, 0, 0],

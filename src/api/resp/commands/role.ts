@@ -3,8 +3,9 @@ import type { Router } from '../../../replica/router.js';
 import { keyspaceOf, type Client } from '../client.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
+import { isUp, ownShard } from '../shards.js';
 import type { RespCommand } from './command.js';
-import { roleOf } from './handshake.js';
+import { masterFollowed, roleOf } from './handshake.js';
 
 /** Where clients reach a replica with this protocol. */
 interface RedisAddress {
@@ -71,13 +72,23 @@ function progressOf(client: Client): readonly Progress[] {
     }));
 }
 
+/** The slaves that CLUSTER NODES shows for this replica. Their offsets are 0 unless it leads. */
+function slavesOf(client: Client): readonly Progress[] {
+  const known = progressOf(client);
+  return (ownShard(client.server, keyspaceOf(client))?.slaves ?? []).map((peer) => {
+    const connected = isUp(client.server.router, peer);
+    const state = connected ? 'online' : 'down';
+    return known.find((each) => each.peer === peer) ?? { peer, state, connected, offset: 0, lagSeconds: null };
+  });
+}
+
 /**
  * The other members of the selected keyspace that clients can reach, as far as this one knows how far they are: a leader
  * does, members without a leader do.
  */
 export function followersOf(client: Client): readonly Follower[] {
-  const { router } = client.server;
-  return progressOf(client).flatMap((progress) => {
+  const { isCluster, router } = client.server;
+  return (isCluster ? slavesOf(client) : progressOf(client)).flatMap((progress) => {
     const address = redisAddress(router, progress.peer);
     return address === null ? [] : [{ ...progress, ...address }];
   });
@@ -101,8 +112,8 @@ function role(client: Client, _request: Request, out: ReplyWriter): void {
     }
     return;
   }
-  const leader = keyspace.leader();
-  const { host, port } = redisAddress(client.server.router, leader?.id ?? null) ?? { host: '', port: '0' };
+  const leader = masterFollowed(client);
+  const { host, port } = redisAddress(client.server.router, leader) ?? { host: '', port: '0' };
   out.array(5);
   out.text('slave');
   out.text(host);

@@ -1,8 +1,8 @@
-import { keyspaceOf, type Client } from '../client.js';
+import type { Client } from '../client.js';
 import { BACKLOG, KEEP_ALIVE_SECONDS } from '../limits.js';
 import { memoryLimitBytes } from '../memory.js';
 import { eventFlags, shownFlags, type Settings } from '../settings.js';
-import { roleOf } from './handshake.js';
+import { masterFollowed, roleOf } from './handshake.js';
 import { redisAddress } from './role.js';
 
 /** One setting of Redis. */
@@ -24,7 +24,7 @@ const FIXED: Readonly<Record<string, string | ((client: Client) => string)>> = {
   'client-output-buffer-limit': ({ server: { limits } }) =>
     `normal ${limits.outputBytes} 0 0 slave 0 0 0 pubsub ${limits.pushBytes} ${limits.pushSoftBytes} ${limits.pushSoftMs / 1000}`,
   'client-query-buffer-limit': ({ server }) => String(server.limits.queryBytes),
-  'cluster-enabled': 'no',
+  'cluster-enabled': ({ server }) => (server.redirects ? 'yes' : 'no'),
   daemonize: 'no',
   databases: ({ server }) => String(server.databases.length),
   'enable-debug-command': 'yes', // The harmless ones.
@@ -57,7 +57,7 @@ const FIXED: Readonly<Record<string, string | ((client: Client) => string)>> = {
 /** Of the selected keyspace, where this replica takes no writes. */
 function leaderOf(client: Client): string {
   if (roleOf(client) === 'master') return '';
-  const address = redisAddress(client.server.router, keyspaceOf(client).leader()?.id ?? null);
+  const address = redisAddress(client.server.router, masterFollowed(client));
   return address === null ? '' : `${address.host} ${address.port}`;
 }
 

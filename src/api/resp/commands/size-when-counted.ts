@@ -4,6 +4,7 @@ import { Refusal } from '../replies.js';
 import { readOf } from '../requests.js';
 import { checkRightsKept } from '../rights.js';
 import { readAs } from '../semisync.js';
+import { ownPartitions } from '../shards.js';
 import type { CommandFacts, LaterCommand } from './command.js';
 
 /** Between two looks at whether the keys are counted. */
@@ -18,7 +19,12 @@ export function sizeWhenCounted(facts: CommandFacts): (client: Client) => LaterC
       while (keyspace.status().isCounting === true) await sleep(LOOK_MS);
       const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });
       if (consistency instanceof Refusal) return (out) => out.error(consistency.message);
-      const size = await readOf(keyspace, consistency, {}, (reader) => reader.size);
+      const size = await readOf(
+        keyspace,
+        consistency,
+        ownPartitions(client.server, keyspace) ?? {},
+        (reader) => reader.size,
+      );
       checkRightsKept(client);
       return (out) => out.integer(size);
     };

@@ -1,0 +1,100 @@
+import type { ReplicaId } from '../../base/brand.js';
+import { HASH_SLOTS } from '../../base/hash-slot.js';
+import type { Keyspace, Router } from '../../replica/router.js';
+import { nearestFirst } from '../slot-ranges.js';
+
+/**
+ * A keyspace as a Redis Cluster: each replica is either the master of some hash slots or the slave of one master. Everything that a
+ * cluster client is told follows from here.
+ */
+export interface Shard {
+  readonly master: ReplicaId;
+  readonly slaves: readonly ReplicaId[];
+  /** Indexes of `slotGroups`, ascending. */
+  readonly partitions: readonly number[];
+  /** Both ends are included. */
+  readonly ranges: readonly (readonly [first: number, last: number])[];
+}
+
+/** What the picture depends on. */
+export interface ShardedServer {
+  readonly router: Router;
+  /** Option api.redisCluster. */
+  readonly isCluster: boolean;
+}
+
+/** The groups that divide the hash slots evenly. With `hashSeed` the keys of a slot are in many partitions, so the keyspace counts as one. */
+export function slotGroups(keyspace: Keyspace): readonly Keyspace[] {
+  const { partitions } = keyspace;
+  return partitions === undefined || partitions.hashSeed !== undefined ? [keyspace] : partitions.groups;
+}
+
+/** The replica is this one, or is connected to it. */
+export function isUp(router: Router, id: ReplicaId): boolean {
+  return id === router.self || router.links().some(({ connected, peer }) => connected && peer === id);
+}
+
+function speaksRedis(router: Router, id: ReplicaId): boolean {
+  return router.replicas.some((replica) => replica.id === id && replica.redis !== null);
+}
+
+/**
+ * The replica that clients are to ask for the slots of a partition: the leader, or the nearest holder. As a cluster, all replicas have
+ * to name the same one, and a client that lists keys relies on it for a while. So the holders of a keyspace with partitions take turns,
+ * whichever leads: that changes only when one of them fails, and replicas that do not hold the partition know it too.
+ */
+export function masterOf({ isCluster, router }: ShardedServer, keyspace: Keyspace, partition: number): ReplicaId {
+  const group = slotGroups(keyspace)[partition] ?? keyspace;
+  const first = (ids: readonly ReplicaId[]): ReplicaId | undefined =>
+    ids.find((id) => speaksRedis(router, id) && isUp(router, id));
+  if (!isCluster) {
+    return (
+      (keyspace.partitions?.hashSeed === undefined ? first(nearestFirst(router, group)) : undefined) ?? router.self
+    );
+  }
+  const holders = group.memberships().latest.membership.voters.toSorted();
+  const turn = partition % Math.max(1, holders.length);
+  const leader = keyspace.partitions === undefined ? keyspace.leader() : null;
+  const preferred = [...(leader === null ? [] : [leader.id]), ...holders.slice(turn), ...holders.slice(0, turn)];
+  return first(preferred) ?? first(router.replicas.map(({ id }) => id).sort()) ?? router.self;
+}
+
+/** In the order of their first slots. */
+export function shardsOf(server: ShardedServer, keyspace: Keyspace): readonly Shard[] {
+  const groups = slotGroups(keyspace);
+  const slots = HASH_SLOTS / groups.length;
+  const shards = new Map<
+    ReplicaId,
+    Shard & { slaves: ReplicaId[]; partitions: number[]; ranges: [number, number][] }
+  >();
+  const masters = groups.map((_, partition) => masterOf(server, keyspace, partition));
+  for (const [partition, master] of masters.entries()) {
+    const shard = shards.get(master) ?? { master, slaves: [], partitions: [], ranges: [] };
+    shards.set(master, shard);
+    shard.partitions.push(partition);
+    const first = masters[partition - 1] === master ? shard.ranges.pop()?.[0] : undefined;
+    shard.ranges.push([first ?? partition * slots, (partition + 1) * slots - 1]);
+  }
+  for (const { id, redis } of server.router.replicas) {
+    if (redis === null || shards.has(id)) continue;
+    const held = groups.findIndex((group) => group.memberships().latest.membership.voters.includes(id));
+    shards.get(masters[Math.max(0, held)] ?? id)?.slaves.push(id);
+  }
+  return [...shards.values()];
+}
+
+/** The shard of which this replica is the master or a slave. */
+export function ownShard(server: ShardedServer, keyspace: Keyspace): Shard | undefined {
+  const { self } = server.router;
+  return shardsOf(server, keyspace).find(({ master, slaves }) => master === self || slaves.includes(self));
+}
+
+/** The partitions that KEYS, SCAN, DBSIZE, RANDOMKEY and FLUSHDB cover here, as an option of a request; undefined: all of them. */
+export function ownPartitions(
+  server: ShardedServer,
+  keyspace: Keyspace,
+): { readonly partitions: readonly number[] } | undefined {
+  if (!server.isCluster || slotGroups(keyspace).length === 1) return undefined;
+  const shard = ownShard(server, keyspace);
+  return shard && { partitions: shard.partitions };
+}

@@ -1,0 +1,124 @@
+import { Cluster, Redis } from 'ioredis';
+import { createCluster as createClusterClient } from 'redis';
+import t, { type Test } from 'tap';
+import { loadTopology } from '../../../src/config/load.js';
+import { createCluster } from '../../../src/host/cluster.js';
+import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
+
+const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`).sort();
+const TIMING = { heartbeatMs: 100, electionTimeoutMs: [1000, 2000], diskStallMs: 10_000 };
+
+async function until(isSo: () => Promise<boolean>): Promise<void> {
+  while (!(await isSo().catch(() => false))) await new Promise((resolve) => setTimeout(resolve, 10));
+}
+
+/** Three replicas, with a standalone client at each. */
+async function start(t: Test, keyspaces: object, api: object) {
+  const ports = await portsBelowEphemeral(6);
+  const replicas = [0, 1, 2].map((at) => ({
+    id: `n${at + 1}`,
+    peer: `127.0.0.1:${ports[at]}`,
+    redis: `127.0.0.1:${ports[3 + at]}`,
+  }));
+  const text = JSON.stringify({
+    cluster: 'slots',
+    dataDir: testDirectory(t),
+    replicas,
+    keyspaces,
+    api,
+    timing: TIMING,
+  });
+  const cluster = await createCluster({ topology: loadTopology({ text }).topology });
+  const clients = ports.slice(3).map((port) => new Redis(port).on('error', () => undefined));
+  t.teardown(async () => {
+    for (const client of clients) client.disconnect();
+    await cluster[Symbol.asyncDispose]();
+  });
+  for (const client of clients) await until(async () => (await client.dbsize()) === 0);
+  return { cluster, clients, port: ports[3] as number };
+}
+
+/** The masters by CLUSTER NODES, SLOTS and SHARDS, as sorted ports. */
+async function mastersOf(client: Redis): Promise<readonly (readonly number[])[]> {
+  const lines = String(await client.call('CLUSTER', 'NODES'))
+    .trim()
+    .split('\n');
+  const slots = (await client.call('CLUSTER', 'SLOTS')) as [number, number, [string, number]][];
+  const shards = JSON.stringify(await client.call('CLUSTER', 'SHARDS'));
+  return [
+    lines.filter((line) => line.includes('master')).map((line) => Number(/:(\d+)@/.exec(line)?.[1])),
+    [...new Set(slots.map(([, , [, port]]) => port))],
+    [...shards.matchAll(/"port"[,:](\d+),[^\]}]*"role"[,:]"master"/g)].map(([, port]) => Number(port)),
+  ].map((ports) => ports.sort((one, other) => one - other));
+}
+
+t.test('by default a standalone client sees all keys, and a keyspace of one group has one master', async (t) => {
+  const { clients } = await start(t, { default: { engine: 'raft' }, many: { engine: 'raft', partitions: 4 } }, {});
+  for (const client of clients) {
+    const [byNodes, ...others] = await mastersOf(client);
+    t.equal(byNodes?.length, 1);
+    t.same(others, [byNodes, byNodes]);
+    t.match(await client.info(), /redis_mode:standalone[^]*role:master[^]*cluster_enabled:0/);
+    await client.select(1);
+    await until(async () => (await client.mset(KEYS.flatMap((key) => [key, 'v']))) === 'OK');
+    t.same([await client.keys('*'), await client.dbsize()], [KEYS, KEYS.length]);
+  }
+});
+
+t.test('with api.redisCluster the masters list each key once', async (t) => {
+  const keyspaces = { default: { engine: 'raft', partitions: 4 }, one: { engine: 'raft' } };
+  const { clients, cluster, port } = await start(t, keyspaces, { redisCluster: true });
+  const [first, second] = clients as [Redis, Redis];
+  await until(async () => (await Promise.all(clients.map(mastersOf))).flat().every(({ length }) => length === 3));
+  const client = new Cluster([{ host: '127.0.0.1', port }]).on('error', () => undefined);
+  t.teardown(() => client.disconnect());
+  for (const key of KEYS) await client.set(key, 'v');
+  const listed = async (masters: readonly Redis[]): Promise<readonly (readonly string[])[]> => {
+    const shares = [];
+    for (const master of masters) {
+      const keys = await master.keys('*');
+      t.same((await master.scanStream({ count: 3 }).toArray()).flat(), keys);
+      t.equal(await master.dbsize(), keys.length);
+      t.ok(keys.includes((await master.randomkey()) ?? ''));
+      t.match(
+        await master.info(),
+        new RegExp(`redis_mode:cluster[^]*role:master[^]*cluster_enabled:1[^]*db0:keys=${keys.length},`),
+      );
+      shares.push(keys);
+    }
+    t.same(shares.flat().sort(), KEYS);
+    return shares;
+  };
+  await listed(client.nodes('master'));
+  const [own = [], [elsewhere = ''] = []] = await listed(clients);
+  await t.rejects(first.get(elsewhere), { message: new RegExp(`^MOVED \\d+ 127.0.0.1:${second.options.port}$`) });
+
+  const other = await createClusterClient({ rootNodes: [{ url: `redis://127.0.0.1:${port}` }] }).connect();
+  const sizes = await Promise.all(other.masters.map(async (master) => (await other.nodeClient(master)).dbSize()));
+  t.same([await other.get(elsewhere), sizes.reduce((sum, size) => sum + size)], ['v', KEYS.length]);
+  other.destroy();
+
+  await t.test('a keyspace of one group has one master and two slaves', async (t) => {
+    const roles: string[] = [];
+    for (const each of clients) {
+      await each.select(1);
+      await each.dbsize();
+      roles.push(String((await each.role())[0]));
+      await each.select(0);
+    }
+    t.same(roles.sort(), ['master', 'slave', 'slave']);
+  });
+
+  await first.flushdb();
+  t.equal((await client.exists(own[0] ?? '')) + (await client.exists(elsewhere)), 1, 'FLUSHDB empties one shard');
+  for (const key of own) await client.set(key, 'v');
+
+  await cluster.nodes[2]?.close();
+  for (const each of [first, second]) {
+    await until(async () => (await mastersOf(each))[0]?.length === 2 && (await each.dbsize()) > 0);
+  }
+  await listed([first, second]);
+  t.match(JSON.stringify(await first.call('CLUSTER', 'SHARDS')), /"health"[,:]"fail"/);
+  t.match(await first.call('CLUSTER', 'NODES'), / slave,fail \w{40} 0 0 1 disconnected\n/);
+});
