@@ -75,7 +75,8 @@ export class KnownNames {
 
   #checkUnknownMember(name: string, object: JsonObject, properties: Properties, check: BodyCheck): void {
     const value = object[name];
-    if (value === null || this.#namesOwnKeyspace(name, value, check.keyspace)) return;
+    // Null asks for nothing, except as the `expected` of a compare-and-set.
+    if ((value === null && name !== 'expected') || this.#namesOwnKeyspace(name, value, check.keyspace)) return;
     const known = Object.keys(properties);
     const compared = check.compared.get(properties) ?? new Set();
     if (!compared.has(name)) {

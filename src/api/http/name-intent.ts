@@ -80,11 +80,9 @@ const INTENTS: readonly Intent[] = [
   },
   { names: /^expiresatms$/, field: 'ttl_ms', applies: ({ has }) => !has('revision') },
   // Conditions. In a body, `revision` and `version` are parts of an item that is sent back.
-  {
-    names:
-      /^(?:if(?:$|match|no|exist|absent|present|missing|rev|version|value|eq|unmod)|onlyif|unless|expect|prev(?:ious)?(?:exist|index|value|rev|version|kv)|must(?:not)?exist|createonly|(?:pre)?conditions?$|compare$|[nx]x$|cas$)/,
-    applies: isOn,
-  },
+  { names: /^(?:if(?:$|match|no|exist|absent|present|missing|rev|version|value|eq|unmod)|onlyif|unless|expect)/ },
+  { names: /^(?:prev(?:ious)?(?:exist|index|value|rev|version)|(?:pre)?conditions?$|compare$|cas$|exists$)/ },
+  { names: /^(?:[nx]x|createonly|must(?:not)?exist|prevkv)$/, applies: isOn },
   { names: /^(?:overwrite|replace|upsert)$/, applies: (place, value) => writesKeys(place) && isOff(value) },
   { names: /^(?:(?:mod)?rev(?:ision)?|etag)$/, applies: (place) => place.kind === 'parameter' && writesKeys(place) },
   { names: /^(?:version|(?:mod|create)revision|op|operator|not|negate)$/, applies: beside('exists') },
@@ -98,6 +96,7 @@ const INTENTS: readonly Intent[] = [
   },
   { names: /^op$/, applies: (place, value) => beside('value')(place) && value !== 'put' && value !== 'set' },
   { names: /^encoding$/, field: 'value_base64', applies: (place, value) => writesKeys(place) && value === 'base64' },
+  { names: /^base64$/, field: 'value_base64', applies: (place, value) => writesKeys(place) && !isOff(value) },
   // Guarantees that are asked for elsewhere.
   {
     names: /^(?:w|acks|quorum|writequorum|writeconcern|durability)$/,
@@ -110,6 +109,8 @@ const INTENTS: readonly Intent[] = [
   synonyms('else', /^(?:otherwise|failure)$/),
   // Administration.
   synonyms('target', /^(?:to|id|node|replica|member|leader|transferee)$/),
+  { names: /^(?:target|to|node|replica)$/, applies: beside('force') },
+  { names: /^(?:roles?|key|prefix|partitions?|into)$/, applies: ({ known }) => known.length === 0 },
   synonyms('write_quorum', /^(?:w|quorum)$/),
   synonyms('promote', /^(?:(?:is)?learner|voter)$/),
   synonyms('options', /^(?:engine|partitions|replicas|replicationfactor|conflicts|writequorum|reads|leader)$/),
