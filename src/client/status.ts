@@ -92,6 +92,8 @@ export interface KeyspaceView {
   readonly limits?: { readonly key_bytes: number; readonly value_bytes: number };
   /** It keeps concurrent values of a key side by side; absent in answers of older replicas. */
   readonly siblings?: boolean;
+  /** Differs between two creations of the name, and between clusters; null or absent where the replica does not know it. */
+  readonly history?: string | null;
   /** In the answer to its creation: options that are allowed, and risky. */
   readonly warnings?: readonly string[];
 }

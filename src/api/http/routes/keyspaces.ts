@@ -1,5 +1,6 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Json } from '../../../config/option.js';
+import { historyText } from '../../../replica/position/text.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system/control.js';
 import type { Exchange } from '../exchange.js';
@@ -20,7 +21,8 @@ function controlOf({ system }: Router): SystemControl {
   throw new KvorumError('unsupported_operation', detail);
 }
 
-function view(router: Router, { engine, leaderless, limits, name, partitions }: Keyspace): Record<string, unknown> {
+function view(router: Router, keyspace: Keyspace): Record<string, unknown> {
+  const { engine, leaderless, limits, lineage, name, partitions } = keyspace;
   return {
     keyspace: name,
     engine,
@@ -29,6 +31,7 @@ function view(router: Router, { engine, leaderless, limits, name, partitions }: 
     default: router.defaultKeyspace.name === name,
     limits: { key_bytes: limits.keyBytes, value_bytes: limits.valueBytes },
     siblings: leaderless?.conflicts === 'siblings',
+    history: lineage === undefined ? null : historyText(lineage.history),
   };
 }
 
@@ -76,6 +79,7 @@ const KEYSPACE = {
   default: { ...part.FLAG, description: 'It is used where a request names none' },
   limits: part.record({ key_bytes: part.COUNT, value_bytes: part.COUNT }),
   siblings: { ...part.FLAG, description: 'It keeps concurrent values of a key side by side' },
+  history: { type: ['string', 'null'], description: 'Differs between two creations of the name, and between clusters' },
 } as const;
 
 function create(exchange: Exchange, name: string, options: Readonly<Record<string, Json>>): void {
