@@ -1,7 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { chosenKeyspace, copyKeyspace } from '../../src/cli/transfer/keyspace-copy.js';
 import { run, type RunOptions, type Outcome } from '../cli/program.js';
+import { startRedisCluster } from '../fixtures/redis-cluster.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { testDirectory } from '../fixtures/test-directory.js';
@@ -31,6 +33,12 @@ t.test('keys come from files, backups and Redis', async (t) => {
     t.equal(await client.get('b'), null, 'nothing of a wrong file is written');
     const named = Buffer.from('{"keyspace":"nope","key":"b","value":"3"}');
     t.match(await kvorum(['import', '-'], { input: named }), { exit: 7, stderr: /stdin:1 is for keyspace nope/ });
+    const large = Buffer.from(`{"key":"b","value":"3"}\n{"key":"large","value":"${'x'.repeat(1_100_000)}"}`);
+    t.match(await kvorum(['import', '-'], { input: large }), {
+      exit: 2,
+      stderr: /stdin:2 \(large\) has a value of 1100000 bytes/,
+    });
+    t.equal(await client.get('b'), null, 'sizes are checked before the first write');
   });
 
   await t.test('a running cluster and a backup are exported', async (t) => {
@@ -51,7 +59,22 @@ t.test('keys come from files, backups and Redis', async (t) => {
     for (const command of ['SET s 1', 'SET e 2 EX 5000', 'RPUSH list x', 'HSET hash f v']) {
       await source.ask(...command.split(' '));
     }
+    await source.ask('SELECT', '1');
+    for (const command of [
+      'SET far v PX 9007199254740991',
+      'SETRANGE large 1048576 x',
+      'SADD \u001b[2J\nset x',
+      'SET  v',
+    ]) {
+      await source.ask(...command.split(' '));
+    }
     source.close();
+    const limited = await kvorum(['import', `redis://127.0.0.1:${redis.port}/1`]);
+    t.match(limited, { exit: 2, stdout: '1 keys imported, 0 had expired\n', stderr: /2 strings do not fit/ });
+    for (const line of ['1 of type set (\\x1b[2J\\nset)', 'more than 1048576 bytes (large)', '1 with an empty name']) {
+      t.match(limited.stderr, line);
+    }
+    t.match(await client.get('far'), { expiresAtMs: Number.MAX_SAFE_INTEGER });
     const args = ['import', `redis://127.0.0.1:${redis.port}/0`, '--keyspace', 'likes'];
     const { exit, stderr, stdout } = await kvorum(args);
     t.match({ exit, stdout }, { exit: 0, stdout: '2 keys imported, 0 had expired\n' });
@@ -61,5 +84,35 @@ t.test('keys come from files, backups and Redis', async (t) => {
     const [free = 0] = await portsBelowEphemeral(1);
     const refused = await kvorum(['import', `redis://127.0.0.1:${free}`]);
     t.match(refused, { stdout: '', exit: 4, stderr: /Redis at 127\.0\.0\.1:\d+ cannot be reached/ });
+  });
+
+  await t.test('all masters of a Redis Cluster', async (t) => {
+    const ports = await startRedisCluster(t);
+    for (const port of ports) {
+      const node = await RawClient.open(port);
+      for (let at = 0; at < 20; at++) await node.ask('SET', `key${at}`, 'v'); // Each node takes the keys of its slots.
+      node.close();
+    }
+    for (const port of ports.slice(0, 1)) {
+      t.match(await kvorum(['import', `redis://127.0.0.1:${port}`]), { exit: 0, stdout: /^20 keys imported/ });
+    }
+  });
+
+  await t.test('a split during an export loses and repeats no key', async (t) => {
+    await client.createKeyspace('halved', { partitions: 2 });
+    const keys = Array.from({ length: 40 }, (_, at) => `key${at}`).sort();
+    const input = Buffer.from(keys.map((key) => `{"key":"${key}","value":"v"}\n`).join(''));
+    await kvorum(['import', '-', '--keyspace', 'halved'], { input });
+    const exported: string[] = [];
+    for await (const items of copyKeyspace(client, await chosenKeyspace(client, 'halved'))) {
+      if (exported.length === 0) await client.splitKeyspace('halved');
+      exported.push(...items.map(({ key }) => key));
+    }
+    t.same(exported.sort(), keys);
+
+    const earlier = await chosenKeyspace(client, 'halved');
+    await client.dropKeyspace('halved');
+    await client.createKeyspace('halved', { partitions: 4 });
+    await t.rejects(copyKeyspace(client, earlier).next(), /created anew/, 'a new keyspace of that name is noticed');
   });
 });

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import pg from 'pg';
 import t, { type Test } from 'tap';
-import type { KvorumClient } from '../../src/client/client.js';
+import { connect, type KvorumClient } from '../../src/client/client.js';
 import { startCalmCluster } from './calm-cluster.js';
 import { run } from '../cli/program.js';
 import { startPostgres } from '../fixtures/postgres-server.js';
@@ -109,5 +109,36 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
     }
     t.match(await target.ask('GET', 'foreign'), '1');
     t.equal(await end(mirror, 'SIGTERM'), 0);
+
+    await t.test('a keyspace that no replica holds whole, across a split and a new creation', async (t) => {
+      const placed = connect({ nodes: cluster.nodes.map(({ endpoints }) => endpoints.http ?? ''), keyspace: 'placed' });
+      t.teardown(() => placed.close());
+      const fill = async (name: string, count: number): Promise<void> => {
+        for (let at = 0; at < count; at++)
+          await eventually('a put', PATIENCE_MS, () => placed.put(`${name}${at}`, 'v'));
+      };
+      const holds = (name: string, count: number): Promise<true> =>
+        eventually(`${count} keys ${name}`, PATIENCE_MS, async () => {
+          return (await target.ask('KEYS', `placed:${name}*`)).startsWith(`*${count}\r`) || undefined;
+        });
+      const args = [...node, ...to, '--prefix', 'placed:', '--keyspace', 'placed'];
+      const settings = { partitions: 2, replicationFactor: 1 };
+      await client.createKeyspace('placed', settings);
+      await fill('old', 20);
+      const first = startMirror(t, args);
+      await holds('old', 20);
+      await client.splitKeyspace('placed');
+      await fill('old', 40);
+      await holds('old', 40);
+      t.equal(await end(first, 'SIGTERM'), 0);
+
+      await client.dropKeyspace('placed');
+      await client.createKeyspace('placed', { ...settings, partitions: 4 });
+      await fill('new', 60);
+      const second = startMirror(t, args);
+      await holds('new', 60);
+      await holds('old', 0);
+      t.equal(await end(second, 'SIGTERM'), 0);
+    });
   });
 });

@@ -18,4 +18,28 @@ export const TOOL_ERRORS = {
     'never',
     'The detail names the operation and the cause, for example a full disk. Output that was written so far is incomplete.',
   ),
+  external_unavailable: spec(
+    'The Redis or PostgreSQL server is unavailable',
+    503,
+    'ERR',
+    4,
+    'after',
+    'Check the address and the state of that server. A mirror tries again by itself; an import may be repeated.',
+  ),
+  external_refused: spec(
+    'The Redis or PostgreSQL server cannot be used as it was named',
+    400,
+    'ERR',
+    2,
+    'never',
+    'The detail has the cause. docs/mirror.md says what import and mirror need from the server.',
+  ),
+  mirror_target_changed: spec(
+    'The target of a mirror does not hold what the mirror wrote',
+    409,
+    'ERR',
+    6,
+    'after',
+    'It was emptied, dropped, restored or edited. The mirror copies all keys again by itself.',
+  ),
 } as const;

@@ -7,7 +7,9 @@ import type { BackupItem } from '../../backup/items.js';
 import type { Item, KeyString } from '../../kv/types.js';
 import { StoppedDirectory, type StoppedGroup } from '../../replica/offline/directory.js';
 import { itemsOf, stateOf } from '../../replica/offline/state.js';
+import { readRecords, SYSTEM_GROUP, type PlacedRecord } from '../../replica/system/records.js';
 import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
+import { exportedGroups } from '../transfer/exported-groups.js';
 import { lineOf } from '../transfer/json-lines.js';
 import { clientCommand, clientOf } from './client-command.js';
 
@@ -32,7 +34,7 @@ export function exportCommand(): Command {
   return clientCommand('export', 'Write keys and values as JSON, one a line')
     .argument(
       '[source]',
-      'a backup, or the data directory of a stopped replica, for example data/n1; default: the running cluster',
+      'a backup (- for stdin), or the data directory of a stopped replica, for example data/n1; default: the running cluster',
     )
     .option('--keyspace <name>', 'only this keyspace')
     .option('--committed', 'of a data directory: leave out log entries that the replica does not know to be committed')
@@ -47,9 +49,9 @@ export function exportCommand(): Command {
     });
 }
 
-/** What is not there is reported where directories are read. */
+/** A pipe counts as a file. A path that does not exist is reported where directories are read. */
 function isFile(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+  return path === '-' || statSync(path, { throwIfNoEntry: false })?.isDirectory() === false;
 }
 
 async function exportPages(pages: AsyncIterable<ExportedPage>, only: string | undefined): Promise<void> {
@@ -76,10 +78,24 @@ async function exportAll(dir: string, { committed = false, keyspace }: ExportFla
       const known = [...new Set(stopped.groups.map((group) => group.keyspace))].join(', ');
       throw new KvorumError('unknown_keyspace', `${dir} holds nothing of keyspace ${keyspace}; it has: ${known}`);
     }
-    for (const group of groups) await exportGroup(stopped, group, committed);
+    const ids = stopped.groups.map(({ group }) => group);
+    const { current, leftOut } = exportedGroups(ids, recordsIn(stopped), stopped.identity.layouts ?? []);
+    for (const group of groups) {
+      const isSystemByName = keyspace !== undefined && group.group === SYSTEM_GROUP;
+      if (current.has(group.group) || isSystemByName) await exportGroup(stopped, group, committed);
+    }
+    for (const each of leftOut) {
+      if (keyspace === undefined || each.keyspace === keyspace) process.stderr.write(`left out: ${each.text}\n`);
+    }
   } finally {
     await stopped.close();
   }
+}
+
+function recordsIn(stopped: StoppedDirectory): readonly PlacedRecord[] {
+  const system = stopped.groups.find(({ group }) => group === SYSTEM_GROUP);
+  if (system === undefined) return [];
+  return readRecords(stateOf(stopped, system, { committedOnly: false, nowMs: systemClock.wallMs() }).reader);
 }
 
 async function exportGroup(stopped: StoppedDirectory, group: StoppedGroup, committedOnly: boolean): Promise<void> {

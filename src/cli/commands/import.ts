@@ -1,12 +1,22 @@
 import type { Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
-import { readLine } from '../transfer/json-lines.js';
-import { Progress } from '../transfer/progress.js';
-import { redisSource, type OtherType } from '../transfer/redis-source.js';
+import type { BackupItem } from '../../backup/items.js';
+import type { RestoredItems } from '../../client/admin.js';
+import type { KvorumClient } from '../../client/client.js';
+import type { KeyspaceView } from '../../client/status.js';
+import { failureOf } from '../failure.js';
+import { printJson } from '../output/json.js';
+import { visible } from '../output/visible.js';
+import { REDIS_SCHEME, SILENCE_MS } from '../transfer/address.js';
 import { chunksOf, withFiles } from '../transfer/input-file.js';
+import { readLine } from '../transfer/json-lines.js';
+import { checkSize, limitsOf, shownKey, type SizeCode } from '../transfer/key-limits.js';
+import { checkSameHistory, chosenKeyspace } from '../transfer/keyspace-copy.js';
+import { Progress } from '../transfer/progress.js';
+import { redisAddress } from '../transfer/redis.js';
+import { RedisSource, type LeftOut } from '../transfer/redis-source.js';
 import { ItemSender } from '../transfer/senders.js';
 import { textLines } from '../transfer/text-lines.js';
-import { printJson } from '../output/json.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
 
 const HELP = `
@@ -14,7 +24,8 @@ Takes what \`kvorum export\` writes, one key a line: {"key":"a","value":"1"}. "k
 are in "key_base64" and "value_base64". All lines are checked before the first is written. Keys that are there already are replaced, others
 stay, and an import that was interrupted may be repeated.
 
-From Redis it takes the strings of one database, with the time when they expire. Keys of other types are counted.
+From Redis it takes the strings of one database, or of all masters of a Redis Cluster, with the time when they expire. It reports the keys that it leaves
+out: those of other types, and those over the size limits.
 
 Examples:
   $ kvorum export data/n1 > all.ndjson
@@ -27,6 +38,12 @@ const REQUEST_MS = 60_000;
 
 interface ImportFlags {
   readonly keyspace?: string;
+  readonly timeout?: number;
+}
+
+interface ImportedItem {
+  readonly keyspace: KeyspaceView;
+  readonly item: BackupItem;
 }
 
 /** `kvorum import`: through a running replica, as any client. */
@@ -40,67 +57,114 @@ export function importCommand(): Command {
     .option('--keyspace <name>', 'into this keyspace instead of those that the lines name')
     .addHelpText('after', HELP)
     .action(async (source: string, flags: ImportFlags, command: Command) => {
-      const progress = new Progress();
-      try {
-        const isRedis = /^rediss?:\/\//i.test(source);
-        if (isRedis) await importRedis(source, flags, command, progress);
-        else await withFiles([source], ([file = source]) => importLines(file, source, flags, command, progress));
-      } finally {
-        progress.end();
+      if (REDIS_SCHEME.test(source)) return await importRedis(source, flags, command);
+      if (/^[a-z][a-z\d+]*:\/\//i.test(source)) {
+        throw new KvorumError('usage', 'The source is a file, - for stdin, or an address with redis:// or rediss://');
       }
+      const name = source === '-' ? 'stdin' : source;
+      await withFiles([source], ([file = source]) => importLines(file, name, flags, command));
     });
 }
 
-async function importLines(
-  file: string,
-  name: string,
-  { keyspace }: ImportFlags,
-  command: Command,
-  progress: Progress,
-): Promise<void> {
+async function importLines(file: string, name: string, flags: ImportFlags, command: Command): Promise<void> {
   const client = clientOf(command, REQUEST_MS);
   const keyspaces = await client.keyspaces();
-  const standard = keyspaces.find((each) => each.default)?.keyspace ?? '';
-  const into = (named: string | null): string => keyspace ?? named ?? standard;
-  const shown = name === '-' ? 'stdin' : name;
-  for await (const line of textLines(chunksOf(file), shown)) {
-    const read = readLine(line, shown);
-    const wanted = into(read?.keyspace ?? null);
-    if (read === null || keyspaces.some((each) => each.keyspace === wanted)) continue;
-    const detail = `${shown}:${line.number} is for keyspace ${wanted}, which the cluster has not: create it, or choose one with --keyspace`;
-    throw new KvorumError('unknown_keyspace', detail);
+  const standard = keyspaces.find((each) => each.default)?.keyspace;
+  async function* items(): AsyncGenerator<ImportedItem, void, undefined> {
+    for await (const line of textLines(chunksOf(file), name)) {
+      const read = readLine(line, name);
+      if (read === null) continue;
+      const { item } = read;
+      const wanted = flags.keyspace ?? read.keyspace ?? standard;
+      const keyspace = keyspaces.find((each) => each.keyspace === wanted);
+      if (keyspace === undefined) {
+        const detail = `${name}:${line.number} is for keyspace ${visible(wanted ?? '')}, which the cluster has not: create it, or choose one with --keyspace`;
+        throw new KvorumError('unknown_keyspace', detail);
+      }
+      for (const { end, start } of item.values) checkSize(keyspace, item.key, end - start, `${name}:${line.number}`);
+      yield { keyspace, item };
+    }
   }
-  const sender = new ItemSender(client, (keys) => progress.show(() => `${keys} keys`));
-  for await (const line of textLines(chunksOf(file), shown)) {
-    const read = readLine(line, shown);
-    if (read !== null) await sender.add(into(read.keyspace), read.item);
+  // The first pass checks every line.
+  let withLostSiblings = 0;
+  for await (const { item, keyspace } of items()) {
+    if (item.values.length > 1 && keyspace.siblings === false) withLostSiblings++;
   }
-  const counts = await sender.finish();
-  progress.end();
-  if (wantsJson(command)) printJson(counts);
+  printCounts(command, await write(client, items()));
+  if (withLostSiblings === 0) return;
+  process.stderr.write(`left out: the older siblings of ${withLostSiblings} keys, as their keyspace keeps one value\n`);
+}
+
+async function importRedis(url: string, flags: ImportFlags, command: Command): Promise<void> {
+  const address = redisAddress(url);
+  const client = clientOf(command, REQUEST_MS);
+  const keyspace = await chosenKeyspace(client, flags.keyspace);
+  const source = new RedisSource(address, keyspace, flags.timeout ?? SILENCE_MS);
+  async function* items(): AsyncGenerator<ImportedItem, void, undefined> {
+    for await (const item of source.items()) yield { keyspace, item };
+  }
+  const counts = await write(client, items());
+  const { otherDatabases, otherTypes, overLimits } = source;
+  printCounts(command, counts, { others: documentOf(otherTypes), over_limits: documentOf(overLimits) });
+  const limits = limitsOf(keyspace);
+  const sizes: Readonly<Record<SizeCode, string>> = {
+    empty_key: 'with an empty name',
+    key_too_large: `with a name of more than ${limits.key_bytes} bytes`,
+    value_too_large: `with a value of more than ${limits.value_bytes} bytes`,
+  };
+  const lines = [
+    ...[...otherTypes].map(([type, keys]) => `${leftOutText(keys, `of type ${type}`)}, as Kvorum keeps strings`),
+    ...[...overLimits].map(([code, keys]) => leftOutText(keys, sizes[code])),
+    ...[...otherDatabases].map(
+      ([database, keys]) => `${keys} in database ${database}: add /${database} to the address`,
+    ),
+  ];
+  for (const line of lines) process.stderr.write(`left out: ${visible(line)}\n`);
+  const [code] = overLimits.keys();
+  if (code === undefined) return;
+  const count = [...overLimits.values()].reduce((sum, keys) => sum + keys.count, 0);
+  throw new KvorumError(code, `${count} strings do not fit keyspace ${keyspace.keyspace}; all others were imported`);
+}
+
+/** A failure says how far the import had come. */
+async function write(client: KvorumClient, items: AsyncIterable<ImportedItem>): Promise<RestoredItems> {
+  const progress = new Progress();
+  let written = 0;
+  const sender = new ItemSender(client, (keys) => {
+    written = keys;
+    progress.show(() => `${keys} keys`);
+  });
+  const used = new Set<KeyspaceView>();
+  try {
+    for await (const { item, keyspace } of items) {
+      used.add(keyspace);
+      await sender.add(keyspace.keyspace, item);
+    }
+    const counts = await sender.finish();
+    for (const keyspace of used) await checkSameHistory(client, keyspace);
+    return counts;
+  } catch (error) {
+    const { code, message } = failureOf(error);
+    if (used.size === 0 || code === 'internal') throw error;
+    const detail = `${message}. The import is incomplete, after at least ${written} keys; it may be repeated`;
+    throw new KvorumError(code, detail, { cause: error });
+  } finally {
+    progress.end();
+  }
+}
+
+function printCounts(command: Command, counts: RestoredItems, more: object = {}): void {
+  if (wantsJson(command)) printJson({ ...counts, ...more });
   else process.stdout.write(`${counts.keys} keys imported, ${counts.expired} had expired\n`);
 }
 
-async function importRedis(
-  url: string,
-  { keyspace }: ImportFlags,
-  command: Command,
-  progress: Progress,
-): Promise<void> {
-  const client = clientOf(command, REQUEST_MS);
-  const standard = (await client.keyspaces()).find((each) => each.default)?.keyspace ?? '';
-  const sender = new ItemSender(client, (keys) => progress.show(() => `${keys} keys`));
-  const source = redisSource(url);
-  for await (const item of source.items()) await sender.add(keyspace ?? standard, item);
-  const counts = await sender.finish();
-  progress.end();
-  const others = [...source.others];
-  if (wantsJson(command)) return printJson({ ...counts, others: Object.fromEntries(others) });
-  process.stdout.write(`${counts.keys} keys imported, ${counts.expired} had expired\n`);
-  for (const other of others) process.stderr.write(`${otherText(other)}\n`);
+function documentOf(reasons: ReadonlyMap<string, LeftOut>): object {
+  return Object.fromEntries(
+    [...reasons].map(([reason, { count, examples }]) => [reason, { count, names: examples.map(String) }]),
+  );
 }
 
-function otherText([type, { count, names }]: readonly [string, OtherType]): string {
-  const more = count > names.length ? ', …' : '';
-  return `left out: ${count} of type ${type} (${names.join(', ')}${more}), as Kvorum keeps strings`;
+function leftOutText({ count, examples }: LeftOut, reason: string): string {
+  const names = examples.map((key) => shownKey(key.toString('latin1')));
+  return `${count} ${reason} (${names.join(', ')}${count > names.length ? ', …' : ''})`;
 }

@@ -1,8 +1,13 @@
 import type { Command } from 'commander';
 import { Option } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
+import type { KeyString } from '../../kv/types.js';
+import { visible } from '../output/visible.js';
+import { POSTGRES_SCHEME, REDIS_SCHEME, SILENCE_MS } from '../transfer/address.js';
+import { shownKey } from '../transfer/key-limits.js';
+import { chosenKeyspace } from '../transfer/keyspace-copy.js';
 import { runMirror } from '../transfer/mirror.js';
-import type { MirrorTarget } from '../transfer/mirror-target.js';
+import type { MirrorTarget, TargetOptions } from '../transfer/mirror-target.js';
 import { PostgresTarget } from '../transfer/postgres-target.js';
 import { Progress } from '../transfer/progress.js';
 import { RedisTarget } from '../transfer/redis-target.js';
@@ -10,11 +15,15 @@ import { clientCommand, clientOf } from './client-command.js';
 
 const HELP = `
 Runs until Ctrl-C. It copies all keys first, and then every change; the position is kept in the target, in the same transaction as the data, so that it may be
-stopped, killed and started again anywhere. Of each target one mirror runs at a time.
+stopped, killed and started again anywhere. It copies everything again when the target has lost or changed data, or when the
+keyspace has a new history. Of each target one mirror runs at a time.
 
 Examples:
   $ kvorum mirror --to postgres://app@10.0.0.9/shop --keyspace orders
   $ kvorum mirror --to redis://10.0.0.9:6379/0 --keyspace sessions --prefix sessions:`;
+
+/** Keys that are named as they are left out; further ones are only counted. */
+const NAMED_KEYS_MAX = 100;
 
 interface MirrorFlags {
   readonly to: string;
@@ -23,6 +32,7 @@ interface MirrorFlags {
   readonly text?: boolean;
   readonly prefix?: string;
   readonly full?: boolean;
+  readonly timeout?: number;
 }
 
 export function mirrorCommand(): Command {
@@ -36,49 +46,100 @@ export function mirrorCommand(): Command {
     .option('--table <name>', 'PostgreSQL: default kvorum_<keyspace>; made when it is missing')
     .option('--text', 'PostgreSQL: keys and values in columns of the type text instead of bytea')
     .option('--prefix <text>', 'Redis: before the name of each key')
-    .option('--full', 'copy all keys again, for example after a restore of the cluster')
+    .option('--full', 'copy all keys again, whatever position the target has')
     .addHelpText('after', HELP)
-    .action(async ({ ...flags }: MirrorFlags, command: Command) => {
-      command.setOptionValue('keyspace', undefined); // The flags are a copy: this one is still needed.
-      const admin = clientOf(command);
-      const { cluster } = await admin.status();
-      const keyspace = flags.keyspace ?? (await admin.keyspaces()).find((each) => each.default)?.keyspace ?? '';
-      command.setOptionValue('keyspace', keyspace);
-      const target = targetOf(flags, `${cluster}/${keyspace}`, keyspace);
-      const ending = new AbortController();
-      for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => ending.abort());
-      await follow(command, target, { keyspace, full: flags.full === true, signal: ending.signal });
-    });
+    .action((flags: MirrorFlags, command: Command) => mirror({ ...flags }, command));
 }
 
-async function follow(
-  command: Command,
-  target: MirrorTarget,
-  options: { readonly keyspace: string; readonly full: boolean; readonly signal: AbortSignal },
-): Promise<void> {
-  const progress = new Progress();
-  const say = (text: string): void => {
-    progress.end();
-    process.stderr.write(`${text}\n`);
-  };
-  let changes = 0;
-  await runMirror({
-    ...options,
-    client: clientOf(command),
-    target,
-    onCopied: (keys) => say(`${keys} keys copied to ${target.name}; changes follow`),
-    onApplied: (count, position) => {
-      changes += count;
-      progress.show(() => `${changes} changes, up to revision ${position.replace(/-\d+/g, '')}`);
-    },
-    onTrouble: ({ message }) => say(`${message}; trying again`),
+async function mirror(flags: MirrorFlags, command: Command): Promise<void> {
+  command.setOptionValue('keyspace', undefined);
+  const admin = clientOf(command);
+  const { cluster } = await admin.status();
+  const { engine, keyspace } = await chosenKeyspace(admin, flags.keyspace);
+  if (engine === 'lww' || engine === 'causal') {
+    const detail = `The engine ${engine} of keyspace ${keyspace} has no order of all writes that a mirror could follow. Copy it now and then: kvorum export`;
+    throw new KvorumError('unsupported_by_engine', detail);
+  }
+  command.setOptionValue('keyspace', keyspace);
+  const client = clientOf(command);
+  const ending = new AbortController();
+  const { signal } = ending;
+  const report = new Report();
+  const target = targetOf(flags, keyspace, {
+    url: flags.to,
+    source: `${cluster}/${keyspace}`,
+    silenceMs: flags.timeout ?? SILENCE_MS,
+    signal,
+    onNotice: (text) => report.say(text),
+    onLeftOut: (key, reason) => report.leftOut(key, reason),
   });
-  say(`${changes} changes mirrored`);
+  for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => ending.abort());
+  try {
+    await runMirror({
+      source: {
+        watch: (options) => client.watch(options),
+        partitions: async () => (await chosenKeyspace(admin, keyspace)).partitions,
+      },
+      target,
+      full: flags.full === true,
+      signal,
+      onCopied: (keys) => report.say(`${keys} keys copied to ${target.name}; changes follow`),
+      onApplied: (changes) => report.applied(changes),
+      probe: (signal) => client.scan({ limit: 1, signal }),
+      onOutage: (error) =>
+        report.say(error === null ? 'the cluster answers again' : `waiting for the cluster: ${error.message}`),
+      onTrouble: ({ message }, willCopy) => report.say(`${message}; ${willCopy ? 'copying all keys' : 'trying'} again`),
+    });
+  } finally {
+    admin.close();
+    client.close();
+  }
+  report.end();
 }
 
-function targetOf(flags: MirrorFlags, source: string, keyspace: string): MirrorTarget {
+function targetOf(flags: MirrorFlags, keyspace: string, options: TargetOptions): MirrorTarget {
   const { prefix = '', table = `kvorum_${keyspace}`, text = false, to: url } = flags;
-  if (/^postgres(?:ql)?:\/\//i.test(url)) return new PostgresTarget({ url, table, text, source });
-  if (/^rediss?:\/\//i.test(url)) return new RedisTarget({ url, prefix, source });
-  throw new KvorumError('usage', '--to takes postgres://user@host/database or redis://host:port/database');
+  const isPostgres = POSTGRES_SCHEME.test(url);
+  if (!isPostgres && !REDIS_SCHEME.test(url)) {
+    throw new KvorumError('usage', '--to takes postgres://user@host/database or redis://host:port/database');
+  }
+  for (const name of isPostgres ? (['prefix'] as const) : (['table', 'text'] as const)) {
+    if (flags[name] !== undefined)
+      options.onNotice(`--${name} has no effect with ${isPostgres ? 'PostgreSQL' : 'Redis'}`);
+  }
+  return isPostgres ? new PostgresTarget({ ...options, table, text }) : new RedisTarget({ ...options, prefix });
+}
+
+/** The mirror's lines on stderr. They repeat texts of keys and servers, which must not drive the terminal. */
+class Report {
+  readonly #progress = new Progress();
+  readonly #named = new Set<KeyString>();
+  #changes = 0;
+  #leftOut = 0;
+
+  say(text: string): void {
+    this.#progress.end();
+    process.stderr.write(`${visible(text)}\n`);
+  }
+
+  applied(changes: number): void {
+    this.#changes += changes;
+    this.#progress.show(() => `${this.#changes} changes${this.#leftOutText}`);
+  }
+
+  leftOut(key: KeyString, reason: string): void {
+    this.#leftOut++;
+    if (this.#named.has(key) || this.#named.size === NAMED_KEYS_MAX) return;
+    this.#named.add(key);
+    this.say(`left out: ${shownKey(key)}, as ${reason}`);
+    if (this.#named.size === NAMED_KEYS_MAX) this.say('further keys that are left out are only counted');
+  }
+
+  end(): void {
+    this.say(`${this.#changes} changes mirrored${this.#leftOutText}`);
+  }
+
+  get #leftOutText(): string {
+    return this.#leftOut === 0 ? '' : `, ${this.#leftOut} values left out`;
+  }
 }

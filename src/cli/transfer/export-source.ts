@@ -3,9 +3,10 @@ import { readItems } from '../../backup/items.js';
 import { readBackup } from '../../backup/checker.js';
 import { FRAME, type Frame } from '../../backup/frames.js';
 import type { KvorumClient } from '../../client/client.js';
-import { namedKeyspaces, readPart } from './take-backup.js';
+import { namedKeyspaces } from './take-backup.js';
 import { readChain } from './backup-chain.js';
 import { chunksOf, withFiles } from './input-file.js';
+import { copyKeyspace } from './keyspace-copy.js';
 
 /** The keys of a keyspace, page by page. */
 export interface ExportedPage {
@@ -18,11 +19,10 @@ export async function* exportCluster(
   client: KvorumClient,
   names: readonly string[],
 ): AsyncGenerator<ExportedPage, void, undefined> {
-  for (const { keyspace, partitions } of await namedKeyspaces(client, names)) {
-    for (let partition = 0; partition < partitions; partition++) {
-      const frames = readPart(client, partitions === 1 ? keyspace : `${keyspace}/${partition}`);
-      for await (const frame of frames) yield { keyspace, items: itemsOf(frame) };
-    }
+  for (const view of await namedKeyspaces(client, names)) {
+    const { keyspace } = view;
+    yield { keyspace, items: [] }; // An empty keyspace is reported too.
+    for await (const items of copyKeyspace(client, view)) yield { keyspace, items };
   }
 }
 

@@ -1,131 +1,131 @@
+import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemClock } from '../../base/clock.js';
-import { isKvorumError, KvorumError } from '../../base/errors/error.js';
-import { FRAME } from '../../backup/frames.js';
-import { readItems } from '../../backup/items.js';
-import type { KvorumClient, WatchEvent } from '../../client/client.js';
-import type { MirroredKey, MirrorTarget } from './mirror-target.js';
-import { namedKeyspaces, readPart } from './take-backup.js';
+import { isKvorumError, toKvorumError, type KvorumError } from '../../base/errors/error.js';
+import { MirrorFeed, type FeedSource } from './mirror-feed.js';
+import type { MirrorTarget } from './mirror-target.js';
 
-/** Changes that come within this time go into one transaction with the first, up to so many. */
-const GATHER_MS = 5;
-const GATHERED_EVENTS = 1000;
+/** Between two attempts: it doubles while they achieve nothing. */
 const PAUSE_MS = { min: 200, max: 10_000 };
-/** What the target has goes on with nothing that the cluster still knows: everything is copied again. */
-const HISTORY_GONE: ReadonlySet<string> = new Set(['compacted', 'causal_history_lost']);
+/** Between two checks of the target, at least ... */
+const CHECK_MS = 1000;
+/** ... and so many times the duration of the last one: checks, and the copies that they cause, take 5 % of the time. */
+const CHECK_SPACING = 20;
+/** Between two reads that tell an idle keyspace from an unreachable one. */
+const PROBE_MS = 10_000;
+/** The stored position leads nowhere, or the target is not what the position says: only a full copy helps. */
+const NEEDS_COPY: ReadonlySet<string> = new Set(['compacted', 'causal_history_lost', 'mirror_target_changed']);
 
 export interface MirrorOptions {
-  readonly client: KvorumClient;
-  readonly keyspace: string;
+  readonly source: FeedSource;
   readonly target: MirrorTarget;
   /** Copies everything first, whatever the target has. */
   readonly full: boolean;
   readonly signal: AbortSignal;
-  /** All keys were copied. */
   readonly onCopied: (keys: number) => void;
-  readonly onApplied: (changes: number, position: string) => void;
-  /** It goes on after a pause. */
-  onTrouble(error: KvorumError): void;
+  readonly onApplied: (changes: number) => void;
+  /** Rejects while the keyspace cannot be read. */
+  readonly probe: (signal: AbortSignal) => Promise<unknown>;
+  /** The keyspace cannot be read; null: it can again. */
+  readonly onOutage: (error: KvorumError | null) => void;
+  /** The mirror goes on after a pause. */
+  readonly onTrouble: (error: KvorumError, willCopy: boolean) => void;
 }
 
-/** Keeps the target equal to the keyspace until the signal comes. Rejects with what does not pass by itself. */
+/** Keeps the target equal to the keyspace until the signal comes. Rejects with an error that does not pass by itself. */
 export async function runMirror(options: MirrorOptions): Promise<void> {
-  try {
-    await keepEqual(options);
-  } finally {
-    await options.target.close();
-  }
+  await new Mirror(options).run();
 }
 
-async function keepEqual(options: MirrorOptions): Promise<void> {
-  const { signal, target } = options;
-  const [keyspace] = await namedKeyspaces(options.client, [options.keyspace]);
-  if (keyspace?.engine === 'lww' || keyspace?.engine === 'causal') {
-    const detail = `The engine ${keyspace.engine} of keyspace ${keyspace.keyspace} has no order of all writes that a mirror could follow. Copy it now and then: kvorum export`;
-    throw new KvorumError('unsupported_by_engine', detail);
+class Mirror {
+  readonly #options: MirrorOptions;
+  #needsCopy: boolean;
+  #pauseMs = PAUSE_MS.min;
+  /** The last attempt ended because a check found the target changed. */
+  #isRepairing = false;
+
+  constructor(options: MirrorOptions) {
+    this.#options = options;
+    this.#needsCopy = options.full;
   }
-  let isFull = options.full;
-  let pauseMs = PAUSE_MS.min;
-  while (!signal.aborted) {
-    try {
-      let position = await target.open();
-      if (position === null || isFull) position = await copyAll(options);
-      isFull = false;
-      pauseMs = PAUSE_MS.min;
-      await follow(options, position);
-    } catch (error) {
-      if (signal.aborted) break;
+
+  async run(): Promise<void> {
+    const { onTrouble, signal } = this.#options;
+    while (!signal.aborted) {
+      const error = await this.#attempt();
+      if (signal.aborted) return;
       if (!isKvorumError(error)) throw error;
-      isFull ||= HISTORY_GONE.has(error.code);
-      if (error.spec.retry === 'never' && !isFull) throw error;
-      options.onTrouble(error);
-      await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
-      pauseMs = Math.min(2 * pauseMs, PAUSE_MS.max);
+      const willCopy = NEEDS_COPY.has(error.code);
+      if (error.spec.retry === 'never' && !willCopy) throw error;
+      this.#needsCopy ||= willCopy;
+      onTrouble(error, willCopy);
+      await sleep(this.#pauseMs, undefined, { signal }).catch(() => undefined);
+      this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS.max);
     }
   }
-}
 
-/** Returns the position behind which the changes follow. */
-async function copyAll({ client, keyspace, onCopied, signal, target }: MirrorOptions): Promise<string> {
-  const revisions: number[] = [];
-  let count = 0;
-  async function* pages(): AsyncGenerator<readonly MirroredKey[], void, undefined> {
-    const [{ partitions } = { partitions: 1 }] = await namedKeyspaces(client, [keyspace]);
-    for (let partition = 0; partition < partitions; partition++) {
-      const frames = readPart(client, partitions === 1 ? keyspace : `${keyspace}/${partition}`);
-      let next = await frames.next();
-      for (; next.done !== true; next = await frames.next()) {
-        signal.throwIfAborted();
-        if (next.value.kind !== FRAME.items) continue;
-        const keys = keysOf(next.value.body);
-        count += keys.length;
-        yield keys;
+  /** Mirrors over one connection to the target, and returns the error that has ended it. */
+  async #attempt(): Promise<unknown> {
+    const { onCopied, signal: outer, source, target } = this.#options;
+    const ending = new AbortController();
+    const { signal } = ending;
+    setMaxListeners(0, signal); // One for each watch.
+    const end = (): void => ending.abort();
+    outer.addEventListener('abort', end, { once: true });
+    try {
+      const stored = await target.open();
+      const position = this.#needsCopy ? null : stored;
+      const feed = new MirrorFeed(source, position, signal);
+      const startMs = performance.now();
+      if (position === null) {
+        onCopied(await target.replace(feed.state(), () => feed.position));
+        this.#needsCopy = false;
+        this.#pauseMs = PAUSE_MS.min;
       }
-      revisions.push(next.value.revision);
+      const restMs = this.#isRepairing ? CHECK_SPACING * (performance.now() - startMs) : 0;
+      this.#isRepairing = false;
+      return await Promise.race([this.#follow(feed), this.#keepChecking(restMs, signal), this.#keepProbing(signal)]);
+    } catch (error) {
+      return error;
+    } finally {
+      outer.removeEventListener('abort', end);
+      end();
+      target.close();
     }
   }
-  await target.replace(pages(), () => revisions.join(','));
-  onCopied(count);
-  return revisions.join(',');
-}
 
-function keysOf(body: Uint8Array): readonly MirroredKey[] {
-  const nowMs = systemClock.wallMs();
-  return [...readItems(body)].flatMap(({ key, revision, values }) => {
-    const [value] = values;
-    if (value === undefined || (value.expiresAtMs !== null && value.expiresAtMs <= nowMs)) return [];
-    const { end, expiresAtMs, source, start } = value;
-    return [{ key, revision, value: source.subarray(start, end), expiresAtMs }];
-  });
-}
-
-async function follow({ client, onApplied, signal, target }: MirrorOptions, after: string): Promise<void> {
-  await using watch = client.watch({ prefix: '', after, signal });
-  for (let next = watch.next(); ;) {
-    const events: WatchEvent[] = [];
-    let result = await next;
-    while (result.done !== true) {
-      events.push(result.value);
-      next = watch.next();
-      next.catch(() => undefined); // It is awaited when these are applied.
-      const more = events.length < GATHERED_EVENTS ? await Promise.race([next, sleep(GATHER_MS, null)]) : null;
-      if (more === null) break;
-      result = more;
+  async #follow(feed: MirrorFeed): Promise<never> {
+    const { onApplied, target } = this.#options;
+    for (;;) {
+      const before = feed.position;
+      const changes = await feed.next();
+      if (changes.length > 0 || feed.position !== before) await target.apply(changes, feed.position);
+      if (changes.length > 0) onApplied(changes.length);
+      this.#pauseMs = PAUSE_MS.min;
     }
-    const last = events.at(-1);
-    if (last === undefined) return;
-    const changes = events.flatMap(changesOf);
-    await target.apply(changes, last.id);
-    onApplied(changes.length, last.id);
-    if (result.done === true) return;
   }
-}
 
-function changesOf({ changes, revision }: WatchEvent): readonly MirroredKey[] {
-  return changes.map(({ item, keyBytes }) => ({
-    key: Buffer.from(keyBytes).toString('latin1'),
-    revision,
-    value: item?.valueBytes ?? null,
-    expiresAtMs: item?.expiresAtMs ?? null,
-  }));
+  /** A watch waits for the cluster in silence, so an outage looks like an idle keyspace. */
+  async #keepProbing(signal: AbortSignal): Promise<never> {
+    const { onOutage, probe } = this.#options;
+    for (let wasDown = false; ;) {
+      await sleep(PROBE_MS, undefined, { signal });
+      const failure = await probe(signal).then(() => null, toKvorumError);
+      signal.throwIfAborted();
+      if (wasDown !== (failure !== null)) onOutage(failure);
+      wasDown = failure !== null;
+    }
+  }
+
+  /** Also notices a broken connection while the keyspace is idle. */
+  async #keepChecking(restMs: number, signal: AbortSignal): Promise<never> {
+    for (let pauseMs = restMs; ;) {
+      await sleep(Math.min(pauseMs, 2 ** 31 - 1), undefined, { signal });
+      const startMs = performance.now();
+      await this.#options.target.check().catch((error: unknown) => {
+        this.#isRepairing = isKvorumError(error) && error.code === 'mirror_target_changed';
+        throw error;
+      });
+      pauseMs = Math.max(CHECK_MS, CHECK_SPACING * (performance.now() - startMs));
+    }
+  }
 }

@@ -1,202 +1,218 @@
 import { Buffer, isUtf8 } from 'node:buffer';
-import type { Client } from 'pg';
-import { KvorumError } from '../../base/errors/error.js';
-import { lastOfEach, type MirroredKey, type MirrorTarget } from './mirror-target.js';
+import { assertDefined } from '../../base/assert.js';
+import { isKvorumError } from '../../base/errors/error.js';
+import { lastOfEach, targetChanged, type MirroredKey, type MirrorTarget, type TargetOptions } from './mirror-target.js';
+import { PostgresConnection, sqlStateOf, TOO_MANY_CONNECTIONS } from './postgres.js';
+import { claimTable, tablesExist, type ClaimedTable, type TableOptions } from './postgres-schema.js';
 
-export interface PostgresOptions {
-  readonly url: string;
-  /** With its schema, or without. */
-  readonly table: string;
-  /** Keys and values in columns of the type text, instead of bytea. */
-  readonly text: boolean;
-  /** What is mirrored: a table belongs to one keyspace of one cluster. */
-  readonly source: string;
+/** Later expiries are stored as `infinity`: most drivers cannot read a year of five digits. */
+const LAST_DATE_MS = Date.UTC(9999, 11, 31);
+/** SQL states for a limit of connections, and for `statement_timeout`. */
+const LIMIT_STATES: ReadonlySet<string | undefined> = new Set([TOO_MANY_CONNECTIONS, '57014']);
+const COPY = 'pg_temp.kvorum_copy';
+const COLUMNS = 'key, value, revision, expires_at';
+const ON_CONFLICT =
+  'ON CONFLICT (key) DO UPDATE SET value = excluded.value, revision = excluded.revision, expires_at = excluded.expires_at';
+/** The sum of a 60-bit hash of each row: a transaction updates it from the rows that it touches. Independent of session settings. */
+const CHECKSUM = `coalesce(sum(('x' || left(md5(concat(md5(key), md5(value), revision, ' ', extract(epoch FROM expires_at))), 15))::bit(60)::bigint), 0)`;
+
+interface Session {
+  readonly database: PostgresConnection;
+  readonly claim: ClaimedTable;
+  /** The column `position` as this mirror wrote or found it: `<position>#<checksum of the table>`. */
+  stored: string;
+  /** For `check`, whose scan of the table must not hold up the changes. */
+  checker: PostgresConnection | null;
 }
 
-const POSITIONS = 'kvorum_mirrors';
-
-/** What is selected: other columns are not read. */
-interface Row {
-  readonly locked?: boolean;
-  readonly source?: string;
-  readonly position?: string;
-}
-
-/** A table with a row for each key, and its position in a row of the table kvorum_mirrors. */
+/** A table with a row for each key, and its position and checksum in a row of a table kvorum_mirrors. */
 export class PostgresTarget implements MirrorTarget {
   readonly name: string;
-  readonly #options: PostgresOptions;
-  readonly #table: string;
+  readonly #options: TargetOptions & TableOptions;
   readonly #type: 'text' | 'bytea';
-  #client: Client | null = null;
+  #session: Session | null = null;
+  #isUnchecked = false;
 
-  constructor(options: PostgresOptions) {
+  constructor(options: TargetOptions & TableOptions) {
     this.#options = options;
     this.name = `table ${options.table}`;
-    this.#table = options.table.split('.').map(quoted).join('.');
     this.#type = options.text ? 'text' : 'bytea';
   }
 
   async open(): Promise<string | null> {
-    await this.close();
-    this.#client = await connectTo(this.#options.url);
-    const { source, table } = this.#options;
-    const { rows: locks } = await this.#query('SELECT pg_try_advisory_lock(hashtext($1), hashtext($2)) AS locked', [
-      POSITIONS,
-      table,
-    ]);
-    if (locks[0]?.locked !== true) throw new KvorumError('busy', `Another mirror is writing to table ${table}`);
-    await this.#transaction(async () => {
-      await this.#query(
-        `CREATE TABLE IF NOT EXISTS ${POSITIONS} ("table" text PRIMARY KEY, source text NOT NULL, position text NOT NULL, updated_at timestamptz NOT NULL)`,
-      );
-      await this.#query(
-        `CREATE TABLE IF NOT EXISTS ${this.#table} (key ${this.#type} PRIMARY KEY, value ${this.#type} NOT NULL, revision bigint NOT NULL, expires_at timestamptz)`,
-      );
-      const index = quoted(`${table.split('.').at(-1)}_expires_at`);
-      await this.#query(
-        `CREATE INDEX IF NOT EXISTS ${index} ON ${this.#table} (expires_at) WHERE expires_at IS NOT NULL`,
-      );
-    });
-    const { rows } = await this.#query(`SELECT source, position FROM ${POSITIONS} WHERE "table" = $1`, [table]);
-    const [row] = rows;
-    if (row !== undefined && row.source !== source) {
-      throw new KvorumError('usage', `Table ${table} is the mirror of ${row.source}: choose another one with --table`);
-    }
-    if (row === undefined) await this.#refuseForeignRows();
-    return row?.position ?? null;
-  }
-
-  /** They would be deleted. */
-  async #refuseForeignRows(): Promise<void> {
-    const { rows } = await this.#query(`SELECT 1 FROM ${this.#table} LIMIT 1`);
-    if (rows.length === 0) return;
-    const detail = `Table ${this.#options.table} has rows that are not from a mirror: choose another one with --table`;
-    throw new KvorumError('usage', detail);
-  }
-
-  async replace(keys: AsyncIterable<readonly MirroredKey[]>, position: () => string): Promise<void> {
-    await this.#transaction(async () => {
-      await this.#query(`CREATE TEMP TABLE kvorum_copy (LIKE ${this.#table} INCLUDING INDEXES) ON COMMIT DROP`);
-      for await (const page of keys) await this.#upsert('kvorum_copy', page);
-      const same = 'copy.key = mirror.key';
-      await this.#query(
-        `DELETE FROM ${this.#table} mirror WHERE NOT EXISTS (SELECT 1 FROM kvorum_copy copy WHERE ${same})`,
-      );
-      // Rows that are right already are left alone, with what depends on them.
-      await this.#query(
-        `INSERT INTO ${this.#table} AS mirror SELECT * FROM kvorum_copy ${ON_CONFLICT} WHERE mirror.revision IS DISTINCT FROM excluded.revision OR mirror.value IS DISTINCT FROM excluded.value`,
-      );
-      await this.#moveTo(position());
-    });
-  }
-
-  async apply(changes: readonly MirroredKey[], position: string): Promise<void> {
-    const last = lastOfEach(changes);
-    const deleted = last
-      .filter(({ value }) => value === null)
-      .map(({ key }) => this.#column(Buffer.from(key, 'latin1')));
-    await this.#transaction(async () => {
-      if (deleted.length > 0) {
-        await this.#query(`DELETE FROM ${this.#table} WHERE key = ANY($1::${this.#type}[])`, [deleted]);
-      }
-      await this.#upsert(this.#table, last);
-      await this.#query(`DELETE FROM ${this.#table} WHERE expires_at <= now()`); // No change of the keyspace says so.
-      await this.#moveTo(position);
-    });
-  }
-
-  async #upsert(table: string, all: readonly MirroredKey[]): Promise<void> {
-    const put = all.flatMap(({ value, ...rest }) => (value === null ? [] : [{ ...rest, value }]));
-    if (put.length === 0) return;
-    const type = this.#type;
-    const columns = [
-      put.map(({ key }) => this.#column(Buffer.from(key, 'latin1'))),
-      put.map(({ key, value }) => this.#column(value, key)),
-      put.map(({ revision }) => revision),
-      put.map(({ expiresAtMs }) => (expiresAtMs === null ? null : new Date(expiresAtMs))),
-    ];
-    await this.#query(
-      `INSERT INTO ${table} SELECT * FROM unnest($1::${type}[], $2::${type}[], $3::bigint[], $4::timestamptz[]) ${ON_CONFLICT}`,
-      columns,
-    );
-  }
-
-  #column(bytes: Uint8Array, key?: string): Buffer | string {
-    const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    if (this.#type === 'bytea') return buffer;
-    if (isUtf8(buffer) && !buffer.includes(0)) return buffer.toString('utf8');
-    const what = key === undefined ? 'The key' : `The value of ${JSON.stringify(key)}`;
-    const shown = JSON.stringify(buffer.toString('latin1').slice(0, 40));
-    throw new KvorumError(
-      'usage',
-      `${what} is no text that PostgreSQL takes: ${shown}. Mirror without --text, to another table`,
-    );
-  }
-
-  async #moveTo(position: string): Promise<void> {
-    const { source, table } = this.#options;
-    await this.#query(
-      `INSERT INTO ${POSITIONS} VALUES ($1, $2, $3, now()) ON CONFLICT ("table") DO UPDATE SET position = excluded.position, updated_at = now()`,
-      [table, source, position],
-    );
-  }
-
-  async #transaction(work: () => Promise<void>): Promise<void> {
-    await this.#query('BEGIN');
+    this.close();
+    const database = await PostgresConnection.open(this.#options);
     try {
-      await work();
-      await this.#query('COMMIT');
+      const claim = await claimTable(database, this.#options);
+      const session: Session = { database, claim, stored: claim.stored, checker: null };
+      this.#session = session;
+      const [position = '', checksum] = claim.stored.split('#');
+      if (position === '') return null;
+      if (checksum !== undefined) return position;
+      // Version 0.2.0 stored no checksum. Its table is trusted as it is, unless it is empty.
+      const found = await checksumOf(database, claim.table);
+      if (found === 0n) return null;
+      await this.#store(session, position, found);
+      return position;
     } catch (error) {
-      await this.#query('ROLLBACK').catch(() => undefined); // The connection may be what has failed.
+      database.close();
       throw error;
     }
   }
 
-  async #query(text: string, values: unknown[] = []): Promise<{ readonly rows: readonly Row[] }> {
-    if (this.#client === null) throw new KvorumError('cannot_connect', 'PostgreSQL has closed the connection');
+  replace(pages: AsyncIterable<readonly MirroredKey[]>, position: () => string): Promise<number> {
+    return this.#transaction(async (session) => {
+      const { claim, database } = session;
+      await database.query(
+        `CREATE TABLE ${COPY} (key ${this.#type} PRIMARY KEY, value ${this.#type}, revision bigint, expires_at timestamptz) ON COMMIT DROP`,
+      );
+      for await (const page of pages) await this.#write(database, COPY, this.#rowsOf(page));
+      await database.query(`ANALYZE ${COPY}`);
+      await database.query(
+        `DELETE FROM ${claim.table} mirror WHERE NOT EXISTS (SELECT 1 FROM ${COPY} copy WHERE copy.key = mirror.key)`,
+      );
+      // Rows that are right already are left alone, with what depends on them.
+      await database.query(
+        `INSERT INTO ${claim.table} AS mirror (${COLUMNS}) SELECT ${COLUMNS} FROM ${COPY} ${ON_CONFLICT}
+         WHERE (mirror.value, mirror.revision, mirror.expires_at) IS DISTINCT FROM (excluded.value, excluded.revision, excluded.expires_at)`,
+      );
+      await this.#store(session, position(), await checksumOf(database, claim.table));
+      const [row] = await database.query<{ count: string }>(`SELECT count(*) FROM ${COPY}`);
+      return Number(row?.count);
+    });
+  }
+
+  apply(changes: readonly MirroredKey[], position: string): Promise<void> {
+    const rows = this.#rowsOf(changes);
+    return this.#transaction(async (session) => {
+      const { claim, database, stored } = session;
+      const touched = `${claim.table} WHERE key = ANY($1::${this.#type}[])`;
+      const keys = [rows.map(({ key }) => key)];
+      const before = await checksumOf(database, touched, keys);
+      await this.#write(database, claim.table, rows);
+      const after = await checksumOf(database, touched, keys);
+      // The keyspace reports an expiry only when it gets round to removing the key.
+      const [expired] = await database.query<{ checksum: string }>(
+        `WITH gone AS (DELETE FROM ${claim.table} WHERE expires_at <= now() RETURNING ${COLUMNS}) SELECT ${CHECKSUM} AS checksum FROM gone`,
+      );
+      const checksum = BigInt(/#(-?\d+)$/.exec(stored)?.[1] ?? 0) - before + after - BigInt(expired?.checksum ?? 0);
+      await this.#store(session, position, checksum);
+    });
+  }
+
+  async check(): Promise<void> {
     try {
-      return await this.#client.query<Row>(text, values);
+      await this.#compare(assertDefined(this.#session ?? undefined, 'the target is open'));
+      this.#isUnchecked = false;
     } catch (error) {
-      throw failureOf(error);
+      // Limits of the server may forbid the check and still allow the mirror.
+      if (!isKvorumError(error) || !LIMIT_STATES.has(sqlStateOf(error))) throw error;
+      if (!this.#isUnchecked)
+        this.#options.onNotice(`${this.name} cannot be checked for changes by others. ${error.message}`);
+      this.#isUnchecked = true;
     }
   }
 
-  async close(): Promise<void> {
-    const client = this.#client;
-    this.#client = null;
-    await client?.end().catch(() => undefined);
+  async #compare(session: Session): Promise<void> {
+    session.checker ??= await PostgresConnection.open({ ...this.#options, onNotice: () => undefined });
+    const { checker, claim } = session;
+    if (this.#session !== session) return checker.close();
+    // One statement sees the table and its checksum in one snapshot.
+    const equal = await checker
+      .query(
+        `SELECT 1 FROM ${claim.positions} WHERE "table" = $1 AND split_part(position, '#', 2) = (SELECT ${CHECKSUM}::text FROM ${claim.table})`,
+        [claim.row],
+      )
+      .catch((error: unknown) => this.#explain(checker, claim, error));
+    if (equal.length === 0) throw targetChanged(`Rows of ${this.name} were changed or deleted by somebody else`);
+  }
+
+  close(): void {
+    this.#session?.database.close();
+    this.#session?.checker?.close();
+    this.#session = null;
+  }
+
+  async #transaction<Result>(work: (session: Session) => Promise<Result>): Promise<Result> {
+    const session = assertDefined(this.#session ?? undefined, 'the target is open');
+    const { claim, database } = session;
+    return await database
+      .transaction(() => work(session))
+      .catch((error: unknown) => this.#explain(database, claim, error));
+  }
+
+  /** A statement that fails because a table was dropped is no permanent error. */
+  async #explain(database: PostgresConnection, claim: ClaimedTable, error: unknown): Promise<never> {
+    if (!isKvorumError(error) || error.code !== 'external_refused' || (await tablesExist(database, claim))) throw error;
+    throw targetChanged(`The ${this.name}, or the table of its position, was dropped`);
+  }
+
+  /** A key or value that the columns cannot hold becomes a delete, so that no older value stays. */
+  #rowsOf(changes: readonly MirroredKey[]): readonly Row[] {
+    return lastOfEach(changes).flatMap(({ expiresAtMs, key: name, revision, value: bytes }) => {
+      const key = this.#column(Buffer.from(name, 'latin1'));
+      const value = bytes === null ? null : this.#column(bytes);
+      if (bytes !== null && (key === null || value === null)) {
+        const what = key === null ? 'name' : 'value';
+        this.#options.onLeftOut(
+          name,
+          `its ${what} is not UTF-8 or has a zero byte, which needs a table without --text`,
+        );
+      }
+      return key === null ? [] : [{ key, value, revision, expiresAt: timestampOf(expiresAtMs) }];
+    });
+  }
+
+  /** Null: a column of the type text cannot hold the bytes. */
+  #column(bytes: Uint8Array): Buffer | string | null {
+    const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    if (this.#type === 'bytea') return buffer;
+    return isUtf8(buffer) && !buffer.includes(0) ? buffer.toString('utf8') : null;
+  }
+
+  async #write(database: PostgresConnection, table: string, rows: readonly Row[]): Promise<void> {
+    const type = this.#type;
+    const deleted = rows.filter(({ value }) => value === null).map(({ key }) => key);
+    if (deleted.length > 0) await database.query(`DELETE FROM ${table} WHERE key = ANY($1::${type}[])`, [deleted]);
+    const put = rows.filter(({ value }) => value !== null);
+    if (put.length === 0) return;
+    await database.query(
+      `INSERT INTO ${table} (${COLUMNS}) SELECT * FROM unnest($1::${type}[], $2::${type}[], $3::bigint[], $4::timestamptz[]) ${ON_CONFLICT}`,
+      (['key', 'value', 'revision', 'expiresAt'] as const).map((column) => put.map((row) => row[column])),
+    );
+  }
+
+  /** Only from the position that this mirror knows: a restored or edited row means that the table is not what it expects. */
+  async #store(session: Session, position: string, checksum: bigint): Promise<void> {
+    const { claim, database } = session;
+    const stored = `${position}#${checksum}`;
+    const moved = await database.query(
+      `UPDATE ${claim.positions} SET position = $1, updated_at = now() WHERE "table" = $2 AND position = $3 RETURNING 1`,
+      [stored, claim.row, session.stored],
+    );
+    if (moved.length === 0) throw targetChanged(`The position of ${this.name} was changed by somebody else`);
+    session.stored = stored;
   }
 }
 
-const ON_CONFLICT =
-  'ON CONFLICT (key) DO UPDATE SET value = excluded.value, revision = excluded.revision, expires_at = excluded.expires_at';
-
-function quoted(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
+interface Row {
+  readonly key: Buffer | string;
+  /** Null: the row is deleted. */
+  readonly value: Buffer | string | null;
+  readonly revision: number;
+  readonly expiresAt: string | null;
 }
 
-async function connectTo(url: string): Promise<Client> {
-  const { default: pg } = await import('pg').catch((error: unknown) => {
-    throw new KvorumError('usage', 'PostgreSQL is reached with the package pg: npm install pg', { cause: error });
-  });
-  const client = new pg.Client({ connectionString: url, application_name: 'kvorum mirror' });
-  client.on('error', () => undefined); // The next query says so.
-  try {
-    await client.connect();
-    return client;
-  } catch (error) {
-    throw failureOf(error);
-  }
+function timestampOf(ms: number | null): string | null {
+  if (ms === null) return null;
+  return ms > LAST_DATE_MS ? 'infinity' : new Date(ms).toISOString();
 }
 
-/** Of SQL states: 08 connection, 40 conflict of transactions, 53 resources, 57 the server stops. */
-const PASSING = /^(?:08|40|53|57)/;
-
-/** An error of SQL is one of the request; without a state the connection has failed. */
-function failureOf(error: unknown): KvorumError {
-  const { code = '', message } = error as { code?: string; message: string };
-  const isSql = /^[0-9A-Z]{5}$/.test(code) && !/^E[A-Z]+$/.test(code);
-  const passes = !isSql || PASSING.test(code);
-  return new KvorumError(passes ? 'cannot_connect' : 'usage', `PostgreSQL: ${message}`, { cause: error });
+async function checksumOf(
+  database: PostgresConnection,
+  rows: string,
+  values: readonly unknown[] = [],
+): Promise<bigint> {
+  const [row] = await database.query<{ checksum: string }>(`SELECT ${CHECKSUM} AS checksum FROM ${rows}`, values);
+  return BigInt(row?.checksum ?? 0);
 }

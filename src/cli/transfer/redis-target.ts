@@ -1,118 +1,364 @@
 import { Buffer } from 'node:buffer';
-import type { ChainableCommander, Redis } from 'ioredis';
+import { randomBytes } from 'node:crypto';
+import type { ChainableCommander } from 'ioredis';
+import { crc32c } from '../../../native-like/crc32c/index.js';
+import { assertDefined } from '../../base/assert.js';
 import { KvorumError } from '../../base/errors/error.js';
-import { lastOfEach, type MirroredKey, type MirrorTarget } from './mirror-target.js';
-import { openRedis } from './redis.js';
+import { hashSlot, hashTag } from '../../base/hash-slot.js';
+import { shownKey } from './key-limits.js';
+import { lastOfEach, targetChanged, type MirroredKey, type MirrorTarget, type TargetOptions } from './mirror-target.js';
+import { redisAddress, RedisConnection, type RedisAddress } from './redis.js';
 
-export interface RedisTargetOptions {
-  readonly url: string;
-  /** Of all keys that the mirror writes. */
-  readonly prefix: string;
-  readonly source: string;
+/** Behind the prefix: the hash with the mirror's state. */
+const STATE_KEY = 'kvorum:mirror';
+/**
+ * Before the name of a key, in that hash: the field lists a key as the mirror's, with `<copy>:<crc32c of the value>:<expiry>`. Only listed
+ * keys are ever deleted, and `check` compares them.
+ */
+const LISTED = 'key:';
+/** Listed keys in one HSCAN: their values, of up to 1 MiB by default, are read at once. */
+const PAGE_KEYS = 100;
+/** One `check` compares keys for this long, and the next goes on behind them. */
+const CHECK_MS = 20;
+/** An idle mirror shows that it lives this often ... */
+const BEAT_MS = 10_000;
+/** ... and one that was replaced takes over again after this long without a sign of its successor. */
+const TAKEOVER_MS = 30_000;
+
+interface State {
+  readonly source: string | null;
+  /** Null: a full copy is under way, or was cut off. */
+  readonly position: string | null;
+  /** The process that writes. Null in the hash of version 0.2.0, which lists no keys. */
+  readonly writer: string | null;
+  /** Counts the transactions. */
+  readonly beat: string | null;
 }
 
-const PAGE_KEYS = 1000;
+interface Session {
+  readonly redis: RedisConnection;
+  /** The hash as this mirror wrote or found it. */
+  state: State;
+  committedAtMs: number;
+  /** Where `check` goes on in the list of keys; null: Redis evicts keys, so missing ones mean nothing. */
+  cursor: string | null;
+}
 
-/** Keys of a Redis database, and the position in a hash beside them. Each page of changes is one MULTI. */
+/** Keys of a Redis database under a prefix, and a hash beside them. Each write is a MULTI that WATCH ties to the state in the hash. */
 export class RedisTarget implements MirrorTarget {
   readonly name: string;
-  readonly #options: RedisTargetOptions;
-  readonly #positionKey: string;
-  #redis: Redis | null = null;
+  readonly #options: TargetOptions;
+  readonly #address: RedisAddress;
+  readonly #prefix: string;
+  readonly #stateKey: string;
+  readonly #writer = randomBytes(8).toString('hex');
+  #session: Session | null = null;
+  /** This process has written to the target: keys that it finds there later are no reason to refuse it. */
+  #hasClaimed = false;
+  #successor: { readonly beat: string | null; readonly seenAtMs: number } | null = null;
+  /** `apply` and `check` share one connection, and take turns. */
+  #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(options: RedisTargetOptions) {
+  constructor(options: TargetOptions & { readonly prefix: string }) {
     this.#options = options;
+    this.#address = redisAddress(options.url);
+    this.#prefix = options.prefix;
+    this.#stateKey = `${options.prefix}${STATE_KEY}`;
     this.name = `Redis, keys ${options.prefix}*`;
-    this.#positionKey = `${options.prefix}kvorum:mirror`;
   }
 
   async open(): Promise<string | null> {
-    await this.close();
-    const redis = await openRedis(this.#options.url);
-    this.#redis = redis;
-    const { position, source } = await redis.hgetall(this.#positionKey);
-    const { prefix, source: own } = this.#options;
-    if (source !== undefined && source !== own) {
-      throw new KvorumError('usage', `The keys ${prefix}* are the mirror of ${source}: choose others with --prefix`);
-    }
-    // They would be deleted.
-    if (source === undefined && (await hasKeys(redis, prefix))) {
-      const detail = `Redis has keys ${prefix}* that are not from a mirror: choose an empty database, or others with --prefix`;
-      throw new KvorumError('usage', detail);
-    }
-    return position ?? null;
-  }
-
-  get #open(): Redis {
-    if (this.#redis?.status === 'ready') return this.#redis;
-    throw new KvorumError('cannot_connect', 'Redis has closed the connection');
-  }
-
-  /** Readers see old and new keys meanwhile. Without a position it begins anew when it was cut off. */
-  async replace(keys: AsyncIterable<readonly MirroredKey[]>, position: () => string): Promise<void> {
-    const redis = this.#open;
-    const { source } = this.#options;
-    const kept = new Set<string>([this.#positionKey]);
-    await run(redis.multi().del(this.#positionKey).hset(this.#positionKey, { source }));
-    for await (const page of keys) {
-      const pipeline = redis.pipeline();
-      for (const change of page) {
-        this.#write(pipeline, change);
-        kept.add(this.#keyOf(change).toString('latin1'));
+    this.close();
+    const { isCluster, redis } = await this.#connect();
+    try {
+      const info = await redis.info();
+      if (info.get('role') === 'slave' && !this.#hasClaimed && !isCluster) {
+        throw new KvorumError('external_refused', `${redis.name} is a replica: name its master`);
       }
-      await run(pipeline);
+      const evicts = Number(info.get('maxmemory')) > 0 && info.get('maxmemory_policy') !== 'noeviction';
+      if (evicts && !this.#hasClaimed) {
+        this.#options.onNotice(
+          `${redis.name} evicts keys when its memory is full: they stay missing until they change`,
+        );
+      }
+      const session: Session = {
+        redis,
+        state: await this.#readState(redis),
+        committedAtMs: 0,
+        cursor: evicts ? null : '0',
+      };
+      await this.#claim(session, isCluster);
+      this.#session = session;
+      return session.state.position;
+    } catch (error) {
+      redis.close();
+      throw error;
     }
-    for await (const found of pagesOf(redis, this.#options.prefix)) {
-      const gone = found.filter((key) => !kept.has(key.toString('latin1')));
-      if (gone.length > 0) await redis.del(...gone);
+  }
+
+  /** Readers see old and new keys meanwhile. The hash has no position until the end, so a copy that was cut off begins anew. */
+  async replace(pages: AsyncIterable<readonly MirroredKey[]>, position: () => string): Promise<number> {
+    const session = this.#open;
+    const copy = randomBytes(4).toString('base64url');
+    await this.#commit(session, null);
+    for await (const page of pages) await this.#commit(session, null, (commands) => this.#write(commands, page, copy));
+    let cursor = '0';
+    do {
+      const page = await this.#listed(session, cursor);
+      const stale = page.keys.filter((listed) => listed.copy !== copy);
+      const deletes = stale.map(({ key }) => ({ key, revision: 0, value: null, expiresAtMs: null }));
+      if (deletes.length > 0) await this.#commit(session, null, (commands) => this.#write(commands, deletes, copy));
+      ({ cursor } = page);
+    } while (cursor !== '0');
+    await this.#commit(session, position());
+    return (await session.redis.ask((redis) => redis.hlen(this.#stateKey))) - Object.keys(session.state).length;
+  }
+
+  apply(changes: readonly MirroredKey[], position: string): Promise<void> {
+    const session = this.#open;
+    return this.#inTurn(() => this.#commit(session, position, (commands) => this.#write(commands, changes, '')));
+  }
+
+  check(): Promise<void> {
+    const session = this.#open;
+    return this.#inTurn(async () => {
+      const startMs = performance.now();
+      if (startMs - session.committedAtMs > BEAT_MS) await this.#commit(session, session.state.position);
+      else this.#expect(session, await this.#readState(session.redis));
+      while (session.cursor !== null) {
+        session.cursor = await this.#compare(session, session.cursor);
+        if (session.cursor === '0' || performance.now() - startMs > CHECK_MS) break;
+      }
+    });
+  }
+
+  close(): void {
+    this.#session?.redis.close();
+    this.#session = null;
+  }
+
+  get #open(): Session {
+    return assertDefined(this.#session ?? undefined, 'the target is open');
+  }
+
+  #inTurn(task: () => Promise<void>): Promise<void> {
+    const done = this.#turn.then(task);
+    this.#turn = done.catch(() => undefined);
+    return done;
+  }
+
+  /** In a Redis Cluster a MULTI is limited to one slot: the prefix must fix it with a hash tag, and its master is the target. */
+  async #connect(): Promise<{ readonly redis: RedisConnection; readonly isCluster: boolean }> {
+    const { signal, silenceMs } = this.#options;
+    const entry = await RedisConnection.open(this.#address, silenceMs, signal);
+    const slots = await entry.slots().catch((error: unknown) => {
+      entry.close();
+      throw error;
+    });
+    if (slots === null) return { redis: entry, isCluster: false };
+    entry.close();
+    if (!hasHashTag(this.#prefix)) {
+      const detail = `${entry.name} is a node of a Redis Cluster, where keys and position change together only within one slot: put a hash tag into the prefix, as in --prefix '{cache}:', or mirror to a single server`;
+      throw new KvorumError('external_refused', detail);
     }
-    await redis.hset(this.#positionKey, { source, position: position() });
+    const slot = hashSlot(Buffer.from(this.#prefix).toString('latin1'));
+    const range = slots.find(({ first, last }) => first <= slot && slot <= last);
+    if (range === undefined)
+      throw new KvorumError('external_unavailable', `Slot ${slot} of the Redis Cluster has no master`);
+    return { redis: await RedisConnection.open(range.master, silenceMs, signal), isCluster: true };
   }
 
-  async apply(changes: readonly MirroredKey[], position: string): Promise<void> {
-    const transaction = this.#open.multi();
-    for (const change of lastOfEach(changes)) this.#write(transaction, change);
-    await run(transaction.hset(this.#positionKey, { source: this.#options.source, position }));
+  async #claim(session: Session, isCluster: boolean): Promise<void> {
+    const { redis, state } = session;
+    if (state.source !== null && state.source !== this.#options.source) {
+      throw this.#refusal(`The keys ${this.#prefix}* are the mirror of ${state.source}`);
+    }
+    if (state.source === null) {
+      await this.#refuseOverlap(redis, isCluster);
+      await this.#refuseForeignKeys(redis);
+    } else if (state.writer === null) await this.#adoptKeys(redis);
+    else if (state.writer !== this.#writer && this.#hasClaimed) this.#yieldTo(state);
+    await this.#commit(session, state.position);
+    // Of two mirrors that start together, at least one sees the other now.
+    if (state.source === null) {
+      await this.#refuseOverlap(redis, isCluster).catch(async (error: unknown) => {
+        await redis.ask((connection) => connection.del(this.#stateKey));
+        throw error;
+      });
+    }
+    this.#hasClaimed = true;
   }
 
-  #keyOf({ key }: MirroredKey): Buffer {
-    return Buffer.concat([Buffer.from(this.#options.prefix), Buffer.from(key, 'latin1')]);
+  /** The mirror that started last writes. The one that it replaced waits for as long as the hash shows signs of life. */
+  #yieldTo({ beat }: State): void {
+    const nowMs = performance.now();
+    if (this.#successor?.beat !== beat) this.#successor = { beat, seenAtMs: nowMs };
+    if (nowMs - this.#successor.seenAtMs < TAKEOVER_MS) throw this.#replaced();
   }
 
-  #write(commands: ChainableCommander, change: MirroredKey): void {
-    const { expiresAtMs, value } = change;
-    const key = this.#keyOf(change);
-    if (value === null) commands.del(key);
-    else if (expiresAtMs === null) commands.set(key, Buffer.from(value));
-    else commands.set(key, Buffer.from(value), 'PXAT', expiresAtMs);
+  async #refuseOverlap(redis: RedisConnection, isCluster: boolean): Promise<void> {
+    const [inner] = await this.#innerPrefixes(redis);
+    const shorter = Array.from({ length: this.#prefix.length }, (_, end) => this.#prefix.slice(0, end));
+    const possible = shorter.filter((prefix) => !isCluster || hasHashTag(prefix));
+    // An ACL may hide keys outside the prefix.
+    const types = await redis.pipeline((commands) => {
+      for (const prefix of possible) commands.type(`${prefix}${STATE_KEY}`);
+    }, /^NOPERM/);
+    const other = inner?.toString() ?? possible[types.indexOf('hash')];
+    if (other !== undefined)
+      throw this.#refusal(`The keys ${this.#prefix}* overlap with ${other}*, which another mirror keeps`);
   }
 
-  close(): Promise<void> {
-    this.#redis?.disconnect();
-    this.#redis = null;
-    return Promise.resolve();
+  /** The prefixes of mirrors within this one's prefix. */
+  async #innerPrefixes(redis: RedisConnection): Promise<readonly Buffer[]> {
+    const prefixes: Buffer[] = [];
+    for await (const keys of redis.scan('MATCH', `${literal(this.#prefix)}?*${STATE_KEY}`, 'TYPE', 'hash')) {
+      prefixes.push(...keys.map((key) => key.subarray(0, -STATE_KEY.length)));
+    }
+    return prefixes;
+  }
+
+  /** They would be overwritten, or be taken for keys of the keyspace. */
+  async #refuseForeignKeys(redis: RedisConnection): Promise<void> {
+    const { done } = await redis.scan('MATCH', `${literal(this.#prefix)}*`).next();
+    if (done === true) return;
+    if (!this.#hasClaimed) throw this.#refusal(`Redis has keys ${this.#prefix}* that are not from a mirror`);
+    this.#options.onNotice(
+      `Redis has lost ${this.#stateKey}, but not all keys ${this.#prefix}*: those that the keyspace lacks stay`,
+    );
+  }
+
+  /** Version 0.2.0 took every key under the prefix for its own. Its strings are listed now, except those of other mirrors. */
+  async #adoptKeys(redis: RedisConnection): Promise<void> {
+    const inner = await this.#innerPrefixes(redis);
+    const prefixBytes = Buffer.byteLength(this.#prefix);
+    for await (const keys of redis.scan('MATCH', `${literal(this.#prefix)}*`, 'TYPE', 'string')) {
+      const own = keys.filter((key) => !inner.some((prefix) => prefix.equals(key.subarray(0, prefix.length))));
+      await redis.pipeline((commands) => {
+        for (const key of own) commands.hset(this.#stateKey, joined(LISTED, key.toString('latin1', prefixBytes)), '::');
+      });
+    }
+  }
+
+  async #readState(redis: RedisConnection, isWatched = false): Promise<State> {
+    const replies = await redis.pipeline((commands) => {
+      if (isWatched) commands.watch(this.#stateKey);
+      commands.hmget(this.#stateKey, 'source', 'position', 'writer', 'beat');
+    }, /^WRONGTYPE/);
+    const fields = replies.at(-1) as readonly (string | null)[] | null;
+    if (fields === null)
+      throw this.#refusal(`The key ${this.#stateKey} is not the hash of a mirror, but something else`);
+    const [source = null, position = null, writer = null, beat = null] = fields;
+    return { source, position, writer, beat };
+  }
+
+  #expect({ state }: Session, found: State): void {
+    if (found.writer !== null && found.writer !== state.writer) throw this.#replaced();
+    if (found.beat === state.beat && found.position === state.position && found.source === state.source) return;
+    throw targetChanged(`Redis has lost or changed ${this.#stateKey}, the position of the mirror`);
+  }
+
+  /** Runs the commands of `fill` and stores the position, if the hash is still as this mirror left it. */
+  async #commit(
+    session: Session,
+    position: string | null,
+    fill?: (commands: ChainableCommander) => void,
+  ): Promise<void> {
+    const { redis } = session;
+    const next = { source: this.#options.source, writer: this.#writer, beat: String(Number(session.state.beat) + 1) };
+    for (let isDone = false; !isDone;) {
+      this.#expect(session, await this.#readState(redis, true));
+      isDone = await redis.transaction((commands) => {
+        fill?.(commands);
+        commands.hset(this.#stateKey, next);
+        if (position === null) commands.hdel(this.#stateKey, 'position');
+        else commands.hset(this.#stateKey, { position });
+      });
+    }
+    session.state = { ...next, position };
+    session.committedAtMs = performance.now();
+  }
+
+  #write(commands: ChainableCommander, changes: readonly MirroredKey[], copy: string): void {
+    for (const { expiresAtMs, key: name, value } of lastOfEach(changes)) {
+      const [key, field] = [joined(this.#prefix, name), joined(LISTED, name)];
+      if (name === STATE_KEY) {
+        if (value !== null) this.#options.onLeftOut(name, 'the mirror keeps its position under that name');
+      } else if (value === null) commands.del(key).hdel(this.#stateKey, field);
+      else {
+        if (expiresAtMs === null) commands.set(key, Buffer.from(value));
+        else commands.set(key, Buffer.from(value), 'PXAT', expiresAtMs);
+        commands.hset(this.#stateKey, field, `${copy}:${checksumOf(value)}:${expiresAtMs ?? ''}`);
+      }
+    }
+  }
+
+  async #listed({ redis }: Session, from: string): Promise<{ readonly cursor: string; readonly keys: ListedKey[] }> {
+    const [cursor, pairs] = await redis.ask((connection) =>
+      connection.hscanBuffer(this.#stateKey, from, 'MATCH', `${LISTED}*`, 'COUNT', PAGE_KEYS),
+    );
+    const keys = pairs.flatMap((field, at) => {
+      if (at % 2 === 1) return [];
+      const [copy = '', checksum = '', expiry = ''] = String(pairs[at + 1]).split(':');
+      const expiresAtMs = expiry === '' ? Infinity : Number(expiry);
+      return [{ key: field.toString('latin1', LISTED.length), copy, checksum, expiresAtMs }];
+    });
+    return { cursor: cursor.toString(), keys };
+  }
+
+  /** Compares a page of listed keys with their values, and returns the next cursor. */
+  async #compare(session: Session, from: string): Promise<string> {
+    const { cursor, keys } = await this.#listed(session, from);
+    const known = keys.filter(({ checksum }) => checksum !== '');
+    if (known.length === 0) return cursor;
+    const { redis } = session;
+    const values = await redis.ask((connection) =>
+      connection.mgetBuffer(known.map(({ key }) => joined(this.#prefix, key))),
+    );
+    const differing = known.filter(({ checksum }, at) => checksumOf(values[at] ?? null) !== checksum);
+    if (differing.length === 0) return cursor;
+    // Keys expire by the clock of Redis.
+    const time = await redis.ifAllowed((connection) => connection.call('TIME'));
+    const [seconds = Number.MAX_SAFE_INTEGER] = (time as readonly string[] | null) ?? [];
+    const changed = differing.find(({ expiresAtMs }) => expiresAtMs > (Number(seconds) + 1) * 1000);
+    if (changed === undefined) return cursor;
+    throw targetChanged(
+      `The key ${this.#prefix}${shownKey(changed.key)} in Redis was changed or deleted by somebody else`,
+    );
+  }
+
+  #refusal(problem: string): KvorumError {
+    return new KvorumError('usage', `${problem}: choose an empty database, or other keys with --prefix`);
+  }
+
+  #replaced(): KvorumError {
+    return new KvorumError('busy', `Another mirror is writing to ${this.name}`);
   }
 }
 
-async function run(commands: ChainableCommander): Promise<void> {
-  const results = await commands.exec().catch((error: unknown) => {
-    throw new KvorumError('cannot_connect', `Redis: ${error instanceof Error ? error.message : String(error)}`);
-  });
-  const failure = results?.find(([error]) => error !== null)?.[0];
-  if (failure) throw new KvorumError('cannot_connect', `Redis: ${failure.message}`, { cause: failure });
+interface ListedKey {
+  readonly key: string;
+  /** Names the full copy that wrote it last; empty if a change did. */
+  readonly copy: string;
+  /** Empty: the key was adopted, and its value is not known. */
+  readonly checksum: string;
+  readonly expiresAtMs: number;
 }
 
-/** Redis matches patterns: what is one in the prefix is meant as it stands. */
-async function* pagesOf(redis: Redis, prefix: string): AsyncGenerator<Buffer[], void, undefined> {
-  const pattern = `${prefix.replace(/[*?[\]\\]/g, '\\$&')}*`;
-  for (let cursor: string | null = '0'; cursor !== null;) {
-    const [next, keys]: [Buffer, Buffer[]] = await redis.scanBuffer(cursor, 'MATCH', pattern, 'COUNT', PAGE_KEYS);
-    yield keys;
-    cursor = next.toString() === '0' ? null : next.toString();
-  }
+function checksumOf(value: Uint8Array | null): string | null {
+  return value === null ? null : crc32c(value, 0, value.length).toString(36);
 }
 
-async function hasKeys(redis: Redis, prefix: string): Promise<boolean> {
-  for await (const keys of pagesOf(redis, prefix)) if (keys.length > 0) return true;
-  return false;
+/** `prefix` is text, `key` one character a byte. */
+function joined(prefix: string, key: string): Buffer {
+  return Buffer.concat([Buffer.from(prefix), Buffer.from(key, 'latin1')]);
+}
+
+function hasHashTag(prefix: string): boolean {
+  return hashTag(prefix) !== prefix;
+}
+
+/** A pattern of SCAN that matches only `text`. */
+function literal(text: string): string {
+  return text.replace(/[*?[\]\\]/g, '\\$&');
 }

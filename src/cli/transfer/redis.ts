@@ -1,32 +1,200 @@
-import type { Redis } from 'ioredis';
-import { KvorumError } from '../../base/errors/error.js';
+import type { Buffer } from 'node:buffer';
+import type { ChainableCommander, Redis } from 'ioredis';
+import { isKvorumError, KvorumError } from '../../base/errors/error.js';
+import { hasSplitPassword, malformedAddress } from './address.js';
 
-const CONNECT_MS = 10_000;
+/** Keys that one SCAN looks at: Redis answers within a millisecond or two. */
+const SCAN_KEYS = 1000;
+/** Error replies that end without anybody changing the request: a restart, a failover, a slot migration, a full disk or memory. */
+const TRANSIENT_REPLY =
+  /^(?:LOADING|BUSY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|MOVED|ASK|OOM|MISCONF|NOREPLICAS|READONLY|ERR max number of clients)\b/;
+/** Codes of Node.js for a certificate that is not trusted, and for a port that does not speak TLS. */
+const TLS_REFUSAL = /CERT|^UNABLE_TO_|^ERR_SSL_/;
 
-/** Throws `cannot_connect`, and `usage` where ioredis is not installed. */
-export async function openRedis(url: string): Promise<Redis> {
-  const { Redis } = await import('ioredis').catch((error: unknown) => {
-    throw new KvorumError('usage', 'Redis is reached with the package ioredis: npm install ioredis', { cause: error });
-  });
-  // The caller decides what is repeated.
-  const redis = new Redis(url, { lazyConnect: true, connectTimeout: CONNECT_MS, retryStrategy: () => null });
-  let reason = 'the connection was closed';
-  redis.on('error', ({ message }: Error) => (reason = message));
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => {
-      reason = `no answer within ${CONNECT_MS} ms`;
-      reject(new Error(reason));
-    }, CONNECT_MS);
-  });
+export interface RedisAddress {
+  readonly url: URL;
+  /** Null: the address names none, which means 0. */
+  readonly database: number | null;
+}
+
+/** Throws `usage`. */
+export function redisAddress(text: string): RedisAddress {
+  const url = URL.canParse(text) && !hasSplitPassword(text) ? new URL(text) : null;
+  if (url === null || !isPercentEncoded(`${url.username}:${url.password}`)) {
+    throw malformedAddress('redis://user:password@host:port/database');
+  }
+  const database = url.pathname.replace(/^\/|\/$/g, '') || url.searchParams.get('db');
+  if (database === null) return { url, database };
+  if (/^\d{1,9}$/.test(database)) return { url, database: Number(database) };
+  throw new KvorumError('usage', `A Redis database is a number from 0 on, and the address names "${database}"`);
+}
+
+function isPercentEncoded(text: string): boolean {
   try {
-    await Promise.race([redis.connect(), late]); // A server may take the connection, and never answer.
-    return redis;
-  } catch (error) {
-    redis.disconnect();
-    const { host, port } = redis.options;
-    throw new KvorumError('cannot_connect', `Redis at ${host}:${port} cannot be reached: ${reason}`, { cause: error });
-  } finally {
-    clearTimeout(timer);
+    decodeURIComponent(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Hash slots `first` to `last` of a Redis Cluster, and their master. */
+export interface SlotRange {
+  readonly first: number;
+  readonly last: number;
+  readonly master: RedisAddress;
+}
+
+/**
+ * One connection to one Redis server. It never reconnects or repeats a command: the caller decides that. Every call ends, at the latest
+ * when the server has been silent for the time limit, and throws only `external_unavailable` or `external_refused`.
+ */
+export class RedisConnection {
+  /** For messages: without the password. */
+  readonly name: string;
+  readonly #address: RedisAddress;
+  readonly #redis: Redis;
+  readonly #silenceMs: number;
+  /** ioredis reports why a connection broke as an event, and rejects the commands with "Connection is closed". */
+  #cause: Error | null = null;
+
+  private constructor(address: RedisAddress, redis: Redis, silenceMs: number) {
+    this.name = `Redis at ${redis.options.host}:${redis.options.port}`;
+    this.#address = address;
+    this.#redis = redis;
+    this.#silenceMs = silenceMs;
+    redis.on('error', (error: Error) => (this.#cause ??= error));
+  }
+
+  /** `signal` closes the connection. */
+  static async open(address: RedisAddress, silenceMs: number, signal?: AbortSignal): Promise<RedisConnection> {
+    const { Redis } = await import('ioredis').catch((cause: unknown) => {
+      throw new KvorumError('usage', 'Redis is reached with the package ioredis: npm install ioredis', { cause });
+    });
+    signal?.throwIfAborted();
+    const redis = new Redis(address.url.href, {
+      lazyConnect: true,
+      enableReadyCheck: false,
+      enableOfflineQueue: false,
+      retryStrategy: () => null,
+      connectTimeout: silenceMs,
+      socketTimeout: silenceMs,
+      disconnectTimeout: 0,
+    });
+    const connection = new RedisConnection(address, redis, silenceMs);
+    const close = (): void => connection.close();
+    signal?.addEventListener('abort', close, { once: true });
+    redis.once('end', () => signal?.removeEventListener('abort', close));
+    try {
+      await connection.ask(() => redis.connect());
+      // ioredis selects the database too, but stays in database 0 when Redis refuses that.
+      const { database } = address;
+      if (database !== null && database !== 0)
+        await connection.ask(() => redis.select(database), `database ${database}`);
+      return connection;
+    } catch (error) {
+      close();
+      throw error;
+    }
+  }
+
+  /** `subject`: what Redis refuses if it refuses the command. */
+  async ask<Reply>(command: (redis: Redis) => Promise<Reply>, subject = 'a command'): Promise<Reply> {
+    try {
+      return await command(this.#redis);
+    } catch (error) {
+      throw this.#failureOf(error as Error, subject);
+    }
+  }
+
+  /** Sends the commands that `fill` adds at once. Their replies are in order; an error reply that matches `expected` is null. */
+  async pipeline(fill: (commands: ChainableCommander) => void, expected?: RegExp): Promise<readonly unknown[]> {
+    return (await this.#run((redis) => redis.pipeline(), fill, expected)) ?? [];
+  }
+
+  /** Runs the commands that `fill` adds in one MULTI. False: a watched key had changed, and nothing was done. */
+  async transaction(fill: (commands: ChainableCommander) => void): Promise<boolean> {
+    return (await this.#run((redis) => redis.multi(), fill)) !== null;
+  }
+
+  #run(
+    begin: (redis: Redis) => ChainableCommander,
+    fill: (commands: ChainableCommander) => void,
+    expected?: RegExp,
+  ): Promise<readonly unknown[] | null> {
+    const commands = begin(this.#redis);
+    fill(commands);
+    return this.ask(async () => {
+      const results = await commands.exec();
+      const failure = results?.find(([error]) => error !== null && expected?.test(error.message) !== true)?.[0];
+      if (failure) throw failure;
+      return results?.map(([error, reply]) => (error === null ? reply : null)) ?? null;
+    });
+  }
+
+  /** For commands that only add knowledge, which an ACL or a proxy may deny: null where the server refuses. */
+  async ifAllowed<Reply>(command: (redis: Redis) => Promise<Reply>): Promise<Reply | null> {
+    return await this.ask(command).catch((error: unknown) => {
+      if (isKvorumError(error) && error.code === 'external_refused') return null;
+      throw error;
+    });
+  }
+
+  /** The fields of INFO; none where it is denied. */
+  async info(): Promise<ReadonlyMap<string, string>> {
+    const text = (await this.ifAllowed((redis) => redis.info())) ?? '';
+    return new Map([...text.matchAll(/^(\w+):(.*)$/gm)].map(([, name = '', value = '']) => [name, value]));
+  }
+
+  /** The slots that have a master; null: the server is no node of a Redis Cluster. */
+  async slots(): Promise<readonly SlotRange[] | null> {
+    const mode = (await this.info()).get('cluster_enabled');
+    if (mode === '0') return null;
+    const command = (redis: Redis): ReturnType<Redis['call']> => redis.call('CLUSTER', 'SLOTS');
+    const reply = await (mode === '1' ? this.ask(command) : this.ifAllowed(command));
+    if (reply === null) return null;
+    // The address that has led to this node works also behind NAT, unlike the one that it announces.
+    const self = await this.ifAllowed((redis) => redis.call('CLUSTER', 'MYID'));
+    const ranges = (reply as [number, number, [string | null, number, string]][]).map(([first, last, node]) => {
+      const [host, port, id] = node;
+      if (id === self) return { first, last, master: this.#address };
+      const url = new URL(this.#address.url);
+      // A node that does not know its own address announces none.
+      if (host && host !== '?') url.hostname = host.includes(':') ? `[${host}]` : host;
+      url.port = String(port);
+      return { first, last, master: { ...this.#address, url } };
+    });
+    return ranges.sort((one, other) => one.first - other.first);
+  }
+
+  /** Pages of the keys of this server; `filter`: further arguments of SCAN. */
+  async *scan(...filter: readonly string[]): AsyncGenerator<Buffer[], void, undefined> {
+    let cursor = '0';
+    do {
+      const reply = await this.ask((redis) => redis.callBuffer('SCAN', cursor, 'COUNT', SCAN_KEYS, ...filter));
+      const [next, keys] = reply as [Buffer, Buffer[]];
+      if (keys.length > 0) yield keys;
+      cursor = next.toString();
+    } while (cursor !== '0');
+  }
+
+  close(): void {
+    this.#redis.disconnect();
+  }
+
+  #failureOf(thrown: Error & { readonly previousErrors?: readonly Error[] }, subject: string): KvorumError {
+    const isBroken = thrown.name !== 'ReplyError';
+    // EXECABORT only says that an earlier command of the transaction was refused.
+    const cause: NodeJS.ErrnoException = (isBroken ? this.#cause : thrown.previousErrors?.[0]) ?? thrown;
+    const { code = '', message, name } = cause;
+    if (name === 'ReplyError') {
+      const detail = `${this.name} refuses ${isBroken ? 'the connection' : subject}: ${message}`;
+      return new KvorumError(TRANSIENT_REPLY.test(message) ? 'external_unavailable' : 'external_refused', detail);
+    }
+    if (name === 'ParserError')
+      return new KvorumError('external_refused', `${this.name} does not speak the Redis protocol`);
+    const reason = message.startsWith('Socket timeout') ? `no answer within ${this.#silenceMs} ms` : message || code;
+    const detail = `${this.name} cannot be reached: ${reason}`;
+    return new KvorumError(TLS_REFUSAL.test(code) ? 'external_refused' : 'external_unavailable', detail, { cause });
   }
 }

@@ -57,7 +57,11 @@ t.test('a password in an address is masked wherever a message repeats it', async
     t.notMatch(masked, /secret/, address);
     t.match(masked, /host/);
   }
-  t.equal(withoutPasswords('http://admin:secret@host', ['admin:secret@host']), 'http://admin:***@host', '--node adds a scheme');
+  t.equal(
+    withoutPasswords('http://admin:secret@host', ['admin:secret@host']),
+    'http://admin:***@host',
+    '--node adds a scheme',
+  );
   const aboutKey = 'http://host:1 has no user:ann@b';
   t.equal(withoutPasswords(aboutKey, ['http://host:1', 'user:ann@b']), aboutKey);
 

@@ -1,0 +1,49 @@
+import { parseGroupId, type GroupId } from '../../base/brand.js';
+import type { KeyspaceLayout } from '../../base/layout.js';
+import { groupsOfRecord, SYSTEM_GROUP, type PlacedRecord } from '../../replica/system/records.js';
+
+export interface ExportedGroups {
+  /** The groups that hold the present keys. */
+  readonly current: ReadonlySet<GroupId>;
+  /** What an export of these groups lacks, a line for each keyspace or group. */
+  readonly leftOut: readonly { readonly keyspace: string; readonly text: string }[];
+}
+
+/**
+ * Which groups of a data directory belong into its export. The directory also holds the system group, which no import takes, and may hold
+ * the groups from before a split, or the halves of an unfinished one, whose stale keys would overwrite the present ones.
+ */
+export function exportedGroups(
+  groups: readonly GroupId[],
+  records: readonly PlacedRecord[],
+  layouts: readonly KeyspaceLayout[],
+): ExportedGroups {
+  const partitionsOf = new Map(
+    [...layouts, ...records.map(({ config }) => config)].map((each) => [each.name, each.partitions]),
+  );
+  const byKeyspace = new Map<string, GroupId[]>([...partitionsOf.keys()].map((name) => [name, []]));
+  for (const group of groups.filter((each) => each !== SYSTEM_GROUP)) {
+    const { keyspace } = parseGroupId(group);
+    byKeyspace.set(keyspace, [...(byKeyspace.get(keyspace) ?? []), group]);
+  }
+  const current = new Set<GroupId>();
+  const leftOut: { keyspace: string; text: string }[] = [];
+  for (const [keyspace, stored] of byKeyspace) {
+    const record = records.find(({ config }) => config.name === keyspace);
+    const names = new Set<string>(record === undefined ? [] : groupsOfRecord(record));
+    // A partition that has moved here has the number of the move in its name.
+    const named = stored.filter((group) => names.has(group.replace(/\.\d+(?=\/\d+$)/, '')));
+    const kept = named.length > 0 ? named : stored;
+    for (const group of stored) {
+      if (kept.includes(group)) current.add(group);
+      else leftOut.push({ keyspace, text: `${group}, which is not one of the present partitions of ${keyspace}` });
+    }
+    const held = new Set(kept.map((group) => parseGroupId(group).partition));
+    const partitions = partitionsOf.get(keyspace) ?? 0;
+    const missing = Array.from({ length: partitions }, (_, at) => at).filter((at) => !held.has(at));
+    if (missing.length === 0) continue;
+    const text = `partitions ${missing.join(', ')} of ${keyspace}, of which this replica holds nothing: export the other replicas too`;
+    leftOut.push({ keyspace, text });
+  }
+  return { current, leftOut };
+}

@@ -1,0 +1,42 @@
+import { Buffer } from 'node:buffer';
+import { KvorumError } from '../../base/errors/error.js';
+import { LIMITS } from '../../base/limits.js';
+import type { KeyspaceView } from '../../client/status.js';
+import type { KeyString } from '../../kv/types.js';
+import { visible } from '../output/visible.js';
+
+/** Characters of a key in a message: enough to find it. */
+const SHOWN_CHARACTERS = 80;
+
+/** A key as text of a message: shortened, and without control characters. */
+export function shownKey(key: KeyString): string {
+  const text = Buffer.from(key, 'latin1').toString();
+  if (text === '') return '""';
+  return visible(text.length > SHOWN_CHARACTERS ? `${text.slice(0, SHOWN_CHARACTERS)}…` : text);
+}
+
+export type SizeCode = 'empty_key' | 'key_too_large' | 'value_too_large';
+
+/** The bytes of the longest key and value that a keyspace takes. A replica that does not tell them has at most the ceilings. */
+export function limitsOf({ limits }: KeyspaceView): NonNullable<KeyspaceView['limits']> {
+  return limits ?? { key_bytes: LIMITS.keyBytesCeiling, value_bytes: LIMITS.valueBytesCeiling };
+}
+
+/** Why the keyspace would refuse the key; null: it takes it. */
+export function sizeProblem(keyspace: KeyspaceView, key: KeyString, valueBytes: number): SizeCode | null {
+  const limits = limitsOf(keyspace);
+  if (key === '') return 'empty_key';
+  if (key.length > limits.key_bytes) return 'key_too_large';
+  return valueBytes > limits.value_bytes ? 'value_too_large' : null;
+}
+
+/** Throws if the keyspace would refuse the key. `place`: file and line. */
+export function checkSize(keyspace: KeyspaceView, key: KeyString, valueBytes: number, place: string): void {
+  const code = sizeProblem(keyspace, key, valueBytes);
+  if (code === null) return;
+  const limits = limitsOf(keyspace);
+  const [what, bytes, limit] =
+    code === 'value_too_large' ? ['value', valueBytes, limits.value_bytes] : ['key', key.length, limits.key_bytes];
+  const detail = `${place} (${shownKey(key)}) has a ${what} of ${bytes} bytes, and keyspace ${keyspace.keyspace} takes ${limit}. Nothing was imported`;
+  throw new KvorumError(code, detail);
+}

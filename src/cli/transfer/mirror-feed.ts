@@ -1,0 +1,181 @@
+import { Buffer } from 'node:buffer';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isKvorumError, KvorumError } from '../../base/errors/error.js';
+import type { WatchEvent, WatchOptions } from '../../client/client.js';
+import type { MirroredKey } from './mirror-target.js';
+
+/** Changes that follow the first within this time share its transaction ... */
+const GATHER_MS = 5;
+/** ... up to so many changes or bytes, and then the watches wait. The changes of one revision stay together. */
+const BATCH = { changes: 1000, bytes: 4 * 1024 * 1024 };
+/** Without changes the position is refreshed this often: the replicas translate it after a split or an upgrade. */
+const IDLE_MS = 5000;
+
+/** The keyspace, as far as a feed needs it. */
+export interface FeedSource {
+  watch(options: WatchOptions): AsyncIterable<WatchEvent> & { readonly id: string | null };
+  partitions(): Promise<number>;
+}
+
+/** One watch: of the whole keyspace, or of the keys that were partition `partition` of `partitions`. */
+interface Cursor {
+  readonly range: { readonly partition: number; readonly partitions: number } | null;
+  /** Of the last event that was queued; null: the watch begins with the present state. */
+  id: string | null;
+  /** All of the present state was queued. */
+  isSynced: boolean;
+  /** The watch's own id, while every event up to it is queued. */
+  latestId: (() => string | null) | null;
+}
+
+/**
+ * All changes of a keyspace in batches, from one watch where a replica holds all partitions, and else from one for each partition. A position
+ * lists the event ids of the watches: `<id>`, or `<partition>/<partitions>=<id>` with blanks between them.
+ */
+export class MirrorFeed {
+  readonly #source: FeedSource;
+  readonly #signal: AbortSignal;
+  readonly #cursors: Cursor[];
+  #queue: MirroredKey[] = [];
+  #bytes = 0;
+  #failure: { readonly error: unknown } | null = null;
+  #onQueued: (() => void) | null = null;
+  #waitingForRoom: (() => void)[] = [];
+  #position: string;
+
+  /** `position` null: the first batches hold the present state. `signal` ends the watches. */
+  constructor(source: FeedSource, position: string | null, signal: AbortSignal) {
+    this.#source = source;
+    this.#signal = signal;
+    this.#position = position ?? '';
+    this.#cursors = position === null ? [cursorAt(null, null)] : position.split(' ').map(readCursor);
+    signal.throwIfAborted();
+    signal.addEventListener('abort', () => this.#fail(signal.reason), { once: true });
+    for (const cursor of this.#cursors) this.#start(cursor);
+  }
+
+  /** Behind the batches that were taken. */
+  get position(): string {
+    return this.#position;
+  }
+
+  /** The batches up to the end of the present state. Applied in order to nothing, they give the keyspace at `position`. */
+  async *state(): AsyncGenerator<readonly MirroredKey[], void, undefined> {
+    for (let isSynced = false; !isSynced;) {
+      await this.#gather();
+      isSynced = this.#cursors.every((cursor) => cursor.isSynced);
+      yield this.#take();
+    }
+  }
+
+  /** The next batch; an empty one if nothing has changed for a while. */
+  async next(): Promise<readonly MirroredKey[]> {
+    await this.#gather();
+    return this.#take();
+  }
+
+  async #gather(): Promise<void> {
+    if (this.#queue.length === 0 && this.#failure === null) {
+      await new Promise<void>((resolve) => {
+        const timer = setTimeout(() => this.#onIdle(), IDLE_MS);
+        this.#onQueued = () => {
+          clearTimeout(timer);
+          resolve();
+        };
+      });
+    }
+    if (!this.#isFull) await sleep(GATHER_MS);
+    if (this.#failure !== null) throw this.#failure.error;
+  }
+
+  /** Runs from a timer, so no event is on its way from a watch to the queue. */
+  #onIdle(): void {
+    for (const cursor of this.#cursors) if (cursor.isSynced) cursor.id = cursor.latestId?.() ?? cursor.id;
+    this.#onQueued?.();
+  }
+
+  get #isFull(): boolean {
+    return this.#queue.length >= BATCH.changes || this.#bytes >= BATCH.bytes;
+  }
+
+  #take(): readonly MirroredKey[] {
+    const changes = this.#queue;
+    this.#queue = [];
+    this.#bytes = 0;
+    this.#position = this.#cursors.map(cursorText).join(' ');
+    for (const resume of this.#waitingForRoom.splice(0)) resume();
+    return changes;
+  }
+
+  #start(cursor: Cursor): void {
+    this.#pump(cursor)
+      .catch((error: unknown) => {
+        if (!isKvorumError(error) || error.code !== 'crosses_partitions') throw error;
+        return this.#divide(cursor);
+      })
+      .catch((error: unknown) => this.#fail(error));
+  }
+
+  async #pump(cursor: Cursor): Promise<void> {
+    const start = cursor.id === null ? { state: true } : { after: cursor.id };
+    const watch = this.#source.watch({ prefix: '', ...cursor.range, ...start, signal: this.#signal });
+    cursor.latestId = () => watch.id;
+    for await (const event of watch) {
+      cursor.latestId = null;
+      while (this.#isFull && this.#failure === null)
+        await new Promise<void>((resume) => this.#waitingForRoom.push(resume));
+      if (this.#failure !== null) return;
+      this.#add(event);
+      cursor.id = event.id;
+      cursor.isSynced ||= event.synced === true;
+      cursor.latestId = () => watch.id;
+      this.#onQueued?.();
+    }
+    throw new KvorumError('watch_ended');
+  }
+
+  #add({ changes, revision }: WatchEvent): void {
+    for (const { item, keyBytes } of changes) {
+      const value = item?.valueBytes ?? null;
+      const key = Buffer.from(keyBytes).toString('latin1');
+      this.#queue.push({ key, revision: item?.revision ?? revision, value, expiresAtMs: item?.expiresAtMs ?? null });
+      this.#bytes += key.length + (value?.length ?? 0);
+    }
+  }
+
+  /** No replica holds all keys of the cursor: each of its present partitions goes on with a watch of its own. */
+  async #divide(cursor: Cursor): Promise<void> {
+    const { partition, partitions: before } = cursor.range ?? { partition: 0, partitions: 1 };
+    const partitions = await this.#source.partitions();
+    const count = partitions / before;
+    const isMidway = cursor.id !== null && !cursor.isSynced;
+    if (isMidway || count < 2 || !Number.isInteger(count)) {
+      throw new KvorumError('watch_ended', 'Partitions of the keyspace are moving');
+    }
+    const parts = Array.from({ length: count }, (_, at) =>
+      cursorAt({ partition: partition * count + at, partitions }, cursor.id),
+    );
+    this.#cursors.splice(this.#cursors.indexOf(cursor), 1, ...parts);
+    for (const part of parts) this.#start(part);
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= { error };
+    this.#onQueued?.();
+    for (const resume of this.#waitingForRoom.splice(0)) resume();
+  }
+}
+
+function cursorAt(range: Cursor['range'], id: string | null): Cursor {
+  return { range, id, isSynced: id !== null, latestId: null };
+}
+
+function readCursor(text: string): Cursor {
+  const [, partition, partitions, id] = /^(\d+)\/(\d+)=(.+)$/.exec(text) ?? [];
+  if (id === undefined) return cursorAt(null, text);
+  return cursorAt({ partition: Number(partition), partitions: Number(partitions) }, id);
+}
+
+function cursorText({ id, range }: Cursor): string {
+  return range === null ? `${id}` : `${range.partition}/${range.partitions}=${id}`;
+}
