@@ -1,4 +1,4 @@
-import { latin1Slice } from '../../native-like/bytes/index.js';
+import { latin1Slice, varintSize } from '../../native-like/bytes/index.js';
 import { assert, unreachable } from '../base/assert.js';
 import { isOrigin, type Revision } from '../base/brand.js';
 import type { Dot } from '../base/dot.js';
@@ -19,7 +19,7 @@ import { DecodeError } from './decode-error.js';
 import type { CallRequest, Calls, Command, Condition, Guard, KeyString, Operation } from './types.js';
 
 /** A command as the state machine takes it: the client's id stays a byte string, nothing needs it as text. */
-export interface DecodedCommand extends Pick<Command, 'calls' | 'guards' | 'otherwise'> {
+export interface DecodedCommand extends Pick<Command, 'calls' | 'guards' | 'otherwise' | 'minRevision'> {
   readonly operations: readonly Operation[];
   readonly session: { readonly client: KeyString; readonly seq: number } | null;
   readonly closes?: number;
@@ -320,6 +320,10 @@ export function decodeCommand(source: Uint8Array, start: number, end: number): D
       keyBytes = reader.varint();
     } else if (tag === COMMAND.valueBytes) {
       valueBytesMax = reader.varint();
+    } else if (tag === COMMAND.minRevision) {
+      const minRevision = reader.varint() as Revision;
+      if (minRevision > 0 && end - start === 1 + varintSize(minRevision)) return { operations, session, minRevision };
+      throw new DecodeError('a minimal revision is above 0, and stands alone');
     } else if (tag === COMMAND.isPartition) {
       isPartition = reader.varint() !== 0;
     } else {

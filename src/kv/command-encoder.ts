@@ -237,6 +237,12 @@ function checkOperations(operations: readonly Operation[], keepsOneValue: boolea
   }
 }
 
+function writeMinRevision(writer: ByteWriter, revision: number): void {
+  assert(Number.isSafeInteger(revision) && revision >= 1, 'a revision is a safe integer from 1');
+  writeHead(writer, BATCH.commands, 1 + varintSize(revision));
+  writeHead(writer, COMMAND.minRevision, revision);
+}
+
 function writeSession(writer: ByteWriter, clientId: Uint8Array, session: Session): void {
   writeHead(writer, COMMAND.session, fieldSize(clientId.length) + 1 + varintSize(session.seq));
   writeBytes(writer, SESSION.clientId, clientId);
@@ -295,6 +301,7 @@ function writeTransaction(
  * InvariantViolation for one that is not within the other bounds of command.proto.
  */
 export function writeCommand(writer: ByteWriter, command: Command, hasLeader: boolean): void {
+  if (command.minRevision !== undefined) return writeMinRevision(writer, command.minRevision);
   checkCommand(command);
   const { session } = command;
   let clientId: Uint8Array | null = null;

@@ -10,6 +10,7 @@ export const COMMAND = {
   keyBytes: 0x38,
   valueBytes: 0x40,
   isPartition: 0x48,
+  minRevision: 0x50,
 } as const;
 export const CALL = { name: 0x0a, arguments: 0x12 } as const;
 export const GUARD = { key: 0x0a, condition: 0x12 } as const;

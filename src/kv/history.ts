@@ -153,6 +153,12 @@ export class ChangeHistory {
     this.trim(0, 0);
   }
 
+  /** The revisions up to this one are skipped. A history has no gaps, so all before them is forgotten. */
+  jump(revision: Revision): void {
+    this.last = revision;
+    this.trim(0, 0);
+  }
+
   #begin(source: Uint8Array | Changes, bytes: number): void {
     this.#runs.push({ source, first: (this.last + 1) as Revision, bytes, hasExpired: false });
     this.#bytes += bytes;

@@ -141,7 +141,8 @@ export class KvStateMachine {
   }
 
   #applyCommand(command: DecodedCommand, position: number, sink: ResultSink | null): void {
-    const { closes, operations, session } = command;
+    const { closes, minRevision, operations, session } = command;
+    if (minRevision !== undefined && this.#state.closed === 0) this.#state.raise(minRevision);
     if (closes !== undefined) this.#state.closingLevel = Math.max(this.#state.closingLevel, closes);
     else if (this.#state.closed !== 0) return sink?.onClosed?.(position);
     const result = session === null ? completed(this.#run(command)) : this.#executeOnce(command, session);

@@ -316,6 +316,13 @@ export class KvState implements KvReader {
     else this.history?.commit(deleted.length === 0 ? changes : new Map([...deleted, ...changes]));
   }
 
+  /** Later changes get revisions above `revision`. */
+  raise(revision: Revision): void {
+    if (revision <= this.#revision) return;
+    this.#revision = this.#sharedRevision = revision;
+    this.history?.jump(revision);
+  }
+
   /** A change takes the place of what is held of the key. */
   #forget(key: KeyString): void {
     const held = this.#layers.find(key);

@@ -114,6 +114,8 @@ export interface Command {
   readonly session?: Session;
   /** Raises the closing level of the group (closing.ts). The operations change nothing. */
   readonly closes?: number;
+  /** In place of everything else: a lower revision of the group is raised to this one. No key changes. */
+  readonly minRevision?: Revision;
   /**
    * Run in place of operations, one after another: one that answers an error changes nothing, the others take effect all the same. All
    * changes share one revision. Not with a session: replies are not kept.

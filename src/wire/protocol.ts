@@ -26,6 +26,8 @@ export const SEMISYNC_RELAY_VERSION = 6;
 export const HASH_SEED_VERSION = 6;
 /** From here on a ping says whether its sender is busy, and idle replicas ping seldom. */
 export const BUSY_PING_VERSION = 6;
+/** The first version that reads commands with `min_revision` (command.proto). */
+export const MIN_REVISION_VERSION = 7;
 /** The first version whose replicas acknowledge announced subscriptions. */
 export const SUBSCRIPTION_ACK_VERSION = 7;
 /** From this version on a replica takes watch ids and listing cursors that name a history. */

@@ -160,7 +160,7 @@ export class PartitionedKeyspace implements Keyspace {
   }
 
   #partsOf(command: Command, only?: readonly number[]): readonly CommandPart[] {
-    if (command.calls === undefined && command.guards === undefined) return splitCommand(command, this.#partitionOf);
+    if (command.operations.length > 0 && command.guards === undefined) return splitCommand(command, this.#partitionOf);
     const parts = partsOfTransaction(command, this.#groups.length, this.#partitionOf);
     return only === undefined ? parts : parts.filter(({ partition }) => only.includes(partition));
   }
