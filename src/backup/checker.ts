@@ -1,5 +1,7 @@
 import { createHash } from 'node:crypto';
+import { toKvorumError } from '../base/errors/error.js';
 import { DecodeError } from '../kv/decode-error.js';
+import { checkedUsers } from './access.js';
 import {
   INCREMENT_MAGIC,
   MAGIC,
@@ -121,7 +123,7 @@ class FileReader {
     this.#hash.update(frame.bytes);
     if (this.#head === null) {
       if (frame.kind !== FRAME.file) throw damaged('has a frame out of place', frame.offset);
-      this.#head = readDocument<BackupHead>(frame, ['cluster', 'keyspaces', 'taken_at_ms']);
+      this.#head = readHead(frame);
       return null;
     }
     const before = this.#checker.head;
@@ -146,6 +148,17 @@ class FileReader {
     for (const keyspace of this.#head.keyspaces) checkParts(keyspace, this.#parts);
     const keys = this.#parts.reduce((sum, part) => sum + part.keys, 0);
     return { ...this.#head, parts: this.#parts, keys, bytes: offset, sha256: this.#sha256 };
+  }
+}
+
+function readHead(frame: Frame): BackupHead {
+  const head = readDocument<BackupHead>(frame, ['cluster', 'keyspaces', 'taken_at_ms']);
+  const { access } = head;
+  if (access === undefined) return head;
+  try {
+    return { ...head, access: { ...access, ...checkedUsers(access.users, access.tokens) } };
+  } catch (error) {
+    throw damaged(`has unreadable users (${toKvorumError(error).message})`, frame.offset);
   }
 }
 

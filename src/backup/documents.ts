@@ -1,5 +1,6 @@
 import type { EngineName } from '../config/topology.js';
 import { damaged, type Frame } from './frames.js';
+import type { ClusterSettings, SavedAccess } from './settings.js';
 
 /** The first 16 bytes of a backup file: the number is that of the format. */
 export const MAGIC = 'KVORUM-BACKUP 1\n';
@@ -24,6 +25,12 @@ export interface BackupHead {
   readonly keyspaces: readonly string[];
   /** Of an increment: the backup that it continues. */
   readonly continues?: { readonly sha256: string; readonly taken_at_ms: number };
+  /** By keyspace. Like the next two, absent in backups of earlier versions. */
+  readonly settings?: ClusterSettings['keyspaces'];
+  /** Clients of the cluster needed a user. */
+  readonly protected?: boolean;
+  /** All users and tokens, also in an increment. Absent: they were left out. */
+  readonly access?: SavedAccess;
 }
 
 /** What a replica held of one partition, in one moment. */
@@ -35,6 +42,8 @@ export interface PartHead extends KeyspaceSettings {
   readonly history?: string;
   /** Only what has changed after this revision is there. Absent: everything is. */
   readonly since?: number;
+  /** `semisync`: the one in force, which may not be that of the keyspace's options. */
+  readonly write_quorum?: number;
   readonly replica: string;
   readonly taken_at_ms: number;
   /** For progress: those that have expired are counted or not. */

@@ -1,3 +1,5 @@
+import type { SavedUsers } from '../backup/access.js';
+import type { ClusterSettings } from '../backup/settings.js';
 import type { Body } from './answers.js';
 import { percentEncode, toBytes } from './bytes.js';
 import type { MemberChangeOptions, MembersChanged, MembersView, NewMember } from './members.js';
@@ -108,6 +110,25 @@ export class AdminClient {
     // Whichever replica takes it: what was written already is written again.
     const { expired, keys } = await this.requests.call({ kind: 'read', method: 'POST', path, bytes: items }, options);
     return { keys: Number(keys), expired: Number(expired) };
+  }
+
+  /** What a backup holds beside keys, the hashes of passwords and tokens included. */
+  async backupSettings(options: CallOptions = {}): Promise<ClusterSettings> {
+    checkOptions('backupSettings', options, CALL);
+    const call = { timeoutMs: CATCH_UP_MS, ...options };
+    return (await this.#ask('/admin/backup/settings', call)) as unknown as ClusterSettings;
+  }
+
+  /** Adds those of a backup whose name or id does not exist; may be repeated. */
+  async restoreUsers({ tokens, users }: SavedUsers, options: CallOptions = {}): Promise<void> {
+    checkOptions('restoreUsers', options, CALL);
+    await this.#change('POST', '/admin/restore/users', { users, tokens }, options);
+  }
+
+  /** Later writes to the keyspace get revisions above `revision`, in every partition; may be repeated. */
+  async raiseRevision(keyspace: string, revision: number, options: CallOptions = {}): Promise<void> {
+    checkOptions('raiseRevision', options, CALL);
+    await this.#change('POST', `/admin/restore/revision${query({ keyspace })}`, { revision }, options);
   }
 
   /** Makes two partitions of each partition of a keyspace, while it is used. */

@@ -144,7 +144,7 @@ export class Requests {
       signal,
       timeoutMs,
     } as const;
-    const answer = await openAt(endpoint, call);
+    const answer = await openAt(endpoint, call, this.#options.tls);
     if (!(answer instanceof KvorumError)) {
       endpoint.succeeded(null);
       return { response: answer, broken };
@@ -182,17 +182,11 @@ export class Requests {
     { signal, timeoutMs = this.#options.timeoutMs }: CallOptions = {},
   ): Promise<IncomingMessage> {
     const request = { kind: 'read', method: 'GET', path } as const;
+    const call = { method: 'GET', path, headers: this.#identity, body: null, timeoutMs, signal } as const;
     let failure: KvorumError | null = null;
     for (const endpoint of new Set([this.#choose(request), ...this.#endpoints.usable])) {
       signal?.throwIfAborted();
-      const answer = await openAt(endpoint, {
-        method: 'GET',
-        path,
-        headers: this.#identity,
-        body: null,
-        timeoutMs,
-        signal,
-      });
+      const answer = await openAt(endpoint, call, this.#options.tls);
       if (!(answer instanceof KvorumError)) return answer;
       failure ??= answer;
     }
@@ -372,6 +366,7 @@ function asBuffer({ buffer, byteLength, byteOffset }: Uint8Array): Buffer {
 async function openAt(
   { base, caller }: Endpoint,
   call: Call,
+  tls: TlsOptions | undefined,
   mayFollow = true,
 ): Promise<IncomingMessage | KvorumError> {
   try {
@@ -379,7 +374,7 @@ async function openAt(
     if (head.status === 200) return body;
     const bytes = Buffer.concat(await body.toArray());
     const other = head.status === 307 && mayFollow && location !== null ? new URL(location).origin : null;
-    if (other !== null) return await openAt(new Endpoint(other, call.timeoutMs ?? 0), call, false);
+    if (other !== null) return await openAt(new Endpoint(other, call.timeoutMs ?? 0, tls), call, tls, false);
     return refusalOf(base, false, { ...head, body: bytes }, parseObject(bytes)).error;
   } catch (error) {
     if (error instanceof CallError) return withoutAnswer(base, false, error).error;

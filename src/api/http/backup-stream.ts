@@ -6,6 +6,7 @@ import type { PartHead } from '../../backup/documents.js';
 import { FRAME, ITEMS_BYTES, sealFrame, sealJson } from '../../backup/frames.js';
 import { ItemWriter } from '../../backup/items.js';
 import { checksumOf, KeyWriter } from '../../backup/key-digest.js';
+import { CAPABILITIES } from '../../replica/capabilities.js';
 import type { StateCopy } from '../../replica/group/state-copy.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import type { Exchange } from './exchange.js';
@@ -20,15 +21,35 @@ export interface EarlierEnd {
   readonly history: string | undefined;
 }
 
+/** Which partition of which keyspace a group is. */
+export type PartPlace = Omit<PartHead, 'revision' | 'replica' | 'taken_at_ms' | 'keys'>;
+
+/** To be called before the copy is made: a split or a move may replace the group meanwhile. */
+export function placeOf(router: Router, group: Keyspace): PartPlace {
+  const whole = router.keyspaces.find((each) => each.partitions?.groups.includes(group) === true) ?? group;
+  const groups = whole.partitions?.groups ?? [group];
+  const hashSeed = router.configOf(whole.name)?.hashSeed; // Also with one partition, which may be split later.
+  const { engine } = group.status();
+  return {
+    keyspace: whole.name,
+    engine: group.engine,
+    partitions: groups.length,
+    ...(hashSeed !== undefined && { hash_seed: hashSeed }),
+    ...(group.leaderless !== null && { conflicts: group.leaderless.conflicts }),
+    ...(engine.engine === 'semisync' && { write_quorum: engine.writeQuorum }),
+    partition: groups.indexOf(group),
+  };
+}
+
 /** Sends a copy piece by piece, each in a turn of its own, and no faster than the client reads. `earlier`: without what that has. */
-export function streamBackup(exchange: Exchange, group: Keyspace, copy: StateCopy, earlier: EarlierEnd | null): void {
+export function streamBackup(exchange: Exchange, place: PartPlace, copy: StateCopy, earlier: EarlierEnd | null): void {
   const response = exchange.stream('application/octet-stream');
   if (response === null) {
     copy.close();
     return;
   }
   exchange.mayTake(STUCK_MS);
-  const head = headOf(exchange.router, group, copy, earlier);
+  const head = headOf(exchange.router, place, copy, earlier);
   sendAll(response, framesOf(head, copy), () => exchange.isDraining)
     .catch(() => response.destroy()) // Without the last frame the client knows that it is not whole.
     .finally(() => copy.close());
@@ -46,20 +67,12 @@ async function sendAll(response: ServerResponse, frames: Iterable<Buffer>, isOve
   response.end();
 }
 
-function headOf(router: Router, group: Keyspace, copy: StateCopy, earlier: EarlierEnd | null): PartHead {
+function headOf(router: Router, place: PartPlace, copy: StateCopy, earlier: EarlierEnd | null): PartHead {
   const { history, keys, revision } = copy;
-  const whole = router.keyspaces.find((each) => each.partitions?.groups.includes(group) === true) ?? group;
-  const groups = whole.partitions?.groups ?? [group];
-  const hashSeed = router.configOf(whole.name)?.hashSeed; // Also with one partition, which may be split later.
   return {
-    keyspace: whole.name,
-    engine: group.engine,
-    partitions: groups.length,
-    ...(hashSeed !== undefined && { hash_seed: hashSeed }),
-    ...(group.leaderless !== null && { conflicts: group.leaderless.conflicts }),
-    partition: groups.indexOf(group),
+    ...place,
     revision,
-    ...(group.can.order && sinceOf(history, revision, earlier)),
+    ...(CAPABILITIES[place.engine].order && sinceOf(history, revision, earlier)),
     replica: router.self,
     taken_at_ms: Math.floor(systemClock.wallMs()),
     keys,

@@ -50,7 +50,9 @@ function sentToHolder(exchange: Exchange, { partitions }: Keyspace): boolean {
 
 function holderOf({ router }: Exchange, group: Keyspace): ReplicaInfo | undefined {
   const holders = nearestFirst(router, group).flatMap((id) => router.replicas.find((each) => each.id === id) ?? []);
-  return holders.find(({ http }) => http !== null);
+  const serving = holders.filter(({ http }) => http !== null);
+  const connected = new Set(router.links().flatMap((link) => (link.connected ? [link.peer] : [])));
+  return serving.find(({ id }) => connected.has(id)) ?? serving[0];
 }
 
 /** The same request at a replica that holds the partition; null: none is known. */

@@ -5,6 +5,7 @@ import type { BackupItem, BackupValue } from '../../backup/items.js';
 import type { Keyspace, WriteOptions, WriteWaiter } from '../../replica/router.js';
 import { textOfBytes } from './bytes.js';
 import type { Exchange } from './exchange.js';
+import { failOrForward, forwardedToLeader } from './forward-to-leader.js';
 
 const REPLACING: WriteOptions = { replacesAll: true };
 
@@ -12,13 +13,16 @@ const REPLACING: WriteOptions = { replacesAll: true };
 export function restoreItems(exchange: Exchange, keyspace: Keyspace, items: readonly BackupItem[]): void {
   const nowMs = systemClock.wallMs();
   for (const item of items) check(keyspace, item);
+  exchange.isRepeatable = true;
+  if (forwardedToLeader(exchange, keyspace, 'write')) return;
   let waiting = 1;
   let expired = 0;
   let failure: KvorumError | null = null;
   const done = (): void => {
     waiting--;
     if (waiting > 0) return;
-    if (failure !== null) exchange.fail(failure);
+    const error = failure;
+    if (error !== null) exchange.run(() => failOrForward(exchange, keyspace, 'write', error));
     else exchange.json(200, { keys: items.length - expired, expired });
   };
   const waiter: WriteWaiter = {

@@ -1,6 +1,9 @@
+import { stat } from 'node:fs/promises';
 import type { Command } from 'commander';
 import type { PartSummary } from '../../backup/checker.js';
-import { withFiles } from '../transfer/input-file.js';
+import type { BackupHead } from '../../backup/documents.js';
+import { KvorumError } from '../../base/errors/error.js';
+import { isSameFile, withFiles } from '../transfer/input-file.js';
 import { OutputFile } from '../transfer/output-file.js';
 import { readEarlier } from '../transfer/earlier-backup.js';
 import { bytesText, Progress } from '../transfer/progress.js';
@@ -11,7 +14,8 @@ import { clientCommand, clientOf, wantsJson } from './client-command.js';
 
 const HELP = `
 The cluster goes on meanwhile. Each keyspace is saved as it was in one moment, one with several partitions each partition for itself:
-everything that was acknowledged before, and nothing after the revision that is printed.
+everything that was acknowledged before, and nothing after the revision that is printed. The file also holds the options of the
+keyspaces and, unless --keyspace is given, all users and tokens with the hashes of their secrets.
 
 With --since the file is an increment: it has what was written and deleted since an earlier backup, which may be an increment as well.
 
@@ -27,6 +31,7 @@ Examples:
 interface BackupFlags {
   readonly keyspace?: readonly string[];
   readonly since?: string;
+  readonly users?: boolean;
 }
 
 export function backupCommand(): Command {
@@ -34,29 +39,72 @@ export function backupCommand(): Command {
     .argument('<file>', 'it gets its name when it is whole, and is compressed when that ends with .gz; - for stdout')
     .option('--keyspace <name...>', 'only these')
     .option('--since <file>', 'only what has changed since this backup')
+    .option('--users', 'save users and tokens, also with --keyspace')
+    .option('--no-users', 'leave users and tokens out')
     .addHelpText('after', HELP)
-    .action(async (path: string, { keyspace: names = [], since }: BackupFlags, command: Command) => {
-      command.setOptionValue('keyspace', undefined); // The client asks for each by its name.
-      const file = new OutputFile(path);
-      const progress = new Progress();
-      try {
-        const onRead = (bytes: number): void => progress.show(() => `read ${bytesText(bytes)} of ${since}`);
-        const earlier =
-          since === undefined ? null : await withFiles([since], ([from = since]) => readEarlier(from, onRead));
-        const onProgress = (bytes: number, name: string): void => progress.show(() => `${bytesText(bytes)}, ${name}`);
-        const taken = await takeBackup(clientOf(command), file, { names, earlier, onProgress });
-        await file.finish();
-        progress.end();
-        const out = path === '-' ? process.stderr : process.stdout;
-        const { bytes, keys, parts } = taken;
-        if (wantsJson(command) && path !== '-') printJson({ file: path, keys, bytes, parts });
-        else out.write(`${partsTable(parts)}\n${summaryText(keys, bytes, progress.seconds)}\n`);
-      } catch (error) {
-        progress.end();
-        await file.discard();
-        throw error;
-      }
+    .action(run);
+}
+
+async function run(path: string, flags: BackupFlags, command: Command): Promise<void> {
+  const { keyspace: names = [], since, users = names.length === 0 } = flags;
+  command.setOptionValue('keyspace', undefined); // The client asks for each by its name.
+  if (since !== undefined) await refuseSameFile(path, since);
+  const file = await OutputFile.open(path);
+  const progress = new Progress();
+  try {
+    const onRead = (bytes: number): void => progress.show(() => `read ${bytesText(bytes)} of ${since}`);
+    const earlier =
+      since === undefined ? null : await withFiles([since], ([from = since]) => readEarlier(from, onRead));
+    const onProgress = (bytes: number, name: string): void => progress.show(() => `${bytesText(bytes)}, ${name}`);
+    const { bytes, head, keys, parts } = await takeBackup(clientOf(command), file, {
+      names,
+      earlier,
+      users,
+      onProgress,
     });
+    await file.finish();
+    progress.end();
+    const warnings = warningsOf(head, users);
+    for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
+    if (wantsJson(command) && !file.isStdout)
+      return printJson({ file: path, keys, bytes, parts, ...userCounts(head), warnings });
+    const out = file.isStdout ? process.stderr : process.stdout;
+    out.write(`${partsTable(parts)}\n${usersText(head)}${summaryText(keys, bytes, progress.seconds)}\n`);
+  } catch (error) {
+    progress.end();
+    file.discard();
+    throw error;
+  }
+}
+
+async function refuseSameFile(path: string, since: string): Promise<void> {
+  const [written, read] = await Promise.all([path, since].map((name) => stat(name).catch(() => undefined)));
+  if (written?.isFile() !== true || read === undefined || !isSameFile(written, read)) return;
+  throw new KvorumError(
+    'usage',
+    `The increment would replace ${since}, without which it cannot be restored: name another file`,
+  );
+}
+
+function warningsOf({ access, protected: isProtected, settings }: BackupHead, wantsUsers: boolean): readonly string[] {
+  if (settings === undefined)
+    return ['The replica runs an older version: users, tokens and most options of keyspaces are not saved.'];
+  if (access?.current === false)
+    return ['The system group has no majority: users and tokens are saved as this replica knows them.'];
+  const isInTopology = wantsUsers && isProtected === true && access?.users.length === 0;
+  return isInTopology ? ['The user of auth.password is not saved: keep the topology file.'] : [];
+}
+
+/** Null: they are not in the backup. */
+export function userCounts({ access }: BackupHead): { readonly users: number | null; readonly tokens: number | null } {
+  return { users: access?.users.length ?? null, tokens: access?.tokens.length ?? null };
+}
+
+/** A line, or nothing for a cluster without users. */
+export function usersText({ access, protected: isProtected }: BackupHead): string {
+  if (isProtected === false) return '';
+  if (access === undefined) return 'without users and tokens\n';
+  return `${access.users.length} users and ${access.tokens.length} tokens, with the hashes of their secrets\n`;
 }
 
 export function partsTable(parts: readonly PartSummary[]): string {

@@ -5,14 +5,17 @@ import type { KvorumClient } from '../../client/client.js';
 import { bytesText, Progress } from '../transfer/progress.js';
 import { readChain, type NamedFile } from '../transfer/backup-chain.js';
 import { withFiles } from '../transfer/input-file.js';
-import { prepareKeyspaces, restoreBackup } from '../transfer/restore-backup.js';
+import { restoreBackup, type Restored } from '../transfer/restore-backup.js';
+import { RestoreLogin } from '../transfer/restore-users.js';
 import { printJson } from '../output/json.js';
-import { partsTable, summaryText } from './backup.js';
-import { clientCommand, clientOf, wantsJson } from './client-command.js';
+import { partsTable, summaryText, userCounts, usersText } from './backup.js';
+import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-command.js';
 
 const HELP = `
 A full backup comes first, and then its increments in the order in which they were taken. All files are checked before anything is written. Keyspaces that the cluster has not are created. A restore that was interrupted may
 be repeated with --overwrite.
+
+A new cluster gets the users and tokens of the backup before the first key. Revisions, and with them fencing tokens, go on above all that the old cluster can have given out.
 
 Examples:
   $ kvorum restore monday.backup --verify
@@ -26,10 +29,14 @@ interface RestoreFlags {
   readonly keyspace?: readonly string[];
   readonly into?: string;
   readonly overwrite?: boolean;
+  readonly keys: boolean;
+  readonly users?: boolean;
+  readonly bumpRevision?: number;
 }
 
 /** For one request; a replica that is busy is asked again until then. */
 const REQUEST_MS = 60_000;
+const PROTECTED = 'The cluster has the users of the backup now: every command needs one, also to repeat this restore.';
 
 export function restoreCommand(): Command {
   return clientCommand('restore', 'Write a backup into a running cluster', REQUEST_MS)
@@ -38,6 +45,14 @@ export function restoreCommand(): Command {
     .option('--keyspace <name...>', 'only these of the backup')
     .option('--into <name>', 'write the one keyspace into this one')
     .option('--overwrite', 'also into keyspaces that hold keys: those of the backup are replaced, others stay')
+    .option('--users', 'add missing users and tokens, also with --keyspace or to a cluster that is in use')
+    .option('--no-users', 'restore no users and tokens')
+    .option('--no-keys', 'restore users, keyspaces and revisions only')
+    .option(
+      '--bump-revision <n>',
+      'go on so far above the revision of the backup, instead of the estimate; 0: raise nothing',
+      wholeNumber,
+    )
     .addHelpText('after', HELP)
     .action((paths: readonly string[], flags: RestoreFlags, command: Command) =>
       withFiles(paths, (files) =>
@@ -57,36 +72,61 @@ async function run(files: readonly NamedFile[], flags: RestoreFlags, command: Co
     const { summary } = chain;
     if (flags.verify === true) return showSummary(command, summary, progress);
     const names = targetsOf(summary, flags);
-    const clientFor = (keyspace?: string): KvorumClient => {
+    const login = new RestoreLogin((keyspace, token) => {
       command.setOptionValue('keyspace', keyspace);
+      if (token !== undefined) command.parent?.setOptionValue('token', token);
       return clientOf(command, REQUEST_MS);
-    };
-    const isEmpty = async (keyspace: string): Promise<boolean> =>
-      (await clientFor(keyspace).scan({ limit: 1 })).items.length === 0;
-    const target = { client: clientFor(), names };
-    const created = await prepareKeyspaces(target, summary.parts, flags.overwrite === true, isEmpty);
-    const parts = summary.parts.filter(({ keyspace }) => names.has(keyspace));
-    const expected = parts.reduce((sum, { keys }) => sum + keys, 0);
-    const { expired, keys } = await restoreBackup(chain, target, (done) => {
-      progress.show(() => `${done} of ${expected} keys`);
+    });
+    await tellWhyUnformed(login.client(), progress);
+    const expected = summary.parts.reduce((sum, { keys, keyspace }) => sum + (names.has(keyspace) ? keys : 0), 0);
+    const warnings: string[] = [];
+    const restored = await restoreBackup(chain, login, {
+      names,
+      isWhole: flags.keyspace === undefined && flags.into === undefined,
+      overwrite: flags.overwrite === true,
+      keys: flags.keys,
+      users: flags.users,
+      bump: flags.bumpRevision,
+      warn: (warning) => {
+        warnings.push(warning);
+        progress.line(`warning: ${warning}`);
+      },
+      onProtected: () => progress.line(PROTECTED),
+      onProgress: (done) => progress.show(() => `${done} of ${expected} keys`),
     });
     progress.end();
-    if (wantsJson(command)) return printJson({ keys, expired, keyspaces: [...names.values()], created });
-    const made = created.length === 0 ? '' : `created ${created.join(', ')}\n`;
-    const gone = expired === 0 ? '' : `, ${expired} had expired`;
-    process.stdout.write(`${made}${keys} keys restored in ${progress.seconds.toFixed(1)} s${gone}\n`);
+    if (wantsJson(command)) printJson({ ...restored, keyspaces: [...names.values()], warnings });
+    else process.stdout.write(resultText(restored, progress.seconds));
   } finally {
     progress.end();
   }
 }
 
+/** A restore waits a minute for a leader: the reason is told at once where that may be in vain. */
+async function tellWhyUnformed(client: KvorumClient, progress: Progress): Promise<void> {
+  const health = await client.health().catch(() => null);
+  const formation = health?.checks.find(({ name, ok }) => name === 'formation' && !ok);
+  if (formation !== undefined) progress.line(`waiting for the cluster: ${formation.detail}`);
+}
+
+function resultText({ created, expired, keys, revisions, tokens, users }: Restored, seconds: number): string {
+  const raised = Object.entries(revisions).map(([name, revision]) => `${name} above ${revision}`);
+  const lines = [
+    created.length > 0 && `created ${created.join(', ')}`,
+    `${keys} keys restored in ${seconds.toFixed(1)} s${expired === 0 ? '' : `, ${expired} had expired`}`,
+    users.length + tokens > 0 && `${users.length} users and ${tokens} tokens restored`,
+    raised.length > 0 && `revisions and fencing tokens go on: ${raised.join(', ')}`,
+  ];
+  return lines.flatMap((line) => (line === false ? [] : `${line}\n`)).join('');
+}
+
 function showSummary(command: Command, summary: BackupSummary, progress: Progress): void {
   progress.end();
-  if (wantsJson(command)) return printJson(summary);
+  const { access: _hashes, ...shown } = summary;
+  if (wantsJson(command)) return printJson({ ...shown, ...userCounts(summary) });
   const { bytes, cluster, keys, parts } = summary;
-  process.stdout.write(
-    `whole backup of cluster ${cluster}\n${partsTable(parts)}\n${summaryText(keys, bytes, progress.seconds)}\n`,
-  );
+  const content = `${partsTable(parts)}\n${usersText(summary)}${summaryText(keys, bytes, progress.seconds)}`;
+  process.stdout.write(`whole backup of cluster ${cluster}\n${content}\n`);
 }
 
 function targetsOf({ keyspaces }: BackupSummary, { into, keyspace }: RestoreFlags): ReadonlyMap<string, string> {

@@ -1,46 +1,92 @@
 import { Buffer } from 'node:buffer';
-import { createReadStream, createWriteStream } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { createReadStream, fstatSync, type Stats } from 'node:fs';
+import { mkdtemp, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
+import { pipeline, type Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { KvorumError } from '../../base/errors/error.js';
+import { isKvorumError, KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { temporary } from './temporary.js';
 
 const READ_BYTES = 1024 * 1024;
 
 /** How a file begins that gzip has written (RFC 1952 §2.3.1). */
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
 
-/** Files that can be read twice, from any byte: what comes through a pipe, named `-`, or is compressed with gzip, becomes a temporary one. */
+/**
+ * Gives `use` regular files, which can be read twice and from any byte. Pipes, devices, stdin (`-`) and files that are compressed with
+ * gzip are copied to the temporary directory first.
+ */
 export async function withFiles<Result>(
   paths: readonly string[],
   use: (files: readonly string[]) => Promise<Result>,
 ): Promise<Result> {
-  const folder = await mkdtemp(join(tmpdir(), 'kvorum-restore-'));
-  try {
-    const files: string[] = [];
-    for (const [at, path] of paths.entries()) files.push(await plainFile(path, join(folder, String(at))));
-    return await use(files);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
+  if (paths.indexOf('-') !== paths.lastIndexOf('-')) throw new KvorumError('usage', 'stdin (-) can be read only once');
+  using copies = new Copies();
+  const files: string[] = [];
+  for (const path of paths) files.push(await plainFile(path, copies));
+  return await use(files);
+}
+
+/** Temporary files. Their directory is made for the first one. */
+class Copies implements Disposable {
+  #directory: string | null = null;
+  #remove: (() => void) | undefined;
+  #count = 0;
+
+  /** Returns the path of the copy. */
+  async add(name: string, chunks: AsyncIterable<Buffer>): Promise<string> {
+    try {
+      if (this.#directory === null) {
+        this.#directory = await mkdtemp(join(tmpdir(), 'kvorum-restore-'));
+        this.#remove = temporary(this.#directory);
+      }
+      const file = join(this.#directory, String(this.#count++));
+      await writeFile(file, chunks, { mode: 0o600 });
+      return file;
+    } catch (error) {
+      if (isKvorumError(error)) throw error;
+      throw failed(`${name} cannot be copied to ${tmpdir()} (TMPDIR names another directory)`, error);
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#remove?.();
   }
 }
 
-async function plainFile(path: string, temporary: string): Promise<string> {
-  let file = path;
-  if (path === '-') {
-    file = `${temporary}.pipe`;
-    await pipeline(process.stdin, createWriteStream(file, { mode: 0o600 }));
-  }
-  if (!(await isGzip(file))) return file;
+function failed(what: string, cause: unknown): KvorumError {
+  return new KvorumError('usage', `${what}: ${toKvorumError(cause).message}`, { cause });
+}
+
+async function plainFile(path: string, copies: Copies): Promise<string> {
+  const open = await streamOf(path);
+  const file = open === null ? path : await copies.add(path, reading(path, open));
+  return (await isGzip(file)) ? await copies.add(path, gunzipped(path, file)) : file;
+}
+
+/** Opens what can be read only once; null for a regular file. */
+async function streamOf(path: string): Promise<(() => Readable) | null> {
+  if (path === '-') return () => process.stdin;
+  const stats = await stat(path).catch((error: unknown) => Promise.reject(failed(`${path} cannot be read`, error)));
+  if (stats.isFile()) return null;
+  if (stats.isDirectory()) throw new KvorumError('usage', `${path} is a directory: name a file`);
+  // /dev/stdin cannot be opened when it is a socket.
+  return () => (isSameFile(stats, fstatSync(0)) ? process.stdin : createReadStream(path));
+}
+
+export function isSameFile(one: Stats, other: Stats): boolean {
+  return one.dev === other.dev && one.ino === other.ino;
+}
+
+async function* gunzipped(name: string, file: string): AsyncGenerator<Buffer, void, undefined> {
   try {
-    await pipeline(createReadStream(file), createGunzip(), createWriteStream(temporary, { mode: 0o600 }));
+    // The error of either stream ends the iteration.
+    yield* pipeline(createReadStream(file), createGunzip(), () => undefined) as AsyncIterable<Buffer>;
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new KvorumError('backup_damaged', `${path} is not what gzip has written: ${reason}`, { cause: error });
+    const { message } = toKvorumError(error);
+    throw new KvorumError('backup_damaged', `${name} is not what gzip has written: ${message}`, { cause: error });
   }
-  return temporary;
 }
 
 async function isGzip(path: string): Promise<boolean> {
@@ -48,12 +94,15 @@ async function isGzip(path: string): Promise<boolean> {
   return false;
 }
 
-/** `start`: of the first byte that is wanted. */
-export async function* chunksOf(path: string, start = 0): AsyncGenerator<Buffer, void, undefined> {
+/** Reads a regular file. `start`: the first byte that is wanted. */
+export function chunksOf(path: string, start = 0): AsyncGenerator<Buffer, void, undefined> {
+  return reading(path, () => createReadStream(path, { highWaterMark: READ_BYTES, start }));
+}
+
+async function* reading(name: string, open: () => Readable): AsyncGenerator<Buffer, void, undefined> {
   try {
-    yield* createReadStream(path, { highWaterMark: READ_BYTES, start }) as AsyncIterable<Buffer>;
+    yield* open() as AsyncIterable<Buffer>;
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new KvorumError('usage', `${path} cannot be read: ${reason}`, { cause: error });
+    throw failed(`${name} cannot be read`, error);
   }
 }

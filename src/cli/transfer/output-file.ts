@@ -1,34 +1,69 @@
 import { once } from 'node:events';
-import { createWriteStream } from 'node:fs';
-import { open, rename, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { fstatSync } from 'node:fs';
+import { open, readlink, realpath, rename, rm, stat } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
 import { pipeline, type Writable } from 'node:stream';
+import { finished } from 'node:stream/promises';
 import { constants, createGzip } from 'node:zlib';
-import { KvorumError } from '../../base/errors/error.js';
+import { isKvorumError, KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { isSameFile } from './input-file.js';
+import { temporary } from './temporary.js';
 
-/** A file that has its name when it is whole and on the disk, and not before; `-` is stdout. One named `….gz` is compressed. */
+/** A temporary file that is to take the place of `target`. */
+interface Replacement {
+  readonly part: string;
+  readonly target: string;
+  readonly remove: () => void;
+}
+
+/**
+ * Where a backup goes. A regular file, also behind symbolic links, is replaced when the new one is whole and on the disk. Pipes, devices
+ * and stdout (`-`) are written to directly. A name that ends with `.gz` is compressed.
+ */
 export class OutputFile {
   readonly #path: string;
-  readonly #temporary: string;
+  readonly #replacement: Replacement | null;
   readonly #file: Writable;
-  /** What is written to: the file, or what compresses for it. */
+  /** The file, or the compressor in front of it. */
   readonly #stream: Writable;
   #failure: Error | null = null;
 
-  constructor(path: string) {
+  private constructor(path: string, file: Writable, replacement: Replacement | null) {
     this.#path = path;
-    this.#temporary = `${path}.${process.pid}.part`;
-    // Others may not read what may be secret.
-    this.#file = path === '-' ? process.stdout : createWriteStream(this.#temporary, { mode: 0o600, flush: true });
-    this.#file.on('error', (error) => (this.#failure = error));
-    if (!path.endsWith('.gz')) {
-      this.#stream = this.#file;
-      return;
-    }
+    this.#replacement = replacement;
+    this.#stream = this.#file = file;
+    file.on('error', (error) => (this.#failure = error));
+    if (!path.endsWith('.gz')) return;
     const gzip = createGzip({ level: constants.Z_BEST_SPEED });
-    // A file that fails ends it as well: nothing waits for it then.
-    pipeline(gzip, this.#file, (error) => (this.#failure ??= error ?? null));
+    // A file that fails ends the compressor as well: nothing waits for it then.
+    pipeline(gzip, file, (error) => (this.#failure ??= error ?? null));
     this.#stream = gzip;
+  }
+
+  /** Waits for the reader of a named pipe. Throws `usage`. */
+  static async open(path: string): Promise<OutputFile> {
+    if (path === '-') return new OutputFile(path, process.stdout, null);
+    try {
+      const stats = await stat(path).catch(nullWhenMissing);
+      if (stats?.isDirectory() === true || path.endsWith('/')) {
+        throw new KvorumError('usage', `${path} is a directory: name a file, such as ${join(path, 'monday.backup')}`);
+      }
+      if (stats !== null && isSameFile(stats, fstatSync(1))) return new OutputFile(path, process.stdout, null);
+      if (stats?.isFile() === false) return new OutputFile(path, (await open(path, 'w')).createWriteStream(), null);
+      const target = await behindLinks(path);
+      const part = `${target}.${process.pid}.part`;
+      await rm(part, { force: true });
+      // Only the owner may read the data and the hashes of passwords.
+      const file = (await open(part, 'wx', 0o600)).createWriteStream({ flush: true });
+      return new OutputFile(path, file, { part, target, remove: temporary(part) });
+    } catch (error) {
+      throw unwritable(path, error);
+    }
+  }
+
+  /** Nothing else may be printed to stdout then. */
+  get isStdout(): boolean {
+    return this.#file === process.stdout;
   }
 
   async write(bytes: Uint8Array): Promise<void> {
@@ -37,32 +72,56 @@ export class OutputFile {
     this.#check();
   }
 
-  /** Durable, under its name. */
+  /** Resolves when everything is written; a regular file is durable then, under its name. */
   async finish(): Promise<void> {
-    if (this.#path === '-') return;
-    this.#stream.end();
-    if (this.#failure === null) await once(this.#file, 'close').catch(() => undefined);
     this.#check();
-    await rename(this.#temporary, this.#path);
-    const folder = await open(dirname(this.#path));
+    if (this.#stream === process.stdout) return;
+    this.#stream.end();
     try {
-      await folder.sync();
-    } finally {
-      await folder.close();
+      await finished(this.isStdout ? this.#stream : this.#file);
+      if (this.#replacement !== null) await replace(this.#replacement);
+    } catch (error) {
+      throw unwritable(this.#path, error);
     }
   }
 
-  /** Leaves nothing behind. */
-  async discard(): Promise<void> {
-    if (this.#path === '-') return;
+  /** Leaves no temporary file behind. */
+  discard(): void {
+    if (this.isStdout) return;
     this.#stream.destroy();
     this.#file.destroy();
-    await rm(this.#temporary, { force: true });
+    this.#replacement?.remove();
   }
 
   #check(): void {
-    if (this.#failure === null) return;
-    const { message } = this.#failure;
-    throw new KvorumError('usage', `${this.#path} cannot be written: ${message}`, { cause: this.#failure });
+    if (this.#failure !== null) throw unwritable(this.#path, this.#failure);
   }
+}
+
+async function replace({ part, remove, target }: Replacement): Promise<void> {
+  await rename(part, target);
+  remove();
+  const directory = await open(dirname(target));
+  try {
+    await directory.sync();
+  } finally {
+    await directory.close();
+  }
+}
+
+/** Unlike realpath, also follows a link to a file that does not exist yet. The caller's stat has refused loops. */
+async function behindLinks(path: string): Promise<string> {
+  const directory = await realpath(dirname(path));
+  const link = await readlink(path).catch(() => null);
+  return link === null ? join(directory, basename(path)) : await behindLinks(resolve(directory, link));
+}
+
+function nullWhenMissing(error: unknown): null {
+  if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+  throw error;
+}
+
+function unwritable(path: string, cause: unknown): KvorumError {
+  if (isKvorumError(cause)) return cause;
+  return new KvorumError('usage', `${path} cannot be written: ${toKvorumError(cause).message}`, { cause });
 }

@@ -32,6 +32,12 @@ export class Progress {
     this.#hasLine = isTerminal;
   }
 
+  /** A line that stays. */
+  line(text: string): void {
+    this.end();
+    this.#output.write(`${text}\n`);
+  }
+
   /** To be called before anything else is written. */
   end(): void {
     if (this.#hasLine) this.#output.write('\r\u001b[K');

@@ -1,47 +1,109 @@
-import { KvorumError } from '../../base/errors/error.js';
-import type { PartSummary } from '../../backup/checker.js';
 import { ITEMS_BYTES } from '../../backup/frames.js';
 import { ItemWriter } from '../../backup/items.js';
+import { keyspaceIn } from '../../backup/settings.js';
+import { systemClock } from '../../base/clock.js';
+import { KvorumError } from '../../base/errors/error.js';
 import type { RestoredItems } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import { itemsOf, type BackupChain } from './backup-chain.js';
+import {
+  alignKeyspace,
+  createKeyspace,
+  raiseRevision,
+  revisionAfter,
+  savedOptions,
+  type Warn,
+} from './restore-keyspaces.js';
+import { planUsers, restoreUsers, type RestoreLogin } from './restore-users.js';
 import { FrameSender } from './senders.js';
+import { settingsOf } from './take-backup.js';
 
-export interface RestoreTarget {
-  client: KvorumClient;
+export interface RestoreOptions {
   /** From keyspaces of the backup to those that they are written to. */
   readonly names: ReadonlyMap<string, string>;
+  /** No keyspace was chosen or renamed. */
+  readonly isWhole: boolean;
+  readonly overwrite: boolean;
+  readonly keys: boolean;
+  /** Undefined: see `planUsers`. */
+  readonly users: boolean | undefined;
+  /** Undefined: see `revisionAfter`. */
+  readonly bump: number | undefined;
+  readonly warn: Warn;
+  /** The cluster had no users, and has now. */
+  readonly onProtected: () => void;
+  readonly onProgress: (keys: number) => void;
 }
 
-/** Makes the keyspaces that are missing, and refuses those that hold something. Returns those that it made. */
-export async function prepareKeyspaces(
-  { client, names }: RestoreTarget,
-  parts: readonly PartSummary[],
-  overwrite: boolean,
-  isEmpty: (keyspace: string) => Promise<boolean>,
-): Promise<readonly string[]> {
-  const there = (await client.keyspaces()).map(({ keyspace }) => keyspace);
-  const missing = [...names].filter(([, name]) => !there.includes(name));
-  for (const name of overwrite ? [] : names.values()) {
-    if (!there.includes(name) || (await isEmpty(name))) continue;
-    const detail = `Keyspace ${name} holds keys already. If they are those of a restore that was interrupted, repeat it with --overwrite`;
+export interface Restored extends RestoredItems {
+  readonly created: readonly string[];
+  /** The names of those that were added. */
+  readonly users: readonly string[];
+  readonly tokens: number;
+  /** By keyspace: later revisions are above it. */
+  readonly revisions: Readonly<Record<string, number>>;
+}
+
+/**
+ * Users come first, so that no key is ever readable without them; then keyspaces and their revisions, then keys. Every step may be
+ * repeated.
+ */
+export async function restoreBackup(
+  chain: BackupChain,
+  login: RestoreLogin,
+  options: RestoreOptions,
+): Promise<Restored> {
+  const { bump, isWhole, names, overwrite, warn } = options;
+  const { summary } = chain;
+  const target = await settingsOf(login.client());
+  const existing = (await login.client().keyspaces()).map(({ keyspace }) => keyspace);
+  const filled = new Set<string>();
+  for (const name of names.values())
+    if (existing.includes(name) && (await holdsKeys(login.client(name)))) filled.add(name);
+  const [inTheWay] = filled;
+  if (inTheWay !== undefined && options.keys && !overwrite) {
+    const detail = `Keyspace ${inTheWay} holds keys already. If they are those of a restore that was interrupted, repeat it with --overwrite`;
     throw new KvorumError('keyspace_not_empty', detail);
   }
-  for (const [saved, name] of missing) {
-    const part = parts.find(({ keyspace }) => keyspace === saved);
-    if (part === undefined) continue;
-    const { conflicts, engine, hash_seed: hashSeed, partitions } = part;
-    const rare = { ...(conflicts === 'siblings' && { conflicts }), ...(hashSeed !== undefined && { hashSeed }) };
-    await client.createKeyspace(name, { engine, partitions, ...rare });
+  const plan = planUsers(summary, { wanted: options.users, isWhole, overwrites: filled.size > 0, target });
+  for (const warning of plan.warnings) warn(warning);
+  try {
+    await restoreUsers(login, plan, !target.protected, systemClock.wallMs());
+    if (!target.protected && plan.users.length > 0) options.onProtected();
+    const client = login.client();
+    const revisions: [string, number][] = [];
+    for (const [saved, name] of names) {
+      const known = keyspaceIn(target.keyspaces, name);
+      const present = known && { ...known, revision: (await login.client(name).scan({ limit: 1 })).revision };
+      const wanted = savedOptions(summary, saved);
+      if (existing.includes(name)) await alignKeyspace(client, name, wanted, present?.options, !filled.has(name), warn);
+      else await createKeyspace(client, name, wanted, warn);
+      const revision = revisionAfter(summary, saved, present, { bump, nowMs: systemClock.wallMs() });
+      if (revision !== null && (await raiseRevision(client, name, revision, warn))) revisions.push([name, revision]);
+    }
+    return {
+      ...(options.keys ? await restoreKeys(chain, client, options) : { keys: 0, expired: 0 }),
+      created: [...names.values()].filter((name) => !existing.includes(name)),
+      users: plan.users.map(({ name }) => name),
+      tokens: plan.tokens.length,
+      revisions: Object.fromEntries(revisions),
+    };
+  } finally {
+    const warning = await login.end();
+    if (warning !== null) warn(warning);
   }
-  return missing.map(([, name]) => name);
 }
 
-/** Writes every item, each as any client would. It may be repeated. */
-export async function restoreBackup(
+/** One page would not do: it may be empty although keys follow. */
+async function holdsKeys(client: KvorumClient): Promise<boolean> {
+  return (await client.entries({ limit: 1 }).next()).done !== true;
+}
+
+/** Writes every item, each as any client would. */
+async function restoreKeys(
   { links, summary }: BackupChain,
-  { client, names }: RestoreTarget,
-  onProgress: (keys: number) => void,
+  client: KvorumClient,
+  { names, onProgress }: RestoreOptions,
 ): Promise<RestoredItems> {
   const sender = new FrameSender(client, onProgress);
   for (const [at, own] of links.entries()) {

@@ -1,11 +1,12 @@
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { systemClock } from '../../base/clock.js';
-import { KvorumError } from '../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { PartChecker, type PartSummary } from '../../backup/checker.js';
 import { INCREMENT_MAGIC, MAGIC, type BackupHead, type PartEnd } from '../../backup/documents.js';
 import { damaged, FRAME, FrameDecoder, sealJson, type Frame } from '../../backup/frames.js';
 import { PartIncrement, type EarlierPart } from '../../backup/increment.js';
+import { keyspaceIn, type ClusterSettings } from '../../backup/settings.js';
 import type { BackupOptions } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
@@ -17,6 +18,7 @@ import { persistently } from './repeat.js';
 const PATIENCE_MS = 60_000;
 
 export interface TakenBackup {
+  readonly head: BackupHead;
   readonly parts: readonly PartSummary[];
   readonly keys: number;
   readonly bytes: number;
@@ -31,6 +33,8 @@ export interface TakeOptions {
   readonly names: readonly string[];
   /** Only what has changed since then; null: everything. */
   readonly earlier: EarlierBackup | null;
+  /** Whether users and tokens are saved. */
+  readonly users: boolean;
   /** Of the part that is being read. */
   readonly onProgress: (bytes: number, keyspace: string) => void;
 }
@@ -38,7 +42,7 @@ export interface TakeOptions {
 export async function takeBackup(
   client: KvorumClient,
   target: BackupTarget,
-  { earlier, names, onProgress }: TakeOptions,
+  { earlier, names, onProgress, users }: TakeOptions,
 ): Promise<TakenBackup> {
   const { cluster } = await client.status();
   if (earlier !== null && earlier.cluster !== cluster) {
@@ -47,6 +51,7 @@ export async function takeBackup(
       `The earlier backup is of cluster ${earlier.cluster}, this one is ${cluster}`,
     );
   }
+  const { access, keyspaces: settings, protected: isProtected } = await settingsOf(client);
   const keyspaces = await namedKeyspaces(client, names);
   const hash = createHash('sha256');
   let bytes = 0;
@@ -62,13 +67,21 @@ export async function takeBackup(
     taken_at_ms: Math.floor(systemClock.wallMs()),
     keyspaces: keyspaces.map(({ keyspace }) => keyspace),
     ...(earlier !== null && { continues: { sha256: earlier.sha256, taken_at_ms: earlier.taken_at_ms } }),
+    ...(settings !== undefined && {
+      settings: Object.fromEntries(
+        Object.entries(settings).filter(([name]) => names.length === 0 || names.includes(name)),
+      ),
+    }),
+    protected: isProtected,
+    ...(users && access !== undefined && { access }),
   };
   await write(sealJson(FRAME.file, head));
   const parts: PartSummary[] = [];
   for (const { keyspace, partitions } of keyspaces) {
+    const continued = areOthers(earlier?.settings, settings, keyspace) ? null : earlier;
     for (let partition = 0; partition < partitions; partition++) {
       const name = partitions === 1 ? keyspace : `${keyspace}/${partition}`;
-      const before = earlier?.parts.find((part) => part.keyspace === keyspace && part.partition === partition);
+      const before = continued?.parts.find((part) => part.keyspace === keyspace && part.partition === partition);
       const frames = before?.partitions === partitions ? changesOf(client, name, before) : readPart(client, name);
       let next = await frames.next();
       for (; next.done !== true; next = await frames.next()) {
@@ -76,16 +89,39 @@ export async function takeBackup(
         onProgress(bytes, name);
       }
       const part = next.value;
-      if (part.partitions !== partitions) {
+      if (part.keyspace !== keyspace || part.partitions !== partitions) {
         throw new KvorumError('busy', `Keyspace ${keyspace} was split while it was read: take the backup again`);
       }
       parts.push(part);
     }
   }
+  const after = await settingsOf(client);
+  const replaced = head.keyspaces.find((keyspace) => areOthers(settings, after.keyspaces, keyspace));
+  if (replaced !== undefined) {
+    throw new KvorumError('busy', `Keyspace ${replaced} was created again while it was read: take the backup again`);
+  }
   const keys = parts.reduce((sum, part) => sum + part.keys, 0);
   const end = sealJson(FRAME.fileEnd, { parts: parts.length, keys, sha256: hash.digest('hex') });
   await target.write(end);
-  return { parts, keys, bytes: bytes + end.length };
+  return { head, parts, keys, bytes: bytes + end.length };
+}
+
+/** Whether two keyspaces of one name are known to be of different clusters or creations. */
+function areOthers(one: BackupHead['settings'], other: BackupHead['settings'], keyspace: string): boolean {
+  const [before, now] = [one, other].map((settings) => keyspaceIn(settings, keyspace)?.lineage);
+  return before !== undefined && now !== undefined && before !== now;
+}
+
+/** Replicas of earlier versions only tell whether there are users. */
+export async function settingsOf(
+  client: KvorumClient,
+): Promise<Pick<ClusterSettings, 'protected'> & Partial<ClusterSettings>> {
+  try {
+    return await persistently(PATIENCE_MS, () => client.backupSettings());
+  } catch (error) {
+    if (!isKvorumError(error) || error.code !== 'route_not_found') throw error;
+  }
+  return { protected: (await client.users().catch(() => [])).length > 0 };
 }
 
 /** All when there are no names. Throws `unknown_keyspace`. */

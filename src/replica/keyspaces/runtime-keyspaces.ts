@@ -274,6 +274,10 @@ export class RuntimeKeyspaces implements SystemControl {
     this.#requireAll(record !== undefined && attemptOf(record) > 0 ? SPLIT_ROLLBACK_VERSION : undefined);
   }
 
+  lacking(version: number): readonly ReplicaId[] {
+    return this.#absent(version);
+  }
+
   #requireAll(version?: number): void {
     const absent = this.#absent(version);
     if (absent.length === 0) return;

@@ -7,10 +7,11 @@ import {
   mintToken,
   type PasswordHash,
 } from '../../access/secrets.js';
-import { checkedUserName, TOKENS_MAX, USERS_MAX, type KnownUsers, type User } from '../../access/users.js';
+import { checkedUserName, TOKENS_MAX, USERS_MAX, type KnownUsers, type Token, type User } from '../../access/users.js';
 import type { ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { LIMITS } from '../../base/limits.js';
 import type { CommandResult, KvReader, Operation } from '../../kv/types.js';
 import type { Keyspace } from '../router.js';
 import type { NewToken, UserControl as Control } from '../system/control.js';
@@ -77,6 +78,28 @@ export class UserControl implements Control {
     if (absent.length === 0) return;
     const detail = `The first user needs all replicas in this version, as older ones ask for no user. Down or older: ${absent.join(', ')}`;
     throw new KvorumError('not_enough_replicas', detail);
+  }
+
+  async add(users: readonly User[], tokens: readonly Token[]): Promise<void> {
+    if (users.length + tokens.length >= LIMITS.batchOperations) {
+      throw new KvorumError('too_many_operations', `Fewer than ${LIMITS.batchOperations} are added at a time`);
+    }
+    await this.#change((known) => {
+      const names = new Set(known.users.map(({ name }) => name));
+      const ids = new Set(known.tokens.map(({ id }) => id));
+      const put = users.filter(({ name }) => !names.has(name) && names.add(name));
+      const putTokens = tokens.filter(({ id }) => !ids.has(id) && ids.add(id));
+      const orphan = putTokens.find(({ user }) => !names.has(user));
+      if (orphan !== undefined) throw unknownUser(orphan.user);
+      // One more token is that of the restore itself.
+      if (names.size > USERS_MAX || ids.size > TOKENS_MAX + 1) {
+        throw new KvorumError('bad_request', `A cluster has at most ${USERS_MAX} users and ${TOKENS_MAX} tokens`);
+      }
+      if (put.length + putTokens.length === 0) return {};
+      refuseLockOut([...known.users, ...put]);
+      if (known.users.length === 0) this.#checkAllRun();
+      return { put, putTokens };
+    });
   }
 
   async ensureAdmin(user: User, replaces: boolean): Promise<void> {

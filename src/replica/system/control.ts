@@ -1,5 +1,5 @@
 import type { Grant } from '../../access/grants.js';
-import type { KnownUsers, User } from '../../access/users.js';
+import type { KnownUsers, Token, User } from '../../access/users.js';
 import type { ReplicaId } from '../../base/brand.js';
 import type { Move, Violation } from '../../cluster/planner/types.js';
 import type { Json } from '../../config/option.js';
@@ -26,6 +26,8 @@ export interface SystemControl {
   readonly splits: readonly SplitProgress[];
   /** The system group itself: where no keyspace is on all replicas, it decides who belongs to the cluster. */
   readonly group: Keyspace;
+  /** Members that are down, or do not speak this version of the peer protocol. */
+  lacking(version: number): readonly ReplicaId[];
   /** Whether the keyspace was created at run time. */
   isCreated(name: string): boolean;
   readonly placement: PlacementControl;
@@ -60,6 +62,8 @@ export interface UserControl {
   /** `lifeMs` null: it does not expire. `label`: what it is for. */
   createToken(user: string, lifeMs: number | null, label: string | null): Promise<NewToken>;
   revokeToken(id: string): Promise<void>;
+  /** Of a backup: adds those whose name or id does not exist. */
+  add(users: readonly User[], tokens: readonly Token[]): Promise<void>;
   /** What the topology or the data directory decide. `replaces`: also where there are users. */
   ensureAdmin(user: User, replaces: boolean): Promise<void>;
   /** `next` makes what the user is to be of what it is; null: there is none. It may be called again. */

@@ -3,18 +3,22 @@ import { DecodeError } from '../../../kv/decode-error.js';
 import type { BackupItem } from '../../../backup/items.js';
 import { readItems } from '../../../backup/items.js';
 import type { Keyspace } from '../../../replica/router.js';
-import { streamBackup, type EarlierEnd } from '../backup-stream.js';
+import { placeOf, streamBackup, type EarlierEnd } from '../backup-stream.js';
 import { mediaType } from '../body.js';
 import type { Exchange } from '../exchange.js';
-import { converted, integer, queryText } from '../fields.js';
+import { converted, integer, needed, queryText } from '../fields.js';
 import { holderLocation } from '../leader.js';
+import { raiseRevision } from '../raise-revision.js';
 import { restoreItems } from '../restore-items.js';
 import { route, type Field, type RouteSpec } from '../route.js';
 import * as part from '../schema.js';
+import { BACKUP_SETTINGS_ROUTES } from './backup-settings.js';
 
 const BYTES = 'application/octet-stream';
 /** A checkpoint is written first, which may take long where much has changed. */
 const CHECKPOINT_MS = 600_000;
+/** Leaves 8 * 10^15 revisions below 2^53, up to which they are exact. */
+const RAISED_REVISION_MAX = 10 ** 15;
 
 const KEYSPACE = converted(
   queryText('keyspace', { description: 'Or one partition of it, as orders/3. Without it the default keyspace' }),
@@ -44,10 +48,12 @@ function backup(exchange: Exchange, keyspace: Keyspace, earlier: EarlierEnd | nu
     return;
   }
   exchange.mayTake(CHECKPOINT_MS);
-  const start = (): void =>
+  const start = (): void => {
+    const place = placeOf(exchange.router, group);
     exchange.later(group.copy?.() ?? Promise.reject(new KvorumError('busy')), (copy) =>
-      streamBackup(exchange, group, copy, earlier),
+      streamBackup(exchange, place, copy, earlier),
     );
+  };
   if (!group.can.order) return start();
   // What was acknowledged before the request came is part of it, whichever replica is asked.
   const reading = { onReadable: start, onError: (_token: number, error: KvorumError) => exchange.fail(error) };
@@ -101,4 +107,24 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
       restoreItems(exchange, keyspace, itemsOf(exchange));
     },
   }),
+  route('POST', '/admin/restore/revision', {
+    id: 'raiseRevision',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Raise the revision of every partition of a keyspace, so that fencing tokens keep rising across a restore',
+    description:
+      'No revision is lowered and no key changes. Watches of a partition that is raised end with `compacted`. All replicas must be up, in this version.',
+    fields: {
+      keyspace: KEYSPACE,
+      revision: needed(
+        integer('revision', { minimum: 1, maximum: RAISED_REVISION_MAX, description: 'Later writes get higher ones' }),
+        '"revision" is missing',
+      ),
+    },
+    response: part.responses([400, 404, 415, 503, 504], {
+      200: part.json('No partition is below it', { keyspace: part.TEXT, revision: part.COUNT }),
+    }),
+    handle: (exchange, { keyspace, revision }) => raiseRevision(exchange, keyspace, revision),
+  }),
+  ...BACKUP_SETTINGS_ROUTES,
 ];

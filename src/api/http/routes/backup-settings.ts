@@ -1,0 +1,106 @@
+import { createHash } from 'node:crypto';
+import { checkedUsers } from '../../../backup/access.js';
+import { optionsOf, type ClusterSettings, type SavedKeyspace } from '../../../backup/settings.js';
+import { KvorumError } from '../../../base/errors/error.js';
+import { historyText } from '../../../replica/position/text.js';
+import type { Router } from '../../../replica/router.js';
+import { refuseFirstFrom } from '../../first-user.js';
+import type { Exchange } from '../exchange.js';
+import { member } from '../json.js';
+import { route, type Field, type RouteSpec } from '../route.js';
+import * as part from '../schema.js';
+import { usersOf } from './users.js';
+
+/** Longer than a read of the system group takes to fail. */
+const SETTINGS_MS = 60_000;
+
+/** Resolves to false when the system group has no majority: keyspaces of other engines can be saved without one. */
+function catchUp({ system }: Router): Promise<boolean> {
+  return new Promise((resolve) => {
+    if (system === undefined) resolve(true);
+    else system.group.read('linearizable', { onReadable: () => resolve(true), onError: () => resolve(false) }, 0);
+  });
+}
+
+function settingsOf(router: Router, current: boolean): ClusterSettings {
+  const { secret = null, tokens = [], users = [] } = router.system?.users.known ?? {};
+  const keyspaces = router.keyspaces.flatMap(({ lineage, name, partitions }): [string, SavedKeyspace][] => {
+    const config = router.configOf(name);
+    if (config === undefined) return [];
+    const options = optionsOf({ ...config, partitions: partitions?.groups.length ?? 1 });
+    const isKnown = lineage !== undefined && lineage.history.cluster !== null;
+    return [[name, { options, ...(isKnown && { lineage: historyText(lineage.history) }) }]];
+  });
+  return {
+    keyspaces: Object.fromEntries(keyspaces),
+    protected: router.access?.isOpen === false,
+    access: {
+      // The secret of the replicas stays in the cluster.
+      realm: secret === null ? null : createHash('sha256').update(`realm ${secret}`).digest('hex').slice(0, 32),
+      current,
+      users: users.map(({ created: _created, ...user }) => user),
+      tokens,
+    },
+  };
+}
+
+function records(name: string): Field<unknown> {
+  return {
+    body: { [name]: { ...part.OBJECTS, writeOnly: true, description: 'As GET /admin/backup/settings lists them' } },
+    isNeeded: true,
+    read: (_exchange, body) => (body === null ? undefined : member(body, name)),
+  };
+}
+
+function restoreUsers(exchange: Exchange, users: unknown, tokens: unknown): void {
+  const { router } = exchange;
+  const control = usersOf(router);
+  const isOpen = router.access?.isOpen !== false;
+  if (!isOpen && control.known.users.length === 0) {
+    throw new KvorumError('starting', 'The user of the topology is still being created');
+  }
+  const { localAddress, remoteAddress } = exchange.request.raw.socket;
+  refuseFirstFrom(remoteAddress, localAddress, isOpen);
+  const saved = checkedUsers(users, tokens);
+  const added = control.add(saved.users, saved.tokens);
+  exchange.jsonLater(added.then(() => ({ users: saved.users.length, tokens: saved.tokens.length })));
+}
+
+export const BACKUP_SETTINGS_ROUTES: readonly RouteSpec[] = [
+  route('GET', '/admin/backup/settings', {
+    id: 'backupSettings',
+    needs: 'admin',
+    isAct: true,
+    tag: 'admin',
+    summary: 'What a backup holds beside keys: the options of keyspaces, users and tokens',
+    description: 'The answer has the hashes of passwords and tokens.',
+    response: part.responses([400, 503], {
+      200: part.json('As docs/storage.md describes it', {
+        keyspaces: { type: 'object' },
+        protected: { ...part.FLAG, description: 'Clients need a user' },
+        access: { type: 'object' },
+      }),
+    }),
+    handle: (exchange) => {
+      exchange.mayTake(SETTINGS_MS);
+      exchange.later(catchUp(exchange.router), (current) => {
+        exchange.checkRights();
+        exchange.json(200, settingsOf(exchange.router, current));
+      });
+    },
+  }),
+  route('POST', '/admin/restore/users', {
+    id: 'restoreUsers',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Add users and tokens of a backup',
+    description:
+      'Those whose name or id exists stay as they are, so the request may be repeated. The first users of a cluster include an administrator, and are added over the loopback interface.',
+    fields: { users: records('users'), tokens: records('tokens') },
+    bodyBytes: 'batch',
+    response: part.responses([400, 403, 404, 409, 413, 415, 503, 504], {
+      200: part.json('All exist', { users: part.COUNT, tokens: part.COUNT }),
+    }),
+    handle: (exchange, { tokens, users }) => restoreUsers(exchange, users, tokens),
+  }),
+];

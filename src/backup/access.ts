@@ -1,0 +1,85 @@
+import { Buffer } from 'node:buffer';
+import { ROLES, type Grant } from '../access/grants.js';
+import type { PasswordHash } from '../access/secrets.js';
+import { checkedUserName, type Token, type User } from '../access/users.js';
+import { KvorumError } from '../base/errors/error.js';
+
+/** Users and tokens as a backup holds them: with the hashes of their secrets, never the secrets. */
+export interface SavedUsers {
+  readonly users: readonly User[];
+  readonly tokens: readonly Token[];
+}
+
+const HASH_BYTES = 32;
+const SALT_BYTES = 16;
+/** Twice the cost of the hashes that Kvorum makes. Each login takes 1 KiB of memory per unit. */
+const COST_MAX = 2 ** 16;
+const LABEL_CHARS_MAX = 128;
+
+/** Keeps the known members only. Throws `bad_request`, with a message that shows no hash. */
+export function checkedUsers(users: unknown, tokens: unknown): SavedUsers {
+  return { users: listOf('users', users).map(checkedUser), tokens: listOf('tokens', tokens).map(checkedToken) };
+}
+
+function need(isSo: boolean, what: string): asserts isSo {
+  if (!isSo) throw new KvorumError('bad_request', `Invalid ${what}`);
+}
+
+function listOf(what: string, value: unknown): readonly unknown[] {
+  need(Array.isArray(value), `list of ${what}`);
+  return value;
+}
+
+function membersOf(what: string, value: unknown): Readonly<Record<string, unknown>> {
+  need(typeof value === 'object' && value !== null, what);
+  return value as Record<string, unknown>;
+}
+
+function isBase64(value: unknown, bytes: number): value is string {
+  if (typeof value !== 'string') return false;
+  const decoded = Buffer.from(value, 'base64');
+  return decoded.length === bytes && decoded.toString('base64') === value;
+}
+
+function isTime(value: unknown): value is number {
+  return typeof value === 'number' && value >= 0 && value <= 8.64e15; // The range of Date.
+}
+
+function isTextOrAbsent(value: unknown): value is string | undefined {
+  return value === undefined || typeof value === 'string';
+}
+
+function checkedUser(value: unknown): User {
+  const { disabled, grants, name: given, password } = membersOf('user', value);
+  const name = checkedUserName(given);
+  need(disabled === undefined || typeof disabled === 'boolean', `"disabled" of user ${name}`);
+  return {
+    name,
+    password: password === null ? null : checkedHash(`password hash of user ${name}`, password),
+    grants: listOf(`grants of user ${name}`, grants).map((grant) => checkedGrant(`grant of user ${name}`, grant)),
+    ...(disabled === true && { disabled }),
+  };
+}
+
+function checkedHash(what: string, value: unknown): PasswordHash {
+  const { cost, hash, salt } = membersOf(what, value);
+  need(typeof cost === 'number' && cost >= 16 && cost <= COST_MAX && Number.isInteger(Math.log2(cost)), what);
+  need(isBase64(salt, SALT_BYTES) && isBase64(hash, HASH_BYTES), what);
+  return { cost, salt, hash };
+}
+
+function checkedGrant(what: string, value: unknown): Grant {
+  const { keyspace, prefix, role: given } = membersOf(what, value);
+  const role = ROLES.find((each) => each === given);
+  need(role !== undefined && isTextOrAbsent(keyspace) && isTextOrAbsent(prefix), what);
+  need(role !== 'admin' || (keyspace === undefined && prefix === undefined), what);
+  return { role, ...(keyspace !== undefined && { keyspace }), ...(prefix !== undefined && { prefix }) };
+}
+
+function checkedToken(value: unknown): Token {
+  const { createdMs, expiresAtMs, hash, id, label, user } = membersOf('token', value);
+  need(typeof id === 'string' && /^[A-Za-z0-9]{8}$/.test(id), 'id of a token');
+  need(isBase64(hash, HASH_BYTES) && isTime(createdMs) && (expiresAtMs === null || isTime(expiresAtMs)), `token ${id}`);
+  need(isTextOrAbsent(label) && (label?.length ?? 0) <= LABEL_CHARS_MAX, `label of token ${id}`);
+  return { id, user: checkedUserName(user), hash, createdMs, expiresAtMs, ...(label !== undefined && { label }) };
+}

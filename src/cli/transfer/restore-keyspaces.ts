@@ -1,0 +1,147 @@
+import type { BackupSummary } from '../../backup/checker.js';
+import { keyspaceIn, type KeyspaceOptions, type SavedKeyspace } from '../../backup/settings.js';
+import { isKvorumError } from '../../base/errors/error.js';
+import type { KvorumClient } from '../../client/client.js';
+import { persistently } from './repeat.js';
+
+const PATIENCE_MS = 60_000;
+/** Allows for the clocks of the backup and the restore to differ by more than two hours. */
+const REVISION_MARGIN = 1_000_000_000;
+/** More writes than one partition takes on average: 100,000 a second. */
+const REVISIONS_PER_MS = 100;
+
+/** Options that may not fit the replicas, regions or topology of another cluster, in the order in which they are given up. */
+const CLUSTER_BOUND = [
+  'leader',
+  'forwardTo',
+  'leaderRegion',
+  'writeQuorum',
+  'replicationFactor',
+  'replicasPerRegion',
+  'maxLagMs',
+  'reads',
+  'writes',
+] as const;
+
+/** A keyspace of the target. `revision`: the sum of those of its partitions. */
+export type PresentKeyspace = SavedKeyspace & { readonly revision: number };
+
+export type Warn = (warning: string) => void;
+
+/** The options of a keyspace when the backup was taken. Backups of earlier versions have only those that decide where keys are. */
+export function savedOptions({ parts, settings }: BackupSummary, keyspace: string): KeyspaceOptions {
+  const own = parts.filter((part) => part.keyspace === keyspace);
+  const { conflicts, engine = 'raft', hash_seed: hashSeed, partitions = 1 } = own[0] ?? {};
+  const quorums = own.flatMap(({ write_quorum: writeQuorum }) => writeQuorum ?? []);
+  return {
+    ...keyspaceIn(settings, keyspace)?.options,
+    engine,
+    partitions,
+    ...(conflicts === 'siblings' && { conflicts }),
+    ...(hashSeed !== undefined && { hashSeed }),
+    ...(quorums.length > 0 && { writeQuorum: Math.max(...quorums) }),
+  };
+}
+
+/** Creates the keyspace. Options that this cluster refuses are left at their defaults, each with a warning. */
+export async function createKeyspace(
+  client: Pick<KvorumClient, 'createKeyspace'>,
+  name: string,
+  options: KeyspaceOptions,
+  warn: Warn,
+): Promise<void> {
+  try {
+    await persistently(PATIENCE_MS, () => client.createKeyspace(name, options));
+  } catch (error) {
+    if (!isKvorumError(error)) throw error;
+    if (error.code === 'keyspace_exists') return; // The answer to an earlier attempt was lost.
+    const given = CLUSTER_BOUND.filter((option) => option in options);
+    const refused = given.find((option) => new RegExp(`\\b${name}\\.${option}\\b`).test(error.message)) ?? given[0];
+    if (error.code !== 'bad_request' || refused === undefined) throw error;
+    const { [refused]: value, ...rest } = options;
+    await createKeyspace(client, name, rest, warn);
+    warn(`Keyspace ${name} was created without ${refused}: ${JSON.stringify(value)}. ${error.message}`);
+  }
+}
+
+/**
+ * For a keyspace that exists. The write quorum is the one option that can be changed: it is set if `setsQuorum`. Every other difference
+ * gets a warning. `present` is undefined where the cluster's version does not tell its options.
+ */
+export async function alignKeyspace(
+  client: KvorumClient,
+  name: string,
+  saved: KeyspaceOptions,
+  present: KeyspaceOptions | undefined,
+  setsQuorum: boolean,
+  warn: Warn,
+): Promise<void> {
+  if (present === undefined) return warn(`Keyspace ${name} exists, and keeps its options.`);
+  // The first leader means nothing once the keyspace runs. Options of another engine are not compared.
+  const compared = Object.keys({ ...saved, ...('reads' in saved && present) }).filter(
+    (option) => option !== 'leader' && option !== 'writeQuorum',
+  );
+  const differing = (saved['engine'] === present['engine'] ? compared : ['engine']).filter(
+    (option) => saved[option] !== present[option],
+  );
+  const shown = (value: unknown): string => (value === undefined ? 'not set' : JSON.stringify(value));
+  const list = differing.map((option) => `${option} is ${shown(present[option])} (was ${shown(saved[option])})`);
+  if (list.length > 0) warn(`Keyspace ${name} exists, and keeps its options: ${list.join(', ')}.`);
+  const { writeQuorum } = saved;
+  if (typeof writeQuorum !== 'number' || present['engine'] !== 'semisync') return;
+  try {
+    const now = (await persistently(PATIENCE_MS, () => client.writeQuorum(name))).write_quorum;
+    if (now === writeQuorum) return;
+    if (setsQuorum) await persistently(PATIENCE_MS, () => client.setWriteQuorum(writeQuorum, name));
+    else warn(`Keyspace ${name} keeps its write quorum of ${now} (was ${writeQuorum}).`);
+  } catch (error) {
+    if (!isKvorumError(error)) throw error;
+    warn(`The write quorum of keyspace ${name} was ${writeQuorum}, and could not be set: ${error.message}`);
+  }
+}
+
+/**
+ * A revision above every one that the keyspace has given out, also after the backup was taken. It grows with the age of the backup, so
+ * that a second restore of the same backup starts above the tokens of the first. `bump` replaces the estimate. Null: nothing has to be
+ * raised, because the keyspace has no fencing tokens, or is the one that was saved and has kept counting.
+ */
+export function revisionAfter(
+  { parts, settings, taken_at_ms: takenMs }: BackupSummary,
+  keyspace: string,
+  present: PresentKeyspace | undefined,
+  { bump, nowMs }: { readonly bump: number | undefined; readonly nowMs: number },
+): number | null {
+  const own = parts.filter((part) => part.keyspace === keyspace);
+  const hasLeader = (engine: unknown): boolean => engine !== 'lww' && engine !== 'causal';
+  if (bump === 0 || !hasLeader(own[0]?.engine) || !hasLeader(present?.options['engine'])) return null;
+  const lineage = keyspaceIn(settings, keyspace)?.lineage;
+  // It is behind its own backup when it was recovered from an older copy of a data directory.
+  const saved = own.reduce((sum, { revision }) => sum + revision, 0);
+  const hasKeptCounting = lineage !== undefined && lineage === present?.lineage && present.revision >= saved;
+  if (bump === undefined && hasKeptCounting) return null;
+  // Every partition gets the highest: the target may spread the keys differently.
+  const highest = Math.max(...own.map(({ revision }) => revision));
+  return highest + (bump ?? REVISION_MARGIN + REVISIONS_PER_MS * Math.max(0, Math.ceil(nowMs - takenMs)));
+}
+
+/** Returns false, after a warning, where replicas are down or too old for it. */
+export async function raiseRevision(
+  client: KvorumClient,
+  name: string,
+  revision: number,
+  warn: Warn,
+): Promise<boolean> {
+  try {
+    await persistently(PATIENCE_MS, () => client.raiseRevision(name, revision));
+    return true;
+  } catch (error) {
+    if (!isKvorumError(error) || (error.code !== 'unsupported_operation' && error.code !== 'route_not_found'))
+      throw error;
+    const why = error.code === 'route_not_found' ? 'The replica runs an older version' : error.message;
+    warn(
+      `The revision of keyspace ${name} was not raised, so fencing tokens may be lower than before the restore. ${why}. ` +
+        'When all replicas run this version, repeat the restore with --no-keys.',
+    );
+    return false;
+  }
+}

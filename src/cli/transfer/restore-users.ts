@@ -1,0 +1,190 @@
+import { isAdmin, sameGrant } from '../../access/grants.js';
+import { hashToken, mintToken } from '../../access/secrets.js';
+import type { Token, User } from '../../access/users.js';
+import type { SavedUsers } from '../../backup/access.js';
+import type { BackupHead } from '../../backup/documents.js';
+import type { ClusterSettings } from '../../backup/settings.js';
+import { isKvorumError, KvorumError } from '../../base/errors/error.js';
+import type { KvorumClient } from '../../client/client.js';
+import { persistently } from './repeat.js';
+
+const PATIENCE_MS = 60_000;
+/** Of JSON in one request: each is one change of the system group, whose log entries stay small. */
+const REQUEST_BYTES = 32 * 1024;
+/** Longer than any restore. The token is revoked at the end; this is for a restore that is killed. */
+const LOGIN_MS = 7 * 86_400_000;
+const NAMES_SHOWN = 10;
+
+export interface UserCircumstances {
+  /** `--users` or `--no-users`; undefined: neither. */
+  readonly wanted: boolean | undefined;
+  /** No keyspace was chosen or renamed. */
+  readonly isWhole: boolean;
+  readonly overwrites: boolean;
+  /** `access` is absent where the cluster's version cannot restore users. */
+  readonly target: Pick<ClusterSettings, 'protected'> & Partial<Pick<ClusterSettings, 'access'>>;
+}
+
+export interface UserPlan extends SavedUsers {
+  readonly warnings: readonly string[];
+}
+
+const OPEN = 'This cluster has no users: every client that can connect may read and change the restored keys.';
+const CREATE = 'Create them with kvorum user create.';
+
+/**
+ * Decides which users and tokens a restore adds. It never changes or deletes any. By default it adds none to a cluster that is in use,
+ * where that would bring back deleted users and revoked tokens. Throws when users are to be restored and cannot be.
+ */
+export function planUsers(
+  backup: Pick<BackupHead, 'access' | 'protected'>,
+  { isWhole, overwrites, target, wanted }: UserCircumstances,
+): UserPlan {
+  const none = (...warnings: string[]): UserPlan => ({ users: [], tokens: [], warnings });
+  const { access } = backup;
+  if (access === undefined || access.users.length === 0) {
+    if (wanted === true) throw new KvorumError('usage', '--users: the backup holds no users');
+    if (backup.protected === false) return none();
+    const why =
+      backup.protected === true
+        ? 'The cluster of the backup had users, which the backup does not hold.'
+        : 'The backup is of a version of Kvorum that saved no users.';
+    return none(target.protected ? why : `${why} ${OPEN} ${CREATE}`);
+  }
+  const isInUse = target.protected && (overwrites || target.access?.realm === access.realm);
+  if (!(wanted ?? (isWhole && !isInUse))) {
+    const left = `The users of the backup (${namesOf(access.users)}) are not restored; --users adds them.`;
+    if (!target.protected) return none(`${left} ${OPEN}`);
+    return wanted === undefined && isWhole && lacksUsers(target.access, access) ? none(left) : none();
+  }
+  if (target.access === undefined) {
+    const detail =
+      'The backup holds users, which this version of the cluster cannot restore: upgrade it, or go without them by --no-users';
+    throw new KvorumError('unsupported_operation', detail);
+  }
+  return missingIn(target.access, access);
+}
+
+function lacksUsers(present: SavedUsers | undefined, saved: SavedUsers): boolean {
+  const { tokens, users } = missingIn(present ?? { users: [], tokens: [] }, saved);
+  return users.length + tokens.length > 0;
+}
+
+function missingIn(present: SavedUsers, saved: SavedUsers): UserPlan {
+  const byName = new Map(present.users.map((user) => [user.name, user]));
+  const ids = new Set(present.tokens.map(({ id }) => id));
+  const kept = saved.users.filter(({ name }) => byName.has(name));
+  const otherRights = kept.filter((user) => !sameRights(user, byName.get(user.name) ?? user));
+  const otherPassword = kept.filter(({ name, password }) => byName.get(name)?.password?.hash !== password?.hash);
+  // A token must not gain the rights of another user of the same name.
+  const foreign = new Set(otherRights.map(({ name }) => name));
+  const warnings: string[] = [];
+  if (otherPassword.length > 0)
+    warnings.push(`These users exist, and keep their passwords: ${namesOf(otherPassword)}.`);
+  if (otherRights.length > 0) {
+    warnings.push(
+      `These users exist with other rights, which stay; their tokens are not restored: ${namesOf(otherRights)}.`,
+    );
+  }
+  return {
+    users: saved.users.filter(({ name }) => !byName.has(name)),
+    tokens: saved.tokens.filter(({ id, user }) => !ids.has(id) && !foreign.has(user)),
+    warnings,
+  };
+}
+
+function sameRights(one: User, other: User): boolean {
+  const covers = (a: User, b: User): boolean => a.grants.every((grant) => b.grants.some((g) => sameGrant(grant, g)));
+  return one.disabled === other.disabled && covers(one, other) && covers(other, one);
+}
+
+function namesOf(users: readonly User[]): string {
+  const names = users.slice(0, NAMES_SHOWN).map(({ name }) => name);
+  return names.join(', ') + (users.length > NAMES_SHOWN ? ` and ${users.length - NAMES_SHOWN} more` : '');
+}
+
+/** The clients of a restore. The first users lock out a client that had no login: it goes on with a token of its own. */
+export class RestoreLogin {
+  readonly #connect: (keyspace: string | undefined, token: string | undefined) => KvorumClient;
+  #own: { readonly id: string; readonly text: string } | null = null;
+
+  constructor(connect: (keyspace: string | undefined, token: string | undefined) => KvorumClient) {
+    this.#connect = connect;
+  }
+
+  client(keyspace?: string): KvorumClient {
+    return this.#connect(keyspace, this.#own?.text);
+  }
+
+  /** Adds the first user of the cluster, and with it the token. */
+  async protect(administrator: User, nowMs: number): Promise<void> {
+    const own = mintToken();
+    const token: Token = {
+      id: own.id,
+      user: administrator.name,
+      hash: hashToken(own.text),
+      createdMs: nowMs,
+      expiresAtMs: nowMs + LOGIN_MS,
+      label: 'kvorum restore',
+    };
+    const client = this.client();
+    try {
+      await persistently(PATIENCE_MS, () => client.restoreUsers({ users: [administrator], tokens: [token] }));
+    } catch (error) {
+      if (!isKvorumError(error)) throw error;
+      if (error.code === 'forbidden' || error.code === 'unsupported_operation') throw withWaysOut(error);
+      // An attempt whose answer was lost may have protected the cluster. If not, the token is refused next.
+      if (error.code !== 'unauthenticated' && error.code !== 'wrong_password') throw error;
+    }
+    this.#own = own;
+  }
+
+  /** Revokes the token. Returns a warning if that fails. */
+  async end(): Promise<string | null> {
+    if (this.#own === null) return null;
+    const { id } = this.#own;
+    return await this.client()
+      .revokeToken(id)
+      .then(
+        () => null,
+        () => `The token ${id}, which this restore has used, may still exist: kvorum token revoke ${id}`,
+      );
+  }
+}
+
+function withWaysOut({ code, message }: KvorumError): KvorumError {
+  const login =
+    code === 'forbidden' ? 'Restore on that machine, or create an administrator there and restore as that user; ' : '';
+  const detail = `The users of the backup cannot be restored, and nothing was written. ${message}. ${login}--no-users restores the keys alone`;
+  return new KvorumError(code, detail);
+}
+
+/** `isOpen`: the cluster has no users yet. */
+export async function restoreUsers(
+  login: RestoreLogin,
+  plan: SavedUsers,
+  isOpen: boolean,
+  nowMs: number,
+): Promise<void> {
+  const first = plan.users.find(({ disabled, grants, password }) => isAdmin(grants) && password !== null && !disabled);
+  if (isOpen && first !== undefined) await login.protect(first, nowMs);
+  const client = login.client();
+  for (const users of inRequests(plan.users)) {
+    await persistently(PATIENCE_MS, () => client.restoreUsers({ users, tokens: [] }));
+  }
+  for (const tokens of inRequests(plan.tokens)) {
+    await persistently(PATIENCE_MS, () => client.restoreUsers({ users: [], tokens }));
+  }
+}
+
+function* inRequests<Item>(records: readonly Item[]): Generator<readonly Item[], void, undefined> {
+  let [request, bytes] = [[] as Item[], 0];
+  for (const record of records) {
+    request.push(record);
+    bytes += JSON.stringify(record).length;
+    if (bytes < REQUEST_BYTES) continue;
+    yield request;
+    [request, bytes] = [[], 0];
+  }
+  if (request.length > 0) yield request;
+}

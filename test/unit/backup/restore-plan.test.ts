@@ -1,0 +1,148 @@
+import t from 'tap';
+import type { Token, User } from '../../../src/access/users.js';
+import { checkedUsers } from '../../../src/backup/access.js';
+import type { BackupSummary, PartSummary } from '../../../src/backup/checker.js';
+import { optionsOf, type KeyspaceOptions, type SavedAccess } from '../../../src/backup/settings.js';
+import { createKeyspace, revisionAfter, savedOptions } from '../../../src/cli/transfer/restore-keyspaces.js';
+import { planUsers, type UserCircumstances } from '../../../src/cli/transfer/restore-users.js';
+import type { KeyspaceView } from '../../../src/client/status.js';
+import { keyspaceFrom } from '../../../src/config/keyspace.js';
+import { loadTopology } from '../../../src/config/load.js';
+import type { Topology } from '../../../src/config/topology.js';
+
+const base64 = (bytes: number, fill = 1): string => Buffer.alloc(bytes, fill).toString('base64');
+const PASSWORD = { cost: 2 ** 15, salt: base64(16), hash: base64(32) };
+const ANN: User = { name: 'ann', password: PASSWORD, grants: [{ role: 'admin' }] };
+const SHOP: User = { name: 'shop', password: null, grants: [{ role: 'write', keyspace: 'carts', prefix: 'a' }] };
+const TOKEN: Token = { id: 'abcdefgh', user: 'shop', hash: base64(32), createdMs: 1, expiresAtMs: null, label: 'web' };
+
+function access(realm: string | null, users: readonly User[], tokens: readonly Token[] = []): SavedAccess {
+  return { realm, current: true, users, tokens };
+}
+
+const BACKUP = { protected: true, access: access('old', [ANN, SHOP], [TOKEN]) };
+const OPEN = { protected: false, access: access(null, []) };
+
+function plan(backup: Parameters<typeof planUsers>[0], more: Partial<UserCircumstances>): [string, string] {
+  const circumstances = { wanted: undefined, isWhole: true, overwrites: false, target: OPEN, ...more };
+  const { tokens, users, warnings } = planUsers(backup, circumstances);
+  return [[...users.map(({ name }) => name), ...tokens.map(({ id }) => id)].join(), warnings.join(' ')];
+}
+
+t.test('a restore adds the users, or says that the cluster stays open', async (t) => {
+  t.same(plan(BACKUP, {}), ['ann,shop,abcdefgh', '']);
+  t.same(plan(BACKUP, { isWhole: false, wanted: true }), ['ann,shop,abcdefgh', '']);
+  const staysOpen = [/^$/, /This cluster has no users/];
+  t.match(plan(BACKUP, { isWhole: false }), staysOpen);
+  t.match(plan(BACKUP, { wanted: false }), staysOpen);
+  t.match(plan({ protected: true }, {}), staysOpen, 'the users were left out');
+  t.match(plan({}, {}), staysOpen, 'a backup of an earlier version');
+  t.same(plan({ protected: false, access: access(null, []) }, {}), ['', '']);
+  t.throws(() => plan({}, { wanted: true }), { code: 'usage' });
+  t.throws(() => plan(BACKUP, { target: { protected: false } }), { code: 'unsupported_operation' });
+});
+
+t.test('users that exist stay as they are', async (t) => {
+  const ann = { ...ANN, password: { ...PASSWORD, hash: base64(32, 2) } };
+  const target = { protected: true, access: access('new', [ann]) };
+  t.match(plan(BACKUP, { target }), [/^shop,abcdefgh$/, /keep their passwords: ann/]);
+  const stronger = { protected: true, access: access('new', [ANN, { ...SHOP, grants: ANN.grants }]) };
+  t.match(plan(BACKUP, { target: stronger }), [/^$/, /tokens are not restored: shop/]);
+});
+
+t.test('deleted users do not come back to a cluster that is in use', async (t) => {
+  const same = { protected: true, access: access('old', [ANN]) };
+  t.match(plan(BACKUP, { target: same }), [/^$/, /--users adds them/]);
+  t.match(plan(BACKUP, { target: { ...same, access: access('new', [ANN]) }, overwrites: true }), [/^$/, /--users/]);
+  t.same(plan(BACKUP, { target: same, wanted: true }), ['shop,abcdefgh', '']);
+});
+
+t.test('users of a backup are checked', async (t) => {
+  t.same(checkedUsers([{ ...ANN, created: 7 }, SHOP], [TOKEN]), { users: [ANN, SHOP], tokens: [TOKEN] });
+  const passwords = [{ cost: 2 ** 30 }, { cost: 1000 }, { hash: base64(31) }, { salt: 5 }];
+  const users = [
+    null,
+    { ...ANN, name: 'a/b' },
+    { ...ANN, grants: [{ role: 'root' }] },
+    { ...ANN, grants: [{ role: 'admin', keyspace: 'carts' }] },
+    ...passwords.map((wrong) => ({ ...ANN, password: { ...PASSWORD, ...wrong } })),
+  ];
+  for (const user of users) t.throws(() => checkedUsers([user], []), { code: 'bad_request' });
+  for (const wrong of [{ id: '~' }, { hash: '' }, { expiresAtMs: 'never' }, { label: 'x'.repeat(129) }]) {
+    t.throws(() => checkedUsers([], [{ ...TOKEN, ...wrong }]), { code: 'bad_request' });
+  }
+});
+
+function topologyOf(ids: readonly string[], region: string): Topology {
+  const replicas = ids.map((id, at) => ({
+    id,
+    region,
+    peer: `127.0.0.1:${7001 + at}`,
+    http: `127.0.0.1:${8001 + at}`,
+  }));
+  return loadTopology({ text: JSON.stringify({ cluster: 'c', replicas }) }).topology;
+}
+
+const THREE = topologyOf(['n1', 'n2', 'n3'], 'eu');
+
+t.test('the saved options make the same keyspace', async (t) => {
+  const all: readonly KeyspaceOptions[] = [
+    { reads: 'stale', partitions: 4, hashSeed: 7, replicationFactor: 2, leaderRegion: 'eu' },
+    { engine: 'semisync', leader: 'n2', writeQuorum: 0, allowAsync: true, promotion: 'manual', maxLagMs: 700 },
+    { engine: 'causal', conflicts: 'siblings', conflictLog: 5, forwardTo: 'n3', writes: 'quorum' },
+    { engine: 'lww', replicasPerRegion: 2, reads: 'all' },
+  ];
+  for (const options of all) {
+    const config = keyspaceFrom(THREE, 'k', options);
+    t.same(keyspaceFrom(THREE, 'k', optionsOf(config)), config);
+  }
+});
+
+t.test('only the options that do not fit the cluster are given up, each with a warning', async (t) => {
+  const restore = async (topology: Topology, options: KeyspaceOptions): Promise<[KeyspaceOptions, string[]]> => {
+    const given: string[] = [];
+    let made: KeyspaceOptions = {};
+    const create = async (name: string, settings = {}): Promise<KeyspaceView> => {
+      made = optionsOf(keyspaceFrom(topology, name, settings));
+      return {} as KeyspaceView;
+    };
+    const saved = optionsOf(keyspaceFrom(THREE, 'k', options));
+    await createKeyspace({ createKeyspace: create }, 'k', saved, (text) =>
+      given.push(/without (\w+)/.exec(text)?.[1] ?? ''),
+    );
+    return [made, given.sort()];
+  };
+  const semisync = { engine: 'semisync', writeQuorum: 2, reads: 'strong' };
+  const others = topologyOf(['n4', 'n5', 'n6'], 'us');
+  const [renamed, withoutLeader] = await restore(others, semisync);
+  t.match(renamed, semisync);
+  t.same(withoutLeader, ['leader']);
+  t.same((await restore(topologyOf(['n1', 'n2'], 'eu'), semisync))[1], ['writeQuorum']);
+  const placed = { replicationFactor: 2, leaderRegion: 'eu', reads: 'stale' };
+  t.same((await restore(others, placed))[1], ['leaderRegion']);
+  const [alone, unplaced] = await restore(topologyOf(['n1'], 'eu'), placed);
+  t.same([alone['reads'], unplaced], ['stale', ['leaderRegion', 'replicationFactor']]);
+  t.same((await restore(others, { engine: 'causal', forwardTo: 'n1', writes: 'all' }))[1], ['forwardTo']);
+});
+
+t.test('revisions go on above all that were given out', async (t) => {
+  const part = (partition: number, revision: number): Partial<PartSummary> => {
+    return { keyspace: 'k', engine: 'semisync', partitions: 2, partition, revision, write_quorum: 1 + partition };
+  };
+  const old = { taken_at_ms: 1000, parts: [part(0, 70), part(1, 900)] } as unknown as BackupSummary;
+  const backup = { ...old, settings: { k: { options: { writeQuorum: 1 }, lineage: 'one' } } };
+  const after = (
+    summary: BackupSummary,
+    nowMs: number,
+    lineage = 'other',
+    bump?: number,
+    revision = 970,
+  ): number | null => revisionAfter(summary, 'k', { options: { engine: 'raft' }, lineage, revision }, { bump, nowMs });
+  t.equal(after(old, 1000), 1_000_000_900);
+  t.equal(after(old, 0), 1_000_000_900, 'a clock that is behind');
+  t.equal(after(backup, 61_000), 1_006_000_900, 'a later restore of the same backup starts higher');
+  t.equal(after(backup, 1000, 'one'), null, 'the same keyspace has kept counting');
+  t.equal(after(backup, 1000, 'one', undefined, 969), 1_000_000_900, 'unless it was rolled back');
+  t.same([after(backup, 1000, 'one', 5), after(backup, 1000, 'other', 0)], [905, null]);
+  t.same(savedOptions(backup, 'k'), { engine: 'semisync', partitions: 2, writeQuorum: 2 });
+});
