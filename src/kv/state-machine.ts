@@ -5,6 +5,7 @@ import { KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
 import { BatchReader } from './batch-reader.js';
 import { runCalls } from './calls/execute.js';
+import { ReplyRoom } from './calls/reply-room.js';
 import { StagedKeys } from './calls/staged-keys.js';
 import type { CacheBudget } from './cache.js';
 import { givenClientId, sessionKey } from './client-ids.js';
@@ -145,7 +146,8 @@ export class KvStateMachine {
     if (minRevision !== undefined && this.#state.closed === 0) this.#state.raise(minRevision);
     if (closes !== undefined) this.#state.closingLevel = Math.max(this.#state.closingLevel, closes);
     else if (this.#state.closed !== 0) return sink?.onClosed?.(position);
-    const result = session === null ? completed(this.#run(command)) : this.#executeOnce(command, session);
+    const result =
+      session === null ? completed(this.#run(command, sink !== null)) : this.#executeOnce(command, session);
     if (sink === null) return;
     if (result instanceof CommandFailure) return sink.onFailed?.(position, new KvorumError('internal', result.error));
     // A plain put is reported by `onPut`, however it was encoded.
@@ -164,7 +166,7 @@ export class KvStateMachine {
     const digest = digestCommand(command);
     const admission = this.#sessions.admit(client, seq, digest);
     if (admission.verdict === 'execute') {
-      const outcome = this.#run(command);
+      const outcome = this.#run(command, true);
       if (outcome instanceof CommandFailure) return outcome;
       this.#sessions.remember(client, seq, digest, encodeResult(outcome));
       return completed(outcome);
@@ -176,24 +178,27 @@ export class KvStateMachine {
     return { revision: this.#state.revision, operations: [], error: admission.verdict, duplicate: false };
   }
 
-  #run({ calls, guards, operations, otherwise = [], session }: DecodedCommand): Outcome | CommandFailure {
+  #run(
+    { calls, guards, operations, otherwise = [], session }: DecodedCommand,
+    wantsReplies: boolean,
+  ): Outcome | CommandFailure {
     const readBytesMax = session === null ? Number.POSITIVE_INFINITY : LIMITS.sessionResultBytes;
     const run = (): Outcome | CommandFailure =>
-      calls === undefined ? this.#execute(operations, readBytesMax) : this.#call(calls);
+      calls === undefined ? this.#execute(operations, readBytesMax) : this.#call(calls, wantsReplies);
     if (guards === undefined) return run();
     const held = guards.every(({ condition, key }) => isMet(condition, this.#state.find(key)));
     const outcome = held ? run() : this.#execute(otherwise, readBytesMax);
     return outcome instanceof CommandFailure ? outcome : { ...outcome, held };
   }
 
-  #call(calls: Calls): Outcome {
+  #call(calls: Calls, wantsReplies: boolean): Outcome {
     const state = this.#state;
     const keys = new StagedKeys(state, { useTime: () => state.useTime(), valueBytes: calls.valueBytes });
-    const replies = runCalls(keys, calls);
-    const { changes, clears, sizeDelta } = keys;
+    const replies = runCalls(keys, calls, new ReplyRoom(wantsReplies));
+    const { changes, clears, done, sizeDelta } = keys;
     if (changes.size > 0 || clears) {
       state.commit(changes, sizeDelta, clears);
-      state.history?.explain({ calls: { ...calls, list: keys.done } });
+      if (done !== null) state.history?.explain({ calls: { ...calls, list: done } });
     }
     const { published } = keys;
     return { revision: state.revision, operations: [], replies, ...(published.length > 0 && { published }) };

@@ -5,7 +5,7 @@ import type { CallRequest, Calls, KvReader } from '../types.js';
 import { stringOf } from './arguments.js';
 import { ReadableKeys, readContained } from './read.js';
 import { isError } from './replies.js';
-import { ReplyRoom } from './reply-room.js';
+import type { ReplyRoom } from './reply-room.js';
 import { isScript, runScript, scriptKeys, type ScriptHost } from './scripts.js';
 import type { StagedKeys } from './staged-keys.js';
 import { CALLS, keyArguments, runCall } from './table.js';
@@ -17,8 +17,7 @@ type Limits = Omit<Calls, 'list'>;
  * Runs them one after another. What they change is in `keys` then. A call that answers an error or fails (see containment.ts) has changed
  * nothing, and the others count all the same.
  */
-export function runCalls(keys: StagedKeys, { list, ...limits }: Calls): readonly Reply[] {
-  const room = new ReplyRoom();
+export function runCalls(keys: StagedKeys, { list, ...limits }: Calls, room: ReplyRoom): readonly Reply[] {
   return list.map((call) => {
     const spec = CALLS.get(call.name);
     // The steps of a script bound what its commands return to it.
@@ -60,7 +59,7 @@ function run(keys: StagedKeys, spec: CallSpec, args: readonly Uint8Array[], { ke
   const refusal = spec.creates === true ? tooLarge(spec, args, keyBytes, keys.valueBytes) : null;
   if (refusal !== null) return refusal;
   const reply = runCall(keys, spec, args);
-  if (spec.writes && !isError(reply)) keys.done.push({ name: spec.name, args });
+  if (spec.writes && !isError(reply)) keys.recordDone({ name: spec.name, args });
   return reply;
 }
 

@@ -1,4 +1,4 @@
-import { latin1ToBytes } from '../../../native-like/bytes/index.js';
+import { latin1ToBytes, latin1Write } from '../../../native-like/bytes/index.js';
 import { LIMITS } from '../../base/limits.js';
 import { createPrng } from '../../base/prng.js';
 import { stringOf } from './arguments.js';
@@ -12,9 +12,20 @@ const SAMPLE_KEYS = 1000;
 /** Of KEYS and SCAN: every replica reads them at once, and does nothing else meanwhile. */
 const PASSED_MAX = 100_000;
 
+/** Views of one buffer take less than half the heap that separate arrays do. */
+function viewsOf(keys: readonly string[]): Uint8Array[] {
+  const bytes = new Uint8Array(keys.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  return keys.map((key) => {
+    latin1Write(bytes, at, key);
+    at += key.length;
+    return bytes.subarray(at - key.length, at);
+  });
+}
+
 function keysLike(state: CallState, pattern: string): readonly Uint8Array[] | ErrorReply {
   const found = matchingKeys(state, pattern, PASSED_MAX);
-  if (typeof found !== 'string') return found.map(latin1ToBytes);
+  if (typeof found !== 'string') return viewsOf(found);
   const why = `There are more than ${PASSED_MAX} keys that may match, or they have more than ${KEYS_BYTES_MAX} bytes`;
   return { error: `ERR ${why}: use SCAN outside of transactions and scripts` };
 }

@@ -3,7 +3,7 @@ import type { ErrorReply } from './replies.js';
 import type { Reply } from './types.js';
 
 /** Approximate heap bytes of a string or list in a reply, besides its contents, and of a number or null. */
-const OBJECT_BYTES = 128;
+export const OBJECT_BYTES = 256;
 const SCALAR_BYTES = 16;
 /** Replies up to this size always pass: the error in their place would not be much shorter. */
 const SMALL_BYTES = 1024;
@@ -14,7 +14,12 @@ const REPLY_DROPPED: ErrorReply = { error: `ERR The command has run, but its rep
 
 /** Bounds the replies of one request. It changes replies only, never what a command does, so it is not part of the replicated state. */
 export class ReplyRoom {
-  bytes: number = LIMITS.replyBytes;
+  bytes: number;
+
+  /** `isWanted` false: no client of this replica waits, so no large reply is kept. */
+  constructor(isWanted = true) {
+    this.bytes = isWanted ? LIMITS.replyBytes : 0;
+  }
 
   /** Returns `reply` if it fits, otherwise an error that says whether the command may have changed something. */
   take(reply: Reply, writes: boolean): Reply {

@@ -155,7 +155,14 @@ function publish(command: string, args: readonly Uint8Array[], host: ScriptHost 
   const [channel, payload] = args;
   if (args.length !== 2 || channel === undefined || payload === undefined) return WRONG_NUMBER;
   if (host?.publish === undefined) return READ_ONLY;
-  host.publish({ kind: command === 'publish' ? 'channel' : 'shard', channel: stringOf(channel), payload });
+  host.publish({
+    kind: command === 'publish' ? 'channel' : 'shard',
+    // Kept as bytes, outside of the heap: every replica collects the messages, and only one publishes them.
+    get channel(): string {
+      return stringOf(channel);
+    },
+    payload,
+  });
   return 0;
 }
 

@@ -1,7 +1,12 @@
 import type { Revision } from '../../base/brand.js';
+import { LIMITS } from '../../base/limits.js';
 import { Overlay } from '../overlay.js';
 import type { CallRequest, Item, KeyString, ScanOptions, ScanPage, ScriptMessage } from '../types.js';
+import { OBJECT_BYTES } from './reply-room.js';
 import type { CallState } from './types.js';
+
+/** Room for the largest transaction of large values, or the 18,000 calls of a script. A loop in a script can pass a million arguments. */
+const DONE_BYTES_MAX = 2 * LIMITS.requestBytes;
 
 /** The keys as they are before the command. */
 export interface KeysBelow {
@@ -22,8 +27,9 @@ export class StagedKeys implements CallState {
   readonly #below: KeysBelow;
   /** What the command gets if it changes anything. */
   readonly #revision: Revision;
-  /** Calls that may have changed something, those of scripts among them. */
-  readonly done: CallRequest[] = [];
+  readonly #done: CallRequest[] = [];
+  /** Memory of the calls that were to be recorded. */
+  #doneBytes = 0;
   /** Messages of scripts, in their order. */
   readonly published: ScriptMessage[] = [];
   #staged = new Overlay<Item>();
@@ -67,6 +73,16 @@ export class StagedKeys implements CallState {
     return this.#staged.hidesBelow;
   }
 
+  /** Calls that may have changed something, those of scripts among them: they name keyspace events. Null: they were too large to keep. */
+  get done(): readonly CallRequest[] | null {
+    return this.#doneBytes > DONE_BYTES_MAX ? null : this.#done;
+  }
+
+  recordDone(call: CallRequest): void {
+    for (const { length } of call.args) this.#doneBytes += OBJECT_BYTES + length;
+    if (this.#doneBytes <= DONE_BYTES_MAX) this.#done.push(call);
+  }
+
   get(key: KeyString): Item | null {
     const staged = this.#staged.items.get(key);
     if (staged !== undefined) return staged;
@@ -106,7 +122,8 @@ export class StagedKeys implements CallState {
     const staged = this.#staged;
     const sizeDelta = this.#sizeDelta;
     const messages = this.published.length;
-    const done = this.done.length;
+    const done = this.#done.length;
+    const doneBytes = this.#doneBytes;
     const before = new Map<KeyString, Item | null | undefined>();
     this.#before = before;
     try {
@@ -114,7 +131,8 @@ export class StagedKeys implements CallState {
     } catch (error) {
       this.#sizeDelta = sizeDelta;
       this.published.length = messages;
-      this.done.length = done;
+      this.#done.length = done;
+      this.#doneBytes = doneBytes;
       if (before.size > 0) {
         // An index of keys forgets none: another one is made.
         this.#staged = new Overlay(staged.hidesBelow);

@@ -214,3 +214,17 @@ t.test('the replies of a transaction are bounded, and its writes are the same', 
   t.match([found[0], ...found.slice(-3)], [refused, refused, { error: /^ERR The command has run/ }, OK]);
   t.same([machine.reader.has('big'), machine.reader.has('a')], [false, true]);
 });
+
+t.test('the calls of a script are kept for keyspace events only while they are small', async (t) => {
+  const machine = fresh();
+  const history = machine.keepHistory();
+  history.keepsCauses = true;
+  const deleting = (rounds: number): CallRequest =>
+    script(
+      `local t = {} for i = 1, 7000 do t[i] = "" end for _ = 1, ${rounds} do redis.call("del", unpack(t)) end redis.call("incr", "a")`,
+    );
+  replies(machine, deleting(1));
+  t.match(history.causeOf(history.last), { calls: { list: [{ name: 'del' }, { name: 'incr' }] } });
+  replies(machine, deleting(20));
+  t.same([history.causeOf(history.last), textOf(machine.reader.get('a'))], [null, '2']);
+});
