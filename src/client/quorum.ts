@@ -37,6 +37,8 @@ export interface PromoteOptions {
 
 export interface Promoted {
   readonly keyspace: string;
+  /** How many it was promoted in: all that it holds. Absent: the keyspace has none. */
+  readonly partitions?: number;
   readonly leader: string;
   readonly epoch: number;
   readonly promised: readonly string[];

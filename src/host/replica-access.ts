@@ -10,6 +10,9 @@ import { readUsers, revisionOfUsers } from '../replica/system/user-records.js';
 import type { Transport } from '../transport/transport.js';
 import { FORWARDING_VERSION } from '../wire/protocol.js';
 
+/** Between two attempts to read the newest users. */
+const READ_AGAIN_MS = 20;
+
 export interface ReplicaAccessOptions {
   readonly topology: Topology;
   readonly replica: Replica;
@@ -89,7 +92,9 @@ export class ReplicaAccess {
     let error: KvorumError | null;
     do {
       error = await new Promise<KvorumError | null>((resolve) => {
-        const onError = (_token: number, refusal: KvorumError): void => resolve(refusal);
+        // A cluster that is not formed refuses at once: without a pause this loop would block the thread.
+        const onError = (_token: number, refusal: KvorumError): void =>
+          void setTimeout(resolve, READ_AGAIN_MS, refusal);
         group.read('linearizable', { onReadable: () => resolve(null), onError }, 0);
       });
     } while (error?.code === 'no_leader' && systemClock.monotonicMs() < untilMs);

@@ -107,11 +107,14 @@ function transferCommand(): Command {
       else {
         const transferred = await clientOf(command, PROMOTION_MS).transferLeader(to, keyspace);
         const { keyspace: name, leader, partitions } = transferred;
-        const share = partitions === undefined ? '' : ` ${partitions} partition${partitions === 1 ? '' : 's'}`;
         if (wantsJson(command)) printJson(transferred);
-        else process.stdout.write(`${leader} leads${share} (keyspace ${name})\n`);
+        else process.stdout.write(`${leader} leads${shareOf(partitions)} (keyspace ${name})\n`);
       }
     });
+}
+
+function shareOf(partitions: number | undefined): string {
+  return partitions === undefined ? '' : ` ${partitions} partition${partitions === 1 ? '' : 's'}`;
 }
 
 /** Asks the one that is to lead: those who led, and most others, may be gone. */
@@ -136,6 +139,6 @@ async function promoteByForce(command: Command, { keyspace, to, writeQuorum }: T
   const { keyspace: name, leader, loss_possible: loss, promised, required } = promoted;
   const how = promised.length === 0 ? 'as before' : `by ${promised.length} of ${required} promises`;
   const quorum = writeQuorum === undefined ? '' : `, write quorum ${promoted.write_quorum}`;
-  process.stdout.write(`${leader} leads (keyspace ${name}) ${how}${quorum}\n`);
+  process.stdout.write(`${leader} leads${shareOf(promoted.partitions)} (keyspace ${name}) ${how}${quorum}\n`);
   if (loss) process.stderr.write('acknowledged writes may be lost: see kvorum failovers on each replica\n');
 }

@@ -68,6 +68,8 @@ interface Work {
   /** How many reports there are, and since when. */
   reports: number;
   reportedMs: number;
+  /** When all voters were last up. */
+  allUpMs: number;
   /** Halves of cancelled splits are deleted. */
   isDiscarded: boolean;
   /** The members here have applied the end of cancelled splits. */
@@ -133,7 +135,7 @@ export class Splitter {
   #workOn({ created, revision, splitting }: PlacedRecord, nowMs: number): Work {
     const known = this.#work.get(created);
     if (known?.revision === revision) return known;
-    const times = { sinceMs: nowMs, copiedMs: null, reports: 0, reportedMs: nowMs };
+    const times = { sinceMs: nowMs, copiedMs: null, reports: 0, reportedMs: nowMs, allUpMs: nowMs };
     const work = { revision, isHeld: splitting?.isHeld === true, ...times, isDiscarded: false, isReopened: false };
     this.#work.set(created, work);
     return work;
@@ -189,12 +191,16 @@ export class Splitter {
       work.reports = reports.keys.length;
       work.reportedMs = nowMs;
     }
+    if (this.#replicas?.voters.every((id) => this.#options.isUp(id)) === true) work.allUpMs = nowMs;
     const stalledMs = nowMs - work.reportedMs;
+    const limitMs = Math.max(ROLLBACK_MS, 2 * electionMs);
     // Groups whose leader was lost have the time to elect another one.
-    if (!store.leads || !mayCancel(record) || stalledMs < Math.max(ROLLBACK_MS, 2 * electionMs)) return false;
+    if (!store.leads || !mayCancel(record) || stalledMs < limitMs) return false;
     const awaited = this.awaited(record);
     const down = awaited.filter((id) => !this.#options.isUp(id));
-    if (down.length === 0 && stalledMs < ROLLBACK_CONNECTED_MS) return false;
+    // A split that can do without a replica goes on only when that one's link is down, which may have just happened.
+    const isLost = down.length > 0 && (!toleratesMinority(record) || nowMs - work.allUpMs >= limitMs);
+    if (!isLost && stalledMs < ROLLBACK_CONNECTED_MS) return false;
     const missing =
       down.length > 0
         ? `${down.join(', ')} could not be reached`
