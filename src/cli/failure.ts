@@ -35,6 +35,9 @@ const PASSWORDS: readonly (readonly [pattern: RegExp, lead: string, mask: string
   // From the colon behind the user to the last `@`: a password that lacks percent-encoding may contain any character.
   [/^(?:[^:]*:\/+)?([^:/]*:)(.+@)/s, '/', '***@'],
   [/[?& ](password=)([^& ]+)/i, '', '***'],
+  // A flag that does not exist, a --set without its `=`, and a token in the place of anything.
+  [/^(--pass\w*=|auth\.password[:=]|session\.key[:=])(.+)/s, '', '***'],
+  [/(kvt_[A-Za-z0-9]{8}_)([\w-]{32})/, '', '***'],
 ];
 
 /** Masks the passwords in the addresses among `inputs` (arguments, environment), wherever a message repeats them. */

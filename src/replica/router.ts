@@ -102,6 +102,8 @@ export interface Acknowledged {
 }
 
 export interface WriteOptions extends RequestOptions {
+  /** Called when a wait for the session has ended; throws if the client has lost the right to the write meanwhile. */
+  readonly checkRights?: () => void;
   /** Default: the keyspace's `writes`; with a leader what its engine requires, which it requires in any case. */
   readonly level?: Level;
   /** The replica that the client has asked, if it is another one: its region is the local one. */

@@ -43,7 +43,9 @@ t.test('users and tokens by command', async (t) => {
   t.match(await kvorum('put other x', shop), { exit: 2, stderr: /role write for this key/ });
   t.match(await kvorum('keyspace create no', shop), { exit: 2, stderr: /role admin/ });
   const [, id = ''] = /^(\w{8}) +shop +till /m.exec((await kvorum('token list')).stdout) ?? [];
-  t.match(await kvorum(`token revoke ${id}`), { stdout: `token ${id} revoked\n` });
+  const revoked = await kvorum(`token revoke ${token.trim()}`);
+  t.match(revoked, { stdout: `token ${id} revoked\n` }, 'the token itself does as well as its id');
+  t.match(await kvorum(`token revoke ${id}`), { stderr: new RegExp(`There is no token ${id}`) });
   t.match(await kvorum('get x', shop), { exit: 2 });
   t.match(await kvorum('user revoke shop read'), { stdout: 'shop may: write keys cart-*\n' });
   t.match(await kvorum('user delete ann'), { exit: 6, stderr: /No user with the role admin/ });

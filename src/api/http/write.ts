@@ -69,7 +69,7 @@ export function writeOptions(
   const options = requestOptions(exchange, keyspace);
   const level = levelOptions(exchange, keyspace);
   if (options === undefined && level === null && more === undefined) return undefined;
-  return { ...options, ...level, ...more };
+  return { ...options, ...level, ...more, checkRights: exchange.checkRights };
 }
 
 /** The result of a command of one operation. */

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.js';
-import { KvorumError } from '../../base/errors/error.js';
-import type { RequestOptions } from '../router.js';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
+import type { RequestOptions, WriteOptions, WriteWaiter } from '../router.js';
 
 /** Requests that wait for what their sessions have seen; beyond it they are answered `busy`. */
 const WAITING_MAX = 1024;
@@ -25,6 +25,17 @@ export abstract class SessionWaits {
     }
     fail(tooManyWait());
     return null;
+  }
+}
+
+/** False when the client of a write that has waited may no longer make it: `waiter` was told. */
+export function isStillAllowed(options: WriteOptions | undefined, waiter: WriteWaiter, token: number): boolean {
+  try {
+    options?.checkRights?.();
+    return true;
+  } catch (error) {
+    waiter.onError(token, toKvorumError(error));
+    return false;
   }
 }
 

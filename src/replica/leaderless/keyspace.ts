@@ -22,6 +22,7 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../router.js';
+import { isStillAllowed } from '../group/session-waits.js';
 import { LEVELS } from '../router.js';
 import { acknowledgedBy, isLocal, requirementOf, shortageOf } from '../group/levels.js';
 import type { LeaderlessMember } from './member.js';
@@ -138,7 +139,10 @@ export class LeaderlessKeyspace extends GroupKeyspace {
 
   /** Waits first for what the session has seen: a write must not come before what its client has read. */
   #submit(command: Command, waiter: WriteWaiter, token: number, level: Level, options?: WriteOptions): void {
-    this.#whenSeen(options, () => this.#write(command, waiter, token, level, options), waiter, token);
+    const write = (): void => {
+      if (isStillAllowed(options, waiter, token)) this.#write(command, waiter, token, level, options);
+    };
+    this.#whenSeen(options, write, waiter, token);
   }
 
   #whenSeen(

@@ -18,6 +18,7 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../router.js';
+import { isStillAllowed } from '../group/session-waits.js';
 import type { WriteLevels } from './write-levels.js';
 
 export interface OrderedKeyspaceOptions extends GroupKeyspaceOptions {
@@ -92,7 +93,11 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     const answered = refusal ?? this.#atLevel(waiter, options);
     if (answered instanceof KvorumError) waiter.onError(token, answered);
     else if (!this.mustWait(options)) writes.submit(command, answered, token);
-    else this.whenSeen(options, answered, token, () => writes.submit(command, answered, token));
+    else {
+      this.whenSeen(options, answered, token, () => {
+        if (isStillAllowed(options, answered, token)) writes.submit(command, answered, token);
+      });
+    }
   }
 
   /** A replica that cannot read an entry stops: none is written that one of the members does not know. */
