@@ -13,7 +13,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
         find: '        const held = guards.every(',
         replace: '        const early = run();\n        const held = guards.every(',
       },
-      { file: 'src/kv/state-machine.js', find: '...(held ? run() :', replace: '...(held ? early :' },
+      { file: 'src/kv/state-machine.js', find: '= held ? run() :', replace: '= held ? early :' },
     ],
   },
   {

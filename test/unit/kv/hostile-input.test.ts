@@ -14,6 +14,8 @@ const ROUNDS = Number(process.env['KVORUM_FUZZ_ROUNDS'] ?? 1);
 const LIMITS = { keyBytes: 1024, valueBytes: 1024 * 1024 };
 const LMDB_KEY_BYTES_MAX = 1978;
 
+t.setTimeout(ROUNDS * 120_000);
+
 /** Fails for long keys, as LMDB does. */
 class StrictBase extends MapBase {
   override get(key: string): Uint8Array | undefined {

@@ -19,6 +19,7 @@ import type { Exchange } from '../exchange.js';
 import { limit, queryText } from '../fields.js';
 import { READ } from '../item-fields.js';
 import { itemMembers } from '../item-view.js';
+import { jsonList } from '../json-list.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
 import * as part from '../schema.js';
 import { observeReading } from '../session.js';
@@ -84,7 +85,6 @@ function answerPage(
     reader,
     page.items.map(([key]) => key),
   );
-  const items = page.items.map(([key, item]) => `{${keyMembers(key)},${itemMembers(item)}}`).join(',');
   const first = cursor?.revision ?? reader.revision;
   const next =
     page.next === null
@@ -93,7 +93,8 @@ function answerPage(
   const complete = page.next === null;
   const position = keyspace.can.order ? `"${wholeId(marksOf(keyspace, reader), named)}"` : 'null';
   const state = `"revision":${reader.revision},"first_revision":${first},"position":${position}`;
-  const body = `{"items":[${items}],"next_cursor":${next},"complete":${complete},"limit":${range.limit},${state}}`;
+  const tail = `],"next_cursor":${next},"complete":${complete},"limit":${range.limit},${state}}`;
+  const body = jsonList('{"items":[', page.items, ([key, item]) => `{${keyMembers(key)},${itemMembers(item)}}`, tail);
   exchange.json(200, body, revisionHeader(reader.revision));
 }
 
