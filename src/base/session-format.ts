@@ -21,6 +21,8 @@ import type { Layout } from './layout.js';
 export const TOKEN_VERSION = 1;
 /** HMAC-SHA-256 cut to 128 bits: it cannot be guessed, and it is a third of a small token already. */
 export const TOKEN_MAC_BYTES = 16;
+/** Among joined tokens, in a session that one client hands to another: it has seen more than they list. */
+export const UNLISTED = '~';
 export const HAS_REVISION = 1;
 export const HAS_COUNTER = 2;
 export const HAS_EPOCH = 4;
@@ -63,9 +65,13 @@ export function isLabel(name: string): boolean {
   return name.includes('@');
 }
 
+export function historyText({ cluster, created }: History): string {
+  return `${cluster ?? ''}.${created}`;
+}
+
 export function labelName(keyspace: string, { hashSeed, history, isSplit, partitions }: Label): string {
   const layout = `${isSplit ? 'x' : ''}${partitions}${hashSeed === undefined ? '' : `.${hashSeed}`}`;
-  return `${keyspace}@${history.cluster ?? ''}.${history.created}.${layout}`;
+  return `${keyspace}@${historyText(history)}.${layout}`;
 }
 
 /** Null: the name is no label. */

@@ -336,19 +336,13 @@ export class Requests {
       document !== null && answer.status >= 200 && answer.status < 300
         ? null
         : refusalOf(base, kind !== 'read', answer, document);
-    if (sent !== undefined) tokens?.received(sent, answer, lostKeyspace(failure));
+    if (sent !== undefined) tokens?.received(sent, answer, failure?.error.extra);
     if (failure?.noAnswer !== true) {
       this.#hadContact = true;
       endpoint.succeeded(answer.servedBy);
     }
     return failure ?? { body: document ?? {} };
   }
-}
-
-/** The keyspace whose history has changed, if the request was refused for that. */
-function lostKeyspace(failure: Failure | null): string | undefined {
-  const extra = failure?.error.extra;
-  return extra?.['new_history'] === true ? String(extra['keyspace']) : undefined;
 }
 
 /** Any number of watches and locks end with it. */

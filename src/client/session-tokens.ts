@@ -1,23 +1,23 @@
 import { Buffer } from 'node:buffer';
 import { partitionOf } from '../base/hash-slot.js';
 import {
+  historyText,
   isLabel,
   keyspaceOfEntry,
   parseLabel,
   parseScope,
   readEntries,
   TOKEN_MAC_BYTES,
+  UNLISTED,
   type Label,
   type TokenEntry,
 } from '../base/session-format.js';
 import { toBytes, type Bytes } from './bytes.js';
 
-/** Tokens in one request: replicas before peer protocol 7 take no more. */
+/** Tokens in one request: replicas take no more. */
 const TOKENS_MAX = 64;
 /** Of the header: proxies take 8 KiB. Two tokens are sent in any case, so that an answer can merge them. */
 const HEADER_CHARACTERS_MAX = 8192;
-/** In a session that is handed to another client: it has seen more than its tokens list. */
-const UNLISTED = '~';
 
 /** When and where the client has seen something. */
 interface Sighting {
@@ -77,18 +77,26 @@ export class SessionTokens {
     }
   }
 
-  /** The whole session, for another client. Null: nothing was seen yet. */
+  /** The whole session, for another client, and no longer than a header. Null: nothing was seen yet. */
   get header(): string | null {
-    const texts = this.#tokensFor(undefined).map(({ text }) => text);
-    if (this.#unlisted !== null) texts.push(UNLISTED);
+    const { tokens, unlisted } = this.#select(undefined);
+    const texts = [...tokens.map(({ text }) => text), ...(unlisted === null ? [] : [UNLISTED])];
     return texts.length === 0 ? this.#empty : texts.join(',');
+  }
+
+  /** The newest tokens that fit into a header, and the last sighting of all the rest. */
+  #select(keys: readonly Bytes[] | undefined): {
+    readonly tokens: readonly Token[];
+    readonly unlisted: Sighting | null;
+  } {
+    const all = this.#tokensFor(keys).sort((one, other) => other.atMs - one.atMs);
+    const tokens = all.slice(0, fittingCount(all));
+    return { tokens, unlisted: all.slice(tokens.length).reduce<Sighting | null>(latest, this.#unlisted) };
   }
 
   /** `keys`: those of the request; undefined: it may concern any. */
   forRequest(keys: readonly Bytes[] | undefined): SentSession {
-    const all = this.#tokensFor(keys).sort((one, other) => other.atMs - one.atMs);
-    const tokens = all.slice(0, fittingCount(all));
-    const unlisted = all.slice(tokens.length).reduce<Sighting | null>(latest, this.#unlisted);
+    const { tokens, unlisted } = this.#select(keys);
     const preferences = this.#loose.size === 0 ? ['session-increment'] : [];
     if (unlisted !== null) {
       const at = unlisted.replica === null ? '' : `;at=${unlisted.replica}`;
@@ -111,17 +119,22 @@ export class SessionTokens {
     return [...tokens.values()];
   }
 
-  /** `lostKeyspace`: the request was refused because this keyspace has another history than the session has seen. */
-  received(sent: SentSession, answer: SessionAnswer, lostKeyspace?: string): void {
+  /** `problem`: the further members of a refusal. */
+  received(sent: SentSession, answer: SessionAnswer, problem?: Readonly<Record<string, unknown>> | null): void {
     if (answer.session === null) return;
     const sighting = { atMs: performance.now(), replica: answer.servedBy };
     if (answer.isSessionDropped === true) this.#unlisted = latest(this.#unlisted, sighting);
     for (const { text } of sent.tokens) this.#loose.delete(text);
-    if (lostKeyspace !== undefined) {
-      const texts = new Set(sent.tokens.map(({ text }) => text));
-      this.#tables = this.#tables.filter((table) => table.keyspace !== lostKeyspace || !holdsAny(table, texts));
-    }
+    if (problem?.['new_history'] !== undefined) this.#forgetHistory(sent, problem['keyspace'], problem['new_history']);
     this.#add({ ...sighting, text: answer.session });
+  }
+
+  /** The caller is told by its error that the keyspace has another history. The session goes on in that one, and in other keyspaces. */
+  #forgetHistory(sent: SentSession, keyspace: unknown, present: unknown): void {
+    const texts = new Set(sent.tokens.map(({ text }) => text));
+    const isLost = (table: Table): boolean =>
+      table.keyspace === keyspace && historyText(table.label.history) !== present && holdsAny(table, texts);
+    this.#tables = this.#tables.filter((table) => !isLost(table));
   }
 
   #add(token: Token): void {

@@ -236,6 +236,9 @@ export class NodeRouter implements Router {
       ...(unplaced.length > 0
         ? [{ name: 'placement', ok: false, detail: `replicas are being chosen for ${unplaced.join(', ')}` }]
         : []),
+      ...(this.#keyspaces.lineages.awaitsIdentity
+        ? [{ name: 'identity', ok: false, detail: 'the system group has yet to agree on the identity of the cluster' }]
+        : []),
       { name: 'writes', ok: full === null, detail: full?.message ?? 'disk and memory have room' },
     ];
   }

@@ -62,6 +62,7 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
     );
     return outcomes.some(({ exit }) => exit === 0) ? true : undefined;
   });
+  const { position } = (await (await fetch(`http://${http('n1')}/kv`)).json()) as { position: string };
   const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((id) => join(dataDir, id)) as [string, string, string];
   t.match(await run(['recover', n2]), { exit: 1, stderr: /held by process/ }, 'not while it runs');
   await all.kill();
@@ -89,6 +90,9 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
 
   await start(three, '--replica', id);
   t.match(await ask(id, 'get', 'kept'), { exit: 0, stdout: 'yes\n' });
+  const watch = await fetch(`http://${http(id)}/watch?prefix=`, { headers: { 'last-event-id': position } });
+  t.equal(watch.status, 410, 'it begins a new history');
+  await watch.body?.cancel();
   t.match(await ask(id, 'get', 'liked', '--keyspace', 'likes'), { exit: 0, stdout: '1\n' });
   t.match(await ask(id, 'get', 'post', '--keyspace', 'feed'), { exit: 0, stdout: 'x\n' });
   t.match(

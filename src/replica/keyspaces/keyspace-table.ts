@@ -94,6 +94,7 @@ export class KeyspaceTable {
       this.#created.set(name, entry);
     }
     entry.created = created;
+    if (entry.partitions !== partitions) entry.keyspace.retireGroups();
     entry.placed?.follow(record);
     const { isHeld: wasHeld, keyspace } = entry;
     entry.isHeld = record.splitting?.isHeld === true;

@@ -1,5 +1,5 @@
 import type { ReplicaId } from '../../base/brand.js';
-import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
+import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
 import { KEYSPACES_MAX } from '../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
@@ -25,13 +25,26 @@ export class Lineages {
   /** Replicas that spoke an older protocol when they were last seen connected. One that is down may come back unchanged. */
   readonly #older = new Set<ReplicaId>();
 
+  /** The replica has started without anything of the system group. */
+  readonly #isNew: boolean;
+
   constructor(options: LineagesOptions) {
     this.#options = options;
+    this.#isNew = options.replica.system?.member.raft.status().lastIndex === 0;
+  }
+
+  /** A new replica is not ready before it knows the cluster's identity: its first tokens would name none, and any cluster would take them. */
+  get awaitsIdentity(): boolean {
+    return (
+      this.#isNew &&
+      [...this.#trackers.keys()].some(({ history }) => history.cluster === null) &&
+      !this.#hasOlderPeers()
+    );
   }
 
   /** For a keyspace that the replica begins to serve. */
   track(config: KeyspaceConfig): LineageTracker {
-    const { replica, scheduler = systemScheduler, topology } = this.#options;
+    const { replica, scheduler = backgroundScheduler, topology } = this.#options;
     const { name } = config;
     const tracker = new LineageTracker(this.#lineageOf(config, this.#recordOf(name), this.#identity), {
       name,
@@ -75,7 +88,13 @@ export class Lineages {
     cluster: string | null,
   ): Lineage {
     const created = record === undefined || record.database < KEYSPACES_MAX ? 0 : record.created;
-    return { history: { cluster, created }, partitions, hashSeed, isSplit: record?.isSplit === true };
+    return {
+      history: { cluster, created },
+      partitions,
+      hashSeed,
+      isSplit: record?.isSplit === true,
+      forcedEpochs: record?.forcedEpochs,
+    };
   }
 
   #hasOlderPeers(): boolean {

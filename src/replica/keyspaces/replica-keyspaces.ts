@@ -45,6 +45,7 @@ export interface ReplicaKeyspacesOptions {
 /** All keyspaces as one replica serves them: on its own members, or by forwarding to replicas that hold the partition. */
 export class ReplicaKeyspaces {
   readonly table: KeyspaceTable;
+  readonly lineages: Lineages;
   /** Absent: this replica knows the keyspaces of its topology only. */
   readonly system?: SystemControl;
   readonly #options: ReplicaKeyspacesOptions;
@@ -67,11 +68,12 @@ export class ReplicaKeyspaces {
       holders: (group) => this.#nearestFirst(this.table.holders(group)),
       ownGroup: (group) => (group === SYSTEM_GROUP ? this.system?.group : this.table.ownGroup(group)) ?? null,
     });
+    this.lineages = new Lineages(options);
     this.table = new KeyspaceTable({
       topology,
       replica,
       groups,
-      lineages: new Lineages(options),
+      lineages: this.lineages,
       ...(scheduler && { scheduler }),
       canAsk: (id) => !transport.isUp(id) || transport.versionOf(id) >= PARTITION_LEADERS_VERSION,
       remote: (config, group) => {

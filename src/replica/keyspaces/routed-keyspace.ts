@@ -75,6 +75,11 @@ export class RoutedKeyspace implements Keyspace {
     this.#held ??= new Set();
   }
 
+  /** The present groups are about to be replaced by their halves. */
+  retireGroups(): void {
+    this.lineage?.retire(this.partitions?.groups ?? [this.#target]);
+  }
+
   /** What was held back goes to `target`, and so does everything else, when it is ready for that; after `holdMs` in any case. */
   release(target: Keyspace, isReady: () => boolean): void {
     this.hold();

@@ -22,7 +22,7 @@ import { MEMBERS_MAX, nextBallot, sortedMembers } from '../../engines/semisync/b
 import { formedWith as firstMembers, idsOf, slotOf, type Members } from '../../engines/semisync/members.js';
 import { openingPayload } from '../../engines/semisync/opening.js';
 import { quorumPayload, readQuorum } from '../../engines/semisync/quorum-history.js';
-import { KvStateMachine } from '../../kv/index.js';
+import { BatchBuilder, KvStateMachine } from '../../kv/index.js';
 import { DATA_DIR } from '../../storage/disk-storage.js';
 import { writeIdentity } from '../../storage/identity.js';
 import { nodeFileSystem as fs } from '../../storage/node-file-system.js';
@@ -30,7 +30,9 @@ import type { BootstrapRecord, CheckpointMark, LogRecord } from '../../storage/s
 import { SegmentedLog } from '../../storage/wal/segmented-log.js';
 import { membershipCodec } from '../../wire/membership-codec.js';
 import { recoverLog } from '../ordered/recover.js';
+import { identityPut } from '../position/cluster-identity.js';
 import { reconcile } from '../raft/recover.js';
+import { SYSTEM_GROUP } from '../system/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
 
 /** What a group is on one survivor, and what it takes to go on with this one alone. */
@@ -95,18 +97,26 @@ function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): Gr
       const last = entries.at(-1);
       assert(last !== undefined, 'the last step names the data directory anew');
       const placed = { index: last.index, membership: membershipCodec.decode(last.payload) };
+      if (group.group === SYSTEM_GROUP) entries.push(newIdentity(indexAfter(last.index), next, folder));
       return [
         ...restartOf(group, recovered.entries.length === 0 ? recovered : null),
         {
           kind: 'hardState',
           group: group.group,
-          hardState: { term: next, vote: self, commit: last.index },
+          hardState: { term: next, vote: self, commit: indexAfter(lastIndex, entries.length) },
           memberships: { committed: placed, latest: placed },
         },
         ...entries.map((entry): LogRecord => ({ kind: 'entry', group: group.group, entry })),
       ];
     },
   };
+}
+
+/** A recovery may use revisions a second time, so the cluster begins a new history: earlier positions are refused. */
+function newIdentity(index: LogIndex, entryTerm: Term, folder: string): Entry {
+  const builder = new BatchBuilder();
+  builder.addCommand({ operations: [identityPut(folder)] });
+  return { index, term: entryTerm, kind: 'commands', payload: builder.take() };
 }
 
 /** The engine reads the log as it would at a start. It is never stepped. */

@@ -1,11 +1,11 @@
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import type { KvReader } from '../../kv/types.js';
+import type { KvReader, Operation } from '../../kv/types.js';
 import type { RaftMember } from '../raft/member.js';
 import { submitTo } from '../system/record-store.js';
 
 /** In the system group. Versions before peer protocol 7 replicate the key and ignore it. */
-export const IDENTITY_KEY = 'cluster';
+const IDENTITY_KEY = 'cluster';
 /** 40 bits tell a cluster from its predecessors, and keep ids short. */
 const IDENTITY_DIGITS = 10;
 
@@ -15,12 +15,13 @@ export function readIdentity(reader: KvReader): string | null {
   return item === undefined ? null : Buffer.from(item.source.subarray(item.start, item.end)).toString();
 }
 
-/** `unique`: any text that no other cluster has. */
-export function identityOf(unique: string): Buffer {
-  return Buffer.from(createHash('sha256').update(unique).digest('hex').slice(0, IDENTITY_DIGITS));
+/** Gives the cluster an identity. `unique`: any text that no other cluster has. */
+export function identityPut(unique: string): Extract<Operation, { readonly op: 'put' }> {
+  const identity = createHash('sha256').update(unique).digest('hex').slice(0, IDENTITY_DIGITS);
+  return { op: 'put', key: IDENTITY_KEY, value: Buffer.from(identity) };
 }
 
-/** Proposes an identity for a cluster that has none. The first proposal that commits holds for ever. */
+/** Proposes an identity for a cluster that has none. The first proposal that commits holds until `kvorum recover`. */
 export class IdentityProposer {
   readonly #system: RaftMember;
   readonly #mint: () => string;
@@ -42,12 +43,7 @@ export class IdentityProposer {
   /** A failed proposal is repeated at the next call. */
   async #submit(): Promise<void> {
     this.#isProposing = true;
-    const put = {
-      op: 'put',
-      key: IDENTITY_KEY,
-      value: identityOf(this.#mint()),
-      condition: { kind: 'absent' },
-    } as const;
+    const put = { ...identityPut(this.#mint()), condition: { kind: 'absent' } } as const;
     await submitTo(this.#system, { operations: [put] }).catch(() => undefined);
     this.#isProposing = false;
   }

@@ -2,10 +2,19 @@ import { KvorumError } from '../../base/errors/error.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { labelName } from '../../base/session-format.js';
 import { tooManyWait } from '../group/session-waits.js';
+import type { Keyspace } from '../router.js';
 import { locate, newHistory, type History, type Lineage, type Marks, type Position } from './position.js';
 
 /** Requests that wait for a creation or a split; beyond it they are answered `busy`. As many as wait for a revision. */
 const WAITING_MAX = 1024;
+/** How long the last changes of groups that were split stay in memory: time enough for a watch to reconnect. */
+const PARENTS_MS = 60_000;
+
+/** The groups that the last split has replaced. They serve no requests; only their feeds are read. */
+export interface Parents {
+  readonly lineage: Lineage;
+  readonly groups: readonly Keyspace[];
+}
 
 export interface LineageTrackerOptions {
   readonly name: string;
@@ -26,6 +35,8 @@ export class LineageTracker {
   #label: string;
   #ended: KvorumError | null = null;
   #waiting = 0;
+  #parents: Parents | null = null;
+  #keepParents: (() => void) | undefined;
 
   constructor(lineage: Lineage, options: LineageTrackerOptions) {
     this.#options = options;
@@ -54,6 +65,18 @@ export class LineageTracker {
   /** Older replicas refuse watch ids and cursors that name a history, so none are given out during a rolling upgrade. */
   get hasOlderPeers(): boolean {
     return this.#options.hasOlderPeers();
+  }
+
+  /** Null: the last split is too long ago, or there was none since the replica started. */
+  get parents(): Parents | null {
+    return this.#parents;
+  }
+
+  /** `groups` are about to be replaced by their halves, whose feeds begin empty. */
+  retire(groups: readonly Keyspace[]): void {
+    this.#keepParents?.();
+    this.#parents = { lineage: this.#current, groups: [...groups] };
+    this.#keepParents = this.#options.scheduler.after(PARENTS_MS, () => (this.#parents = null));
   }
 
   /** The system group has changed. Listeners are called even for the same lineage: a partition may have moved. */

@@ -1,7 +1,7 @@
 import type { OriginId, Term } from '../../base/brand.js';
 import type { Dot } from '../../base/dot.js';
 import { KvorumError } from '../../base/errors/error.js';
-import type { History, Label } from '../../base/session-format.js';
+import { historyText, type History, type Label } from '../../base/session-format.js';
 import type { Keyspace, Seen } from '../router.js';
 
 export type { History } from '../../base/session-format.js';
@@ -104,9 +104,9 @@ export function unknownHistory(name: string): KvorumError {
 export function newHistory(name: string, old: History | null, now: History): KvorumError {
   const isOtherCluster = (old?.cluster ?? now.cluster) !== now.cluster;
   const detail = isOtherCluster
-    ? `The position in keyspace ${name} is from another cluster, for example from the one whose backup was restored here`
+    ? `The position in keyspace ${name} is from another cluster, or from before a restore or a recovery`
     : `Keyspace ${name} was dropped and created again, and the position is from before that`;
-  return new KvorumError('causal_history_lost', detail, { extra: { keyspace: name, new_history: true } });
+  return new KvorumError('causal_history_lost', detail, { extra: { keyspace: name, new_history: historyText(now) } });
 }
 
 /** The refusal of a position that a promotion by force may have rolled back. */

@@ -1,9 +1,12 @@
 import { Buffer } from 'node:buffer';
 import type { Revision, Term } from '../../base/brand.js';
+import { historyText } from '../../base/session-format.js';
 import { PARTITIONS_MAX } from '../../config/options.js';
 import type { KeyString } from '../../kv/types.js';
 import type { Seen } from '../router.js';
 import type { History, Lineage } from './position.js';
+
+export { historyText };
 
 /**
  * A position in a keyspace with a leader as text: the id of a watch's event, and the position of a listing.
@@ -38,10 +41,6 @@ const FRAME = /^([0-9a-f]{0,32})\.(\d{1,15})\.(\d{1,4})(?:\.([kp])(\d{1,4}))?(?:
 
 export function markText({ epoch, revision }: Mark): string {
   return epoch === undefined ? String(revision) : `${revision}-${epoch}`;
-}
-
-export function historyText({ cluster, created }: History): string {
-  return `${cluster ?? ''}.${created}`;
 }
 
 /** The part of an id that follows its `count` marks. */

@@ -1,7 +1,7 @@
 import type { Revision, Term } from '../../base/brand.js';
 import type { Dot } from '../../base/dot.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
-import { isLabel, keyspaceOfEntry } from '../../base/session-format.js';
+import { isLabel, keyspaceOfEntry, UNLISTED } from '../../base/session-format.js';
 import { byPartition } from '../../cluster/placement.js';
 import type { CommandResult, KeyString, KvReader } from '../../kv/types.js';
 import {
@@ -17,8 +17,8 @@ import type { Keyspace, RequestOptions, Seen } from '../router.js';
 import { positionIn, scopeOf } from './entries.js';
 import type { Session, SessionTokens } from './types.js';
 
-/** Tokens in one request. Headers of 16 KiB hold hardly more. */
-const TOKENS_MAX = 256;
+/** Tokens in one request: each costs an HMAC. */
+const TOKENS_MAX = 64;
 const NOTHING: Session = new Map();
 /** The token of a session that has seen nothing, per maker of tokens: most refused requests are answered with it. */
 const emptyTokens = new WeakMap<SessionTokens, string>();
@@ -35,6 +35,8 @@ export class SessionScope {
   readonly #tokens: SessionTokens;
   readonly #given: string | null;
   readonly #session: Session;
+  /** The request is served with all acknowledged writes. No token can say so: the answer reports that part as dropped. */
+  readonly #hasUnlisted: boolean = false;
   #observed: Map<string, Seen> | null = null;
   #encoded: string | null = null;
   #dropped: readonly string[] = [];
@@ -47,10 +49,12 @@ export class SessionScope {
   /** `given`: one token, or several with commas between them: all of it was seen. Throws session_token_invalid. */
   constructor(tokens: SessionTokens, given: string | null) {
     this.#tokens = tokens;
-    if (given?.includes(',') === true) {
+    if (given?.includes(',') === true || given === UNLISTED) {
       this.#given = null;
       this.#session = NOTHING;
-      this.#merge(given.split(','));
+      const parts = given.split(',').map((part) => part.trim());
+      this.#hasUnlisted = parts.includes(UNLISTED);
+      this.#merge(parts.filter((part) => part !== UNLISTED));
     } else {
       this.#given = given;
       this.#session = given === null ? NOTHING : tokens.decode(given);
@@ -63,7 +67,7 @@ export class SessionScope {
       throw new KvorumError('session_token_invalid', `At most ${TOKENS_MAX} tokens go into one request`);
     }
     for (const token of given) {
-      for (const [name, seen] of this.#tokens.decode(token.trim())) this.#add(name, seen);
+      for (const [name, seen] of this.#tokens.decode(token)) this.#add(name, seen);
     }
   }
 
@@ -94,6 +98,7 @@ export class SessionScope {
     const lineage = lineageOf(keyspace);
     const position = positionIn(this.#entries, keyspace.name, lineage);
     this.#asked = { keyspace, position, partitions: lineage.partitions };
+    if (this.#hasUnlisted) return { unlistedMs: 0, ...(position !== null && { position }) };
     if (position === null) return undefined;
     if (keyspace.lineage !== undefined) return { position };
     const seen = seenOfMarks(position.marks, keyspace);
@@ -263,7 +268,7 @@ export class SessionScope {
   /** Keyspaces and partitions of which the token of the answer lacks a part of what was seen. */
   get dropped(): readonly string[] {
     this.token();
-    return this.#dropped;
+    return this.#hasUnlisted ? [...this.#dropped, UNLISTED] : this.#dropped;
   }
 
   /** The value of X-Kvorum-Session. */

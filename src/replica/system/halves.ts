@@ -51,7 +51,7 @@ export async function writeHalves(
   membership: HalvesMembership,
   options: HalvesOptions,
 ): Promise<void> {
-  const { writeQuorum, ...members }: HalvesMembers = membership ?? UNKNOWN_MEMBERSHIP;
+  const { forcedEpoch: _, writeQuorum, ...members }: HalvesMembers = membership ?? UNKNOWN_MEMBERSHIP;
   const { index } = POINT;
   const quorum = writeQuorum === undefined ? null : { index, writeQuorum, forcedTerm: term(0) };
   const point = quorum === null ? POINT : { index, term: FIRST_EPOCH, quorum };

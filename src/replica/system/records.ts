@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { groupId, type GroupId, type ReplicaId, type Revision } from '../../base/brand.js';
+import { groupId, type GroupId, type ReplicaId, type Revision, type Term } from '../../base/brand.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Assignment } from '../../cluster/planner/types.js';
 import { KEYSPACES_MAX } from '../../config/options.js';
@@ -46,6 +46,8 @@ export interface KeyspaceRecord {
   readonly isOfTopology?: true;
   /** It has more partitions than in the beginning. */
   readonly isSplit?: true;
+  /** See Lineage. */
+  readonly forcedEpochs?: Readonly<Record<string, Term>> | undefined;
   /** Each partition is about to become two. */
   readonly splitting?: Splitting | undefined;
   /** Read it with `cancelledSplitOf`: older replicas keep it when they finish a split. */

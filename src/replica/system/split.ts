@@ -61,6 +61,10 @@ export const SPLIT_POINT = { index: 1, term: 1 } as const;
 export function splitDone(record: KeyspaceRecord): KeyspaceRecord {
   const { assignment, config, leaders } = record;
   const partitions = 2 * config.partitions;
+  // The halves count epochs anew, and positions from before a promotion by force must still be refused.
+  const forced = Object.entries(record.splitting?.reports?.memberships ?? {}).flatMap(([partition, { forcedEpoch }]) =>
+    forcedEpoch === undefined ? [] : [[`${config.partitions}/${partition}`, forcedEpoch] as const],
+  );
   const moved: Moved = { stays: {}, floor: { index: logIndex(SPLIT_POINT.index), term: term(SPLIT_POINT.term) } };
   return {
     ...record,
@@ -68,6 +72,7 @@ export function splitDone(record: KeyspaceRecord): KeyspaceRecord {
     ...(assignment !== undefined && { assignment: doubled(assignment) }),
     ...(leaders !== undefined && { leaders: doubled(leaders) }),
     moved: Object.fromEntries(Array.from({ length: partitions }, (_, partition) => [partition, moved])),
+    ...(forced.length > 0 && { forcedEpochs: { ...record.forcedEpochs, ...Object.fromEntries(forced) } }),
     isSplit: true,
     splitting: undefined,
     cancelledSplit: undefined,

@@ -364,7 +364,8 @@ export class Splitter {
     const { committed, latest } = member.memberships;
     if (committed.index !== latest.index || committed.membership.outgoing.length > 0) return null;
     const writeQuorum = member.engine === 'semisync' ? member.core?.status().writeQuorum : undefined;
-    const membership = { ...committed.membership, ...(writeQuorum !== undefined && { writeQuorum }) };
+    const forced = member.engine === 'semisync' && member.forcedTerm > 0 && { forcedEpoch: member.forcedTerm };
+    const membership = { ...committed.membership, ...(writeQuorum !== undefined && { writeQuorum }), ...forced };
     return () => this.#options.store.report(record, { kind: 'membership', partition, membership });
   }
 

@@ -122,13 +122,23 @@ export class WatchHub {
     if (watching.next < feed.first) return this.#compacted(watching);
     const end = Math.min(this.#next, watching.next + REVISIONS_PER_TURN);
     for (let bytes = 0; watching.next < end && bytes < BYTES_PER_TURN; watching.next = after(watching.next)) {
-      const changes = feed.at(watching.next).filter(({ key }) => matches(filter, key));
+      const changes = this.#read(watching.next)?.filter(({ key }) => matches(filter, key));
+      if (changes === undefined) return this.#compacted(watching);
       if (changes.length > 0) watcher.onChanges(changes);
       bytes += changes.reduce((sum, { item }) => sum + (item === null ? 0 : item.end - item.start), 0);
     }
     if (!watcher.flush()) return;
     if (watching.next >= this.#next) this.#join(watching);
     else this.#defer(() => this.resume(watching));
+  }
+
+  /** Null: the change needs a look into the checkpoint, which is closed since the group was replaced. */
+  #read(revision: Revision): readonly Change[] | null {
+    try {
+      return this.#feed.at(revision);
+    } catch {
+      return null;
+    }
   }
 
   end(watching: Watching): void {

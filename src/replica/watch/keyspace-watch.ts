@@ -11,7 +11,7 @@ import { frameText, markText } from '../position/text.js';
 import type { Keyspace } from '../router.js';
 import type { Filter } from './filter.js';
 import { hubOf, type Watch, type Watcher, type WatchHub } from './hub.js';
-import { openGroup, positionAt, type Opened } from './open.js';
+import { openedAt, openGroup, positionAt, type Opened } from './open.js';
 import { findStart, type WatchRequest, type WatchStart } from './start.js';
 
 /** One event of the present state: as much as a watcher that lags is given in one turn. */
@@ -60,7 +60,7 @@ export function openWatch(options: WatchOptions, opening: WatchOpening): void {
 function openGroups(options: WatchOptions, start: WatchStart, opening: WatchOpening): void {
   const { groups, marks } = start;
   if (groups.some(({ feed }) => feed === undefined)) return opening.onElsewhere(groups);
-  const lineage = lineageOf(options.keyspace);
+  const lineage = start.parentLineage ?? lineageOf(options.keyspace);
   const opened: Opened[] = [];
   let left = groups.length;
   const fail = (error: KvorumError): void => {
@@ -73,11 +73,13 @@ function openGroups(options: WatchOptions, start: WatchStart, opening: WatchOpen
       opened[at] = one;
       if (--left !== 0) return;
       const watch = new KeyspaceWatch(options, start, lineage, opened);
-      const refusal = watch.refusal();
+      const refusal = watch.refusal(start.parentLineage !== undefined);
       if (refusal === null) opening.onOpened(watch);
       else opening.onError(refusal);
     };
-    if (left > 0) openGroup(group, marks[at] ?? null, done, fail);
+    const mark = marks[at] ?? null;
+    if (start.parentLineage !== undefined) done(openedAt(group, mark));
+    else if (left > 0) openGroup(group, mark, done, fail);
   }
 }
 
@@ -128,11 +130,11 @@ export class KeyspaceWatch {
     this.#marks = opened.map(() => '0');
   }
 
-  /** Why it cannot start; null: it can. */
-  refusal(): KvorumError | null {
+  /** Why it cannot start; null: it can. `isOfParents`: its groups were known to be replaced when it was opened. */
+  refusal(isOfParents: boolean): KvorumError | null {
     const ended = this.#options.keyspace.lineage?.ended ?? null;
     if (ended !== null) return ended;
-    if (this.#isSplit || this.#hasMoved) return this.#replaced();
+    if (!isOfParents && (this.#isSplit || this.#hasMoved)) return this.#replaced();
     try {
       for (const [at, { next }] of this.#opened.entries()) this.#hubs[at]?.check(next);
       return null;

@@ -19,6 +19,15 @@ export interface Opened {
   readonly next: Revision;
 }
 
+/** `after` null: from now on. */
+export function openedAt(group: Keyspace, after: Position | null, feed = feedOf(group)): Opened {
+  return { group, feed, next: ((after?.revision ?? feed.last) + 1) as Revision };
+}
+
+function feedOf({ feed }: Keyspace): ChangeFeed {
+  return assertDefined(feed, 'the group is on this replica');
+}
+
 /**
  * The read makes sure that this replica belongs to the group and is not cut off from it, and that what the watch goes on behind has not been
  * lost by a restore or a promotion by force. `after` null: from now on.
@@ -29,9 +38,9 @@ export function openGroup(
   onOpened: (opened: Opened) => void,
   onError: (error: KvorumError) => void,
 ): void {
-  const feed = assertDefined(group.feed, 'the group is on this replica');
+  const feed = feedOf(group);
   const waiter = {
-    onReadable: () => onOpened({ group, feed, next: ((after?.revision ?? feed.last) + 1) as Revision }),
+    onReadable: () => onOpened(openedAt(group, after, feed)),
     onError: (_token: number, error: KvorumError) => onError(error),
   };
   const seen = after === null ? {} : { seen: after };

@@ -2,7 +2,7 @@ import type { Revision } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { hashTag } from '../../base/hash-slot.js';
 import type { KeyString } from '../../kv/types.js';
-import { lineageOf, locate, type Marks, type Position } from '../position/position.js';
+import { lineageOf, locate, type Lineage, type Marks, type Position } from '../position/position.js';
 import { isLayout, parseId, type Mark, type PositionId } from '../position/text.js';
 import type { Keyspace } from '../router.js';
 import type { Filter } from './filter.js';
@@ -23,8 +23,10 @@ export interface WatchRequest {
   readonly state?: boolean | undefined;
 }
 
-/** Where a watch begins, in the present layout. */
+/** Where a watch begins. */
 export interface WatchStart {
+  /** Set when `groups` are the parents of the present ones, and have changes that the watch still lacks. */
+  readonly parentLineage?: Lineage;
   /** The partition of the first group. */
   readonly first: number;
   /** Consecutive partitions. */
@@ -50,7 +52,7 @@ export function findStart(
   const begin = (marks: Marks | null): void => {
     const start = startAt(request, id, marks);
     if (start instanceof KvorumError) fail(start);
-    else done(start);
+    else done(parentStart(request, position, start) ?? start);
   };
   // A bare id with more marks than there are partitions is of another keyspace, unless the split arrives in time.
   const refuse = (error: KvorumError): void => fail(id?.frame === null ? foreignId() : error);
@@ -106,6 +108,25 @@ function startAt(request: WatchRequest, id: PositionId | null, located: Marks | 
     return mark === undefined ? [] : [mark as Mark];
   });
   return marks.length < count ? foreignId() : { first, groups, marks, unsent: id.frame?.unsent ?? null };
+}
+
+/** The start in the groups before the last split; null: the position has all that they had, or they are not held. */
+function parentStart(
+  { keyspace, partition }: WatchRequest,
+  position: Position | null,
+  start: WatchStart,
+): WatchStart | null {
+  const parents = keyspace.lineage?.parents ?? null;
+  if (parents === null || position?.partitions !== parents.lineage.partitions) return null;
+  const factor = lineageOf(keyspace).partitions / parents.lineage.partitions;
+  // The parent of a single half has the keys of the other half as well.
+  if (partition !== undefined && start.groups.length < factor) return null;
+  const first = Math.floor(start.first / factor);
+  const groups = parents.groups.slice(first, first + Math.ceil(start.groups.length / factor));
+  const marks = groups.map((_, at) => position.marks.get(first + at) as Mark);
+  const lags = groups.map(({ feed }, at) => (feed?.last ?? -1) - (marks[at]?.revision ?? 0));
+  if (lags.some((lag) => lag < 0) || lags.every((lag) => lag === 0)) return null;
+  return { parentLineage: parents.lineage, first, groups, marks, unsent: start.unsent };
 }
 
 /** The only mark of a bare id may be that of a parent group. Its epoch is, if the group has not reached it. */

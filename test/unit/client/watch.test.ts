@@ -89,3 +89,28 @@ t.test('options', (t) => {
   t.throws(() => client.watch({ fro: 1 } as object), { message: /did you mean from/ });
   t.end();
 });
+
+/** A stream that begins with `progress`, as those of replicas do. */
+function begun(id: string, data: object): Answering {
+  return (_seen, response) => {
+    response.writeHead(200, { 'content-type': 'text/event-stream' });
+    response.write(`event: progress\nid: ${id}\ndata: ${JSON.stringify(data)}\n\n`);
+  };
+}
+
+t.test('a watch that is ready knows where it has begun, before its first event is asked for', async (t) => {
+  const { client } = await cluster(t, begun('7', { revision: 7 }));
+  const watch = client.watch({ key: 'k' });
+  await watch.ready;
+  t.equal(watch.id, '7');
+});
+
+t.test('a watch with state is not left to replicas that ignore it', async (t) => {
+  const older = begun('7', { revision: 7 });
+  const mixed = await cluster(t, older, begun('7@aa.0.1~', { revision: 7, synced: false }));
+  const watch = mixed.client.watch({ key: 'k', state: true });
+  await watch.ready;
+  t.equal(watch.id, '7@aa.0.1~');
+  const { client } = await cluster(t, older, older);
+  await t.rejects(client.watch({ key: 'k', state: true }).ready, { code: 'unsupported_operation' });
+});
