@@ -107,8 +107,8 @@ function runInChild(child: ChildProcess, { mutant, seeds }: Hunt, seedTimeoutMs:
     const files = mutant === null ? [] : filesOf(mutant);
     const shows = mutant?.shows ?? [];
     const vague = mutant === null ? [] : VAGUE.filter((invariant) => !shows.includes(invariant));
-    const { engine, expiry, faults = FAULT_CLASSES, idle, placed, splits, transactions } = mutant ?? {};
-    const draw = { engine, expiry, faults, idle, placed, splits, transactions };
+    const { engine, expiry, faults = FAULT_CLASSES, idle, mixed, placed, splits, transactions } = mutant ?? {};
+    const draw = { engine, expiry, faults, idle, mixed, placed, splits, transactions };
     const task: Task = { mutant: mutant?.name ?? null, files, draw, plan, vague, seeds };
     child.send(task);
   });

@@ -17,7 +17,7 @@ export async function sweepOf(
   t: Test,
   engine: SimulatedEngine,
   seeds: number,
-  ...worlds: readonly ('idle' | 'expiry' | 'transactions' | 'placed' | 'splits')[]
+  ...worlds: readonly ('idle' | 'expiry' | 'transactions' | 'placed' | 'splits' | 'mixed')[]
 ): Promise<Statistics> {
   const draw = { engine, faults: FAULT_CLASSES, ...Object.fromEntries(worlds.map((each) => [each, true])) };
   const determinismEvery = Math.min(DETERMINISM_EVERY, seeds);

@@ -25,6 +25,7 @@ Examples:
   $ kvorum sim --seeds 7..7 --trace                     # what happens in one world, event by event
   $ kvorum sim --engine causal --seeds 1..1000          # groups without a leader
   $ kvorum sim --engine semisync                        # a leader, followers and a write quorum
+  $ kvorum sim --mixed --engine semisync                # all features at once
   $ kvorum sim --faults crash,power,-rot --replicas 5
   $ kvorum sim --plan sim-failures/seed-123.json        # replay what a failure was reduced to
 
@@ -46,6 +47,7 @@ interface SimFlags {
   readonly transactions?: true;
   readonly placed?: true;
   readonly splits?: true;
+  readonly mixed?: true;
   readonly regions?: number;
   readonly minutes?: number;
   readonly jobs: number;
@@ -83,6 +85,12 @@ export function simCommand(): Command {
     .option('--transactions', 'some clients run transactions and scripts, others watch their keys (raft, semisync)')
     .option('--placed', 'worlds with partitions on some of the replicas, in regions that fail as a whole')
     .option('--splits', 'as --placed, and the partitions are split while they are used')
+    .addOption(
+      new Option(
+        '--mixed',
+        'sessions, watches, locks, transactions and expiry, while the keyspace is split, moved and dropped',
+      ).conflicts(['idle', 'expiry', 'transactions', 'placed', 'splits', 'regions']),
+    )
     .option('--regions <n>', 'replicas take turns in so many regions (none by default)', numberBetween(1, 9))
     .option('--minutes <m>', 'begin no more seeds after this time', positiveNumber)
     .option('--jobs <n>', 'worker threads', numberBetween(1, 256), availableParallelism())
@@ -149,8 +157,8 @@ async function run(flags: SimFlags, json: boolean): Promise<void> {
 }
 
 function drawOptions(flags: SimFlags): DrawOptions {
-  const { engine, expiry, faults, idle, placed, regions, replicas, splits, transactions } = flags;
-  return { engine, expiry, faults, replicas, idle, placed, regions, splits, transactions };
+  const { engine, expiry, faults, idle, mixed, placed, regions, replicas, splits, transactions } = flags;
+  return { engine, expiry, faults, replicas, idle, mixed, placed, regions, splits, transactions };
 }
 
 /** One plan, in this thread. */
@@ -167,6 +175,7 @@ function runTraced(plan: Plan): Promise<RunResult> {
   return runPlan(plan, {
     observers: [trace.observer],
     onWorld: ({ time }) => trace.use(time),
+    onClient: (client, line) => trace.print(client, line),
     onStrike: ({ nemesis, options }) => trace.print('nemesis', `${nemesis} ${JSON.stringify(options)}`),
   });
 }
@@ -235,8 +244,9 @@ function replayOfSeed(flags: SimFlags, seed: number): string {
   const transacts = transactions === undefined ? '' : ' --transactions';
   const places = placed === undefined ? '' : ' --placed';
   const divides = splits === undefined ? '' : ' --splits';
+  const mixes = flags.mixed === undefined ? '' : ' --mixed';
   const apart = regions === undefined ? '' : ` --regions ${regions}`;
-  return `kvorum sim --engine ${engine} --seeds ${seed}..${seed}${restricted}${fixed}${still}${expires}${transacts}${places}${divides}${apart}`;
+  return `kvorum sim --engine ${engine} --seeds ${seed}..${seed}${restricted}${fixed}${still}${expires}${transacts}${places}${divides}${mixes}${apart}`;
 }
 
 function replayOfPlan(path: string): string {

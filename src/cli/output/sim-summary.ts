@@ -41,6 +41,7 @@ export function printSummary(statistics: Statistics, sweep: SweepResult | null):
     ['starts refused', statistics.refusedStarts],
     ...(statistics.leaderless.gossipRounds > 0 ? leaderlessRows(statistics) : []),
     ...(statistics.semisync.epochs > 0 ? semisyncRows(statistics) : []),
+    ...(Object.values(statistics.mixed).some((count) => count > 0) ? mixedRows(statistics) : []),
     ['seeds with hardly an operation', statistics.poorRuns],
     ['keys undecided', statistics.undecidedKeys],
   ].map(([name, value]) => [String(name), String(value)]);
@@ -92,6 +93,22 @@ function semisyncRows({ semisync }: Statistics): (readonly [string, number])[] {
     ['bounded reads', semisync.boundedReads],
     ['bounded reads refused', semisync.tooStale],
     ['states compared', semisync.digests],
+  ];
+}
+
+function mixedRows({ mixed }: Statistics): (readonly [string, number])[] {
+  return [
+    ['keyspaces dropped', mixed.drops],
+    ['partitions moved', mixed.moves],
+    ['local reads that depended on a session', mixed.sessionReads],
+    ['positions of a dropped keyspace refused', mixed.historiesRefused],
+    ['watch events', mixed.watchEvents],
+    ['watches resumed', mixed.watchesResumed],
+    ['watches compacted', mixed.watchesCompacted],
+    ['locks held', mixed.locksHeld],
+    ['locks lost', mixed.locksLost],
+    ['transfers between accounts', mixed.transfers],
+    ['keys expired', mixed.keysExpired],
   ];
 }
 

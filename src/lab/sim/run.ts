@@ -1,6 +1,7 @@
 import { drawPlan, type DrawOptions } from './plan/draw/index.js';
 import type { Plan, SimulatedEngine } from './plan/plan.js';
 import { LeaderlessRun } from './runner/leaderless/run.js';
+import { MixedRun } from './runner/mixed/run.js';
 import type { RunOptions } from './runner/options.js';
 import type { EngineRun } from './runner/phases.js';
 import { PlacedRun } from './runner/placed/run.js';
@@ -45,9 +46,14 @@ export function runSeed(seed: number, draw?: DrawOptions, options?: RunOptions):
  * serve, then the checks that look at the whole (rule T1).
  */
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunResult> {
-  const run = new (plan.placed === undefined ? RUNS[plan.engine] : PlacedRun)(plan, options);
+  const run = runOf(plan, options);
   const violation = await carryOut(run);
   return { violation, hash: run.world.time.hash, statistics: run.statistics };
+}
+
+function runOf(plan: Plan, options: RunOptions): EngineRun {
+  if (plan.mixed !== undefined) return new MixedRun(plan, options);
+  return new (plan.placed === undefined ? RUNS[plan.engine] : PlacedRun)(plan, options);
 }
 
 /** Null when every promise was kept. */

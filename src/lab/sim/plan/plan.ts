@@ -37,6 +37,8 @@ export interface Plan {
   readonly expiring?: ExpiringClients;
   /** Clients that run transactions and scripts. Of engines with a leader; absent: there are none. */
   readonly transacting?: TransactingClients;
+  /** Of plans of the mixed workload, which have no other clients. */
+  readonly mixed?: MixedPlan;
   /** In order of `atMs`, which counts from the start of the safety phase. */
   readonly nemeses: readonly NemesisAction[];
   /** The first action waits for the first leader: without one there is nothing to break. */
@@ -53,6 +55,32 @@ export const PLAN_VERSION = 1;
 
 export const SIMULATED_ENGINES = ['raft', 'semisync', 'lww', 'causal'] as const;
 export type SimulatedEngine = (typeof SIMULATED_ENGINES)[number];
+
+/** The keyspace, the clocks and the clients of the mixed workload. */
+export interface MixedPlan {
+  /** An operator creates the keyspace at run time. False: the topology lists it. */
+  readonly isCreated: boolean;
+  /** Before any split. */
+  readonly partitions: number;
+  /** Of each partition; absent: every replica holds all partitions. */
+  readonly copies?: number;
+  /** How far the wall clock of each replica is ahead at the start. At most one is wrong: off by more than 2 s. */
+  readonly clocksAheadMs: readonly number[];
+  readonly clients: readonly MixedClientPlan[];
+}
+
+export const MIXED_CLIENT_KINDS = ['session', 'expiry', 'bank', 'watch', 'lock'] as const;
+export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
+
+export interface MixedClientPlan {
+  readonly kind: MixedClientKind;
+  /** Of its own choices. */
+  readonly seed: number;
+  /** When it begins, counted like the times of nemeses. */
+  readonly fromMs: number;
+  /** Between two of its rounds. */
+  readonly thinkMeanMs: number;
+}
 
 export interface ExpiringClients {
   readonly clients: number;

@@ -2,7 +2,7 @@ import { Ajv, type ValidateFunction } from 'ajv';
 import { KvorumError } from '../../../base/errors/error.js';
 import { FAULT_CLASSES } from './faults.js';
 import { NEMESES } from './nemesis/index.js';
-import { PLAN_VERSION, SIMULATED_ENGINES, type Plan } from './plan.js';
+import { MIXED_CLIENT_KINDS, PLAN_VERSION, SIMULATED_ENGINES, type Plan } from './plan.js';
 
 type Schema = Readonly<Record<string, unknown>>;
 
@@ -137,6 +137,20 @@ const TRANSACTING = exact({
   seed: SEED,
 });
 
+const MIXED = exact(
+  {
+    isCreated: { type: 'boolean' },
+    partitions: { enum: [1, 2, 4, 8] },
+    clocksAheadMs: { type: 'array', items: { type: 'integer' }, maxItems: 9 },
+    clients: {
+      type: 'array',
+      items: exact({ kind: { enum: MIXED_CLIENT_KINDS }, seed: SEED, fromMs: MS, thinkMeanMs: MS }),
+      maxItems: 64,
+    },
+  },
+  { copies: { type: 'integer', minimum: 1, maximum: 7 } },
+);
+
 const NEMESIS = exact({
   atMs: MS,
   nemesis: { enum: [...NEMESES.keys()] },
@@ -163,7 +177,14 @@ export const PLAN_SCHEMA: Schema = exact(
     livenessMs: MS,
     healAll: { type: 'boolean' },
   },
-  { leaderless: LEADERLESS, semisync: SEMISYNC, placed: PLACED, expiring: EXPIRING, transacting: TRANSACTING },
+  {
+    leaderless: LEADERLESS,
+    semisync: SEMISYNC,
+    placed: PLACED,
+    expiring: EXPIRING,
+    transacting: TRANSACTING,
+    mixed: MIXED,
+  },
 );
 
 let validate: ValidateFunction<Plan> | undefined;

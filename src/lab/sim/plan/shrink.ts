@@ -1,7 +1,7 @@
 import { ddmin } from './ddmin.js';
 import { HEALED_CLIENT_LINKS, HEALED_DISK, HEALED_LINKS } from './healed.js';
 import { NEMESES } from './nemesis/index.js';
-import type { ClientPlan, NemesisAction, OperationMix, Plan } from './plan.js';
+import type { ClientPlan, MixedClientPlan, NemesisAction, OperationMix, Plan } from './plan.js';
 
 export interface ShrinkOptions {
   readonly runsMax: number;
@@ -90,6 +90,12 @@ class Shrinker {
       if (clients.length === this.plan.clients.length) return true;
       return this.#try({ ...this.plan, clients });
     });
+    const { mixed } = this.plan;
+    if (mixed === undefined) return;
+    await ddmin<MixedClientPlan>(mixed.clients, async (clients) => {
+      if (clients.length === this.plan.mixed?.clients.length) return true;
+      return this.#try({ ...this.plan, mixed: { ...mixed, clients } });
+    });
   }
 
   async #eachClient(change: (client: ClientPlan) => ClientPlan): Promise<boolean> {
@@ -111,7 +117,8 @@ class Shrinker {
   }
 
   async #fewerReplicas(): Promise<void> {
-    for (const replicas of [1, 2, 3]) {
+    // Of fewer than three clocks, one that is wrong is no minority.
+    for (const replicas of this.plan.mixed === undefined ? [1, 2, 3] : [3]) {
       if (replicas < this.plan.replicas && (await this.#try({ ...this.plan, replicas }))) return;
     }
   }

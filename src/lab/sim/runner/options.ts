@@ -10,4 +10,6 @@ export interface RunOptions {
   readonly onWorld?: (world: World) => void;
   /** Called with every action when its time has come. */
   readonly onStrike?: (action: NemesisAction) => void;
+  /** Called with each answer that a client of the mixed workload gets, as a line for the trace. */
+  readonly onClient?: (client: string, line: string) => void;
 }

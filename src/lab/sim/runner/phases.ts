@@ -35,7 +35,7 @@ export interface SafetyPhase {
   readonly world: World;
   /** `watch`: an operator who never sleeps. */
   readonly stage: Stage & { readonly supervisor: Supervisor; watch?(): void };
-  readonly workload: Workload;
+  readonly workload: Pick<Workload, 'start'>;
   readonly options: RunOptions;
   readonly run: RunUntil;
   /** Where nothing has happened yet but lost messages and slow disks, a group is settled by then. */

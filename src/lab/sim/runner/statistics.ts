@@ -36,6 +36,7 @@ export interface Statistics {
   readonly leaderless: LeaderlessStatistics;
   /** Of leader-follower groups. */
   readonly semisync: SemisyncStatistics;
+  readonly mixed: MixedStatistics;
   /** Inconclusive runs: they ended early because of a fault outside the fault model. */
   excused: number;
   /** Runs with fewer than POOR_RUN_OPERATIONS acknowledged operations. */
@@ -74,6 +75,25 @@ export interface LeaderlessStatistics {
   /** Bytes of batches that were sent after faults had ended, and that were missing then, over all members. */
   healedBytes: number;
   missingBytes: number;
+}
+
+/** Of the mixed workload. */
+export interface MixedStatistics {
+  drops: number;
+  moves: number;
+  /** Reads at one replica that had to show a write which their session had seen. */
+  sessionReads: number;
+  /** Requests and watches that were refused because their keyspace had been dropped. */
+  historiesRefused: number;
+  watchEvents: number;
+  watchesResumed: number;
+  /** Watches that were given up with `compacted`. */
+  watchesCompacted: number;
+  locksHeld: number;
+  /** Holders whose `lost` was aborted. */
+  locksLost: number;
+  transfers: number;
+  keysExpired: number;
 }
 
 export interface SemisyncStatistics {
@@ -179,8 +199,25 @@ export function createStatistics(): Statistics {
       historiesLost: 0,
       digests: 0,
     },
+    mixed: createMixedStatistics(),
     excused: 0,
     poorRuns: 0,
+  };
+}
+
+function createMixedStatistics(): MixedStatistics {
+  return {
+    drops: 0,
+    moves: 0,
+    sessionReads: 0,
+    historiesRefused: 0,
+    watchEvents: 0,
+    watchesResumed: 0,
+    watchesCompacted: 0,
+    locksHeld: 0,
+    locksLost: 0,
+    transfers: 0,
+    keysExpired: 0,
   };
 }
 

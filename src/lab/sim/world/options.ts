@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Prng } from '../../../base/prng.js';
+import type { Json } from '../../../config/option.js';
 import type { LeaderlessLimits } from '../../../engines/leaderless/events.js';
 import type { RaftOptions } from '../../../engines/raft/events.js';
 import type { DiskFaults, LinkFaults, Observer } from './types.js';
@@ -21,6 +22,18 @@ export interface WorldOptions {
   readonly semisync?: SemisyncKnobs;
   /** Set: the keyspace has partitions on some of the replicas. */
   readonly placed?: PlacedKnobs;
+  /** Set: the world of the mixed workload. `placed` is absent then. */
+  readonly mixed?: MixedKeyspace;
+}
+
+/** The name of the keyspace that the mixed workload uses. */
+export const MIXED_KEYSPACE = 'app';
+
+export interface MixedKeyspace {
+  /** As in a topology file. */
+  readonly options: Readonly<Record<string, Json>>;
+  /** An operator creates it at run time, and may drop it. False: the topology lists it. */
+  readonly isCreated: boolean;
 }
 
 /** A keyspace with partitions on some of the replicas, which are in several regions. */

@@ -30,6 +30,7 @@ import type { Machine } from './machine.js';
 import { createLinks } from './network/links.js';
 import type { Network } from './network/network.js';
 import type { Knobs, LeaderlessOptions } from './options.js';
+import type { Served } from './types.js';
 
 /** The one group of a world in which partitions are not placed. */
 const GROUP = groupId('default', 0);
@@ -73,6 +74,8 @@ export interface ProcessRun {
   readonly keyspace: Keyspace;
   /** Only where partitions are placed. */
   readonly system: SystemControl | null;
+  /** As `system`. */
+  readonly served: Served | null;
 }
 
 /** Opens the data directory, recovers and starts. Rejects as openStorage does. */
@@ -114,7 +117,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
   options.onReplica(replica);
   const keyspaces = isPlaced(topology)
     ? placedKeyspaces(options, replica, storage, transport)
-    : { keyspace: keyspaceOf(options, replica, storage), system: null };
+    : { keyspace: keyspaceOf(options, replica, storage), system: null, served: null };
   await replica.start();
   return { replica, transport, member: replica.member(groupShown(topology)), ...keyspaces };
 }
@@ -133,7 +136,7 @@ function placedKeyspaces(
   replica: Replica,
   storage: Storage,
   transport: Transport,
-): Pick<ProcessRun, 'keyspace' | 'system'> {
+): Pick<ProcessRun, 'keyspace' | 'system' | 'served'> {
   let sessions = 0;
   const keyspaces = new ReplicaKeyspaces({
     topology,
@@ -148,7 +151,13 @@ function placedKeyspaces(
     full: () => null,
   });
   const keyspace = assertDefined(keyspaces.keyspace(topology.defaultKeyspace), 'the topology has the keyspace');
-  return { keyspace, system: keyspaces.system ?? null };
+  const served: Served = {
+    scheduler: machine.schedulerOf(runId),
+    time: replica.time,
+    keyspace: (name) => keyspaces.keyspace(name),
+    createdAt: (name) => replica.system?.records.find(({ config }) => config.name === name)?.created ?? null,
+  };
+  return { keyspace, system: keyspaces.system ?? null, served };
 }
 
 function replicasOf({ replicas }: Topology): readonly ReplicaInfo[] {

@@ -24,6 +24,7 @@ import {
   type DiskFaults,
   type Failure,
   type ProcessState,
+  type Served,
   type SimProcess,
 } from './types.js';
 import type { WorldTime } from './virtual-time.js';
@@ -115,6 +116,10 @@ export class Process implements SimProcess {
 
   get system(): SystemControl | null {
     return this.#run?.system ?? null;
+  }
+
+  get served(): Served | null {
+    return this.#run?.served ?? null;
   }
 
   get keyspace(): Keyspace | null {

@@ -2,21 +2,22 @@ import type { ReplicaId } from '../../../base/brand.js';
 import { loadTopology } from '../../../config/load.js';
 import type { ReplicaConfig, Topology } from '../../../config/topology.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
-import type { Knobs, LeaderlessOptions, PlacedKnobs, SemisyncKnobs } from './options.js';
+import {
+  MIXED_KEYSPACE,
+  type Knobs,
+  type LeaderlessOptions,
+  type MixedKeyspace,
+  type PlacedKnobs,
+  type SemisyncKnobs,
+} from './options.js';
 
 const PEER_PORT = 7400;
 
 /** Reading a topology takes longer than a second of a simulated cluster: once for each number of replicas. */
 const loaded = new Map<string, Topology>();
 
-function defaultsFor(
-  ids: readonly ReplicaId[],
-  engine: 'raft' | 'semisync' | LeaderlessOptions['engine'],
-  placed: PlacedKnobs | undefined,
-): Topology {
-  const name = `${engine} ${ids.join(' ')} ${JSON.stringify(placed)}`;
-  const known = loaded.get(name);
-  if (known !== undefined) return known;
+function defaultsFor(ids: readonly ReplicaId[], group: GroupOptions): Topology {
+  const { mixed, placed } = group;
   const text = JSON.stringify({
     cluster: 'sim',
     dataDir: '/sim',
@@ -25,19 +26,23 @@ function defaultsFor(
       peer: `${id}.sim:${PEER_PORT}`,
       ...(placed !== undefined && { region: `r${at % placed.regions}` }),
     })),
-    keyspaces: {
-      default:
-        placed !== undefined
-          ? { engine, ...placementOf(placed) }
-          : engine === 'semisync'
-            ? { engine, leader: ids[0], writeQuorum: 1 }
-            : { engine },
-    },
+    keyspaces: mixed === undefined ? { default: onlyKeyspace(ids, group) } : mixedKeyspaces(mixed),
     insecureAllowRemote: true,
   });
-  const { topology } = loadTopology({ text, workingDir: '/sim' });
-  loaded.set(name, topology);
+  const topology = loaded.get(text) ?? loadTopology({ text, workingDir: '/sim' }).topology;
+  loaded.set(text, topology);
   return topology;
+}
+
+function onlyKeyspace(ids: readonly ReplicaId[], { leaderless, placed, semisync }: GroupOptions): object {
+  const engine = leaderless?.engine ?? (semisync === undefined ? 'raft' : 'semisync');
+  if (placed !== undefined) return { engine, ...placementOf(placed) };
+  return engine === 'semisync' ? { engine, leader: ids[0], writeQuorum: 1 } : { engine };
+}
+
+/** No client uses `default`. It is placed, so that the cluster has a system group, and has one copy, which costs the fewest events. */
+function mixedKeyspaces({ isCreated, options }: MixedKeyspace): object {
+  return { default: { engine: 'raft', replicationFactor: 1 }, ...(!isCreated && { [MIXED_KEYSPACE]: options }) };
 }
 
 function placementOf({ copies, partitions, perRegion }: PlacedKnobs): Readonly<Record<string, number>> {
@@ -49,12 +54,13 @@ export interface GroupOptions {
   readonly leaderless?: LeaderlessOptions | undefined;
   readonly semisync?: SemisyncKnobs | undefined;
   readonly placed?: PlacedKnobs | undefined;
+  readonly mixed?: MixedKeyspace | undefined;
 }
 
 /** What a replica of the simulated world is configured with: the defaults of the product, and the knobs. */
 export function makeTopology(ids: readonly ReplicaId[], knobs: Knobs, group: GroupOptions): Topology {
-  const { leaderless, placed, semisync } = group;
-  const defaults = defaultsFor(ids, leaderless?.engine ?? (semisync === undefined ? 'raft' : 'semisync'), placed);
+  const { leaderless, semisync } = group;
+  const defaults = defaultsFor(ids, group);
   const topology = withSemisync(leaderless === undefined ? defaults : withLeaderless(defaults, leaderless), semisync);
   const { tickMs, heartbeatMs, electionTimeoutMs, diskStallMs, requestTimeoutMs } = knobs;
   const { segmentBytes, checkpointBytes, retainBytes, leaseReads, regions } = knobs;

@@ -1,6 +1,7 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import type { Prng } from '../../../base/prng.js';
+import type { Scheduler } from '../../../base/scheduler.js';
 import type { Topology } from '../../../config/topology.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
@@ -11,6 +12,7 @@ import type { LeaderlessMember } from '../../../replica/leaderless/member.js';
 import type { RaftMember } from '../../../replica/raft/member.js';
 import type { SemisyncMember } from '../../../replica/semisync/member.js';
 import type { AnyMember } from '../../../replica/group-member.js';
+import type { Replica } from '../../../replica/replica.js';
 import type { Keyspace } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system/control.js';
 import type { CheckpointMark, RecoveredGroup } from '../../../storage/storage.js';
@@ -21,7 +23,7 @@ import type { StoredRecord } from '../../../storage/wal/unit-encoder.js';
  * disks that can do everything that real ones do, and nothing that depends on the machine it runs on.
  */
 export interface World {
-  readonly time: VirtualTime;
+  readonly time: AsyncTime;
   readonly network: SimNetwork;
   /** Every process that was ever created, by replica id, in order of creation. */
   readonly processes: ReadonlyMap<ReplicaId, SimProcess>;
@@ -49,6 +51,14 @@ export interface VirtualTime {
   readonly hash: number;
   /** Folds something more into the hash: states, messages. */
   fold(value: number | string): void;
+}
+
+/** The time of a whole world, for clients that are written with promises. */
+export interface AsyncTime extends VirtualTime {
+  /** To be called in an event that may resolve a promise: its continuations run before the next event. */
+  settle(): void;
+  /** Ends the run after this event. For code that cannot throw into the event: promises, and callbacks of production code. */
+  violate(violation: Violation | Inconclusive): void;
 }
 
 /** Faults of one directed link. Times in milliseconds, chances in [0, 1]. */
@@ -117,6 +127,8 @@ export interface SimProcess {
   readonly keyspace: Keyspace | null;
   /** What moves partitions, where they are placed. */
   readonly system: SystemControl | null;
+  /** Set while running or paused, in worlds with a system group. Each run of the process has its own. */
+  readonly served: Served | null;
   readonly disk: SimDisk;
   /** The replicas of its topology file. */
   readonly listed: readonly ReplicaId[];
@@ -148,6 +160,15 @@ export interface SimProcess {
    * ends). False: connection refused.
    */
   request(call: (keyspace: Keyspace, member: AnyMember) => void): boolean;
+}
+
+/** The parts of a running replica that a client protocol uses. */
+export interface Served {
+  readonly scheduler: Scheduler;
+  readonly time: Replica['time'];
+  keyspace(name: string): Keyspace | undefined;
+  /** The revision of the system group that created the keyspace's record, as this replica knows it; null: it has none. */
+  createdAt(name: string): number | null;
 }
 
 export interface SimDisk {

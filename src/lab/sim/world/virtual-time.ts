@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.js';
 import { EventHeap, type TimedEvent } from './event-heap.js';
 import { EVENT, type EventKind } from './event-kinds.js';
-import type { Inconclusive, VirtualTime, Violation } from './types.js';
+import type { AsyncTime, Inconclusive, Violation } from './types.js';
 
 const US_PER_MS = 1000;
 /**
@@ -14,7 +14,7 @@ const RESOLVED = Promise.resolve();
 const SETTLE_EVENTS = 32;
 
 /** Virtual time in microseconds: whole numbers, so that neither the order nor the hash depends on rounding. */
-export class WorldTime implements VirtualTime {
+export class WorldTime implements AsyncTime {
   events = 0;
   /** Called after each event, before anything else runs: observers look at what has changed. */
   onEventEnd: () => void = () => undefined;
@@ -57,12 +57,10 @@ export class WorldTime implements VirtualTime {
     return event;
   }
 
-  /** To be called in an event that may resolve a promise: its continuations run before the next event. */
   settle(): void {
     this.#settle = true;
   }
 
-  /** Ends the run after this event. Production code must not see it: it would take it for a failure of its own. */
   violate(violation: Violation | Inconclusive): void {
     this.#violation ??= violation;
   }

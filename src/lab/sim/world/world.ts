@@ -25,11 +25,11 @@ export class SimulatedWorld implements World {
   constructor(options: WorldOptions) {
     assert(options.replicas > 0, 'a world has a replica');
     this.#options = options;
-    const { knobs, leaderless, observers, placed, prng, semisync } = options;
+    const { knobs, leaderless, mixed, observers, placed, prng, semisync } = options;
     this.#prng = prng.fork('processes');
     this.#witness = new Witness(this.time, observers);
     const ids = Array.from({ length: options.replicas }, (_, at) => replicaId(`n${at + 1}`));
-    const first = makeTopology(ids, knobs, { leaderless, semisync, placed });
+    const first = makeTopology(ids, knobs, { leaderless, semisync, placed, mixed });
     this.topology = (options.later ?? []).reduce(withLater, first);
     this.network = new Network({
       time: this.time,

@@ -146,7 +146,7 @@ export function batchOf({ keys, mark }: Asking, known: Known): Asked {
   };
 }
 
-function callsOf(list: readonly (readonly string[])[], isPartition: boolean): Calls {
+export function callsOf(list: readonly (readonly string[])[], isPartition: boolean): Calls {
   const calls = list.map(([name = '', ...args]): CallRequest => ({
     name,
     args: args.map((each) => Buffer.from(each)),

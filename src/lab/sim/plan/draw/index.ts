@@ -3,6 +3,7 @@ import type { Plan, SimulatedEngine } from '../plan.js';
 import { drawLeaderlessPlan } from './leaderless.js';
 import type { DrawOptions } from './options.js';
 import { withExpiry } from './expiry.js';
+import { withMixedWorkload } from './mixed.js';
 import { withPlaces } from './placed.js';
 import { drawRaftPlan } from './raft.js';
 import { drawSemisyncPlan } from './semisync.js';
@@ -24,6 +25,7 @@ const DRAWS: Readonly<Record<SimulatedEngine, (seed: number, options: DrawOption
 /** What each seed's world is like. Pure: the same seed and options give the same plan. */
 export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Plan {
   const drawn = DRAWS[options.engine ?? 'raft'](seed, options);
+  if (options.mixed === true) return withMixedWorkload(drawn, seed, options);
   const expiring = options.expiry === true ? withExpiry(drawn, seed) : drawn;
   const plan = options.transactions === true ? withTransactions(expiring, seed) : expiring;
   const { placed, regions, splits } = options;

@@ -18,6 +18,8 @@ export interface DrawOptions {
   readonly placed?: boolean | undefined;
   /** As `placed`, and the partitions are split while they are used. */
   readonly splits?: boolean | undefined;
+  /** The mixed workload, instead of all other clients and worlds. */
+  readonly mixed?: boolean | undefined;
   /** Replicas take turns in so many regions. Undefined: there are none. */
   readonly regions?: number | undefined;
 }

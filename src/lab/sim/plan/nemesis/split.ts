@@ -14,7 +14,7 @@ export const LOST_MS = 4500;
 const STEPS = [1, 2, 3, 5, 8, 12] as const;
 
 /** When so many steps of a split were taken. */
-function afterSteps(stage: Stage, steps: number, task: (process: SimProcess) => void): void {
+export function afterSteps(stage: Stage, steps: number, task: (process: SimProcess) => void): void {
   stage.once('splitting', WITHIN_MS, (process) => {
     if (steps <= 1) task(process);
     else afterSteps(stage, steps - 1, task);

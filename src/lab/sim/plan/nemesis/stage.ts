@@ -54,6 +54,8 @@ export interface Stage {
   readonly quorums?: QuorumOperator;
   /** Only where partitions are placed. */
   readonly placements?: PlacementOperator;
+  /** Drops the keyspace, and creates it again after `absentMs`. Only in the mixed workload. */
+  recreate?(absentMs: number): void;
 }
 
 /** Keeps the last intact copies intact: what is damaged stays a minority of every membership (rule T1). */

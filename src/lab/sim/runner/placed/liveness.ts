@@ -13,7 +13,7 @@ import { HEALED_CLIENT_LINKS } from '../../plan/healed.js';
 import type { Plan } from '../../plan/plan.js';
 import { Violation, type SimProcess, type World } from '../../world/types.js';
 import { askingOf, healOrdered, readLast } from '../ordered.js';
-import { mustServe, type RunUntil } from '../phases.js';
+import { mustServe, type Patience, type RunUntil } from '../phases.js';
 import { Service, type Dialect } from '../probe.js';
 import type { PlacedStage } from './stage.js';
 import type { PlacedView } from './view.js';
@@ -74,15 +74,8 @@ export class PlacedLiveness {
     };
   }
 
-  async converge(): Promise<void> {
-    const { plan, run, view, world } = this.#options;
-    const apart = (): readonly GroupId[] => [SYSTEM_GROUP, ...view.groups].filter((group) => !view.agrees(group));
-    const isDone = (): boolean => !view.moving && apart().length === 0;
-    await run(world.time.nowMs + plan.livenessMs, isDone);
-    if (isDone()) return;
-    if (view.moving)
-      throw new Violation('moves-end', `partitions still move, or are being split: ${view.describeMoves()}`);
-    throw new Violation('convergence', `the replicas of ${apart().join(', ')} do not come to agree`);
+  converge(): Promise<void> {
+    return converge(this.#options, this.#options.view);
   }
 
   /** Reads every key once more, through any replica. Returns the counters. */
@@ -106,6 +99,17 @@ export class PlacedLiveness {
     });
     return finals;
   }
+}
+
+/** Moves and splits come to their end, and the replicas of each group agree. Throws Violation. */
+export async function converge({ plan, run, world }: Patience, view: PlacedView): Promise<void> {
+  const apart = (): readonly GroupId[] => [SYSTEM_GROUP, ...view.groups].filter((group) => !view.agrees(group));
+  const isDone = (): boolean => !view.moving && apart().length === 0;
+  await run(world.time.nowMs + plan.livenessMs, isDone);
+  if (isDone()) return;
+  if (view.moving)
+    throw new Violation('moves-end', `partitions still move, or are being split: ${view.describeMoves()}`);
+  throw new Violation('convergence', `the replicas of ${apart().join(', ')} do not come to agree`);
 }
 
 export function isOrderedPlan({ engine }: Plan): boolean {

@@ -74,7 +74,7 @@ export class PlacedRun implements EngineRun {
     const { statistics, world } = this;
     const run = runUntilOf(world, options);
     const first = (groups[0] ?? []).map(({ group }) => group);
-    const view = new PlacedView(world, first, this.#records);
+    const view = new PlacedView(world, 'default', first, this.#records);
     this.#view = view;
     const triggers = new Triggers(world.time);
     this.#records.onSplitting = (process) => triggers.fire('splitting', process);

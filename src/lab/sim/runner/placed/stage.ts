@@ -28,7 +28,7 @@ export class PlacedStage extends FaultStage implements Stage {
       ),
     cancel: () => this.#ask(({ placement }) => placement.cancel()),
     split: () => this.#split(this.#options.view.groups.length),
-    cancelSplit: () => this.#ask((system) => system.cancelSplit('default')),
+    cancelSplit: () => this.#ask((system) => system.cancelSplit(this.#options.view.keyspace)),
   };
   readonly supervisor: Supervisor;
   readonly #options: PlacedStageOptions;
@@ -42,7 +42,7 @@ export class PlacedStage extends FaultStage implements Stage {
 
   leader(): SimProcess | null {
     const { prng, view } = this.#options;
-    return view.leader(pick(prng, view.groups));
+    return view.groups.length === 0 ? null : view.leader(pick(prng, view.groups));
   }
 
   members(): readonly SimProcess[] {
@@ -62,7 +62,8 @@ export class PlacedStage extends FaultStage implements Stage {
     const { view } = this.#options;
     const isDue = (): boolean => view.groups.length === partitions && !view.splitting;
     if (view.groups.length !== partitions) return;
-    if (isDue()) this.#ask((system) => (isDue() ? system.split('default') : Promise.reject(new Error('It has begun'))));
+    if (isDue())
+      this.#ask((system) => (isDue() ? system.split(view.keyspace) : Promise.reject(new Error('It has begun'))));
     this.after(SPLIT_AGAIN_MS, () => this.#split(partitions));
   }
 

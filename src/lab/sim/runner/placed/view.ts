@@ -1,7 +1,7 @@
 import type { GroupId } from '../../../../base/brand.js';
 import { isLeaderless, type AnyMember } from '../../../../replica/group-member.js';
 import { stateOf as stateOfLeaderless } from '../../checks/leaderless/convergence.js';
-import { groupsOfRecord, SYSTEM_GROUP } from '../../../../replica/system/records.js';
+import { groupsOfRecord, SYSTEM_GROUP, type PlacedRecord } from '../../../../replica/system/records.js';
 import type { RecordChecks } from '../../checks/placed/records.js';
 import type { SimProcess, World } from '../../world/types.js';
 
@@ -14,19 +14,27 @@ export function coreOf(member: AnyMember | null) {
 /** The partitions as seen with access to every process. */
 export class PlacedView {
   readonly #world: World;
+  /** The name of the keyspace that clients use. */
+  readonly keyspace: string;
   /** Before there is a record. */
   readonly #first: readonly GroupId[];
   readonly #records: RecordChecks;
 
-  constructor(world: World, first: readonly GroupId[], records: RecordChecks) {
+  constructor(world: World, keyspace: string, first: readonly GroupId[], records: RecordChecks) {
+    this.keyspace = keyspace;
     this.#world = world;
     this.#first = first;
     this.#records = records;
   }
 
+  /** The newest that any replica has applied. */
+  get record(): PlacedRecord | undefined {
+    return this.#records.records.find(({ config }) => config.name === this.keyspace);
+  }
+
   /** By partition. A split replaces them. */
   get groups(): readonly GroupId[] {
-    const [record] = this.#records.records;
+    const { record } = this;
     return record === undefined ? this.#first : groupsOfRecord(record);
   }
 
@@ -50,8 +58,13 @@ export class PlacedView {
   }
 
   holders(group: GroupId): readonly SimProcess[] {
-    if (group === SYSTEM_GROUP) return [...this.#world.processes.values()];
+    if (group === SYSTEM_GROUP || !this.#isPlaced) return [...this.#world.processes.values()];
     return this.#records.holders(group).flatMap((id) => this.#world.processes.get(id) ?? []);
+  }
+
+  get #isPlaced(): boolean {
+    const config = this.record?.config ?? this.#world.topology.keyspaces.find(({ name }) => name === this.keyspace);
+    return config?.placement !== undefined;
   }
 
   leader(group: GroupId): SimProcess | null {

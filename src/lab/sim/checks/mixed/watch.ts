@@ -1,0 +1,89 @@
+import { Violation } from '../../world/types.js';
+import { tagOf, type AcknowledgedWrite, type HistoryId, type Shown } from './ledger.js';
+
+export interface WatchedChange {
+  readonly key: string;
+  /** Null: it was deleted, or has expired. */
+  readonly shown: Shown | null;
+}
+
+export interface WatchCheckOptions {
+  readonly client: string;
+  readonly history: HistoryId;
+  /** When the client learned that the watch had begun: it must get every write that is sent later. */
+  readonly openedMs: number;
+  /** Whether the key was among those watched when the watch began. A split must not change that. */
+  covers(key: string): boolean;
+}
+
+/** One watch, across all its connections: each change comes once, and in order. Every method throws Violation. */
+export class WatchCheck {
+  readonly #options: WatchCheckOptions;
+  /** The revision of the last event, by tag. */
+  readonly #positions = new Map<string, number>();
+  /** The last version of each key; 0: it was deleted. */
+  readonly #versions = new Map<string, number>();
+  readonly #seen = new Set<string>();
+
+  constructor(options: WatchCheckOptions) {
+    this.#options = options;
+  }
+
+  get history(): HistoryId {
+    return this.#options.history;
+  }
+
+  /** A replica has accepted the id of the last event. */
+  resumed(history: HistoryId): void {
+    if (history === this.history) return;
+    const detail = `the watch of ${this.#options.client} began in the keyspace created at ${this.history}, and goes on in that created at ${history}`;
+    throw new Violation('position-names-history', detail);
+  }
+
+  event(revision: number, changes: readonly WatchedChange[]): void {
+    for (const tag of new Set(changes.map(({ key }) => tagOf(key)))) {
+      const last = this.#positions.get(tag) ?? 0;
+      if (revision <= last) throw this.#broken('watch-in-order', `gets revision ${revision} of ${tag} after ${last}`);
+      this.#positions.set(tag, revision);
+    }
+    for (const change of changes) this.#change(revision, change);
+  }
+
+  #change(revision: number, { key, shown }: WatchedChange): void {
+    if (!this.#options.covers(key)) throw this.#broken('watch-own-keys', `gets ${key}, which it does not watch`);
+    const before = this.#versions.get(key);
+    const version = shown?.version ?? 0;
+    if (before !== undefined && (shown === null ? before === 0 : version !== before + 1)) {
+      const detail = `gets version ${version} of ${key} at revision ${revision}, after version ${before} (0: deleted)`;
+      throw this.#broken('watch-complete', detail);
+    }
+    this.#versions.set(key, version);
+    this.#seen.add(`${revision} ${key}`);
+  }
+
+  /** The acknowledged writes that the watch has not delivered yet. */
+  missing(writes: readonly AcknowledgedWrite[]): readonly AcknowledgedWrite[] {
+    const { openedMs } = this.#options;
+    return writes.filter(
+      ({ calledMs, key, revision }) =>
+        calledMs > openedMs && !this.#seen.has(`${revision} ${key}`) && this.#options.covers(key),
+    );
+  }
+
+  /** Of a watch that has ended with an error: it has skipped nothing before its last events. */
+  checkNoGap(writes: readonly AcknowledgedWrite[]): void {
+    this.checkComplete(writes.filter(({ key, revision }) => revision <= (this.#positions.get(tagOf(key)) ?? 0)));
+  }
+
+  /** Of a watch that has had the time to catch up. */
+  checkComplete(writes: readonly AcknowledgedWrite[]): void {
+    const [first, ...others] = this.missing(writes);
+    if (first === undefined) return;
+    const detail = `misses the write of ${first.key} at revision ${first.revision}, and ${others.length} more`;
+    throw this.#broken('watch-complete', detail);
+  }
+
+  #broken(invariant: string, detail: string): Violation {
+    return new Violation(invariant, `the watch of ${this.#options.client} ${detail}`);
+  }
+}

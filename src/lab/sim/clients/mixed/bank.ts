@@ -1,0 +1,108 @@
+import type { Revision } from '../../../../base/brand.js';
+import { isKvorumError } from '../../../../base/errors/error.js';
+import type { Command, Guard } from '../../../../kv/types.js';
+import { checkTotal, TransferCount } from '../../checks/mixed/bank.js';
+import { pick } from '../../plan/dice.js';
+import { shuffled } from '../../plan/nemesis/stage.js';
+import { callsOf } from '../transactions/requests.js';
+import { putOf, TAGS, type ClientParts, type MixedClient } from './client.js';
+import type { Done, ReadLevel } from './messages.js';
+
+/** A bank's keys share a tag. The first split puts these two banks into different partitions. */
+const BANKS = TAGS.filter((_, at) => at % 4 === 0);
+const ACCOUNTS = ['a', 'b', 'c'];
+
+const SCRIPT = `
+redis.call('DECRBY', KEYS[1], ARGV[1])
+redis.call('INCRBY', KEYS[2], ARGV[1])
+return redis.call('INCR', KEYS[3])`;
+
+interface Transfer {
+  readonly from: string;
+  readonly to: string;
+  readonly counter: string;
+  readonly amount: number;
+}
+
+/** Moves amounts between accounts: by a transaction with guards, by MULTI and by a script. Every read must show a total of 0. */
+export class BankClient implements MixedClient {
+  readonly #parts: ClientParts;
+  readonly #counts = new Map(BANKS.map((bank) => [bank, new TransferCount()]));
+
+  constructor(parts: ClientParts) {
+    this.#parts = parts;
+  }
+
+  async round(): Promise<void> {
+    const { cluster, connection, prng } = this.#parts;
+    const [bank, count] = pick(prng, [...this.#counts]);
+    const known = await this.#audit(bank, count, pick(prng, ['local', 'strong'] as const));
+    const [from = '', to = ''] = shuffled(prng, accountsOf(bank));
+    const transfer = { from, to, counter: this.#counterOf(bank), amount: prng.between(1, 99) };
+    const command = pick(prng, [guarded, guarded, multi, script])(transfer, known);
+    count.sent();
+    try {
+      const { history, result } = await connection.write(command);
+      if (result.held === false) return count.refused();
+      count.acknowledged(history);
+      cluster.statistics.mixed.transfers++;
+    } catch (error) {
+      if (isKvorumError(error) && error.code !== 'outcome_unknown') count.refused();
+      throw error;
+    }
+  }
+
+  async finish(): Promise<void> {
+    for (const [bank, count] of this.#counts)
+      await this.#parts.connection.insist(() => this.#audit(bank, count, 'strong'));
+  }
+
+  #counterOf(bank: string): string {
+    return `${bank}count:${this.#parts.connection.name}`;
+  }
+
+  async #audit(bank: string, count: TransferCount, level: ReadLevel): Promise<Done> {
+    const { cluster, connection } = this.#parts;
+    const counter = this.#counterOf(bank);
+    const done = await connection.read(level, [...accountsOf(bank), counter]);
+    checkTotal(new Map(accountsOf(bank).map((key) => [key, numberOf(done, key)])));
+    // The session has forgotten what it wrote to a keyspace that is gone, which a replica may still serve.
+    if (!cluster.isDropped(done.history)) count.check(done.history, counter, numberOf(done, counter));
+    return done;
+  }
+}
+
+function accountsOf(bank: string): readonly string[] {
+  return ACCOUNTS.map((name) => `${bank}account:${name}`);
+}
+
+function numberOf({ items }: Done, key: string): number {
+  return Number(items.get(key)?.value ?? 0);
+}
+
+/** As `POST /txn`: a guard that is not honoured loses another client's transfer, and changes the total. */
+function guarded({ amount, counter, from, to }: Transfer, known: Done): Command {
+  const guards = [from, to].map((key): Guard => {
+    const revision = known.items.get(key)?.revision as Revision | undefined;
+    return { key, condition: revision === undefined ? { kind: 'absent' } : { kind: 'revision', revision } };
+  });
+  const operations = [
+    putOf(from, String(numberOf(known, from) - amount)),
+    putOf(to, String(numberOf(known, to) + amount)),
+    { op: 'increment', key: counter, delta: 1n } as const,
+  ];
+  return { operations, guards, otherwise: [] };
+}
+
+function multi({ amount, counter, from, to }: Transfer): Command {
+  const calls = [
+    ['decrby', from, String(amount)],
+    ['incrby', to, String(amount)],
+    ['incr', counter],
+  ];
+  return { operations: [], calls: callsOf(calls, false) };
+}
+
+function script({ amount, counter, from, to }: Transfer): Command {
+  return { operations: [], calls: callsOf([['eval', SCRIPT, '3', from, to, counter, String(amount)]], false) };
+}

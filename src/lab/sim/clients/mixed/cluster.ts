@@ -1,0 +1,202 @@
+import { KvorumError } from '../../../../base/errors/error.js';
+import type { Prng } from '../../../../base/prng.js';
+import { ClockLimits, RIGHT_MS } from '../../checks/mixed/clocks.js';
+import type { ExpiryRules } from '../../checks/mixed/expiry.js';
+import { Ledger, type HistoryId } from '../../checks/mixed/ledger.js';
+import { LockCheck } from '../../checks/mixed/lock.js';
+import type { MixedPlan, Plan } from '../../plan/plan.js';
+import type { Statistics } from '../../runner/statistics.js';
+import { exponential } from '../../world/chance.js';
+import { forwardTo } from '../../world/forward.js';
+import { MIXED_KEYSPACE } from '../../world/options.js';
+import { Violation, type Observer, type Served, type SimProcess, type World } from '../../world/types.js';
+import { Courier, type NoAnswer } from '../courier.js';
+import { Front } from './front.js';
+import type { Done, Failed, Request, WatchMessage, WatchRequest } from './messages.js';
+
+export interface ClusterOptions {
+  readonly plan: Plan;
+  readonly mixed: MixedPlan;
+  readonly world: World;
+  readonly prng: Prng;
+  readonly statistics: Statistics;
+  /** Whether the system group has committed the drop of that history. */
+  readonly isDropped: (history: HistoryId) => boolean;
+  readonly trace: ((client: string, line: string) => void) | undefined;
+}
+
+/** What all clients of the mixed workload share: virtual time, the links to the replicas, and the checks that span clients. */
+export class Cluster {
+  readonly isOrdered: boolean;
+  readonly ledger: Ledger;
+  readonly locks = new LockCheck();
+  readonly expiryRules: ExpiryRules;
+  readonly courier: Courier;
+  readonly replicas: readonly SimProcess[];
+  readonly statistics: Statistics;
+  readonly isDropped: ClusterOptions['isDropped'];
+  readonly trace: ClusterOptions['trace'];
+  /** Faults have ended: clients begin nothing that takes long. */
+  isDraining = false;
+  readonly #options: ClusterOptions;
+  readonly #clocks: ClockLimits;
+  #timeUnknownAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ClusterOptions) {
+    const { mixed, plan, prng, world } = options;
+    this.#options = options;
+    this.isOrdered = plan.leaderless === undefined;
+    this.ledger = new Ledger(this.isOrdered);
+    const right = mixed.clocksAheadMs.filter((aheadMs) => Math.abs(aheadMs) <= RIGHT_MS);
+    this.expiryRules = { isOrdered: this.isOrdered, skewMs: Math.max(0, ...right) - Math.min(0, ...right) };
+    this.courier = new Courier(world, plan.clientLinks, prng.fork('courier'));
+    this.replicas = [...world.processes.values()];
+    this.#clocks = new ClockLimits(this.replicas);
+    this.statistics = options.statistics;
+    this.isDropped = options.isDropped;
+    this.trace = options.trace;
+  }
+
+  get observer(): Observer {
+    return forwardTo([this.courier.observer, this.#clocks, { onTurn: () => this.#noteClocks() }]);
+  }
+
+  /**
+   * Whether the promises about expiry hold for a request that was sent at `calledMs`. With a leader, a time that was once taken from
+   * a disputed clock stays in the log.
+   */
+  isTimeKnownSince(calledMs: number): boolean {
+    return this.#timeUnknownAtMs < (this.isOrdered ? 0 : calledMs);
+  }
+
+  /** How many partitions each creation of the keyspace begins with. */
+  get firstPartitions(): number {
+    return this.#options.mixed.partitions;
+  }
+
+  get isPlaced(): boolean {
+    return this.#options.mixed.copies !== undefined;
+  }
+
+  get nowMs(): number {
+    return this.#options.world.time.nowMs;
+  }
+
+  /** A little longer than a replica takes to give up on a request. */
+  get attemptMs(): number {
+    return this.#options.plan.knobs.requestTimeoutMs + 100;
+  }
+
+  /** A timer whose task may resolve promises. Returns how to cancel it. */
+  after(delayMs: number, task: () => void): () => void {
+    const { time } = this.#options.world;
+    return time.after(Math.max(0, delayMs), () => {
+      time.settle();
+      task();
+    });
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.after(delayMs, resolve));
+  }
+
+  /** Ends the run. A Violation must not travel through production code, which might catch it. */
+  fail(error: unknown): void {
+    const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    this.#options.world.time.violate(error instanceof Violation ? error : new Violation('checker-failed', detail));
+  }
+
+  /** Runs a check on behalf of production code. */
+  guard(check: () => void): void {
+    try {
+      check();
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  /** One attempt. Without an answer within `timeoutMs` its outcome is unknown. */
+  send(to: SimProcess, request: Request, token: string | null, timeoutMs: number): Promise<Done | Failed> {
+    return new Promise((resolve) => {
+      const end = (answer: Done | Failed | NoAnswer): void => {
+        stop();
+        cancel();
+        this.#options.world.time.settle();
+        resolve(answer.type === 'done' ? answer : failureOf(answer));
+      };
+      const enter = (reply: (answer: Done | Failed) => void): boolean =>
+        this.#enter(to, (front) => front.serve(request, token, this.#checking(to, front, reply)));
+      const stop = this.courier.send(to, enter, end);
+      const cancel = this.after(timeoutMs, () => end({ type: 'lost' }));
+    });
+  }
+
+  /** One connection of a watch: messages arrive in order, and `failed` is the last. Returns how to close it. */
+  watch(to: SimProcess, request: WatchRequest, onMessage: (message: WatchMessage) => void): () => void {
+    let isOpen = true;
+    let arrivalMs = 0;
+    let closeThere: (() => void) | null = null;
+    const send = (message: WatchMessage): void => {
+      const { delayMeanMs, delayMinMs } = this.courier.links;
+      const delayMs = delayMinMs + delayMeanMs * exponential(this.#options.prng);
+      arrivalMs = Math.max(arrivalMs + 0.002, this.nowMs + delayMs);
+      this.after(arrivalMs - this.nowMs, () => {
+        if (isOpen) this.guard(() => onMessage(message));
+      });
+    };
+    const open = (front: Front): void => {
+      if (isOpen) closeThere = front.watch(request, this.#checking(to, front, send));
+    };
+    const stop = this.courier.send<never>(
+      to,
+      () => this.#enter(to, open),
+      (broken) => send(failureOf(broken)),
+    );
+    return () => {
+      isOpen = false;
+      stop();
+      if (closeThere !== null) to.request(closeThere);
+    };
+  }
+
+  #noteClocks(): void {
+    const clocks = this.#clocks;
+    const isUnknown = this.isOrdered
+      ? clocks.isDisputed(leads)
+      : clocks.isDisputed(() => true) || clocks.isWrongClockAlone;
+    if (isUnknown) this.#timeUnknownAtMs = this.nowMs;
+  }
+
+  #enter(process: SimProcess, use: (front: Front) => void): boolean {
+    const { served } = process;
+    if (served === null) return false;
+    const { isCreated } = this.#options.mixed;
+    const front = new Front({ served, isCreated, replicas: this.replicas.map(({ id }) => id) });
+    return process.request(() => {
+      this.#options.world.time.settle();
+      use(front);
+    });
+  }
+
+  /** A replica that has the keyspace, and whose keyspace was not dropped, must not say that there is none. */
+  #checking<A extends Done | WatchMessage>({ id }: SimProcess, front: Front, reply: (answer: A) => void) {
+    const { history } = front;
+    return (answer: A): void => {
+      const isDenied = answer.type === 'failed' && answer.error.code === 'unknown_keyspace';
+      if (isDenied && history !== null && history === front.history && !this.isDropped(history)) {
+        this.fail(new Violation('true-refusal', `${id} has the keyspace, and answers: ${answer.error.message}`));
+      }
+      reply(answer);
+    };
+  }
+}
+
+function leads(served: Served): boolean {
+  const keyspace = served.keyspace(MIXED_KEYSPACE);
+  return (keyspace?.partitions?.groups ?? [keyspace]).some((group) => group?.leader()?.isSelf === true);
+}
+
+function failureOf(answer: Failed | NoAnswer): Failed {
+  if (answer.type === 'failed') return answer;
+  return { type: 'failed', error: new KvorumError(answer.type === 'refused' ? 'cannot_connect' : 'outcome_unknown') };
+}

@@ -1,0 +1,229 @@
+import { KvorumError } from '../../../../base/errors/error.js';
+import type { Prng } from '../../../../base/prng.js';
+import { keysOfCommand } from '../../../../kv/calls/command-keys.js';
+import type { Command, CommandResult, Session } from '../../../../kv/types.js';
+import { SessionCheck, type Past } from '../../checks/mixed/session.js';
+import { chance, pick } from '../../plan/dice.js';
+import { Violation, type SimProcess } from '../../world/types.js';
+import type { Cluster } from './cluster.js';
+import type { Done, Failed, ReadLevel, Request } from './messages.js';
+
+const PAUSE_MS = 20;
+const PAUSE_MS_MAX = 200;
+/** The first attempt is given up early, as the real client does where another replica can be asked. */
+const FIRST_ATTEMPT_MS = 300;
+const CALL_MS = 2000;
+/** The chance to stay with the replica that has answered. */
+const LOYALTY = 0.3;
+
+/** Final refusals that a correct request may get. */
+const EXPECTED: ReadonlySet<string> = new Set(['causal_history_lost', 'unknown_keyspace', 'compacted']);
+
+export interface CallOptions {
+  /** For all attempts together. */
+  readonly timeoutMs?: number | undefined;
+  /** Absent: any replica, and another one after a failure. */
+  readonly at?: SimProcess;
+}
+
+/**
+ * One client's session with the cluster. It carries the session token from replica to replica, repeats what is safe to repeat, and
+ * checks every answer against the promises of sessions and the ledger of acknowledged writes. Calls reject with a KvorumError.
+ */
+export class Connection {
+  readonly name: string;
+  /** The client has lost its network: nothing that it sends arrives. */
+  isCutOff = false;
+  readonly #cluster: Cluster;
+  readonly #prng: Prng;
+  readonly #check: SessionCheck;
+  /** Client ids that no call is using, each with its last sequence number. */
+  readonly #idle: Session[] = [];
+  /** Several after calls at the same time, until an answer has merged them. */
+  #tokens: readonly string[] = [];
+  #clientIds = 0;
+  #last: SimProcess | null = null;
+
+  constructor(name: string, cluster: Cluster, prng: Prng) {
+    this.name = name;
+    this.#cluster = cluster;
+    this.#prng = prng;
+    this.#check = new SessionCheck({ client: name, ledger: cluster.ledger, isDropped: cluster.isDropped });
+  }
+
+  read(level: ReadLevel, keys: readonly string[], options: CallOptions = {}): Promise<Done> {
+    return this.#call({ type: 'read', level, keys }, options);
+  }
+
+  list(level: ReadLevel, prefix: string, options: CallOptions = {}): Promise<Done> {
+    return this.#call({ type: 'list', level, prefix }, options);
+  }
+
+  /** Rejects with `outcome_unknown` when the write may have taken effect. A command with calls must change all its keys or none. */
+  async write(command: Command, options: CallOptions = {}): Promise<Done & { readonly result: CommandResult }> {
+    for (const each of command.operations) {
+      if (each.op === 'delete' || (each.op === 'put' && each.ttlMs !== undefined))
+        this.#cluster.ledger.mayVanish(each.key);
+    }
+    const session = this.#cluster.isOrdered && command.calls === undefined ? this.#nextSession() : null;
+    const done = await this.#call(
+      { type: 'write', command: session === null ? command : { ...command, session } },
+      options,
+    );
+    if (session !== null) this.#idle.push(session);
+    return { ...done, result: done.result as CommandResult };
+  }
+
+  /** Repeats `call` until it succeeds: for the last requests to a healed cluster. */
+  async insist<T>(call: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await call();
+      } catch (error) {
+        if (!(error instanceof KvorumError)) throw error;
+        await this.#cluster.sleep(PAUSE_MS_MAX);
+      }
+    }
+  }
+
+  /** A refusal must be one that a correct request can get. Throws Violation. */
+  checkRefusal({ code, message, spec }: KvorumError): void {
+    if (code !== 'internal' && (spec.retry !== 'never' || EXPECTED.has(code))) return;
+    throw new Violation('true-refusal', `${this.name} is answered ${code}: ${message}`);
+  }
+
+  #nextSession(): Session {
+    const { clientId, seq } = this.#idle.pop() ?? { clientId: `${this.name}.${++this.#clientIds}`, seq: 0 };
+    return { clientId, seq: seq + 1 };
+  }
+
+  async #call(request: Request, { at, timeoutMs = CALL_MS }: CallOptions): Promise<Done> {
+    const cluster = this.#cluster;
+    const { clients } = cluster.statistics;
+    const calledMs = cluster.nowMs;
+    let isUnsettled = false;
+    let to = at ?? this.#choose();
+    for (let attempt = 0; ; attempt++) {
+      const leftMs = calledMs + timeoutMs - cluster.nowMs;
+      const attemptMs = Math.min(
+        leftMs,
+        cluster.attemptMs,
+        at === undefined ? FIRST_ATTEMPT_MS * 2 ** attempt : leftMs,
+      );
+      const answer = await this.#attempt(to, request, attemptMs, calledMs);
+      if (answer.type === 'done') {
+        clients.ok++;
+        return answer;
+      }
+      const { error } = answer;
+      isUnsettled ||= request.type === 'write' && error.spec.retry === 'outcome-unknown';
+      const pauseMs = Math.min(PAUSE_MS * 2 ** attempt, PAUSE_MS_MAX);
+      const isOver = error.spec.retry === 'never' || cluster.nowMs + pauseMs >= calledMs + timeoutMs;
+      if (isOver || (isUnsettled && !isRepeatable(request))) {
+        clients[isUnsettled ? 'unknown' : 'failed']++;
+        throw isUnsettled ? new KvorumError('outcome_unknown', error.message) : error;
+      }
+      clients.retries++;
+      // The HTTP API forwards such a request to the leader.
+      const leader = cluster.replicas.find(({ id }) => id === error.extra?.['leader'] && id !== to.id);
+      await cluster.sleep(leader === undefined || attempt > 0 ? pauseMs : 0);
+      to = leader ?? at ?? pick(this.#prng, cluster.replicas);
+    }
+  }
+
+  #choose(): SimProcess {
+    return this.#last !== null && chance(this.#prng, LOYALTY) ? this.#last : pick(this.#prng, this.#cluster.replicas);
+  }
+
+  async #attempt(to: SimProcess, request: Request, timeoutMs: number, calledMs: number): Promise<Done | Failed> {
+    const cluster = this.#cluster;
+    if (this.isCutOff) {
+      await cluster.sleep(timeoutMs);
+      return { type: 'failed', error: new KvorumError('cannot_connect') };
+    }
+    const keys = keysOf(request);
+    const sent = this.#tokens;
+    const past = this.#check.before(keys);
+    const isStrong = request.type === 'read' && request.level === 'strong' && cluster.isOrdered;
+    const checkStrong = isStrong ? cluster.ledger.beforeStrongRead(keys) : null;
+    const answer = await cluster.send(to, request, sent.length === 0 ? null : sent.join(','), timeoutMs);
+    cluster.trace?.(this.name, `${to.id}: ${request.type} ${keys.join(' ')}: ${describe(answer)}`);
+    cluster.guard(() => {
+      if (answer.type === 'failed') return this.#onFailed(past, answer.error);
+      this.#last = to;
+      this.#check.served(past, answer.history);
+      this.#takeToken(sent, answer);
+      if (request.type === 'write') return this.#onWritten(past, request.command, answer, calledMs);
+      if (request.level === 'local' && [...past.floors.values()].some((floor) => floor > 0))
+        cluster.statistics.mixed.sessionReads++;
+      for (const key of new Set([...keys, ...answer.items.keys()])) {
+        const shown = answer.items.get(key) ?? null;
+        checkStrong?.(answer.history, key, shown);
+        this.#check.read(past, answer.history, key, shown);
+        if (shown !== null) cluster.ledger.sighted(answer.history, key, shown);
+      }
+    });
+    return answer;
+  }
+
+  /** The token of an answer holds all that its request was sent with. */
+  #takeToken(sent: readonly string[], { history, token }: Done): void {
+    const others = history === this.#check.history ? this.#tokens.filter((each) => !sent.includes(each)) : [];
+    if (this.#check.enter(history)) this.#tokens = [...others, token];
+  }
+
+  #onFailed(past: Past, error: KvorumError): void {
+    // A keyspace that was created again does not know the client's sequence numbers.
+    if (error.code !== 'session_evicted') this.checkRefusal(error);
+    if (error.code !== 'causal_history_lost') return;
+    this.#check.refused(past, error.message);
+    this.#cluster.statistics.mixed.historiesRefused++;
+    this.#tokens = [];
+    this.#check.forget();
+  }
+
+  #onWritten(past: Past, command: Command, { history, result }: Done, calledMs: number): void {
+    const { ledger } = this.#cluster;
+    for (const { key, revision, value } of result === null ? [] : changesOf(command, result)) {
+      // Between two attempts, another call of the session may have read the write itself.
+      if (result?.duplicate === true) this.#check.saw(history, key, revision);
+      else this.#check.wrote(past, history, key, revision);
+      ledger.acknowledged(history, { key, revision, calledMs });
+      if (value !== null) ledger.sighted(history, key, { revision, value });
+    }
+  }
+}
+
+/** Replies of calls are not kept, so a command with calls has no client id and would take effect again. */
+function isRepeatable(request: Request): boolean {
+  return request.type !== 'write' || request.command.calls === undefined;
+}
+
+function keysOf(request: Request): readonly string[] {
+  if (request.type === 'list') return [];
+  return request.type === 'read' ? request.keys : [...new Set(keysOfCommand(request.command))];
+}
+
+/** `value` null: it is not known here, or the key was deleted. */
+function changesOf(
+  command: Command,
+  { held, operations, revision }: CommandResult,
+): readonly { readonly key: string; readonly revision: number; readonly value: string | null }[] {
+  if (held === false) return [];
+  if (command.calls !== undefined)
+    return [...new Set(keysOfCommand(command))].map((key) => ({ key, revision, value: null }));
+  return command.operations.flatMap((operation, at) => {
+    const { revision: changedAt = 0, status } = operations[at] ?? {};
+    if (status !== 'created' && status !== 'replaced' && status !== 'deleted') return [];
+    const value = operation.op === 'put' ? Buffer.from(operation.value).toString('latin1') : null;
+    return { key: operation.key, revision: changedAt, value };
+  });
+}
+
+function describe(answer: Done | Failed): string {
+  if (answer.type === 'failed') return `${answer.error.code}: ${answer.error.message}`;
+  const { history, items, result } = answer;
+  const shown = [...items].map(([key, { revision, value }]) => `${key}=${value}@${revision}`);
+  const written = result?.operations.map(({ revision, status }) => `${status}@${revision}`) ?? [];
+  return `${[...shown, ...written].join(' ')} (history ${history})`;
+}

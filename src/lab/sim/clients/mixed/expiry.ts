@@ -1,0 +1,71 @@
+import { ExpiryCheck } from '../../checks/mixed/expiry.js';
+import type { HistoryId } from '../../checks/mixed/ledger.js';
+import { chance, pick } from '../../plan/dice.js';
+import { putOf, TAGS, type ClientParts, type MixedClient } from './client.js';
+import type { ReadLevel } from './messages.js';
+
+/** Outlasts every run. */
+const LONG_MS = 600_000;
+const TTL_MS = [50, 400, 1500, 3000, LONG_MS] as const;
+/** The newest keys are read, and the others only at the end. */
+const READ_KEYS = 6;
+const POLL_MS = 250;
+
+interface Life {
+  readonly history: HistoryId;
+  readonly isLong: boolean;
+  readonly check: ExpiryCheck;
+}
+
+/** Writes keys with a time to live, each once, and reads them with its session token, which makes every replica show the write. */
+export class ExpiryClient implements MixedClient {
+  readonly #parts: ClientParts;
+  #lives: Life[] = [];
+  #keys = 0;
+
+  constructor(parts: ClientParts) {
+    this.#parts = parts;
+  }
+
+  async round(): Promise<void> {
+    const { prng } = this.#parts;
+    if (this.#lives.length === 0 || chance(prng, 0.3)) return this.#write();
+    const life = pick(prng, this.#lives.slice(chance(prng, 0.8) ? -READ_KEYS : 0));
+    await this.#read(life, pick(prng, ['local', 'strong'] as const));
+  }
+
+  async finish(): Promise<void> {
+    const { cluster, connection } = this.#parts;
+    for (const life of this.#lives.filter(({ check, history }) => !check.isGone && !cluster.isDropped(history))) {
+      for (;;) {
+        const calledMs = cluster.nowMs;
+        await connection.insist(() => this.#read(life, 'strong'));
+        if (life.check.isGone || life.isLong || !cluster.isTimeKnownSince(calledMs)) break;
+        life.check.presentAfterHealing(calledMs);
+        await cluster.sleep(POLL_MS);
+      }
+    }
+  }
+
+  async #write(): Promise<void> {
+    const { cluster, connection, prng } = this.#parts;
+    const key = `${pick(prng, TAGS)}${connection.name}.${++this.#keys}`;
+    const ttlMs = pick(prng, TTL_MS);
+    const calledMs = cluster.nowMs;
+    const { history } = await connection.write({ operations: [{ ...putOf(key, `${ttlMs}`), ttlMs }] });
+    if (!cluster.isTimeKnownSince(calledMs)) return;
+    const check = new ExpiryCheck(key, ttlMs, calledMs, cluster.nowMs, cluster.expiryRules);
+    this.#lives.push({ history, isLong: ttlMs === LONG_MS, check });
+  }
+
+  async #read({ check, history }: Life, level: ReadLevel): Promise<void> {
+    const { cluster, connection } = this.#parts;
+    const calledMs = cluster.nowMs;
+    const done = await connection.read(level, [check.key]);
+    if (cluster.isDropped(history)) this.#lives = this.#lives.filter((life) => life.history !== history);
+    if (done.history !== history || cluster.isDropped(history) || !cluster.isTimeKnownSince(calledMs)) return;
+    if (done.items.has(check.key)) return check.present();
+    if (!check.isGone) cluster.statistics.mixed.keysExpired++;
+    check.absent(cluster.nowMs);
+  }
+}

@@ -1,0 +1,186 @@
+import { createHash } from 'node:crypto';
+import type { ReplicaId, Revision } from '../../../../base/brand.js';
+import type { Dot } from '../../../../base/dot.js';
+import { KvorumError, toKvorumError } from '../../../../base/errors/error.js';
+import { LIMITS } from '../../../../base/limits.js';
+import { keysOfCommand } from '../../../../kv/calls/command-keys.js';
+import type { Change } from '../../../../kv/index.js';
+import { afterPrefix } from '../../../../kv/prefix.js';
+import type { Command, CommandResult, Item, KvReader, ScanOptions } from '../../../../kv/types.js';
+import type { Consistency, Keyspace, RequestOptions } from '../../../../replica/router.js';
+import { SessionScope } from '../../../../replica/session/scope.js';
+import { createSessionTokens } from '../../../../replica/session/token.js';
+import { openWatch, type KeyspaceWatch, type WatchSink } from '../../../../replica/watch/keyspace-watch.js';
+import type { HistoryId, Shown } from '../../checks/mixed/ledger.js';
+import { MIXED_KEYSPACE } from '../../world/options.js';
+import type { Served } from '../../world/types.js';
+import type { Done, Failed, ReadLevel, Request, WatchMessage, WatchRequest } from './messages.js';
+
+const TOKENS = createSessionTokens({
+  cluster: 'sim',
+  keys: [{ id: 0, secret: createHash('sha256').update('sim').digest() }],
+});
+
+/** More often than in production, because runs are short. */
+const PROGRESS_MS = 500;
+
+/** The names that every engine takes. */
+const LEVEL_NAMES: Readonly<Record<ReadLevel, string>> = { local: 'one', strong: 'quorum' };
+
+export interface FrontOptions {
+  readonly served: Served;
+  readonly replicas: readonly ReplicaId[];
+  /** The keyspace is created at run time. */
+  readonly isCreated: boolean;
+}
+
+type Outcome = Pick<Done, 'items' | 'result'>;
+
+/**
+ * Takes the place of the HTTP routes on one replica: it hands requests to the keyspace, with the session tokens and the watches of
+ * production. It only translates, and decides nothing.
+ */
+export class Front {
+  readonly #options: FrontOptions;
+
+  constructor(options: FrontOptions) {
+    this.#options = options;
+  }
+
+  /** Null: this replica knows no such keyspace. */
+  get history(): HistoryId | null {
+    const { isCreated, served } = this.#options;
+    return isCreated ? served.createdAt(MIXED_KEYSPACE) : 0;
+  }
+
+  serve(request: Request, token: string | null, reply: (answer: Done | Failed) => void): void {
+    const fail = (error: unknown): void => reply({ type: 'failed', error: toKvorumError(error) });
+    const keyspace = this.#options.served.keyspace(MIXED_KEYSPACE);
+    const { history } = this;
+    if (keyspace === undefined || history === null) return fail(new KvorumError('unknown_keyspace'));
+    const session = new SessionScope(TOKENS, token);
+    const done = (outcome: Outcome): void => reply({ type: 'done', history, token: session.header(), ...outcome });
+    const call = { keyspace, session, options: session.optionsFor(keyspace) ?? {}, done, fail };
+    if (request.type === 'write') write(call, request.command);
+    else read(call, request);
+  }
+
+  /** Returns how to close the watch. */
+  watch({ filter, lastId, partition }: WatchRequest, send: (message: WatchMessage) => void): () => void {
+    const fail = (error: KvorumError): void => send({ type: 'failed', error });
+    const { replicas, served } = this.#options;
+    const { scheduler } = served;
+    const keyspace = served.keyspace(MIXED_KEYSPACE);
+    const { history } = this;
+    const closing = new AbortController();
+    const onOpened = (watch: KeyspaceWatch): void => {
+      if (closing.signal.aborted || history === null) return;
+      send({ type: 'opened', history, partitions: keyspace?.partitions?.groups.length ?? 1 });
+      watch.start(sinkOf(send));
+      closing.signal.addEventListener(
+        'abort',
+        scheduler.every(PROGRESS_MS, () => watch.progress()),
+      );
+      closing.signal.addEventListener('abort', () => watch.close());
+    };
+    if (keyspace === undefined) fail(new KvorumError('unknown_keyspace'));
+    else {
+      const onElsewhere = (groups: readonly Keyspace[]): void => fail(elsewhere(replicas, groups));
+      const options = { keyspace, filter, partition, after: lastId ?? undefined, scheduler };
+      openWatch(options, { onOpened, onElsewhere, onError: fail });
+    }
+    return () => closing.abort();
+  }
+}
+
+function sinkOf(send: (message: WatchMessage) => void): WatchSink {
+  const onChanges = (id: string, changes: readonly Change[]): void => {
+    const shown = changes.map(({ item, key }) => ({ key, shown: item && shownOf(item) }));
+    send({ type: 'event', id, revision: changes[0]?.revision ?? 0, changes: shown });
+  };
+  return {
+    onChanges,
+    onState: onChanges,
+    onProgress: (id) => send({ type: 'progress', id }),
+    flush: () => true,
+    onEnd: (error) => send({ type: 'failed', error }),
+  };
+}
+
+/** The route redirects to a replica that holds all groups, if there is one. */
+function elsewhere(replicas: readonly ReplicaId[], groups: readonly Keyspace[]): KvorumError {
+  const holds = (id: ReplicaId): boolean =>
+    groups.every((group) => group.memberships().latest.membership.voters.includes(id));
+  return new KvorumError(replicas.some(holds) ? 'not_member' : 'crosses_partitions');
+}
+
+interface Call {
+  readonly keyspace: Keyspace;
+  readonly session: SessionScope;
+  readonly options: RequestOptions;
+  readonly done: (outcome: Outcome) => void;
+  readonly fail: (error: KvorumError) => void;
+}
+
+function write({ done, fail, keyspace, options, session }: Call, command: Command): void {
+  const [key = ''] = keysOfCommand(command);
+  const onResult = (_token: number, result: CommandResult): void => {
+    session.observeWrite(keyspace, key, result);
+    if (result.error === null) done({ items: new Map(), result });
+    else fail(new KvorumError(result.error));
+  };
+  const onPut = (token: number, created: boolean, revision: Revision, dot?: Dot): void => {
+    const operations = [{ status: created ? 'created' : 'replaced', previous: null, integer: null, revision } as const];
+    onResult(token, { revision, operations, error: null, duplicate: false, ...(dot !== undefined && { dot }) });
+  };
+  keyspace.submit(
+    forEngine(keyspace, command),
+    { onPut, onResult, onError: (_token, error) => fail(error) },
+    0,
+    options,
+  );
+}
+
+/** Without a leader, the replica that is asked turns a time to live into an instant. */
+function forEngine({ leaderless }: Keyspace, command: Command): Command {
+  if (leaderless === null) return command;
+  const operations = command.operations.map((operation) => {
+    if (operation.op !== 'put' || operation.ttlMs === undefined) return operation;
+    const { ttlMs, ...put } = operation;
+    return { ...put, expiresAtMs: leaderless.expiryMs(ttlMs) };
+  });
+  return { ...command, operations };
+}
+
+function read({ done, fail, keyspace, options, session }: Call, request: Exclude<Request, { type: 'write' }>): void {
+  const asked = request.type === 'read' ? { keys: request.keys } : { range: rangeOf(request.prefix) };
+  const onReadable = (_token: number, reader: KvReader): void => {
+    const found = 'keys' in asked ? itemsOf(reader, asked.keys) : reader.scan(asked.range).items;
+    session.observeReading(keyspace, reader, asked.keys ?? found.map(([key]) => key));
+    done({ items: new Map(found.map(([key, item]) => [key, shownOf(item)])), result: null });
+  };
+  const waiter = { onReadable, onError: (_token: number, error: KvorumError) => fail(error) };
+  keyspace.read(consistencyOf(keyspace, request.level), waiter, 0, { ...options, ...asked });
+}
+
+function consistencyOf({ can }: Keyspace, level: ReadLevel): Consistency {
+  const name = LEVEL_NAMES[level];
+  return can.reads.get(name) ?? (can.aliases.get(name) as Consistency);
+}
+
+/** Clients list few keys: one page holds them. */
+function rangeOf(prefix: string): ScanOptions {
+  return { start: prefix, end: afterPrefix(prefix), limit: LIMITS.scanKeys, maxBytes: LIMITS.scanBytes };
+}
+
+function itemsOf(reader: KvReader, keys: readonly string[]): readonly (readonly [string, Item])[] {
+  return keys.flatMap((key) => {
+    const item = reader.get(key);
+    return item === undefined ? [] : [[key, item] as const];
+  });
+}
+
+function shownOf({ createRevision, end, modRevision, source, start, version }: Item): Shown {
+  const value = Buffer.from(source.subarray(start, end)).toString('latin1');
+  return { value, revision: modRevision, createRevision, version };
+}

@@ -1,0 +1,84 @@
+import { isKvorumError } from '../../../../base/errors/error.js';
+import { createPrng } from '../../../../base/prng.js';
+import type { MixedClientKind, MixedClientPlan } from '../../plan/plan.js';
+import { exponential } from '../../world/chance.js';
+import { BankClient } from './bank.js';
+import type { ClientParts, MixedClient } from './client.js';
+import type { Cluster } from './cluster.js';
+import { Connection } from './connection.js';
+import { ExpiryClient } from './expiry.js';
+import { LockClient } from './lock.js';
+import { sessionClient } from './session.js';
+import { WatchClient } from './watch.js';
+
+const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedClient>> = {
+  session: sessionClient,
+  expiry: (parts) => new ExpiryClient(parts),
+  bank: (parts) => new BankClient(parts),
+  watch: (parts) => new WatchClient(parts),
+  lock: (parts) => new LockClient(parts),
+};
+
+/** Runs the clients of a plan: their rounds while faults last, then their last checks. */
+export class MixedWorkload {
+  readonly #cluster: Cluster;
+  readonly #clients: readonly {
+    readonly plan: MixedClientPlan;
+    readonly parts: ClientParts;
+    readonly client: MixedClient;
+  }[];
+  readonly #busy = new Set<string>();
+
+  constructor(cluster: Cluster, plans: readonly MixedClientPlan[]) {
+    this.#cluster = cluster;
+    this.#clients = plans.map((plan, number) => {
+      const prng = createPrng(plan.seed);
+      const connection = new Connection(`${plan.kind}${number}`, cluster, prng.fork('connection'));
+      const parts = { cluster, connection, prng };
+      return { plan, parts, client: CLIENTS[plan.kind](parts) };
+    });
+  }
+
+  /** The names of the clients whose work is under way. */
+  get busy(): readonly string[] {
+    return [...this.#busy];
+  }
+
+  get ended(): boolean {
+    return this.#busy.size === 0;
+  }
+
+  start(): void {
+    for (const { client, parts, plan } of this.#clients) this.track(parts.connection.name, loop(client, parts, plan));
+  }
+
+  /** No new rounds; those in progress come to an end. */
+  drain(): void {
+    this.#cluster.isDraining = true;
+  }
+
+  finish(): void {
+    for (const { client, parts } of this.#clients) this.track(parts.connection.name, client.finish());
+  }
+
+  /** Counts `work` as under way until it is done. What it throws ends the run. */
+  track(name: string, work: Promise<void>): void {
+    this.#busy.add(name);
+    work.then(
+      () => this.#busy.delete(name),
+      (error: unknown) => this.#cluster.fail(error),
+    );
+  }
+}
+
+async function loop(client: MixedClient, { cluster, prng }: ClientParts, plan: MixedClientPlan): Promise<void> {
+  await cluster.sleep(plan.fromMs);
+  while (!cluster.isDraining) {
+    try {
+      await client.round();
+    } catch (error) {
+      if (!isKvorumError(error)) throw error;
+    }
+    await cluster.sleep(1 + plan.thinkMeanMs * exponential(prng));
+  }
+}

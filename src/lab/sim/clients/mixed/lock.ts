@@ -1,0 +1,83 @@
+import type { LockContext } from '../../../../client/lock-context.js';
+import { acquire, type Lock } from '../../../../client/lock.js';
+import { chance, pick } from '../../plan/dice.js';
+import { Violation } from '../../world/types.js';
+import type { ClientParts, MixedClient } from './client.js';
+import { SimulatedLockStore } from './lock-store.js';
+
+const NAME = 'a';
+const TTL_MS = [600, 1500, 1500, 3000] as const;
+const TIMEOUT_MS = [300, 4000, 4000] as const;
+const HOLD_MS = [0, 50, 300, 1000] as const;
+/** The chance that a holder loses its network, so that the lock passes on by expiry. */
+const CUT_OFF = 0.4;
+const POLL_MS = 20;
+/** Continuations of promises may run some events after their timer. */
+const LATE_MS = 100;
+/** Longer than the keys of all earlier holders and waiters live. */
+const LAST_TIMEOUT_MS = 12_000;
+
+/** Takes a lock with the client's production code, holds it for a while, and releases it or is cut off. */
+export class LockClient implements MixedClient {
+  readonly #parts: ClientParts;
+  readonly #store: SimulatedLockStore;
+  readonly #context: LockContext;
+
+  constructor(parts: ClientParts) {
+    const { cluster, connection } = parts;
+    const scheduler = { after: (delayMs: number, task: () => void) => cluster.after(delayMs, task) };
+    let names = 0;
+    this.#parts = parts;
+    this.#store = new SimulatedLockStore(parts);
+    this.#context = {
+      store: this.#store,
+      closing: new AbortController().signal,
+      clock: { monotonicMs: () => cluster.nowMs },
+      scheduler,
+      background: scheduler,
+      uniqueName: () => `${connection.name}.${++names}`,
+      hadContact: () => true,
+    };
+  }
+
+  async round(): Promise<void> {
+    const { cluster, connection, prng } = this.#parts;
+    const lock = await this.#acquire(pick(prng, TTL_MS), pick(prng, TIMEOUT_MS));
+    await this.#hold(lock, async () => {
+      await cluster.sleep(pick(prng, HOLD_MS));
+      connection.isCutOff = !cluster.isDraining && chance(prng, CUT_OFF);
+      while (connection.isCutOff && !lock.lost.aborted) await cluster.sleep(POLL_MS);
+      connection.isCutOff = false;
+    });
+  }
+
+  /** No key of an earlier holder or waiter blocks the lock for ever. */
+  async finish(): Promise<void> {
+    const lock = await this.#parts.connection.insist(() => this.#acquire(Math.max(...TTL_MS), LAST_TIMEOUT_MS));
+    await this.#hold(lock, () => Promise.resolve());
+  }
+
+  async #acquire(ttlMs: number, timeoutMs: number): Promise<Lock> {
+    const { cluster, connection } = this.#parts;
+    const late = new Violation('lock-timeout', `${connection.name} still waits for the lock after its ${timeoutMs} ms`);
+    const cancel = cluster.after(timeoutMs + LATE_MS, () => cluster.fail(late));
+    try {
+      return await acquire(this.#context, 'lock', NAME, { ttlMs, timeoutMs });
+    } finally {
+      cancel();
+    }
+  }
+
+  async #hold(lock: Lock, work: () => Promise<void>): Promise<void> {
+    const { cluster, connection } = this.#parts;
+    const holder = { client: connection.name, token: lock.token, lost: lock.lost };
+    cluster.trace?.(connection.name, `holds the lock with token ${lock.token}`);
+    const history = this.#store.histories.get(lock.key) ?? 0;
+    if (cluster.isTimeKnownSince(cluster.nowMs)) cluster.locks.acquired(history, NAME, holder);
+    cluster.statistics.mixed.locksHeld++;
+    await work();
+    if (lock.lost.aborted) cluster.statistics.mixed.locksLost++;
+    cluster.locks.released(holder);
+    await lock.release();
+  }
+}

@@ -1,0 +1,49 @@
+import type { KvorumError } from '../../../../base/errors/error.js';
+import type { Command, CommandResult } from '../../../../kv/types.js';
+import type { Filter } from '../../../../replica/watch/filter.js';
+import type { HistoryId, Shown } from '../../checks/mixed/ledger.js';
+import type { WatchedChange } from '../../checks/mixed/watch.js';
+
+/** `local`: what the asked replica has. `strong`: every acknowledged write with a leader, and a quorum's without one. */
+export type ReadLevel = 'local' | 'strong';
+
+/** What a client of the mixed workload asks a replica for. */
+export type Request =
+  | { readonly type: 'write'; readonly command: Command }
+  | { readonly type: 'read'; readonly level: ReadLevel; readonly keys: readonly string[] }
+  | { readonly type: 'list'; readonly level: ReadLevel; readonly prefix: string };
+
+export interface Done {
+  readonly type: 'done';
+  /** The creation of the keyspace that served the request. Real clients are not told; the checks need it. */
+  readonly history: HistoryId;
+  readonly token: string;
+  /** Of a read or a listing: the keys that exist. */
+  readonly items: ReadonlyMap<string, Shown>;
+  /** Of a write. */
+  readonly result: CommandResult | null;
+}
+
+export interface Failed {
+  readonly type: 'failed';
+  readonly error: KvorumError;
+}
+
+export interface WatchRequest {
+  readonly filter: Filter;
+  readonly partition: number | undefined;
+  /** Null: from now on. */
+  readonly lastId: string | null;
+}
+
+/** What a replica sends on the connection of a watch. `partitions`: how many the keyspace has there. */
+export type WatchMessage =
+  | { readonly type: 'opened'; readonly history: HistoryId; readonly partitions: number }
+  | { readonly type: 'progress'; readonly id: string }
+  | {
+      readonly type: 'event';
+      readonly id: string;
+      readonly revision: number;
+      readonly changes: readonly WatchedChange[];
+    }
+  | Failed;

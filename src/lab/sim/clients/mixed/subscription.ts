@@ -1,0 +1,95 @@
+import type { KvorumError } from '../../../../base/errors/error.js';
+import { pick } from '../../plan/dice.js';
+import type { SimProcess } from '../../world/types.js';
+import type { ClientParts } from './client.js';
+import type { WatchMessage, WatchRequest } from './messages.js';
+
+/** The client closes each connection after such a time, as a proxy or a restart would, and resumes by id. */
+const CONNECTION_MS = [150, 600, 2000, 5000] as const;
+/** A connection on which nothing arrives at all is given up sooner. */
+const OPEN_MS = 1000;
+const PAUSE_MS = 30;
+
+export interface Subscriber {
+  /** A replica has accepted the watch, for the first time or again. */
+  onOpened(opened: Extract<WatchMessage, { type: 'opened' }>): void;
+  onEvent(event: Extract<WatchMessage, { type: 'event' }>): void;
+  /** Nothing follows. */
+  onEnded(error: KvorumError): void;
+}
+
+/** A watch that goes from replica to replica with the id of its last event, by the rules of the real client. */
+export class Subscription {
+  readonly #parts: ClientParts;
+  readonly #watched: Omit<WatchRequest, 'lastId'>;
+  readonly #subscriber: Subscriber;
+  #lastId: string | null = null;
+  /** Of the present connection, until its first id has arrived: only then has the watch begun. */
+  #opened: Extract<WatchMessage, { type: 'opened' }> | null = null;
+  #compacted = 0;
+  #disconnect: () => void = () => undefined;
+  #cancelTimer: () => void = () => undefined;
+
+  constructor(parts: ClientParts, watched: Omit<WatchRequest, 'lastId'>, subscriber: Subscriber) {
+    this.#parts = parts;
+    this.#watched = watched;
+    this.#subscriber = subscriber;
+    this.#connect();
+  }
+
+  close(): void {
+    this.#disconnect();
+    this.#cancelTimer();
+    this.#disconnect = () => undefined;
+  }
+
+  #connect(): void {
+    const { cluster, connection, prng } = this.#parts;
+    const to = pick(prng, cluster.replicas);
+    this.#connectAfter(OPEN_MS);
+    if (connection.isCutOff) return;
+    const request = { ...this.#watched, lastId: this.#lastId };
+    this.#disconnect = cluster.watch(to, request, (message) => this.#onMessage(to, message));
+  }
+
+  #connectAfter(delayMs: number): void {
+    this.#cancelTimer();
+    this.#cancelTimer = this.#parts.cluster.after(delayMs, () => {
+      this.close();
+      this.#connect();
+    });
+  }
+
+  #onMessage(from: SimProcess, message: WatchMessage): void {
+    const { cluster, connection, prng } = this.#parts;
+    cluster.trace?.(connection.name, `${from.id}: watch: ${describe(message)}`);
+    if (message.type === 'failed') return this.#onFailed(message.error);
+    if (message.type === 'opened') {
+      this.#opened = message;
+      return this.#connectAfter(pick(prng, CONNECTION_MS));
+    }
+    const opened = this.#opened;
+    this.#opened = null;
+    this.#lastId = message.id;
+    this.#compacted = 0;
+    if (opened !== null) this.#subscriber.onOpened(opened);
+    if (message.type === 'event') this.#subscriber.onEvent(message);
+  }
+
+  /** Another replica may still hold the changes that one has compacted. */
+  #onFailed(error: KvorumError): void {
+    const { cluster } = this.#parts;
+    this.close();
+    const isFinal =
+      error.code === 'compacted' ? ++this.#compacted >= cluster.replicas.length : error.spec.retry === 'never';
+    if (isFinal) this.#subscriber.onEnded(error);
+    else this.#connectAfter(PAUSE_MS);
+  }
+}
+
+function describe(message: WatchMessage): string {
+  if (message.type === 'failed') return `${message.error.code}: ${message.error.message}`;
+  if (message.type === 'opened') return `opened with ${message.partitions} partitions (history ${message.history})`;
+  const keys = message.type === 'event' ? message.changes.map(({ key }) => key) : [];
+  return [message.type, message.id, ...keys].join(' ');
+}

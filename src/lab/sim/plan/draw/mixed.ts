@@ -1,0 +1,189 @@
+import { assertDefined } from '../../../../base/assert.js';
+import { createPrng, type Prng } from '../../../../base/prng.js';
+import { chance, pick } from '../dice.js';
+import type { FaultClass } from '../faults.js';
+import { NEMESES } from '../nemesis/index.js';
+import { HOUR_MS, WRONG_CLOCKS_MS } from '../nemesis/mixed.js';
+import type { MixedClientKind, MixedClientPlan, MixedPlan, NemesisAction, Plan, Scalar } from '../plan.js';
+import { drawAction, drawNemeses, type Rhythm, type Weights } from './nemeses.js';
+import type { DrawOptions } from './options.js';
+
+/** The chance of each class. None destroys data. `region` and `membership` together move partitions. */
+const FAULTS: Readonly<Partial<Record<FaultClass, number>>> = {
+  partition: 0.8,
+  crash: 0.8,
+  power: 0.3,
+  pause: 0.7,
+  clock: 0.7,
+  checkpoint: 0.3,
+  membership: 1,
+  region: 1,
+};
+
+/** Links and disks stay what the engine's plan has drawn: its timeouts fit them. */
+const INHERITED: readonly FaultClass[] = ['network', 'disk', 'clients'];
+
+const WEIGHTS: Weights = {
+  isolate: 8,
+  'random-partition': 3,
+  bridge: 2,
+  storm: 2,
+  reset: 2,
+  'crash-leader': 5,
+  crash: 5,
+  'power-leader': 3,
+  power: 3,
+  'slow-disk': 2,
+  pause: 6,
+  'stall-then-lead': 8,
+  checkpoint: 3,
+};
+
+const IN_SPLIT = [
+  'isolate-in-split',
+  'crash-in-split',
+  'crash-driver-in-split',
+  'pause-in-split',
+  'lose-in-split',
+  'cancel-split',
+];
+
+/** Calms are long enough for a lock to expire and be taken again. */
+const RHYTHM: Rhythm = { bursts: [2, 3], calmMs: 800, calms: [1, 2, 3] };
+/** Faults end this long after the last action, so that clients meet its consequences. */
+const AFTERMATH_MS = 1500;
+/** One wrong clock must be a minority. */
+const REPLICAS_MIN = 3;
+
+interface Cast {
+  readonly count: readonly [min: number, max: number];
+  readonly thinkMeanMs: readonly number[];
+  /** Only keyspaces with a leader offer what it uses. */
+  readonly needsOrder: boolean;
+  /** It writes keys with a time to live. */
+  readonly usesTime: boolean;
+}
+
+const CASTS: Readonly<Record<MixedClientKind, Cast>> = {
+  session: { count: [2, 3], thinkMeanMs: [20, 60], needsOrder: false, usesTime: false },
+  expiry: { count: [1, 2], thinkMeanMs: [40, 100], needsOrder: false, usesTime: true },
+  bank: { count: [2, 2], thinkMeanMs: [60, 150], needsOrder: true, usesTime: false },
+  watch: { count: [2, 3], thinkMeanMs: [10, 100], needsOrder: true, usesTime: false },
+  lock: { count: [2, 3], thinkMeanMs: [20, 200], needsOrder: true, usesTime: true },
+};
+
+/** The engine's plan of `seed`, with the keyspace, clients and faults of the mixed workload. They are drawn from dice of their own. */
+export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions): Plan {
+  const prng = createPrng(seed).fork('mixed');
+  const replicas = Math.max(REPLICAS_MIN, options.replicas ?? pick(prng, [3, 3, 3, 4, 5]));
+  const faults = drawClasses(prng.fork('faults'), plan, options);
+  const keyspace = drawKeyspace(prng.fork('keyspace'), replicas);
+  const { nemeses, safetyMs } = drawNemeses(prng.fork('nemeses'), WEIGHTS, faults, RHYTHM);
+  const script = new Script(faults, safetyMs);
+  drawOperator(prng.fork('operator'), script, keyspace);
+  const { clocksAheadMs, timeFromMs } = drawClocks(prng.fork('clocks'), script, replicas);
+  const { leaderless, semisync } = plan;
+  return {
+    ...plan,
+    replicas,
+    expected: 0,
+    faults,
+    // Siblings are for clients that send contexts.
+    ...(leaderless !== undefined && { leaderless: { ...leaderless, conflicts: 'lww' } }),
+    // There is no operator who promotes.
+    ...(semisync !== undefined && { semisync: { ...semisync, promotion: 'auto', allowAsync: false, writeQuorum: 1 } }),
+    clients: [],
+    mixed: { ...keyspace, clocksAheadMs, clients: drawClients(prng.fork('clients'), plan, timeFromMs) },
+    nemeses: [...nemeses, ...script.actions].sort((one, other) => one.atMs - other.atMs),
+    settled: true,
+    safetyMs: safetyMs + AFTERMATH_MS,
+    healAll: true,
+  };
+}
+
+/** Actions that are added to the bursts of faults. */
+class Script {
+  readonly actions: NemesisAction[] = [];
+  readonly faults: readonly FaultClass[];
+  readonly untilMs: number;
+
+  constructor(faults: readonly FaultClass[], untilMs: number) {
+    this.faults = faults;
+    this.untilMs = untilMs;
+  }
+
+  /** Leaves the action out where the world lacks one of its classes. `fixed`: options that are not drawn. */
+  add(prng: Prng, name: string, atMs: number, fixed: Readonly<Record<string, Scalar>> = {}): void {
+    const nemesis = assertDefined(NEMESES.get(name), 'what is drawn exists');
+    const action = drawAction(prng, nemesis, atMs);
+    if (!nemesis.faults.every((each) => this.faults.includes(each))) return;
+    this.actions.push({ ...action, options: { ...action.options, ...fixed } });
+  }
+}
+
+function drawClasses(prng: Prng, plan: Plan, { faults: allowed }: DrawOptions): FaultClass[] {
+  const drawn = (Object.keys(FAULTS) as FaultClass[]).filter((each) => chance(prng, FAULTS[each] ?? 0));
+  return allowed.filter((each) => drawn.includes(each) || (INHERITED.includes(each) && plan.faults.includes(each)));
+}
+
+type MixedKeyspace = Pick<MixedPlan, 'isCreated' | 'partitions' | 'copies'>;
+
+/** Most worlds with a replica to spare have placed partitions, which can move. */
+function drawKeyspace(prng: Prng, replicas: number): MixedKeyspace {
+  const keyspace = { isCreated: chance(prng, 0.6), partitions: pick(prng, [1, 1, 2]) };
+  const isPlaced = chance(prng, replicas > REPLICAS_MIN ? 0.85 : 0.2);
+  return isPlaced ? { ...keyspace, copies: Math.min(3, replicas - 1) } : keyspace;
+}
+
+function drawOperator(prng: Prng, script: Script, { copies, isCreated }: MixedKeyspace): void {
+  const anyTime = (): number => prng.between(0, script.untilMs);
+  for (let splits = pick(prng, [1, 1, 2]); splits > 0; splits--) {
+    const atMs = anyTime();
+    const isMissed = chance(prng, 0.35);
+    if (isMissed) script.add(prng, 'miss-split', atMs);
+    for (let faults = isMissed ? 0 : pick(prng, [0, 1, 1, 2]); faults > 0; faults--)
+      script.add(prng, pick(prng, IN_SPLIT), atMs);
+    script.add(prng, 'split', atMs);
+  }
+  if (copies !== undefined) script.add(prng, 'drain', anyTime());
+  for (let drops = isCreated ? pick(prng, [0, 1, 1, 2]) : 0; drops > 0; drops--) {
+    const atMs = anyTime();
+    // A replica that is cut off goes on with the old keyspace.
+    if (chance(prng, 0.4)) script.add(prng, 'isolate', atMs, { target: 'any', direction: 'both' });
+    script.add(prng, 'recreate', atMs);
+  }
+}
+
+/** Right clocks differ by up to 2 s. `timeFromMs`: when the first key with a time to live is written. */
+function drawClocks(
+  prng: Prng,
+  script: Script,
+  replicas: number,
+): Pick<MixedPlan, 'clocksAheadMs'> & { readonly timeFromMs: number } {
+  const skewMs = pick(prng, [0, 0, 200, 1500]);
+  const clocksAheadMs = Array.from({ length: replicas }, () => prng.between(0, skewMs));
+  if (!script.faults.includes('clock')) return { clocksAheadMs, timeFromMs: 0 };
+  const wrong = prng.between(0, replicas - 1);
+  if (chance(prng, 0.55)) {
+    if (chance(prng, 0.6)) clocksAheadMs[wrong] = pick(prng, WRONG_CLOCKS_MS);
+    else script.add(prng, 'wrong-clock', prng.between(0, script.untilMs), { replica: wrong });
+    return { clocksAheadMs, timeFromMs: 0 };
+  }
+  // A right clock is away when the first key with a time to live is written.
+  clocksAheadMs[wrong] = pick(prng, [-HOUR_MS, -HOUR_MS, -8000, HOUR_MS]);
+  const atMs = prng.between(0, Math.floor(script.untilMs / 4));
+  script.add(prng, 'lose-right-clock', atMs, { replica: (wrong + prng.between(1, replicas - 1)) % replicas });
+  return { clocksAheadMs, timeFromMs: atMs + 1 };
+}
+
+/** Each kind has dice of its own: a new kind leaves the clients of the others as they are. */
+function drawClients(prng: Prng, { leaderless }: Plan, timeFromMs: number): MixedClientPlan[] {
+  const seed = prng.uint32();
+  return (Object.keys(CASTS) as MixedClientKind[]).flatMap((kind) => {
+    const { count, needsOrder, thinkMeanMs, usesTime } = CASTS[kind];
+    if (needsOrder && leaderless !== undefined) return [];
+    const dice = createPrng(seed).fork(kind);
+    const manners = { fromMs: usesTime ? timeFromMs : 0, thinkMeanMs: pick(dice, thinkMeanMs) };
+    return Array.from({ length: dice.between(...count) }, () => ({ kind, seed: dice.uint32(), ...manners }));
+  });
+}

@@ -1,0 +1,84 @@
+import type { Prng } from '../../../../base/prng.js';
+import type { SystemControl } from '../../../../replica/system/control.js';
+import { pick } from '../../plan/dice.js';
+import { MIXED_KEYSPACE, type MixedKeyspace } from '../../world/options.js';
+import type { Served, SimProcess } from '../../world/types.js';
+import { PlacedStage, type PlacedStageOptions } from '../placed/stage.js';
+import type { PlacedView } from '../placed/view.js';
+
+const POLL_MS = 50;
+/** The operator turns to another replica when one has not answered for so long. */
+const PATIENCE_MS = 1000;
+
+interface Asked {
+  readonly process: SimProcess;
+  /** The run of the process that took the request: no answer comes once that has ended. */
+  readonly served: Served;
+  readonly atMs: number;
+}
+
+/** The stage of the mixed workload. Its operator also creates the keyspace, drops it, and always creates it again. */
+export class MixedStage extends PlacedStage {
+  readonly #view: PlacedView;
+  readonly #prng: Prng;
+  readonly #keyspace: MixedKeyspace;
+  readonly #asked = new Set<Asked>();
+  /** The creation that is to be dropped. */
+  #doomed: number | null = null;
+  #lastKind: 'create' | 'drop' | null = null;
+  #absentMs = 0;
+  #createAtMs = 0;
+
+  constructor(options: PlacedStageOptions, keyspace: MixedKeyspace) {
+    super(options);
+    this.#view = options.view;
+    this.#prng = options.prng.fork('keyspace');
+    this.#keyspace = keyspace;
+  }
+
+  /** The keyspace exists, and no request that could drop it is under way. */
+  get isKeyspaceSettled(): boolean {
+    if (!this.#keyspace.isCreated) return true;
+    return this.#view.record !== undefined && this.#doomed === null && this.#underWay.length === 0;
+  }
+
+  get #underWay(): readonly Asked[] {
+    return [...this.#asked].filter(({ process, served }) => process.served === served);
+  }
+
+  recreate(absentMs: number): void {
+    if (!this.#keyspace.isCreated) return;
+    this.#doomed = this.#view.record?.created ?? null;
+    this.#absentMs = absentMs;
+  }
+
+  /** Goes on after the faults have ended. */
+  watch(): void {
+    if (!this.#keyspace.isCreated) return;
+    const { time } = this.world;
+    const { record } = this.#view;
+    if (this.#doomed !== null && record?.created !== this.#doomed) {
+      this.#doomed = null;
+      this.#createAtMs = time.nowMs + this.#absentMs;
+    }
+    if (this.#doomed !== null) this.#ask('drop', (system) => system.drop(MIXED_KEYSPACE));
+    else if (record === undefined && time.nowMs >= this.#createAtMs) {
+      this.#ask('create', (system) => system.create(MIXED_KEYSPACE, this.#keyspace.options));
+    }
+    time.after(POLL_MS, () => this.watch());
+  }
+
+  /** A create does not wait for the answer to the drop before it, which may wait for a replica that is cut off. */
+  #ask(kind: 'create' | 'drop', request: (system: SystemControl) => Promise<unknown>): void {
+    const { time } = this.world;
+    if (kind === this.#lastKind && this.#underWay.some(({ atMs }) => time.nowMs - atMs < PATIENCE_MS)) return;
+    const process = pick(this.#prng, this.members());
+    const { served, system } = process;
+    if (served === null || system === null) return;
+    const asked = { process, served, atMs: time.nowMs };
+    const answered = (): boolean => this.#asked.delete(asked);
+    this.#lastKind = kind;
+    this.#asked.add(asked);
+    process.request(() => void request(system).then(answered, answered));
+  }
+}
