@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { isMap, isSeq, parseDocument, type Document } from 'yaml';
+import { assertDefined } from '../base/assert.js';
 import { KvorumError } from '../base/errors/error.js';
 import { formatAddress, parseAddress } from '../config/address.js';
 import { issue, type Issued, type Validity } from '../tls/issue.js';
@@ -42,8 +43,18 @@ export function filesOfCluster(
   ];
 }
 
-/** For hosts that come to the cluster later: their folders, and the topologies that are there with the new replicas in them. */
-export function filesOfNewHosts(out: string, names: readonly string[], validity: Validity): [Host[], NewFile[]] {
+/** The folders that `kvorum init` has made in one directory. */
+interface Folders {
+  readonly authority: Issued;
+  /** By the id of their host; `.` is the one for commands. */
+  readonly topologies: ReadonlyMap<string, Document>;
+  /** The replicas that the topology for commands lists. */
+  readonly known: readonly Pick<Host, 'id' | 'host'>[];
+  /** The highest number of an id that was ever used. */
+  readonly lastNumber: number;
+}
+
+function readFolders(out: string): Folders {
   const authority = { cert: readIn(out, 'ca', 'ca.crt'), key: readIn(out, 'ca', 'ca.key') };
   const folders = readdirSync(out, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
@@ -53,29 +64,90 @@ export function filesOfNewHosts(out: string, names: readonly string[], validity:
   const [own] = topologies.values();
   const known = own === undefined ? [] : replicasIn(own);
   const numbers = [...folders, ...known.map(({ id }) => id)].map((id) => Number(/^n(\d+)$/.exec(id)?.[1] ?? 0));
+  return { authority, topologies, known, lastNumber: Math.max(0, ...numbers) };
+}
+
+/** `beside`: replicas whose ports are taken. */
+function hostsAfter(lastNumber: number, names: readonly string[], beside: Folders['known']): Host[] {
   const hosts: Host[] = [];
   for (const host of names) {
-    const shift = [...known, ...hosts].filter((other) => other.host === host).length;
-    hosts.push({ id: `n${Math.max(0, ...numbers) + hosts.length + 1}`, host, shift });
+    const shift = [...beside, ...hosts].filter((other) => other.host === host).length;
+    hosts.push({ id: `n${lastNumber + hosts.length + 1}`, host, shift });
   }
+  return hosts;
+}
+
+function topologyFile(out: string, id: string, document: Document): NewFile {
+  return { path: join(out, id, OWN_TOPOLOGY), text: document.toString({ lineWidth: 0 }) };
+}
+
+/** Each gets a certificate, and the topology of `model` with its own id and files. */
+function foldersOf(
+  out: string,
+  hosts: readonly Host[],
+  model: Document,
+  authority: Issued,
+  validity: Validity,
+): NewFile[] {
+  return hosts.flatMap(({ host, id }) => {
+    const document = model.clone();
+    document.set('local', document.createNode([id], { flow: true }));
+    for (const [file, path] of Object.entries(tlsFilesOf(id))) document.setIn(['tls', file], path);
+    return [...certificateFiles(join(out, id), id, [host], authority, validity), topologyFile(out, id, document)];
+  });
+}
+
+/** The topology of the first host, or else the one for commands. */
+function modelOf({ topologies }: Folders): Document {
+  const [own, first = own] = topologies.values();
+  return assertDefined(first, 'there is a topology for commands');
+}
+
+/** For hosts that come to the cluster later: their folders, and the topologies that are there with the new replicas in them. */
+export function filesOfNewHosts(out: string, names: readonly string[], validity: Validity): [Host[], NewFile[]] {
+  const folders = readFolders(out);
+  const { authority, known, lastNumber, topologies } = folders;
+  const hosts = hostsAfter(lastNumber, names, known);
   for (const document of topologies.values()) {
     for (const { id, ...host } of hosts) document.addIn(['replicas'], { id, ...addressesOf(host), joining: true });
   }
-  const written = (document: Document): string => document.toString({ lineWidth: 0 });
-  const model = topologies.get(present[0] ?? '.');
-  const files = hosts.flatMap(({ host, id }) => {
-    const document = model?.clone() as Document;
-    document.set('local', document.createNode([id], { flow: true }));
-    for (const [file, path] of Object.entries(tlsFilesOf(id))) document.setIn(['tls', file], path);
-    return [
-      ...certificateFiles(join(out, id), id, [host], authority, validity),
-      { path: join(out, id, OWN_TOPOLOGY), text: written(document) },
-    ];
-  });
-  const changed = [...topologies].map(([id, document]) => {
-    return { path: join(out, id, OWN_TOPOLOGY), text: written(document), replaces: true };
-  });
-  return [hosts, [...files, ...changed]];
+  const changed = [...topologies].map(([id, document]) => ({ ...topologyFile(out, id, document), replaces: true }));
+  return [hosts, [...foldersOf(out, hosts, modelOf(folders), authority, validity), ...changed]];
+}
+
+export interface Successor {
+  readonly hosts: readonly Host[];
+  readonly files: readonly NewFile[];
+  /** The folders of the hosts that are lost. */
+  readonly lost: readonly string[];
+}
+
+/**
+ * For a new cluster in the place of one whose hosts are all lost. It keeps the authority, so clients keep their certificates, and
+ * the options of the topology. Its replicas get ids that were never used: a lost host that comes back is refused.
+ */
+export function filesOfSuccessor(out: string, names: readonly string[], validity: Validity): Successor {
+  const folders = readFolders(out);
+  const { authority, lastNumber, topologies } = folders;
+  const hosts = hostsAfter(lastNumber, names, []);
+  for (const document of topologies.values()) {
+    document.set('replicas', document.createNode(hosts.map(({ id, ...host }) => ({ id, ...addressesOf(host) }))));
+    forgetReplicasIn(document);
+  }
+  const own = assertDefined(topologies.get('.'), 'there is a topology for commands');
+  const files = [
+    ...foldersOf(out, hosts, modelOf(folders), authority, validity),
+    { ...topologyFile(out, '.', own), replaces: true },
+  ];
+  return { hosts, files, lost: [...topologies.keys()].filter((id) => id !== '.') };
+}
+
+/** Removes the options of keyspaces that name a replica. */
+function forgetReplicasIn(document: Document): void {
+  const keyspaces = document.get('keyspaces');
+  for (const { value } of isMap(keyspaces) ? keyspaces.items : []) {
+    if (isMap(value)) for (const option of ['leader', 'forwardTo']) value.delete(option);
+  }
 }
 
 function readIn(...path: readonly string[]): string {

@@ -20,6 +20,8 @@ export type BootstrapReport = Omit<BootstrapMessage, 'members'>;
 type PeerState = Pick<BootstrapReport, 'replicas' | 'prepared' | 'formed'>;
 
 const START_OVER = 'if the cluster has never served anything, stop all replicas and delete their data directories';
+/** The topologies of a cluster whose members have changed do not form a new one. */
+export const AFTER_LOSS = 'If all hosts of an earlier cluster were lost, `kvorum init --anew` writes new topologies';
 const REMEDY = `remove it with \`kvorum member remove\` and add a replica under a new id; or, ${START_OVER}`;
 
 /**
@@ -227,6 +229,11 @@ export class Bootstrap {
     });
   }
 
+  /** Whether a peer has reported that the cluster is formed. */
+  get hasMetCluster(): boolean {
+    return [...this.#reported.values()].some(({ formed }) => formed);
+  }
+
   /** Why the bootstrap needs an operator; null: as far as is known, it does not. */
   get blocker(): string | null {
     if (this.joined) return this.#joinBlocker();
@@ -271,7 +278,7 @@ export class Bootstrap {
       return `${peer} ${progress} with this data directory of ${self}, which does not know that: an older copy of it; ${REMEDY}`;
     }
     if (!sameIds(state.replicas, first)) {
-      return `The topologies differ: ${peer} is to form the cluster of ${ids}, ${self} of ${first.join(', ')}`;
+      return `The topologies differ: ${peer} is to form the cluster of ${ids}, ${self} of ${first.join(', ')}. ${AFTER_LOSS}`;
     }
     const theirs = this.#reportedFolderOf(peer);
     const prepared = this.prepared.find(({ id }) => id === peer)?.folder ?? theirs;

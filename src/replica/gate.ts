@@ -7,7 +7,7 @@ import type { Topology } from '../config/topology.js';
 import { UNKNOWN_MEMBERSHIP, votersOnly, type Membership } from '../engines/raft/membership.js';
 import type { FirstReplica, Storage } from '../storage/storage.js';
 import type { AdmissionRefusal, BootstrapMessage, Transport, IntroducedMember } from '../transport/transport.js';
-import { Bootstrap } from './bootstrap.js';
+import { AFTER_LOSS, Bootstrap } from './bootstrap.js';
 import { admission, isRemoved, peersToDial, type KnownPeers } from './peers.js';
 import type { HealthCheck } from './router.js';
 import { sameMembers, membersToIntroduce, Introductions } from './introductions.js';
@@ -250,7 +250,7 @@ export class ClusterGate {
   }
 
   #state(waits: boolean): string {
-    if (waits) return this.#howToAdd;
+    if (waits) return this.#bootstrap?.hasMetCluster === true ? this.#howToAdd : `${this.#howToAdd}. ${AFTER_LOSS}`;
     if (this.#bootstrap === null) {
       const why = votes(this.#options.topology) ? 'nothing is kept' : 'no keyspace votes';
       return `${why}, so nothing is to be agreed`;
@@ -262,7 +262,8 @@ export class ClusterGate {
     const { self, topology } = this.#options;
     const own = topology.replicas.find(({ id }) => id === self)?.peer.advertise;
     const address = own === undefined ? 'host:port' : formatAddress(own);
-    return `the cluster exists, and ${self} waits to be added: kvorum member add ${self} --peer ${address}`;
+    const why = this.#bootstrap?.joined === true ? 'as a joining replica,' : 'the cluster exists, and';
+    return `${why} ${self} waits to be added: kvorum member add ${self} --peer ${address}`;
   }
 
   #detail(): string {
@@ -270,7 +271,8 @@ export class ClusterGate {
     if (missing.length === 0) return blocker ?? 'nothing is missing';
     const waits = `waiting for ${missing.join(', ')}`;
     const why = blocker ?? this.#causeOf(missing);
-    return why === null ? waits : `${why} (${waits})`;
+    if (why !== null) return `${why} (${waits})`;
+    return this.#options.topology.replicas.some(({ joining }) => joining) ? `${waits}. ${AFTER_LOSS}` : waits;
   }
 
   /** Why replicas are missing, as far as this replica knows. */

@@ -1,16 +1,21 @@
+import { mkdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
 import { createAuthority } from '../../tls/issue.js';
-import { filesOfCluster, filesOfNewHosts, type Host } from '../host-folders.js';
+import { filesOfCluster, filesOfNewHosts, filesOfSuccessor, type Host } from '../host-folders.js';
 import { printJson } from '../output/json.js';
 import { writeNew } from '../pem-files.js';
 import { AUTHORITY_DAYS, CERTIFICATE_DAYS, hostsOf, validFor } from './certs.js';
 import { positiveNumber, wantsJson } from './client-command.js';
 
+/** Where the folders of lost hosts are kept. */
+const LOST = 'lost';
+
 interface Flags {
   readonly hosts: string[];
   readonly add?: boolean;
+  readonly anew?: boolean;
   readonly cluster: string;
   readonly out?: string;
   readonly days: number;
@@ -22,6 +27,12 @@ export function initCommand(): Command {
     .description('Write a folder for each host of a new cluster, with its topology and certificates')
     .requiredOption('--hosts <list>', 'names or addresses under which the hosts reach each other', hostsOf)
     .option('--add', 'the hosts come to the cluster whose folders are here, or in --out')
+    .addOption(
+      new Option(
+        '--anew',
+        'all hosts of that cluster are lost: these start a new one, with its authority and options',
+      ).conflicts('add'),
+    )
     .option('--cluster <name>', 'name of the cluster', 'kvorum')
     .option('--out <directory>', 'where the folders are written (default: the name of the cluster)')
     .option('--days <n>', 'how long the certificates are valid', positiveNumber, CERTIFICATE_DAYS)
@@ -29,12 +40,13 @@ export function initCommand(): Command {
     .addHelpText(
       'after',
       '\nExamples:\n  $ kvorum init --hosts db1,db2,db3\n  $ kvorum init --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --cluster shop' +
-        '\n  $ cd shop && kvorum init --hosts 10.0.0.4 --add',
+        '\n  $ cd shop && kvorum init --hosts 10.0.0.4 --add' +
+        '\n  $ cd shop && kvorum init --hosts db1,db2,db4 --anew',
     )
     .action((flags: Flags, command: Command) => {
-      const isNew = flags.add !== true;
+      const isNew = flags.add !== true && flags.anew !== true;
       const out = flags.out ?? (isNew ? flags.cluster : '.');
-      const hosts = isNew ? create(flags, out) : add(flags, out);
+      const hosts = isNew ? create(flags, out) : flags.anew === true ? succeed(flags, out) : add(flags, out);
       if (wantsJson(command)) {
         printJson({
           ...(isNew && { cluster: flags.cluster }),
@@ -43,7 +55,8 @@ export function initCommand(): Command {
         return;
       }
       process.stdout.write(`${hosts.map(({ host, id }) => `${join(out, id)}  for ${host}`).join('\n')}\n`);
-      process.stderr.write(isNew ? nextOfNew(out, hosts.length) : nextOfAdded(hosts));
+      if (flags.anew === true) process.stderr.write(nextOfSuccessor(out));
+      else process.stderr.write(isNew ? nextOfNew(out, hosts.length) : nextOfAdded(hosts));
     });
 }
 
@@ -63,6 +76,24 @@ function add({ days, force = false, hosts: names }: Flags, out: string): readonl
   const [hosts, files] = filesOfNewHosts(out, names, validFor(days));
   writeNew(files, force);
   return hosts;
+}
+
+function succeed({ days, force = false, hosts: names }: Flags, out: string): readonly Host[] {
+  const { files, hosts, lost } = filesOfSuccessor(out, names, validFor(days));
+  writeNew(files, force);
+  mkdirSync(join(out, LOST), { recursive: true });
+  for (const id of lost) renameSync(join(out, id), join(out, LOST, id));
+  return hosts;
+}
+
+function nextOfSuccessor(out: string): string {
+  return (
+    `\nnext   copy each folder to its host, and start the replica in it:  kvorum start\n` +
+    `       create an administrator on one of the hosts:  kvorum user create <name>\n` +
+    `       then here, as that user:  kvorum restore <file>\n` +
+    `apps   keep their certificates, and get their users and tokens back from the backup\n` +
+    `note   the replicas have new ids, and no region or rack; the folders of the lost hosts are in ${join(out, LOST)}\n`
+  );
 }
 
 function nextOfNew(out: string, hosts: number): string {

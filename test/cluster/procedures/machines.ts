@@ -46,7 +46,7 @@ export class Machines {
     writeFileSync(join(bin, 'kvorum'), `#!/bin/sh\nexec node '${CURRENT_CLI}' "$@"\n`);
     chmodSync(join(bin, 'kvorum'), 0o755);
     const root = projectRoot();
-    for (let n = 1; n <= 5; n++) {
+    for (let n = 1; n <= 8; n++) {
       const modules = join(this.host(`${this.network}.${n}`), 'opt/kvorum/node_modules');
       mkdirSync(modules, { recursive: true });
       symlinkSync(build, join(modules, 'kvorum'));

@@ -48,6 +48,15 @@ t.test('certificates, tokens, passwords and hosts are replaced while a program w
   const read = (file: string): string => machines.read('web1', file);
   const tls = { ca: read('ca.crt'), cert: read('web1.crt'), key: read('web1.key') };
   await checkWrites(t, machines, nodes, { tls, user: 'shop', password: read('secret').trim() });
+
+  await machines.follow('A backup');
+  await machines.type('for n in 2 4 5; do ssh root@db$n systemctl stop kvorum; done');
+  await machines.follow('All hosts are lost');
+  const successors = [6, 7, 8].map((n) => `https://${machines.network}.${n}:8101`);
+  machines.write('web1', 'nodes', successors.join());
+  await machines.type('ssh root@web1 systemctl start shop');
+  await machines.writesGoOn();
+  await checkWrites(t, machines, successors, { tls, user: 'shop', password: read('secret').trim() });
 });
 
 t.test('a cluster of the released version is upgraded while a program writes', async (t) => {
