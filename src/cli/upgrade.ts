@@ -6,6 +6,11 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
     'Replicas of 0.1 and 0.2 work together. What 0.1 does not know is refused until all replicas run 0.2.',
     'Data directories of 0.1 open as they are. Before the way back to 0.1: make a backup, as what 0.2 has written may not open there.',
   ],
+  '0.3.0': [
+    'Replicas of 0.2 and 0.3 work together. Watch ids name their history, and restores raise revisions, once all replicas run 0.3.',
+    'A cluster without users answers on loopback only to its own names: add those of a proxy to api.allowedHosts.',
+    'Before the way back to 0.2: make a backup, as a keyspace that was restored, or whose split was cancelled, does not open there.',
+  ],
 };
 
 export interface UpgradeStep {

@@ -7,10 +7,9 @@ import { decodeReplies, encodeReplies } from '../../../src/kv/calls/reply-codec.
 import { KvStateMachine, type CallRequest } from '../../../src/kv/index.js';
 import { call, hostileCall, hostileScript, libraryFunctions, script, transaction } from './hostile-input.js';
 import { MapBase, run } from './support.js';
+import { effort, FIRST_SEED as SEED } from '../../fixtures/effort.js';
 
-/** KVORUM_FUZZ_SEED and KVORUM_FUZZ_ROUNDS choose other inputs, and more of them. */
-const SEED = Number(process.env['KVORUM_FUZZ_SEED'] ?? 1);
-const ROUNDS = Number(process.env['KVORUM_FUZZ_ROUNDS'] ?? 1);
+const ROUNDS = effort(1, 10);
 const LIMITS = { keyBytes: 1024, valueBytes: 1024 * 1024 };
 const LMDB_KEY_BYTES_MAX = 1978;
 
