@@ -19,6 +19,8 @@ export interface ForwardingHost {
   readonly leaderWaitMs?: number;
   /** The replicas that hold a group, in the order in which they are to be asked. */
   holders(group: GroupId): readonly ReplicaId[];
+  /** Whether this replica has become the leader of the group: a request that waits for one is then sent to itself. Absent: never. */
+  leads?(group: GroupId): boolean;
   /** Whether the replica is connected, and speaks a version that has these messages. */
   canAsk(replica: ReplicaId): boolean;
   /** Hands the message to the link; `onDropped` of the Forwarder is called when it does not take it. */

@@ -75,6 +75,12 @@ export class Forwarder {
     return this.#host.holders(group);
   }
 
+  /** Writes of the group wait, or may yet be refused by another replica: a write that went straight to the member here would overtake them. */
+  holdsWrites(group: GroupId): boolean {
+    const lane = this.#lanes.get(group);
+    return lane !== undefined && (lane.waiting.length > 0 || (lane.open > 0 && lane.target !== this.#host.self));
+  }
+
   /** As the last refusal named it; null: not known. */
   leaderOf(group: GroupId): ReplicaId | null {
     return this.#lanes.get(group)?.members.leader ?? null;

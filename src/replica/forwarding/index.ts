@@ -18,10 +18,25 @@ export type HeldGroups = Pick<ForwardingHost, 'holders'> & Pick<ReceiverHost, 'o
 export class Forwarding {
   readonly forwarder: Forwarder;
   readonly #requests: ForwardedRequests;
+  /** Messages of this replica to itself, while they are delivered. */
+  readonly #own: (readonly [GroupId, ClientMessage])[] = [];
 
   constructor(host: ForwardingHost & ReceiverHost) {
-    this.forwarder = new Forwarder(host);
-    this.#requests = new ForwardedRequests(host);
+    const withSelf: typeof host = {
+      ...host,
+      leads: (group) => host.ownGroup(group)?.leader()?.isSelf === true,
+      send: (group, message) =>
+        message.to === host.self ? this.#sendToSelf(group, message) : host.send(group, message),
+    };
+    this.forwarder = new Forwarder(withSelf);
+    this.#requests = new ForwardedRequests(withSelf);
+  }
+
+  /** In a loop, not by recursion: each answer may release the next request. */
+  #sendToSelf(group: GroupId, message: ClientMessage): void {
+    if (this.#own.push([group, message]) > 1) return;
+    for (const each of this.#own) this.onMessage(...each);
+    this.#own.length = 0;
   }
 
   onMessage(group: GroupId, message: ClientMessage): void {

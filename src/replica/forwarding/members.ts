@@ -26,6 +26,8 @@ export class MembersToAsk {
 
   /** Null: none is left in this round. */
   next(): ReplicaId | null {
+    const { self } = this.#host;
+    if (!this.#refused.has(self) && this.#host.leads?.(this.#group) === true) return self;
     const { leader } = this;
     if (leader !== null && this.#isFree(leader)) return leader;
     const known = [...this.#host.holders(this.#group), ...this.#others];

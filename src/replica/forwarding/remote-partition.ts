@@ -78,6 +78,10 @@ export class RemotePartition implements Keyspace {
     return CAPABILITIES[this.engine];
   }
 
+  get holdsWrites(): boolean {
+    return this.#forwarder.holdsWrites(this.#options.group);
+  }
+
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     this.#builder.addPut(key, value);
     this.#write(waiter, token, options);

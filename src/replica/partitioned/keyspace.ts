@@ -32,7 +32,10 @@ import { PartitionedControl } from './leaderless.js';
 import { shareOf } from './merged-reader.js';
 import { redirectedRead, redirectedWrite } from './redirected.js';
 
-export type PartitionKeyspace = Keyspace & ReadablePartition;
+export interface PartitionKeyspace extends Keyspace, ReadablePartition {
+  /** Of a partition on other replicas: see Forwarder.holdsWrites. */
+  readonly holdsWrites?: boolean;
+}
 
 /** How partitions are reached on other replicas. */
 export interface RemotePartitions {
@@ -111,9 +114,11 @@ export class PartitionedKeyspace implements Keyspace {
     const group = this.#group(partition);
     if (this.#others === null || !group.can.writeQuorum || group.reader === null) return group;
     if (consistency === 'follower' || consistency === 'bounded') return group;
+    const remote = this.#others.remote(partition);
+    if (remote.holdsWrites === true) return remote;
     const leader = group.leader();
     if (leader === null || leader.isSelf || this.#others.canAsk?.(leader.id) === false) return group;
-    return this.#others.remote(partition);
+    return remote;
   }
 
   /**
