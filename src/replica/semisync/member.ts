@@ -71,6 +71,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
   #removed = false;
   /** The epoch that it led as of the last change. */
   #led: Term | null = null;
+  #ledSinceMs = 0;
   /** Since the start. */
   #newestLed: Term | null = null;
 
@@ -112,6 +113,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
       ...shared,
       compressor: this.compressor,
       leaderWaitMs: options.leaderWaitMs,
+      ledMs: () => (this.#led === this.#core?.term ? clock.monotonicMs() - this.#ledSinceMs : 0),
       refusal: () => this.#establish.settle(),
       read: (waiter, token) => this.reads.leader(waiter, token),
       acksOf: (at) => (this.#core === null || at <= this.#core.commitIndex ? null : this.#core.acksOf(at)),
@@ -337,6 +339,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
       this.#members.stopLeading();
       this.reads.stopLeading();
     }
+    if (this.#led !== leads) this.#ledSinceMs = this.#options.clock.monotonicMs();
     this.#led = leads;
     this.#newestLed = leads ?? this.#newestLed;
     this.#options.onChanged(status);

@@ -6,11 +6,15 @@ import type { ProposalOutcome, SemisyncEvent, WriteRefusal } from '../../engines
 import type { KvStateMachine } from '../../kv/index.js';
 import type { Command, ValueRef } from '../../kv/types.js';
 import { OrderedWrites, type OrderedWritesOptions } from '../ordered/ordered-writes.js';
+import { PARKED_MS_MAX } from '../group/parked.js';
 import type { WriteBatch } from '../group/pending.js';
 import type { ReadWaiter, WriteWaiter } from '../router.js';
 import { notLeader } from '../ordered/not-leader.js';
 import { refusalError } from './refusals.js';
 import type { SemisyncStats } from './stats.js';
+
+/** The part of the wait for a leader that a new one has to find its followers: some round trips, and a write to their disks. */
+const OPENING_SHARE = 1 / 4;
 
 export interface WritePathOptions extends OrderedWritesOptions {
   readonly self: ReplicaId;
@@ -19,6 +23,8 @@ export interface WritePathOptions extends OrderedWritesOptions {
   step(event: SemisyncEvent): void;
   /** As far as the engine knows; itself when it leads. */
   leader(): ReplicaId | null;
+  /** Leader: how long ago its epoch began. */
+  ledMs(): number;
   /** Leader: why no client's write may be appended yet (establish.ts); null when it may. */
   refusal(): WriteRefusal | null;
   /** Leader: how many followers have an appended entry, of how many; null when it is committed. */
@@ -94,7 +100,9 @@ export class WritePath extends OrderedWrites {
   }
 
   #onRefused(batch: WriteBatch, refused: WriteRefusal): void {
-    if (refused.reason !== 'not_leader') {
+    // A new leader has to compare logs with its followers before they count; writes that waited for it wait for that too.
+    const isOpening = this.#options.ledMs() < (this.#options.leaderWaitMs ?? PARKED_MS_MAX) * OPENING_SHARE;
+    if (refused.reason !== 'not_leader' && !(refused.reason === 'not_enough_replicas' && isOpening)) {
       if (refused.reason === 'not_enough_replicas') {
         this.#options.stats.refusedNotEnoughReplicas += batch.waiters.length;
       }

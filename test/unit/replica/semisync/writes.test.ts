@@ -110,6 +110,21 @@ t.test('writes that come while there is no leader wait for the leader, in order,
   t.match(await put(keyspace, 'a', '3'), { ok: true });
 });
 
+t.test('a write that reaches a new leader before its followers do waits for them', async (t) => {
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { writeQuorum: 1 } });
+  t.teardown(() => cluster.close());
+  await put(cluster.node('n1').keyspace, 'a', '1');
+  await cluster.converged();
+  cluster.isolate('n1');
+  const others = [cluster.node('n2'), cluster.node('n3')];
+  const successor = (): (typeof others)[number] | undefined =>
+    others.find(({ member }) => member.core?.role === 'leader');
+  while (successor() === undefined) await new Promise((resolve) => setImmediate(resolve));
+  const { keyspace, member } = successor() ?? cluster.node('n1');
+  t.equal(member.core?.status().available, 0);
+  t.match(await put(keyspace, 'a', '2'), { ok: true });
+});
+
 t.test('whatever waits when the replica stops is answered', async (t) => {
   const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { maxLagMs: 5000, ...STEADY } });
   t.teardown(() => cluster.close());
