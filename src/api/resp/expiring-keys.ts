@@ -68,15 +68,21 @@ class Counting implements ReadWaiter {
   onReadable(_token: number, reader: KvReader): void {
     const nowMs = reader.nowMs ?? systemClock.wallMs();
     for (let left = SLICE_KEYS; left > 0 && this.#next !== null;) {
-      const page = reader.scan({ start: this.#next, end: null, limit: left, maxBytes: PAGE_BYTES });
+      const page = reader.scan({
+        start: this.#next,
+        end: null,
+        limit: left,
+        maxBytes: PAGE_BYTES,
+        expiredMax: SLICE_KEYS,
+      });
       // Other replicas hold the rest, and would have to send all of it.
-      if (page.items.length === 0 && page.next !== null) return this.onError();
+      if (page.items.length === 0 && page.next === this.#next) return this.onError();
       for (const [, { expiresAtMs }] of page.items) {
         if (expiresAtMs === undefined) continue;
         this.#count.keys++;
         this.#count.leftMs += Math.max(0, expiresAtMs - nowMs);
       }
-      left -= page.items.length;
+      left = page.items.length === 0 ? 0 : left - page.items.length; // An empty page has passed a slice of expired keys.
       this.#next = page.next;
     }
     if (this.#next !== null) {

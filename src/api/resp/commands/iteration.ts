@@ -13,12 +13,13 @@ import type { Request } from '../request.js';
 import type { ScanCursors } from '../scan-cursors.js';
 import { ownPartitions } from '../shards.js';
 import { readCommand, type CommandFacts, type RespCommand } from './command.js';
-import { keysInSlices, tooManyKeys } from './keys-in-slices.js';
+import { keysInSlices, randomKeyInSlices, tooManyKeys } from './keys-in-slices.js';
 
 /** RANDOMKEY chooses among so many keys: all of a small keyspace. */
 const SAMPLE_KEYS = 5000;
 /** So many bytes of them a partition on another replica sends. */
 const SAMPLE_BYTES = 256 * 1024;
+const SAMPLE: ScanOptions = { start: '', end: null, limit: SAMPLE_KEYS, maxBytes: SAMPLE_BYTES };
 
 /** All of them, or why they cannot be listed. */
 function matching(reader: KvReader, pattern: string): readonly KeyString[] | KvorumError {
@@ -120,6 +121,14 @@ const KEYS: CommandFacts = {
   since: '1.0.0',
   summary: 'Find all keys matching the given pattern',
 };
+const RANDOMKEY: CommandFacts = {
+  ...FACTS,
+  name: 'randomkey',
+  arity: 1,
+  flags: ['readonly'],
+  since: '1.0.0',
+  summary: 'Return a random key from the keyspace',
+};
 
 export const ITERATION_COMMANDS: readonly RespCommand[] = [
   readCommand<string, readonly KeyString[] | KvorumError>({
@@ -148,14 +157,11 @@ export const ITERATION_COMMANDS: readonly RespCommand[] = [
     },
   }),
   readCommand<null, KeyString | null>({
-    ...FACTS,
-    name: 'randomkey',
-    arity: 1,
-    flags: ['readonly'],
-    since: '1.0.0',
-    summary: 'Return a random key from the keyspace',
+    ...RANDOMKEY,
+    kind: 'read',
+    inSlices: randomKeyInSlices(RANDOMKEY, { ...SAMPLE, maxBytes: LIMITS.scanBytes }),
     prepare: () => null,
-    range: () => ({ start: '', end: null, limit: SAMPLE_KEYS, maxBytes: SAMPLE_BYTES }),
+    range: () => SAMPLE,
     look: randomKey,
     answer: (out, key) => {
       if (key === null) out.nil();

@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { KvorumError } from '../../../base/errors/error.js';
 import { globMatcher } from '../../../base/glob.js';
@@ -24,6 +25,27 @@ export function tooManyKeys(why: string): KvorumError {
   return new KvorumError('request_too_large', `${why}: use SCAN`);
 }
 
+/** The pages of a range, one per turn, until the client is gone. */
+async function* pagesOf(
+  client: Client,
+  keyspace: Keyspace,
+  consistency: Consistency,
+  range: ScanOptions,
+): AsyncGenerator<ScanPage['items']> {
+  const shard = ownPartitions(client.server, keyspace);
+  const level = keyspace.can.order ? consistency : 'one';
+  for (let start: KeyString | null = range.start; start !== null && !client.closed; await nextTurn()) {
+    const slice: ScanOptions = { ...range, start, expiredMax: SLICE_KEYS };
+    const { items, next }: ScanPage = await readOf(keyspace, level, { ...shard, range: slice }, (reader) =>
+      reader.scan(slice),
+    );
+    checkRightsKept(client);
+    if (items.length === 0 && next === start) throw tooManyKeys('Another replica holds keys that it does not send');
+    yield items;
+    start = next;
+  }
+}
+
 async function findKeys(
   client: Client,
   keyspace: Keyspace,
@@ -31,20 +53,12 @@ async function findKeys(
   pattern: string,
 ): Promise<Answer> {
   const limit = Math.min(SLICE_KEYS, keysPerMatch(pattern, keyspace.limits.keyBytes));
-  const range = { ...candidates(pattern), limit, expiredMax: SLICE_KEYS };
-  const shard = ownPartitions(client.server, keyspace);
   const matches = globMatcher(pattern);
   // Encoded at once: millions of short keys would fill the heap.
   const found = new ReplyWriter();
   let count = 0;
   let bytes = 0;
-  for (let start: KeyString | null = range.start; start !== null && !client.closed; await nextTurn()) {
-    const slice: ScanOptions = { ...range, start };
-    const { items, next }: ScanPage = await readOf(keyspace, consistency, { ...shard, range: slice }, (reader) =>
-      reader.scan(slice),
-    );
-    checkRightsKept(client);
-    if (items.length === 0 && next === start) throw tooManyKeys('Another replica holds keys that it does not send');
+  for await (const items of pagesOf(client, keyspace, consistency, { ...candidates(pattern), limit })) {
     for (const [key] of items) {
       if (!matches(key)) continue;
       found.byteString(key);
@@ -52,7 +66,6 @@ async function findKeys(
       bytes += key.length;
     }
     if (bytes > KEYS_BYTES_MAX) throw tooManyKeys(`The keys have more than ${KEYS_BYTES_MAX} bytes`);
-    start = next;
   }
   return (out) => {
     out.array(count);
@@ -77,7 +90,25 @@ export function keysInSlices(facts: CommandFacts): (client: Client, request: Req
     const run: LaterCommand['run'] = () => {
       const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });
       if (consistency instanceof Refusal) return (out) => out.error(consistency.message);
-      return findKeys(client, keyspace, keyspace.can.order ? consistency : 'one', pattern);
+      return findKeys(client, keyspace, consistency, pattern);
+    };
+    return { ...facts, kind: 'later', run };
+  };
+}
+
+/** RANDOMKEY of a large keyspace: any number of expired keys may stand before the first one that is alive. */
+export function randomKeyInSlices(facts: CommandFacts, sample: ScanOptions): (client: Client) => LaterCommand | null {
+  return (client) => {
+    const keyspace = keyspaceOf(client);
+    if (keyspace.status().keys <= LIMITS.scanKeys) return null;
+    const run: LaterCommand['run'] = async () => {
+      const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });
+      if (consistency instanceof Refusal) return (out) => out.error(consistency.message);
+      for await (const items of pagesOf(client, keyspace, consistency, sample)) {
+        const key = items[randomInt(Math.max(1, items.length))]?.[0];
+        if (key !== undefined) return (out) => out.byteString(key);
+      }
+      return (out) => out.nil();
     };
     return { ...facts, kind: 'later', run };
   };

@@ -93,3 +93,18 @@ t.test('KEYS of a large keyspace lets others write meanwhile', async (t) => {
       .join('')}`,
   );
 });
+
+t.test('RANDOMKEY passes expired keys a slice at a time, until it finds one that is alive', async (t) => {
+  const { client, router } = await openRespSession(t);
+  const keyspace = router.defaultKeyspace;
+  await client.ask('SET', 'z', 'v');
+  const status = keyspace.status();
+  keyspace.status = () => ({ ...status, keys: 20_000 });
+  const scan = keyspace.store.scan.bind(keyspace.store);
+  keyspace.store.scan = (options) => {
+    t.ok(options.expiredMax !== undefined);
+    return options.start.length < 2 ? { items: [], next: `${options.start}a` } : scan(options);
+  };
+  t.equal(await client.ask('RANDOMKEY'), '$1\r\nz\r\n');
+  t.equal(keyspace.consistencies.length, 3);
+});
