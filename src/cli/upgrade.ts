@@ -41,7 +41,7 @@ export function upgradePlan(replicas: readonly Status[], version: string): Upgra
 
 function ledBy({ id, keyspaces }: Status): string[] {
   return keyspaces.flatMap(({ keyspace, leader, leaders }) => {
-    const led = (leaders as Readonly<Record<string, number>> | undefined)?.[id] ?? 0;
+    const led = leaders?.[id] ?? 0;
     if (led > 0) return `${keyspace} (${led} partitions)`;
     return leader === id ? keyspace : [];
   });
