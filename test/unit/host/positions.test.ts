@@ -129,6 +129,23 @@ t.test('a watch begins with the state, while keys change and partitions are spli
   t.match((await kv.watch({ key: 'none', state: true }).next()).value, { synced: true, changes: { length: 0 } });
 });
 
+for (const engine of ['lww', 'causal']) {
+  t.test(`${engine}: a session goes on across a split, and not into another creation`, async (t) => {
+    const kv = await created(engine, { engine, partitions: 2 });
+    await Promise.all(KEYS.map((key) => kv.put(key, '1')));
+    const session = kv.sessionToken ?? '';
+    await admin.splitKeyspace(engine);
+    t.equal((await clientOf(engine, url, session).scan()).items.length, KEYS.length);
+    const unlisted = clientOf(engine, url, `${session},~`);
+    await unlisted.put('k0', '2');
+    t.equal((await unlisted.get('k0'))?.value, '2', 'also one that has seen more than it lists');
+    await admin.dropKeyspace(engine);
+    await created(engine, { engine });
+    await t.rejects(kv.get('k0'), { code: 'causal_history_lost', message: /dropped and created again/ });
+    t.equal(await kv.get('k0'), null);
+  });
+}
+
 t.test('a keyspace that is created again refuses the positions of its predecessor', async (t) => {
   const kv = await created('again');
   const watch = kv.watch({ prefix: '' });
