@@ -39,6 +39,9 @@ import { Watches, type Transaction } from './transaction.js';
 /** Messages below this many unsent bytes are counted at the end of the turn only. */
 const PUSH_COUNTED_BYTES = 64 * 1024;
 
+/** Unanswered commands that take less of the heap are not counted: the usual client costs no bookkeeping. */
+const COMMAND_HEAP_COUNTED_BYTES = 4 * 1024;
+
 /** What a connection needs of the server beyond what commands see. */
 export interface ConnectionHost extends ServerView {
   readonly scanLimits: ScanLimits;
@@ -46,6 +49,7 @@ export interface ConnectionHost extends ServerView {
   readonly loginScanLimits: ScanLimits;
   readonly buffers: BufferPool;
   readonly loginBuffers: BufferPool;
+  readonly commandHeap: BufferPool;
   readonly subscriptionBudget: SubscriptionBudget;
   readonly lookups: Lookups;
   onClosed(connection: Connection): void;
@@ -96,6 +100,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   /** Replies confirm subscriptions that the peers have yet to be asked about; and how many such questions are open. */
   #isAnnouncementDue = false;
   #announcing = 0;
+  #isHeapCounted = false;
   /** Time that commands have taken since the last flush. */
   #busyMs = 0;
   #database = 0;
@@ -213,10 +218,19 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.server.quota !== null) this.#countBytes(chunk.length);
     this.lastActiveMs = performance.now();
     if (!this.#stalled) this.#process(this.lastActiveMs);
+    this.#countHeap();
     if (this.#query.length === 0) return;
     if (this.#stalled && this.#query.length > (this.#mustLogIn ? LOGIN_PAUSE_BYTES : limits.queryPauseBytes))
       this.#pause();
     this.#countBuffers();
+  }
+
+  #countHeap(): void {
+    const bytes = this.#closed ? 0 : this.replies.heapBytes;
+    const isCounted = bytes > COMMAND_HEAP_COUNTED_BYTES;
+    if (!isCounted && !this.#isHeapCounted) return;
+    this.#isHeapCounted = isCounted;
+    this.server.commandHeap.set(this, isCounted ? bytes : 0);
   }
 
   #countBuffers(): void {
@@ -417,6 +431,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.#closed) return;
     this.#send();
     this.replies.accounting.flush(nowMs);
+    this.#countHeap();
     this.#countBuffers();
     this.#goOn();
   }
@@ -492,6 +507,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.server.pause.forget(this);
     this.watches.clear();
     this.transaction?.release();
+    this.replies.slots.forget();
+    this.#countHeap();
     this.#countBuffers();
     this.server.onClosed(this);
   }

@@ -34,6 +34,8 @@ export interface RespLimits extends PushLimits, SubscriptionLimits {
   readonly bufferBytes: number;
   /** The same for connections that have to log in first: they never cost another client its connection. */
   readonly loginBufferBytes: number;
+  /** Heap that unanswered commands take, of all connections together; beyond it the one with the most is closed. */
+  readonly commandHeapBytes: number;
   /** Heap that queued commands and watched keys take, of all connections together (base/shares.ts). */
   readonly transactionBytes: number;
 }
@@ -65,6 +67,7 @@ export const RESP_LIMITS: RespLimits = {
   outputBytes: 64 * MIB,
   bufferBytes: Math.max(256 * MIB, memoryLimitBytes()),
   loginBufferBytes: 32 * MIB,
+  commandHeapBytes: Math.floor(memoryLimitBytes() / 4),
   transactionBytes: Math.floor(memoryLimitBytes() / 4),
   ...SUBSCRIPTION_LIMITS,
   pushBytes: 32 * MIB,

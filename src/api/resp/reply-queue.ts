@@ -16,6 +16,10 @@ const MINUS = 45;
 /** A request that takes long is shown later. Where it lies in a larger buffer, so much of it is copied. */
 const KEPT_BUFFER_BYTES = 256 * 1024;
 const KEPT_HEAD_BYTES = 1024;
+/** Heap bytes of an unanswered command with few arguments, and of each argument of a wider one, with what was found for it. */
+const COMMAND_HEAP_BYTES = 128;
+const ARGUMENT_HEAP_BYTES = 100;
+const FEW_ARGUMENTS = 8;
 const SCRATCH_BYTES_MAX = 64 * 1024;
 
 /** Whose replies they are. */
@@ -25,6 +29,7 @@ interface Owner {
   readonly name: string;
   /** The command that runs, with its subcommand. */
   readonly lastCommand: string;
+  readonly request: { readonly count: number };
 }
 
 /** Of a reply that was known at once, and waits for its turn. */
@@ -56,6 +61,9 @@ export class ReplyQueue {
   waitingBytes = 0;
   readonly #owner: Owner;
   readonly #pauseBytes: number;
+  /** The number of arguments by slot, of commands that have many, and the sum. */
+  readonly #wide = new Map<number, number>();
+  #wideArguments = 0;
   /** Begins with the request that is run. */
   readonly #query: QueryBuffer;
   /** Where replies out of their turn are encoded. */
@@ -70,6 +78,20 @@ export class ReplyQueue {
 
   get blocked(): boolean {
     return this.out.length + this.socketBytes >= this.#pauseBytes;
+  }
+
+  /** An estimate of the heap that the commands in the slots take. */
+  get heapBytes(): number {
+    if (this.#wideArguments > 0) this.#forgetAnswered();
+    return this.slots.size * COMMAND_HEAP_BYTES + this.#wideArguments * ARGUMENT_HEAP_BYTES;
+  }
+
+  #forgetAnswered(): void {
+    for (const [token, count] of this.#wide) {
+      if (token >= this.slots.head) return;
+      this.#wide.delete(token);
+      this.#wideArguments -= count;
+    }
   }
 
   /** No further command should run until replies were sent. */
@@ -91,6 +113,11 @@ export class ReplyQueue {
     this.pending++;
     if (command.kind === 'write') this.pendingWrites++;
     const token = this.slots.open(command, state, startedMs);
+    const { count } = this.#owner.request;
+    if (count > FEW_ARGUMENTS) {
+      this.#wide.set(token, count);
+      this.#wideArguments += count;
+    }
     this.silence.opened(token);
     if (this.#owner.server.times.thresholdMs < Infinity) this.#keepRequest(token);
     return token;

@@ -56,6 +56,7 @@ class RespListener implements RespServer, ConnectionHost {
   readonly loginScanLimits: ConnectionHost['scanLimits'];
   readonly buffers: BufferPool;
   readonly loginBuffers: BufferPool;
+  readonly commandHeap: BufferPool;
   readonly subscriptionBudget: SubscriptionBudget;
   readonly transactionMemory: Shares;
   readonly #databases: readonly Keyspace[];
@@ -124,6 +125,7 @@ class RespListener implements RespServer, ConnectionHost {
     this.loginScanLimits = { ...this.scanLimits, authenticated: false };
     this.buffers = new BufferPool(this.limits.bufferBytes);
     this.loginBuffers = new BufferPool(this.limits.loginBufferBytes);
+    this.commandHeap = new BufferPool(this.limits.commandHeapBytes);
     this.subscriptionBudget = new SubscriptionBudget(this.limits);
     this.transactionMemory = new Shares(this.limits.transactionBytes);
     const { defaultKeyspace } = router;

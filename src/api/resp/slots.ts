@@ -109,6 +109,14 @@ export class SlotRing {
     this.head++;
   }
 
+  /** The connection is closed. A keyspace may hold on to it until it has answered: the slots must not keep what they have. */
+  forget(): void {
+    this.#states.fill(null);
+    this.#payloads.fill(null);
+    this.#heads.fill(null);
+    this.#phases.fill(PHASE.pending); // Ends a loop that is writing replies.
+  }
+
   #grow(): void {
     const capacity = (this.#mask + 1) * 2;
     const from = this.#mask;

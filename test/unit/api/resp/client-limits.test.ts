@@ -65,6 +65,20 @@ t.test('buffers have a limit for all connections together, and one of their own 
   t.equal(await user.reply(), '+OK\r\n');
 });
 
+t.test('unanswered commands have a limit for all connections together', async (t) => {
+  const { open, router } = await start(t, { commandHeapBytes: 30_000 });
+  const [small, large] = [await open('root'), await open('root')];
+  for (const _ of [1, 2, 3])
+    t.match(await large.ask('EXISTS', ...names(200, 'k')), /^:0/, 'answered ones do not count');
+  router.defaultKeyspace.held = true;
+  small.send(encodeRequest('EXISTS', ...names(120, 'k')));
+  large.send(encodeRequest('EXISTS', ...names(200, 'k')));
+  t.equal(await large.untilClosed(), '');
+  router.defaultKeyspace.held = false;
+  router.turn();
+  t.equal(await small.reply(), ':0\r\n');
+});
+
 t.test('names of clients are short', async (t) => {
   const client = await (await start(t)).open('root');
   const name = 'n'.repeat(513);
