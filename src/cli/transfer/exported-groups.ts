@@ -33,10 +33,15 @@ export function exportedGroups(
     const names = new Set<string>(record === undefined ? [] : groupsOfRecord(record));
     // A partition that has moved here has the number of the move in its name.
     const named = stored.filter((group) => names.has(group.replace(/\.\d+(?=\/\d+$)/, '')));
-    const kept = named.length > 0 ? named : stored;
+    // A group that was created at run time has the revision of that in its name. Its log outlives a drop for a while.
+    const wasDropped = (group: GroupId): boolean => {
+      const created = Number(/~(\d+)/.exec(group)?.[1] ?? 0);
+      return created !== 0 && created !== record?.created && groups.includes(SYSTEM_GROUP);
+    };
+    const kept = named.length > 0 ? named : stored.filter((group) => !wasDropped(group));
     for (const group of stored) {
       if (kept.includes(group)) current.add(group);
-      else leftOut.push({ keyspace, text: `${group}, which is not one of the present partitions of ${keyspace}` });
+      else leftOut.push({ keyspace, text: `${group}, which is left over from a split or a drop` });
     }
     const held = new Set(kept.map((group) => parseGroupId(group).partition));
     const partitions = partitionsOf.get(keyspace) ?? 0;

@@ -5,13 +5,17 @@ import type { PlacedRecord } from '../../../src/replica/system/records.js';
 
 t.test('a data directory exports its present partitions, and names those that it lacks', async (t) => {
   const split = { config: { name: 'carts', partitions: 4 }, created: 7, database: 1000, isSplit: true };
-  const groups = ['~system/0', 'default/0', 'carts~7/0', 'carts~7x4/0', 'carts~7x4.2/3'] as GroupId[];
+  const groups = ['~system/0', 'default/0', 'carts~7/0', 'carts~7x4/0', 'carts~7x4.2/3', 'dropped~9/0'] as GroupId[];
   const { current, leftOut } = exportedGroups(
     groups,
     [split as unknown as PlacedRecord],
     [{ name: 'default', partitions: 1 }],
   );
   t.same([...current], ['default/0', 'carts~7x4/0', 'carts~7x4.2/3']);
-  t.match(leftOut, [{ text: /^carts~7\/0, which is not/ }, { text: /^partitions 1, 2 of carts/ }]);
-  t.equal(leftOut.length, 2);
+  t.match(leftOut, [
+    { text: /^carts~7\/0, which is left over/ },
+    { text: /^partitions 1, 2 of carts/ },
+    { text: /^dropped~9/ },
+  ]);
+  t.equal(leftOut.length, 3);
 });
