@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import pg from 'pg';
 import t, { type Test } from 'tap';
+import { feedSource, MirrorFeed } from '../../src/cli/transfer/mirror-feed.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import { startCalmCluster } from './calm-cluster.js';
 import { run } from '../cli/program.js';
@@ -86,6 +87,29 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
     t.equal(await end(mirror, 'SIGTERM'), 0);
     const other = await run(['mirror', ...args, '--keyspace', 'nope']);
     t.match(other, { exit: 7, stderr: /unknown_keyspace/ });
+  });
+
+  await t.test('a split during the full copy', async (t) => {
+    const halved = connect({ nodes: cluster.nodes.map(({ endpoints }) => endpoints.http ?? ''), keyspace: 'halved' });
+    const ending = new AbortController();
+    t.teardown(() => {
+      ending.abort();
+      halved.close();
+    });
+    await client.createKeyspace('halved', { partitions: 2 });
+    // More than the feed and the sockets hold, so that the copy is under way at the split.
+    const value = 'x'.repeat(50_000);
+    const keys = Array.from({ length: 400 }, (_, at) => `key${at}`).sort();
+    for (let at = 0; at < keys.length; at += 50) {
+      await eventually('a batch', PATIENCE_MS, () => halved.mput(keys.slice(at, at + 50).map((key) => [key, value])));
+    }
+    const feed = new MirrorFeed(feedSource(halved, 'halved'), null, ending.signal);
+    const copied = new Set<string>();
+    for await (const page of feed.state()) {
+      if (copied.size === 0 && page.length > 0) await client.splitKeyspace('halved');
+      for (const { key } of page) copied.add(key);
+    }
+    t.same([...copied].sort(), keys);
   });
 
   await t.test('Redis', async (t) => {

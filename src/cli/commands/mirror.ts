@@ -7,6 +7,7 @@ import { POSTGRES_SCHEME, REDIS_SCHEME, SILENCE_MS } from '../transfer/address.j
 import { shownKey } from '../transfer/key-limits.js';
 import { chosenKeyspace } from '../transfer/keyspace-copy.js';
 import { runMirror } from '../transfer/mirror.js';
+import { feedSource } from '../transfer/mirror-feed.js';
 import type { MirrorTarget, TargetOptions } from '../transfer/mirror-target.js';
 import { PostgresTarget } from '../transfer/postgres-target.js';
 import { Progress } from '../transfer/progress.js';
@@ -76,10 +77,7 @@ async function mirror(flags: MirrorFlags, command: Command): Promise<void> {
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => ending.abort());
   try {
     await runMirror({
-      source: {
-        watch: (options) => client.watch(options),
-        partitions: async () => (await chosenKeyspace(admin, keyspace)).partitions,
-      },
+      source: feedSource(client, keyspace),
       target,
       full: flags.full === true,
       signal,

@@ -14,21 +14,25 @@ export async function chosenKeyspace(client: KvorumClient, name: string | undefi
 }
 
 /**
- * Pages with every key of a keyspace once, each partition as it was in one moment. A split renumbers partition p as 2p and 2p + 1, so the
- * copy goes on at the first half of the partition that was next.
+ * Pages with every key of a keyspace once, each partition as it was in one moment. Returns the revisions of those moments. A split renumbers
+ * partition p as 2p and 2p + 1, and both halves go on from its revision.
  */
 export async function* copyKeyspace(
   client: KvorumClient,
   view: KeyspaceView,
-): AsyncGenerator<readonly BackupItem[], void, undefined> {
+): AsyncGenerator<readonly BackupItem[], readonly number[], undefined> {
   const { keyspace } = view;
-  for (let [next, partitions] = [0, view.partitions]; next < partitions;) {
-    const found = yield* copyPartition(client, keyspace, next, partitions);
-    const factor = found / partitions;
+  let revisions: number[] = [];
+  for (let { partitions } = view; revisions.length < partitions;) {
+    const found = yield* copyPartition(client, keyspace, revisions.length, partitions);
+    const factor = found.partitions / partitions;
     if (!Number.isInteger(factor)) throw changed(keyspace);
-    [next, partitions] = factor === 1 ? [next + 1, partitions] : [next * factor, found];
+    if (factor === 1) revisions.push(found.revision);
+    else revisions = revisions.flatMap((revision) => Array.from({ length: factor }, () => revision));
+    ({ partitions } = found);
   }
   await checkSameHistory(client, view);
+  return revisions;
 }
 
 /** Throws if the keyspace was dropped, or dropped and created again, since `view` was taken. */
@@ -42,26 +46,28 @@ function changed(keyspace: string): KvorumError {
   return new KvorumError('causal_history_lost', detail);
 }
 
-/** Returns the number of partitions that the replica has. If that is not `partitions`, nothing was yielded. */
+/** If the replica has another number of partitions, that is returned and nothing is yielded. */
 async function* copyPartition(
   client: KvorumClient,
   keyspace: string,
   partition: number,
   partitions: number,
-): AsyncGenerator<readonly BackupItem[], number, undefined> {
+): AsyncGenerator<readonly BackupItem[], Pick<PartHead, 'partitions' | 'revision'>, undefined> {
+  let revision = 0;
   try {
     for await (const frame of readPart(client, partitions === 1 ? keyspace : `${keyspace}/${partition}`)) {
       if (frame.kind === FRAME.items) yield [...readItems(frame.body)];
       if (frame.kind !== FRAME.part) continue;
-      const head = readDocument<PartHead>(frame, ['partitions']);
-      if (head.partitions !== partitions) return head.partitions;
+      const head = readDocument<PartHead>(frame, ['partitions', 'revision']);
+      if (head.partitions !== partitions) return head;
+      ({ revision } = head);
     }
-    return partitions;
+    return { partitions, revision };
   } catch (error) {
     // The name of a keyspace stands for its only partition until the first split.
     if (partitions > 1 || !isKvorumError(error) || error.code !== 'bad_request') throw error;
     const now = await chosenKeyspace(client, keyspace);
     if (now.partitions === 1) throw error;
-    return now.partitions;
+    return { partitions: now.partitions, revision };
   }
 }

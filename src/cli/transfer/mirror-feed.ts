@@ -1,7 +1,9 @@
 import { Buffer } from 'node:buffer';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
-import type { WatchEvent, WatchOptions } from '../../client/client.js';
+import type { BackupItem } from '../../backup/items.js';
+import type { KvorumClient, WatchEvent, WatchOptions } from '../../client/client.js';
+import { chosenKeyspace, copyKeyspace } from './keyspace-copy.js';
 import type { MirroredKey } from './mirror-target.js';
 
 /** Changes that follow the first within this time share its transaction ... */
@@ -15,6 +17,19 @@ const IDLE_MS = 5000;
 export interface FeedSource {
   watch(options: WatchOptions): AsyncIterable<WatchEvent> & { readonly id: string | null };
   partitions(): Promise<number>;
+  /** Pages of all keys, and the revision of each partition: for replicas of version 0.2.0, whose watches cannot begin with the state. */
+  copy(): AsyncGenerator<readonly BackupItem[], readonly number[], undefined>;
+}
+
+/** `client`: of that keyspace. */
+export function feedSource(client: KvorumClient, keyspace: string): FeedSource {
+  return {
+    watch: (options) => client.watch(options),
+    partitions: async () => (await chosenKeyspace(client, keyspace)).partitions,
+    async *copy() {
+      return yield* copyKeyspace(client, await chosenKeyspace(client, keyspace));
+    },
+  };
 }
 
 /** One watch: of the whole keyspace, or of the keys that were partition `partition` of `partitions`. */
@@ -110,8 +125,10 @@ export class MirrorFeed {
   #start(cursor: Cursor): void {
     this.#pump(cursor)
       .catch((error: unknown) => {
-        if (!isKvorumError(error) || error.code !== 'crosses_partitions') throw error;
-        return this.#divide(cursor);
+        const code = isKvorumError(error) ? error.code : null;
+        if (code === 'crosses_partitions') return this.#divide(cursor);
+        if (code === 'unsupported_operation' && cursor.range === null && cursor.id === null) return this.#copy(cursor);
+        throw error;
       })
       .catch((error: unknown) => this.#fail(error));
   }
@@ -122,9 +139,7 @@ export class MirrorFeed {
     cursor.latestId = () => watch.id;
     for await (const event of watch) {
       cursor.latestId = null;
-      while (this.#isFull && this.#failure === null)
-        await new Promise<void>((resume) => this.#waitingForRoom.push(resume));
-      if (this.#failure !== null) return;
+      while (this.#isFull) await this.#room();
       this.#add(event);
       cursor.id = event.id;
       cursor.isSynced ||= event.synced === true;
@@ -134,12 +149,44 @@ export class MirrorFeed {
     throw new KvorumError('watch_ended');
   }
 
+  async #copy(cursor: Cursor): Promise<void> {
+    cursor.latestId = null;
+    const pages = this.#source.copy();
+    try {
+      let page = await pages.next();
+      for (; page.done !== true; page = await pages.next()) {
+        await this.#room();
+        for (const { key, revision, values } of page.value) {
+          for (const { end, expiresAtMs, source, start } of values)
+            this.#push({ key, revision, value: source.subarray(start, end), expiresAtMs });
+        }
+        this.#onQueued?.();
+      }
+      cursor.id = page.value.join(',');
+    } finally {
+      await pages.return([]);
+    }
+    cursor.isSynced = true;
+    this.#onQueued?.();
+    this.#start(cursor);
+  }
+
+  async #room(): Promise<void> {
+    while (this.#isFull && this.#failure === null)
+      await new Promise<void>((resume) => this.#waitingForRoom.push(resume));
+    if (this.#failure !== null) throw this.#failure.error;
+  }
+
+  #push(change: MirroredKey): void {
+    this.#queue.push(change);
+    this.#bytes += change.key.length + (change.value?.length ?? 0);
+  }
+
   #add({ changes, revision }: WatchEvent): void {
     for (const { item, keyBytes } of changes) {
       const value = item?.valueBytes ?? null;
       const key = Buffer.from(keyBytes).toString('latin1');
-      this.#queue.push({ key, revision: item?.revision ?? revision, value, expiresAtMs: item?.expiresAtMs ?? null });
-      this.#bytes += key.length + (value?.length ?? 0);
+      this.#push({ key, revision: item?.revision ?? revision, value, expiresAtMs: item?.expiresAtMs ?? null });
     }
   }
 

@@ -26,6 +26,12 @@ function scripted(script: Readonly<Record<string, readonly Step[]>>, layouts: nu
   return {
     watch: (options) => Object.assign(play(options), { id: null }),
     partitions: () => Promise.resolve(layouts.shift() ?? 1),
+    async *copy() {
+      yield [
+        { key: 'copied', revision: 3, values: [{ source: Buffer.from('v'), start: 0, end: 1, expiresAtMs: null }] },
+      ];
+      return [3, 5];
+    },
   };
 }
 
@@ -64,6 +70,14 @@ t.test('a keyspace that no replica holds whole gets a watch for each partition',
   while (keys.length < 2) keys.push(...(await second.next()).map(({ key }) => key));
   t.same(keys.sort(), ['d', 'e']);
   t.equal(second.position, '0/2=a3 2/4=b1 3/4=b2', 'halves that have moved apart go on from the id of the whole');
+});
+
+t.test('replicas whose watches cannot begin with the state are copied from their backups', async (t) => {
+  const source = scripted({ state: [new KvorumError('unsupported_operation')], '3,5': [put('4,5', 'later')] });
+  const feed = new MirrorFeed(source, null, endingWith(t).signal);
+  const keys = await keysOf(feed.state());
+  while (feed.position !== '4,5') keys.push(...(await feed.next()).map(({ key }) => key));
+  t.same(keys, ['copied', 'later']);
 });
 
 t.test('a slow target holds the watch back', async (t) => {
