@@ -250,6 +250,20 @@ t.test('a server that never answers is given up, and the signal ends the wait', 
   }
 });
 
+t.test('a port of another protocol is refused for good', async (t) => {
+  const server = createServer((socket) =>
+    socket
+      .on('error', () => undefined)
+      .resume()
+      .write('HTTP/1.1 400 Bad Request\r\n\r\n'),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => void server.close());
+  const url = `redis://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const target = new RedisTarget({ ...optionsFor(t, url), prefix: '' });
+  await t.rejects(target.open(), { code: 'external_refused', message: /does not speak the Redis protocol/ });
+});
+
 t.test('a malformed address is refused without being repeated', async (t) => {
   const refused = { code: 'usage', message: /^The address is not of the form .* percent-encode/ };
   for (const password of ['Ab+c/d==', '12/34', '12#34', '12?34', 'a@b/c']) {

@@ -191,7 +191,7 @@ export class RedisConnection {
       const detail = `${this.name} refuses ${isBroken ? 'the connection' : subject}: ${message}`;
       return new KvorumError(TRANSIENT_REPLY.test(message) ? 'external_unavailable' : 'external_refused', detail);
     }
-    if (name === 'ParserError')
+    if (message.startsWith('Unknown RESP type'))
       return new KvorumError('external_refused', `${this.name} does not speak the Redis protocol`);
     const reason = message.startsWith('Socket timeout') ? `no answer within ${this.#silenceMs} ms` : message || code;
     const detail = `${this.name} cannot be reached: ${reason}`;
