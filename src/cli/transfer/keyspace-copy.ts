@@ -38,7 +38,13 @@ export async function* copyKeyspace(
 /** Throws if the keyspace was dropped, or dropped and created again, since `view` was taken. */
 export async function checkSameHistory(client: KvorumClient, { history, keyspace }: KeyspaceView): Promise<void> {
   const now = await chosenKeyspace(client, keyspace);
-  if (history && now.history && now.history !== history) throw changed(keyspace);
+  if (isOtherHistory(history, now.history)) throw changed(keyspace);
+}
+
+/** A history is `<cluster>.<created>`. A new cluster gets its name a moment after it begins to serve: until then that part is empty. */
+export function isOtherHistory(one: KeyspaceView['history'], other: KeyspaceView['history']): boolean {
+  const [ones, others] = [one?.split('.') ?? [], other?.split('.') ?? []];
+  return ones.some((part, at) => part !== '' && Boolean(others[at]) && part !== others[at]);
 }
 
 function changed(keyspace: string): KvorumError {
