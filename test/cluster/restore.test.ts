@@ -1,3 +1,5 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
@@ -5,6 +7,7 @@ import { ItemWriter } from '../../src/backup/items.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import type { Cluster } from '../../src/host/cluster.js';
 import { run } from '../cli/program.js';
+import { CURRENT_CLI } from '../compat/build.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { startCalmCluster } from './calm-cluster.js';
 import { PATIENCE_MS } from './process-cluster.js';
@@ -48,6 +51,15 @@ t.test('a protected cluster is restored after the loss of all hosts', async (t) 
 
   const taken = await run(['backup', file, '--node', urlsOf(first)[0] ?? '', '--token', admin.token]);
   t.match(taken, { exit: 0, stdout: /2 users and 2 tokens/, stderr: /^$/ });
+  const unread = spawn(
+    process.execPath,
+    [CURRENT_CLI, 'backup', '-', '--node', urlsOf(first).join(), '--token', admin.token],
+    {
+      stdio: ['ignore', 'pipe', 'ignore'],
+    },
+  );
+  unread.stdout.destroy();
+  t.same(await once(unread, 'exit'), [2, null], 'a backup that has lost its reader fails');
   const bytes = readFileSync(file, 'latin1');
   t.notOk([ANN.password, shop.token, admin.token].some((secret) => bytes.includes(secret)));
   t.notMatch((await run(['restore', file, '--verify', '-o', 'json'])).stdout, /salt|"hash"/);

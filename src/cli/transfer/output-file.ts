@@ -32,6 +32,8 @@ export class OutputFile {
     this.#path = path;
     this.#replacement = replacement;
     this.#stream = this.#file = file;
+    // Other commands end with success when stdout loses its reader; a backup that is cut off must not.
+    if (file === process.stdout) file.removeAllListeners('error');
     file.on('error', (error) => (this.#failure = error));
     if (!path.endsWith('.gz')) return;
     const gzip = createGzip({ level: constants.Z_BEST_SPEED });
@@ -75,9 +77,9 @@ export class OutputFile {
   /** Resolves when everything is written; a regular file is durable then, under its name. */
   async finish(): Promise<void> {
     this.#check();
-    if (this.#stream === process.stdout) return;
-    this.#stream.end();
     try {
+      if (this.#stream === process.stdout) return await flushed(this.#stream);
+      this.#stream.end();
       await finished(this.isStdout ? this.#stream : this.#file);
       if (this.#replacement !== null) await replace(this.#replacement);
     } catch (error) {
@@ -96,6 +98,10 @@ export class OutputFile {
   #check(): void {
     if (this.#failure !== null) throw unwritable(this.#path, this.#failure);
   }
+}
+
+function flushed(stream: Writable): Promise<void> {
+  return new Promise((resolve, reject) => stream.write('', (error) => (error ? reject(error) : resolve())));
 }
 
 async function replace({ part, remove, target }: Replacement): Promise<void> {
