@@ -6,6 +6,7 @@ import { decodeBatch } from '../../../../kv/index.js';
 import type { RaftMember } from '../../../../replica/raft/member.js';
 import type { CheckpointMark } from '../../../../storage/storage.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
+import { mayBeRefused } from '../closed-group.js';
 import type { Facts } from './facts.js';
 
 /** Entries between two comparisons of whole states: a digest reads everything. */
@@ -48,7 +49,7 @@ export class ApplyChecks implements Observer {
     this.#checkOrder(id, member, entry);
     const { revision } = member;
     const known = this.#applied[entry.index];
-    if (known === undefined) this.#first(id, entry, revision);
+    if (known === undefined) this.#first(id, entry, member);
     else this.#again(id, entry, known, revision);
     if (entry.index % DIGEST_STRIDE === 0) this.#checkDigest(id, member, entry.index);
   }
@@ -102,8 +103,9 @@ export class ApplyChecks implements Observer {
     last.index = index;
   }
 
-  #first(id: ReplicaId, entry: Entry, revision: number): void {
-    const fresh = entry.kind === 'commands' ? this.#freshCommands(id, entry) : 0;
+  #first(id: ReplicaId, entry: Entry, member: RaftMember): void {
+    const { revision } = member;
+    const fresh = entry.kind === 'commands' ? this.#freshCommands(id, entry, member) : 0;
     const payloadCrc = crc32c(entry.payload, 0, entry.payload.length);
     const committed = this.#facts.committed[entry.index];
     if (committed !== undefined && committed.term !== entry.term) {
@@ -136,11 +138,12 @@ export class ApplyChecks implements Observer {
     );
   }
 
-  #freshCommands(id: ReplicaId, entry: Entry): number {
+  #freshCommands(id: ReplicaId, entry: Entry, { reader }: RaftMember): number {
     const batch = decodeBatch(entry.payload);
     if (!batch.ok) throw new Violation('entries-decode', `${id} applies entry ${entry.index}: ${batch.reason}`);
     // The keys that have expired go with a revision of their own.
     let fresh = hasTime(entry.payload) ? 1 : 0;
+    const isCertain = !mayBeRefused(reader, entry.payload);
     for (const { session } of batch.commands) {
       if (session === undefined) {
         fresh++;
@@ -148,7 +151,7 @@ export class ApplyChecks implements Observer {
       }
       const key = `${session.seq}/${session.clientId}`;
       if (this.#commands.has(key)) continue;
-      this.#commands.set(key, entry.index);
+      if (isCertain) this.#commands.set(key, entry.index);
       fresh++;
     }
     return fresh;

@@ -5,6 +5,7 @@ import { decodeBatch } from '../../../../kv/index.js';
 import type { SemisyncMember } from '../../../../replica/semisync/member.js';
 import type { CheckpointMark } from '../../../../storage/storage.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
+import { mayBeRefused } from '../closed-group.js';
 import type { Facts } from './facts.js';
 import { keyOf, type Node } from './histories.js';
 
@@ -47,7 +48,7 @@ export class ApplyChecks implements Observer {
     const { revision } = member;
     if (node.revision === null) {
       node.revision = revision;
-      if (entry.kind === 'commands') this.#checkEffect(id, node, entry);
+      if (entry.kind === 'commands') this.#checkEffect(id, member, node, entry);
     } else if (node.revision !== revision) throw differs(id, node, revision);
     if (entry.index % DIGEST_STRIDE === 0) this.#checkDigest(id, member, node);
   }
@@ -102,14 +103,15 @@ export class ApplyChecks implements Observer {
   }
 
   /** Each command that changes something takes one revision: more revisions than fresh commands are second effects. */
-  #checkEffect(id: ReplicaId, node: Node, entry: Entry): void {
+  #checkEffect(id: ReplicaId, { reader }: SemisyncMember, node: Node, entry: Entry): void {
     const batch = decodeBatch(entry.payload);
     if (!batch.ok) throw new Violation('entries-decode', `${id} applies entry ${entry.index}: ${batch.reason}`);
     // The keys that have expired go with a revision of their own.
     let fresh = hasTime(entry.payload) ? 1 : 0;
+    const isCertain = !mayBeRefused(reader, entry.payload);
     for (const { session } of batch.commands) {
       const key = session === undefined ? null : `${session.seq}/${session.clientId}`;
-      if (key !== null && this.#wasApplied(key, node)) continue;
+      if (key !== null && this.#wasApplied(key, node, isCertain)) continue;
       fresh++;
     }
     const before = node.prev === null ? 0 : node.prev.revision;
@@ -121,11 +123,11 @@ export class ApplyChecks implements Observer {
     );
   }
 
-  /** In this history; notes that it is now. */
-  #wasApplied(key: string, node: Node): boolean {
+  /** In this history; notes that it is now, if that is certain. */
+  #wasApplied(key: string, node: Node, isCertain: boolean): boolean {
     const places = this.#commands.get(key) ?? [];
     if (places.some((place) => this.#facts.histories.includes(node, place))) return true;
-    this.#commands.set(key, [...places, node]);
+    if (isCertain) this.#commands.set(key, [...places, node]);
     return false;
   }
 

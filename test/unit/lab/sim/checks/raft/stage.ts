@@ -25,6 +25,7 @@ export class FakeMember {
   commit = 0;
   applied = 0;
   revision = 0;
+  readonly reader = { closed: 0 };
   /** What it tells those who watch. */
   readonly feed = new FakeFeed();
   terms: number[] = [];

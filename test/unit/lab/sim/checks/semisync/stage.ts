@@ -72,6 +72,7 @@ export class Stage {
       get appliedTerm() {
         return actor.log[actor.applied - 1] ?? 0;
       },
+      reader: { closed: 0 },
       get revision() {
         return actor.revision;
       },
