@@ -12,7 +12,7 @@ export { RemotePartition, type RemotePartitionOptions } from './remote-partition
 export { encodeRequest } from './request.js';
 
 /** What the keyspaces of a replica know: which groups it holds, and who holds the others. */
-export type HeldGroups = Pick<ForwardingHost, 'holders'> & Pick<ReceiverHost, 'ownGroup'>;
+export type HeldGroups = Pick<ForwardingHost, 'holders'> & Pick<ReceiverHost, 'ownGroup' | 'refusesWrites'>;
 
 /** Both sides of forwarding in one replica: its own requests, and those of others. */
 export class Forwarding {

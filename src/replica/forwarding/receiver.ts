@@ -16,6 +16,8 @@ export interface ReceiverHost {
   readonly self: ReplicaId;
   /** This replica's own group; null: it does not hold it. Never one that forwards. */
   ownGroup(group: GroupId): Keyspace | null;
+  /** A split holds the writes of the group. Absent: never. */
+  refusesWrites?(group: GroupId): boolean;
   /** The replicas that hold a group, as far as known here. */
   holders(group: GroupId): readonly ReplicaId[];
   send(group: GroupId, message: ClientMessage): void;
@@ -49,6 +51,8 @@ export class ForwardedRequests {
     try {
       const request = decodeRequest(body);
       if (request.kind === 'read') read(keyspace, request, answer);
+      else if (this.#host.refusesWrites?.(group) === true)
+        answer.fail(new KvorumError('not_member', `${group} is being split`));
       else write(keyspace, request, answer);
     } catch (error) {
       if (!(error instanceof WireError || error instanceof DecodeError)) throw error;

@@ -120,13 +120,17 @@ export class KeyspaceTable {
     return this.#ofTopology.get(keyspace) ?? this.#created.get(keyspace);
   }
 
-  /**
-   * This replica's own part of a partition, for requests of others; null: it has none, or, where each replica takes writes, takes none because
-   * of a split.
-   */
+  /** Leaderless groups are not closed by a split: each member has to refuse the writes that others forward. */
+  refusesWrites(group: GroupId): boolean {
+    const entry = this.#entryOf(group);
+    if (entry === undefined || !entry.keyspace.isHeld || entry.keyspace.can.order) return false;
+    return entry.created === null || this.#options.replica.system?.takesForwarded(entry.created) !== true;
+  }
+
+  /** This replica's own part of a partition, for requests of others; null: it has none. */
   ownGroup(group: GroupId): Keyspace | null {
     const entry = this.#entryOf(group);
-    if (entry === undefined || (entry.keyspace.isHeld && !entry.keyspace.can.order)) return null;
+    if (entry === undefined) return null;
     return entry.placed === null ? this.#unplacedGroup(entry, group) : entry.placed.own(group);
   }
 

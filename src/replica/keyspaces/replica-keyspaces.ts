@@ -67,6 +67,7 @@ export class ReplicaKeyspaces {
     const forwarder = replica.forwardWith({
       holders: (group) => this.#nearestFirst(this.table.holders(group)),
       ownGroup: (group) => (group === SYSTEM_GROUP ? this.system?.group : this.table.ownGroup(group)) ?? null,
+      refusesWrites: (group) => this.table.refusesWrites(group),
     });
     this.lineages = new Lineages(options);
     this.table = new KeyspaceTable({

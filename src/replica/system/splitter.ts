@@ -61,6 +61,8 @@ type Step = () => Promise<unknown>;
 interface Work {
   readonly revision: Revision;
   readonly isHeld: boolean;
+  /** Leaderless groups still take the writes that others forwarded before they learned of the hold. */
+  takesForwarded: boolean;
   /** When this replica learned of the revision. */
   readonly sinceMs: number;
   /** When it last copied its partitions. */
@@ -127,7 +129,7 @@ export class Splitter {
       if (reports !== undefined && work.isHeld && this.#rollsBack(record, reports, work, nowMs)) continue;
       if (this.#busy.has(`${record.created}/discard`)) continue;
       if (reports === undefined) this.#discard(record, work);
-      else if (work.isHeld) this.#advance(record, reports, nowMs - work.sinceMs >= AHEAD_MS);
+      else if (work.isHeld) this.#advance(record, reports, work, nowMs);
       else this.#copy(record, reports, work, nowMs);
     }
   }
@@ -136,7 +138,10 @@ export class Splitter {
     const known = this.#work.get(created);
     if (known?.revision === revision) return known;
     const times = { sinceMs: nowMs, copiedMs: null, reports: 0, reportedMs: nowMs, allUpMs: nowMs };
-    const work = { revision, isHeld: splitting?.isHeld === true, ...times, isDiscarded: false, isReopened: false };
+    const isHeld = splitting?.isHeld === true;
+    // A replica that starts during the hold may have settled before.
+    const takesForwarded = isHeld && known?.isHeld === false;
+    const work = { revision, isHeld, takesForwarded, ...times, isDiscarded: false, isReopened: false };
     this.#work.set(created, work);
     return work;
   }
@@ -146,6 +151,11 @@ export class Splitter {
     const membership = this.#options.clusterMembership();
     if (membership === null) return null;
     return { voters: membership.voters, learners: membership.learners, isUp: (id) => this.#options.isUp(id) };
+  }
+
+  /** While the writes of a leaderless keyspace are held: whether those that are on their way from other replicas are still taken. */
+  takesForwarded(created: Revision): boolean {
+    return this.#work.get(created)?.takesForwarded === true;
   }
 
   /** The replicas that a split waits for, as far as known here. */
@@ -272,7 +282,8 @@ export class Splitter {
   }
 
   /** The keyspaces of this replica hold back writes since it learned of the record. */
-  #advance(record: PlacedRecord, reports: SplitReports, isLate: boolean): void {
+  #advance(record: PlacedRecord, reports: SplitReports, work: Work, nowMs: number): void {
+    const isLate = nowMs - work.sinceMs >= AHEAD_MS;
     const { config, created } = record;
     const { members, self, store } = this.#options;
     const replicas = this.#replicas;
@@ -287,9 +298,10 @@ export class Splitter {
       });
     }
     const mayClose = this.#areAllIn(reports.holding) || isLate;
+    if (mayClose) work.takesForwarded = false;
     for (const partition of partitions) {
       const member = members.get(groupBetween(record, partition, self));
-      if (member === undefined) continue;
+      if (member === undefined || (isLeaderless(member) && work.takesForwarded)) continue;
       const step = isLeaderless(member)
         ? this.#leaderless(record, reports, partition, member, holdersOf(record, partition, replicas))
         : this.#ordered(record, reports, partition, member, mayClose);

@@ -1,4 +1,4 @@
-import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
+import { parseGroupId, type GroupId, type ReplicaId, type Revision } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { Logger } from '../../base/logger.js';
@@ -148,6 +148,11 @@ export class SystemGroup {
   /** The replicas that the split of the keyspace waits for. */
   awaitedBySplit(record: PlacedRecord): readonly ReplicaId[] {
     return this.#splitter.awaited(record);
+  }
+
+  /** See Splitter. */
+  takesForwarded(created: Revision): boolean {
+    return this.#splitter.takesForwarded(created);
   }
 
   /** After a cancelled split: whether the groups of the keyspace take writes again. */
