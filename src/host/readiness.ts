@@ -108,7 +108,8 @@ function orderedTrouble(
   }
   if (member.caughtUp) return null;
   const { appliedIndex, catchUpIndex, snapshotTrouble } = member;
-  if (leader === replica.self) return `writes wait for a majority${unreachable(down)}${because}`;
+  const quorum = member.engine === 'semisync' ? 'the write quorum' : 'a majority';
+  if (leader === replica.self) return `writes wait for ${quorum}${unreachable(down)}${because}`;
   const stored = snapshotTrouble === null ? '' : `; the snapshot that it needs cannot be stored: ${snapshotTrouble}`;
   const behind =
     catchUpIndex === null
