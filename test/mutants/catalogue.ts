@@ -4,6 +4,7 @@ import { CONSENSUS_MUTANTS } from './catalogue/consensus.js';
 import { DURABILITY_MUTANTS } from './catalogue/durability.js';
 import { LEADERLESS_MUTANTS } from './catalogue/leaderless.js';
 import { MEMBERSHIP_MUTANTS } from './catalogue/membership.js';
+import { MIXED_MUTANTS } from './catalogue/mixed.js';
 import { ORIGIN_MUTANTS } from './catalogue/origins.js';
 import { READ_MUTANTS } from './catalogue/reads.js';
 import { SEMISYNC_MUTANTS } from './catalogue/semisync.js';
@@ -24,4 +25,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...SEMISYNC_MUTANTS,
   ...APPLICATION_MUTANTS,
   ...SPLIT_MUTANTS,
+  ...MIXED_MUTANTS,
 ];

@@ -49,6 +49,11 @@ export class Ledger {
     return known;
   }
 
+  /** All keys with an acknowledged write, in any history. */
+  get keys(): readonly string[] {
+    return [...new Set([...this.#histories.values()].flatMap(({ newest }) => [...newest.keys()]))];
+  }
+
   /** A client deletes the key, or gives it a time to live: from now on a read may find it absent. */
   mayVanish(key: string): void {
     this.#transient.add(key);

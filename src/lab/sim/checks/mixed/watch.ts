@@ -10,8 +10,8 @@ export interface WatchedChange {
 export interface WatchCheckOptions {
   readonly client: string;
   readonly history: HistoryId;
-  /** When the client learned that the watch had begun: it must get every write that is sent later. */
-  readonly openedMs: number;
+  /** When the client learned that the watch had begun: it must get every write that is sent later. Null: it begins with the state. */
+  readonly openedMs: number | null;
   /** Whether the key was among those watched when the watch began. A split must not change that. */
   covers(key: string): boolean;
 }
@@ -24,9 +24,12 @@ export class WatchCheck {
   /** The last version of each key; 0: it was deleted. */
   readonly #versions = new Map<string, number>();
   readonly #seen = new Set<string>();
+  readonly #state = new Map<string, Shown | null>();
+  #sinceMs: number;
 
   constructor(options: WatchCheckOptions) {
     this.#options = options;
+    this.#sinceMs = options.openedMs ?? Infinity;
   }
 
   get history(): HistoryId {
@@ -40,6 +43,22 @@ export class WatchCheck {
     throw new Violation('position-names-history', detail);
   }
 
+  /** A page of the state that the watch begins with. */
+  state(changes: readonly WatchedChange[]): void {
+    for (const { key, shown } of changes) {
+      if (!this.#options.covers(key)) throw this.#broken('watch-own-keys', `gets ${key}, which it does not watch`);
+      this.#state.set(key, shown);
+      this.#versions.set(key, shown?.version ?? 0);
+      this.#positions.set(tagOf(key), Math.max(this.#positions.get(tagOf(key)) ?? 0, shown?.revision ?? 0));
+    }
+  }
+
+  /** The state is whole. `check` is given each watched one of `keys`, as the state has it. */
+  synced(nowMs: number, keys: readonly string[], check: (key: string, shown: Shown | null) => void): void {
+    this.#sinceMs = nowMs;
+    for (const key of keys) if (this.#options.covers(key)) check(key, this.#state.get(key) ?? null);
+  }
+
   event(revision: number, changes: readonly WatchedChange[]): void {
     for (const tag of new Set(changes.map(({ key }) => tagOf(key)))) {
       const last = this.#positions.get(tag) ?? 0;
@@ -51,7 +70,8 @@ export class WatchCheck {
 
   #change(revision: number, { key, shown }: WatchedChange): void {
     if (!this.#options.covers(key)) throw this.#broken('watch-own-keys', `gets ${key}, which it does not watch`);
-    const before = this.#versions.get(key);
+    // A key that the state has not had did not exist.
+    const before = this.#versions.get(key) ?? (this.#options.openedMs === null ? 0 : undefined);
     const version = shown?.version ?? 0;
     if (before !== undefined && (shown === null ? before === 0 : version !== before + 1)) {
       const detail = `gets version ${version} of ${key} at revision ${revision}, after version ${before} (0: deleted)`;
@@ -63,10 +83,9 @@ export class WatchCheck {
 
   /** The acknowledged writes that the watch has not delivered yet. */
   missing(writes: readonly AcknowledgedWrite[]): readonly AcknowledgedWrite[] {
-    const { openedMs } = this.#options;
     return writes.filter(
       ({ calledMs, key, revision }) =>
-        calledMs > openedMs && !this.#seen.has(`${revision} ${key}`) && this.#options.covers(key),
+        calledMs > this.#sinceMs && !this.#seen.has(`${revision} ${key}`) && this.#options.covers(key),
     );
   }
 

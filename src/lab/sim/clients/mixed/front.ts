@@ -12,6 +12,7 @@ import { SessionScope } from '../../../../replica/session/scope.js';
 import { createSessionTokens } from '../../../../replica/session/token.js';
 import { openWatch, type KeyspaceWatch, type WatchSink } from '../../../../replica/watch/keyspace-watch.js';
 import type { HistoryId, Shown } from '../../checks/mixed/ledger.js';
+import type { WatchedChange } from '../../checks/mixed/watch.js';
 import { MIXED_KEYSPACE } from '../../world/options.js';
 import type { Served } from '../../world/types.js';
 import type { Done, Failed, ReadLevel, Request, WatchMessage, WatchRequest } from './messages.js';
@@ -66,7 +67,7 @@ export class Front {
   }
 
   /** Returns how to close the watch. */
-  watch({ filter, lastId, partition }: WatchRequest, send: (message: WatchMessage) => void): () => void {
+  watch({ filter, lastId, partition, state }: WatchRequest, send: (message: WatchMessage) => void): () => void {
     const fail = (error: KvorumError): void => send({ type: 'failed', error });
     const { replicas, served } = this.#options;
     const { scheduler } = served;
@@ -86,7 +87,7 @@ export class Front {
     if (keyspace === undefined) fail(new KvorumError('unknown_keyspace'));
     else {
       const onElsewhere = (groups: readonly Keyspace[]): void => fail(elsewhere(replicas, groups));
-      const options = { keyspace, filter, partition, after: lastId ?? undefined, scheduler };
+      const options = { keyspace, filter, partition, state, after: lastId ?? undefined, scheduler };
       openWatch(options, { onOpened, onElsewhere, onError: fail });
     }
     return () => closing.abort();
@@ -94,13 +95,12 @@ export class Front {
 }
 
 function sinkOf(send: (message: WatchMessage) => void): WatchSink {
-  const onChanges = (id: string, changes: readonly Change[]): void => {
-    const shown = changes.map(({ item, key }) => ({ key, shown: item && shownOf(item) }));
-    send({ type: 'event', id, revision: changes[0]?.revision ?? 0, changes: shown });
-  };
+  const watched = (changes: readonly Change[]): readonly WatchedChange[] =>
+    changes.map(({ item, key }) => ({ key, shown: item && shownOf(item) }));
   return {
-    onChanges,
-    onState: onChanges,
+    onChanges: (id, changes) =>
+      send({ type: 'event', id, revision: changes[0]?.revision ?? 0, changes: watched(changes) }),
+    onState: (id, changes, synced) => send({ type: 'state', id, changes: watched(changes), synced }),
     onProgress: (id) => send({ type: 'progress', id }),
     flush: () => true,
     onEnd: (error) => send({ type: 'failed', error }),

@@ -63,7 +63,7 @@ class SimulatedWatch implements LockWatch {
     const filter = key === undefined ? { prefix } : { key: textOf(key) };
     this.#subscription = new Subscription(
       parts,
-      { filter, partition: undefined },
+      { filter, partition: undefined, state: false },
       {
         onOpened: () => {
           this.#isOpen = true;

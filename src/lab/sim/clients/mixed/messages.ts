@@ -32,6 +32,8 @@ export interface Failed {
 export interface WatchRequest {
   readonly filter: Filter;
   readonly partition: number | undefined;
+  /** The watch begins with the present state. */
+  readonly state: boolean;
   /** Null: from now on. */
   readonly lastId: string | null;
 }
@@ -40,6 +42,12 @@ export interface WatchRequest {
 export type WatchMessage =
   | { readonly type: 'opened'; readonly history: HistoryId; readonly partitions: number }
   | { readonly type: 'progress'; readonly id: string }
+  | {
+      readonly type: 'state';
+      readonly id: string;
+      readonly changes: readonly WatchedChange[];
+      readonly synced: boolean;
+    }
   | {
       readonly type: 'event';
       readonly id: string;

@@ -14,6 +14,7 @@ export interface Subscriber {
   /** A replica has accepted the watch, for the first time or again. */
   onOpened(opened: Extract<WatchMessage, { type: 'opened' }>): void;
   onEvent(event: Extract<WatchMessage, { type: 'event' }>): void;
+  onState?(page: Extract<WatchMessage, { type: 'state' }>): void;
   /** Nothing follows. */
   onEnded(error: KvorumError): void;
 }
@@ -74,6 +75,7 @@ export class Subscription {
     this.#compacted = 0;
     if (opened !== null) this.#subscriber.onOpened(opened);
     if (message.type === 'event') this.#subscriber.onEvent(message);
+    else if (message.type === 'state') this.#subscriber.onState?.(message);
   }
 
   /** Another replica may still hold the changes that one has compacted. */
@@ -90,6 +92,6 @@ export class Subscription {
 function describe(message: WatchMessage): string {
   if (message.type === 'failed') return `${message.error.code}: ${message.error.message}`;
   if (message.type === 'opened') return `opened with ${message.partitions} partitions (history ${message.history})`;
-  const keys = message.type === 'event' ? message.changes.map(({ key }) => key) : [];
+  const keys = 'changes' in message ? message.changes.map(({ key }) => key) : [];
   return [message.type, message.id, ...keys].join(' ');
 }

@@ -1,18 +1,19 @@
+import { assertDefined } from '../../../../base/assert.js';
 import type { KvorumError } from '../../../../base/errors/error.js';
 import { partitionOf } from '../../../../base/hash-slot.js';
 import { matches, type Filter } from '../../../../replica/watch/filter.js';
 import { WatchCheck } from '../../checks/mixed/watch.js';
-import { pick } from '../../plan/dice.js';
+import { chance, pick } from '../../plan/dice.js';
 import { Violation } from '../../world/types.js';
 import { TAGS, type ClientParts, type MixedClient } from './client.js';
-import type { WatchMessage } from './messages.js';
+import type { WatchMessage, WatchRequest } from './messages.js';
 import { Subscription } from './subscription.js';
 
 const ROUND_MS = 100;
 /** A watch of a healed cluster has every change after so long. Resuming may try several replicas. */
 const CATCH_UP_MS = 8000;
 
-/** Watches the whole keyspace, one partition, or the keys of one tag. When a watch ends with an error, it begins another one. */
+/** Watches the whole keyspace, one partition, or the keys of one tag: from now on, or beginning with the state. When a watch ends with an error, it begins another one. */
 export class WatchClient implements MixedClient {
   readonly #parts: ClientParts;
   /** Null: the last watch has ended. */
@@ -52,21 +53,24 @@ export class WatchClient implements MixedClient {
     const kind = pick(prng, ['keyspace', 'partition', 'partition', 'tag'] as const);
     const filter: Filter = { prefix: kind === 'tag' ? pick(prng, TAGS) : '' };
     const partition = kind === 'partition' ? prng.between(0, cluster.firstPartitions - 1) : undefined;
-    return new Subscription(
-      this.#parts,
-      { filter, partition },
-      {
-        onOpened: (opened) => this.#onOpened(opened, filter, partition),
-        onEvent: (event) => this.#onEvent(event),
-        onEnded: (error) => this.#onEnded(error),
+    const watched = { filter, partition, state: chance(prng, 0.4) };
+    const { keys } = cluster.ledger;
+    const checkRead = cluster.ledger.beforeStrongRead(keys);
+    return new Subscription(this.#parts, watched, {
+      onOpened: (opened) => this.#onOpened(opened, watched),
+      onState: ({ changes, synced }) => {
+        const check = assertDefined(this.#check, 'a watch is opened first');
+        check.state(changes);
+        if (synced) check.synced(cluster.nowMs, keys, (key, shown) => checkRead(check.history, key, shown));
       },
-    );
+      onEvent: (event) => this.#onEvent(event),
+      onEnded: (error) => this.#onEnded(error),
+    });
   }
 
   #onOpened(
     { history, partitions }: Extract<WatchMessage, { type: 'opened' }>,
-    filter: Filter,
-    partition?: number,
+    { filter, partition, state }: Omit<WatchRequest, 'lastId'>,
   ): void {
     const { cluster, connection } = this.#parts;
     if (this.#check !== null) {
@@ -75,7 +79,7 @@ export class WatchClient implements MixedClient {
     }
     const covers = (key: string): boolean =>
       matches(filter, key) && (partition === undefined || partitionOf(key, partitions) === partition);
-    this.#check = new WatchCheck({ client: connection.name, history, openedMs: cluster.nowMs, covers });
+    this.#check = new WatchCheck({ client: connection.name, history, openedMs: state ? null : cluster.nowMs, covers });
   }
 
   #onEvent({ changes, revision }: Extract<WatchMessage, { type: 'event' }>): void {

@@ -137,8 +137,10 @@ function drawKeyspace(prng: Prng, replicas: number): MixedKeyspace {
 
 function drawOperator(prng: Prng, script: Script, { copies, isCreated }: MixedKeyspace): void {
   const anyTime = (): number => prng.between(0, script.untilMs);
+  // A split begins only while all replicas are up: it needs time for that.
+  const early = (): number => Math.floor(anyTime() * 0.7);
   for (let splits = pick(prng, [1, 1, 2]); splits > 0; splits--) {
-    const atMs = anyTime();
+    const atMs = early();
     const isMissed = chance(prng, 0.35);
     if (isMissed) script.add(prng, 'miss-split', atMs);
     for (let faults = isMissed ? 0 : pick(prng, [0, 1, 1, 2]); faults > 0; faults--)

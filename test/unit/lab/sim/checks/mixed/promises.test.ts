@@ -89,6 +89,28 @@ t.test('a watch gives every write that was sent after it began', async (t) => {
   breaks(t, 'watch-complete', () => watch.checkNoGap(write('{a}other', 4)), 'but none before its last event');
 });
 
+t.test('the events of a watch go on from the state that it began with', async (t) => {
+  const begun = (): WatchCheck => {
+    const watch = new WatchCheck({ client: 'c', history: 1, openedMs: null, covers: (key) => key !== '{x}k' });
+    watch.state([{ key: '{a}k', shown: at(5, 3) }]);
+    return watch;
+  };
+  const shown: unknown[] = [];
+  begun().synced(0, ['{a}k', '{b}k', '{x}k'], (key, item) => shown.push([key, item?.revision]));
+  t.strictSame(shown, [
+    ['{a}k', 5],
+    ['{b}k', undefined],
+  ]);
+  t.doesNotThrow(() => begun().event(6, [{ key: '{a}k', shown: at(6, 4) }]));
+  breaks(
+    t,
+    'watch-in-order',
+    () => begun().event(5, [{ key: '{a}k', shown: at(5, 3) }]),
+    'a change that the state has',
+  );
+  breaks(t, 'watch-complete', () => begun().event(6, [{ key: '{b}k', shown: at(6, 2) }]), 'a key that the state lacks');
+});
+
 t.test('a lock has one holder, and fencing tokens rise', async (t) => {
   const holder = (token: number, aborted = false) => ({ client: `c${token}`, token, lost: { aborted } });
   const after = (first: ReturnType<typeof holder>): LockCheck => {

@@ -1,0 +1,78 @@
+import type { Mutant } from '../mutant.js';
+
+/** Mistakes that show only where features meet: in the mixed workload. */
+export const MIXED_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'time-begins-on-slow-clock',
+    title: 'clocks are exchanged only once a key has an expiry; a group begins on a slow one, and jumps later',
+    rule: 'none',
+    mixed: true,
+    edits: [
+      {
+        file: 'src/replica/ordered/time-entries.js',
+        find: 'if (atMs >= this.#exchangeAtMs)',
+        replace: 'if (this.hasExpiries && atMs >= this.#exchangeAtMs)',
+      },
+      { file: 'src/replica/ordered/group-time.js', find: 'if (!this.#mayLag)', replace: 'if (true)' },
+    ],
+  },
+  {
+    name: 'time-runs-fast-after-failover',
+    title: 'a leader that applied the log late catches up by running a tenth fast over new keys',
+    rule: 'none',
+    mixed: true,
+    edits: [
+      {
+        file: 'src/replica/ordered/group-time.js',
+        find: 'return this.#mayJump() ?',
+        replace: 'return this.#mayJump() && agreed.floorMs() > slewedMs + 5000 ?',
+      },
+    ],
+  },
+  {
+    name: 'lease-ignores-fast-time',
+    title: 'the holder of a lock counts on its whole time to live',
+    rule: 'none',
+    mixed: true,
+    edits: [{ file: 'src/client/lease.js', find: 'options.ttlMs * (1 - TIME_DRIFT_MAX)', replace: 'options.ttlMs' }],
+  },
+  {
+    name: 'watch-keeps-partition-number',
+    title: 'after a split, a watch of one partition goes on with the half that has its number',
+    rule: 'none',
+    mixed: true,
+    edits: [
+      {
+        file: 'src/replica/watch/start.js',
+        find: 'named ?? layoutOfPartition(id) ?? layout',
+        replace: 'named ?? layout',
+      },
+    ],
+  },
+  {
+    name: 'session-ignored-across-split',
+    title: 'a replica that has not learned of a split passes over the session tokens of the halves',
+    rule: 'D4',
+    mixed: true,
+    edits: [
+      {
+        file: 'src/replica/position/position.js',
+        find: 'if (partitions > lineage.partitions) {',
+        replace: "if (partitions > lineage.partitions) { return { kind: 'here', marks: NO_MARKS };",
+      },
+    ],
+  },
+  {
+    name: 'position-outlives-keyspace',
+    title: 'a keyspace that was created again takes the positions of the earlier one',
+    rule: 'D4',
+    mixed: true,
+    edits: [
+      {
+        file: 'src/replica/position/position.js',
+        find: 'if (position.created === known.created)',
+        replace: 'if (position.created <= known.created)',
+      },
+    ],
+  },
+];
