@@ -3,7 +3,7 @@ import { isOrigin } from './batch-codec.js';
 import { checkOwn } from './incarnation.js';
 import type { GossipDigest, OriginCounter, OriginState } from './messages.js';
 import type { Peer } from './peer.js';
-import { isAnnounced, isLater, isQuiet, addWatermark, rowOf } from './stability.js';
+import { isAbandoned, isAnnounced, isLater, isQuiet, addWatermark, rowOf } from './stability.js';
 import { lowerCatchUpTarget, onDigestForStart } from './start.js';
 import { isSyncing, originHere, type LeaderlessState } from './state.js';
 import type { Dot } from './types.js';
@@ -22,7 +22,8 @@ export function buildDigest(
   for (const here of state.origins.values()) {
     const { origin, log } = here;
     if (log.durable > 0) vector.push({ origin, seq: log.durable, boot: log.bootOf(log.durable), first: log.first });
-    if (origin === state.origin ? !state.ownOriginConfirmed : !isQuiet(state, here)) pending.push(origin);
+    const mayGrow = origin === state.origin ? !state.ownOriginConfirmed : !isQuiet(state, here);
+    if (mayGrow || isStranger(state, peer, origin)) pending.push(origin);
     if (!state.retired.has(origin) && isAnnounced(state, here))
       watermarks.push({ origin, counter: rowOf(state, here) });
   }
@@ -47,6 +48,15 @@ export function buildDigest(
     pending,
     root: isAtVector(state) ? state.options.root() : null,
   };
+}
+
+/**
+ * A third member writes under `origin`, and `peer` has not heard from it. The peer may not know yet that this is a member, and would
+ * then take the origin for abandoned: it would retire it for good, and refuse sessions that have seen its next writes.
+ */
+function isStranger(state: LeaderlessState, peer: Peer, origin: OriginId): boolean {
+  if (origin === state.origin || peer.owns(origin) || isAbandoned(state, origin)) return false;
+  return peer.row?.has(origin) !== true;
 }
 
 /**

@@ -62,7 +62,8 @@ export interface GossipDigest extends Base {
   readonly answers: number;
   /**
    * Origins of which there may be more than `vector` says: the sender holds more in memory; or it is the owner, and not
-   * every member has reported yet what it has of the origin (`ownOriginConfirmed`).
+   * every member has reported yet what it has of the origin (`ownOriginConfirmed`); or the owner is a member that the
+   * receiver has not heard from.
    */
   readonly pending: readonly OriginId[];
   /** Range hash over everything that the sender holds at exactly `vector` (rule G7); null: not computed now. */

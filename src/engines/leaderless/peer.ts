@@ -49,7 +49,7 @@ export class Peer {
   row: Map<OriginId, number> | null = null;
   /** Tombstones up to it may be missing there; null: not received. */
   collectedTo: number | null = null;
-  /** Origins of which it has more in memory than it reports in `has`. */
+  /** Origins of which there may be more than it reports in `has`: in its memory, or at a member that we have not heard from. */
   pending: ReadonlySet<OriginId> = new Set();
   /** Number of its last digest; later ones are larger, so copies are recognized. */
   round = 0;

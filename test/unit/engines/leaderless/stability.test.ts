@@ -172,6 +172,29 @@ t.test('rule G1: the origin of a lost data directory is retired when all members
   t.end();
 });
 
+t.test('rule G1: a member that learns late of a new member does not take its origin for abandoned', (t) => {
+  const net = new Network(['a', 'b', 'c'], 8, { engine: 'lww' });
+  const C = incarnationOf('c', 3);
+  net.step('a', { type: 'members', members: ['a', 'b'] as ReplicaId[] });
+  net.run(100);
+  net.write('c', 'k=1');
+  net.run(100);
+  t.equal(net.member('a').machine.live.get('k'), '1', 'it gets the write from the member that it knows');
+  t.notOk(net.engine('a').isRetired(C));
+  net.isolate('c');
+  net.write('c', 'k=2');
+  const session = net.ensure('a', [{ origin: C, seq: 2 }]);
+  net.run(50);
+  t.notOk(
+    net.member('a').ensured.has(session),
+    'a session that has seen more of it waits, and is not told that it is lost',
+  );
+  net.heal();
+  net.run(100);
+  t.equal(net.member('a').ensured.get(session)?.result, 'covered');
+  t.end();
+});
+
 t.test('rule G1: it is not retired while a member lacks what another has of it', (t) => {
   const net = new Network(['a', 'b', 'c'], 8, { engine: 'causal' });
   net.run(5);
