@@ -165,17 +165,20 @@ class Waiter {
       if (before === null) return;
       this.#obstacle = 'it was not free';
       if (this.#triesOnce) throw this.#timeout();
-      await untilGone(store, before.keyBytes, signal);
+      await untilGone(store, before, signal);
     }
   }
 }
 
-async function untilGone(store: LockStore, key: Uint8Array, signal: AbortSignal): Promise<void> {
+/** A key that has expired may be created again, by a repeated write, without an event in between. It is then behind the waiter. */
+async function untilGone(store: LockStore, before: LockItem, signal: AbortSignal): Promise<void> {
+  const key = before.keyBytes;
+  const isGone = (item: LockItem | null): boolean => item === null || tokenOf(item) !== tokenOf(before);
   const watch = store.watch({ key, signal });
   try {
     await watch.ready;
-    if ((await store.get(key, { consistency: 'strong', signal })) === null) return;
-    for await (const { changes } of watch) if (changes.some(({ item }) => item === null)) return;
+    if (isGone(await store.get(key, { consistency: 'strong', signal }))) return;
+    for await (const { changes } of watch) if (changes.some(({ item }) => isGone(item))) return;
   } finally {
     watch.close();
   }

@@ -104,21 +104,21 @@ class Client implements LockStore {
     yield* Array.from(this.#keyspace.items.values());
   }
 
-  /** Reports the first delete, and ends. */
+  /** Reports the first change that the keyspace announces, and ends. */
   watch({ key }: { readonly key?: Uint8Array }): LockWatch {
     const { watchers } = this.#keyspace;
-    let notify = (): void => undefined;
-    const gone = new Promise<void>((resolve) => (notify = resolve));
+    const { items } = this.#keyspace;
+    let notify = (_item: LockItem | null): void => undefined;
+    const gone = new Promise<LockItem | null>((resolve) => (notify = resolve));
     const watcher = (deleted: string): void => {
-      if (key === undefined || Buffer.from(key).toString() === deleted) notify();
+      if (key === undefined || Buffer.from(key).toString() === deleted) notify(items.get(deleted) ?? null);
     };
     watchers.add(watcher);
     return {
       ready: this.#travel(),
       close: () => void watchers.delete(watcher),
       async *[Symbol.asyncIterator]() {
-        await gone;
-        yield { changes: [{ item: null }] };
+        yield { changes: [{ item: await gone }] };
       },
     };
   }
@@ -231,3 +231,16 @@ scenario('a dropped keyspace ends the holder and the waiter', async (t, keyspace
   t.match(lock.lost.reason, { code: 'lock_lost', cause: { code: 'unknown_keyspace' } });
   t.ok(keyspace.nowMs < 5100);
 });
+
+for (const afterMs of [7, 50]) {
+  scenario(`a waiter goes on when the key before it is created anew after ${afterMs} ms`, async (t, keyspace, _, b) => {
+    const key = 'lock:{job}:other';
+    keyspace.put(key, '', DAY_MS);
+    const waiting = b.lock({ timeoutMs: 1000 });
+    await keyspace.sleep(afterMs);
+    keyspace.items.delete(key);
+    keyspace.put(key, '', DAY_MS);
+    for (const watcher of keyspace.watchers) watcher(key);
+    t.equal((await waiting).token, 2);
+  });
+}
