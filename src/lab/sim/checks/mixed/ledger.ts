@@ -10,6 +10,8 @@ export interface Shown {
   readonly revision: number;
   readonly createRevision: number;
   readonly version: number;
+  /** It has a time to live. */
+  readonly expires?: true;
 }
 
 export interface AcknowledgedWrite {

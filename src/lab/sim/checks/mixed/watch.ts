@@ -23,6 +23,8 @@ export class WatchCheck {
   readonly #positions = new Map<string, number>();
   /** The last version of each key; 0: it was deleted. */
   readonly #versions = new Map<string, number>();
+  /** Keys whose last version has a time to live: one that is written again before its removal has no event of its expiry. */
+  readonly #expiring = new Set<string>();
   readonly #seen = new Set<string>();
   readonly #state = new Map<string, Shown | null>();
   #sinceMs: number;
@@ -48,7 +50,7 @@ export class WatchCheck {
     for (const { key, shown } of changes) {
       if (!this.#options.covers(key)) throw this.#broken('watch-own-keys', `gets ${key}, which it does not watch`);
       this.#state.set(key, shown);
-      this.#versions.set(key, shown?.version ?? 0);
+      this.#note(key, shown);
       this.#positions.set(tagOf(key), Math.max(this.#positions.get(tagOf(key)) ?? 0, shown?.revision ?? 0));
     }
   }
@@ -73,12 +75,19 @@ export class WatchCheck {
     // A key that the state has not had did not exist.
     const before = this.#versions.get(key) ?? (this.#options.openedMs === null ? 0 : undefined);
     const version = shown?.version ?? 0;
-    if (before !== undefined && (shown === null ? before === 0 : version !== before + 1)) {
+    const isReborn = version === 1 && this.#expiring.has(key);
+    if (before !== undefined && !isReborn && (shown === null ? before === 0 : version !== before + 1)) {
       const detail = `gets version ${version} of ${key} at revision ${revision}, after version ${before} (0: deleted)`;
       throw this.#broken('watch-complete', detail);
     }
-    this.#versions.set(key, version);
+    this.#note(key, shown);
     this.#seen.add(`${revision} ${key}`);
+  }
+
+  #note(key: string, shown: Shown | null): void {
+    this.#versions.set(key, shown?.version ?? 0);
+    if (shown?.expires === true) this.#expiring.add(key);
+    else this.#expiring.delete(key);
   }
 
   /** The acknowledged writes that the watch has not delivered yet. */

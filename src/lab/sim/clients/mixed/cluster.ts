@@ -74,6 +74,10 @@ export class Cluster {
     return this.#options.mixed.partitions;
   }
 
+  get engine(): Plan['engine'] {
+    return this.#options.plan.engine;
+  }
+
   get isPlaced(): boolean {
     return this.#options.mixed.copies !== undefined;
   }

@@ -64,7 +64,9 @@ export class ExpiryClient implements MixedClient {
     const done = await connection.read(level, [check.key]);
     if (cluster.isDropped(history)) this.#lives = this.#lives.filter((life) => life.history !== history);
     if (done.history !== history || cluster.isDropped(history) || !cluster.isTimeKnownSince(calledMs)) return;
-    if (done.items.has(check.key)) return check.present();
+    // A semisync leader that cannot commit hides expired keys, which its followers still show.
+    const mayLag = level === 'local' && cluster.engine === 'semisync';
+    if (done.items.has(check.key)) return mayLag ? undefined : check.present();
     if (!check.isGone) cluster.statistics.mixed.keysExpired++;
     check.absent(cluster.nowMs);
   }

@@ -180,7 +180,7 @@ function itemsOf(reader: KvReader, keys: readonly string[]): readonly (readonly 
   });
 }
 
-function shownOf({ createRevision, end, modRevision, source, start, version }: Item): Shown {
+function shownOf({ createRevision, end, expiresAtMs, modRevision, source, start, version }: Item): Shown {
   const value = Buffer.from(source.subarray(start, end)).toString('latin1');
-  return { value, revision: modRevision, createRevision, version };
+  return { value, revision: modRevision, createRevision, version, ...(expiresAtMs !== undefined && { expires: true }) };
 }
