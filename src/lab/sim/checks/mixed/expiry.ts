@@ -11,7 +11,7 @@ const LAG_MS = 6000;
 
 export interface ExpiryRules {
   readonly isOrdered: boolean;
-  /** By how much right clocks differ. */
+  /** By how much right clocks differ, or are stepped. */
   readonly skewMs: number;
 }
 

@@ -47,8 +47,7 @@ export class Cluster {
     this.#options = options;
     this.isOrdered = plan.leaderless === undefined;
     this.ledger = new Ledger(this.isOrdered);
-    const right = mixed.clocksAheadMs.filter((aheadMs) => Math.abs(aheadMs) <= RIGHT_MS);
-    this.expiryRules = { isOrdered: this.isOrdered, skewMs: Math.max(0, ...right) - Math.min(0, ...right) };
+    this.expiryRules = { isOrdered: this.isOrdered, skewMs: skewOf(plan, mixed) };
     this.courier = new Courier(world, plan.clientLinks, prng.fork('courier'));
     this.replicas = [...world.processes.values()];
     this.#clocks = new ClockLimits(this.replicas);
@@ -193,6 +192,13 @@ export class Cluster {
       reply(answer);
     };
   }
+}
+
+/** By how much right clocks differ, or are stepped. */
+function skewOf({ nemeses }: Plan, { clocksAheadMs }: MixedPlan): number {
+  const right = clocksAheadMs.filter((aheadMs) => Math.abs(aheadMs) <= RIGHT_MS);
+  const steps = nemeses.filter(({ nemesis }) => nemesis === 'step-clocks');
+  return steps.reduce((sum, { options }) => sum + Number(options['jumpMs']), Math.max(0, ...right) - Math.min(0, ...right));
 }
 
 function leads(served: Served): boolean {

@@ -1,5 +1,6 @@
 import { assertDefined } from '../../../../base/assert.js';
 import { createPrng, type Prng } from '../../../../base/prng.js';
+import { RIGHT_MS } from '../../checks/mixed/clocks.js';
 import { chance, pick } from '../dice.js';
 import type { FaultClass } from '../faults.js';
 import { NEMESES } from '../nemesis/index.js';
@@ -82,6 +83,10 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   const script = new Script(faults, safetyMs);
   drawOperator(prng.fork('operator'), script, keyspace);
   const { clocksAheadMs, timeFromMs } = drawClocks(prng.fork('clocks'), script, replicas);
+  const step = prng.fork('step');
+  // Only where clocks are in step: a step on top of their differences would exceed what counts as right.
+  const areInStep = clocksAheadMs.every((aheadMs) => aheadMs === 0 || Math.abs(aheadMs) > RIGHT_MS);
+  if (areInStep && chance(step, 0.6)) script.add(step, 'step-clocks', timeFromMs + step.between(200, 1500));
   const { leaderless, semisync } = plan;
   return {
     ...plan,

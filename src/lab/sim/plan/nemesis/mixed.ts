@@ -13,6 +13,10 @@ export const MIXED_NEMESES: readonly Nemesis[] = [
   nemesis('wrong-clock', ['clock'], { replica: [0], jumpMs: WRONG_CLOCKS_MS }, (stage, { jumpMs, replica }) =>
     stage.members()[replica]?.setClock(1, jumpMs),
   ),
+  // As NTP does. All clocks stay right, and the time of a keyspace with a leader runs fast until it has caught up.
+  nemesis('step-clocks', ['clock'], { jumpMs: [600, 1500] }, (stage, { jumpMs }) => {
+    for (const process of stage.members()) process.setClock(1, jumpMs);
+  }),
   // Without this replica, the others may see one right and one wrong clock.
   nemesis(
     'lose-right-clock',
