@@ -47,7 +47,11 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
         find: 'named ?? layoutOfPartition(id) ?? layout',
         replace: 'named ?? layout',
       },
-      { file: 'src/replica/watch/start.js', find: 'located.get(first + at)', replace: '(located.get(first + at) ?? id.marks[0])' },
+      {
+        file: 'src/replica/watch/start.js',
+        find: 'located.get(first + at)',
+        replace: '(located.get(first + at) ?? id.marks[0])',
+      },
     ],
   },
   {

@@ -4,8 +4,6 @@ import { Violation } from '../../world/types.js';
 const DRIFT = 0.1;
 /** Instants are whole milliseconds. */
 const ROUNDING_MS = 2;
-/** Replicas know each other's clocks up to the delay of a message. */
-const DELAY_MS = 250;
 /** A replica waits up to 5 s after its start to learn the other clocks. */
 const LAG_MS = 6000;
 
@@ -13,6 +11,8 @@ export interface ExpiryRules {
   readonly isOrdered: boolean;
   /** By how much right clocks differ, or are stepped. */
   readonly skewMs: number;
+  /** Replicas know each other's clocks up to the delay of a message. */
+  readonly delayMs: number;
 }
 
 /** The life of one key with a time to live, in true time. */
@@ -33,14 +33,14 @@ export class ExpiryCheck {
     ttlMs: number,
     calledMs: number,
     acknowledgedMs: number,
-    { isOrdered, skewMs }: ExpiryRules,
+    { delayMs, isOrdered, skewMs }: ExpiryRules,
   ) {
     this.key = key;
     this.#ttlMs = ttlMs;
     this.#calledMs = calledMs;
     this.#isOrdered = isOrdered;
     // Without a leader each replica hides keys by its own estimate of the median clock.
-    const earlyMs = Math.min(skewMs + DELAY_MS, isOrdered ? ttlMs * DRIFT : Infinity);
+    const earlyMs = Math.min(skewMs + delayMs, isOrdered ? ttlMs * DRIFT : Infinity);
     this.earliestMs = calledMs + ttlMs - earlyMs - ROUNDING_MS;
     this.latestMs = acknowledgedMs + ttlMs / (1 - DRIFT) + skewMs + LAG_MS;
   }

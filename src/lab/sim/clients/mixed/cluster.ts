@@ -14,6 +14,10 @@ import { Courier, type NoAnswer } from '../courier.js';
 import { Front } from './front.js';
 import type { Done, Failed, Request, WatchMessage, WatchRequest } from './messages.js';
 
+/** Hardly any message between replicas takes longer. */
+const LINK_DELAY_MS = 100;
+const BAD_LINK_DELAY_MS = 250;
+
 export interface ClusterOptions {
   readonly plan: Plan;
   readonly mixed: MixedPlan;
@@ -40,6 +44,7 @@ export class Cluster {
   isDraining = false;
   readonly #options: ClusterOptions;
   readonly #clocks: ClockLimits;
+  readonly #isStepped: boolean;
   #timeUnknownAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ClusterOptions) {
@@ -47,10 +52,12 @@ export class Cluster {
     this.#options = options;
     this.isOrdered = plan.leaderless === undefined;
     this.ledger = new Ledger(this.isOrdered);
-    this.expiryRules = { isOrdered: this.isOrdered, skewMs: skewOf(plan, mixed) };
+    const delayMs = plan.faults.includes('network') ? BAD_LINK_DELAY_MS : LINK_DELAY_MS;
+    this.expiryRules = { isOrdered: this.isOrdered, skewMs: skewOf(plan, mixed), delayMs };
     this.courier = new Courier(world, plan.clientLinks, prng.fork('courier'));
     this.replicas = [...world.processes.values()];
     this.#clocks = new ClockLimits(this.replicas);
+    this.#isStepped = plan.nemeses.some(({ nemesis }) => nemesis === 'step-clocks');
     this.statistics = options.statistics;
     this.isDropped = options.isDropped;
     this.trace = options.trace;
@@ -165,7 +172,7 @@ export class Cluster {
   #noteClocks(): void {
     const clocks = this.#clocks;
     const isUnknown = this.isOrdered
-      ? clocks.isDisputed(leads)
+      ? clocks.isDisputed(leads) || (this.#isStepped && clocks.isSetByRestarted(leads))
       : clocks.isDisputed(() => true) || clocks.isWrongClockAlone;
     if (isUnknown) this.#timeUnknownAtMs = this.nowMs;
   }
@@ -198,7 +205,10 @@ export class Cluster {
 function skewOf({ nemeses }: Plan, { clocksAheadMs }: MixedPlan): number {
   const right = clocksAheadMs.filter((aheadMs) => Math.abs(aheadMs) <= RIGHT_MS);
   const steps = nemeses.filter(({ nemesis }) => nemesis === 'step-clocks');
-  return steps.reduce((sum, { options }) => sum + Number(options['jumpMs']), Math.max(0, ...right) - Math.min(0, ...right));
+  return steps.reduce(
+    (sum, { options }) => sum + Number(options['jumpMs']),
+    Math.max(0, ...right) - Math.min(0, ...right),
+  );
 }
 
 function leads(served: Served): boolean {

@@ -86,7 +86,7 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   const step = prng.fork('step');
   // Only where clocks are in step: a step on top of their differences would exceed what counts as right.
   const areInStep = clocksAheadMs.every((aheadMs) => aheadMs === 0 || Math.abs(aheadMs) > RIGHT_MS);
-  if (areInStep && chance(step, 0.6)) script.add(step, 'step-clocks', timeFromMs + step.between(200, 1500));
+  if (areInStep && chance(step, 0.4)) script.add(step, 'step-clocks', timeFromMs + step.between(200, 1500));
   const { leaderless, semisync } = plan;
   return {
     ...plan,

@@ -130,7 +130,7 @@ t.test('a lock has one holder, and fencing tokens rise', async (t) => {
 
 t.test('a key lives for its time, and then stays gone', async (t) => {
   const life = (isOrdered: boolean, skewMs: number, ttlMs = 10_000) =>
-    new ExpiryCheck('k', ttlMs, 0, 10, { isOrdered, skewMs });
+    new ExpiryCheck('k', ttlMs, 0, 10, { isOrdered, skewMs, delayMs: 250 });
   t.doesNotThrow(() => life(true, 0).absent(9800), 'early by the delay of a message');
   breaks(t, 'expires-not-early', () => life(true, 0).absent(9500), 'earlier, with clocks in step');
   t.doesNotThrow(() => life(true, 1500).absent(9000), 'early by a tenth where right clocks differ');
