@@ -81,7 +81,17 @@ export class RecordChecks implements Observer {
           ? this.#statusIn(process, group)
           : this.#statusOf(process, member);
     if (status === 'voter') return;
+    if (member?.engine === 'semisync' && this.#isRemovedUnawares(process, group)) return;
     throw new Violation('read-by-member', `${process.id} answers a read of ${group}: it is ${status}`);
+  }
+
+  /**
+   * A move has taken the partition from the replica, which has not applied that record yet. The log of a semisync group may have
+   * removed it already; it then serves follower reads like a member that is cut off.
+   */
+  #isRemovedUnawares({ id }: SimProcess, group: GroupId): boolean {
+    const known = placeOf(this.#last.get(id)?.records ?? [], group);
+    return known?.holders.includes(id) === true && !this.holders(group).includes(id);
   }
 
   /** The state of a snapshot is served at once. The engine learns what it says of the members when the log has a record of it on disk. */
