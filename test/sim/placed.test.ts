@@ -5,7 +5,7 @@ import { applicationsOf, sweepOf } from './sweep.js';
 import { effort } from '../fixtures/effort.js';
 
 /** Each world has several groups, on as many as seven replicas. */
-const SEEDS = effort(1, 6);
+const SEEDS = effort(2, 6);
 
 for (const engine of SIMULATED_ENGINES) {
   t.test(`partitions of ${engine} on some of the replicas keep every promise while regions fail`, async (t) => {
