@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
-import { WatchStream } from '../../src/api/http/watch-stream.js';
-import type { Change } from '../../src/kv/index.js';
-import type { KeyspaceWatch } from '../../src/replica/watch/keyspace-watch.js';
+import { WatchStream } from '../../../../src/api/http/watch-stream.js';
+import type { Change } from '../../../../src/kv/index.js';
+import type { KeyspaceWatch } from '../../../../src/replica/watch/keyspace-watch.js';
 
 test('a large event of a watch is encoded as the client takes it', async () => {
   const response = new PassThrough();
