@@ -60,6 +60,8 @@ export interface ClockMessage {
   readonly wallMs: number;
   /** The time on which most clocks agree, as the sender knows it; 0: it does not. */
   readonly agreedMs: number;
+  /** See AgreedTime; 0 or absent: the sender does not know it. */
+  readonly floorMs?: number;
   /** The receiver is to send the same at once. */
   readonly asks: boolean;
 }

@@ -11,8 +11,8 @@ export interface AgreedTime {
   floorMs(): number;
   /** The later of the two clocks in the middle while they differ and nothing was agreed, otherwise 0. */
   disputedMs(): number;
-  /** Another replica has reported its wall clock and its `agreedMs`. */
-  observe(from: ReplicaId, wallMs: number, agreedMs: number): void;
+  /** Another replica has reported its wall clock, its `agreedMs` and its `floorMs`. */
+  observe(from: ReplicaId, wallMs: number, agreedMs: number, floorMs?: number): void;
   /** Called at each tick, because this replica's clock may have jumped. */
   check(): void;
   /** Whether this replica has a sample of the peer's clock. */

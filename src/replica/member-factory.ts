@@ -118,7 +118,7 @@ export class MemberFactory {
   readonly #agreedTime: AgreedTime = {
     nowMs: () => this.#clusterTime().nowMs(),
     agreedMs: () => this.#clusterTime().agreedMs(),
-    observe: (from, wallMs, agreedMs) => this.#clusterTime().observe(from, wallMs, agreedMs),
+    observe: (...report) => this.#clusterTime().observe(...report),
     floorMs: () => this.#clusterTime().floorMs(),
     disputedMs: () => this.#clusterTime().disputedMs(),
     check: () => this.#clusterTime().check(),

@@ -70,6 +70,7 @@ export class ClusterTime implements AgreedTime {
   #latest: number;
   /** See `floorMs`, as an offset from the monotonic clock. */
   #floor: number;
+  readonly #floorsHeard = new Set<ReplicaId>();
   #shownMs = 0;
   #evaluatedMs = Number.NEGATIVE_INFINITY;
   /** The lowest of `#earliest` in this window and in the one before. */
@@ -148,9 +149,19 @@ export class ClusterTime implements AgreedTime {
     this.#reported.delete(peer);
   }
 
-  /** What a member's wall clock shows, and its `agreedMs`. */
-  observe(from: ReplicaId, wallMs: number, agreedMs = 0): void {
+  /** What a member's wall clock shows, and its `agreedMs` and `floorMs`. */
+  observe(from: ReplicaId, wallMs: number, agreedMs = 0, floorMs = 0): void {
     if (!this.#members.includes(from) || from === this.#options.self || wallMs <= 0) return;
+    this.#observeClock(from, wallMs, agreedMs);
+    if (floorMs === 0 || this.#floorsHeard.has(from)) return;
+    // A replica that has just started cannot tell a step of the clocks from time that has passed; a peer that was running can.
+    // Only its first report counts: a late one would lower the floor for nothing.
+    this.#floorsHeard.add(from);
+    const theirs = floorMs - this.#options.clock.monotonicMs();
+    if (this.#floor - theirs <= PAUSE_MS) this.#floor = Math.min(this.#floor, theirs);
+  }
+
+  #observeClock(from: ReplicaId, wallMs: number, agreedMs: number): void {
     const wasAgreed = this.#agreed !== null;
     this.#addSample(from, wallMs);
     this.#evaluate();

@@ -157,11 +157,13 @@ export class TimeEntries {
   #report(to: ReplicaId, asks: boolean): void {
     const { agreed, clock, self } = this.#options;
     const wallMs = Math.max(0, Math.floor(clock.wallMs()));
-    this.#options.send({ type: 'clockReport', from: self, to, wallMs, agreedMs: agreed.agreedMs(), asks });
+    const agreedMs = agreed.agreedMs();
+    const floorMs = agreedMs === 0 ? 0 : Math.max(0, agreed.floorMs());
+    this.#options.send({ type: 'clockReport', from: self, to, wallMs, agreedMs, floorMs, asks });
   }
 
-  onReport({ agreedMs, asks, from, wallMs }: ClockMessage): void {
-    this.#options.agreed.observe(from, wallMs, agreedMs);
+  onReport({ agreedMs, asks, floorMs, from, wallMs }: ClockMessage): void {
+    this.#options.agreed.observe(from, wallMs, agreedMs, floorMs);
     if (asks) this.#report(from, false);
   }
 

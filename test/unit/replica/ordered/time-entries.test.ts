@@ -393,3 +393,13 @@ t.test('a member that applied the log late leads at the time of the cluster, and
   bench.pass(1);
   t.ok(bench.time.isBehind());
 });
+
+t.test('a leader that has restarted after a step of the clocks slews on as its peer does', async (t) => {
+  const bench = new Bench(stopped());
+  bench.wallMs += 1500;
+  const report = { wallMs: bench.wallMs, agreedMs: bench.wallMs, floorMs: START_MS, asks: false };
+  bench.time.onReport({ type: 'clockReport', from: replicaId('n2'), to: SELF, ...report });
+  t.equal(bench.time.nowMs(), START_MS);
+  bench.run(1000);
+  t.equal(bench.time.nowMs(), START_MS + 1100);
+});

@@ -24,11 +24,15 @@ export class ClockLimits {
 
   /** A replica that `setsTime` knows two clocks that differ, and none that would decide between them. */
   isDisputed(setsTime: (served: Served) => boolean): boolean {
-    return this.isSetByRestarted((served) => served.time.disputedMs() > 0 && setsTime(served));
+    return this.#isSetByRestarted((served) => served.time.disputedMs() > 0 && setsTime(served));
   }
 
-  /** After a step of the clocks, a replica that `setsTime` takes the step for time that has passed while it was down. */
-  isSetByRestarted(setsTime: (served: Served) => boolean): boolean {
+  /** After a step of the clocks, a restarted replica takes the step for time that has passed, unless a peer that kept running tells it. */
+  isSetAfterRestartOfSeveral(setsTime: (served: Served) => boolean): boolean {
+    return this.#restarted.size > 1 && this.#isSetByRestarted(setsTime);
+  }
+
+  #isSetByRestarted(setsTime: (served: Served) => boolean): boolean {
     return this.#machines.some(({ id, served }) => served !== null && this.#restarted.has(id) && setsTime(served));
   }
 

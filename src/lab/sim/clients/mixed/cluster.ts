@@ -172,7 +172,7 @@ export class Cluster {
   #noteClocks(): void {
     const clocks = this.#clocks;
     const isUnknown = this.isOrdered
-      ? clocks.isDisputed(leads) || (this.#isStepped && clocks.isSetByRestarted(leads))
+      ? clocks.isDisputed(leads) || (this.#isStepped && clocks.isSetAfterRestartOfSeveral(leads))
       : clocks.isDisputed(() => true) || clocks.isWrongClockAlone;
     if (isUnknown) this.#timeUnknownAtMs = this.nowMs;
   }
