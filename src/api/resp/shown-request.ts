@@ -58,6 +58,12 @@ function secretsIn(words: readonly string[]): (at: number) => boolean {
     const shown = shownOfHello(words);
     return (at) => !shown.has(at);
   }
+  if (name === 'command' && second?.startsWith('getkeys') === true) {
+    const isSecret = secretsIn(words.slice(2));
+    return (at) => at > 2 && isSecret(at - 2);
+  }
+  // MIGRATE host port key database timeout, then options.
+  if (name === 'migrate') return (at) => at > 5 || words.slice(0, at).some((word) => /^auth2?$/.test(word));
   if (name === 'acl' && second === 'dryrun') return (at) => at > 3;
   if (name === 'acl') return (at) => at > (/^(cat|deluser|genpass|getuser|log)$/.test(second ?? '') ? Infinity : 1);
   if (name !== 'config' || second === 'get') return () => false;
