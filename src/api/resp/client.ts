@@ -1,5 +1,6 @@
 import type { AccessControl } from '../../access/access-control.js';
 import type { Principal } from '../../access/principal.js';
+import type { Semaphore } from '../../base/semaphore.js';
 import type { Shares } from '../../base/shares.js';
 import type { PubSub } from '../../replica/pubsub/pubsub.js';
 import type { Quota } from '../../access/quota.js';
@@ -59,6 +60,8 @@ export interface ServerView {
   readonly watched: WatchedKeys;
   /** Heap for queued commands and watched keys. */
   readonly transactionMemory: Shares;
+  /** For KEYS commands with a large reply. */
+  readonly largeListings: Semaphore;
   readonly limits: RespLimits;
   readonly port: number;
   readonly host: string;

@@ -52,6 +52,12 @@ export const LOGIN_PAUSE_BYTES = 16 * KIB;
 /** Names or patterns in one CONFIG GET, COMMAND INFO or COMMAND DOCS: several times as many as there are settings or commands. */
 export const LOOKUPS_MAX = 1024;
 
+/** KEYS commands that collect a large reply at the same time. Each holds up to 32 MiB of keys before its connection counts them. */
+export const LARGE_LISTINGS_MAX = 2;
+/** Commands about the server in one transaction, and their arguments together: each may take milliseconds, and EXEC does not yield. */
+export const SERVER_COMMANDS_MAX = 64;
+export const SERVER_ARGUMENTS_MAX = 2 * LOOKUPS_MAX;
+
 export const RESP_LIMITS: RespLimits = {
   connections: 10_000,
   outstandingCommands: 10_000,

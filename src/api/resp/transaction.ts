@@ -11,6 +11,7 @@ import { callOf } from './commands/calls.js';
 import { scriptCall, scriptEntry } from './commands/scripts.js';
 import type { RespCommand } from './commands/command.js';
 import { whyMalformed } from './commands/subcommands.js';
+import { SERVER_ARGUMENTS_MAX, SERVER_COMMANDS_MAX } from './limits.js';
 import { writes } from './pause.js';
 import { overShare, Refusal } from './replies.js';
 import { Request } from './request.js';
@@ -42,6 +43,13 @@ export function requestOf(queued: Queued): Request {
 }
 
 const NOT_INSIDE = new Refusal('ERR Command not allowed inside a transaction');
+const TOO_MUCH_WORK = new Refusal(
+  `ERR A transaction has at most ${SERVER_COMMANDS_MAX} commands about the server, such as INFO, CONFIG and CLIENT, with ${SERVER_ARGUMENTS_MAX} arguments together`,
+  'request_too_large',
+);
+
+/** Local commands that take constant time, or whose work has a bound of its own. All others count as commands about the server. */
+const CHEAP = /^(?:ping|echo|time|select|unwatch|wait|readonly|readwrite|asking|s?publish|[ps]?(?:un)?subscribe)$/;
 
 function scriptIn(name: string, request: Request): CallRequest | null {
   if (name === 'script') return scriptEntry(request);
@@ -61,6 +69,9 @@ export class Transaction {
   bytes = 0;
   /** Commands that this replica runs itself. */
   locals = 0;
+  /** Those of them that are about the server, and their arguments. */
+  serverCommands = 0;
+  #serverArguments = 0;
   readonly #memory: Share;
 
   constructor(memory: Share) {
@@ -100,6 +111,12 @@ export class Transaction {
     if (malformed !== null) return malformed;
     if (name === 'select' && number(request.text(1)) !== database) {
       return new Refusal('ERR A transaction is for one keyspace: SELECT another one before MULTI', 'bad_request');
+    }
+    if (!CHEAP.test(name)) {
+      this.serverCommands++;
+      this.#serverArguments += request.count - 1;
+      if (this.serverCommands > SERVER_COMMANDS_MAX || this.#serverArguments > SERVER_ARGUMENTS_MAX)
+        return TOO_MUCH_WORK;
     }
     const kept = new Request();
     const words = Array.from({ length: request.count }, (_, at) => new Uint8Array(request.bytes(at)));

@@ -19,6 +19,8 @@ import type { Answer, CommandFacts, LaterCommand } from './command.js';
 
 /** Some milliseconds: others are answered between two slices. */
 const SLICE_KEYS = 2000;
+/** Bytes of keys that any number of connections may collect at the same time. */
+const SMALL_LISTING_BYTES = 16 * 1024;
 
 /** Why the keys cannot be listed. */
 export function tooManyKeys(why: string): KvorumError {
@@ -46,12 +48,14 @@ async function* pagesOf(
   }
 }
 
-async function findKeys(
+/** Null: the keys have more than `bytesMax` bytes. */
+async function collectKeys(
   client: Client,
   keyspace: Keyspace,
   consistency: Consistency,
   pattern: string,
-): Promise<Answer> {
+  bytesMax: number,
+): Promise<Answer | null> {
   const limit = Math.min(SLICE_KEYS, keysPerMatch(pattern, keyspace.limits.keyBytes));
   const matches = globMatcher(pattern);
   // Encoded at once: millions of short keys would fill the heap.
@@ -61,16 +65,31 @@ async function findKeys(
   for await (const items of pagesOf(client, keyspace, consistency, { ...candidates(pattern), limit })) {
     for (const [key] of items) {
       if (!matches(key)) continue;
+      bytes += key.length;
+      if (bytes > bytesMax) return null;
       found.byteString(key);
       count++;
-      bytes += key.length;
     }
-    if (bytes > KEYS_BYTES_MAX) throw tooManyKeys(`The keys have more than ${KEYS_BYTES_MAX} bytes`);
   }
   return (out) => {
     out.array(count);
     out.raw(found.take());
   };
+}
+
+/** A listing that turns out to be large holds nothing while it waits for its turn, and then starts over. */
+async function findKeys(
+  client: Client,
+  keyspace: Keyspace,
+  consistency: Consistency,
+  pattern: string,
+): Promise<Answer> {
+  const collect = (bytesMax: number): Promise<Answer | null> =>
+    collectKeys(client, keyspace, consistency, pattern, bytesMax);
+  const answer =
+    (await collect(SMALL_LISTING_BYTES)) ?? (await client.server.largeListings.run(() => collect(KEYS_BYTES_MAX)));
+  if (answer === null) throw tooManyKeys(`The keys have more than ${KEYS_BYTES_MAX} bytes`);
+  return answer;
 }
 
 /**

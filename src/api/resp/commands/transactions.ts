@@ -172,7 +172,11 @@ const EXEC: WriteCommand = {
   summary: 'Execute all commands issued after MULTI',
   isReady: ({ transaction, watches }, pending) =>
     // Local commands are kept until their transaction is answered, so few transactions with many of them may be pending.
-    pending === 0 || (watches.asked === 0 && pending * (transaction?.locals ?? 0) <= LIMITS.batchOperations),
+    // Pending transactions are answered in one turn, so only the first may have commands about the server.
+    pending === 0 ||
+    (watches.asked === 0 &&
+      (transaction?.serverCommands ?? 0) === 0 &&
+      pending * (transaction?.locals ?? 0) <= LIMITS.batchOperations),
   plan: (request, limits, _keyspace, client) => planExec(client, request, limits),
 };
 

@@ -1,6 +1,8 @@
+import { EventEmitter, once } from 'node:events';
 import t, { type Test } from 'tap';
+import type { ServerView } from '../../../../src/api/resp/client.js';
 import { createRespServer } from '../../../../src/api/resp/index.js';
-import type { RespLimits } from '../../../../src/api/resp/limits.js';
+import { LARGE_LISTINGS_MAX, type RespLimits } from '../../../../src/api/resp/limits.js';
 import { Shares } from '../../../../src/base/shares.js';
 import { PubSub } from '../../../../src/replica/pubsub/pubsub.js';
 import { createFakeRouter, type FakeRouter } from '../../../fixtures/fake-router-resp.js';
@@ -206,4 +208,38 @@ t.test('SUBSCRIBE is answered when the peers know it, before any message', async
   t.equal(subscriber.socket.bytesRead, before);
   waiting[0]?.();
   t.match(await subscriber.replies(3), [/subscribe/, /early/, /pong/]);
+});
+
+t.test('only a few KEYS collect a large reply at the same time, and a small one does not wait', async (t) => {
+  const router = createFakeRouter();
+  const server = await createRespServer(router, { host: '127.0.0.1', port: 0 });
+  t.teardown(() => server.close());
+  const [large, small] = [await RawClient.open(server.address.port), await RawClient.open(server.address.port)];
+  t.teardown(() => [large, small].map((client) => client.close()));
+  await large.ask('MSET', ...names(600, 'k'.repeat(100)).flatMap((key) => [key, 'v']));
+  const { largeListings } = server as unknown as ServerView;
+  const others = new EventEmitter();
+  for (let at = 0; at < LARGE_LISTINGS_MAX; at++) void largeListings.run(() => once(others, 'done'));
+  const costly = '*'.repeat(2000);
+  let isAnswered = false;
+  const all = large.ask('KEYS', costly).finally(() => (isAnswered = true));
+  for (const _ of [1, 2, 3]) t.match(await small.ask('KEYS', `${costly}599`), /^\*1\r\n/);
+  t.equal(isAnswered, false);
+  others.emit('done');
+  t.match(await all, /^\*600\r\n/);
+});
+
+t.test('a transaction has few commands about the server', async (t) => {
+  const client = await (await start(t)).open('root');
+  const run = async (count: number, ...command: readonly string[]): Promise<readonly string[]> => {
+    await client.ask('MULTI');
+    let last = '';
+    for (let at = 0; at < count; at++) last = await client.ask(...command);
+    return [last, await client.ask('EXEC')];
+  };
+  const refused = [/^-ERR A transaction has at most 64 commands about the server/, /^-EXECABORT/];
+  t.match(await run(64, 'CLIENT', 'LIST'), ['+QUEUED', /^\*64\r\n/]);
+  t.match(await run(65, 'INFO'), refused);
+  t.match(await run(3, 'CONFIG', 'GET', ...names(1000, '*')), refused);
+  t.match(await run(65, 'PUBLISH', 'a', 'x'), ['+QUEUED', /^\*65\r\n/]);
 });
