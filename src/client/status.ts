@@ -13,6 +13,8 @@ export interface Status extends Readonly<Record<string, unknown>> {
   readonly warnings?: readonly { readonly name: string; readonly detail: string; readonly peer?: string }[];
   /** By its wall clock, milliseconds since 1970; absent in answers of older replicas. */
   readonly time_ms?: number;
+  /** The time by which keys expire; absent in answers of older replicas. */
+  readonly cluster_time_ms?: number;
   /** The default one first. */
   readonly keyspaces: readonly KeyspaceStatus[];
   /** Those that are under way; absent in answers of older replicas. */

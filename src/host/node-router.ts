@@ -202,6 +202,10 @@ export class NodeRouter implements Router {
     return this.#options.replica.uptimeMs();
   }
 
+  nowMs(): number {
+    return this.#options.replica.time.nowMs();
+  }
+
   liveness(): readonly HealthCheck[] {
     const { heap, replica, space, storage } = this.#options;
     const stalledMs = storage.log.stalledMs();

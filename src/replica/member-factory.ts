@@ -184,7 +184,7 @@ export class MemberFactory {
   }
 
   /** The cluster's time, as far as this replica knows it. */
-  get time(): Pick<ClusterTime, 'ahead' | 'disputedMs' | 'expiryMs'> {
+  get time(): Pick<ClusterTime, 'ahead' | 'disputedMs' | 'expiryMs' | 'nowMs'> {
     return this.#clusterTime();
   }
 

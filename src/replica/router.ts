@@ -311,6 +311,8 @@ export interface Router {
   /** What clients may take. Absent: as much as they like. */
   readonly quota?: Quota;
   uptimeMs(): number;
+  /** The cluster's time, by which keys expire: milliseconds since 1970. */
+  nowMs(): number;
   /** What X-Kvorum-Session is made of and read by. Absent: this replica hands out no session tokens. */
   readonly sessions?: SessionTokens;
   /** Local facts only: never depends on a quorum. */

@@ -1,5 +1,4 @@
 import { Buffer } from 'node:buffer';
-import { systemClock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { BackupItem, BackupValue } from '../../backup/items.js';
 import type { Keyspace, WriteOptions, WriteWaiter } from '../../replica/router.js';
@@ -11,7 +10,7 @@ const REPLACING: WriteOptions = { replacesAll: true };
 
 /** Writes the items as any client would, and answers when all are written, or with the first error. */
 export function restoreItems(exchange: Exchange, keyspace: Keyspace, items: readonly BackupItem[]): void {
-  const nowMs = systemClock.wallMs();
+  const nowMs = exchange.router.nowMs();
   for (const item of items) check(keyspace, item);
   exchange.isRepeatable = true;
   if (forwardedToLeader(exchange, keyspace, 'write')) return;

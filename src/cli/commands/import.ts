@@ -8,6 +8,7 @@ import { failureOf } from '../failure.js';
 import { printJson } from '../output/json.js';
 import { visible } from '../output/visible.js';
 import { REDIS_SCHEME, SILENCE_MS } from '../transfer/address.js';
+import { clusterClock } from '../transfer/cluster-clock.js';
 import { chunksOf, withFiles } from '../transfer/input-file.js';
 import { readLine } from '../transfer/json-lines.js';
 import { checkSize, limitsOf, shownKey, type SizeCode } from '../transfer/key-limits.js';
@@ -99,7 +100,7 @@ async function importRedis(url: string, flags: ImportFlags, command: Command): P
   const address = redisAddress(url);
   const client = clientOf(command, REQUEST_MS);
   const keyspace = await chosenKeyspace(client, flags.keyspace);
-  const source = new RedisSource(address, keyspace, flags.timeout ?? SILENCE_MS);
+  const source = new RedisSource(address, keyspace, flags.timeout ?? SILENCE_MS, await clusterClock(client));
   async function* items(): AsyncGenerator<ImportedItem, void, undefined> {
     for await (const item of source.items()) yield { keyspace, item };
   }

@@ -1,5 +1,4 @@
 import { Buffer } from 'node:buffer';
-import { systemClock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { HASH_SLOTS } from '../../base/hash-slot.js';
 import type { BackupItem } from '../../backup/items.js';
@@ -33,11 +32,14 @@ export class RedisSource {
   readonly #address: RedisAddress;
   readonly #into: KeyspaceView;
   readonly #silenceMs: number;
+  readonly #nowMs: () => number;
 
-  constructor(address: RedisAddress, into: KeyspaceView, silenceMs: number) {
+  /** `nowMs`: the time of the cluster, from which a time to live counts. */
+  constructor(address: RedisAddress, into: KeyspaceView, silenceMs: number, nowMs: () => number) {
     this.#address = address;
     this.#into = into;
     this.#silenceMs = silenceMs;
+    this.#nowMs = nowMs;
   }
 
   async *items(): AsyncGenerator<BackupItem, void, undefined> {
@@ -114,7 +116,7 @@ export class RedisSource {
     const replies = await redis.pipeline((commands) => {
       for (const key of keys) commands.getBuffer(key).pttl(key);
     }, WRONG_TYPE);
-    const nowMs = systemClock.wallMs();
+    const nowMs = this.#nowMs();
     return keys.flatMap((key, at) => {
       const [value, leftMs] = [replies[2 * at], Number(replies[2 * at + 1])];
       // PTTL is -2 when the key has expired since the GET, and -1 when it never does.

@@ -22,6 +22,7 @@ function statusDocument(router: Router): Record<string, unknown> {
     draining: router.draining,
     warnings: router.warnings ?? [],
     time_ms: systemClock.wallMs(),
+    cluster_time_ms: router.nowMs(),
     keyspaces: router.keyspaces.map((keyspace) =>
       keyspace.partitions === undefined
         ? ENGINE_VIEWS[keyspace.engine].status(keyspace, router.self)
@@ -78,6 +79,7 @@ export const STATUS_ROUTES: readonly RouteSpec[] = [
         draining: part.FLAG,
         warnings: part.OBJECTS,
         time_ms: part.COUNT,
+        cluster_time_ms: part.COUNT,
         keyspaces: part.OBJECTS,
         splits: part.OBJECTS,
         without_write_quorum: part.OBJECTS,
