@@ -1,6 +1,6 @@
 import { KvorumError } from '../../base/errors/error.js';
 import { isJsonObject, type JsonObject } from './json.js';
-import { nearMiss, unmetRequest, type Place } from './name-intent.js';
+import { asksForNoExpiry, nearMiss, unmetRequest, type Place } from './name-intent.js';
 import { printable } from './query.js';
 import { objectOf, type Described, type JsonSchema, type Properties } from './schema.js';
 
@@ -8,6 +8,8 @@ import { objectOf, type Described, type JsonSchema, type Properties } from './sc
 const REFUSED_ELSEWHERE: readonly string[] = ['ttl_ms', 'context'];
 /** Different unknown members in one body. Each is compared with all known names, which takes some microseconds. */
 const UNKNOWN_MEMBERS_MAX = 1000;
+/** Members in which clients of other stores wrap the options of a write. */
+const WRAPPERS = /^(?:options?|opts|params|parameters|settings|config)$/i;
 
 interface RouteFacts {
   /** False for a route that only reads. */
@@ -45,7 +47,7 @@ export class KnownNames {
     for (const [name, value] of query) {
       if (known.includes(name) || (this.#route.perKeyspace && REFUSED_ELSEWHERE.includes(name))) {
         query.get(name); // Throws for a repeated or malformed parameter, before the request has any effect.
-      } else if (!this.#namesOwnKeyspace(name, value, keyspace)) {
+      } else if (!this.#namesOwnKeyspace(name, value, keyspace) && !asksForNoExpiry(name, value)) {
         refuseNearMiss('parameter', name, known);
         const place: Place = { kind: 'parameter', known, has: (other) => query.has(other) };
         if (this.#route.changes) refuseUnmet(name, value, place);
@@ -69,7 +71,20 @@ export class KnownNames {
     if (properties === undefined || !isJsonObject(value)) return;
     for (const name of Object.keys(value)) {
       if (Object.hasOwn(properties, name)) this.#checkMembers(properties[name] ?? {}, value[name], check);
-      else if (!REFUSED_ELSEWHERE.includes(name)) this.#checkUnknownMember(name, value, properties, check);
+      else if (!REFUSED_ELSEWHERE.includes(name)) {
+        this.#checkUnknownMember(name, value, properties, check);
+        if (WRAPPERS.test(name)) this.#checkWrapped(name, value[name], properties, check);
+      }
+    }
+  }
+
+  /** Nothing in `"options": {…}` is read, so each member is judged as if it stood beside the wrapper. */
+  #checkWrapped(wrapper: string, options: unknown, properties: Properties, check: BodyCheck): void {
+    if (!this.#route.perKeyspace || !this.#route.changes || !isJsonObject(options)) return;
+    for (const [name, value] of Object.entries(options)) {
+      if (!Object.hasOwn(properties, name)) this.#checkUnknownMember(name, options, properties, check);
+      else if (value !== null && !asksForNoExpiry(name, value))
+        throw unknown('member', name, `it belongs outside of ${wrapper}`);
     }
   }
 
@@ -77,6 +92,7 @@ export class KnownNames {
     const value = object[name];
     // Null asks for nothing, except as the `expected` of a compare-and-set.
     if ((value === null && name !== 'expected') || this.#namesOwnKeyspace(name, value, check.keyspace)) return;
+    if (asksForNoExpiry(name, value)) return;
     const known = Object.keys(properties);
     const compared = check.compared.get(properties) ?? new Set();
     if (!compared.has(name)) {

@@ -12,7 +12,16 @@ export interface Place {
 /** Longer names resemble no field. */
 const NAME_LENGTH_MAX = 40;
 /** Common names that happen to be one letter from a field. */
-const ORDINARY_WORDS: ReadonlySet<string> = new Set(['content', 'contact', 'reason', 'state', 'case', 'when', 'post']);
+const ORDINARY_WORDS: ReadonlySet<string> = new Set([
+  'expectedby',
+  'content',
+  'contact',
+  'reason',
+  'state',
+  'case',
+  'when',
+  'post',
+]);
 /** What clients append to a field's name, or leave out of it, and still mean the field. */
 const SUFFIX = /(?:ms|millis|milliseconds|s|secs?|seconds|level|no|num|number)$/;
 
@@ -70,17 +79,23 @@ function synonyms(field: string, names: RegExp): Intent {
 
 const writesKeys = beside('client_id', 'key', 'entries');
 
+const EXPIRY =
+  /^(?:key|value|item|entry)?(?:p?ttl|p?expir(?!esatms$)|timetolive|lifetime|maxage|validuntil|validfor)|ttl(?:ms|millis|s|secs?|seconds)?$|^(?:[ep]x(?:at)?|(?:exp|tll|tlt)(?:at|in)?(?:ms|s|secs?|seconds)?|lease(?:id)?)$/;
+/** How other stores say that a key does not expire. */
+const NEVER: ReadonlySet<unknown> = new Set([false, 'false', 0, '0', -1, '-1', 'never']);
+
+/** True for `"expires": 0` and the like: ignoring it does what it says. */
+export function asksForNoExpiry(name: string, value: unknown): boolean {
+  return NEVER.has(value) && name.length <= NAME_LENGTH_MAX && EXPIRY.test(fold(name));
+}
+
 const INTENTS: readonly Intent[] = [
   // Expiry. An item that is sent back as it was read has `expires_at_ms` beside its `revision`.
-  {
-    names:
-      /^(?:p?ttl|p?expir(?!esatms$)|timetolive|lifetime|maxage|validuntil|validfor)|^(?:[ep]x(?:at)?|keepttl|lease(?:id)?)$/,
-    field: 'ttl_ms',
-    applies: isOn,
-  },
+  { names: EXPIRY, field: 'ttl_ms' },
   { names: /^expiresatms$/, field: 'ttl_ms', applies: ({ has }) => !has('revision') },
   // Conditions. In a body, `revision` and `version` are parts of an item that is sent back.
-  { names: /^(?:if(?:$|match|no|exist|absent|present|missing|rev|version|value|eq|unmod)|onlyif|unless|expect)/ },
+  { names: /^(?:if(?:$|match|no|exist|absent|present|missing|rev|version|value|eq|unmod)|onlyif|unless)/ },
+  { names: /^expect(?:ed|s|ing)?(?:$|val|rev|ver|etag|index|mod|create|exist|absent|old|prev|current|base64)/ },
   { names: /^(?:prev(?:ious)?(?:exist|index|value|rev|version)|(?:pre)?conditions?$|compare$|cas$|exists$)/ },
   { names: /^(?:[nx]x|createonly|must(?:not)?exist|prevkv)$/, applies: isOn },
   { names: /^(?:overwrite|replace|upsert)$/, applies: (place, value) => writesKeys(place) && isOff(value) },
