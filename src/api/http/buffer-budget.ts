@@ -5,6 +5,7 @@ import type { Principal } from '../../access/principal.js';
 import { networkOf } from '../../access/quota.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
+import type { TurnBudget } from './turn-budget.js';
 
 /** Bodies and answers up to this size are not counted: the number of connections bounds them, and small requests always pass. */
 export const UNCOUNTED_BYTES = 16 * 1024;
@@ -13,6 +14,12 @@ const PIPELINED_BYTES = 8 * 1024;
 /** Room for two clients with two of the largest requests each. */
 const TOTAL_BYTES_MIN = 4 * LIMITS.requestBytes;
 const HEAP_SHARE = 0.25;
+
+export interface StreamBudgets {
+  readonly buffers: BufferBudget;
+  readonly holder: string;
+  readonly turn: TurnBudget;
+}
 
 /** Whose share a request counts against: its user's, or without one that of its network. */
 export function holderOf(principal: Principal | null, { remoteAddress = '' }: Socket): string {

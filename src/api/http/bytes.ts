@@ -55,6 +55,21 @@ export function valueMembers(ref: ValueRef): string {
   return `"value":null,"value_base64":"${view.toString('base64')}"`;
 }
 
+/** `valueMembers` in pieces, each of at most `pieceBytes` bytes of the value: a multiple of 3, so that base64 needs no padding in between. */
+export function* valuePieces(ref: ValueRef, pieceBytes: number): Generator<string> {
+  const view = viewOf(ref);
+  const isText = isUtf8(view);
+  yield isText ? '"value":"' : '"value":null,"value_base64":"';
+  for (let start = 0; start < view.length;) {
+    let end = Math.min(view.length, start + pieceBytes);
+    // A piece of text does not end within a character.
+    if (isText) while (((view[end] ?? 0) & 0xc0) === 0x80) end--;
+    yield isText ? JSON.stringify(view.toString('utf8', start, end)).slice(1, -1) : view.toString('base64', start, end);
+    start = end;
+  }
+  yield '"';
+}
+
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** Null when `text` is not base64 (RFC 4648 §4; padding may be left out). */

@@ -6,6 +6,7 @@ import { limitRepeats } from '../../observe/rate-limit.js';
 import type { Router } from '../../replica/router.js';
 import { failedLogins, type FailedLogin } from '../logins.js';
 import { BufferBudget } from './buffer-budget.js';
+import { TurnBudget } from './turn-budget.js';
 import { Strangers } from './strangers.js';
 
 /** What all requests of one server share. */
@@ -18,6 +19,7 @@ export interface ServerContext {
   /** Null: clients are not limited. */
   readonly quota: Quota | null;
   readonly buffers: BufferBudget;
+  readonly turn: TurnBudget;
   readonly strangers: Strangers;
   readonly failedLogin: FailedLogin;
   /** True while the server drains: answers then close their connection. */
@@ -38,6 +40,7 @@ export function createContext(router: Router, logger: Logger, bufferBytesMax?: n
     access,
     quota: router.quota ?? null,
     buffers: new BufferBudget(bufferBytesMax),
+    turn: new TurnBudget(),
     strangers: new Strangers(),
     failedLogin: failedLogins(logger, 'http'),
     draining: false,

@@ -9,7 +9,7 @@ import { withoutTokens } from '../../access/secrets.js';
 import { KvorumError, isKvorumError, toKvorumError } from '../../base/errors/error.js';
 import type { Acknowledged, Keyspace, Router } from '../../replica/router.js';
 import { ACTS_IN_PARTS, type Act } from './act.js';
-import { holderOf, UNCOUNTED_BYTES } from './buffer-budget.js';
+import { holderOf, UNCOUNTED_BYTES, type StreamBudgets } from './buffer-budget.js';
 import { percentDecode } from './bytes.js';
 import { endRefused, isArriving } from './closing.js';
 import { compressed, wantsGzip } from './coding.js';
@@ -155,6 +155,11 @@ export class Exchange {
     const refusal = buffers.heldBytes === 0 ? null : buffers.refusalOf(this.#holder);
     if (refusal !== null) this.fail(refusal);
     return refusal !== null;
+  }
+
+  /** The bounds that a stream of this client is subject to. */
+  get budgets(): StreamBudgets {
+    return { buffers: this.#context.buffers, holder: this.#holder, turn: this.#context.turn };
   }
 
   get #holder(): string {

@@ -37,13 +37,17 @@ export function writtenMembers(revision: Revision, dot: Dot | undefined): string
 }
 
 export function itemMembers(item: Item): string {
+  return `${valueMembers(item)},${metadataMembers(item)}`;
+}
+
+/** The members of an item that follow its value. */
+export function metadataMembers(item: Item): string {
   const { modRevision, createRevision, dot, expiresAtMs, version } = item;
-  const value = valueMembers(item);
   const expiry = expiresAtMs === undefined ? '' : `,"expires_at_ms":${expiresAtMs}`;
   if (dot === undefined) {
-    return `${value},"revision":${modRevision},"create_revision":${createRevision},"version":${version}${expiry}`;
+    return `"revision":${modRevision},"create_revision":${createRevision},"version":${version}${expiry}`;
   }
-  return `${value},${writtenMembers(modRevision, dot)}${expiry}`;
+  return `${writtenMembers(modRevision, dot)}${expiry}`;
 }
 
 /**

@@ -3,8 +3,9 @@ import type { ServerResponse } from 'node:http';
 import type { KvorumError } from '../../base/errors/error.js';
 import type { Change } from '../../kv/index.js';
 import type { KeyspaceWatch, WatchSink } from '../../replica/watch/keyspace-watch.js';
-import { keyMembers } from './bytes.js';
-import { itemMembers } from './item-view.js';
+import { UNCOUNTED_BYTES, type StreamBudgets } from './buffer-budget.js';
+import { keyMembers, valuePieces } from './bytes.js';
+import { itemMembers, metadataMembers } from './item-view.js';
 import { problemDocument } from './problem.js';
 
 /** How long a browser waits before it watches again. */
@@ -15,6 +16,8 @@ const documents = new WeakMap<readonly Change[], string>();
 
 /** Events with more bytes of keys and values are encoded as the client takes them: JSON makes up to six characters of a byte. */
 const AT_ONCE_BYTES = 16 * 1024;
+/** Bytes of a value that are encoded in one step, and characters that are collected for one write. A multiple of 3. */
+const PIECE_BYTES = 24 * 1024;
 
 function changeJson({ hasExpired, item, key }: Change): string {
   if (item !== null) return `{"type":"put",${keyMembers(key)},${itemMembers(item)}}`;
@@ -25,17 +28,26 @@ function changesMember(changes: readonly Change[]): string {
   return `"changes":[${changes.map(changeJson).join(',')}]`;
 }
 
-function isLarge(changes: readonly Change[]): boolean {
-  return (
-    changes.reduce((sum, { item, key }) => sum + key.length + (item === null ? 0 : item.end - item.start), 0) >
-    AT_ONCE_BYTES
-  );
+function bytesOf(changes: readonly Change[]): number {
+  return changes.reduce((sum, { item, key }) => sum + key.length + (item === null ? 0 : item.end - item.start), 0);
 }
 
 function* piecesOf(head: string, changes: readonly Change[]): Generator<string> {
-  yield `${head}"changes":[`;
-  for (const [at, change] of changes.entries()) yield `${at === 0 ? '' : ','}${changeJson(change)}`;
-  yield ']';
+  let text = `${head}"changes":[`;
+  for (const [at, change] of changes.entries()) {
+    const { item, key } = change;
+    if (at > 0) text += ',';
+    if (item === null || item.end - item.start <= PIECE_BYTES) text += changeJson(change);
+    else {
+      yield `${text}{"type":"put",${keyMembers(key)},`;
+      yield* valuePieces(item, PIECE_BYTES);
+      text = `,${metadataMembers(item)}}`;
+    }
+    if (text.length < PIECE_BYTES) continue;
+    yield text;
+    text = '';
+  }
+  yield `${text}]`;
 }
 
 function documentOf(changes: readonly Change[]): string {
@@ -54,21 +66,36 @@ export class WatchStream implements WatchSink {
   readonly #response: ServerResponse;
   readonly #requestId: string;
   readonly #watch: KeyspaceWatch;
+  readonly #budgets: StreamBudgets;
   #text = `retry: ${RETRY_MS}\n`;
-  /** Large events, each with the text before it. They are sent before `#text`. */
+  /** Large events, each with the text before it, and long runs of small ones. They are sent before `#text`. */
   readonly #unsent: Iterator<string>[] = [];
   #blockedSinceMs: number | null = null;
+  /** Of the unsent pages of the state. Unlike changes, these are not shared with the history and other watches. */
+  #stateBytes = 0;
+  /** What counts against the client while it takes nothing. */
+  #countedBytes = 0;
   #ended = false;
 
-  constructor(response: ServerResponse, requestId: string, watch: KeyspaceWatch) {
+  constructor(response: ServerResponse, requestId: string, watch: KeyspaceWatch, budgets: StreamBudgets) {
     this.#response = response;
     this.#requestId = requestId;
     this.#watch = watch;
+    this.#budgets = budgets;
     response.on('drain', () => {
       this.#blockedSinceMs = null;
-      if (this.flush()) watch.resume();
+      this.#count(0);
+      this.#resume();
+    });
+    response.once('close', () => {
+      this.#close();
+      this.#count(0);
     });
   }
+
+  readonly #resume = (): void => {
+    if (this.flush()) this.#watch.resume();
+  };
 
   /** Since when the client takes nothing; null: it does. */
   get blockedSinceMs(): number | null {
@@ -76,9 +103,16 @@ export class WatchStream implements WatchSink {
   }
 
   onChanges(id: string, changes: readonly Change[]): void {
-    if (isLarge(changes))
+    if (bytesOf(changes) > AT_ONCE_BYTES)
       return this.#defer(`id: ${id}\ndata: {"revision":${changes[0]?.revision ?? 0},`, changes, '}\n\n');
-    this.#text += `id: ${id}\ndata: ${documentOf(changes)}\n\n`;
+    this.#append(`id: ${id}\ndata: ${documentOf(changes)}\n\n`);
+  }
+
+  #append(event: string): void {
+    this.#text += event;
+    if (this.#text.length < 2 * PIECE_BYTES) return;
+    this.#unsent.push([this.#text].values());
+    this.#text = '';
   }
 
   #defer(head: string, changes: readonly Change[], tail: string): void {
@@ -90,8 +124,10 @@ export class WatchStream implements WatchSink {
     const revision = changes.reduce((highest, change) => Math.max(highest, change.revision), 0);
     const head = `event: state\nid: ${id}\ndata: {"revision":${revision},`;
     const tail = `,"synced":${synced}}\n\n`;
-    if (isLarge(changes)) return this.#defer(head, changes, tail);
-    this.#text += head + changesMember(changes) + tail;
+    const bytes = bytesOf(changes);
+    if (bytes <= AT_ONCE_BYTES) return this.#append(head + changesMember(changes) + tail);
+    this.#stateBytes += bytes;
+    this.#defer(head, changes, tail);
   }
 
   onProgress(id: string, revision: number, synced: boolean): void {
@@ -100,34 +136,47 @@ export class WatchStream implements WatchSink {
 
   flush(): boolean {
     if (this.#ended) return false;
+    const { turn } = this.#budgets;
     for (let event = this.#unsent[0]; event !== undefined; event = this.#unsent[0]) {
-      if (this.#blockedSinceMs !== null) return false;
+      if (this.#blockedSinceMs !== null || !turn.admits(this.#resume)) return false;
       const piece = event.next();
       if (piece.done === true) this.#unsent.shift();
-      else this.#write(piece.value);
+      else turn.spend(this.#write(piece.value));
     }
+    this.#stateBytes = 0;
     const text = this.#text;
     this.#text = '';
     if (text !== '') this.#write(text);
     return this.#blockedSinceMs === null;
   }
 
-  /** As bytes: a string would stay on the heap until the client has taken it. */
-  #write(text: string): void {
-    if (!this.#response.write(Buffer.from(text))) this.#blockedSinceMs ??= performance.now();
+  /** As bytes, whose number is returned: a string would stay on the heap until the client has taken it. */
+  #write(text: string): number {
+    const bytes = Buffer.from(text);
+    if (this.#response.write(bytes)) return bytes.length;
+    this.#blockedSinceMs ??= performance.now();
+    const { buffers, holder } = this.#budgets;
+    const heldBytes = this.#response.writableLength + this.#stateBytes;
+    if (buffers.isOverrun(holder)) this.#response.destroy();
+    else if (heldBytes > UNCOUNTED_BYTES) this.#count(heldBytes);
+    return bytes.length;
+  }
+
+  #count(bytes: number): void {
+    this.#budgets.buffers.count(this.#budgets.holder, bytes - this.#countedBytes);
+    this.#countedBytes = bytes;
   }
 
   /** The last event has the reason; the client may watch again from its last id on. */
   onEnd(reason: KvorumError): void {
     if (this.#ended) return;
-    this.close();
+    this.#close();
     // Clients discard an event that is cut off, and watch again from the one before it.
     if (this.#unsent.length > 0) return void this.#response.end();
     this.#response.end(`${this.#text}event: end\ndata: ${problemDocument(reason, this.#requestId)}\n\n`);
   }
 
-  /** The client has left. */
-  close(): void {
+  #close(): void {
     this.#ended = true;
     this.#watch.close();
   }

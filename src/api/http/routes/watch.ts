@@ -102,16 +102,13 @@ function sendToHolder(exchange: Exchange, groups: readonly Keyspace[]): void {
 function stream(exchange: Exchange, opened: KeyspaceWatch): void {
   const response = exchange.stream(EVENT_STREAM, (reason) => events.onEnd(reason));
   if (response === null) return;
-  const events = new WatchStream(response, exchange.request.id, opened);
+  const events = new WatchStream(response, exchange.request.id, opened, exchange.budgets);
   opened.start(events);
   const stop = systemScheduler.every(PROGRESS_MS, () => {
     if (performance.now() - (events.blockedSinceMs ?? Infinity) < BLOCKED_MS) opened.progress();
     else events.onEnd(new KvorumError('watch_ended', `The client has taken nothing for ${BLOCKED_MS / 1000} s`));
   });
-  response.once('close', () => {
-    stop();
-    events.close();
-  });
+  response.once('close', stop);
 }
 
 const CHANGE = {
