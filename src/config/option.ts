@@ -161,7 +161,7 @@ export function parseText(spec: OptionSpec, text: string): Json {
     case 'range':
       return splitList(trimmed).map(parseInteger);
     case 'list':
-      return splitList(trimmed);
+      return trimmed === '' ? [] : splitList(trimmed);
     case 'choice':
     case 'text':
     case 'address':

@@ -31,7 +31,15 @@ for (const [name, expected] of [
 
     const { exit, stderr, stdout } = await run(['export', dir]);
     t.equal(exit, 0, stderr);
-    t.same(shown(stdout.trimEnd().split('\n').map((line) => JSON.parse(line) as Pair)), expected);
+    t.same(
+      shown(
+        stdout
+          .trimEnd()
+          .split('\n')
+          .map((line) => JSON.parse(line) as Pair),
+      ),
+      expected,
+    );
 
     const [peer, http] = (await portsBelowEphemeral(2)).map((port) => `127.0.0.1:${port}`);
     const file = join(folder, 'topology.yaml');
