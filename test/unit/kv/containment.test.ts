@@ -1,4 +1,4 @@
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { InvariantViolation } from '../../../src/base/assert.js';
 import type { OriginId, Revision } from '../../../src/base/brand.js';
 import type { KvorumError } from '../../../src/base/errors/error.js';
@@ -31,7 +31,8 @@ function withBig(): KvStateMachine {
 }
 
 /** The command FAULTY changes keys in every way, and then runs `fail`. */
-function defineFaulty(fail: () => unknown): void {
+function defineFaulty(t: Test, fail: () => unknown): void {
+  t.teardown(() => void (CALLS as Map<string, CallSpec>).delete('faulty'));
   (CALLS as Map<string, CallSpec>).set('faulty', {
     name: 'faulty',
     arity: 1,
@@ -63,7 +64,7 @@ t.test('an exception that the input causes ends the command and undoes it', asyn
       throw new InvariantViolation('wrong');
     },
   ]) {
-    defineFaulty(fail);
+    defineFaulty(t, fail);
     const machine = fresh();
     const history = machine.keepHistory();
     replies(machine, call('set', 'kept', '1'), script('redis.call("time")')); // From here on the state has a time.
@@ -89,7 +90,7 @@ t.test('a failure of the machine stops the replica, whatever a script catches', 
     throw error;
   });
   for (const fail of [recurse, () => 'x'.repeat(2 ** 30), ...throwing]) {
-    defineFaulty(fail);
+    defineFaulty(t, fail);
     t.throws(() => replies(fresh(), call('faulty')));
     t.throws(() => replies(fresh(), script('pcall(redis.pcall, "faulty")')));
   }

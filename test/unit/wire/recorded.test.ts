@@ -215,8 +215,8 @@ const MESSAGES: Readonly<Record<string, readonly object[]>> = {
   clientAnswer: [{ id: 7, body: payload }],
   published: [{ id: 7, body: payload }],
   subscribed: [
-    { anew: true, ask: true, names: [{ kind: 2, name: payload, subscribers: 300 }] },
-    { anew: false, ask: false, names: [] },
+    { anew: true, ask: true, names: [{ kind: 2, name: payload, subscribers: 300 }], sequence: 0, acknowledged: 0 },
+    { anew: false, ask: false, names: [], sequence: 0, acknowledged: 0 },
   ],
 };
 
