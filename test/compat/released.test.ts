@@ -155,13 +155,45 @@ async function createUser(url: string): Promise<{ readonly status: number; reado
   return { ...((await answer.json()) as object), status: answer.status };
 }
 
+/** Writes a key in each keyspace at one replica, and returns the session token of each write. */
+async function sessionsAt(url: string): Promise<ReadonlyMap<string, string>> {
+  const tokens = new Map<string, string>();
+  for (const keyspace of KEYSPACES) {
+    const token = await eventually(`a write to ${keyspace}`, PATIENCE_MS, async () => {
+      const answer = await fetch(`${url}/keyspaces/${keyspace}/kv/session`, { method: 'PUT', body: 'seen' });
+      return answer.ok ? assertDefined(answer.headers.get('x-kvorum-session'), 'a write has a token') : undefined;
+    });
+    tokens.set(keyspace, token);
+  }
+  return tokens;
+}
+
+/** Every replica takes the tokens, whichever version gave them out. 503 only says that it is behind. */
+async function honoursSessions(t: Test, hosts: Hosts, tokens: ReadonlyMap<string, string>): Promise<void> {
+  for (const id of hosts.ids) {
+    for (const [keyspace, token] of tokens) {
+      const status = await eventually(`${id} has the session`, PATIENCE_MS, async () => {
+        const answer = await fetch(`${hosts.url(id)}/keyspaces/${keyspace}/kv/session`, {
+          headers: { 'x-kvorum-session': token },
+        });
+        await answer.arrayBuffer();
+        return answer.status === 503 ? undefined : answer.status;
+      });
+      t.equal(status, 200, `a session of ${keyspace} at ${id}`);
+    }
+  }
+}
+
 testReleases('a cluster is upgraded replica by replica while it takes writes', async (t, from) => {
   const { hosts, load } = await startReleased(t, from);
+  const sessions = await sessionsAt(hosts.url('n1'));
   for (const id of hosts.ids) {
     await hosts.stop(id);
     hosts.start(id, CURRENT_CLI);
     await hosts.ready();
     await load.until(load.least + WRITES / 10);
+    await honoursSessions(t, hosts, sessions);
+    await honoursSessions(t, hosts, await sessionsAt(hosts.url(id)));
     if (id === hosts.ids.at(-1) || from.release !== RELEASES[0]) continue;
     const early = await createUser(hosts.url(id));
     t.match(early, { status: 503, code: 'not_enough_replicas' }, 'replicas of the first release would ask for no user');
