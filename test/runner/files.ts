@@ -17,7 +17,7 @@ const QUICK = {
 export const TIERS = ['parts', 'system', 'long'] as const;
 export type Tier = (typeof TIERS)[number];
 
-/** Directories and files that only `npm run test:long` runs: reports, procedures, and random faults in real time. */
+/** Directories and files that only `npm run test:long` runs: reports, procedures, random faults in real time, and worlds that the mixed workload covers in CI. */
 const LONG_ONLY: readonly string[] = [
   'cli/bench.test.js',
   'cli/memory.test.js',
@@ -30,6 +30,10 @@ const LONG_ONLY: readonly string[] = [
   'cluster/report.test.js',
   'cluster/semisync-members.test.js',
   'installation/promtool.test.js',
+  'sim/order-statistic.test.js',
+  'sim/placed.test.js',
+  'sim/splits.test.js',
+  'sim/sweeps.test.js',
   'unit/host/moved-and-lost.test.js',
   'unit/replica/leaderless/random.test.js',
   'unit/replica/random.test.js',
@@ -38,8 +42,8 @@ const LONG_ONLY: readonly string[] = [
 const SEARCHES_MUTANTS = /^testNoticed\(/m;
 /** Files that run in CI with few cases, and in the long tier with many. */
 const SCALES = /from '[./]+(fixtures\/effort|sweep)\.js'/;
-/** These hooks of a file would run for the tests of all others, too: such files have a process of their own. */
-const HAS_HOOKS = /^t\.(beforeEach|afterEach)\(/m;
+/** These hooks of a file would run for the tests of all others, too, or outlast them: such files have a process of their own. */
+const HAS_HOOKS = /^t\.(beforeEach|afterEach|teardown)\(/m;
 
 /** The slowest processes, in the order in which they begin: begun last, one of them would run alone at the end. */
 const SLOWEST: readonly string[] = [
@@ -48,7 +52,9 @@ const SLOWEST: readonly string[] = [
   'compat/',
   'cluster/procedures/',
   'cluster/faults/membership.test.js',
+  'cluster/semisync.test.js',
   'cluster/applications.test.js',
+  'cluster/backup.test.js',
   'cli/start.test.js',
   'unit/host',
   'unit/replica',

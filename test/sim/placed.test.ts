@@ -2,10 +2,9 @@ import t from 'tap';
 import { SIMULATED_ENGINES } from '../../src/lab/sim/plan/plan.js';
 import { acknowledged } from '../../src/lab/sim/runner/statistics.js';
 import { applicationsOf, sweepOf } from './sweep.js';
-import { effort } from '../fixtures/effort.js';
 
 /** Each world has several groups, on as many as seven replicas. */
-const SEEDS = effort(2, 6);
+const SEEDS = 6;
 
 for (const engine of SIMULATED_ENGINES) {
   t.test(`partitions of ${engine} on some of the replicas keep every promise while regions fail`, async (t) => {

@@ -2,10 +2,9 @@ import t from 'tap';
 import { SIMULATED_ENGINES } from '../../src/lab/sim/plan/plan.js';
 import { acknowledged } from '../../src/lab/sim/runner/statistics.js';
 import { applicationsOf, sweepOf } from './sweep.js';
-import { effort } from '../fixtures/effort.js';
 
 /** Each world has the groups of before a split and of after it. */
-const SEEDS = effort(2, 8);
+const SEEDS = 8;
 
 for (const engine of SIMULATED_ENGINES) {
   t.test(`partitions of ${engine} are split while replicas and regions fail, and keep every promise`, async (t) => {
