@@ -5,6 +5,7 @@ export interface WatchedChange {
   readonly key: string;
   /** Null: it was deleted, or has expired. */
   readonly shown: Shown | null;
+  readonly hasExpired?: true;
 }
 
 export interface WatchCheckOptions {
@@ -70,10 +71,11 @@ export class WatchCheck {
     for (const change of changes) this.#change(revision, change);
   }
 
-  #change(revision: number, { key, shown }: WatchedChange): void {
+  #change(revision: number, { hasExpired, key, shown }: WatchedChange): void {
     if (!this.#options.covers(key)) throw this.#broken('watch-own-keys', `gets ${key}, which it does not watch`);
-    // A key that the state has not had did not exist.
-    const before = this.#versions.get(key) ?? (this.#options.openedMs === null ? 0 : undefined);
+    // A key that the state has not had did not exist, or had expired and was not removed yet.
+    const wasAbsent = this.#options.openedMs === null && hasExpired !== true;
+    const before = this.#versions.get(key) ?? (wasAbsent ? 0 : undefined);
     const version = shown?.version ?? 0;
     const isReborn = version === 1 && this.#expiring.has(key);
     if (before !== undefined && !isReborn && (shown === null ? before === 0 : version !== before + 1)) {

@@ -96,7 +96,11 @@ export class Front {
 
 function sinkOf(send: (message: WatchMessage) => void): WatchSink {
   const watched = (changes: readonly Change[]): readonly WatchedChange[] =>
-    changes.map(({ item, key }) => ({ key, shown: item && shownOf(item) }));
+    changes.map(({ hasExpired, item, key }) => ({
+      key,
+      shown: item && shownOf(item),
+      ...(hasExpired && { hasExpired }),
+    }));
   return {
     onChanges: (id, changes) =>
       send({ type: 'event', id, revision: changes[0]?.revision ?? 0, changes: watched(changes) }),

@@ -117,6 +117,7 @@ export class PlacedRun implements EngineRun {
     const finals = await this.#liveness.readBack();
     await this.#liveness.converge();
     await checkWatches(this.#safety, this.#watchers, this.#history);
+    await this.#liveness.converge(); // A key may have expired meanwhile, which takes an entry.
     // Splits have replaced the others.
     for (const group of [SYSTEM_GROUP, ...this.#view.groups]) this.#checks.get(group)?.atEnd(this.world);
     this.statistics.splits = Math.log2(this.#view.groups.length / (this.#plan.placed?.partitions ?? 1));
