@@ -34,7 +34,7 @@ export class FairQueue {
     try {
       return await task();
     } finally {
-      const next = this.#dequeue(); // It takes over this task's slot.
+      const next = this.#dequeue(); // The next task takes over this task's slot.
       if (next === undefined) this.#running--;
       else next.start();
     }

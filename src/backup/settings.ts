@@ -17,7 +17,7 @@ export interface SavedAccess extends SavedUsers {
   readonly current: boolean;
 }
 
-/** What a cluster holds beside keys: the answer of GET /admin/backup/settings. */
+/** Users, tokens and keyspace options: the answer of GET /admin/backup/settings. */
 export interface ClusterSettings {
   readonly keyspaces: Readonly<Record<string, SavedKeyspace>>;
   /** Clients need a user. */

@@ -8,7 +8,7 @@ export interface ExceededShare {
   readonly limit: number;
 }
 
-/** What one connection has taken. */
+/** One connection's part of a limit. */
 export interface Share {
   /** Null: `amount` more fits. */
   exceededBy(amount: number): ExceededShare | null;

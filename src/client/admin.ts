@@ -112,7 +112,7 @@ export class AdminClient {
     return { keys: Number(keys), expired: Number(expired) };
   }
 
-  /** What a backup holds beside keys, the hashes of passwords and tokens included. */
+  /** Users, tokens and keyspace options for a backup, the hashes of passwords and tokens included. */
   async backupSettings(options: CallOptions = {}): Promise<ClusterSettings> {
     checkOptions('backupSettings', options, CALL);
     const call = { timeoutMs: CATCH_UP_MS, ...options };

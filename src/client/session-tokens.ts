@@ -16,7 +16,7 @@ import { toBytes, type Bytes } from './bytes.js';
 
 /** Tokens in one request: replicas take no more. */
 const TOKENS_MAX = 64;
-/** Of the header: proxies take 8 KiB. Two tokens are sent in any case, so that an answer can merge them. */
+/** Length of the header: proxies take 8 KiB. Two tokens are sent in any case, so that an answer can merge them. */
 const HEADER_CHARACTERS_MAX = 8192;
 
 /** When and where the client has seen something. */
@@ -47,7 +47,7 @@ export interface SentSession {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** What an answer says about its session. */
+/** The session headers of an answer. */
 export interface SessionAnswer {
   readonly session: string | null;
   /** The token lacks a part of what the request was sent with, or has seen. */
@@ -56,7 +56,7 @@ export interface SessionAnswer {
 }
 
 /**
- * What a client has seen. It keeps the newest token of each partition, and a request carries those of its keys' partitions, so that
+ * The session of a client. It keeps the newest token of each partition, and a request carries those of its keys' partitions, so that
  * neither concurrency nor the number of partitions makes it forget anything. Whatever no header can carry is reported by its age:
  * the replica then makes sure that it has all writes that were acknowledged by that time.
  */

@@ -17,7 +17,7 @@ export interface Status extends Readonly<Record<string, unknown>> {
   readonly cluster_time_ms?: number;
   /** The default one first. */
   readonly keyspaces: readonly KeyspaceStatus[];
-  /** Those that are under way; absent in answers of older replicas. */
+  /** Splits that are under way; absent in answers of older replicas. */
   readonly splits?: readonly SplitStatus[];
   /** Keyspaces that refuse writes for lack of followers, as far as this replica can reach them; absent in answers of older replicas. */
   readonly without_write_quorum?: readonly { readonly keyspace: string; readonly detail: string }[];
@@ -92,7 +92,7 @@ export interface KeyspaceView {
   readonly default: boolean;
   /** Bytes of the longest key and value that it takes; absent in answers of older replicas. */
   readonly limits?: { readonly key_bytes: number; readonly value_bytes: number };
-  /** It keeps concurrent values of a key side by side; absent in answers of older replicas. */
+  /** The keyspace keeps concurrent values of a key side by side; absent in answers of older replicas. */
   readonly siblings?: boolean;
   /** Differs between two creations of the name, and between clusters; null or absent where the replica does not know it. */
   readonly history?: string | null;

@@ -18,7 +18,7 @@ export interface WatchOptions {
   readonly prefix?: Bytes;
   /** Only the keys of this partition, and after a split those of its halves: where no replica holds all keys. */
   readonly partition?: number;
-  /** Of how many `partition` is one; as many as there are when absent. With it a split between the starts of two watches does no harm. */
+  /** The number of partitions that `partition` refers to; the present one when absent. With it a split between the starts of two watches does no harm. */
   readonly partitions?: number;
   /** Begins with the keys as they are now: see `synced` of an event. Without effect beside `after`. */
   readonly state?: boolean;

@@ -45,7 +45,7 @@ export class Warnings {
     });
   }
 
-  /** Those about certificates are current, as operators ask right after a start or a reload. */
+  /** Warnings about certificates are current, as operators ask right after a start or a reload. */
   get all(): readonly Warning[] {
     const others = this.#all.filter(({ name }) => !name.startsWith('certificate_'));
     return [...others, ...certificateWarnings({ certificates: this.#certificates() })];

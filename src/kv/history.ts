@@ -71,7 +71,7 @@ export class ChangeHistory {
   onBlind: (key: KeyString) => void = () => undefined;
   /** Called between two commands when much was added since the last `trim`: the owner is to read the changes, and trim. */
   onCrowded: () => void = () => undefined;
-  /** Of all changes ever added but plain puts, whose values are in their entries. */
+  /** Size of all changes ever added but plain puts, whose values are in their entries. */
   addedBytes = 0;
   #addedBytesAtTrim = 0;
   /** Where the last revision is in the ring. */

@@ -13,7 +13,7 @@ export interface OwnReplica extends ExpectedReplica {
   readonly sharesFiles: boolean;
 }
 
-/** What is checked beyond the files fitting together. */
+/** Checks beyond the files fitting together. */
 export interface Checks {
   /** The certificate must be one that other replicas accept. */
   readonly asPeer: boolean;

@@ -102,7 +102,7 @@ export interface PeerLinkStatus {
   /** Why connections were closed or refused, counted: bad_magic, bad_crc, frame_too_large, wrong_cluster, … */
   readonly closedBy: Readonly<Record<string, number>>;
   readonly lastError: string | null;
-  /** Of the peer protocol, as of the last connection, also while there is none. Absent: there never was one. */
+  /** Version of the peer protocol, as of the last connection, also while there is none. Absent: there never was one. */
   readonly version?: number;
   /** Absent: it is not, or there is no connection. */
   readonly encrypted?: true;

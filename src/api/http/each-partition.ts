@@ -15,7 +15,7 @@ export function groupsOf(keyspace: Keyspace): readonly Keyspace[] {
   return keyspace.partitions?.groups ?? [keyspace];
 }
 
-/** Those of which this replica is a member. */
+/** The keyspace's groups of which this replica is a member. */
 export function heldGroups(keyspace: Keyspace): readonly Keyspace[] {
   return groupsOf(keyspace).filter(({ isRemote }) => isRemote !== true);
 }

@@ -27,7 +27,7 @@ export function redirectedToLeader(exchange: Exchange, keyspace: Keyspace): bool
   return true;
 }
 
-/** Of the partition of the key in the path, where only the leader serves it. */
+/** The leader of the partition of the key in the path, where only the leader serves requests. */
 function leaderOfKey(exchange: Exchange, { can, partitions }: Keyspace): ReturnType<Keyspace['leader']> {
   const key = exchange.parameter('key');
   if (!can.writeQuorum || partitions === undefined || key === undefined) return null;

@@ -22,7 +22,7 @@ const ORDINARY_WORDS: ReadonlySet<string> = new Set([
   'when',
   'post',
 ]);
-/** What clients append to a field's name, or leave out of it, and still mean the field. */
+/** Suffixes that clients append to a field's name, or leave out of it, and still mean the field. */
 const SUFFIX = /(?:ms|millis|milliseconds|s|secs?|seconds|level|no|num|number)$/;
 
 /** Without case and separators: `ttlMs` and `TTL-MS` are `ttlms`. */

@@ -14,7 +14,7 @@ declare module 'fastify' {
   }
 }
 
-/** Of one step of zlib, on the thread pool. */
+/** Output of one step of zlib, on the thread pool. */
 const GUNZIP_CHUNK_BYTES = 64 * 1024;
 /** zlib's window and state, and that chunk. */
 const GUNZIP_BYTES = 2 * GUNZIP_CHUNK_BYTES;

@@ -74,7 +74,7 @@ export interface Shortage {
   readonly writeQuorum: number;
 }
 
-/** Of the first group here whose members cannot make its write quorum, by the links of this replica; null: there is none. */
+/** The shortage of the first group here whose members cannot make its write quorum, by the links of this replica; null: there is none. */
 export function shortageOf(router: Router, keyspace: Keyspace): Shortage | null {
   const connected = new Set([
     router.self,

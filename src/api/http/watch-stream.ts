@@ -71,9 +71,9 @@ export class WatchStream implements WatchSink {
   /** Large events, each with the text before it, and long runs of small ones. They are sent before `#text`. */
   readonly #unsent: Iterator<string>[] = [];
   #blockedSinceMs: number | null = null;
-  /** Of the unsent pages of the state. Unlike changes, these are not shared with the history and other watches. */
+  /** Bytes of the unsent pages of the state. Unlike changes, these are not shared with the history and other watches. */
   #stateBytes = 0;
-  /** What counts against the client while it takes nothing. */
+  /** Bytes that count against the client's budget while it reads nothing. */
   #countedBytes = 0;
   #ended = false;
 

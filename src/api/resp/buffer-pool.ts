@@ -27,7 +27,7 @@ export class BufferPool {
       largest = other;
       most = held;
     }
-    // It holds at least what has just been added, so one eviction is enough.
+    // The largest holder has at least what has just been added, so one eviction is enough.
     this.set(largest, 0);
     largest.evict(this.#limitBytes);
   }

@@ -36,7 +36,7 @@ export function checkBatch(operations: number): Refusal | null {
   );
 }
 
-/** Of a subcommand that looks up each of its arguments. */
+/** Bounds the arguments of a subcommand that looks up each of its arguments. */
 export function checkLookups(request: Request): Refusal | null {
   if (request.count - 2 <= LOOKUPS_MAX) return null;
   return new Refusal(`ERR At most ${LOOKUPS_MAX} names can be looked up at once`, 'too_many_operations');

@@ -6,7 +6,7 @@ import type { Request } from './request.js';
 import { shownWords } from './shown-request.js';
 import type { PushTarget } from './subscriber.js';
 
-/** Of one command, each argument counting at least a byte: escaping makes up to four times as much, and takes time. */
+/** Bytes shown of one command, each argument counting at least a byte: escaping makes up to four times as much, and takes time. */
 const SHOWN_BYTES_MAX = 64 * 1024;
 
 const ESCAPED: Readonly<Record<string, string>> = {

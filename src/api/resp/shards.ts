@@ -16,7 +16,7 @@ export interface Shard {
   readonly ranges: readonly (readonly [first: number, last: number])[];
 }
 
-/** What the picture depends on. */
+/** The part of the server from which shards are derived. */
 export interface ShardedServer {
   readonly router: Router;
   /** Option api.redisCluster. */

@@ -11,7 +11,7 @@ const SECRET_SETTING = /pass|auth|user|secret|token/;
 
 /** A request as the parser has read it. */
 export interface ParsedWords {
-  /** Of the whole request. */
+  /** Number of arguments of the whole request. */
   readonly count: number;
   /** Its first arguments, each with its first bytes, and its whole length. */
   readonly words: readonly { readonly head: string; readonly bytes: number }[];

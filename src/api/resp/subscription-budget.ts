@@ -3,7 +3,7 @@ import { costOfName, subscriberBytes, type SubscriptionLimits } from '../../repl
 import type { SubscriptionKind } from '../../replica/pubsub/subscriptions.js';
 import { overShare, type Refusal } from './replies.js';
 
-/** What one connection has taken of both limits. */
+/** One connection's share of both limits. */
 export interface SubscriberShare {
   readonly bytes: Share;
   readonly weight: Share;

@@ -65,11 +65,11 @@ export class Transaction {
   writes = false;
   /** A command that may be refused for want of memory; null: there is none. */
   needsMemory: RespCommand | null = null;
-  /** Of the arguments. */
+  /** Total size of the queued arguments. */
   bytes = 0;
   /** Commands that this replica runs itself. */
   locals = 0;
-  /** Those of them that are about the server, and their arguments. */
+  /** Queued commands about the server, and their arguments. */
   serverCommands = 0;
   #serverArguments = 0;
   readonly #memory: Share;

@@ -72,7 +72,7 @@ async function leadersOf(command: Command): Promise<readonly Leadership[]> {
   });
 }
 
-/** Of the other replicas that answer. */
+/** The statuses of the other replicas that answer. */
 async function statusesOf(command: Command, { id: asked, replicas }: Status): Promise<readonly Status[]> {
   const nodes = replicas.flatMap(({ http, id }) => (id === asked || http === null ? [] : http));
   const answers = await Promise.allSettled(nodes.map((node) => clientOf(command, STATUS_MS, node).status()));

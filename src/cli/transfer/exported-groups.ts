@@ -5,7 +5,7 @@ import { groupsOfRecord, SYSTEM_GROUP, type PlacedRecord } from '../../replica/s
 export interface ExportedGroups {
   /** The groups that hold the present keys. */
   readonly current: ReadonlySet<GroupId>;
-  /** What an export of these groups lacks, a line for each keyspace or group. */
+  /** The omissions of an export of these groups, a line for each keyspace or group. */
   readonly leftOut: readonly { readonly keyspace: string; readonly text: string }[];
 }
 

@@ -35,7 +35,7 @@ export function feedSource(client: KvorumClient, keyspace: string): FeedSource {
 /** One watch: of the whole keyspace, or of the keys that were partition `partition` of `partitions`. */
 interface Cursor {
   readonly range: { readonly partition: number; readonly partitions: number } | null;
-  /** Of the last event that was queued; null: the watch begins with the present state. */
+  /** Id of the last event that was queued; null: the watch begins with the present state. */
   id: string | null;
   /** All of the present state was queued. */
   isSynced: boolean;

@@ -26,7 +26,7 @@ export class PostgresConnection {
   readonly #socket: Socket;
   readonly #name: string;
   #isConnected = false;
-  /** Of the session's process; null while it connects, and for the session that asks about another. */
+  /** Id of the session's backend process; null while it connects, and for the session that asks about another. */
   #pid: number | null = null;
   /** The first reason why the connection ended. */
   #cause: Error | null = null;
@@ -132,7 +132,7 @@ export class PostgresConnection {
     }
   }
 
-  /** What the server does for this session; null: nothing, or it does not answer a second session either. */
+  /** The server's activity for this session; null: none, or the server does not answer a second session either. */
   async #activity(): Promise<string | null> {
     if (this.#pid === null) return null;
     let probe: PostgresConnection | null = null;

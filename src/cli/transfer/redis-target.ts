@@ -218,7 +218,7 @@ export class RedisTarget implements MirrorTarget {
     return prefixes;
   }
 
-  /** They would be overwritten, or be taken for keys of the keyspace. */
+  /** Foreign keys under the prefix would be overwritten, or be taken for keys of the keyspace. */
   async #refuseForeignKeys(redis: RedisConnection): Promise<void> {
     const { done } = await redis.scan('MATCH', `${literal(this.#prefix)}*`).next();
     if (done === true) return;

@@ -115,7 +115,7 @@ export function revisionAfter(
   const hasLeader = (engine: unknown): boolean => engine !== 'lww' && engine !== 'causal';
   if (bump === 0 || !hasLeader(own[0]?.engine) || !hasLeader(present?.options['engine'])) return null;
   const lineage = keyspaceIn(settings, keyspace)?.lineage;
-  // It is behind its own backup when it was recovered from an older copy of a data directory.
+  // A keyspace is behind its own backup when it was recovered from an older copy of a data directory.
   const saved = own.reduce((sum, { revision }) => sum + revision, 0);
   const hasKeptCounting = lineage !== undefined && lineage === present?.lineage && present.revision >= saved;
   if (bump === undefined && hasKeptCounting) return null;

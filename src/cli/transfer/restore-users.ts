@@ -9,7 +9,7 @@ import type { KvorumClient } from '../../client/client.js';
 import { persistently } from './repeat.js';
 
 const PATIENCE_MS = 60_000;
-/** Of JSON in one request: each is one change of the system group, whose log entries stay small. */
+/** Bytes of JSON in one request: each is one change of the system group, whose log entries stay small. */
 const REQUEST_BYTES = 32 * 1024;
 /** Longer than any restore. The token is revoked at the end; this is for a restore that is killed. */
 const LOGIN_MS = 7 * 86_400_000;

@@ -149,7 +149,7 @@ export class ClusterTime implements AgreedTime {
     this.#reported.delete(peer);
   }
 
-  /** What a member's wall clock shows, and its `agreedMs` and `floorMs`. */
+  /** Takes in a member's wall clock, and its `agreedMs` and `floorMs`. */
   observe(from: ReplicaId, wallMs: number, agreedMs = 0, floorMs = 0): void {
     if (!this.#members.includes(from) || from === this.#options.self || wallMs <= 0) return;
     this.#observeClock(from, wallMs, agreedMs);

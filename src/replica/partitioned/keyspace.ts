@@ -33,7 +33,7 @@ import { shareOf } from './merged-reader.js';
 import { redirectedRead, redirectedWrite } from './redirected.js';
 
 export interface PartitionKeyspace extends Keyspace, ReadablePartition {
-  /** Of a partition on other replicas: see Forwarder.holdsWrites. */
+  /** Set for a partition on other replicas: see Forwarder.holdsWrites. */
   readonly holdsWrites?: boolean;
 }
 

@@ -147,7 +147,7 @@ function laterOf<N extends number>(one: N | undefined, other: N | undefined): N 
   return one > other ? one : other;
 }
 
-/** Of each origin the last: who has that one has those before it. */
+/** The last dot of each origin: a replica that has it has all earlier ones. */
 export function latestDots(dots: readonly Dot[]): Dot[] {
   const latest = new Map<OriginId, Dot>();
   for (const dot of dots) {

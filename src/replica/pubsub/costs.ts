@@ -1,6 +1,6 @@
 import { getHeapStatistics } from 'node:v8';
 
-/** What the subscriptions of a replica's own clients may cost; those of all its peers together may cost as much again. */
+/** Limits on the subscriptions of a replica's own clients; those of all its peers together may cost as much again. */
 export interface SubscriptionLimits {
   /** Bytes of the heap. */
   readonly subscriptionBytes: number;
@@ -38,7 +38,7 @@ export function stepsPerByte(pattern: string): number {
   return plainPrefix(pattern) === null ? Math.floor(pattern.length / CHARS_PER_STEP) + 1 : 0;
 }
 
-/** What the first subscriber of a name adds to the cost of a replica. */
+/** The cost that the first subscriber of a name adds to a replica. */
 export function costOfName(name: string, isPattern: boolean): SubscriptionLimits {
   const steps = isPattern ? stepsPerByte(name) : 0;
   return {
@@ -47,7 +47,7 @@ export function costOfName(name: string, isPattern: boolean): SubscriptionLimits
   };
 }
 
-/** What each subscriber of a name adds. */
+/** The bytes that each subscriber of a name adds. */
 export function subscriberBytes(name: string): number {
   return SUBSCRIBER_BYTES + name.length;
 }

@@ -116,7 +116,7 @@ export class Subscriptions<Subscriber> {
     );
   }
 
-  /** What clients of `replica` have subscribed to has changed. False: some names did not fit, and the replica is `incomplete`. */
+  /** The subscriptions of the clients of `replica` have changed. False: some names did not fit, and the replica is `incomplete`. */
   learn(replica: ReplicaId, names: readonly SubscribedName[]): boolean {
     let isComplete = true;
     for (const { kind, name, subscribers } of names) {

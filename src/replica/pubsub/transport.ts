@@ -32,7 +32,7 @@ interface Lane {
   /** Our last sequence number that the peer was sent, and the last one that it has acknowledged. */
   sent: number;
   acknowledged: number;
-  /** It has let a wait run out: subscriptions do not wait for it until it answers again. */
+  /** The peer has let a wait run out: subscriptions do not wait for it until it answers again. */
   isLate: boolean;
   /** The peer's sequence number that we have yet to acknowledge; 0: none. */
   owed: number;

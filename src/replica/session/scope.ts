@@ -80,7 +80,7 @@ export class SessionScope {
     return (this.#observed ??= new Map(this.#session));
   }
 
-  /** What the client had seen of a keyspace of one group, the answers of this request included. */
+  /** The client's mark in a keyspace of one group, the answers of this request included. */
   seen(keyspace: string): Seen | undefined {
     return this.#entries.get(keyspace);
   }

@@ -62,7 +62,7 @@ export interface UserControl {
   /** `lifeMs` null: it does not expire. `label`: what it is for. */
   createToken(user: string, lifeMs: number | null, label: string | null): Promise<NewToken>;
   revokeToken(id: string): Promise<void>;
-  /** Of a backup: adds those whose name or id does not exist. */
+  /** Adds the users and tokens of a backup whose name or id does not exist. */
   add(users: readonly User[], tokens: readonly Token[]): Promise<void>;
   /** What the topology or the data directory decide. `replaces`: also where there are users. */
   ensureAdmin(user: User, replaces: boolean): Promise<void>;

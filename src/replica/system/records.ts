@@ -56,7 +56,7 @@ export interface KeyspaceRecord {
 
 /** The last cancelled split of one layout. */
 export interface CancelledSplit {
-  /** Of the keyspace at that time. */
+  /** The keyspace's number of partitions at that time. */
   readonly partitions: number;
   /** How many splits were cancelled. */
   readonly count: number;

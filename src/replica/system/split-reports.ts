@@ -4,7 +4,7 @@ import { LIMITS } from '../../base/limits.js';
 import type { Membership } from '../../engines/raft/membership.js';
 import type { KeyString, KvReader, Operation } from '../../kv/types.js';
 
-/** What both halves of a group begin with. `writeQuorum`: where there is one. `forcedEpoch`: the group's last epoch that began by force. */
+/** The membership that both halves of a group begin with. `writeQuorum`: where there is one. `forcedEpoch`: the group's last epoch that began by force. */
 export type HalvesMembers = Membership & { readonly writeQuorum?: number; readonly forcedEpoch?: Term };
 
 /** What replicas have reported of a split (split.ts). Nothing of it is ever taken back. */

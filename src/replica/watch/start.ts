@@ -7,7 +7,7 @@ import { isLayout, parseId, type Mark, type PositionId } from '../position/text.
 import type { Keyspace } from '../router.js';
 import type { Filter } from './filter.js';
 
-/** What a client asks to watch, and from where. */
+/** The keys that a client asks to watch, and the position to start from. */
 export interface WatchRequest {
   readonly keyspace: Keyspace;
   readonly filter: Filter;

@@ -35,7 +35,7 @@ function view(router: Router, keyspace: Keyspace): Record<string, unknown> {
   };
 }
 
-/** What a topology file with the same options is warned of. */
+/** The warnings that a topology file with the same options would get. */
 function warningsOf(router: Router, keyspace: Keyspace): readonly string[] {
   const config = router.configOf(keyspace.name);
   const followers = keyspace.memberships().latest.membership.voters.length - 1;

@@ -116,7 +116,7 @@ function readsTooMuch(): KvorumError {
   return new KvorumError('request_too_large', detail);
 }
 
-/** What the gets of `operations` would return in the state of `reader`. */
+/** The bytes that the gets of `operations` would return in the state of `reader`. */
 function readBytes(operations: readonly Operation[], reader: KvReader): number {
   const sizes = new Map<KeyString, number>();
   let bytes = 0;

@@ -23,7 +23,7 @@ interface Node {
 /** Redis' nodes listen for each other 10000 above the port for clients. Ours do not, and clients do not ask. */
 const BUS_PORT_OFFSET = 10_000;
 
-/** What Redis calls a node: 40 hexadecimal digits. */
+/** The node id of Redis Cluster: 40 hexadecimal digits. */
 function nodeId({ cluster }: Router, id: ReplicaId): string {
   return createHash('sha1').update(`${cluster}/${id}`).digest('hex');
 }

@@ -47,7 +47,7 @@ export interface CommandFacts {
     | 'scripting';
   /** The role that it takes for its keys, or for all where it names none. Absent: as the flags say. */
   readonly takes?: 'read' | 'write';
-  /** It is about all keys; with api.redisCluster about those of this replica's shard. */
+  /** The command is about all keys; with api.redisCluster about those of this replica's shard. */
   readonly coversShard?: boolean;
   /** What COMMAND says instead, for clients that take it from there. */
   readonly shown?: Partial<Pick<CommandFacts, 'arity' | 'keys'>>;

@@ -141,7 +141,7 @@ function answerOf(client: Client, locals: readonly (QueuedLocal | null)[]): Writ
 }
 
 function runHere(client: Client, { command, request }: QueuedLocal, out: ReplyWriter): void {
-  // It runs when the transaction is committed and the client has read the replies before it, which may be much later.
+  // A local command runs when the transaction is committed and the client has read the replies before it, which may be much later.
   const denied = client.principal.unlimited ? null : refusedTo(client, command, request);
   if (denied !== null) return out.error(denied.message);
   const { outputBytes } = client.server.limits;

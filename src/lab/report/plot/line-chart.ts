@@ -34,7 +34,7 @@ export interface TableRow {
 export interface LineChart extends Framed {
   readonly xLabel: string;
   readonly yLabel: string;
-  /** Of the y axis. */
+  /** The y axis is logarithmic. */
   readonly isLogarithmic: boolean;
   /** Whole numbers at which there are points. */
   readonly xTicks: readonly number[];

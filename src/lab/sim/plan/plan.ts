@@ -37,7 +37,7 @@ export interface Plan {
   readonly expiring?: ExpiringClients;
   /** Clients that run transactions and scripts. Of engines with a leader; absent: there are none. */
   readonly transacting?: TransactingClients;
-  /** Of plans of the mixed workload, which have no other clients. */
+  /** Set in plans of the mixed workload, which have no other clients. */
   readonly mixed?: MixedPlan;
   /** In order of `atMs`, which counts from the start of the safety phase. */
   readonly nemeses: readonly NemesisAction[];
@@ -62,7 +62,7 @@ export interface MixedPlan {
   readonly isCreated: boolean;
   /** Before any split. */
   readonly partitions: number;
-  /** Of each partition; absent: every replica holds all partitions. */
+  /** Copies of each partition; absent: every replica holds all partitions. */
   readonly copies?: number;
   /** How far the wall clock of each replica is ahead at the start. At most one is wrong: off by more than 2 s. */
   readonly clocksAheadMs: readonly number[];

@@ -77,7 +77,7 @@ export interface LeaderlessStatistics {
   missingBytes: number;
 }
 
-/** Of the mixed workload. */
+/** Counters of the mixed workload. */
 export interface MixedStatistics {
   drops: number;
   moves: number;

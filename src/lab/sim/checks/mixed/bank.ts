@@ -19,7 +19,7 @@ export class TransferCount {
     this.#possible++;
   }
 
-  /** It has certainly not taken effect. */
+  /** The transfer has certainly not taken effect. */
   refused(): void {
     this.#possible--;
   }

@@ -10,7 +10,7 @@ export interface Shown {
   readonly revision: number;
   readonly createRevision: number;
   readonly version: number;
-  /** It has a time to live. */
+  /** The key has a time to live. */
   readonly expires?: true;
 }
 
@@ -26,7 +26,7 @@ export function tagOf(key: string): string {
   return /\{[^}]+\}/.exec(key)?.[0] ?? key;
 }
 
-/** What all clients together know of one history: acknowledged writes, and the value of each revision. */
+/** The joint knowledge of all clients about one history: acknowledged writes, and the value of each revision. */
 export class HistoryLedger {
   readonly writes: AcknowledgedWrite[] = [];
   /** The highest acknowledged revision, by key. */

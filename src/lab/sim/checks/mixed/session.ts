@@ -1,7 +1,7 @@
 import { Violation } from '../../world/types.js';
 import { describeShown, type HistoryId, type Ledger, type Shown } from './ledger.js';
 
-/** What a session had seen when it sent a request. */
+/** The past of a session when it sent a request. */
 export interface Past {
   /** Null: nothing. */
   readonly history: HistoryId | null;

@@ -100,12 +100,12 @@ export class WatchCheck {
     );
   }
 
-  /** Of a watch that has ended with an error: it has skipped nothing before its last events. */
+  /** A watch that has ended with an error must have skipped nothing before its last events. */
   checkNoGap(writes: readonly AcknowledgedWrite[]): void {
     this.checkComplete(writes.filter(({ key, revision }) => revision <= (this.#positions.get(tagOf(key)) ?? 0)));
   }
 
-  /** Of a watch that has had the time to catch up. */
+  /** A watch that has had the time to catch up must have delivered every write. */
   checkComplete(writes: readonly AcknowledgedWrite[]): void {
     const [first, ...others] = this.missing(writes);
     if (first === undefined) return;

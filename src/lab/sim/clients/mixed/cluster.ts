@@ -29,7 +29,7 @@ export interface ClusterOptions {
   readonly trace: ((client: string, line: string) => void) | undefined;
 }
 
-/** What all clients of the mixed workload share: virtual time, the links to the replicas, and the checks that span clients. */
+/** The shared context of the mixed workload's clients: virtual time, the links to the replicas, and the checks that span clients. */
 export class Cluster {
   readonly isOrdered: boolean;
   readonly ledger: Ledger;

@@ -7,7 +7,7 @@ import type { WatchedChange } from '../../checks/mixed/watch.js';
 /** `local`: what the asked replica has. `strong`: every acknowledged write with a leader, and a quorum's without one. */
 export type ReadLevel = 'local' | 'strong';
 
-/** What a client of the mixed workload asks a replica for. */
+/** A request of a client of the mixed workload. */
 export type Request =
   | { readonly type: 'write'; readonly command: Command }
   | { readonly type: 'read'; readonly level: ReadLevel; readonly keys: readonly string[] }
@@ -18,9 +18,9 @@ export interface Done {
   /** The creation of the keyspace that served the request. Real clients are not told; the checks need it. */
   readonly history: HistoryId;
   readonly token: string;
-  /** Of a read or a listing: the keys that exist. */
+  /** The existing keys that a read or a listing has found. */
   readonly items: ReadonlyMap<string, Shown>;
-  /** Of a write. */
+  /** The result of a write. */
   readonly result: CommandResult | null;
 }
 
@@ -38,7 +38,7 @@ export interface WatchRequest {
   readonly lastId: string | null;
 }
 
-/** What a replica sends on the connection of a watch. `partitions`: how many the keyspace has there. */
+/** A message of a replica on the connection of a watch. `partitions`: how many the keyspace has there. */
 export type WatchMessage =
   | { readonly type: 'opened'; readonly history: HistoryId; readonly partitions: number }
   | { readonly type: 'progress'; readonly id: string }

@@ -25,7 +25,7 @@ export class Subscription {
   readonly #watched: Omit<WatchRequest, 'lastId'>;
   readonly #subscriber: Subscriber;
   #lastId: string | null = null;
-  /** Of the present connection, until its first id has arrived: only then has the watch begun. */
+  /** The opening message of the present connection, until its first id has arrived: only then has the watch begun. */
   #opened: Extract<WatchMessage, { type: 'opened' }> | null = null;
   #compacted = 0;
   #disconnect: () => void = () => undefined;

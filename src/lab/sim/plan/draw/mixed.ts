@@ -61,7 +61,7 @@ interface Cast {
   readonly thinkMeanMs: readonly number[];
   /** Only keyspaces with a leader offer what it uses. */
   readonly needsOrder: boolean;
-  /** It writes keys with a time to live. */
+  /** The client writes keys with a time to live. */
   readonly usesTime: boolean;
 }
 

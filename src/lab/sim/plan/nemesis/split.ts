@@ -42,7 +42,7 @@ export const SPLIT_NEMESES: readonly Nemesis[] = [
   nemesis('crash-driver-in-split', ['crash'], { steps: STEPS, loss: LOSSES }, (stage, { loss, steps }) => {
     afterSteps(stage, steps, (process) => crashAll(stage, [process], loss));
   }),
-  // It stays away until the split is rolled back, or has ended without it.
+  // The replica stays away until the split is rolled back, or has ended without it.
   nemesis('lose-in-split', ['crash'], { steps: STEPS, loss: LOSSES }, (stage, { loss, steps }, prng) => {
     afterSteps(stage, steps, () => {
       for (const process of anyOf(stage, prng)) stage.crash(process, loss, LOST_MS);

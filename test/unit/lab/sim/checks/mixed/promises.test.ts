@@ -109,6 +109,8 @@ t.test('the events of a watch go on from the state that it began with', async (t
     'a change that the state has',
   );
   breaks(t, 'watch-complete', () => begun().event(6, [{ key: '{b}k', shown: at(6, 2) }]), 'a key that the state lacks');
+  breaks(t, 'watch-complete', () => begun().event(6, [{ key: '{b}k', shown: null }]), 'the delete of such a key');
+  t.doesNotThrow(() => begun().event(6, [{ key: '{b}k', shown: null, hasExpired: true }]), 'its expiry');
 });
 
 t.test('a lock has one holder, and fencing tokens rise', async (t) => {
