@@ -75,8 +75,12 @@ export function settingsOf(
   };
 }
 
-export async function endpointsOf(nodes: readonly string[], keyspace: string): Promise<readonly Endpoint[]> {
-  const request = { nodes, topology: null, protocol: 'resp', keyspace } as const;
+export async function endpointsOf(
+  nodes: readonly string[],
+  keyspace: string,
+  protocol: 'resp' | 'http' = 'resp',
+): Promise<readonly Endpoint[]> {
+  const request = { nodes, topology: null, protocol, keyspace } as const;
   const { endpoints, keyspaces } = await resolveTarget({ ...request, leaderOnly: false });
   if (!hasLeaders(keyspaceOf(keyspaces, keyspace))) return endpoints.slice(0, 1);
   return (await resolveTarget({ ...request, leaderOnly: true })).endpoints;

@@ -33,7 +33,7 @@ type Pair = readonly [other: SpawnedCluster, own: SpawnedCluster];
 
 /** Microseconds per operation. */
 async function cost(generator: LoadGenerator, cluster: SpawnedCluster, settings: Load): Promise<number> {
-  const endpoints = await endpointsOf(cluster.nodes, settings.keyspace);
+  const endpoints = await endpointsOf(cluster.nodes, settings.keyspace, DRIVER);
   const beforeUs = processorUs(cluster.pid);
   const { operations } = await generator.run({ ...settings, driver: DRIVER, warmUpSeconds: 0 }, endpoints);
   return (processorUs(cluster.pid) - beforeUs) / operations;
