@@ -23,7 +23,7 @@ export interface Mutant {
   readonly placed?: true;
   /** It shows where partitions are split. */
   readonly splits?: true;
-  /** It shows in the mixed workload. */
+  /** The mutant shows in the mixed workload. */
   readonly mixed?: true;
   /** The file of a plan that was written to show it, because no seed does: it is run instead of seeds. */
   readonly plan?: string;

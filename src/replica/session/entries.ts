@@ -52,7 +52,7 @@ export function positionIn(session: Session, name: string, lineage: Lineage): Po
   return { history, partitions, marks };
 }
 
-/** Of joined tokens, one of another history decides: their entries cannot be told apart any more. */
+/** A token of another history decides for all joined tokens: their entries cannot be told apart any more. */
 function decisiveHistory(labels: readonly Label[], lineage: Lineage): History | null {
   const find = (relation: 'ahead' | 'lost'): Label | undefined =>
     labels.find(({ history }) => compareHistories(history, lineage.history) === relation);

@@ -51,7 +51,7 @@ class Client implements LockStore {
   latencyMs = 2;
   /** Every call fails with this code, and has no effect. */
   failure: ErrorCode | null = null;
-  /** So many of the next writes take effect, and fail with `outcome_unknown`. */
+  /** The number of coming writes that take effect, and fail with `outcome_unknown`. */
   answersToLose = 0;
   hadContact = true;
 

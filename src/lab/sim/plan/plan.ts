@@ -74,7 +74,7 @@ export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 
 export interface MixedClientPlan {
   readonly kind: MixedClientKind;
-  /** Of its own choices. */
+  /** Seed of its random choices. */
   readonly seed: number;
   /** When it begins, counted like the times of nemeses. */
   readonly fromMs: number;

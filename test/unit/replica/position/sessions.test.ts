@@ -147,7 +147,7 @@ t.test('a local read of a session with unlisted writes is bounded by their age',
   t.match(served.groupOf('a').options[0], { maxStalenessMs: 70 });
 });
 
-/** What a replica makes of a request's headers. */
+/** The session scope that a replica derives from a request's headers. */
 function scopeOf({ headers }: SentSession): SessionScope {
   const scope = new SessionScope(tokens, headers['x-kvorum-session'] ?? null);
   scope.isIncremental = headers['prefer']?.includes('session-increment') === true;

@@ -24,7 +24,7 @@ function recordOf(engine: string, isHeld: boolean, reported: Partial<SplitReport
   return { config, database: 99, created: CREATED, revision: isHeld ? 3 : 2, splitting } as unknown as PlacedRecord;
 }
 
-/** Of n1, which leads the system group. */
+/** The splitter of n1, which leads the system group. */
 function splitterOf() {
   const down = new Set<string>();
   const reasons: string[] = [];
