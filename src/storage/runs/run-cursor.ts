@@ -42,11 +42,23 @@ export class RunCursor {
     this.#isReverse = isReverse;
     this.#step = isReverse ? -1 : 1;
     this.#limit = isReverse ? start : end;
-    this.seek(isReverse ? end : start);
+    this.#moveTo(isReverse ? end : start);
   }
 
-  /** Moves to the first record from `bound` on, or in reverse to the last record below it. */
+  /**
+   * Moves on to the first record from `bound` on, or in reverse to the last record below it. The current record must
+   * precede that one. Unordered keys under a valid checksum would lead back, and a merge of cursors would never end.
+   */
   seek(bound: string): void {
+    const { record } = this;
+    const [sliceAt, block, position] = [this.#sliceAt, record.block, this.#position];
+    this.#moveTo(bound);
+    if (!this.isValid) return;
+    const distance = this.#sliceAt - sliceAt || record.block - block || this.#position - position;
+    if (distance * this.#step <= 0) throw (record.table as Table).damage(record.block, 'the keys are out of order');
+  }
+
+  #moveTo(bound: string): void {
     this.#enter(this.#isReverse ? sliceBefore(this.#run, bound) : sliceFrom(this.#run, bound), bound);
   }
 
