@@ -61,6 +61,8 @@ function isComparable([given = '', ...args]: Words): boolean {
     (spec.scriptRefusal === undefined || args.some((word) => /^block$/i.test(word)))
   )
     return false;
+  // A few self-tests exceed the budget of one transaction.
+  if (name === 'pfselftest') return false;
   if (spec.flags.includes('noscript') || /^[hsz]rand/.test(name)) return false;
   return name === 'copy' ? !args.includes('DB') : name !== 'scan' && name !== 'randomkey';
 }
