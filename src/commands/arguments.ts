@@ -1,6 +1,6 @@
 /** Parsers for the arguments of commands, as strict as those of Redis. */
-import { latin1Slice } from '../../native-like/bytes/index.js';
 import { parseInt64 } from '../kv/integer.js';
+import { recentString } from '../kv/recent-strings.js';
 import type { Item, KeyString } from '../kv/types.js';
 
 const NUL = '\0';
@@ -14,23 +14,9 @@ const EMPTY = new Uint8Array(0);
 export const LLONG_MAX = 2n ** 63n - 1n;
 export const LLONG_MIN = -LLONG_MAX - 1n;
 
-/** The last short argument that `stringOf` converted, and the result. Arguments are immutable. */
-let lastArgument: Uint8Array = EMPTY;
-let lastString = '';
-
-/**
- * The argument as a byte string, the representation of keys. Consecutive calls of a script mostly name the same key,
- * and share one string, whose hash V8 then computes once.
- */
+/** The argument as a byte string, the representation of keys. */
 export function stringOf(argument: Uint8Array | undefined): KeyString {
-  if (argument === undefined) return '';
-  if (argument === lastArgument) return lastString;
-  const text = latin1Slice(argument, 0, argument.length);
-  if (argument.length <= WORD_BYTES_MAX) {
-    lastArgument = argument;
-    lastString = text;
-  }
-  return text;
+  return argument === undefined ? '' : recentString(argument, 0, argument.length);
 }
 
 /** Redis reads the names of options as C strings: they end at a zero byte. */
@@ -95,7 +81,7 @@ function scaleHexadecimal(digits: string, exponent: number): number {
 
 /** The argument as a double, such as a score; null if Redis would not accept it: NaN, spaces, or out of range. */
 export function doubleOf(argument: Uint8Array | undefined): number | null {
-  return argument === undefined ? null : parseDouble(latin1Slice(argument, 0, argument.length), true);
+  return argument === undefined ? null : parseDouble(stringOf(argument), true);
 }
 
 /**

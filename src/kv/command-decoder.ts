@@ -18,6 +18,7 @@ import {
   PROGRESS_BYTES,
 } from './command-fields.js';
 import { DecodeError } from './decode-error.js';
+import { recentString } from './recent-strings.js';
 import { decodeScriptCaller } from './script-caller.js';
 import type { CallRequest, Calls, Command, Condition, Guard, KeyString, Operation } from './types.js';
 
@@ -46,6 +47,12 @@ function byteString(reader: ByteReader, bytesMax: number): string {
   const length = fieldLength(reader, bytesMax);
   const start = reader.take(length);
   return latin1Slice(reader.source, start, start + length);
+}
+
+function recurringString(reader: ByteReader, bytesMax: number): string {
+  const length = fieldLength(reader, bytesMax);
+  const start = reader.take(length);
+  return recentString(reader.source, start, start + length);
 }
 
 function valueBytes(reader: ByteReader, bytesMax: number = LIMITS.valueBytesCeiling): Uint8Array {
@@ -243,12 +250,12 @@ function decodeCall(reader: ByteReader): CallRequest {
   const { buffer, byteOffset } = reader.source;
   while (!reader.done) {
     const tag = reader.varint();
-    if (tag === CALL.name) name = byteString(reader, LIMITS.keyBytesCeiling);
+    if (tag === CALL.name) name = recurringString(reader, LIMITS.keyBytesCeiling);
     else if (tag === CALL.arguments) {
       const length = fieldLength(reader, LIMITS.commandBytes);
       // The source may be a Buffer, whose `subarray` is several times slower.
       args.push(new Uint8Array(buffer, byteOffset + reader.take(length), length));
-    } else if (tag === CALL.sha) sha = byteString(reader, SHA_BYTES);
+    } else if (tag === CALL.sha) sha = recurringString(reader, SHA_BYTES);
     else if (tag === CALL.caller) callerText = byteString(reader, LIMITS.commandBytes);
     else reader.skip(tag);
   }

@@ -121,12 +121,15 @@ class Unpacker {
   at: number;
   readonly #lua: Lua;
   readonly #l: LuaState;
+  /** The input twice: a Buffer reads numbers, but its `subarray` is several times slower. */
   readonly #data: Buffer;
+  readonly #bytes: Uint8Array;
 
   constructor(lua: Lua, l: LuaState, data: Uint8Array, at: number) {
     this.#lua = lua;
     this.#l = l;
     this.#data = Buffer.from(data.buffer, data.byteOffset, data.length);
+    this.#bytes = data;
     this.at = at;
   }
 
@@ -176,7 +179,7 @@ class Unpacker {
 
   #string(length: number): void {
     const start = this.#take(length);
-    this.#lua.pushBytes(this.#l, this.#data.subarray(start, start + length));
+    this.#lua.pushBytes(this.#l, this.#bytes.subarray(start, start + length));
   }
 
   #list(length: number, depth: number): void {

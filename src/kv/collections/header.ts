@@ -6,7 +6,6 @@
  * The id is 0 while the records are packed (packed-records.ts). Otherwise they lie under that id (elements.ts).
  */
 import { readVarint, varintSize, writeVarint } from '../../../native-like/bytes/index.js';
-import type { ByteWriter } from '../byte-writer.js';
 import type { Item, ValueRef } from '../types.js';
 
 export const PACKED = 0;
@@ -39,22 +38,38 @@ export function decodeHeader({ source, start }: ValueRef): Header & { readonly r
   cursor.at = start;
   const id = readVarint(source, cursor);
   const length = readVarint(source, cursor);
-  const fields: number[] = [];
-  for (let left = readVarint(source, cursor); left > 0; left--) fields.push(readVarint(source, cursor));
+  // oxlint-disable-next-line unicorn/no-new-array -- The first `push` would allocate room for 17 numbers.
+  const fields = new Array<number>(readVarint(source, cursor));
+  for (let at = 0; at < fields.length; at++) fields[at] = readVarint(source, cursor);
   return { id, length, fields, recordsAt: cursor.at };
+}
+
+/** The values of summaries by the collection's length, filled on demand: a history holds one for each change. */
+const SUMMARIES = Array.from<Uint8Array | undefined>({ length: 2 ** 14 });
+
+function encodeSummary(length: number): Uint8Array {
+  const header = { id: PACKED, length, fields: [] };
+  const source = new Uint8Array(headerSize(header));
+  writeHeader(source, header);
+  return source;
 }
 
 /** A copy of a collection's item that has its length, but cannot be opened: no id, fields or records. */
 export function summaryOf(item: Item): Item {
   const length = collectionLength(item);
-  const source = new Uint8Array(varintSize(length) + 2);
-  writeVarint(source, 1, length);
+  const source = length < SUMMARIES.length ? (SUMMARIES[length] ??= encodeSummary(length)) : encodeSummary(length);
   return { ...item, source, start: 0, end: source.length };
 }
 
-export function writeHeader(writer: ByteWriter, { fields, id, length }: Header): void {
-  writer.varint(id);
-  writer.varint(length);
-  writer.varint(fields.length);
-  for (const field of fields) writer.varint(field);
+export function headerSize({ fields, id, length }: Header): number {
+  let size = varintSize(id) + varintSize(length) + varintSize(fields.length);
+  for (const field of fields) size += varintSize(field);
+  return size;
+}
+
+/** Writes a header at the start of `target`, and returns its size. */
+export function writeHeader(target: Uint8Array, { fields, id, length }: Header): number {
+  let at = writeVarint(target, writeVarint(target, writeVarint(target, 0, id), length), fields.length);
+  for (const field of fields) at = writeVarint(target, at, field);
+  return at;
 }

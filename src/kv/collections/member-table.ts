@@ -7,17 +7,11 @@
  * The first four bytes after the prefix are the member's position. Records are ordered by position, which does not
  * depend on the other members, so a position is a SCAN cursor that needs no state and is valid at every replica.
  */
-import {
-  latin1Slice,
-  latin1ToBytes,
-  readVarint,
-  varintSize,
-  writeVarint,
-  type Cursor,
-} from '../../../native-like/bytes/index.js';
+import { latin1ToBytes, readVarint, varintSize, writeVarint, type Cursor } from '../../../native-like/bytes/index.js';
 import { keyHash } from '../../../native-like/key-hash/index.js';
 import type { Prng } from '../../base/prng.js';
 import { sha256 } from '../../base/sha256.js';
+import { recentString } from '../recent-strings.js';
 import type { Collection, SubKey, SubRecord } from './collection.js';
 import { allocateRecord } from './record-slabs.js';
 import { sampleIndexes } from './sampling.js';
@@ -87,7 +81,7 @@ export class MemberTable {
   subKeyOf(member: Uint8Array): SubKey {
     if (member === this.#lastMember) return this.#lastSubKey;
     if (member.length <= INLINE_BYTES_MAX) {
-      const text = latin1Slice(member, 0, member.length);
+      const text = recentString(member, 0, member.length);
       this.#lastSubKey = this.#startOf(keyHash(text, 0) & ~1) + text;
     } else {
       this.#collection.charge(Math.floor(member.length / HASHED_BYTES_PER_UNIT));

@@ -1,11 +1,10 @@
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { assert, assertDefined, InvariantViolation } from '../../base/assert.js';
-import { ByteWriter, copyBytes } from '../byte-writer.js';
 import { PREFIX, PREFIX_END, type KvBase } from '../records.js';
 import type { CollectionType, Item, KeyString, ValueRef } from '../types.js';
 import { SUB_KEY_BYTES_MAX, type Collection, type RecordRange, type SubKey, type SubRecord } from './collection.js';
 import { ID_BYTES, prefixOf, type ElementScan } from './elements.js';
-import { decodeHeader, PACKED, writeHeader, type Header } from './header.js';
+import { decodeHeader, headerSize, PACKED, writeHeader, type Header } from './header.js';
 import { PackedRecords } from './packed-records.js';
 import { allocateRecord } from './record-slabs.js';
 
@@ -34,19 +33,6 @@ export interface ElementAccess {
 }
 
 const EMPTY: ValueRef = { source: Uint8Array.of(PACKED, 0, 0), start: 0, end: 3 };
-const writer = new ByteWriter();
-
-/** Resets the shared writer, which holds the previous record or the bytes of a call that failed while encoding. */
-function emptied(shared: ByteWriter): ByteWriter {
-  shared.at = 0;
-  return shared;
-}
-
-function takeRecord(shared: ByteWriter): Uint8Array {
-  const record = allocateRecord(shared.at);
-  copyBytes(record, 0, shared.buffer, 0, shared.at);
-  return record;
-}
 
 /** A handle of a collection, which hides whether its records are packed or lie in the element map. */
 export class OpenCollection implements Collection, Header {
@@ -82,7 +68,7 @@ export class OpenCollection implements Collection, Header {
   }
 
   setField(index: number, value: number): void {
-    assert(index < FIELDS_MAX, 'a header has few fields');
+    assert(index < FIELDS_MAX && Number.isSafeInteger(value) && value >= 0, 'a header has a few natural numbers');
     while (this.fields.length < index) this.fields.push(0);
     this.fields[index] = value;
   }
@@ -91,8 +77,8 @@ export class OpenCollection implements Collection, Header {
     this.#elements.charge(work);
   }
 
-  #chargeSearch({ bytesMax }: PackedRecords): void {
-    this.#elements.charge(PACKED_WORK + Math.floor(bytesMax / SEARCHED_BYTES_PER_UNIT));
+  #chargeSearch({ bytes }: PackedRecords): void {
+    this.#elements.charge(PACKED_WORK + Math.floor(bytes / SEARCHED_BYTES_PER_UNIT));
   }
 
   get(subKey: SubKey): Uint8Array | null {
@@ -119,13 +105,8 @@ export class OpenCollection implements Collection, Header {
       return this.#change(subKey, value);
     }
     packed.set(subKey, value);
-    // The bound counts replaced records. Twice the limit leaves room for a call that rewrites the whole collection.
-    if (packed.bytesMax <= 2 * PACKED_BYTES_MAX) return;
-    this.#chargeSearch(packed);
-    packed.write(emptied(writer));
-    const bytes = takeRecord(writer);
-    this.#packed = new PackedRecords(bytes, 0, bytes.length);
-    if (bytes.length > PACKED_BYTES_MAX) this.#unpack(packed);
+    // Twice the limit leaves room for a call that adds records before it deletes others.
+    if (packed.bytes > 2 * PACKED_BYTES_MAX) this.#unpack(packed);
   }
 
   scan(range: RecordRange): readonly SubRecord[] {
@@ -162,16 +143,14 @@ export class OpenCollection implements Collection, Header {
 
   /** Encodes the value of the collection's key. Records that have outgrown it are moved to the element map. */
   encode(): Uint8Array {
-    writeHeader(emptied(writer), this);
-    const packed = this.#packed;
-    if (packed === null) return takeRecord(writer);
-    const recordsAt = writer.at;
-    packed.write(writer);
-    const value = takeRecord(writer);
-    this.#chargeSearch(packed);
-    if (value.length - recordsAt <= PACKED_BYTES_MAX) return value;
-    this.#unpack(packed);
-    return this.encode();
+    if (this.#packed !== null) {
+      this.#chargeSearch(this.#packed);
+      if (this.#packed.bytes > PACKED_BYTES_MAX) this.#unpack(this.#packed);
+    }
+    const value = allocateRecord(headerSize(this) + (this.#packed?.bytes ?? 0));
+    const recordsAt = writeHeader(value, this);
+    this.#packed?.write(value, recordsAt);
+    return value;
   }
 
   /** Encodes the value of a copy that belongs to the key `owner`. Unpacked records are copied one by one. */

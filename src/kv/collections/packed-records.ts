@@ -1,9 +1,17 @@
-import { latin1Slice, readVarint } from '../../../native-like/bytes/index.js';
-import type { ByteWriter } from '../byte-writer.js';
+import { latin1Write, readVarint, varintSize, writeVarint } from '../../../native-like/bytes/index.js';
+import { copyBytes } from '../byte-writer.js';
+import { recentString } from '../recent-strings.js';
 import type { RecordRange, SubKey, SubRecord } from './collection.js';
 
-/** An upper bound for the two lengths of a packed record. */
-const LENGTHS_BYTES = 4;
+/** A changed record, which takes the place of the stored bytes [from, to). A null value is a deletion. */
+interface Change {
+  readonly subKey: SubKey;
+  value: Uint8Array | null;
+  readonly from: number;
+  readonly to: number;
+}
+
+const NO_CHANGES: readonly Change[] = [];
 
 /**
  * The records of a small collection: the immutable bytes that its key's value holds, and the changes of the current
@@ -14,110 +22,131 @@ const LENGTHS_BYTES = 4;
 export class PackedRecords {
   /** The offset of the record that is being read. */
   at = 0;
-  /** The offset of the record that `#seek` has found. */
-  #recordAt = 0;
+  /** The size of the records with their changes. */
+  bytes: number;
   readonly #source: Uint8Array;
   readonly #start: number;
   readonly #end: number;
-  /** The changed records; null is a deletion. */
-  #changes: Map<SubKey, Uint8Array | null> | null = null;
-  #bytes: number;
+  /** The changes in the order of their sub-keys; null until the first. */
+  #changes: Change[] | null = null;
+  /** The last sub-key that `#seek` was given, and the offsets of its stored record: most writes follow a read. */
+  #sought: SubKey | null = null;
+  #from = 0;
+  #valueAt = 0;
+  #to = 0;
 
   constructor(source: Uint8Array, start: number, end: number) {
     this.#source = source;
     this.#start = start;
     this.#end = end;
-    this.#bytes = end - start;
-  }
-
-  /** An upper bound for the size of the records with their changes: it counts replaced records, too. */
-  get bytesMax(): number {
-    return this.#bytes;
+    this.bytes = end - start;
   }
 
   get(subKey: SubKey): Uint8Array | null {
-    const changed = this.#changes?.get(subKey);
-    if (changed !== undefined) return changed;
-    this.at = this.#start;
-    return this.#seek(subKey) ? this.#take() : null;
+    const changed = this.#changeOf(subKey);
+    if (changed !== null) return changed.value;
+    this.#seek(subKey);
+    return this.#from === this.#to ? null : this.#source.subarray(this.#valueAt, this.#to);
   }
 
   set(subKey: SubKey, value: Uint8Array | null): void {
-    (this.#changes ??= new Map()).set(subKey, value);
-    if (value !== null) this.#bytes += LENGTHS_BYTES + subKey.length + value.length;
+    const changed = this.#changeOf(subKey);
+    this.bytes += sizeOf(subKey, value);
+    if (changed !== null) {
+      this.bytes -= sizeOf(subKey, changed.value);
+      changed.value = value;
+      return;
+    }
+    this.#seek(subKey);
+    this.bytes -= this.#to - this.#from;
+    const change = { subKey, value, from: this.#from, to: this.#to };
+    if (this.#changes === null) this.#changes = [change];
+    else {
+      const changes = this.#changes;
+      const rank = rankIn(changes, subKey);
+      for (let at = changes.length; at > rank; at--) changes[at] = changes[at - 1] as Change;
+      changes[rank] = change;
+    }
+  }
+
+  #changeOf(subKey: SubKey): Change | null {
+    const changes = this.#changes;
+    if (changes === null) return null;
+    const rank = rankIn(changes, subKey);
+    return rank < changes.length && (changes[rank] as Change).subKey === subKey ? (changes[rank] as Change) : null;
   }
 
   scan({ end, limit, reverse, start }: RecordRange): SubRecord[] {
     const source = this.#source;
-    const changes = this.#changes;
     const records: SubRecord[] = [];
-    this.at = this.#start;
-    if (this.#seek(start)) this.at = this.#recordAt;
+    this.#seek(start);
+    this.at = this.#from;
     const needed = reverse === true ? Number.POSITIVE_INFINITY : limit;
     while (this.at < this.#end && records.length < needed) {
       const keyBytes = readVarint(source, this);
-      const subKey = latin1Slice(source, this.at, (this.at += keyBytes));
+      const subKey = recentString(source, this.at, (this.at += keyBytes));
       if (end !== null && subKey >= end) break;
-      const value = this.#take();
-      if (changes?.has(subKey) !== true) records.push([subKey, value]);
+      const valueBytes = readVarint(source, this);
+      const value = source.subarray(this.at, (this.at += valueBytes));
+      if (this.#changeOf(subKey) === null) records.push([subKey, value]);
     }
-    if (changes !== null) {
-      for (const [subKey, value] of changes) {
+    if (this.#changes !== null) {
+      for (const { subKey, value } of this.#changes) {
         if (value !== null && subKey >= start && (end === null || subKey < end)) records.push([subKey, value]);
       }
       records.sort(([one], [other]) => (one < other ? -1 : 1));
     }
-    return (reverse === true ? records.reverse() : records).slice(0, limit);
+    if (reverse === true) records.reverse();
+    return records.length > limit ? records.slice(0, limit) : records;
   }
 
-  /** Writes the records with their changes. */
-  write(writer: ByteWriter): void {
+  /** Writes the records with their changes into the `bytes` bytes from `start` on. */
+  write(target: Uint8Array, start: number): void {
     const source = this.#source;
-    let copied = (this.at = this.#start);
-    for (const subKey of [...(this.#changes?.keys() ?? [])].sort()) {
-      const isReplaced = this.#seek(subKey);
-      writer.bytes(source, copied, isReplaced ? this.#recordAt : this.at);
-      if (isReplaced) this.#skip();
-      copied = this.at;
-      const value = this.#changes?.get(subKey) ?? null;
+    let at = start;
+    let copied = this.#start;
+    for (const { from, subKey, to, value } of this.#changes ?? NO_CHANGES) {
+      at = copyBytes(target, at, source, copied, from);
+      copied = to;
       if (value === null) continue;
-      writer.varint(subKey.length);
-      writer.text(subKey);
-      writer.varint(value.length);
-      writer.bytes(value, 0, value.length);
+      at = latin1Write(target, writeVarint(target, at, subKey.length), subKey);
+      at = copyBytes(target, writeVarint(target, at, value.length), value, 0, value.length);
     }
-    writer.bytes(source, copied, this.#end);
+    copyBytes(target, at, source, copied, this.#end);
   }
 
-  /**
-   * Advances to `subKey`. Returns true and stops before its value if it exists; otherwise stops before the next record.
-   */
-  #seek(subKey: SubKey): boolean {
+  /** Finds the stored record of `subKey`. If there is none, its range is empty and lies before the next record. */
+  #seek(subKey: SubKey): void {
+    if (subKey === this.#sought) return;
+    this.#sought = subKey;
     const source = this.#source;
-    while (this.at < this.#end) {
-      this.#recordAt = this.at;
+    for (this.at = this.#from = this.#start; this.at < this.#end; this.#from = this.at) {
       const keyBytes = readVarint(source, this);
       const order = compare(source, this.at, keyBytes, subKey);
-      if (order > 0) {
-        this.at = this.#recordAt;
-        return false;
-      }
+      if (order > 0) break;
       this.at += keyBytes;
-      if (order === 0) return true;
-      this.#skip();
+      const valueBytes = readVarint(source, this);
+      this.#valueAt = this.at;
+      this.#to = this.at += valueBytes;
+      if (order === 0) return;
     }
-    return false;
+    this.#to = this.#from;
   }
+}
 
-  #skip(): void {
-    const bytes = readVarint(this.#source, this);
-    this.at += bytes;
-  }
+function sizeOf({ length }: SubKey, value: Uint8Array | null): number {
+  return value === null ? 0 : varintSize(length) + length + varintSize(value.length) + value.length;
+}
 
-  #take(): Uint8Array {
-    const bytes = readVarint(this.#source, this);
-    return this.#source.subarray(this.at, (this.at += bytes));
+/** The number of changes with sub-keys below `subKey`. */
+function rankIn(changes: readonly Change[], subKey: SubKey): number {
+  let low = 0;
+  for (let high = changes.length; low < high;) {
+    const middle = (low + high) >>> 1;
+    if ((changes[middle] as Change).subKey < subKey) low = middle + 1;
+    else high = middle;
   }
+  return low;
 }
 
 function compare(source: Uint8Array, start: number, length: number, text: string): number {
