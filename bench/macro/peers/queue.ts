@@ -1,5 +1,5 @@
 // BullMQ's jobs per second on Kvorum and on Valkey or Redis: three replicas each, fsync before the reply.
-// `node dist/bench/macro/peers/queue.js [--seconds 5] [--settle 10] [--rounds 3] [--only kvorum,redis]
+// `node dist/bench/macro/peers/queue.js [--seconds 5] [--settle 20] [--rounds 3] [--only kvorum,redis]
 // [--other <directories of builds>]`. A quick look: `--rounds 1 --seconds 2 --settle 4`.
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,9 +12,10 @@ import { valkey, type RunningSystem } from './systems.js';
 
 const SECONDS = Number(argument('seconds') ?? 5);
 /** The unmeasured load before a round, during which V8 compiles the code of replicas and client. */
-const SETTLE_SECONDS = Number(argument('settle') ?? 10);
+const SETTLE_SECONDS = Number(argument('settle') ?? 20);
 const ROUNDS = Number(argument('rounds') ?? 3);
-const WARM_UP_SECONDS = 0.5;
+/** The unmeasured load at each further concurrency, which takes other paths through the code. */
+const WARM_UP_SECONDS = SETTLE_SECONDS / 4;
 const PAYLOAD = { to: 'user@example.com', subject: 'Your order has shipped', text: 'x'.repeat(150) };
 
 /** The number of concurrent `add` calls, which is also the worker's concurrency. */
