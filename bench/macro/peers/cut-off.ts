@@ -90,3 +90,5 @@ for (const [name, start] of Object.entries(SYSTEMS)) {
   });
 }
 print(await Promise.all(rows), { rate: RATE, cutSeconds: CUT_SECONDS, downAfter: DOWN_AFTER, maxLag: MAX_LAG });
+// After a failover, ioredis keeps connections of its failover detector, which would reconnect for ever.
+process.stdout.write('', () => process.exit(0));
