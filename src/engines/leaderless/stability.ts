@@ -40,8 +40,15 @@ export function rowOf(state: LeaderlessState, here: TrackedOrigin): number {
 
 /** The counter up to which every write is applied here and no further write can arrive. */
 export function closedTo(state: LeaderlessState): number {
-  for (const peer of state.peers.values()) if (peer.row === null) return state.collectedTo;
+  for (const peer of state.peers.values())
+    if (peer.row === null || isWritingUnknown(state, peer)) return state.collectedTo;
   return leastOf(state, (here) => rowOf(state, here));
+}
+
+/** True if the peer may be writing the first batches of an origin that is in no vector, and so not in the matrix. */
+function isWritingUnknown({ origins }: LeaderlessState, { pending }: Peer): boolean {
+  for (const origin of pending) if (!origins.has(origin)) return true;
+  return false;
 }
 
 function leastOf(state: LeaderlessState, row: (here: TrackedOrigin) => number): number {
