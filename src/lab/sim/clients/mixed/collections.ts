@@ -183,8 +183,9 @@ export class CollectionsClient implements MixedClient {
     ];
     const command = { ...commandOf(chance(prng, 0.4) ? [script] : all), guards: [{ key: stepKey, condition }] };
     try {
-      // Deleting a key that is absent changes only the step key.
-      const changes = (): Words => (calls[0]?.[0] === 'del' ? [stepKey] : keys);
+      // Only the step key is certain to change if the collection may be absent, as it is in a recreated keyspace.
+      const changes = (_result: unknown, history: HistoryId): Words =>
+        calls[0]?.[0] === 'del' || history !== (this.#history ?? history) ? [stepKey] : keys;
       const { history, result } = await connection.write(command, { changes });
       if (!this.#isCurrent(history)) return;
       if (result.held === false) throw new Violation('acknowledged-present', `${stepKey} is no longer ${known}`);

@@ -2,7 +2,7 @@ import { KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
 import { keysOfCall, keysOfCommand } from '../../../../commands/command-keys.js';
 import type { CallRequest, Command, CommandResult, Session } from '../../../../kv/types.js';
-import { tagOf } from '../../checks/mixed/ledger.js';
+import { tagOf, type HistoryId } from '../../checks/mixed/ledger.js';
 import { SessionCheck, type Past } from '../../checks/mixed/session.js';
 import { chance, pick } from '../../plan/random.js';
 import { Violation, type SimProcess } from '../../world/types.js';
@@ -210,7 +210,7 @@ export class Connection {
 
   #onWritten(past: Past, request: Write, { history, result }: Done, calledMs: number): void {
     const { ledger } = this.#cluster;
-    for (const { key, revision, value } of result === null ? [] : changesOf(request, result)) {
+    for (const { key, revision, value } of result === null ? [] : changesOf(request, result, history)) {
       // Between two attempts, a concurrent call of the session may already have read this write.
       if (result?.duplicate === true) this.#check.saw(history, key, revision);
       else this.#check.wrote(past, history, key, revision);
@@ -241,11 +241,16 @@ function keysOf(request: Request): readonly string[] {
 function changesOf(
   { changes, command }: Write,
   result: CommandResult,
+  history: HistoryId,
 ): readonly { readonly key: string; readonly revision: number; readonly value: string | null }[] {
   const { held, operations, revision } = result;
   if (held === false) return [];
   if (command.calls !== undefined)
-    return (changes?.(result) ?? [...new Set(keysOfCommand(command))]).map((key) => ({ key, revision, value: null }));
+    return (changes?.(result, history) ?? [...new Set(keysOfCommand(command))]).map((key) => ({
+      key,
+      revision,
+      value: null,
+    }));
   return command.operations.flatMap((operation, at) => {
     const { revision: changedAt = 0, status } = operations[at] ?? {};
     if (status !== 'created' && status !== 'replaced' && status !== 'deleted') return [];

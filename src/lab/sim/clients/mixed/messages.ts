@@ -12,7 +12,7 @@ export interface WriteTraits {
   /** True if the command is one blocking call, which waits at the replica that receives it. */
   readonly blocks?: boolean | undefined;
   /** The keys that the command's calls are known to have changed; by default all of their keys. */
-  readonly changes?: ((result: CommandResult) => readonly string[]) | undefined;
+  readonly changes?: ((result: CommandResult, history: HistoryId) => readonly string[]) | undefined;
 }
 
 /** A request of a client of the mixed workload. */
