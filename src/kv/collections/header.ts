@@ -38,9 +38,8 @@ export function decodeHeader({ source, start }: ValueRef): Header & { readonly r
   cursor.at = start;
   const id = readVarint(source, cursor);
   const length = readVarint(source, cursor);
-  // oxlint-disable-next-line unicorn/no-new-array -- The first `push` would allocate room for 17 numbers.
-  const fields = new Array<number>(readVarint(source, cursor));
-  for (let at = 0; at < fields.length; at++) fields[at] = readVarint(source, cursor);
+  const fields: number[] = [];
+  for (let left = readVarint(source, cursor); left > 0; left--) fields.push(readVarint(source, cursor));
   return { id, length, fields, recordsAt: cursor.at };
 }
 
