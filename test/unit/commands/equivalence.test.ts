@@ -43,10 +43,13 @@ function wordsOf(prng: Prng, argument: Argument): string[] {
 
 function drawDeclared(prng: Prng): Words[] {
   const specs = [...CALLS.values()];
-  return Array.from({ length: 4 * COMMANDS }, () => {
+  const drawn = Array.from({ length: 4 * COMMANDS }, () => {
     const spec = pick(prng, specs);
     return [spec.name, ...spec.arguments.flatMap((argument) => wordsOf(prng, argument))];
   });
+  // Several self-tests would exceed the budget of one transaction.
+  const selfTestAt = drawn.findIndex(([name]) => name === 'pfselftest');
+  return drawn.filter(([name], at) => name !== 'pfselftest' || at === selfTestAt);
 }
 
 /** False for the documented differences of a plain request: cursors, randomness, encodings and other keyspaces. */
@@ -61,8 +64,6 @@ function isComparable([given = '', ...args]: Words): boolean {
     (spec.scriptRefusal === undefined || args.some((word) => /^block$/i.test(word)))
   )
     return false;
-  // A few self-tests exceed the budget of one transaction.
-  if (name === 'pfselftest') return false;
   if (spec.flags.includes('noscript') || /^[hsz]rand/.test(name)) return false;
   return name === 'copy' ? !args.includes('DB') : name !== 'scan' && name !== 'randomkey';
 }
