@@ -1,35 +1,88 @@
+import type { Clock } from '../base/clock.js';
+import { LIMITS } from '../base/limits.js';
 import { CommandAborted } from '../kv/containment.js';
 import type { Reply } from '../lua/reply.js';
 import { isError, type ErrorReply } from './replies.js';
 
 const MIB = 1024 * 1024;
 
-/** Bounds of one request. They decide how a logged transaction ends, so changing one needs a new feature level. */
+/** Bounds of one request. */
 export interface BudgetLimits {
   /** The limit for computation, in work units. One unit is a Lua step, or 3 to 5 ns of other work. */
   readonly work: number;
   /** The limit for the bytes of keys and values that are staged at one time. */
   readonly stagedBytes: number;
-  /** The limit for the bytes that the write calls and messages of scripts take in the log. */
+  /** The limit for the bytes that the write calls and messages of the request take in the log. */
   readonly loggedBytes: number;
+  /** The limit for the heap of the request's objects; unlimited if absent. */
+  readonly heapBytes?: number;
+  /** The policy from which the limits follow, if one replica decides how the request ends. */
+  readonly policy?: RequestPolicy;
 }
 
-export const BUDGET: BudgetLimits = {
-  // This much work blocks other clients for about 0.2 s, and admits the largest LCS.
-  work: 40_000_000,
-  // The staging limit admits new expiries for 10,000 values of 12 KiB. Replicas hold these bytes until a checkpoint.
-  stagedBytes: 128 * MIB,
-  // With its framing, the record of a script stays within LIMITS.commandBytes.
-  loggedBytes: 30 * MIB,
-};
-
 /**
- * The limits for entries that must not be refused: those of feature level 0, and effects that the leader has executed
- * already.
+ * The limits that a leader sets for the requests that it executes, and a replica for its reads. No other replica
+ * repeats the decision, so the policy may use a clock and may change between versions.
  */
+export interface RequestPolicy {
+  /** The option `limits.commandTimeMs`. */
+  readonly timeMs: number;
+  /** The smallest old-space limit among the replicas that run the request. */
+  readonly heapBytes: number;
+  /** The clock that measures `timeMs`. Where it is absent or stands still, the work limit ends a request. */
+  readonly clock?: Pick<Clock, 'monotonicMs'>;
+}
+
+/** The limits of calls that every replica decides for itself (feature levels 1 and 2). They must never change. */
+export const BUDGET: BudgetLimits = { work: 40_000_000, stagedBytes: 128 * MIB, loggedBytes: 30 * MIB };
+
+/** The limits for entries that must not be refused: those of feature level 0, and those that a leader has admitted. */
 export const UNLIMITED: BudgetLimits = { work: Infinity, stagedBytes: Infinity, loggedBytes: Infinity };
 
-/** Work units of the steps that all commands share. They hold for keys in memory; the checkpoint is slower. */
+/** Twice the work that takes a millisecond on the reference machine, so that the clock usually ends a request first. */
+const WORK_PER_MS = 500_000;
+/** The objects of one request may take half of the heap beyond this much, which an idle replica needs. */
+const RESERVED_HEAP_BYTES = 64 * MIB;
+const REQUEST_HEAP_BYTES_MIN = 8 * MIB;
+/** The staged values of one request, which lie outside the heap, may have this share of its size. */
+const STAGED_SHARE = 1 / 4;
+/** With its framing, the record of a request stays within LIMITS.commandBytes. */
+const LOGGED_BYTES_MAX = LIMITS.commandBytes - 1024;
+
+/**
+ * The heap that one staged change takes besides its key until it is in the memtable: its slots in the transaction, the
+ * projection and the memtable, and the view of its value.
+ */
+export const STAGED_CHANGE_HEAP_BYTES = 400;
+
+export function limitsOf(policy: RequestPolicy): BudgetLimits {
+  return {
+    work: policy.timeMs * WORK_PER_MS,
+    stagedBytes: Math.max(BUDGET.stagedBytes, policy.heapBytes * STAGED_SHARE),
+    loggedBytes: LOGGED_BYTES_MAX,
+    heapBytes: Math.max(REQUEST_HEAP_BYTES_MIN, (policy.heapBytes - RESERVED_HEAP_BYTES) / 2),
+    policy,
+  };
+}
+
+/** The limits of a leader or a reader that has been given no policy, as in tools and unit tests. */
+export const DEFAULT_LIMITS: BudgetLimits = limitsOf({ timeMs: 80, heapBytes: 2048 * MIB });
+
+/** Lower bounds for what a call is about to need. */
+export interface Demand {
+  readonly work?: number;
+  /** The keys and element records that the call stages. */
+  readonly changes?: number;
+  /** The bytes of the values that the call stages. */
+  readonly bytes?: number;
+  /** The heap of the call's working set. */
+  readonly heapBytes?: number;
+}
+
+/**
+ * Work units of the steps that all commands share. Like every argument of `Budget.charge`, they decide how the logged
+ * calls of feature levels 1 and 2 end, and must never change. `Budget.chargeLocal` adds what a step really costs.
+ */
 export const WORK = {
   call: 40,
   argument: 20,
@@ -37,7 +90,6 @@ export const WORK = {
   write: 100,
   scan: 5000,
   scannedKey: 200,
-  // Records of collections are charged below their cost, so that one command can read or delete a million elements.
   elementRead: 15,
   elementWrite: 10,
   elementScan: 1000,
@@ -75,13 +127,15 @@ export function budgetRefusal(replies: readonly Reply[]): string | null {
 }
 
 /**
- * Meters one request: a command, a script, or a transaction with all of its scripts. The charges of a logged request
- * depend only on its arguments and the replicated state, never on a clock or a cache, so every replica refuses the same
- * requests. Callers charge before they do the work wherever they know its cost.
+ * Meters one request: a command, a script, or a transaction with all of its scripts. Callers charge before they do the
+ * work wherever they know its cost.
+ *
+ * A **local** budget has a policy, and belongs to a run on one replica: a read, or the leader's run before the entry
+ * exists. Any other budget belongs to a logged request, which every replica must end alike. There the methods
+ * `chargeLocal`, `expect`, `hold` and `retain` refuse nothing, so their arguments are free to change.
  */
 export class Budget {
-  /** True if the request runs on this replica only, so that `chargeLocal` counts against its budget. */
-  isLocal = false;
+  readonly isLocal: boolean;
   readonly #limits: BudgetLimits;
   readonly #onProgress: (() => void) | undefined;
   #spent = 0;
@@ -94,11 +148,20 @@ export class Budget {
   #loggedBytes = 0;
   /** Work of `chargeLocal` since its last progress report. */
   #uncounted = 0;
+  #stagedBytes = 0;
+  readonly #heapBytesMax: number;
+  /** The heap that stays in use until the request ends, and the working set of the current call. */
+  #retainedBytes = 0;
+  #heldBytes = 0;
+  /** The time at which the request ends; set by the first progress report, so that short requests read no clock. */
+  #deadlineMs: number | null = null;
   #exceeded: BudgetExceeded | null = null;
 
   /** `onProgress` is called about every PROGRESS_WORK units, in the middle of a command: it must not touch the keys. */
   constructor(limits: BudgetLimits = BUDGET, onProgress?: () => void) {
     this.#limits = limits;
+    this.isLocal = limits.policy !== undefined;
+    this.#heapBytesMax = limits.heapBytes ?? Infinity;
     this.#workMax = limits.work;
     this.#onProgress = onProgress;
     this.#checkAt = Math.min(PROGRESS_WORK, limits.work);
@@ -138,7 +201,7 @@ export class Budget {
     this.charge(WORK.call + WORK.argument * argumentCount + Math.floor(bytes / COPIED_BYTES_PER_UNIT));
   }
 
-  /** Charges work whose amount differs between replicas. In a logged request it only leads to progress reports. */
+  /** Charges work to a local budget. In a logged request it only leads to progress reports. */
   chargeLocal(work: number): void {
     if (this.isLocal) return this.charge(work);
     this.#uncounted += work;
@@ -154,17 +217,15 @@ export class Budget {
 
   /** Throws unless `bytes` of keys and values may be staged. */
   checkStaged(bytes: number): void {
-    const { stagedBytes } = this.#limits;
-    if (bytes > stagedBytes) this.#refuse(`it writes more than ${stagedBytes / MIB} MiB of keys and values`);
+    this.#stagedBytes = bytes;
+    if (bytes > this.#limits.stagedBytes) this.#refuseStaged();
   }
 
-  /** Accounts for a write call or a message of a script, which the log has to carry. */
+  /** Accounts for a write call or a message, which the log has to carry. */
   chargeLogged(bytes: number): void {
     this.#loggedBytes += bytes;
-    const { loggedBytes } = this.#limits;
-    if (this.#loggedBytes > loggedBytes) {
-      this.#refuse(`the write commands and messages of its scripts have more than ${loggedBytes / MIB} MiB`);
-    }
+    if (this.#loggedBytes <= this.#limits.loggedBytes) return;
+    this.refuse(`its write commands and messages have more than the ${mibOf(LIMITS.commandBytes)} of one log entry`);
   }
 
   /** Throws unless `work` is left, and charges nothing: for long work that is then charged piece by piece. */
@@ -172,20 +233,74 @@ export class Budget {
     if (work > this.remaining) this.#refuseWork();
   }
 
-  #check(): void {
-    this.require(0);
-    if (this.#exceeded !== null) throw this.#exceeded;
-    this.#checkAt = Math.min(this.#spent + PROGRESS_WORK, this.#workMax);
-    this.#onProgress?.();
+  /** Refuses a call that cannot fit a local budget, before the call does the work. Charges nothing. */
+  expect({ bytes = 0, changes = 0, heapBytes = 0, work = 0 }: Demand): void {
+    if (!this.isLocal) return;
+    this.#checkHeap(heapBytes + changes * STAGED_CHANGE_HEAP_BYTES);
+    if (this.#stagedBytes + bytes > this.#limits.stagedBytes) this.#refuseStaged();
+    this.require(work);
   }
 
-  #refuseWork(): never {
-    this.#refuse(`it needs more than the ${this.#limits.work} work units of one command, script or transaction`);
+  /** Accounts for heap that the current call is about to use, until `endCall`. */
+  hold(heapBytes: number): void {
+    this.#heldBytes += heapBytes;
+    this.#checkHeap(0);
   }
 
-  #refuse(reason: string): never {
+  /** Accounts for heap that stays in use until the request is applied. */
+  retain(heapBytes: number): void {
+    this.#retainedBytes += heapBytes;
+    this.#checkHeap(0);
+  }
+
+  /** Releases the working set of a call. */
+  endCall(): void {
+    this.#heldBytes = 0;
+  }
+
+  /** Ends the whole request. `reason` names the limit that it has met, and the option if there is one. */
+  refuse(reason: string): never {
     this.#exceeded ??= new BudgetExceeded(reason);
     this.#checkAt = -1;
     throw this.#exceeded;
   }
+
+  #checkHeap(moreBytes: number): void {
+    if (this.#retainedBytes + this.#heldBytes + moreBytes <= this.#heapBytesMax) return;
+    this.refuse(`it needs more than ${mibOf(this.#heapBytesMax)} of heap, ${this.#heapOption}`);
+  }
+
+  get #heapOption(): string {
+    return `the limit for a replica with a heap of ${mibOf(this.#limits.policy?.heapBytes ?? 0)} (--max-old-space-size)`;
+  }
+
+  #check(): void {
+    this.require(0);
+    if (this.#exceeded !== null) throw this.#exceeded;
+    this.#checkAt = Math.min(this.#spent + PROGRESS_WORK, this.#workMax);
+    this.#checkTime();
+    this.#onProgress?.();
+  }
+
+  #checkTime(): void {
+    const { policy } = this.#limits;
+    if (policy?.clock === undefined) return;
+    const nowMs = policy.clock.monotonicMs();
+    if (nowMs > (this.#deadlineMs ??= nowMs + policy.timeMs)) this.#refuseWork();
+  }
+
+  #refuseStaged(): never {
+    const reason = `it writes more than ${mibOf(this.#limits.stagedBytes)} of keys and values`;
+    this.refuse(this.isLocal ? `${reason}, ${this.#heapOption}` : reason);
+  }
+
+  #refuseWork(): never {
+    const { policy, work } = this.#limits;
+    const limit = policy === undefined ? `${work} work units` : `${policy.timeMs} ms (limits.commandTimeMs)`;
+    this.refuse(`it needs more than the ${limit} of one command, script or transaction`);
+  }
+}
+
+function mibOf(bytes: number): string {
+  return `${Math.round(bytes / MIB)} MiB`;
 }

@@ -3,7 +3,7 @@ import { LIMITS } from '../base/limits.js';
 import { failureOf } from '../kv/containment.js';
 import type { CallRequest, Calls, KvReader } from '../kv/types.js';
 import { stringOf } from './arguments.js';
-import { BUDGET, Budget, PROGRESS_WORK, UNLIMITED } from './budget.js';
+import { BUDGET, Budget, DEFAULT_LIMITS, PROGRESS_WORK, UNLIMITED } from './budget.js';
 import { runLoggedScript } from './logged-scripts.js';
 import { ReadTransaction, readContained } from './read.js';
 import { ReplyLimit } from './reply-limit.js';
@@ -41,11 +41,11 @@ export interface CallOptions {
  */
 export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions): StagedCalls {
   const { isEffects, isPartition = false, keyBytes, level = 0, list, valueBytes } = calls;
-  const budget = new Budget(level === 0 || isEffects === true ? UNLIMITED : BUDGET, options.onProgress);
+  // A request with a script runs only at the leader, which logs its write calls in place of the request.
+  const limits = list.some(({ script }) => script !== undefined) ? DEFAULT_LIMITS : BUDGET;
+  const budget = new Budget(level === 0 || isEffects === true ? UNLIMITED : limits, options.onProgress);
   const keepsEvents = options.keepsEvents === true;
   const tx = new StagedTransaction(below, { level, isPartition, keyBytes, valueBytes, budget, keepsEvents });
-  // A request with a script runs only at the leader, which logs its write calls in place of the request.
-  budget.isLocal = budget.isLimited && list.some(({ script }) => script !== undefined);
   const replyLimit = new ReplyLimit(options.wantsReplies);
   const replies: Reply[] = [];
   for (const call of list) {

@@ -5,7 +5,7 @@ import type { ElementReader } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
 import { CommandAborted, CommandFailure, contained } from '../kv/containment.js';
 import type { CollectionType, Item, KeyString, KvReader, ScanOptions, ScanPage } from '../kv/types.js';
-import { BUDGET, Budget, UNLIMITED, WORK } from './budget.js';
+import { Budget, DEFAULT_LIMITS, UNLIMITED, WORK } from './budget.js';
 import { MeteredElements } from './metered-elements.js';
 import { REPLY_TOO_LARGE, ReplyRoom } from './reply-limit.js';
 import { runCall } from './table.js';
@@ -32,9 +32,8 @@ export class ReadTransaction extends MeteredReads implements Transaction {
   readonly #reader: KvReader;
   #random: Prng | null = null;
 
-  constructor(reader: KvReader, limits = BUDGET) {
+  constructor(reader: KvReader, limits = DEFAULT_LIMITS) {
     super(new Budget(limits, reader.onProgress));
-    this.budget.isLocal = true;
     this.#reader = reader;
   }
 

@@ -102,6 +102,8 @@ export function runCall(tx: Transaction, spec: CallSpec, args: Arguments): Reply
   } catch (error) {
     if (error instanceof WrongType) return WRONG_TYPE;
     throw error;
+  } finally {
+    tx.budget.endCall();
   }
 }
 

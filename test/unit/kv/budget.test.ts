@@ -2,7 +2,14 @@ import { createHash } from 'node:crypto';
 import t from 'tap';
 import type { Revision } from '../../../src/base/brand.js';
 import { LIMITS } from '../../../src/base/limits.js';
-import { Budget, BudgetExceeded, budgetRefusal, PROGRESS_WORK, UNLIMITED } from '../../../src/commands/budget.js';
+import {
+  Budget,
+  BudgetExceeded,
+  budgetRefusal,
+  DEFAULT_LIMITS,
+  PROGRESS_WORK,
+  UNLIMITED,
+} from '../../../src/commands/budget.js';
 import { readScript, stageCalls, type StagedCalls } from '../../../src/commands/execute.js';
 import { readCall } from '../../../src/commands/read.js';
 import { callNamed } from '../../../src/commands/table.js';
@@ -21,7 +28,7 @@ import { batchOf, bytes, fresh, MapBase, put, run, textOf } from './support.js';
 const MIB = 1024 * 1024;
 const SIZES = { keyBytes: 1024, valueBytes: MIB };
 const LAST_BIT = String(8 * MIB - 1);
-const TOO_MUCH_WORK = /needs more than the \d+ work units/;
+const TOO_MUCH_WORK = /needs more than the \d+ (work units|ms)/;
 
 function multi(list: readonly CallRequest[], more: Partial<Calls> = {}): Command {
   return { operations: [], calls: { list, ...SIZES, level: 1, ...more } };
@@ -89,8 +96,7 @@ t.test('work that differs between replicas counts only in a request that runs on
   const budget = new Budget({ ...UNLIMITED, work: 10 }, () => reports++);
   budget.chargeLocal(PROGRESS_WORK);
   t.same([reports, budget.spent], [1, 0]);
-  budget.isLocal = true;
-  t.throws(() => budget.chargeLocal(11), BudgetExceeded);
+  t.throws(() => new Budget({ ...DEFAULT_LIMITS, work: 10 }).chargeLocal(11), BudgetExceeded);
 });
 
 t.test('a transaction past its work is refused as a whole, before the work is done', async (t) => {
