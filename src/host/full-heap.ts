@@ -1,10 +1,10 @@
 import { constants, PerformanceObserver, type NodeGCPerformanceDetail } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { resourceLimits } from 'node:worker_threads';
 import { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
 import { CHANGE_BYTES } from '../kv/overlay.js';
+import { oldSpaceBytes } from './heap.js';
 
 const MIB = 1024 * 1024;
 /** Initial estimate of heap usage: a replica with empty memtables. */
@@ -34,8 +34,6 @@ const PAUSE_FACTOR = 20;
  * collection blocks the thread, for seconds on a large heap.
  */
 const FREED_SHARE = 0.05;
-/** V8's default size of the young generation on 64-bit platforms. */
-const YOUNG_MIB = 48;
 
 /** The memtables of a replica, which fill the heap under write load. */
 export interface Memtables {
@@ -167,13 +165,4 @@ export class FullHeap {
 function collectHeap(): void {
   setFlagsFromString('--expose-gc');
   (runInNewContext('gc') as () => void)();
-}
-
-/**
- * The old-space limit of this thread. It is derived from the heap statistics because --max-old-space-size also applies
- * to threads but does not show in `resourceLimits`.
- */
-function oldSpaceBytes(): number {
-  const youngMiB = resourceLimits.maxYoungGenerationSizeMb ?? YOUNG_MIB;
-  return getHeapStatistics().heap_size_limit - youngMiB * MIB;
 }

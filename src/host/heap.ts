@@ -1,6 +1,6 @@
 import { availableParallelism, totalmem } from 'node:os';
-import { setFlagsFromString } from 'node:v8';
-import type { ResourceLimits } from 'node:worker_threads';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { resourceLimits, type ResourceLimits } from 'node:worker_threads';
 
 const MIB = 1024 * 1024;
 /** Share of memory for the heaps of all replicas together; the rest is for values, buffers and the page cache. */
@@ -10,6 +10,8 @@ const LAST_SHARE = 0.75;
 /** The smallest heap on which a replica can run. */
 const HEAP_MIB_MIN = 128;
 
+/** V8's default size of the young generation on 64-bit platforms. */
+const YOUNG_MIB = 48;
 /** Twice V8's default young generation, and the old-space limit from which that is a small share of a replica's memory. */
 const LARGE_YOUNG_MIB = 96;
 const LARGE_HEAP_MIB = 1024;
@@ -43,6 +45,15 @@ export function threadLimits(heapMiB: number): ResourceLimits {
     maxOldGenerationSizeMb: heapMiB,
     ...(heapMiB >= LARGE_HEAP_MIB && { maxYoungGenerationSizeMb: LARGE_YOUNG_MIB }),
   };
+}
+
+/**
+ * The old-space limit of this thread. It is derived from the heap statistics because --max-old-space-size also applies
+ * to threads but does not show in `resourceLimits`.
+ */
+export function oldSpaceBytes(): number {
+  const youngMiB = resourceLimits.maxYoungGenerationSizeMb ?? YOUNG_MIB;
+  return getHeapStatistics().heap_size_limit - youngMiB * MIB;
 }
 
 /**

@@ -32,6 +32,7 @@ import type { GroupRole, RecoverySummary, ReplicaEndpoints } from './messages.js
 import { createLinks, type LinksOptions } from './links.js';
 import { FullDisk, type StoredData } from './full-disk.js';
 import type { Memtables, FullHeap } from './full-heap.js';
+import { oldSpaceBytes } from './heap.js';
 import { collectReplicaMetrics } from './collect-metrics.js';
 import { checkpointFilesMax, openFilesLimit } from './open-files.js';
 import { AdminReset, userOfTopology } from './first-user.js';
@@ -211,6 +212,7 @@ function createReplica(
     storage,
     transport,
     hasSystemGroup: votes(topology),
+    heapBytes: oldSpaceBytes(),
     historyBytes: Math.min(topology.storage.retainBytes, heapBytes * HISTORY_SHARE),
     prng,
     logger,

@@ -44,6 +44,8 @@ export interface ReplicaOptions {
    * a slow pace, so that a few clients reach these paths.
    */
   readonly sharedPace?: { readonly batchMs: number; readonly writesMin: number } | undefined;
+  /** The old-space limit of the replica's heap, which bounds its memtables and its groups' requests. Default: none. */
+  readonly heapBytes?: number | undefined;
   /** Memory for the change history that a keyspace keeps for watchers. Default: storage.retainBytes. */
   readonly historyBytes?: number;
   /** Whether idle Raft and leaderless groups become quiescent, without messages and ticks. Default: true. */

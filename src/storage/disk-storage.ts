@@ -297,6 +297,15 @@ class DiskStorage implements Storage {
     this.#opened.checkpoints.allowRuns();
   }
 
+  get peerHeapsMiB(): Readonly<Record<string, number>> {
+    return this.#file.peerHeapsMiB ?? {};
+  }
+
+  recordPeerHeaps(peerHeapsMiB: Readonly<Record<string, number>>): void {
+    assert(!this.#closed, 'a closed storage records nothing');
+    this.#record({ ...this.#file, peerHeapsMiB }, 'the heap limits of the peers');
+  }
+
   beginWriting(): WritingIdentity {
     if (this.#writing !== null) return this.#writing;
     const { fsync, mint } = this.#opened;

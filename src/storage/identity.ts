@@ -30,6 +30,8 @@ export interface IdentityFile {
   readonly layouts?: readonly StoredKeyspace[];
   /** The feature level that the data may use; absent means 0. */
   readonly featureLevel?: number;
+  /** The heap limit that each peer has last reported; absent if none has. */
+  readonly peerHeapsMiB?: Readonly<Record<string, number>>;
 }
 
 /** Reads the IDENTITY file; null for a new data directory. Throws data_dir_mismatch if the file is invalid. */
@@ -72,7 +74,15 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
     writing: writer,
     ...(layouts.length > 0 && { layouts }),
     ...(typeof featureLevel === 'number' && { featureLevel }),
+    ...readPeerHeaps(parsed['peerHeapsMiB']),
   };
+}
+
+/** Parses the heap limits of the peers. Malformed ones are left out, since the next handshake tells them again. */
+function readPeerHeaps(value: unknown): Pick<IdentityFile, 'peerHeapsMiB'> {
+  const isLimit = (pair: [string, unknown]): pair is [string, number] => typeof pair[1] === 'number' && pair[1] > 0;
+  const limits = Object.entries(recordOf(value)).filter(isLimit);
+  return limits.length === 0 ? {} : { peerHeapsMiB: Object.fromEntries(limits) };
 }
 
 export function withFeatureLevel(file: IdentityFile, featureLevel: number): IdentityFile {

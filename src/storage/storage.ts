@@ -265,6 +265,10 @@ export interface Storage {
   readonly featureLevel: number;
   /** Durably raises the feature level, after which older versions refuse the directory. Throws storage_failed. */
   recordFeatureLevel(level: number): void;
+  /** The heap limit that each peer has last reported. */
+  readonly peerHeapsMiB: Readonly<Record<string, number>>;
+  /** Durably replaces the heap limits of the peers. Throws storage_failed. */
+  recordPeerHeaps(heapsMiB: Readonly<Record<string, number>>): void;
   /**
    * Returns the identity under which this replica writes in leaderless groups. The first call durably increments the
    * boot count; later calls return the same identity. A new incarnation is generated for a new data directory, and

@@ -83,6 +83,7 @@ class DelayedTransport extends WrappedTransport {
     this.#handlers = handlers;
     return this.inner.start({
       levels: handlers.levels,
+      heaps: handlers.heaps,
       onMessages: (from, envelopes) => this.#arrived(from, envelopes, null),
       onBootstrap: (message) => this.#arrived(message.from, null, message),
       admits: (peer, folder) => handlers.admits(peer, folder),

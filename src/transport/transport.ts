@@ -41,9 +41,16 @@ export interface LevelHandshake extends FeatureLevels {
   onAccepted(peer: ReplicaId, theirs: FeatureLevels): void;
 }
 
+/** The exchange of heap limits, in MiB. 0 stands for a replica that reports none. */
+export interface HeapHandshake {
+  readonly ownMiB: number;
+  onAccepted(peer: ReplicaId, heapMiB: number): void;
+}
+
 export interface TransportHandlers {
   /** The feature levels to exchange in the handshake; absent to exchange none. */
   readonly levels?: LevelHandshake | undefined;
+  readonly heaps?: HeapHandshake | undefined;
   /** Messages of one frame, in the order they were sent. `Entry.payload` and `data` may be retained. */
   onMessages(from: ReplicaId, envelopes: readonly Envelope[]): void;
   onBootstrap(message: BootstrapMessage): void;

@@ -32,6 +32,8 @@ export interface Hello {
   /** The layouts of the keyspaces in the sender's topology. Older versions omit them. */
   readonly layouts?: readonly Messages['peer.Layout'][];
   readonly levels?: FeatureLevels;
+  /** The sender's heap limit. Older versions omit it. */
+  readonly heapMib?: number;
 }
 
 /**
@@ -57,6 +59,8 @@ export interface HelloAccepted {
   /** The address at which the acceptor dials the sender of the Hello. Older versions omit it. */
   readonly dials?: string;
   readonly levels?: FeatureLevels;
+  /** The acceptor's heap limit. Older versions omit it. */
+  readonly heapMib?: number;
 }
 
 export interface HelloRefused {
@@ -123,6 +127,7 @@ export function decodeHello(body: Buffer): Hello {
     ...names,
     ...(layouts.length > 0 && { layouts }),
     ...levelsOf(hello.levels),
+    ...(hello.heapMib > 0 && { heapMib: hello.heapMib }),
   };
 }
 
@@ -150,13 +155,14 @@ export function decodeAnswer(body: Buffer, nonce: Uint8Array): HelloAnswer {
     throw new WireError('protocol_violation', 'the answer to another Hello');
   }
   if (answer.accepted) {
-    const { dials, folder, levels, ...fields } = answer.accepted;
+    const { dials, folder, heapMib, levels, ...fields } = answer.accepted;
     return {
       outcome: 'accepted',
       ...fields,
       folder: folder || null,
       ...(dials === '' ? {} : { dials }),
       ...levelsOf(levels),
+      ...(heapMib > 0 && { heapMib }),
     };
   }
   if (answer.refused) return readRefused(answer.refused);

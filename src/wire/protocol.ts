@@ -5,7 +5,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const PROTOCOL_VERSIONS: VersionRange = { min: 1, max: 8 };
+export const PROTOCOL_VERSIONS: VersionRange = { min: 1, max: 9 };
 /** The first version with messages of leaderless groups: to a peer that speaks an older one none are sent. */
 export const LEADERLESS_VERSION = 2;
 /** The first version with messages of semisync groups. */

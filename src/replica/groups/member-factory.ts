@@ -59,6 +59,7 @@ export interface MemberHost {
   onMembership(): void;
   /** The members of the cluster, which are also the members of its unplaced leaderless groups. */
   clusterMembers(): readonly ReplicaId[];
+  smallestHeapBytes(group: GroupId): number;
 }
 
 /** Creates this replica's members, and owns the resources that they share. */
@@ -128,6 +129,7 @@ export class MemberFactory {
           !members.some((id) => transport.isUp(id) && transport.versionOf(id) < COMPRESSION_VERSION),
       }),
       ...(config.placement !== undefined && { rateLimiter: this.#rateLimiter }),
+      smallestHeapBytes: () => this.#host.smallestHeapBytes(group),
       knowsRuns: (peer: ReplicaId) => transport.versionOf(peer) >= RUN_SNAPSHOTS_VERSION,
       wake: this.#host.wakerOf(group),
       keepAlive: () => this.#host.keepAlive(),

@@ -20,6 +20,7 @@ import { Forwarding, PeerLinkApi, type Forwarder, type HeldGroups } from '../rou
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
 import { ClusterLevel } from '../control/cluster-level.js';
 import { ClusterMembers } from '../control/cluster-members.js';
+import { MemberHeaps } from '../control/member-heaps.js';
 import { ClusterAdmission } from '../control/admission.js';
 import { groupsOfTopology, membershipsOf } from '../groups/groups.js';
 import { leaderWaitMsOf } from '../groups/common/parked.js';
@@ -67,6 +68,7 @@ export class Replica implements ReplicaView {
   peerApi: PeerLinkApi | null = null;
   readonly #options: ReplicaOptions;
   readonly #factory: MemberFactory;
+  readonly #heaps: MemberHeaps;
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   /** Sends due heartbeats from within a long command, so that no election timeout fires (keep-alive.ts). */
@@ -121,20 +123,8 @@ export class Replica implements ReplicaView {
     this.keepAlive = this.#createKeepAlive(options);
     this.#readRounds = this.#createReadRounds(options);
     this.#probes = this.#createProbes(options);
-    const factory = (this.#factory = new MemberFactory(options, {
-      clock: this.#clock,
-      scheduler: this.#scheduler,
-      ticks: this.#timer.counter,
-      level: this.level,
-      readRounds: this.#readRounds,
-      wakerOf: (group) => this.#turns.wakerOf(group),
-      keepAlive: this.keepAlive,
-      send: (group, message) => this.#send(group, message),
-      onFailed: (error) => this.#fail(toKvorumError(error)),
-      onFailedAfterNotice: (error) => this.#failAfterNotice(error),
-      onMembership: () => this.#checkPeers(),
-      clusterMembers: () => this.cluster.ids,
-    }));
+    this.#heaps = new MemberHeaps(options);
+    const factory = (this.#factory = this.#createFactory(options));
     const start = { membership: this.admission.membership, isUnformed: !this.admission.open };
     const isAgreed = options.hasSystemGroup === true;
     const system = isAgreed ? (factory.create(SYSTEM_GROUP, SYSTEM_CONFIG, start) as RaftMember) : null;
@@ -148,6 +138,31 @@ export class Replica implements ReplicaView {
       const isDamage = isKvorumError(cause) && cause.code === 'checkpoint_corrupt';
       this.#fail(isDamage ? cause : new KvorumError('storage_failed', cause.message, { cause }));
     });
+  }
+
+  #createFactory(options: ReplicaOptions): MemberFactory {
+    return new MemberFactory(options, {
+      clock: this.#clock,
+      scheduler: this.#scheduler,
+      ticks: this.#timer.counter,
+      level: this.level,
+      readRounds: this.#readRounds,
+      wakerOf: (group) => this.#turns.wakerOf(group),
+      keepAlive: this.keepAlive,
+      send: (group, message) => this.#send(group, message),
+      onFailed: (error) => this.#fail(toKvorumError(error)),
+      onFailedAfterNotice: (error) => this.#failAfterNotice(error),
+      onMembership: () => this.#checkPeers(),
+      clusterMembers: () => this.cluster.ids,
+      smallestHeapBytes: (group) => this.#smallestHeapBytes(group),
+    });
+  }
+
+  #smallestHeapBytes(group: GroupId): number {
+    const member = this.members.get(group);
+    if (member === undefined) return this.#heaps.smallestBytes([]);
+    if (isLeaderless(member)) return this.#heaps.smallestBytes(member.core.members.map((id) => ({ id })));
+    return this.#heaps.smallestBytes(member.memberships.latest.membership.members);
   }
 
   #form(membership: Membership): void {
@@ -346,6 +361,7 @@ export class Replica implements ReplicaView {
   async start(): Promise<void> {
     await this.#options.transport.start({
       levels: this.level,
+      heaps: this.#heaps,
       onMessages: (from, envelopes) => {
         if (this.admission.accepts(from)) this.#onMessages(from, envelopes);
       },

@@ -25,6 +25,7 @@ class MemoryStorage implements Storage {
   readonly folder = null;
   readonly formation = null;
   featureLevel = 0;
+  peerHeapsMiB: Readonly<Record<string, number>> = {};
   readonly #checkpoints = new Map<GroupId, MemoryCheckpoint>();
   readonly #options: MemoryStorageOptions;
   readonly #mint: () => string;
@@ -74,6 +75,10 @@ class MemoryStorage implements Storage {
 
   recordFeatureLevel(level: number): void {
     this.featureLevel = level;
+  }
+
+  recordPeerHeaps(heapsMiB: Readonly<Record<string, number>>): void {
+    this.peerHeapsMiB = heapsMiB;
   }
 
   onFailed(): void {

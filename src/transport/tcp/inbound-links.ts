@@ -148,6 +148,7 @@ export class InboundLinks {
     inbound.address = hello.address ?? null;
     inbound.levels = hello.levels ?? NO_LEVELS;
     this.context.handlers.levels?.onAccepted(peer, inbound.levels);
+    this.context.handlers.heaps?.onAccepted(peer, hello.heapMib ?? 0);
     connection.established = true;
     connection.decoder.bodyBytesMax = FRAME_BODY_BYTES_MAX;
     connection.stream.write([frame]);
@@ -181,7 +182,13 @@ export class InboundLinks {
     const current = this.byPeer.get(hello.from as ReplicaId);
     if (current === undefined || hello.incarnation >= current.incarnation) {
       const dials = this.context.addressOf(hello.from);
-      return { ...answer, ...(dials !== null && { dials }), ...(levels && { levels }) };
+      const heapMib = handlers.heaps?.ownMiB ?? 0;
+      return {
+        ...answer,
+        ...(dials !== null && { dials }),
+        ...(levels && { levels }),
+        ...(heapMib > 0 && { heapMib }),
+      };
     }
     const text = `replica ${hello.from} is connected from ${current.remote} with a newer incarnation`;
     return { outcome: 'refused', code: 'duplicate_replica', text, from, cluster, versions };

@@ -214,7 +214,9 @@ export class OutboundLink {
     this.nonce = Buffer.from(Array.from({ length: NONCE_BYTES }, () => this.context.prng.between(0, 255)));
     const { handlers, identity } = this.context;
     const { levels } = handlers;
-    return encodeHello({ ...helloOf(identity, this.peer.id, this.nonce), ...(levels && { levels }) });
+    const heapMib = handlers.heaps?.ownMiB ?? 0;
+    const hello = helloOf(identity, this.peer.id, this.nonce);
+    return encodeHello({ ...hello, ...(levels && { levels }), ...(heapMib > 0 && { heapMib }) });
   }
 
   private onAnswer(connection: Connection, body: Buffer): void {
@@ -244,6 +246,7 @@ export class OutboundLink {
       return;
     }
     handlers.levels?.onAccepted(this.peer.id, this.levels);
+    handlers.heaps?.onAccepted(this.peer.id, answer.heapMib ?? 0);
     connection.established = true;
     this.refused = false;
     this.nudged = false;

@@ -91,6 +91,8 @@ export interface Knobs {
   readonly thrifty?: boolean;
   /** Whether every group shares read rounds, and two writes in flight saturate a replica; false by default. */
   readonly paced?: boolean;
+  /** The heap limit of each replica, which bounds memtables and requests; none by default. */
+  readonly heapBytes?: number;
   /** The number of regions, to which replicas are assigned round-robin; none if absent. */
   readonly regions?: number;
 }

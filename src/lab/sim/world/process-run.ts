@@ -109,6 +109,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     engineLimits: options.knobs.engineLimits,
     quiesces: options.knobs.quiesces === true || isPlaced(topology),
     sharedPace: options.knobs.paced === true ? SLOW_PACE : undefined,
+    heapBytes: options.knobs.heapBytes,
     hasSystemGroup: options.knobs.hasSystemGroup === true || isPlaced(topology),
     ...(leaderless === undefined ? {} : { leaderlessLimits: leaderless.limits }),
     onFailed: (error) => options.onFailed(error),

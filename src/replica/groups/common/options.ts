@@ -49,6 +49,11 @@ export interface MemberOptions {
   readonly rateLimiter?: RateLimiter;
   /** The queue that serializes the checkpoints of the replica's groups. Without it a checkpoint starts at once. */
   readonly checkpoints?: CheckpointQueue;
+  /**
+   * The smallest old-space limit among this replica and the members of the group, including those that are down.
+   * Infinity if none is known.
+   */
+  smallestHeapBytes?(): number;
   /** Whether all of `members` can store compressed batches. Without it nothing is compressed. */
   compresses?(members: readonly ReplicaId[]): boolean;
   /** Whether `peer` may be sent a snapshot in the format `runs`. Without it snapshots are sent as pairs. */

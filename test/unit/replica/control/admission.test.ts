@@ -127,6 +127,8 @@ function storageOf(record: BootstrapRecord | null, folder: string | null): Stora
     recordBootstrap: () => undefined,
     featureLevel: 0,
     recordFeatureLevel: () => undefined,
+    peerHeapsMiB: {},
+    recordPeerHeaps: () => undefined,
     beginWriting: () => undefined as never,
     renewIncarnation: () => undefined as never,
     log: undefined as never,

@@ -4,7 +4,7 @@ import type { Test } from 'tap';
 import type { LogIndex, GroupId, ReplicaId, Term } from '../../../../src/base/brand.js';
 import type { Logger } from '../../../../src/base/logger.js';
 import { createPrng } from '../../../../src/base/prng.js';
-import type { Envelope } from '../../../../src/transport/transport.js';
+import type { Envelope, HeapHandshake } from '../../../../src/transport/transport.js';
 import { createTcpTransport, type LinkTimings, type TcpTransport } from '../../../../src/transport/tcp/index.js';
 import type { TcpTransportOptions } from '../../../../src/transport/tcp/index.js';
 import { FrameDecoder } from '../../../../src/wire/frame-decoder.js';
@@ -41,7 +41,12 @@ export interface Node {
 }
 
 /** A started transport that is closed after the test. */
-export async function node(t: Test, self: ReplicaId, options: Partial<TcpTransportOptions> = {}): Promise<Node> {
+export async function node(
+  t: Test,
+  self: ReplicaId,
+  options: Partial<TcpTransportOptions> = {},
+  heaps?: HeapHandshake,
+): Promise<Node> {
   const log: LogLine[] = [];
   const write =
     (level: string) =>
@@ -63,7 +68,7 @@ export async function node(t: Test, self: ReplicaId, options: Partial<TcpTranspo
   const recorder = new Recorder();
   // As a replica does: one that is not listed is not known.
   recorder.verdict = (peer) => (transport.status().some(({ peer: id }) => id === peer) ? null : 'unknown_replica');
-  await transport.start(recorder);
+  await transport.start(Object.assign(recorder, { heaps }));
   t.teardown(() => transport.close());
   return { transport, recorder, log, port: transport.address?.port ?? 0 };
 }
