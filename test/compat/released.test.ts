@@ -134,17 +134,22 @@ async function isMigrated(t: Test, hosts: Hosts): Promise<void> {
   t.pass('all checkpoints are migrated');
 }
 
+/** The releases before 0.3 keep checkpoints in LMDB files. */
+function hasLmdb({ release }: Released): boolean {
+  return RELEASES.indexOf(release) < RELEASES.indexOf('01c1362b');
+}
+
 /** Enough for a checkpoint of each keyspace. */
 const WRITES = 100;
 
-async function startReleased(t: Test, { cli }: Released): Promise<{ hosts: Hosts; load: Load }> {
+async function startReleased(t: Test, from: Released): Promise<{ hosts: Hosts; load: Load }> {
   const hosts = await Hosts.create(testDirectory(t));
   t.teardown(() => hosts.stopAll('SIGKILL'));
-  for (const id of hosts.ids) hosts.start(id, cli);
+  for (const id of hosts.ids) hosts.start(id, from.cli);
   await hosts.ready();
   const load = new Load(hosts);
   await load.until(WRITES);
-  await untilCheckpoints(hosts, 'gen-');
+  await untilCheckpoints(hosts, hasLmdb(from) ? 'gen-' : 'MANIFEST');
   return { hosts, load };
 }
 
@@ -165,6 +170,7 @@ testReleases('data directories of the released version open whole, after kill -9
       `routes of ${path}`,
     );
   }
+  if (!hasLmdb(from)) return;
   await hosts.stop('n1');
   hosts.start('n1', from.cli);
   t.not(await hosts.ended('n1'), 0);
@@ -217,6 +223,7 @@ async function goesBack(t: Test, from: Released, hosts: Hosts, load: Load): Prom
     await hosts.ready();
     if (cli === CURRENT_CLI) await load.until(load.least + WRITES);
   }
+  if (!hasLmdb(from)) return;
   t.same(
     hosts.checkpointFiles('n1').filter((file) => !file.includes('/gen-')),
     [],
@@ -227,7 +234,7 @@ async function goesBack(t: Test, from: Released, hosts: Hosts, load: Load): Prom
 testReleases('a cluster is upgraded replica by replica while it takes writes', async (t, from) => {
   const { hosts, load } = await startReleased(t, from);
   const sessions = await sessionsAt(hosts.url('n1'));
-  if (from.release === RELEASES.at(-1)) await goesBack(t, from, hosts, load);
+  if (from.release !== RELEASES[0]) await goesBack(t, from, hosts, load);
   for (const id of hosts.ids) {
     await hosts.stop(id);
     hosts.start(id, CURRENT_CLI);

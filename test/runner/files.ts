@@ -7,10 +7,20 @@ export const TESTS = fileURLToPath(new URL('..', import.meta.url));
 const UNITS = readdirSync(`${TESTS}unit`).map((name) => `unit/${name}`);
 /** src/host puts replicas together, so its tests start whole clusters. */
 const HOST = 'unit/host';
+/** The recorded logs replay without a cluster, unlike the rest of test/compat. */
+const PINNED = 'compat/pinned';
 
 /** The directories and files of the two tiers of CI: `npm test` runs single parts, `npm run test:system` whole clusters. */
 const QUICK = {
-  parts: [...UNITS.filter((name) => name !== HOST), 'contract', 'scenarios', 'runner', 'lint.test.js', 'tidy.test.js'],
+  parts: [
+    ...UNITS.filter((name) => name !== HOST),
+    PINNED,
+    'contract',
+    'scenarios',
+    'runner',
+    'lint.test.js',
+    'tidy.test.js',
+  ],
   system: [HOST, 'browser', 'cli', 'cluster', 'compat', 'conformance', 'installation', 'mutants', 'recovery', 'sim'],
 } as const;
 
@@ -102,7 +112,8 @@ function unordered(tier: Tier): string[] {
   }
   const directories = QUICK[tier].filter((name) => name === 'sim' || UNITS.includes(name));
   const together = new Set(directories.flatMap(filesTogether));
-  return [...directories, ...QUICK[tier].flatMap(testFiles).filter((file) => !together.has(file) && !isLongOnly(file))];
+  const files = QUICK[tier].flatMap(testFiles).filter((file) => tier === 'parts' || !file.startsWith(PINNED));
+  return [...directories, ...files.filter((file) => !together.has(file) && !isLongOnly(file))];
 }
 
 /** The processes of a tier, in the order in which they begin: test files, and directories whose files run together. */

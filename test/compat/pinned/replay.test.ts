@@ -1,0 +1,67 @@
+/** The recorded logs replay with the digests, charges and replies that the build which wrote them gave. */
+import { isDeepStrictEqual } from 'node:util';
+import t from 'tap';
+import { commandsOf, commandText } from '../../../src/cli/commands/stored-text.js';
+import { CHUNK_COMMANDS } from '../../../src/commands/chunks.js';
+import { isError } from '../../../src/commands/replies.js';
+import { CALLS } from '../../../src/commands/table.js';
+import { KvStateMachine } from '../../../src/state-machine/index.js';
+import { effort } from '../../fixtures/effort.js';
+import { MapBase } from '../../unit/kv/support.js';
+import { applyEntry, NO_CHECKPOINT, readRecordings, type RecordedLog } from './recording.js';
+
+const LOGS = readRecordings();
+/** The calls that had a reply other than an error, as `name level`. */
+const succeeded = new Set<string>();
+
+/** Replays a log, and describes its first entry with another outcome than the recorded one. */
+function firstDifference({ entries, level }: RecordedLog): object | null {
+  const machine = KvStateMachine.open(NO_CHECKPOINT, null);
+  for (const [index, { outcome: recorded, payload }] of entries.entries()) {
+    const commands = commandsOf(payload, false) ?? [];
+    const found = applyEntry(machine, payload, (position, { replies = [] }) => {
+      for (const [at, reply] of replies.entries()) {
+        if (!isError(reply)) succeeded.add(`${commands[position]?.calls?.list[at]?.name} ${level}`);
+      }
+    });
+    if (isDeepStrictEqual(found, recorded)) continue;
+    return { index, entry: commands.map(commandText).join('; ').slice(0, 300), found, recorded };
+  }
+  return null;
+}
+
+t.test('each entry has its recorded outcome; a change needs a new feature level', async (t) => {
+  for (const log of LOGS) t.equal(firstDifference(log), null, log.name);
+});
+
+t.test('each command has a record', async (t) => {
+  const levels = [...new Set(LOGS.map(({ level }) => level))];
+  // PFSELFTEST reads no key, and is slow.
+  const specs = [...CALLS.values(), ...CHUNK_COMMANDS].filter(({ name }) => name !== 'pfselftest');
+  const missing = specs.flatMap(({ level: first, name, writes }) => {
+    const recorded = levels.filter((level) => level >= first);
+    return (writes && recorded.length === 0 ? [first] : recorded)
+      .map((level) => `${name} ${level}`)
+      .filter((call) => !succeeded.has(call));
+  });
+  t.same(missing, [], 'add calls to calls.ts, and record their level as CONTRIBUTING.md describes');
+});
+
+t.test('a follower that restarts from checkpoints reaches the same states with the same work', async (t) => {
+  for (const { entries, name } of LOGS.filter((_, at) => at % effort(7, 1) === 0)) {
+    const base = new MapBase();
+    let machine = KvStateMachine.open(base, null);
+    let work = 0;
+    for (const [index, { payload }] of entries.entries()) {
+      const before = machine.work;
+      machine.applyBatch(payload, null);
+      work += machine.work - before;
+      if (index % 16 !== 0) continue;
+      const frozen = machine.freeze();
+      base.flush(frozen);
+      machine = KvStateMachine.open(base, frozen.meta);
+    }
+    const recordedWork = entries.reduce((sum, { outcome }) => sum + outcome.work, 0);
+    t.same([machine.digest(), work], [entries.at(-1)?.outcome.digest, recordedWork], name);
+  }
+});

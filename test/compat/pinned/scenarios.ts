@@ -1,0 +1,181 @@
+/** The logs that record.ts writes. Each starts from an empty group. */
+import { latin1Slice, latin1ToBytes } from '../../../native-like/bytes/index.js';
+import { assertDefined } from '../../../src/base/assert.js';
+import { createPrng } from '../../../src/base/prng.js';
+import type { ReadChunk, ReadPlace } from '../../../src/commands/chunks.js';
+import { COLLECTION_TYPES, type CollectionType } from '../../../src/kv/types.js';
+import { drawCommands, FAMILIES, type Words } from '../../fixtures/call-commands.js';
+import { callsOf, COLLECTION_CALLS, HYPERLOGLOG_CALLS, STRING_CALLS, WHOLE_KEY_CALLS } from './calls.js';
+import { callOf, START_MS, VALUE_BYTES, type Recorder } from './recorder.js';
+
+export interface Scenario {
+  readonly name: string;
+  /** The first and the last feature level at which the scenario is recorded. */
+  readonly levels: readonly [number, number];
+  readonly record: (log: Recorder) => void;
+}
+
+const PCALL = 'return redis.pcall(unpack(ARGV))';
+/** Elements of a packed collection, and of one with several tree nodes, stream segments and chunks. */
+const SIZES = { packed: 24, large: 1100 } as const;
+
+function times<T>(length: number, make: (at: number) => T): T[] {
+  return Array.from({ length }, (_, at) => make(at));
+}
+
+function adding(type: CollectionType, key: string, at: number, value = String(at)): Words {
+  const element = `m${at}`;
+  return {
+    hash: ['HSET', key, element, value],
+    list: ['RPUSH', key, element],
+    set: ['SADD', key, element],
+    zset: ['ZADD', key, String((at % 17) / 2), element],
+    stream: ['XADD', key, `${at + 1}-1`, element, value],
+  }[type];
+}
+
+function fill(log: Recorder, type: CollectionType, size: number): void {
+  log.multi(...times(size, (at) => adding(type, 'a', at)), ...times(size / 2, (at) => adding(type, 'b', 2 * at)));
+}
+
+function restoreDump(log: Recorder, key: string): void {
+  const payload = log.reply(callOf(['DUMP', key])) as Uint8Array;
+  log.multi(['RESTORE', 'restored', '5000', latin1Slice(payload, 0, payload.length), 'REPLACE']);
+}
+
+/** Copies `a` as MOVE and a restore do. Each chunk is delivered twice. */
+function copyInChunks(log: Recorder): void {
+  const { loadCall, readChunkCall, readChunkOf } = log.build;
+  const target = { key: 'loaded', staging: 'staging', id: 77, replaces: true };
+  let place: ReadPlace | null = null;
+  for (let index = 0; ; index++) {
+    const chunk: ReadChunk = assertDefined(readChunkOf(log.reply(readChunkCall('a', place))), 'the collection exists');
+    const load = log.command([loadCall(target, { ...chunk, index })]);
+    log.entry(load, load);
+    if (chunk.isLast) return;
+    place = chunk.next;
+  }
+}
+
+function collectionScenarios(type: CollectionType): readonly Scenario[] {
+  const calls = [...COLLECTION_CALLS[type], ...WHOLE_KEY_CALLS];
+  const sized = Object.entries(SIZES).flatMap(([size, count]): Scenario[] => [
+    {
+      name: `${size} ${type}`,
+      levels: [2, Infinity],
+      record(log) {
+        fill(log, type, count);
+        for (const words of calls) log.multi(words);
+        restoreDump(log, 'a');
+        copyInChunks(log);
+        log.multi(['DEL', 'a'], ['FLUSHDB'], adding(type, 'a', 0));
+      },
+    },
+    {
+      name: `${size} ${type} in one transaction, and in scripts`,
+      levels: [2, Infinity],
+      record(log) {
+        fill(log, type, count);
+        log.multi(...calls, ['FLUSHALL']);
+        fill(log, type, count);
+        for (const words of calls) log.script(PCALL, ...words);
+      },
+    },
+  ]);
+  const growing = (log: Recorder): void => {
+    for (let at = 0; at < 600; at += 20) log.multi(...times(20, (step) => adding(type, 'a', at + step)));
+  };
+  return [...sized, { name: `a growing ${type}`, levels: [2, Infinity], record: growing }];
+}
+
+/** Hashes whose sizes differ by one byte, on both sides of the packing bound. */
+function packingBound(log: Recorder): void {
+  log.multi(...times(64, (at) => ['HSET', `h${at}`, 'f', 'v'.repeat(4050 + at)]));
+}
+
+function strings(log: Recorder): void {
+  for (const words of STRING_CALLS) log.multi(words);
+  log.multi(...STRING_CALLS);
+  for (const words of STRING_CALLS) log.script(PCALL, ...words);
+  log.multi(['SET', 'a', 'text'.repeat(20)], ['HSET', 'hash', 'f', '1'], ['NOSUCH']);
+  restoreDump(log, 'a');
+  log.script("redis.call('INCR', 'n') redis.call('SETEX', 't', 1, redis.call('TIME')[2]) redis.call('INCR', 'a')");
+  for (const value of ['1', '2']) {
+    const guards = [{ key: 'n', condition: { kind: 'value', value: latin1ToBytes(value) } }] as const;
+    log.entry({ ...log.command([callOf(['APPEND', 'a', value])]), guards });
+  }
+  log.entry(log.command([callOf(['SORT', 'none', 'BY', 'w_*', 'STORE', 'a'])], { isPartition: true }));
+  log.nowMs += 10_000;
+  log.entry();
+}
+
+/** Calls with odd and malformed arguments. */
+function drawn(log: Recorder): void {
+  const prng = createPrng(log.level);
+  for (const family of Object.values(FAMILIES)) {
+    for (let entry = 0; entry < 20; entry++) {
+      log.entry(...drawCommands(prng, family, START_MS, 10).map((words) => log.command([callOf(words)])));
+    }
+    log.multi(['FLUSHDB']);
+  }
+}
+
+/** A call that meets a size limit fails alone, and the rest of its transaction takes effect. */
+function sizeLimits(log: Recorder): void {
+  const [fits, over] = ['v'.repeat(100), 'v'.repeat(101)];
+  const calls = callsOf(`
+    SET a 1; SET b ${fits}; SET c ${over}; APPEND b v; SETRANGE a 100 v; SETBIT a 800 1; MSET d 1 e ${over}; SET ${over} 1
+    RENAME a ${over}; HSET h f ${fits}; HSET h g 1 f ${over}; RPUSH l 1 ${over}; SADD s ${over}; ZADD z 1 ${over}
+    XADD x * f ${over}; PFADD p 1; PFDEBUG TODENSE p; INCR a
+  `);
+  const list = [...calls, ['SET', '', '1']].map(callOf);
+  log.entry(log.command(list, { keyBytes: 100, valueBytes: 100 }));
+  log.entry(log.command(list, { keyBytes: 100, valueBytes: 100, isEffects: true }));
+}
+
+/** The size is the number of bytes whose bits are counted. */
+function workBudget(log: Recorder): void {
+  log.multi(['MSET', 'a', 'ab'.repeat(500), 'b', 'ba'.repeat(500)], ['SETRANGE', 'large', '1000000', 'v']);
+  const calls = (size: number): Words[] => [
+    ['INCR', 'before'],
+    ['LCS', 'a', 'b', 'LEN'],
+    ...times(Math.floor(size / 1_000_000), () => ['BITCOUNT', 'large', '1', '-1']),
+    ['BITCOUNT', 'large', '0', String(size % 1_000_000)],
+    ['INCR', 'after'],
+  ];
+  log.aroundBudget(calls, 400_000_000);
+}
+
+function stagingBudget(log: Recorder): void {
+  log.multi(['SETRANGE', 'large', String(VALUE_BYTES - 2000), 'v']);
+  const calls = (size: number): Words[] => [
+    ['HSET', 'hash', ...times(500, (at) => [`f${at}`, 'v']).flat()],
+    ...times(128, (at) => ['COPY', 'large', `c${at}`]),
+    ['SETRANGE', 'rest', String(size), 'v'],
+  ];
+  log.aroundBudget(calls, VALUE_BYTES - 1, ['DEL', 'hash', 'rest', ...times(128, (at) => `c${at}`)]);
+}
+
+/** The bounds of a reply decide how many elements a pop removes, and how much a read is charged. */
+function replyBounds(log: Recorder): void {
+  const push = ['RPUSH', 'list', ...times(25_000, () => 'v')];
+  log.entry(...[...times(10, () => push), ['LPOP', 'list', '250000']].map((words) => log.command([callOf(words)])));
+  log.multi(['LPOP', 'list', '240000'], ['LLEN', 'list'], ['DEL', 'list']);
+  log.multi(['SADD', 'set', 'v'.repeat(100_000)], ['SRANDMEMBER', 'set', '-1000'], ['DEL', 'set']);
+}
+
+export const SCENARIOS: readonly Scenario[] = [
+  { name: 'strings and keys', levels: [1, Infinity], record: strings },
+  { name: 'drawn calls', levels: [1, Infinity], record: drawn },
+  ...COLLECTION_TYPES.flatMap(collectionScenarios),
+  { name: 'the packing bound', levels: [2, Infinity], record: packingBound },
+  {
+    name: 'HyperLogLog',
+    levels: [2, Infinity],
+    record: (log) => HYPERLOGLOG_CALLS.forEach((words) => log.multi(words)),
+  },
+  { name: 'size limits', levels: [1, 2], record: sizeLimits },
+  { name: 'the work budget', levels: [1, 2], record: workBudget },
+  { name: 'the staging budget', levels: [1, 2], record: stagingBudget },
+  { name: 'the bounds of replies', levels: [2, 2], record: replyBounds },
+];
