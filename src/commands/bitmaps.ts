@@ -2,7 +2,14 @@
 import { clampRange, cStringOf, integerOf, isReversed, stringOf, valueOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Run } from './definition.js';
 import type { ArgumentList } from './facts.js';
-import { isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply } from './replies.js';
+import {
+  isError,
+  NOT_AN_INTEGER,
+  REDIS_STRING_BYTES,
+  SYNTAX_ERROR,
+  valueLimitError,
+  type ErrorReply,
+} from './replies.js';
 import {
   anyNumber,
   anyNumberWithToken,
@@ -29,8 +36,7 @@ const FIELD_WORK = 300;
 const BAD_OFFSET: ErrorReply = { error: 'ERR bit offset is not an integer or out of range' };
 const BAD_BIT: ErrorReply = { error: 'ERR bit is not an integer or out of range' };
 
-/** Reads accept any offset that Redis accepts with its default proto-max-bulk-len. */
-const READ_BYTES_MAX = 512n * 1024n * 1024n;
+const OFFSET_OVER_LIMIT = valueLimitError(BAD_OFFSET.error);
 
 /** The population count of each byte value. */
 const ONES = Uint8Array.from({ length: 256 }, (_, byte) => {
@@ -39,15 +45,15 @@ const ONES = Uint8Array.from({ length: 256 }, (_, byte) => {
   return ones;
 });
 
-/** Validates a bit offset and returns null if it is out of range. A written bit must lie within the value limit. */
-function bitOffset(tx: Transaction, offset: bigint | null, writes: boolean): number | null {
-  const bytes = writes ? BigInt(tx.valueBytes) : READ_BYTES_MAX;
-  return offset === null || offset < 0n || offset >> 3n >= bytes ? null : Number(offset);
+/** Validates a bit offset. Reads accept any that Redis does, and a written bit must lie within the value limit. */
+function bitOffset(tx: Transaction, offset: bigint | null, writes: boolean): number | ErrorReply {
+  if (offset === null || offset < 0n || offset >> 3n >= REDIS_STRING_BYTES) return BAD_OFFSET;
+  return writes && offset >> 3n >= tx.valueBytes ? OFFSET_OVER_LIMIT : Number(offset);
 }
 
 const setbit: Run = (tx, args) => {
   const offset = bitOffset(tx, integerOf(args[1]), true);
-  if (offset === null) return BAD_OFFSET;
+  if (isError(offset)) return offset;
   const bit = integerOf(args[2]);
   if (bit !== 0n && bit !== 1n) return BAD_BIT;
   const name = stringOf(args[0]);
@@ -66,7 +72,7 @@ const setbit: Run = (tx, args) => {
 
 const getbit: Run = (tx, args) => {
   const offset = bitOffset(tx, integerOf(args[1]), false);
-  if (offset === null) return BAD_OFFSET;
+  if (isError(offset)) return offset;
   const byte = valueOf(tx.string(stringOf(args[0])))[Math.floor(offset / 8)] ?? 0;
   return (byte >> (7 - (offset & 7))) & 1;
 };
@@ -260,7 +266,7 @@ function parseField(tx: Transaction, type: Uint8Array, position: Uint8Array, wri
   const isCounted = position[0] === 0x23;
   const given = integerOf(isCounted ? position.subarray(1) : position);
   const offset = bitOffset(tx, given === null || !isCounted ? given : given * BigInt(bits), writes);
-  return offset === null ? BAD_OFFSET : { signed, bits, offset };
+  return isError(offset) ? offset : { signed, bits, offset };
 }
 
 const OPERATIONS: ReadonlyMap<string, { readonly op: Step['op']; readonly arguments: number }> = new Map([
@@ -364,7 +370,7 @@ function bitfield(readOnly: boolean): Run {
     if (changes.length === 0) return steps.map((step) => runStep(patched, step));
     if (readOnly) return { error: 'ERR BITFIELD_RO only supports the GET subcommand' };
     const length = Math.ceil(changes.reduce((end, { field }) => Math.max(end, field.offset + field.bits), 0) / 8);
-    if (length > tx.valueBytes) return BAD_OFFSET;
+    if (length > tx.valueBytes) return OFFSET_OVER_LIMIT;
     const replies = steps.map((step) => runStep(patched, step));
     // An unchanged value is not written, so that it neither fails a WATCH nor publishes an event.
     if (length > before.length || [...patched.written].some(([at, byte]) => byte !== before[at])) {

@@ -55,6 +55,9 @@ const LOGGED_BYTES_MAX = LIMITS.commandBytes - 1024;
  */
 export const STAGED_CHANGE_HEAP_BYTES = 400;
 
+/** The heap of one decoded argument, and of a call besides its arguments. */
+export const ARGUMENT_HEAP_BYTES = 160;
+
 export function limitsOf(policy: RequestPolicy): BudgetLimits {
   return {
     work: policy.timeMs * WORK_PER_MS,
@@ -65,8 +68,9 @@ export function limitsOf(policy: RequestPolicy): BudgetLimits {
   };
 }
 
-/** The limits of a leader or a reader that has been given no policy, as in tools and unit tests. */
-export const DEFAULT_LIMITS: BudgetLimits = limitsOf({ timeMs: 80, heapBytes: 2048 * MIB });
+/** The policy of a leader or a reader that has been given none, as in tools and unit tests. */
+export const DEFAULT_POLICY: RequestPolicy = { timeMs: 1000, heapBytes: 2048 * MIB };
+export const DEFAULT_LIMITS: BudgetLimits = limitsOf(DEFAULT_POLICY);
 
 /** Lower bounds for what a call is about to need. */
 export interface Demand {
@@ -96,9 +100,11 @@ export const WORK = {
   scannedElement: 10,
 } as const;
 
+/** The measured cost of the same steps beyond WORK, for keys in the checkpoint. Only local budgets count it. */
+export const SURCHARGE = { lookup: 400, write: 200, elementRead: 400, elementWrite: 200, scannedElement: 100 } as const;
+
 /**
- * The first calls of a request are free of charge up to `work` each, including the Lua steps that lead to them. So a
- * script of 100,000 simple calls fits, which takes about a second, without every loop being allowed to run that long.
+ * The first calls of a request are free of charge up to `work` each. Feature levels 1 and 2 depend on it.
  */
 const FREE_CALLS = { count: 120_000, work: 1000 } as const;
 
@@ -177,6 +183,11 @@ export class Budget {
     return this.#exceeded === null ? this.#workMax - this.#spent : 0;
   }
 
+  /** The old-space limit from which the limits follow; 0 unless the budget is local. */
+  get heapLimitBytes(): number {
+    return this.#limits.policy?.heapBytes ?? 0;
+  }
+
   get isLimited(): boolean {
     return this.#limits !== UNLIMITED;
   }
@@ -190,6 +201,13 @@ export class Budget {
   charge(work: number): void {
     this.#spent += work;
     if (this.#spent > this.#checkAt) this.#check();
+  }
+
+  /** Charges `work` to any budget, and `surcharge` besides to a local one. */
+  chargeStep(work: number, surcharge: number): void {
+    if (this.isLocal) return this.charge(work + surcharge);
+    this.charge(work);
+    this.chargeLocal(surcharge);
   }
 
   /** Charges for dispatching a call whose arguments have `bytes` in total. */
@@ -260,18 +278,17 @@ export class Budget {
 
   /** Ends the whole request. `reason` names the limit that it has met, and the option if there is one. */
   refuse(reason: string): never {
-    this.#exceeded ??= new BudgetExceeded(reason);
+    throw this.exceed(reason);
+  }
+
+  /** Like `refuse`, but returns the exception. */
+  exceed(reason: string): BudgetExceeded {
     this.#checkAt = -1;
-    throw this.#exceeded;
+    return (this.#exceeded ??= new BudgetExceeded(reason));
   }
 
   #checkHeap(moreBytes: number): void {
-    if (this.#retainedBytes + this.#heldBytes + moreBytes <= this.#heapBytesMax) return;
-    this.refuse(`it needs more than ${mibOf(this.#heapBytesMax)} of heap, ${this.#heapOption}`);
-  }
-
-  get #heapOption(): string {
-    return `the limit for a replica with a heap of ${mibOf(this.#limits.policy?.heapBytes ?? 0)} (--max-old-space-size)`;
+    if (this.#retainedBytes + this.#heldBytes + moreBytes > this.#heapBytesMax) this.refuse(heapReason(this.#limits));
   }
 
   #check(): void {
@@ -291,7 +308,7 @@ export class Budget {
 
   #refuseStaged(): never {
     const reason = `it writes more than ${mibOf(this.#limits.stagedBytes)} of keys and values`;
-    this.refuse(this.isLocal ? `${reason}, ${this.#heapOption}` : reason);
+    this.refuse(this.isLocal ? `${reason}, ${heapOption(this.#limits)}` : reason);
   }
 
   #refuseWork(): never {
@@ -299,6 +316,15 @@ export class Budget {
     const limit = policy === undefined ? `${work} work units` : `${policy.timeMs} ms (limits.commandTimeMs)`;
     this.refuse(`it needs more than the ${limit} of one command, script or transaction`);
   }
+}
+
+/** The reason for refusing a request whose objects exceed `limits.heapBytes`. */
+export function heapReason(limits: BudgetLimits): string {
+  return `it needs more than ${mibOf(limits.heapBytes ?? 0)} of heap, ${heapOption(limits)}`;
+}
+
+function heapOption({ policy }: BudgetLimits): string {
+  return `the limit for a replica with a heap of ${mibOf(policy?.heapBytes ?? 0)} (--max-old-space-size)`;
 }
 
 function mibOf(bytes: number): string {

@@ -1,12 +1,16 @@
+import { varintSize } from '../../native-like/bytes/index.js';
 import { hashTag } from '../base/hash-slot.js';
 import { LIMITS } from '../base/limits.js';
-import { failureOf } from '../kv/containment.js';
+import { CommandAborted, failureOf } from '../kv/containment.js';
+import { ADMISSION_LEVEL } from '../kv/feature-level.js';
 import type { CallRequest, Calls, KvReader } from '../kv/types.js';
+import { ScriptAborted } from '../lua/index.js';
 import { stringOf } from './arguments.js';
-import { BUDGET, Budget, DEFAULT_LIMITS, PROGRESS_WORK, UNLIMITED } from './budget.js';
+import { ARGUMENT_HEAP_BYTES, BUDGET, Budget, PROGRESS_WORK, UNLIMITED, type BudgetLimits } from './budget.js';
 import { runLoggedScript } from './logged-scripts.js';
 import { ReadTransaction, readContained } from './read.js';
-import { ReplyLimit } from './reply-limit.js';
+import { limitError, limitReasonOf } from './replies.js';
+import { AdmittedReplies, REPLY_TOO_LARGE, ReplyLimit } from './reply-limit.js';
 import { evalScript, isScript, refusedScript, scriptKeys, type ScriptHost } from './scripts.js';
 import { ALL_CALLS, COMMANDS_LEVEL, findCall, keyArguments, refusalOfUnknown, runCall, sizeError } from './table.js';
 import { StagedTransaction, type KeysBelow, type Transaction } from './transaction.js';
@@ -14,11 +18,8 @@ import type { CallSpec, Reply } from './types.js';
 
 type Limits = Omit<Calls, 'list'>;
 
-/**
- * The bytes counted for the name of a logged call and for each argument. They cover the framing, and bound the number
- * of objects.
- */
-const LOGGED_FIELD_BYTES = 16;
+/** The most bytes that the log takes for a call or a message besides its name and arguments. */
+const LOGGED_CALL_BYTES = 8;
 
 export interface StagedCalls {
   /** The transaction with the staged changes, which the caller commits. */
@@ -33,20 +34,27 @@ export interface CallOptions {
   readonly keepsEvents?: boolean;
   /** Callback for every few milliseconds of a long request, so that the replica keeps sending heartbeats. */
   readonly onProgress?: (() => void) | undefined;
+  /** The limits of the leader's run, which precedes the entry. Absent for logged calls, whose level decides. */
+  readonly limits?: BudgetLimits | undefined;
+}
+
+type Replies = Pick<ReplyLimit, 'bytes' | 'take'>;
+
+function loggedLimitsOf({ isEffects, level = 0 }: Calls): BudgetLimits {
+  return level === 0 || level >= ADMISSION_LEVEL || isEffects === true ? UNLIMITED : BUDGET;
 }
 
 /**
  * Runs the calls of one request in order, in one transaction with one budget. A call that fails (containment.ts) is
- * undone, and the others still take effect. If the budget is exceeded, all are undone and each reply is that error.
+ * undone, and the others still take effect. If the budget is exceeded, all are undone and each reply is that error. In
+ * the leader's run, so does every other limit that Redis lacks.
  */
 export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions): StagedCalls {
-  const { isEffects, isPartition = false, keyBytes, level = 0, list, valueBytes } = calls;
-  // A request with a script runs only at the leader, which logs its write calls in place of the request.
-  const limits = list.some(({ script }) => script !== undefined) ? DEFAULT_LIMITS : BUDGET;
-  const budget = new Budget(level === 0 || isEffects === true ? UNLIMITED : limits, options.onProgress);
+  const { isPartition = false, keyBytes, level = 0, list, valueBytes } = calls;
+  const budget = new Budget(options.limits ?? loggedLimitsOf(calls), options.onProgress);
   const keepsEvents = options.keepsEvents === true;
   const tx = new StagedTransaction(below, { level, isPartition, keyBytes, valueBytes, budget, keepsEvents });
-  const replyLimit = new ReplyLimit(options.wantsReplies);
+  const replyLimit = budget.isLocal ? new AdmittedReplies(budget) : new ReplyLimit(options.wantsReplies);
   const replies: Reply[] = [];
   for (const call of list) {
     replies.push(runContained(tx, call, calls, replyLimit));
@@ -58,26 +66,43 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
   return { tx, replies };
 }
 
-function runContained(tx: StagedTransaction, call: CallRequest, limits: Limits, replyLimit: ReplyLimit): Reply {
-  const spec = findCall(call.name, limits.level, ALL_CALLS);
+function runContained(tx: StagedTransaction, call: CallRequest, calls: Calls, replyLimit: Replies): Reply {
+  const spec = findCall(call.name, calls.level, ALL_CALLS);
+  // The error of a single command has changed nothing, and keeps its own text.
+  const isPart = calls.list.length > 1;
   tx.replyBytes = replyBytesOf(tx, spec, replyLimit);
   tx.save(spec === undefined);
   try {
-    const reply = spec === undefined ? runUnlisted(tx, call, limits) : run(tx, spec, call, limits);
-    return replyLimit.take(reply, spec?.writes !== false);
+    const reply = spec === undefined ? runUnlisted(tx, call, calls) : run(tx, spec, call, calls);
+    const taken = replyLimit.take(reply, spec?.writes !== false);
+    return isPart ? unlessLimit(tx.budget, taken) : taken;
   } catch (error) {
     const failure = failureOf(error);
     tx.rollBack();
+    const reason = isPart && tx.budget.isLocal ? limitReasonOfAbort(error) : undefined;
+    if (reason !== undefined) tx.budget.exceed(reason);
     return { error: failure.error };
   }
 }
 
+/** Passes on the reply of one of several calls. In the leader's run, the error of a limit ends the request instead. */
+function unlessLimit(budget: Budget, reply: Reply): Reply {
+  const reason = budget.isLocal ? limitReasonOf(reply) : undefined;
+  return reason === undefined ? reply : budget.refuse(reason);
+}
+
+function limitReasonOfAbort(error: unknown): string | undefined {
+  if (error instanceof ScriptAborted) return `a script has ended: ${error.reason}`;
+  const isReplyLimit = error instanceof CommandAborted && error.message === REPLY_TOO_LARGE.error;
+  return isReplyLimit ? limitReasonOf(REPLY_TOO_LARGE) : undefined;
+}
+
 /** The reply size at which a call may stop reading. */
-function replyBytesOf({ budget }: Transaction, spec: CallSpec | undefined, replyLimit: ReplyLimit): number {
+function replyBytesOf({ budget }: Transaction, spec: CallSpec | undefined, replyLimit: Replies): number {
   // A script's own limits bound the replies that it receives.
   if (spec === undefined) return Number.POSITIVE_INFINITY;
-  // The space left for replies differs between replicas, and the work that a budget counts must not.
-  return budget.isLimited ? LIMITS.replyBytes : replyLimit.bytes;
+  // The space left for replies differs between replicas, and the work that a logged budget counts must not.
+  return budget.isLimited && !budget.isLocal ? LIMITS.replyBytes : replyLimit.bytes;
 }
 
 function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits): Reply {
@@ -85,9 +110,12 @@ function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits): 
   if (!isScript(call.name)) {
     return (level > 0 ? refusalOfUnknown(call.name, level) : null) ?? { error: `ERR unknown command '${call.name}'` };
   }
-  const host = hostOf(call, limits, tx.seed, (spec, args) => run(tx, spec, { name: spec.name, args }, limits));
+  const host = hostOf(call, limits, tx.seed, (spec, args) =>
+    unlessLimit(tx.budget, run(tx, spec, { name: spec.name, args }, limits)),
+  );
   host.publish = (message) => {
-    tx.budget.chargeLogged(2 * LOGGED_FIELD_BYTES + message.channel.length + message.payload.length);
+    tx.budget.chargeLogged(4 * LOGGED_CALL_BYTES + message.channel.length + message.payload.length);
+    tx.budget.retain(2 * ARGUMENT_HEAP_BYTES + message.channel.length);
     tx.published.push(message);
   };
   return runScriptCall(call, tx, host);
@@ -152,15 +180,25 @@ function run(tx: StagedTransaction, spec: CallSpec, call: CallRequest, { keyByte
   const bytes = chargeCall(tx.budget, args);
   if (spec.creates && (bytes > Math.min(keyBytes, tx.valueBytes) || args.some(isEmpty))) {
     const refusal = sizeError(spec, args, { keyBytes, valueBytes: tx.valueBytes }, level);
-    if (refusal !== null) return { error: `${refusal.spec.resp} ${refusal.message}` };
+    if (refusal !== null) return limitError(`${refusal.spec.resp} ${refusal.message}`);
   }
   const { writeCount } = tx;
+  tx.loggedArguments = null;
   const reply = runCall(tx, spec, args);
   tx.share(reply);
-  if (!tx.budget.isLocal || tx.writeCount === writeCount) return reply;
-  tx.budget.chargeLogged(bytes + call.name.length + LOGGED_FIELD_BYTES * (args.length + 1));
-  tx.done.push(call);
+  if (tx.budget.isLocal && tx.writeCount !== writeCount) addEffect(tx, call);
   return reply;
+}
+
+/** Records a call that has written, for the log. Every replica decodes its arguments into objects. */
+function addEffect(tx: StagedTransaction, call: CallRequest): void {
+  const { name } = call;
+  const args = tx.loggedArguments ?? call.args;
+  let bytes = LOGGED_CALL_BYTES + name.length;
+  for (const { length } of args) bytes += 1 + varintSize(length) + length;
+  tx.budget.chargeLogged(bytes);
+  tx.budget.retain(ARGUMENT_HEAP_BYTES * (1 + args.length));
+  tx.done.push(args === call.args ? call : { name, args });
 }
 
 function isEmpty({ length }: Uint8Array): boolean {

@@ -9,12 +9,17 @@ import { container, type SubcommandDefinition } from './container.js';
 import { defineCommands, type Run, type ToOperations } from './definition.js';
 import { encodingOf } from './encodings.js';
 import { KEYS_BYTES_MAX, matchingKeys, parseScan, typeOf } from './matching.js';
-import { isError, NO_SUCH_KEY, NOT_AN_INTEGER, OK, SYNTAX_ERROR, type ErrorReply } from './replies.js';
+import { limitError, isError, NO_SUCH_KEY, NOT_AN_INTEGER, OK, SYNTAX_ERROR, type ErrorReply } from './replies.js';
 import { integer, key, multiple, oneOf, optional, pattern, string, word } from './syntax.js';
 import type { Transaction, Reply } from './types.js';
 import { genericEvent, notifyReplaced, remove } from './values.js';
 
-const del: Run = (tx, args) => args.filter((name) => remove(tx, stringOf(name))).length;
+const del: Run = (tx, args) => {
+  const removed = args.filter((name) => remove(tx, stringOf(name)));
+  // Queue libraries delete every key that a job may have, and most of those are absent.
+  tx.logAs?.(removed);
+  return removed.length;
+};
 
 /** DEL as operations. A key outside the size limits cannot exist, so it gets none. */
 const deleteOperations: ToOperations = (args, { keyBytes }) => ({
@@ -111,7 +116,7 @@ function keysLike(tx: Transaction, glob: string, type: string | null = null): re
   });
   if (typeof found !== 'string') return viewsOf(found);
   const why = `There are more than ${PASSED_MAX} keys that may match, or they have more than ${KEYS_BYTES_MAX} bytes`;
-  return { error: `ERR ${why}: use SCAN outside of transactions and scripts` };
+  return limitError(`ERR ${why}: use SCAN outside of transactions and scripts`);
 }
 
 /** SCAN in a transaction returns all keys at once, because a cursor would have to be replicated state. */

@@ -4,7 +4,7 @@ import { encodeNextId, NEXT_ID_KEY, nextIdOf } from '../kv/collections/elements.
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
 import { Overlay } from '../kv/overlay.js';
-import { WORK, type Budget } from './budget.js';
+import { STAGED_CHANGE_HEAP_BYTES, SURCHARGE, WORK, type Budget } from './budget.js';
 
 /** Heap bytes of a changed record besides its key and value. */
 export const ELEMENT_CHANGE_BYTES = 100;
@@ -36,7 +36,7 @@ export class MeteredElements implements ElementAccess {
 
   get(key: string): Uint8Array | null {
     const value = this.find(key);
-    this.budget.charge(WORK.elementRead + Math.floor((value?.length ?? 0) / BYTES_PER_UNIT));
+    this.budget.chargeStep(WORK.elementRead + Math.floor((value?.length ?? 0) / BYTES_PER_UNIT), SURCHARGE.elementRead);
     return value;
   }
 
@@ -44,7 +44,7 @@ export class MeteredElements implements ElementAccess {
     const { budget } = this;
     budget.charge(WORK.elementScan);
     const onRecord = (bytes: number): void => {
-      budget.charge(WORK.scannedElement);
+      budget.chargeStep(WORK.scannedElement, SURCHARGE.scannedElement);
       budget.chargeBytes(bytes);
     };
     const onSkipped = (records: number): void => budget.chargeLocal(WORK.scannedElement * records);
@@ -102,7 +102,8 @@ export class StagedElements extends MeteredElements {
     const bytes = value?.length ?? 0;
     this.bytes += bytes + (staged === undefined ? ELEMENT_CHANGE_BYTES + key.length : -(staged?.length ?? 0));
     this.#onWrite();
-    this.budget.charge(WORK.elementWrite + Math.floor(bytes / BYTES_PER_UNIT));
+    if (staged === undefined) this.budget.retain(STAGED_CHANGE_HEAP_BYTES + key.length);
+    this.budget.chargeStep(WORK.elementWrite + Math.floor(bytes / BYTES_PER_UNIT), SURCHARGE.elementWrite);
   }
 
   /** Sets the savepoint for `rollBack`. */

@@ -5,7 +5,7 @@ import type { ElementReader } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
 import { CommandAborted, CommandFailure, contained } from '../kv/containment.js';
 import type { CollectionType, Item, KeyString, KvReader, ScanOptions, ScanPage } from '../kv/types.js';
-import { Budget, DEFAULT_LIMITS, UNLIMITED, WORK } from './budget.js';
+import { Budget, DEFAULT_LIMITS, limitsOf, type RequestPolicy, UNLIMITED, WORK } from './budget.js';
 import { MeteredElements } from './metered-elements.js';
 import { REPLY_TOO_LARGE, ReplyRoom } from './reply-limit.js';
 import { runCall } from './table.js';
@@ -22,6 +22,13 @@ function refuseRemote(): never {
 /** The number of reads that have drawn random numbers, so that two in one millisecond differ. */
 let randomReads = 0;
 
+let readLimits = DEFAULT_LIMITS;
+
+/** Sets the policy for all reads of this thread, whose heap and event loop they share. */
+export function limitReads(policy: RequestPolicy): void {
+  readLimits = limitsOf(policy);
+}
+
 /** The transaction of read-only commands, which run outside the log. */
 export class ReadTransaction extends MeteredReads implements Transaction {
   isPartition = false;
@@ -32,7 +39,7 @@ export class ReadTransaction extends MeteredReads implements Transaction {
   readonly #reader: KvReader;
   #random: Prng | null = null;
 
-  constructor(reader: KvReader, limits = DEFAULT_LIMITS) {
+  constructor(reader: KvReader, limits = readLimits) {
     super(new Budget(limits, reader.onProgress));
     this.#reader = reader;
   }

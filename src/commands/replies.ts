@@ -10,7 +10,34 @@ export const SYNTAX_ERROR: ErrorReply = { error: 'ERR syntax error' };
 export const NOT_AN_INTEGER: ErrorReply = { error: 'ERR value is not an integer or out of range' };
 export const NOT_A_FLOAT: ErrorReply = { error: 'ERR value is not a valid float' };
 export const NO_SUCH_KEY: ErrorReply = { error: 'ERR no such key' };
-export const TOO_LONG: ErrorReply = { error: 'ERR string exceeds maximum allowed size (proto-max-bulk-len)' };
+
+/** The longest string of Redis, with its default proto-max-bulk-len. */
+export const REDIS_STRING_BYTES = 512 * 1024 * 1024;
+
+const limitReasons = new WeakMap<ErrorReply, string>();
+
+/**
+ * Creates the error for a limit that Redis lacks. Libraries do not expect it in the middle of a script or transaction,
+ * so there it undoes the whole request (execute.ts). `reason` names the limit and its option.
+ */
+export function limitError(error: string, reason = error.slice(error.indexOf(' ') + 1)): ErrorReply {
+  const reply = { error };
+  limitReasons.set(reply, reason);
+  return reply;
+}
+
+/** The reason of an error that `limitError` has created; undefined for any other reply. */
+export function limitReasonOf(reply: Reply): string | undefined {
+  return isError(reply) ? limitReasons.get(reply) : undefined;
+}
+
+/** Creates Redis' error `error` for a value that `limits.valueBytes` alone refuses. */
+export function valueLimitError(error: string): ErrorReply {
+  return limitError(error, 'a value would be longer than the option limits.valueBytes allows');
+}
+
+export const TOO_LONG_FOR_REDIS: ErrorReply = { error: 'ERR string exceeds maximum allowed size (proto-max-bulk-len)' };
+export const TOO_LONG = valueLimitError(TOO_LONG_FOR_REDIS.error);
 
 export function wrongArity(name: string): ErrorReply {
   return { error: `ERR wrong number of arguments for '${name}' command` };

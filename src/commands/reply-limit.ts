@@ -1,6 +1,7 @@
 import { LIMITS } from '../base/limits.js';
 import { isList, type Reply, type TypedReply } from '../lua/reply.js';
-import type { ErrorReply } from './replies.js';
+import type { Budget } from './budget.js';
+import { limitError, type ErrorReply } from './replies.js';
 
 const MIB = 1024 * 1024;
 
@@ -13,7 +14,7 @@ const FRAMING_BYTES = 12;
 const SMALL_BYTES = 1024;
 
 const LIMIT = `the replies of one request have at most ${LIMITS.replyBytes} bytes`;
-export const REPLY_TOO_LARGE: ErrorReply = { error: `ERR Reply too large: ${LIMIT}. Ask for less at once` };
+export const REPLY_TOO_LARGE: ErrorReply = limitError(`ERR Reply too large: ${LIMIT}. Ask for less at once`, LIMIT);
 export const REPLY_DROPPED: ErrorReply = { error: `ERR The command has run, but its reply was dropped: ${LIMIT}` };
 
 /** Bounds the replies of one request. It never changes what a command does, so replicas may use different bounds. */
@@ -31,6 +32,29 @@ export class ReplyLimit {
     if (size > Math.max(this.bytes, SMALL_BYTES)) return writes ? REPLY_DROPPED : REPLY_TOO_LARGE;
     this.bytes -= size;
     return reply;
+  }
+}
+
+/**
+ * Bounds the replies of a request in the leader's run, where a reply that does not fit refuses the request instead of
+ * being dropped. The proposer's heap must hold them, and one connection's output buffer their encoding.
+ */
+export class AdmittedReplies implements Pick<ReplyLimit, 'bytes' | 'take'> {
+  bytes: number;
+  #encodedBytes: number = LIMITS.replyBytes;
+  readonly #budget: Budget;
+
+  constructor(budget: Budget) {
+    this.#budget = budget;
+    this.bytes = replyHeapBytes(budget.heapLimitBytes);
+  }
+
+  take(reply: Reply, writes: boolean): Reply {
+    const size = sizeOfReply(reply);
+    this.bytes -= size;
+    this.#encodedBytes -= encodedSizeOf(reply);
+    if (this.bytes >= 0 && this.#encodedBytes >= 0) return reply;
+    return writes ? this.#budget.refuse(LIMIT) : REPLY_TOO_LARGE;
   }
 }
 
@@ -69,7 +93,11 @@ let readHeapBytes: number = LIMITS.replyBytes;
 
 /** Lets one read use half of the heap, so that a large heap can return a collection of millions of short elements. */
 export function sizeReadsFor(heapLimitBytes: number): void {
-  readHeapBytes = Math.max(LIMITS.replyBytes, heapLimitBytes / 2);
+  readHeapBytes = replyHeapBytes(heapLimitBytes);
+}
+
+function replyHeapBytes(heapLimitBytes: number): number {
+  return Math.max(LIMITS.replyBytes, heapLimitBytes / 2);
 }
 
 /**

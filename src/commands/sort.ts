@@ -16,7 +16,7 @@ import type { Reply } from '../lua/reply.js';
 import { cStringOf, doubleOf, integerOf, stringOf, valueOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments } from './definition.js';
 import type { ArgumentList, Facts } from './facts.js';
-import { isError, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE, type ErrorReply } from './replies.js';
+import { limitError, isError, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE, type ErrorReply } from './replies.js';
 import { anyNumberWithToken, block, integer, key, oneOf, optional, pattern, word, type Argument } from './syntax.js';
 import type { Transaction } from './transaction.js';
 import { remove } from './values.js';
@@ -230,7 +230,7 @@ function store(tx: Transaction, name: KeyString, results: readonly (Uint8Array |
   if (name === '' || name.length > tx.keyBytes) {
     const detail = `The key has ${name.length} bytes, the limit is ${tx.keyBytes} (limits.keyBytes)`;
     const { message, spec } = name === '' ? new KvorumError('empty_key') : new KvorumError('key_too_large', detail);
-    return { error: `${spec.resp} ${message}` };
+    return limitError(`${spec.resp} ${message}`);
   }
   const list = new List(tx.create(name, 'list'));
   list.push(

@@ -13,7 +13,7 @@ import {
 } from '../kv/collections/stream-id.js';
 import { Stream, type StreamEntry } from '../kv/collections/stream.js';
 import { cStringOf, integerOf, stringOf } from './arguments.js';
-import { isError, type ErrorReply } from './replies.js';
+import { limitError, isError, type ErrorReply } from './replies.js';
 import { REPLY_TOO_LARGE, type ReplyRoom } from './reply-limit.js';
 import type { Reply, Transaction } from './types.js';
 
@@ -189,5 +189,5 @@ export function subcommandSyntaxError(container: string, subcommand: Uint8Array 
 /** The error for a name of a group or consumer that is too long to be stored, or null. */
 export function nameSizeError({ valueBytes }: Transaction, { length }: Uint8Array): ErrorReply | null {
   if (length <= valueBytes) return null;
-  return { error: `ERR The name has ${length} bytes, the limit is ${valueBytes} (limits.valueBytes)` };
+  return limitError(`ERR The name has ${length} bytes, the limit is ${valueBytes} (limits.valueBytes)`);
 }

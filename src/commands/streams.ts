@@ -5,6 +5,7 @@ import { ENTRY_BYTES_MAX, ENTRY_STRINGS_MAX, Stream, type TrimRule } from '../kv
 import { integerOf, stringOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Definition, type Run } from './definition.js';
 import {
+  limitError,
   NOT_AN_INTEGER,
   NO_SUCH_KEY,
   NULL_ARRAY,
@@ -42,9 +43,9 @@ const ID_TOO_SMALL: ErrorReply = {
 const IDS_EXHAUSTED: ErrorReply = {
   error: 'ERR The stream has exhausted the last possible ID, unable to add more items',
 };
-const ENTRY_TOO_LARGE: ErrorReply = {
-  error: `ERR Elements are too large to be stored: the limits are ${ENTRY_BYTES_MAX} bytes and ${ENTRY_STRINGS_MAX / 2} fields`,
-};
+const ENTRY_TOO_LARGE: ErrorReply = limitError(
+  `ERR Elements are too large to be stored: the limits are ${ENTRY_BYTES_MAX} bytes and ${ENTRY_STRINGS_MAX / 2} fields`,
+);
 
 function syntaxError(reason: string): ErrorReply {
   return { error: `ERR syntax error, ${reason}` };

@@ -23,6 +23,9 @@ import {
   NOT_AN_INTEGER,
   OK,
   SYNTAX_ERROR,
+  limitError,
+  REDIS_STRING_BYTES,
+  TOO_LONG_FOR_REDIS,
   TOO_LONG,
   WRONG_TYPE,
   wrongArity,
@@ -44,7 +47,7 @@ function valueOrNil(item: Item | null | undefined): Uint8Array | null {
 
 /** The limit for the values of an MGET outside a transaction. A reply cannot be sent in parts. */
 const MGET_BYTES_MAX = 2 * LIMITS.requestBytes;
-const MGET_TOO_LARGE: ErrorReply = { error: `ERR The values have more than ${MGET_BYTES_MAX} bytes` };
+const MGET_TOO_LARGE: ErrorReply = limitError(`ERR The values have more than ${MGET_BYTES_MAX} bytes`);
 
 /** MGET stops as soon as the reply is too large, because values read from the checkpoint are copies. */
 const mget: Run = (tx, args) => {
@@ -109,7 +112,7 @@ const lcs: Run = (tx, args) => {
   const options = parseLcsOptions(args);
   if (isError(options)) return options;
   if ((a.length + 1) * (b.length + 1) > LCS_CELLS_MAX) {
-    return { error: `ERR Insufficient memory, transient memory for LCS exceeds ${LCS_CELLS_MAX * 4} bytes` };
+    return limitError(`ERR Insufficient memory, transient memory for LCS exceeds ${LCS_CELLS_MAX * 4} bytes`);
   }
   const rowWork = LCS_CELL_WORK * (b.length + 1);
   tx.budget.require(rowWork * a.length);
@@ -587,7 +590,7 @@ export const STRING_COMMANDS = defineCommands('string', [
       const written = args[2] as Uint8Array;
       if (written.length === 0) return value.length;
       const end = offset + BigInt(written.length);
-      if (end > BigInt(tx.valueBytes)) return TOO_LONG;
+      if (end > BigInt(tx.valueBytes)) return end > REDIS_STRING_BYTES ? TOO_LONG_FOR_REDIS : TOO_LONG;
       const changed = tx.edit(name, Number(end));
       changed.set(written, Number(offset));
       tx.notify(stringEvent('setrange'), name);

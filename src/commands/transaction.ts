@@ -19,7 +19,7 @@ import type {
 } from '../kv/types.js';
 import type { Reply } from '../lua/reply.js';
 import { valueOf } from './arguments.js';
-import { WORK, type Budget } from './budget.js';
+import { STAGED_CHANGE_HEAP_BYTES, SURCHARGE, WORK, type Budget } from './budget.js';
 import { StagedElements } from './metered-elements.js';
 import { WrongType } from './replies.js';
 import { EVENT } from './values.js';
@@ -86,6 +86,8 @@ export interface Transaction {
   scan(options: ScanOptions): ScanPage;
   /** Records a keyspace event, which is published after the commit. */
   notify(event: KeyEvent, key: KeyString): void;
+  /** Has the log carry the running call with these arguments, which have the same effect and fewer bytes. */
+  logAs?(args: readonly Uint8Array[]): void;
   /** Returns a key's idle time. Absent for logged calls, whose replies must not depend on replica-local state. */
   idleSeconds?(key: KeyString): number;
 }
@@ -135,6 +137,7 @@ export abstract class MeteredReads {
     const found = this.find(key);
     const bytes = found === null ? 0 : found.end - found.start;
     this.budget.chargeBytes(bytes);
+    this.budget.chargeLocal(SURCHARGE.lookup);
     if (found !== null && bytes > LARGE_VALUE_BYTES && this.#keptBytes + bytes <= KEPT_READ_BYTES) {
       (this.#kept ??= new Map()).set(key, found);
       this.#keptBytes += bytes;
@@ -221,8 +224,10 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   replyBytes = Number.POSITIVE_INFINITY;
   /** A counter of staged changes, which shows whether a call has written. */
   writeCount = 0;
-  /** The calls that changed something, including those of scripts. Filled only if the request has a script. */
+  /** The calls that changed something, including those of scripts. Filled only in the leader's run. */
   readonly done: CallRequest[] = [];
+  /** The arguments that the running call has given to `logAs`. */
+  loggedArguments: readonly Uint8Array[] | null = null;
   /** Messages of scripts, in order. */
   readonly published: ScriptMessage[] = [];
   /** Keyspace events in order; null unless `keepsEvents` is set. */
@@ -457,7 +462,8 @@ export class StagedTransaction extends MeteredReads implements Transaction {
     if (this.#sizeBelow !== null && staged === undefined && this.#below.countsExpired(key)) this.#sizeBelow--;
     this.#sizeDelta += Number(item !== null) - Number(before !== null);
     this.#stagedBytes += lengthOf(item) + (staged === undefined ? CHANGE_BYTES + key.length : -lengthOf(staged));
-    this.budget.charge(WORK.write);
+    if (staged === undefined) this.budget.retain(STAGED_CHANGE_HEAP_BYTES + key.length);
+    this.budget.chargeStep(WORK.write, SURCHARGE.write);
     this.#onWrite();
   }
 
@@ -487,6 +493,10 @@ export class StagedTransaction extends MeteredReads implements Transaction {
 
   notify(event: KeyEvent, key: KeyString): void {
     if (this.events !== null && this.events.length < EVENTS_MAX) this.events.push([event, key]);
+  }
+
+  logAs(args: readonly Uint8Array[]): void {
+    this.loggedArguments = args;
   }
 
   /** Sets the savepoint for `rollBack`, before each call. A script may fail after an edit, so it edits copies. */

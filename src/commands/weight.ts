@@ -1,6 +1,7 @@
 // Estimates the work of commands before they run. An entry is applied in one piece, so heavy commands must be spread
 // over entries when they are batched, before any budget has metered them.
 
+import { ADMISSION_LEVEL } from '../kv/feature-level.js';
 import type { CallRequest, Command } from '../kv/types.js';
 import { isScript } from './scripts.js';
 import { ALL_CALLS } from './table.js';
@@ -22,6 +23,8 @@ export function weightOf({ calls, operations }: Command): number {
 }
 
 function weightOfCall({ args, name }: CallRequest, level: number): number {
+  // The leader ends each entry by the time and memory that its calls have taken.
+  if (level >= ADMISSION_LEVEL) return 1;
   const spec = ALL_CALLS.get(name);
   if (spec?.work !== undefined) return WEIGHTS[spec.work] + Math.floor(BATCH_WEIGHT * (spec.workShare?.(args) ?? 0));
   // Above level 0, the leader runs scripts and ends each entry by the time that they have taken.

@@ -347,7 +347,7 @@ export const SCOPES: Readonly<Record<OptionScope, { readonly title: string; read
     doc: 'Certificates, for all ports or for one kind of them. With `tls.cert`, `tls.key` and `tls.ca` every port speaks TLS alone. Paths are relative to the topology file, and `~` and `$HOME` stand for the home directory; those of flags and environment variables are relative to the working directory. Files that change are read again while the replica runs. docs/security.md shows how to make certificates, and how to move a running cluster to TLS.',
   },
   timing: { title: 'Timing', doc: 'Intervals and timeouts.' },
-  limits: { title: 'Limits', doc: 'Size limits of keys and values.' },
+  limits: { title: 'Limits', doc: 'Limits of keys, values and requests.' },
   storage: { title: 'Storage', doc: 'The write-ahead log (WAL), checkpoints and the cache.' },
   raft: { title: 'Raft', doc: 'Options of the engine raft.' },
   network: { title: 'Network', doc: 'Delays between replicas, for tests and demonstrations.' },

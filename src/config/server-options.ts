@@ -122,6 +122,18 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     doc: 'The maximum length of a value. Must be equal on all replicas.',
   },
   {
+    path: 'limits.commandTimeMs',
+    scope: 'limits',
+    type: 'integer',
+    min: 1,
+    max: HOUR_MS,
+    default: 15_000,
+    unit: 'ms',
+    doc:
+      'The longest time for which one command, script or transaction may run, while other clients of its replica ' +
+      'wait. A request that needs longer is refused, and changes nothing.',
+  },
+  {
     path: 'storage.segmentBytes',
     scope: 'storage',
     type: 'integer',

@@ -192,6 +192,8 @@ export interface TimingConfig {
 }
 
 export interface LimitsConfig {
+  /** The longest time for which one command, script or transaction may run. */
+  readonly commandTimeMs: number;
   readonly keyBytes: number;
   readonly valueBytes: number;
 }

@@ -11,6 +11,7 @@ import { systemScheduler } from '../base/scheduler.js';
 import { createHttpServer, handOverQuorum, type HttpServer } from '../api/http/index.js';
 import type { SampleSources } from '../api/http/context.js';
 import { createRespServer, type RespServer } from '../api/resp/index.js';
+import { limitReads } from '../commands/read.js';
 import type { KvReader } from '../kv/types.js';
 import { httpUrl } from '../config/address.js';
 import { votes } from '../cluster/placement.js';
@@ -206,6 +207,7 @@ function createReplica(
   const { logger, topology } = options;
   const heapBytes = getHeapStatistics().heap_size_limit;
   const cacheBytes = Math.min(topology.storage.cacheBytes, Math.floor(heapBytes * CACHE_SHARE));
+  limitReads({ timeMs: topology.limits.commandTimeMs, heapBytes: oldSpaceBytes(), clock: systemClock });
   return new Replica({
     topology: { ...topology, storage: { ...topology.storage, cacheBytes } },
     self: config.id,

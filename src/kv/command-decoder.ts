@@ -18,6 +18,7 @@ import {
   PROGRESS_BYTES,
 } from './command-fields.js';
 import { DecodeError } from './decode-error.js';
+import { callsMax } from './feature-level.js';
 import { recentString } from './recent-strings.js';
 import { decodeScriptCaller } from './script-caller.js';
 import type { CallRequest, Calls, Command, Condition, Guard, KeyString, Operation } from './types.js';
@@ -310,6 +311,21 @@ export function decodeCommand(source: Uint8Array, start: number, end: number, on
   return level > 0 && command.calls === undefined ? { ...command, level } : command;
 }
 
+/** Counts the calls of the Command at [start, end) and their fields, without allocating them. Throws DecodeError. */
+export function countCalls(source: Uint8Array, start: number, end: number): { calls: number; fields: number } {
+  const counts = { calls: 0, fields: 0 };
+  for (const reader = new ByteReader(source, start, end); !reader.done;) {
+    const tag = reader.varint();
+    if (tag !== COMMAND.calls) {
+      reader.skip(tag);
+      continue;
+    }
+    counts.calls++;
+    for (const call = nested(reader); !call.done; call.skip(call.varint())) counts.fields++;
+  }
+  return counts;
+}
+
 /** Reads the feature level at the start of a command. The other fields may be of a format that this build lacks. */
 export function readLevel(reader: ByteReader): number {
   const { at, end, source } = reader;
@@ -366,7 +382,7 @@ function decodeFields(reader: ByteReader, level: number, onProgress?: () => void
       reader.skip(tag);
     }
   }
-  if (calls.length > LIMITS.batchOperations && !isEffects) throw new DecodeError('too many operations');
+  if (calls.length > callsMax(level) && !isEffects) throw new DecodeError('too many operations');
   if (calls.length > 0) {
     if (session !== null || operations.length > 0) throw new DecodeError('calls beside operations or a session');
     const bounded: Mutable<Calls> = { list: calls, keyBytes, valueBytes: valueBytesMax };

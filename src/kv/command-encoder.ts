@@ -19,7 +19,7 @@ import {
   SESSION,
   PROGRESS_BYTES,
 } from './command-fields.js';
-import { levelOf } from './feature-level.js';
+import { callsMax, levelOf } from './feature-level.js';
 import { encodeScriptCaller } from './script-caller.js';
 import type { CallRequest, Command, Condition, Guard, Operation, Session } from './types.js';
 
@@ -204,14 +204,6 @@ function checkCondition(condition: Condition | undefined): void {
   }
 }
 
-function checkCall({ args, name }: CallRequest): void {
-  checkKey(name);
-  assert(
-    args.every(({ length }) => length <= LIMITS.requestBytes),
-    'an argument is within limits.requestBytes',
-  );
-}
-
 /**
  * Asserts that `command` is within the bounds of command.proto. Callers have already checked requests against the
  * configured limits.
@@ -223,10 +215,12 @@ function checkCommand(command: Command): void {
   assert(calls === undefined || operations.length === 0, 'a command has calls or operations');
   assert(calls === undefined || session === undefined, 'a command with calls has no session');
   assert(otherwise.length === 0 || guards.length > 0, 'without guards there is nothing else to do');
-  for (const list of [operations, calls?.isEffects === true ? [] : (calls?.list ?? []), guards, otherwise]) {
-    assert(list.length <= LIMITS.batchOperations, 'a command has at most limits.batchOperations operations');
+  const longest = Math.max(operations.length, guards.length, otherwise.length);
+  assert(longest <= LIMITS.batchOperations, 'a command has at most limits.batchOperations operations');
+  if (calls !== undefined && calls.isEffects !== true) {
+    assert(calls.list.length <= callsMax(calls.level ?? 0), 'a command has no more calls than its level allows');
+    for (const { name } of calls.list) checkKey(name);
   }
-  if (calls?.isEffects !== true) for (const call of calls?.list ?? []) checkCall(call);
   for (const { condition, key } of guards) {
     checkKey(key);
     checkCondition(condition);

@@ -5,20 +5,22 @@
  *
  * - 0: releases up to 4495295b. Every replica runs a script from its source in the log.
  * - 1: scripts run at the leader, calls have a budget, Lua has 64-bit integers, and loaded scripts are replicated.
+ * - 2: collections.
+ * - 3: the leader executes all calls under its own policy, and replicas apply their effects without a budget.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
 
+/** The feature level from which the leader executes every command with calls before it is logged. */
+export const ADMISSION_LEVEL = 3;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
-export const FORMAT_LEVEL = 1;
+export const FORMAT_LEVEL = ADMISSION_LEVEL;
 
 /** The feature level that `command` was written for. */
 export function levelOf({ calls, level }: Pick<Command, 'calls' | 'level'>): number {
   return level ?? calls?.level ?? 0;
 }
-
-/** The feature level from which the leader executes every command with calls before it is logged. */
-export const ADMISSION_LEVEL = 3;
 
 /** The most calls of one command. From ADMISSION_LEVEL on, only the size of the command bounds them. */
 export function callsMax(level: number): number {

@@ -66,6 +66,8 @@ export abstract class Lua {
   /** Views of the whole memory. Both are replaced when it grows, so no copy of them may outlive an allocation. */
   memory: Buffer;
   protected words: DataView;
+  /** True once an allocation has failed at the memory limit. Only the owner resets it. */
+  hasRunOut = false;
   readonly #memoryBytesMax: number;
   /** Targets of protected calls by table index, because `Table.get` is slow. */
   readonly #protectedFunctions = new Map<number, (...args: number[]) => unknown>();
@@ -153,7 +155,10 @@ export abstract class Lua {
 
   #grow(bytes: number): number {
     const { memory } = this.exports;
-    if (bytes > this.#memoryBytesMax) return 0;
+    if (bytes > this.#memoryBytesMax) {
+      this.hasRunOut = true;
+      return 0;
+    }
     memory.grow(Math.ceil((bytes - memory.buffer.byteLength) / PAGE_BYTES));
     this.memory = Buffer.from(memory.buffer);
     this.words = new DataView(memory.buffer);
@@ -247,6 +252,7 @@ export abstract class Lua {
     if (bytes !== null) return this.pushBytes(l, bytes);
     // The allocation fails, but takes steps, which decide how a logged script ends.
     this.exports.malloc(Math.min(length, UNAVAILABLE_BYTES) + 1);
+    this.hasRunOut = true;
     throw new LuaError('not enough memory', false);
   }
 

@@ -1,4 +1,5 @@
 import { latin1Slice, latin1ToBytes } from '../../native-like/bytes/index.js';
+import { ScriptOverMemoryLimit } from './aborts.js';
 import { ARRAY_STEPS, type FueledLua, type Meter } from './fueled-lua.js';
 import { TYPE, type Address, type LuaState } from './lua-exports.js';
 import type { LuaFunction } from './lua.js';
@@ -37,7 +38,6 @@ const LOG_BYTES_MAX = 1024;
 
 const NO_ARGUMENTS = 'ERR Please specify at least one argument for this redis lib call';
 const BAD_ARGUMENT = 'ERR Lua redis lib command arguments must be strings or integers';
-const TOO_LARGE = `ERR The arguments of a command in a script have more than ${MEMORY_BYTES_MAX / 2 ** 20} MiB`;
 
 interface CommandName {
   readonly spelling: Uint8Array;
@@ -137,7 +137,7 @@ export class RedisLibrary {
         const string = lua.addressAt(l, index);
         // Each argument is copied, and thousands of them may be the same large string.
         bytes += lua.lengthOf(string);
-        if (bytes > MEMORY_BYTES_MAX) return TOO_LARGE;
+        if (bytes > MEMORY_BYTES_MAX) throw new ScriptOverMemoryLimit();
         args.push(this.#bytesOf(string));
       } else {
         const value = lua.numberAt(l, index);

@@ -1,4 +1,4 @@
-import { ScriptAborted, ScriptOutOfMemory } from './aborts.js';
+import { ScriptAborted, ScriptOverMemoryLimit } from './aborts.js';
 import { bitFunctions } from './bits.js';
 import { FueledLua, UNMETERED, type Meter } from './fueled-lua.js';
 import { widenIntegers } from './integers.js';
@@ -86,7 +86,7 @@ export class ScriptRuntime {
     this.#names = { chunk: lua.allocateCString('@user_script'), keys: lua.pin('KEYS'), args: lua.pin('ARGV') };
     // Outside of a protected call Lua only allocates, so an error there is a lack of memory.
     const panic = lua.function(() => {
-      throw new ScriptOutOfMemory();
+      throw new ScriptOverMemoryLimit();
     });
     exports.lua_atpanic(state, panic);
     this.#stackPointer = exports.stackSave();
@@ -140,6 +140,8 @@ export class ScriptRuntime {
         const { exports, state } = this.#lua;
         exports.lua_rawgeti(state, REGISTRY, compiled.reference);
         const status = exports.lua_pcall(state, 0, 1, HANDLER);
+        // Redis has no such limit, so no script expects the error. A script that has caught it is undone as well.
+        if (this.#lua.hasRunOut) throw new ScriptOverMemoryLimit();
         reply =
           status === 0 ? this.#values.read(server.hasTypedReplies === true) : { error: this.#errorLine(script.sha) };
       }
@@ -157,6 +159,7 @@ export class ScriptRuntime {
   #enter(budget: Meter): void {
     budget.charge(RUN_STEPS);
     this.#lua.meter = budget;
+    this.#lua.hasRunOut = false;
   }
 
   #leave(): void {
@@ -174,9 +177,10 @@ export class ScriptRuntime {
     if (isTrap(error)) return new ScriptAborted('the interpreter failed');
     if (error instanceof RangeError && error.message.includes('call stack')) return new ScriptAborted('stack overflow');
     // Unlike a logged script, this one may fail for a reason of this machine alone.
-    if (error instanceof RangeError && /allocation failed|grow/i.test(error.message)) return new ScriptOutOfMemory();
+    if (error instanceof RangeError && /allocation failed|grow/i.test(error.message))
+      return new ScriptOverMemoryLimit();
     // A LuaError escapes only from an allocation outside of a protected call, or when raising it needs memory.
-    return error instanceof LuaError ? new ScriptOutOfMemory() : error;
+    return error instanceof LuaError ? new ScriptOverMemoryLimit() : error;
   }
 
   #release(): void {

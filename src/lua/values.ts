@@ -1,5 +1,5 @@
 import { latin1Slice } from '../../native-like/bytes/index.js';
-import { ScriptOutOfMemory } from './aborts.js';
+import { ScriptOverMemoryLimit } from './aborts.js';
 import type { FueledLua } from './fueled-lua.js';
 import { TYPE, type Address, type LuaState } from './lua-exports.js';
 import { LuaError } from './lua.js';
@@ -114,7 +114,7 @@ export class Values {
   }
 
   /**
-   * Reads a script's result from the top of the stack. Throws ScriptOutOfMemory if it is larger than a script's memory.
+   * Reads a script's result from the top of the stack. Throws ScriptOverMemoryLimit if it is larger than a script's memory.
    * Without `isTyped`, doubles and sets get their RESP2 shape.
    */
   read(isTyped: boolean): Reply {
@@ -152,7 +152,7 @@ export class Values {
   /** Counts bytes of the reply, which Lua's memory does not bound: a small table can repeat one value many times. */
   #count(bytes: number): void {
     this.#replyBytes += bytes;
-    if (this.#replyBytes > MEMORY_BYTES_MAX) throw new ScriptOutOfMemory();
+    if (this.#replyBytes > MEMORY_BYTES_MAX) throw new ScriptOverMemoryLimit();
   }
 
   #bytes(): Uint8Array {

@@ -112,6 +112,7 @@ export class MemberFactory {
       clock: this.#host.clock,
       logger,
       requestTimeoutMs: topology.timing.requestTimeoutMs,
+      commandTimeMs: topology.limits.commandTimeMs,
       leaderWaitMs: leaderWaitMsOf(topology.timing),
       sessionWaitMs: topology.session.waitMs,
       checkpointBytes: topology.storage.checkpointBytes,

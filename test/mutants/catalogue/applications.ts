@@ -103,7 +103,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
         find: 'from: self,',
         replace: `from: self,
           onExecuted: (payload, answers) => {
-            if (answers.length === batch.waiters.length) Object.assign(batch, { payload, answers, hasScripts: false });
+            if (answers.length === batch.waiters.length) Object.assign(batch, { payload, answers, needsLeader: false });
           },`,
       },
       {

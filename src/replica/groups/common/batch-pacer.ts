@@ -71,8 +71,8 @@ export class BatchPacer {
   }
 
   onSealed(batch: WriteBatch): void {
-    const { hasScripts, payload, proposedMs: nowMs, waiters } = batch;
-    if (waiters.length >= SMALL_BATCH_WRITES || payload.length >= SMALL_BATCH_BYTES || hasScripts) return;
+    const { payload, proposedMs: nowMs, waiters } = batch;
+    if (waiters.length >= SMALL_BATCH_WRITES || payload.length >= SMALL_BATCH_BYTES) return;
     if (nowMs >= this.#endMs && this.#held.length === 0) {
       this.#endRound();
       this.#startMs = this.#endMs = nowMs;

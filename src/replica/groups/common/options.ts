@@ -19,6 +19,8 @@ export interface MemberOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly requestTimeoutMs: number;
+  /** The option `limits.commandTimeMs`. Default: that of DEFAULT_POLICY. */
+  readonly commandTimeMs?: number;
   /** How long a write waits for a leader. Default: PARKED_MS_MAX. */
   readonly leaderWaitMs?: number;
   /** The default and maximum time that a request waits for the state that its session token has seen. */

@@ -21,8 +21,8 @@ export interface WriteBatch {
   readonly seenCounter: number;
   /** The reads that are interleaved with the batch's writes; null if there are none. */
   readonly reads: InterleavedReads | null;
-  /** True if the batch holds a script that the leader has to run. */
-  readonly hasScripts: boolean;
+  /** True if the batch holds calls that the leader has to execute. */
+  readonly needsLeader: boolean;
   /** True if the payload has a tag, so that no other batch has the same bytes. */
   readonly isTagged?: boolean;
   /** Set once the batch has timed out for its waiters without `patienceMs`. It is then never proposed again. */
@@ -102,13 +102,13 @@ export class ProposalTable {
     return this.#proposed.get(id)?.batch;
   }
 
-  /** True while a proposed batch with scripts is not fully applied. */
-  get hasScripts(): boolean {
-    for (const { batch } of this.#proposed.values()) if (batch.hasScripts) return true;
+  /** True while a proposed batch that needs the leader is not fully applied. */
+  get hasRequests(): boolean {
+    for (const { batch } of this.#proposed.values()) if (batch.needsLeader) return true;
     return false;
   }
 
-  /** Removes the script requests that were proposed before `term`. */
+  /** Removes the requests that were proposed before `term`. */
   takeRequestsBefore(term: number): WriteBatch[] {
     const taken: WriteBatch[] = [];
     for (const [id, proposed] of this.#proposed) {

@@ -93,8 +93,8 @@ export abstract class Writes implements ResultSink {
     return false;
   }
 
-  /** Reports whether the batch that is being sealed has scripts for the leader, and resets that state. */
-  protected takeHasScripts(): boolean {
+  /** Reports whether the batch that is being sealed has calls that the leader executes, and resets that state. */
+  protected takeNeedsLeader(): boolean {
     return false;
   }
 
@@ -218,11 +218,11 @@ export abstract class Writes implements ResultSink {
     const tag = this.tagOf(this.#nextId);
     if (tag !== null) this.#builder.addTag(tag);
     const payload = this.#builder.take(this.isTimed);
-    const hasScripts = this.takeHasScripts();
+    const needsLeader = this.takeNeedsLeader();
     const batch: WriteBatch = {
       id: this.#nextId++,
-      payload: hasScripts ? payload : (compressor?.pack(payload, this.#tokens.length) ?? payload),
-      hasScripts,
+      payload: needsLeader ? payload : (compressor?.pack(payload, this.#tokens.length) ?? payload),
+      needsLeader,
       isTagged: tag !== null,
       answered: 0,
       waiters: this.#waiters,

@@ -2,6 +2,7 @@ import { assert } from '../../../base/assert.js';
 import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import { LIMITS } from '../../../base/limits.js';
+import { ARGUMENT_HEAP_BYTES, type BudgetLimits } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
 import { takeTimed, withTime } from '../../../kv/batch-time.js';
 import { ByteWriter } from '../../../kv/byte-writer.js';
@@ -47,6 +48,8 @@ export interface Proposal {
   submit(payload: Uint8Array): void;
   /** Refuses the proposal to its proposer, instead of `submit`. */
   decline(reason: Declined): void;
+  /** Reports a request that does not decode, instead of `submit`. */
+  onMalformed?(): void;
   /** Tells the engine that a follower waits for the commit of a further entry of its request. */
   expedite?(): void;
 }
@@ -72,6 +75,8 @@ export interface ExecutorOptions {
   readonly append: (payload: Uint8Array) => void;
   /** True while the memtables are full, so that proposals wait in the queue. */
   readonly isStalled?: () => boolean;
+  /** The limits of one request, which follow the heaps of the group's members. */
+  readonly limits: () => BudgetLimits;
   /** Sends heartbeats during long work. */
   readonly keepAlive: () => void;
   readonly wake: () => void;
@@ -79,8 +84,8 @@ export interface ExecutorOptions {
 
 interface Job {
   readonly proposal: Proposal;
-  /** The decoded request; null for a plain batch, which is appended unchanged. */
-  readonly request: Request | null;
+  /** The request, decoded when its turn comes: its objects take up to 80 times its bytes. Null for a plain batch. */
+  request: Request | null;
   /** The number of commands that are appended. */
   done: number;
   /** True once the engine has been given the job's first entry, and so reports an outcome to the proposer. */
@@ -134,24 +139,19 @@ export class Executor {
     return this.#output !== null;
   }
 
-  /** Takes a proposal for the current term. Returns false for a malformed request. */
-  propose(proposal: Proposal): boolean {
+  /** Takes a proposal for the current term. */
+  propose(proposal: Proposal): void {
     const { payload } = proposal;
     const leads = this.checkLeadership();
     if (!leads || (this.isIdle && !isRequest(payload) && this.#options.isStalled?.() !== true)) {
       this.#submitPlain(proposal);
-      return true;
-    }
-    const request = isRequest(payload) ? decodeRequest(payload) : null;
-    if (request === null && isRequest(payload)) return false;
-    if (this.#queuedBytes + payload.length > QUEUED_BYTES) proposal.decline('busy');
+    } else if (this.#queuedBytes + payload.length > QUEUED_BYTES) proposal.decline('busy');
     else {
       if (this.isIdle) this.#progressMs = this.#options.clock.monotonicMs();
-      this.#jobs.push({ proposal, request, done: 0, isSubmitted: false });
+      this.#jobs.push({ proposal, request: null, done: 0, isSubmitted: false });
       this.#queuedBytes += payload.length;
       this.#options.wake();
     }
-    return true;
   }
 
   #submitPlain(proposal: Proposal): void {
@@ -199,9 +199,13 @@ export class Executor {
   /** Appends the first job's next entry. Returns false if the job has to wait. */
   #advance(job: Job, log: LeaderLog, endMs: number): boolean {
     if (this.#output === null && this.#options.isStalled?.() === true) return false;
+    const { proposal } = job;
+    const isPlain = !isRequest(proposal.payload);
+    if (!isPlain) job.request ??= this.#decode(proposal.payload);
     if (job.request === null) {
       this.#finish(job);
-      this.#submitPlain(job.proposal);
+      if (isPlain) this.#submitPlain(proposal);
+      else proposal.onMalformed?.();
       return true;
     }
     if (this.#output !== null && hasBatchAfter(log, this.#output.after, this.#options.applied.index)) {
@@ -209,6 +213,11 @@ export class Executor {
     }
     this.#output ??= this.#execute(job, job.request, log, endMs);
     return this.#output !== null && this.#appendNext(job, this.#output, log);
+  }
+
+  #decode(payload: Uint8Array): Request | null {
+    const { keepAlive, limits } = this.#options;
+    return decodeRequest(payload, (limits().heapBytes ?? Infinity) / ARGUMENT_HEAP_BYTES, keepAlive);
   }
 
   #finish(job: Job): void {
@@ -241,17 +250,19 @@ export class Executor {
   #execute(job: Job, { commands, source, ticket }: Request, log: LeaderLog, endMs: number): Output | null {
     const projection = this.#project(log);
     if (projection === null) return null;
-    const { clock, compressor, keepAlive, self, time } = this.#options;
+    const { clock, compressor, keepAlive, limits, self, time } = this.#options;
     const writer = this.#writer;
     const timeMs = time.take();
     const bytesMax = projection.bytes + SLICE_BYTES;
     projection.begin(timeMs);
-    const slice = new Slice(projection, writer);
+    const slice = new Slice(projection, writer, limits());
     for (let at = job.done, next = commands[at]; next !== undefined; next = commands[++at]) {
       if (!slice.add(next, source) || !slice.isPredicted) break;
       if (writer.at >= LIMITS.entryPayloadBytes || projection.bytes >= bytesMax || clock.monotonicMs() >= endMs) break;
     }
-    const { answers, isPredicted } = slice;
+    const { answers } = slice;
+    // Nothing runs before a large slice is applied, so its layer is dropped rather than held beside the applied copy.
+    const isPredicted = slice.isPredicted && projection.bytes < bytesMax + AHEAD_BYTES;
     if (answers.length === 0) return this.#waitFor(log.lastIndex);
     projection.hold(writer.at);
     const receipt = { ticket, answers };

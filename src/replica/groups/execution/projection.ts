@@ -1,5 +1,6 @@
 import { latin1Slice } from '../../../../native-like/bytes/index.js';
 import type { Revision } from '../../../base/brand.js';
+import type { BudgetLimits } from '../../../commands/budget.js';
 import { stageCalls, type StagedCalls } from '../../../commands/execute.js';
 import { ELEMENT_CHANGE_BYTES } from '../../../commands/metered-elements.js';
 import type { StagedTransaction } from '../../../commands/transaction.js';
@@ -153,7 +154,7 @@ export class Projection {
     if (held === null) return false;
     if (!held) return this.#addOperations(otherwise);
     if (calls === undefined) return this.#addOperations(operations);
-    this.commit(this.stage(calls, false).tx);
+    this.commit(this.stage(calls).tx);
     return true;
   }
 
@@ -180,9 +181,9 @@ export class Projection {
     return true;
   }
 
-  /** Runs calls without changing the projection. */
-  stage(calls: Calls, wantsReplies: boolean): StagedCalls {
-    return stageCalls(this, calls, { wantsReplies, onProgress: this.onProgress });
+  /** Runs calls without changing the projection: under the leader's `limits`, or else as every replica will. */
+  stage(calls: Calls, limits?: BudgetLimits): StagedCalls {
+    return stageCalls(this, calls, { wantsReplies: false, onProgress: this.onProgress, limits });
   }
 
   /** Adds the changes of one command to the topmost layer. */

@@ -5,13 +5,20 @@
 import { varintSize, writeVarint } from '../../../../native-like/bytes/index.js';
 import { BatchReader } from '../../../kv/batch-reader.js';
 import { ByteReader } from '../../../kv/byte-reader.js';
-import type { DecodedCommand } from '../../../kv/command-decoder.js';
+import { countCalls, type DecodedCommand } from '../../../kv/command-decoder.js';
 import { BATCH, REQUEST } from '../../../kv/command-fields.js';
 import { DecodeError } from '../../../kv/decode-error.js';
+import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { CallRequest, Calls, Command } from '../../../kv/types.js';
 
+/** A command that was not decoded, because its arguments would not fit the heap. */
+export interface OversizedCommand {
+  readonly level: number;
+  readonly callCount: number;
+}
+
 export interface RequestCommand {
-  readonly command: DecodedCommand;
+  readonly command: DecodedCommand | OversizedCommand;
   /** The position of the encoded command in the request's `source`. */
   readonly start: number;
   readonly end: number;
@@ -29,10 +36,11 @@ const OMITTED = new Uint8Array(0);
 
 /** True if only the leader may run these calls. */
 export function needsLeader(calls: Calls | undefined): calls is Calls {
-  return calls !== undefined && (calls.level ?? 0) >= 1 && calls.list.some(isScriptRequest);
+  const level = calls?.level ?? 0;
+  return level >= ADMISSION_LEVEL || (level >= 1 && calls?.list.some(isScriptRequest) === true);
 }
 
-function isScriptRequest({ script }: CallRequest): boolean {
+export function isScriptRequest({ script }: CallRequest): boolean {
   return script !== undefined;
 }
 
@@ -45,6 +53,7 @@ export function withoutScriptRequests(command: Command): Command {
 
 /** Omits repeated sources and those in `sent`: a batch carries each source once, so the leader never misses one. */
 export function withoutSentSources(calls: Calls, sent: ReadonlySet<string>): Calls {
+  if (!calls.list.some(isScriptRequest)) return calls;
   let added: Set<string> | undefined;
   const list = calls.list.map((call) => {
     const { name, script } = call;
@@ -85,8 +94,11 @@ export function encodeRequest(ticket: number, skipped: number, batch: Uint8Array
   return payload;
 }
 
-/** Decodes a request and restores its omitted sources. Returns null if it is malformed. */
-export function decodeRequest(payload: Uint8Array): Request | null {
+/**
+ * Decodes a request and restores its omitted sources. Returns null if it is malformed. A command whose calls have more
+ * than `fieldsMax` names and arguments stays undecoded.
+ */
+export function decodeRequest(payload: Uint8Array, fieldsMax = Infinity, onProgress?: () => void): Request | null {
   try {
     const outer = new ByteReader(payload, 1);
     const head = new ByteReader(payload, outer.take(outer.varint()), outer.at);
@@ -102,7 +114,7 @@ export function decodeRequest(payload: Uint8Array): Request | null {
     const reader = new BatchReader(
       new Uint8Array(payload.buffer, payload.byteOffset + outer.at, payload.length - outer.at),
     );
-    const commands = readCommands(reader).slice(skipped);
+    const commands = readCommands(reader, fieldsMax, onProgress).slice(skipped);
     return commands.length === 0 ? null : { ticket, source: reader.source, commands };
   } catch (error) {
     if (error instanceof DecodeError) return null;
@@ -110,14 +122,23 @@ export function decodeRequest(payload: Uint8Array): Request | null {
   }
 }
 
-function readCommands(reader: BatchReader): RequestCommand[] {
+function readCommands(reader: BatchReader, fieldsMax: number, onProgress?: () => void): RequestCommand[] {
   const commands: RequestCommand[] = [];
   const sources = new Map<string, Uint8Array>();
+  let hasOversized = false;
   while (reader.next() !== 'end') {
-    const command = reader.decode();
+    const { commandEnd: end, commandStart: start } = reader;
+    // A field has at least two bytes. Later calls may lack a source that only an oversized command carries.
+    const counts: ReturnType<typeof countCalls> | null =
+      hasOversized || end - start > 2 * fieldsMax ? countCalls(reader.source, start, end) : null;
+    hasOversized ||= counts !== null && counts.fields > fieldsMax;
+    if (hasOversized && counts !== null && counts.calls > 0) {
+      commands.push({ command: { level: reader.level(), callCount: counts.calls }, start, end });
+      continue;
+    }
+    const command = reader.decode(onProgress);
     restoreSources(command.calls, sources);
-    const { commandEnd, commandStart } = reader;
-    commands.push({ command, start: commandStart, end: commandEnd });
+    commands.push({ command, start, end });
   }
   return commands;
 }

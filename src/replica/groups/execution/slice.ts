@@ -1,5 +1,7 @@
 import { KvorumError } from '../../../base/errors/error.js';
+import { BudgetExceeded, heapReason, type BudgetLimits } from '../../../commands/budget.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
+import type { Reply } from '../../../commands/types.js';
 import type { ByteWriter } from '../../../kv/byte-writer.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { writeCommand } from '../../../kv/command-encoder.js';
@@ -8,25 +10,31 @@ import type { Calls, Command } from '../../../kv/types.js';
 import { scriptsFailure } from '../../../lua/index.js';
 import type { Projection } from './projection.js';
 import type { Answer } from './receipt.js';
-import { needsLeader, type RequestCommand } from './request.js';
+import { isScriptRequest, needsLeader, type RequestCommand } from './request.js';
 
 /** Consecutive commands of a request, executed on the topmost layer of a projection. They become one entry. */
 export class Slice {
-  /** The script replies of each command; null for a command that is answered by applying it. */
+  /** The replies of each command; null for a command that is answered by applying it. */
   readonly answers: (Answer | null)[] = [];
   /** False if the last command is unpredictable, so that nothing may run until its entry is applied. */
   isPredicted = true;
   readonly #projection: Projection;
   readonly #writer: ByteWriter;
+  readonly #limits: BudgetLimits;
 
   /** The commands of the entry are encoded into `writer`. */
-  constructor(projection: Projection, writer: ByteWriter) {
+  constructor(projection: Projection, writer: ByteWriter, limits: BudgetLimits) {
     this.#projection = projection;
     this.#writer = writer;
+    this.#limits = limits;
   }
 
-  /** Executes a command with scripts, or copies any other. Returns false if the entries ahead must be applied first. */
+  /** Executes a command with calls, or copies any other. Returns false if the entries ahead must be applied first. */
   add({ command, end, start }: RequestCommand, source: Uint8Array): boolean {
+    if ('callCount' in command) {
+      this.answers.push(this.#refuse(command, command.callCount, new BudgetExceeded(heapReason(this.#limits)).message));
+      return true;
+    }
     if (needsLeader(command.calls)) return this.#execute(command, command.calls);
     this.#writer.byte(BATCH.commands);
     this.#writer.varint(end - start);
@@ -44,7 +52,7 @@ export class Slice {
       this.answers.push(this.#run(calls));
       return true;
     }
-    // No script runs. Applying the rest of the command gives the client its refusal.
+    // No call runs. Applying the rest of the command gives the client its refusal.
     const refused = { ...nothing(calls), ...(guards && { guards }), ...(otherwise && { otherwise }) };
     writeCommand(this.#writer, refused, true);
     this.isPredicted = projection.addCommand({ ...refused, session: null });
@@ -54,9 +62,9 @@ export class Slice {
 
   #run(calls: Calls): Answer {
     const projection = this.#projection;
-    const failure = scriptsFailure();
-    if (failure !== null) return this.#refuse(calls, failure);
-    const { replies, tx } = projection.stage(calls, true);
+    const failure = calls.list.some(isScriptRequest) ? scriptsFailure() : null;
+    if (failure !== null) return this.#refuse(calls, calls.list.length, lineOf(failure));
+    const { replies, tx } = projection.stage(calls, this.#limits);
     const list = tx.done;
     const { keyBytes, level = 0, valueBytes } = calls;
     const effects = { list, keyBytes, valueBytes, level, isEffects: true };
@@ -65,7 +73,7 @@ export class Slice {
       writeCommand(this.#writer, command, true, projection.onProgress);
     } catch (error) {
       if (!(error instanceof KvorumError)) throw error;
-      return this.#refuse(calls, error);
+      return this.#refuse(calls, calls.list.length, lineOf(error));
     }
     projection.commit(tx);
     const { published } = tx;
@@ -73,16 +81,20 @@ export class Slice {
     return { replies, published };
   }
 
-  #refuse(calls: Calls, { message, spec }: KvorumError): Answer {
-    writeCommand(this.#writer, nothing(calls), true);
-    return { replies: calls.list.map(() => ({ error: `${spec.resp} ${message}` })), published: [] };
+  #refuse(at: Pick<Calls, 'level'>, callCount: number, error: string): Answer {
+    writeCommand(this.#writer, nothing(at), true);
+    return { replies: new Array<Reply>(callCount).fill({ error }), published: [] };
   }
 }
 
+function lineOf({ message, spec }: KvorumError): string {
+  return `${spec.resp} ${message}`;
+}
+
 /**
- * A command that changes nothing. Its commit proves that what a script has read is committed, and that the leader still
+ * A command that changes nothing. Its commit proves that what the calls have read is committed, and that the leader still
  * led.
  */
-function nothing({ level = 0 }: Calls): Pick<Command, 'level' | 'operations'> {
+function nothing({ level = 0 }: Pick<Calls, 'level'>): Pick<Command, 'level' | 'operations'> {
   return { operations: [], level };
 }

@@ -7,6 +7,7 @@ import {
   type Term,
 } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { MembershipPair } from '../../../engines/raft/membership.js';
@@ -166,6 +167,12 @@ export abstract class OrderedMember<
       log: () => (this.closed ? null : this.core),
       append: (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload }),
       isStalled: () => this.transfers.isStalled,
+      limits: () =>
+        limitsOf({
+          timeMs: options.commandTimeMs ?? DEFAULT_POLICY.timeMs,
+          heapBytes: options.smallestHeapBytes?.() ?? DEFAULT_POLICY.heapBytes,
+          clock: options.clock,
+        }),
       keepAlive,
       wake: () => options.wake(),
     });

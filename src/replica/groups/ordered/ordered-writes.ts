@@ -33,7 +33,7 @@ export interface OrderedWritesOptions extends WritesOptions {
 }
 
 /**
- * The write path of a leader-based group. A batch with a script is proposed as a request under a ticket. The leader
+ * The write path of a leader-based group. A batch with calls that the leader executes is proposed as a request under a ticket. The leader
  * appends its effects in one or more entries, and their receipts, not the engine's outcome, say which commands to
  * answer.
  */
@@ -42,9 +42,11 @@ export abstract class OrderedWrites extends Writes {
   /** The hashes of the scripts in the open batch. */
   readonly #sources = new Set<string>();
   readonly #assembler = new ReceiptAssembler();
+  /** True if the open batch has calls that the leader executes. */
+  #needsLeader = false;
   /** The last ticket issued; 0 until the first request. */
   #lastTicket = 0;
-  /** The script replies for the entry that is being applied. */
+  /** The leader's replies for the entry that is being applied. */
   #answers: Receipt['answers'] | null = null;
 
   protected constructor(options: OrderedWritesOptions) {
@@ -71,22 +73,24 @@ export abstract class OrderedWrites extends Writes {
     const { calls } = command;
     if (!needsLeader(calls)) return builder.addCommand(withoutScriptRequests(command));
     builder.addCommand({ ...command, calls: withoutSentSources(calls, this.#sources) });
+    this.#needsLeader = true;
     for (const { script } of calls.list) if (script !== undefined) this.#sources.add(script.sha);
   }
 
-  protected override takeHasScripts(): boolean {
-    if (this.#sources.size === 0) return false;
-    this.#sources.clear();
+  protected override takeNeedsLeader(): boolean {
+    if (!this.#needsLeader) return false;
+    this.#needsLeader = false;
+    if (this.#sources.size > 0) this.#sources.clear();
     return true;
   }
 
   /**
-   * Hands a batch to the leader of `term`. A batch behind scripts becomes a request, too: it may wait for longer than
+   * Hands a batch to the leader of `term`. A batch behind a request becomes a request, too: it may wait for longer than
    * the engine remembers a forwarded proposal.
    */
   protected send(batch: WriteBatch, leader: ReplicaId | null, term: Term): void {
     const { executor, self } = this.#options;
-    const isRequest = batch.hasScripts || batch.answered > 0 || (this.#lastTicket > 0 && this.table.hasScripts);
+    const isRequest = batch.needsLeader || batch.answered > 0 || (this.#lastTicket > 0 && this.table.hasRequests);
     const id = isRequest ? this.#nextTicket() : batch.id;
     this.table.propose(batch, leader, term, id);
     executor.propose({

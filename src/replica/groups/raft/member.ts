@@ -262,14 +262,14 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     const { from, payload, term } = message;
     // A member that does not lead the message's term leaves the refusal to the engine, which also adopts a newer term.
     if (term > this.#raft.term || this.#raft.role !== 'leader') return this.#appendForwarded(message, payload);
-    const isValid = this.executor.propose({
+    this.executor.propose({
       from,
       payload,
       submit: (entry) => this.#appendForwarded(message, entry),
       decline: (reason) => this.#refuseForward(message, reason),
       expedite: () => this.step({ type: 'expedite', peer: from }),
+      onMalformed: () => this.#onMalformed(message),
     });
-    if (!isValid) this.#onMalformed(message);
   }
 
   #onMalformed({ from }: ForwardProposal): void {

@@ -10,6 +10,7 @@ import type { CallRequest, Command, Condition, Item, Operation } from '../../../
 import { Projection } from '../../../../../src/replica/groups/execution/projection.js';
 import { decodeRequest, encodeRequest } from '../../../../../src/replica/groups/execution/request.js';
 import { Slice } from '../../../../../src/replica/groups/execution/slice.js';
+import { DEFAULT_LIMITS } from '../../../../../src/commands/budget.js';
 import { BatchBuilder, KvStateMachine } from '../../../../../src/state-machine/index.js';
 import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-checkpoint.js';
 import { effort } from '../../../../fixtures/effort.js';
@@ -65,9 +66,9 @@ function drawWords(prng: Prng): readonly [string, ...string[]] {
   ]);
 }
 
-function drawCall(prng: Prng, hasScripts: boolean): CallRequest {
+function drawCall(prng: Prng, needsLeader: boolean): CallRequest {
   const words = drawWords(prng);
-  if (!hasScripts) return call(...words);
+  if (!needsLeader) return call(...words);
   return pick(prng, [
     call(...words),
     script('return redis.pcall(unpack(ARGV))', ...words),
@@ -76,10 +77,10 @@ function drawCall(prng: Prng, hasScripts: boolean): CallRequest {
   ]);
 }
 
-function drawCommand(prng: Prng, revision: number, hasScripts: boolean): Command {
+function drawCommand(prng: Prng, revision: number, needsLeader: boolean): Command {
   const operations = (): Operation[] => some(prng, () => drawOperation(prng, revision));
   const command =
-    prng.between(0, 1) === 0 ? { operations: operations() } : calls(...some(prng, () => drawCall(prng, hasScripts)));
+    prng.between(0, 1) === 0 ? { operations: operations() } : calls(...some(prng, () => drawCall(prng, needsLeader)));
   if (prng.between(0, 4) > 0) return command;
   return {
     ...command,
@@ -123,7 +124,7 @@ class Log {
     ok(request);
     const writer = new ByteWriter();
     this.#projection.begin(timeMs);
-    const slice = new Slice(this.#projection, writer);
+    const slice = new Slice(this.#projection, writer, DEFAULT_LIMITS);
     for (const command of request.commands) if (!slice.add(command, request.source) || !slice.isPredicted) break;
     this.#projection.end(this.#entries.length + 1);
     this.#settle(withTime(writer.take(), timeMs), slice.isPredicted);
@@ -164,12 +165,12 @@ t.test('the projection of unapplied entries and effects equals the state after a
     let timeMs = 1000;
     t.doesNotThrow(() => {
       for (let step = 0; step < steps; step++) {
-        const hasScripts = prng.between(0, 2) === 0;
+        const needsLeader = prng.between(0, 2) === 0;
         const builder = new BatchBuilder(true);
-        for (const command of some(prng, () => drawCommand(prng, log.eager.reader.revision, hasScripts)))
+        for (const command of some(prng, () => drawCommand(prng, log.eager.reader.revision, needsLeader)))
           builder.addCommand(command);
         timeMs += prng.between(0, 8);
-        if (hasScripts) log.execute(builder.take(), timeMs);
+        if (needsLeader) log.execute(builder.take(), timeMs);
         else log.append(builder.take(), timeMs);
         log.apply(pick(prng, [0, 0, 0, 1, 3]));
       }

@@ -27,7 +27,9 @@ t.test('a request carries each source once, also for the commands that remain af
   const request = decodeRequest(payload);
   t.equal(request?.ticket, 2 ** 50);
   t.same(
-    request?.commands.map(({ command }) => textOf(command.calls?.list[0]?.args ?? null)),
+    request?.commands.map(({ command }) =>
+      textOf(('calls' in command ? command.calls : undefined)?.list[0]?.args ?? null),
+    ),
     [`${SOURCE} 0`],
   );
 });

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { DEFAULT_LIMITS } from '../../../../../src/commands/budget.js';
 import { withTime } from '../../../../../src/kv/batch-time.js';
 import type { CallRequest, Command } from '../../../../../src/kv/types.js';
 import { Projection } from '../../../../../src/replica/groups/execution/projection.js';
@@ -37,7 +38,7 @@ function applied(level: number, ...list: readonly CallRequest[]): string {
 
 function projected(projection: Projection, ...list: readonly CallRequest[]): string {
   projection.begin(EXPIRED_MS);
-  return textOf(projection.stage({ list, keyBytes: 100, valueBytes: 100, level: 1 }, true).replies);
+  return textOf(projection.stage({ list, keyBytes: 100, valueBytes: 100, level: 1 }, DEFAULT_LIMITS).replies);
 }
 
 t.test('DBSIZE in a transaction counts a rewritten expired key once', async (t) => {

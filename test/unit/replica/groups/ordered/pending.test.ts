@@ -14,7 +14,7 @@ function batch(id: number, deadlineMs = 1000): WriteBatch {
     levels: null,
     seenCounter: 0,
     reads: null,
-    hasScripts: false,
+    needsLeader: false,
     answered: 0,
     deadlineMs,
     proposedMs: 0,
