@@ -9,6 +9,13 @@ const FIRST_KEY_BYTES = 64;
 const COPY_LOOP_BYTES = 48;
 /** The number of entries up to which insertion sort beats partitioning. */
 const INSERTION_SORT_ENTRIES = 8;
+/** The entries that a sort partitions between two progress reports. */
+const PROGRESS_STEPS = 16_384;
+
+interface Pace {
+  steps: number;
+  readonly onProgress: (() => void) | undefined;
+}
 
 // The hash is keyed per thread, so that clients cannot choose colliding keys. No result depends on the secret.
 const SECRET_0 = (Math.random() * 2 ** 32) | 0;
@@ -196,21 +203,25 @@ export class KeyTable {
     return endA - atA - (endB - atB);
   }
 
-  /** The entries [from, to) in the byte order of their keys. Entries of one key come in any order. */
-  sorted(from: number, to: number): Int32Array {
+  /**
+   * The entries [from, to) in the byte order of their keys. Entries of one key come in any order. A long sort calls
+   * `onProgress` about every millisecond.
+   */
+  sorted(from: number, to: number, onProgress?: () => void): Int32Array {
     const entries = new Int32Array(to - from);
     for (let at = 0; at < entries.length; at++) entries[at] = from + at;
-    this.#sort(entries, 0, entries.length, 0);
+    this.#sort(entries, 0, entries.length, 0, { steps: 0, onProgress });
     return entries;
   }
 
   /** Multikey quicksort (Bentley and Sedgewick, 1997) of entries whose first `depth` bytes are equal. */
-  #sort(entries: Int32Array, low: number, high: number, depth: number): void {
+  #sort(entries: Int32Array, low: number, high: number, depth: number, pace: Pace): void {
     for (; high - low > INSERTION_SORT_ENTRIES; depth += 3) {
       const pivot = this.#digitAt(entries[low + Math.floor(Math.random() * (high - low))] as number, depth);
       let less = low;
       let more = high;
       for (let at = low; at < more;) {
+        if (++pace.steps % PROGRESS_STEPS === 0) pace.onProgress?.();
         const entry = entries[at] as number;
         const digit = this.#digitAt(entry, depth);
         if (digit === pivot) at++;
@@ -222,8 +233,8 @@ export class KeyTable {
           entries[more] = entry;
         }
       }
-      this.#sort(entries, low, less, depth);
-      this.#sort(entries, more, high, depth);
+      this.#sort(entries, low, less, depth, pace);
+      this.#sort(entries, more, high, depth, pace);
       if ((pivot & 3) < 3) return; // The keys end here, and so are equal.
       low = less;
       high = more;

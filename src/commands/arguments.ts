@@ -1,4 +1,5 @@
 /** Parsers for the arguments of commands, as strict as those of Redis. */
+import type { Meter } from '../kv/collections/meter.js';
 import { parseInt64 } from '../kv/integer.js';
 import { recentString } from '../kv/recent-strings.js';
 import type { Item, KeyString } from '../kv/types.js';
@@ -14,8 +15,28 @@ const EMPTY = new Uint8Array(0);
 export const LLONG_MAX = 2n ** 63n - 1n;
 export const LLONG_MIN = -LLONG_MAX - 1n;
 
+/** Work units for converting a short argument, and the further ones for matching the syntax of a double. */
+const PARSING_WORK = { argument: 50, double: 100 } as const;
+
+/** The budget of the running call if it has many arguments; otherwise null. */
+let meter: Pick<Meter, 'chargeLocal'> | null = null;
+
+/**
+ * Runs a call while the parsers of this file charge its budget. Any loop over arguments then reports progress, even one
+ * over an option that is repeated a million times.
+ */
+export function withMeteredParsers<T>(budget: Pick<Meter, 'chargeLocal'>, run: () => T): T {
+  meter = budget;
+  try {
+    return run();
+  } finally {
+    meter = null;
+  }
+}
+
 /** The argument as a byte string, the representation of keys. */
 export function stringOf(argument: Uint8Array | undefined): KeyString {
+  meter?.chargeLocal(PARSING_WORK.argument);
   return argument === undefined ? '' : recentString(argument, 0, argument.length);
 }
 
@@ -29,6 +50,7 @@ export function cStringOf(argument: Uint8Array | undefined): string {
 /** The argument as a lower-case option name, truncated to WORD_BYTES_MAX. */
 export function wordOf(argument: Uint8Array | undefined): string {
   if (argument === undefined) return '';
+  meter?.chargeLocal(PARSING_WORK.argument);
   const end = Math.min(argument.length, WORD_BYTES_MAX);
   let word = '';
   for (let at = 0; at < end && argument[at] !== 0; at++) {
@@ -40,6 +62,7 @@ export function wordOf(argument: Uint8Array | undefined): string {
 
 /** The argument as a signed 64-bit integer, or null if Redis would not accept it as one. */
 export function integerOf(argument: Uint8Array | undefined): bigint | null {
+  meter?.chargeLocal(PARSING_WORK.argument);
   return argument === undefined ? null : parseInt64(argument, 0, argument.length);
 }
 
@@ -51,6 +74,7 @@ const HEXADECIMAL_DIGITS = 16;
 
 /** Parses the whole text as strtod does, except for NaN. With `isStrict`, overflow and underflow to 0 give null. */
 function parseDouble(text: string, isStrict: boolean): number | null {
+  meter?.chargeLocal(PARSING_WORK.double);
   const decimal = DECIMAL.exec(text);
   let digits: string;
   let value: number;

@@ -1,4 +1,6 @@
 /** The commands that treat a string as an array of bits. Bit 0 is the most significant bit of the first byte. */
+import { identityHeapBytes } from '../kv/collections/member-identity.js';
+import { HEAP, STRIDE_BYTES } from '../kv/collections/meter.js';
 import { clampRange, cStringOf, integerOf, isReversed, stringOf, valueOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Run } from './definition.js';
 import type { ArgumentList } from './facts.js';
@@ -30,8 +32,14 @@ const SETBIT_EVENT = stringEvent('setbit');
 /** Bytes that one work unit scans in BITCOUNT and BITPOS, and combines in BITOP. */
 const SCANNED_BYTES_PER_UNIT = 4;
 const COMBINED_BYTES_PER_UNIT = 16;
+/** Work units for the views through which BITOP reads an operand. */
+const OPERAND_WORK = 200;
 /** Work units for a subcommand of BITFIELD, which computes with bigints. */
 const FIELD_WORK = 300;
+/** The measured costs beyond that: of a subcommand, and of storing one of its bytes. */
+const SURCHARGE = { field: 500, writtenByte: 10 } as const;
+/** The heap of a subcommand with its reply. */
+const STEP_HEAP_BYTES = 3 * HEAP.object;
 
 const BAD_OFFSET: ErrorReply = { error: 'ERR bit offset is not an integer or out of range' };
 const BAD_BIT: ErrorReply = { error: 'ERR bit is not an integer or out of range' };
@@ -88,13 +96,23 @@ function chargeScan(tx: Transaction, firstBit: number, lastBit: number): void {
   tx.budget.charge(Math.ceil((lastBit - firstBit) / 8 / SCANNED_BYTES_PER_UNIT));
 }
 
+function onesIn(value: Uint8Array, start: number, end: number): number {
+  let ones = 0;
+  for (let at = start; at < end; at++) ones += ONES[value[at] as number] as number;
+  return ones;
+}
+
 /** Counts the set bits in the inclusive range `first`..`last`. */
 function countOnes(tx: Transaction, value: Uint8Array, first: number, last: number): number {
   chargeScan(tx, first, last);
   const firstByte = first >> 3;
   const lastByte = last >> 3;
   let ones = 0;
-  for (let at = firstByte; at <= lastByte; at++) ones += ONES[value[at] as number] as number;
+  for (let start = firstByte; start <= lastByte; start += STRIDE_BYTES) {
+    const end = Math.min(start + STRIDE_BYTES, lastByte + 1);
+    tx.budget.chargeLocal((end - start) / SCANNED_BYTES_PER_UNIT);
+    ones += onesIn(value, start, end);
+  }
   ones -= ONES[(value[firstByte] as number) & ~(0xff >> (first & 7)) & 0xff] as number;
   return ones - (ONES[(value[lastByte] as number) & (0x7f >> (last & 7))] as number);
 }
@@ -118,6 +136,16 @@ const bitcount: Run = (tx, args) => {
 /** The position of the first bit equal to `bit` in the inclusive range `first`..`last`, or -1. */
 function findBit(tx: Transaction, value: Uint8Array, bit: 0 | 1, first: number, last: number): number {
   chargeScan(tx, first, last);
+  for (let start = first; start <= last; start += 8 * STRIDE_BYTES) {
+    const stop = Math.min(start + 8 * STRIDE_BYTES - 1, last);
+    tx.budget.chargeLocal((stop - start) / 8 / SCANNED_BYTES_PER_UNIT);
+    const found = firstBitIn(value, bit, start, stop);
+    if (found >= 0) return found;
+  }
+  return -1;
+}
+
+function firstBitIn(value: Uint8Array, bit: 0 | 1, first: number, last: number): number {
   const skipped = bit === 1 ? 0 : 0xff;
   for (let at = first; at <= last; at++) {
     const byte = value[at >> 3] as number;
@@ -218,7 +246,14 @@ const bitop: Run = (tx, args) => {
   if (operation === 'not' && args.length !== 3) {
     return { error: 'ERR BITOP NOT must be called with a single source key.' };
   }
-  const values = args.slice(2).map((name) => valueOf(tx.string(stringOf(name))));
+  const seen = new Set<string>();
+  const values = args.slice(2).map((argument) => {
+    const name = stringOf(argument);
+    const value = valueOf(tx.string(name));
+    // A value from the checkpoint is a copy, which the transaction shares if the key is named again.
+    tx.budget.hold(HEAP.view + (seen.size < seen.add(name).size ? identityHeapBytes(name) + value.length : 0));
+    return value;
+  });
   const target = stringOf(args[1]);
   const length = values.reduce((longest, value) => Math.max(longest, value.length), 0);
   if (length === 0) {
@@ -230,6 +265,7 @@ const bitop: Run = (tx, args) => {
   const result = new Uint8Array(length);
   for (const [at, value] of values.entries()) {
     tx.budget.charge(operandWork);
+    tx.budget.chargeLocal(OPERAND_WORK);
     if (at === 0 && operation !== 'not') result.set(value);
     else combineInto(result, value, operation);
   }
@@ -292,6 +328,7 @@ function parseSteps(tx: Transaction, args: Arguments, readOnly: boolean): readon
     const [type, position] = args.slice(at + 1, at + 3) as [Uint8Array, Uint8Array];
     const field = parseField(tx, type, position, !readOnly && operation.op !== 'get');
     if (isError(field)) return field;
+    tx.budget.hold(STEP_HEAP_BYTES);
     if (operation.op === 'get') {
       steps.push({ op: 'get', field });
     } else {
@@ -346,7 +383,8 @@ function fit(number: bigint, { bits, signed }: Field, overflow: Overflow): bigin
   return signed ? -max - 1n : 0n;
 }
 
-function runStep(value: Patched, step: Step): Reply {
+function runStep(tx: Transaction, value: Patched, step: Step): Reply {
+  tx.budget.chargeLocal(SURCHARGE.field);
   const before = readField(value, step.field);
   if (step.op === 'get') return before;
   const { field, op, operand, overflow } = step;
@@ -354,8 +392,18 @@ function runStep(value: Patched, step: Step): Reply {
   const given = op === 'set' && !field.signed ? BigInt.asUintN(64, operand) : operand;
   const after = fit(op === 'set' ? given : before + operand, field, overflow);
   if (after === null) return null;
+  const { size } = value.written;
   writeField(value, field, after);
+  tx.budget.hold(HEAP.entry * (value.written.size - size));
   return op === 'set' ? before : after;
+}
+
+function differs(tx: Transaction, { value, written }: Patched): boolean {
+  for (const [at, byte] of written) {
+    tx.budget.chargeLocal(SURCHARGE.writtenByte);
+    if (byte !== value[at]) return true;
+  }
+  return false;
 }
 
 function bitfield(readOnly: boolean): Run {
@@ -367,15 +415,18 @@ function bitfield(readOnly: boolean): Run {
     const before = valueOf(tx.string(name));
     const patched: Patched = { value: before, written: new Map() };
     const changes = steps.filter(({ op }) => op !== 'get');
-    if (changes.length === 0) return steps.map((step) => runStep(patched, step));
+    if (changes.length === 0) return steps.map((step) => runStep(tx, patched, step));
     if (readOnly) return { error: 'ERR BITFIELD_RO only supports the GET subcommand' };
     const length = Math.ceil(changes.reduce((end, { field }) => Math.max(end, field.offset + field.bits), 0) / 8);
     if (length > tx.valueBytes) return OFFSET_OVER_LIMIT;
-    const replies = steps.map((step) => runStep(patched, step));
+    const replies = steps.map((step) => runStep(tx, patched, step));
     // An unchanged value is not written, so that it neither fails a WATCH nor publishes an event.
-    if (length > before.length || [...patched.written].some(([at, byte]) => byte !== before[at])) {
+    if (length > before.length || differs(tx, patched)) {
       const value = tx.edit(name, length);
-      for (const [at, byte] of patched.written) value[at] = byte;
+      for (const [at, byte] of patched.written) {
+        tx.budget.chargeLocal(SURCHARGE.writtenByte);
+        value[at] = byte;
+      }
       tx.notify(SETBIT_EVENT, name);
     }
     return replies;

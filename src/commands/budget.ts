@@ -101,7 +101,14 @@ export const WORK = {
 } as const;
 
 /** The measured cost of the same steps beyond WORK, for keys in the checkpoint. Only local budgets count it. */
-export const SURCHARGE = { lookup: 400, write: 200, elementRead: 400, elementWrite: 200, scannedElement: 100 } as const;
+export const SURCHARGE = {
+  lookup: 400,
+  write: 200,
+  elementRead: 400,
+  elementWrite: 200,
+  scannedElement: 100,
+  indexedChange: 150,
+} as const;
 
 /**
  * The first calls of a request are free of charge up to `work` each. Feature levels 1 and 2 depend on it.

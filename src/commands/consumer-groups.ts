@@ -1,5 +1,7 @@
 /** The commands that manage consumer groups and their pending entries. XREADGROUP is in stream-reads.ts. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { identityHeapBytes } from '../kv/collections/member-identity.js';
+import { HEAP } from '../kv/collections/meter.js';
 import type { ConsumerGroup, PendingEntry } from '../kv/collections/stream-groups.js';
 import {
   MIN_ID,
@@ -12,6 +14,7 @@ import {
   type Uint64,
 } from '../kv/collections/stream-id.js';
 import { Stream } from '../kv/collections/stream.js';
+import { ADMISSION_LEVEL } from '../kv/feature-level.js';
 import { LLONG_MAX, cStringOf, integerOf, stringOf, wordOf } from './arguments.js';
 import { container } from './container.js';
 import { defineCommands, type Arguments, type Run } from './definition.js';
@@ -145,7 +148,7 @@ const deleteConsumer: Run = (tx, args) => {
 const xack: Run = (tx, args) => {
   const opened = openGroup(tx, args[0], args[1]);
   if (opened === null) return 0;
-  const ids = idsOf(args.slice(2));
+  const ids = idsOf(tx, args.slice(2));
   if (ids === null) return INVALID_ID;
   const acknowledged = opened.group.removePending(ids);
   if (acknowledged > 0) tx.store(opened.stream.collection);
@@ -169,6 +172,9 @@ function pendingSummary(group: ConsumerGroup, room: ReplyRoom): Reply {
   }
   return [group.pendingCount(), idText(first.id), idText(group.lastPendingId ?? first.id), owners];
 }
+
+/** Work units for the reply about one pending entry. */
+const LISTED_PENDING_WORK = 400;
 
 const xpending: Run = (tx, args) => {
   if (args.length === 2) {
@@ -198,6 +204,7 @@ const xpending: Run = (tx, args) => {
     if (replies.length >= count || compareIds(entry.id, end) > 0) break;
     if (!isIdle(entry, Number(idleMsMin), nowMs)) continue;
     const idleMs = Math.max(0, nowMs - entry.deliveredMs);
+    tx.budget.chargeLocal(LISTED_PENDING_WORK);
     const reply = [idText(entry.id), group.consumerName(entry.consumer), idleMs, signedDifference(entry.deliveries, 0)];
     if (!room.take(reply)) return REPLY_TOO_LARGE;
     replies.push(reply);
@@ -249,6 +256,7 @@ class Claim {
     const reply = isJustId ? idText(id) : entryReply(entry);
     if (!this.#room.take(reply)) return false;
     const counted = deliveries ?? plus(pending?.deliveries ?? 1, isJustId ? 0 : 1);
+    this.#recipient.stream.collection.hold(identityHeapBytes(text) + HEAP.object);
     this.#claimed.set(text, { id, consumer: this.#recipient.see().number, deliveredMs, deliveries: counted });
     this.replies.push(reply);
     return true;
@@ -299,6 +307,7 @@ const xclaim: Run = (tx, args) => {
   const idleMsMin = clampedOf(args[3]);
   if (idleMsMin === null) return { error: 'ERR Invalid min-idle-time argument for XCLAIM' };
   const ids: StreamId[] = [];
+  tx.budget.hold(HEAP.object * args.length);
   for (let id = idOf(args[4]); id !== null; id = idOf(args[4 + ids.length])) ids.push(id);
   const { nowMs } = tx;
   const options: ExplicitClaimOptions = {
@@ -327,6 +336,11 @@ const xclaim: Run = (tx, args) => {
 
 /** The defaults and bounds of XAUTOCLAIM in Redis: it examines up to ATTEMPTS pending entries per entry of COUNT. */
 const AUTOCLAIM = { count: 100, countMax: LLONG_MAX / 16n, attempts: 10 } as const;
+/**
+ * The most entries that XAUTOCLAIM claims from feature level 3 on. It returns a cursor for the rest, so any COUNT fits
+ * the budget of the smallest heap. A change needs a new feature level.
+ */
+const AUTOCLAIMED_MAX = 10_000;
 
 const xautoclaim: Run = (tx, args) => {
   const idleMsMin = clampedOf(args[3]);
@@ -341,7 +355,7 @@ const xautoclaim: Run = (tx, args) => {
     else if (option === 'count' && at + 1 < args.length) {
       const value = integerOf(args[++at]);
       if (value === null || value < 1n || value > AUTOCLAIM.countMax) return { error: 'ERR COUNT must be > 0' };
-      count = Number(value);
+      count = tx.level < ADMISSION_LEVEL ? Number(value) : Math.min(Number(value), AUTOCLAIMED_MAX);
     } else return SYNTAX_ERROR;
   }
   const opened = openGroup(tx, args[0], args[1]);

@@ -1,5 +1,7 @@
 /** DUMP and RESTORE. The payload format is in algorithms/dump.ts. */
 import { assertDefined } from '../base/assert.js';
+import { LIMITS } from '../base/limits.js';
+import { ADMISSION_LEVEL } from '../kv/feature-level.js';
 import type { KeyString } from '../kv/types.js';
 import {
   decodeCollectionDump,
@@ -10,11 +12,13 @@ import {
   type DumpedCollection,
   type DumpFault,
 } from './algorithms/dump.js';
+import { PayloadTooLong } from './algorithms/rdb.js';
 import { integerOf, stringOf, valueOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Run } from './definition.js';
 import { dumpedOf, fillFromDump } from './dumped-collections.js';
 import { toExpiry } from './expiry.js';
 import { isError, NOT_AN_INTEGER, OK, SYNTAX_ERROR, TOO_LONG, type ErrorReply } from './replies.js';
+import { REPLY_TOO_LARGE } from './reply-limit.js';
 import { integer, key, optional, string, word } from './syntax.js';
 import type { Transaction } from './types.js';
 import { genericEvent, notifyReplaced, remove } from './values.js';
@@ -31,10 +35,17 @@ const dump: Run = (tx, args) => {
   if (item === null) return null;
   if (item.type !== undefined) {
     const collection = assertDefined(tx.collection(name, item.type), 'the key exists');
-    return encodeCollectionDump(dumpedOf(collection), tx.budget);
+    // The work limit bounds the payload of a logged call.
+    const bytesMax = tx.budget.isLocal ? LIMITS.replyBytes : Number.POSITIVE_INFINITY;
+    try {
+      return encodeCollectionDump(dumpedOf(collection), tx.budget, bytesMax);
+    } catch (error) {
+      if (error instanceof PayloadTooLong) return REPLY_TOO_LARGE;
+      throw error;
+    }
   }
   tx.budget.charge(PAYLOAD_BYTE_WORK * (item.end - item.start));
-  return encodeDump(valueOf(item));
+  return encodeDump(valueOf(item), tx.budget);
 };
 
 interface RestoreOptions {
@@ -72,9 +83,12 @@ const FAULTS: Readonly<Record<DumpFault, ErrorReply>> = {
 
 /** Below feature level 2, RESTORE refuses collections and the payloads of later versions than Redis 7.0. */
 function decode(tx: Transaction, payload: Uint8Array): Uint8Array | DumpedCollection | DumpFault {
-  if (tx.level >= 2 && !isStringDump(payload)) return decodeCollectionDump(payload, tx.valueBytes, tx.budget);
+  if (tx.level >= 2 && !isStringDump(payload)) {
+    const acceptsShortLengths = tx.level >= ADMISSION_LEVEL;
+    return decodeCollectionDump(payload, { meter: tx.budget, elementBytesMax: tx.valueBytes, acceptsShortLengths });
+  }
   tx.budget.charge(PAYLOAD_BYTE_WORK * payload.length);
-  const value = decodeDump(payload, tx.valueBytes, tx.level >= 2);
+  const value = decodeDump(payload, tx.valueBytes, tx.level >= 2, tx.budget);
   if (typeof value !== 'string') tx.budget.charge(PAYLOAD_BYTE_WORK * Math.max(0, value.length - payload.length));
   return value;
 }

@@ -2,14 +2,16 @@
 import type { Collection } from '../kv/collections/collection.js';
 import { Hash } from '../kv/collections/hash.js';
 import { List } from '../kv/collections/list.js';
+import { expectRecords, HEAP, mapMetered } from '../kv/collections/meter.js';
 import { MemberSet } from '../kv/collections/set.js';
 import { SortedSet, sortByScore } from '../kv/collections/sorted-set.js';
 import type { ConsumerGroup } from '../kv/collections/stream-groups.js';
 import { MIN_ID } from '../kv/collections/stream-id.js';
 import { Stream } from '../kv/collections/stream.js';
-import type { DumpedGroup, DumpedStream } from './algorithms/dump-stream.js';
+import { ENTRY_HEAP_BYTES, type DumpedGroup, type DumpedStream } from './algorithms/dump-stream.js';
 import type { Counted, DumpedCollection } from './algorithms/dump.js';
-import { RDB_WORK } from './algorithms/rdb.js';
+import { concatenated, RDB_WORK } from './algorithms/rdb.js';
+import { OPERAND_HEAP_BYTES } from './members.js';
 
 function counted<T>({ length }: Collection, pages: Iterable<Iterable<T>>): Counted<T> {
   return {
@@ -36,9 +38,11 @@ export function dumpedOf(collection: Collection): DumpedCollection {
 /** Charges for the names as they are read, because all groups are in memory before the first is written. */
 function dumpedGroupOf(collection: Collection, group: ConsumerGroup): DumpedGroup {
   collection.charge(RDB_WORK.byte * group.name.length);
+  collection.hold(OPERAND_HEAP_BYTES + group.name.length + (ENTRY_HEAP_BYTES + HEAP.slot) * group.pendingCount());
   const consumers = Array.from(group.consumers(), (consumer) => {
     const { name, seenMs } = consumer;
     collection.charge(RDB_WORK.byte * name.length);
+    collection.hold(2 * HEAP.object + HEAP.view + name.length);
     return { name, seenMs, pending: [...group.pendingEntries(MIN_ID, consumer)] };
   });
   return { name: group.name, position: group.position, consumers };
@@ -46,6 +50,7 @@ function dumpedGroupOf(collection: Collection, group: ConsumerGroup): DumpedGrou
 
 /** Fills an empty collection of the value's type. */
 export function fillFromDump(collection: Collection, value: DumpedCollection): void {
+  if (value.type !== 'list' && value.type !== 'stream') expectRecords(collection, value.elements.length);
   switch (value.type) {
     case 'list':
       return new List(collection).push('right', [...value.elements]);
@@ -67,16 +72,22 @@ export function fillFromDump(collection: Collection, value: DumpedCollection): v
 }
 
 function fillStream(stream: Stream, value: DumpedStream): void {
+  const { collection } = stream;
   stream.append([...value.entries]);
   stream.lastId = value.lastId;
   stream.maxDeletedId = value.maxDeletedId;
   stream.entriesAdded = value.entriesAdded;
   for (const { consumers, name, position } of value.groups) {
     const group = stream.groups.create(name, position);
-    const pending = consumers.flatMap((consumer) => {
+    const pending = consumers.map((consumer) => {
       const { number } = group.seeConsumer(consumer.name, consumer.seenMs);
-      return consumer.pending.map((entry) => ({ ...entry, consumer: number }));
+      return mapMetered(consumer.pending, collection, HEAP.object, ({ deliveredMs, deliveries, id }) => ({
+        id,
+        consumer: number,
+        deliveredMs,
+        deliveries,
+      }));
     });
-    group.setPending(pending);
+    group.setPending(concatenated(pending, collection));
   }
 }

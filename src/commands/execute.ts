@@ -54,7 +54,9 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
   const budget = new Budget(options.limits ?? loggedLimitsOf(calls), options.onProgress);
   const keepsEvents = options.keepsEvents === true;
   const tx = new StagedTransaction(below, { level, isPartition, keyBytes, valueBytes, budget, keepsEvents });
-  const replyLimit = budget.isLocal ? new AdmittedReplies(budget) : new ReplyLimit(options.wantsReplies);
+  const replyLimit = budget.isLocal
+    ? new AdmittedReplies(budget, options.onProgress)
+    : new ReplyLimit(options.wantsReplies, options.onProgress);
   const replies: Reply[] = [];
   for (const call of list) {
     replies.push(runContained(tx, call, calls, replyLimit));
@@ -146,7 +148,10 @@ export function readScript(reader: KvReader, call: CallRequest, limits: Limits):
     return runCall(tx, spec, args);
   });
   // The replica that forwarded the call may be too old for the replies of a level that the group has not reached.
-  return readContained(() => runScriptCall(call, tx, { ...host, level: reader.level ?? COMMANDS_LEVEL }));
+  return readContained(
+    () => runScriptCall(call, tx, { ...host, level: reader.level ?? COMMANDS_LEVEL }),
+    reader.onProgress,
+  );
 }
 
 function hostOf(

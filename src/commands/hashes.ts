@@ -2,6 +2,7 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { Hash } from '../kv/collections/hash.js';
 import type { Entry } from '../kv/collections/member-table.js';
+import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import { integerBytes, isInt64 } from '../kv/integer.js';
 import { addLongDoubles, formatLongDouble } from './algorithms/long-double.js';
 import { integerOf, stringOf } from './arguments.js';
@@ -109,7 +110,8 @@ const hrandfield: Run = (tx, args) => {
   const request = parseRandomCount(args, 'withvalues');
   if (isError(request)) return request;
   const entries = randomMembers(tx, open(tx, args), request.count);
-  return request.withValues ? { pairs: entries.map(pairOf) } : entries.map(fieldOf);
+  if (!request.withValues) return mapMetered(entries, tx.budget, HEAP.slot, fieldOf);
+  return { pairs: mapMetered(entries, tx.budget, HEAP.object, pairOf) };
 };
 
 const FIELD = string('field');

@@ -3,6 +3,7 @@ import { latin1Slice, latin1ToBytes } from '../../native-like/bytes/index.js';
 import { globMatcher } from '../base/glob.js';
 import type { Prng } from '../base/prng.js';
 import type { EntryPage } from '../kv/collections/member-table.js';
+import { ALLOCATION_WORK } from '../kv/collections/meter.js';
 import { CommandAborted } from '../kv/containment.js';
 import type { Reply } from '../lua/reply.js';
 import { integerOf, LLONG_MAX, wordOf } from './arguments.js';
@@ -15,8 +16,10 @@ import type { Transaction } from './transaction.js';
 
 /** The largest COUNT of one call. COUNT is a hint, and this many pairs fit into a reply. */
 const SCAN_COUNT_MAX = 50_000n;
-/** Work units for an element of a random sample, so that a sample has at most two million. */
+/** Work units for an element of a random sample. */
 const SAMPLED_WORK = 20;
+/** Work units for matching a scanned member and formatting its value. */
+const SCANNED_WORK = 150;
 /** The pattern elements that a glob matcher advances in one step. */
 const GLOB_WORD_ELEMENTS = 32;
 /** Work units per byte of a pattern for building its automaton. */
@@ -33,6 +36,7 @@ export function collect<T, Part extends Reply>(
   const parts: Part[] = [];
   for (const page of pages) {
     for (const element of page) {
+      tx.budget.chargeLocal(ALLOCATION_WORK);
       const part = partOf(element);
       if (!room.take(part)) return REPLY_TOO_LARGE;
       parts.push(part);
@@ -40,6 +44,15 @@ export function collect<T, Part extends Reply>(
   }
   return parts;
 }
+
+/** The heap of an open collection that a call keeps as one of its operands. */
+export const OPERAND_HEAP_BYTES = 800;
+
+/** The fewest members in the result of a union or a difference, judging by the lengths of its operands. */
+export type LengthMin = (lengths: readonly number[]) => number;
+
+export const longest: LengthMin = (lengths) => lengths.reduce((most, length) => Math.max(most, length));
+export const surplus: LengthMin = (lengths) => lengths.reduce((left, length) => left - length);
 
 /** The arguments of HSCAN, SSCAN and ZSCAN. */
 export const SCAN_ARGUMENTS: readonly Argument[] = [
@@ -83,6 +96,7 @@ export function scanMembers<T extends { readonly member: Uint8Array }>(
   const matches = meteredMatcher(tx, request.pattern);
   const found: Reply[] = [];
   for (const entry of entries) {
+    tx.budget.chargeLocal(SCANNED_WORK);
     if (!matches(entry.member)) continue;
     found.push(entry.member);
     if (valueOf !== undefined) found.push(valueOf(entry));
@@ -136,8 +150,7 @@ export function randomMembers<T>(tx: Transaction, population: Population<T> | nu
   const length = count < 0 ? -count : Math.min(count, population.length);
   tx.budget.charge(SAMPLED_WORK * length);
   // The objects of a long reply may exhaust a small heap, however short its strings are.
-  const room = new ReplyRoom(tx);
-  for (let left = length; left > 0; left--) if (!room.take(EMPTY)) throw new CommandAborted(REPLY_TOO_LARGE.error);
+  if (!new ReplyRoom(tx).mayTake(length, EMPTY)) throw new CommandAborted(REPLY_TOO_LARGE.error);
   if (count >= population.length) return population.all();
   return population.sample(tx.random, length, count > 0);
 }

@@ -13,8 +13,8 @@ const BYTES_PER_UNIT = 128;
 
 /** The element map (kv/collections/elements.ts) of a request that only reads. */
 export class MeteredElements implements ElementAccess {
+  readonly budget: Budget;
   protected readonly below: ElementReader;
-  protected readonly budget: Budget;
 
   constructor(below: ElementReader, budget: Budget) {
     this.below = below;
@@ -28,10 +28,6 @@ export class MeteredElements implements ElementAccess {
   /** The changes that scans see on top of the stored records. */
   protected above(): readonly Overlay<Uint8Array>[] {
     return [];
-  }
-
-  charge(work: number): void {
-    this.budget.charge(work);
   }
 
   get(key: string): Uint8Array | null {
@@ -91,7 +87,10 @@ export class StagedElements extends MeteredElements {
   }
 
   protected override above(): readonly Overlay<Uint8Array>[] {
-    return this.#changes.size === 0 ? [] : [(this.#indexed ??= new Overlay(false, this.#changes))];
+    if (this.#changes.size === 0) return [];
+    return [
+      (this.#indexed ??= new Overlay(false, this.#changes, () => this.budget.chargeLocal(SURCHARGE.indexedChange))),
+    ];
   }
 
   override set(key: string, value: Uint8Array | null): void {

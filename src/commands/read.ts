@@ -137,12 +137,12 @@ export function readCollection(reader: KvReader, key: KeyString): Collection | n
 export function readCall(reader: KvReader, spec: CallSpec, args: readonly Uint8Array[], isPartition = false): Reply {
   const tx = new ReadTransaction(reader);
   tx.isPartition = isPartition;
-  return readContained(() => runCall(tx, spec, args));
+  return readContained(() => runCall(tx, spec, args), reader.onProgress);
 }
 
 /** Runs a read with the same failure containment as a logged call, and bounds its reply. */
-export function readContained(read: () => Reply): Reply {
+export function readContained(read: () => Reply, onProgress?: () => void): Reply {
   const reply = contained(read);
   if (reply instanceof CommandFailure) return { error: reply.error };
-  return new ReplyRoom().take(reply) ? reply : REPLY_TOO_LARGE;
+  return new ReplyRoom().take(reply, onProgress) ? reply : REPLY_TOO_LARGE;
 }

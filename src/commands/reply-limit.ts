@@ -17,18 +17,23 @@ const LIMIT = `the replies of one request have at most ${LIMITS.replyBytes} byte
 export const REPLY_TOO_LARGE: ErrorReply = limitError(`ERR Reply too large: ${LIMIT}. Ask for less at once`, LIMIT);
 export const REPLY_DROPPED: ErrorReply = { error: `ERR The command has run, but its reply was dropped: ${LIMIT}` };
 
+/** Called while a large reply is measured, so that the replica keeps sending heartbeats. */
+type OnProgress = (() => void) | undefined;
+
 /** Bounds the replies of one request. It never changes what a command does, so replicas may use different bounds. */
 export class ReplyLimit {
   bytes: number;
+  readonly #onProgress: OnProgress;
 
   /** Creates the limit. Without `isWanted`, no client of this replica waits, so no large reply is kept. */
-  constructor(isWanted: boolean) {
+  constructor(isWanted: boolean, onProgress?: OnProgress) {
+    this.#onProgress = onProgress;
     this.bytes = isWanted ? LIMITS.replyBytes : 0;
   }
 
   /** Returns `reply` if it fits, otherwise an error that says whether the command may have changed something. */
   take(reply: Reply, writes: boolean): Reply {
-    const size = sizeOfReply(reply);
+    const size = sizeOfReply(reply, this.#onProgress);
     if (size > Math.max(this.bytes, SMALL_BYTES)) return writes ? REPLY_DROPPED : REPLY_TOO_LARGE;
     this.bytes -= size;
     return reply;
@@ -43,16 +48,17 @@ export class AdmittedReplies implements Pick<ReplyLimit, 'bytes' | 'take'> {
   bytes: number;
   #encodedBytes: number = LIMITS.replyBytes;
   readonly #budget: Budget;
+  readonly #onProgress: OnProgress;
 
-  constructor(budget: Budget) {
+  constructor(budget: Budget, onProgress?: OnProgress) {
+    this.#onProgress = onProgress;
     this.#budget = budget;
     this.bytes = replyHeapBytes(budget.heapLimitBytes);
   }
 
   take(reply: Reply, writes: boolean): Reply {
-    const size = sizeOfReply(reply);
-    this.bytes -= size;
-    this.#encodedBytes -= encodedSizeOf(reply);
+    this.bytes -= sizeOfReply(reply, this.#onProgress);
+    this.#encodedBytes -= encodedSizeOf(reply, this.#onProgress);
     if (this.bytes >= 0 && this.#encodedBytes >= 0) return reply;
     return writes ? this.#budget.refuse(LIMIT) : REPLY_TOO_LARGE;
   }
@@ -66,7 +72,15 @@ function partsOf(reply: readonly Reply[] | TypedReply): readonly Reply[] {
   return 'keyed' in reply ? reply.keyed : [];
 }
 
-function measure(reply: Reply, objectBytes: number): number {
+/** The parts of replies that are measured between two progress reports: about a millisecond. */
+const PROGRESS_PARTS = 8192;
+let unreportedParts = 0;
+
+function measure(reply: Reply, objectBytes: number, onProgress: OnProgress): number {
+  if (onProgress !== undefined && ++unreportedParts === PROGRESS_PARTS) {
+    unreportedParts = 0;
+    onProgress();
+  }
   if (reply === null || typeof reply !== 'object') return SCALAR_BYTES;
   if (reply instanceof Uint8Array) return objectBytes + reply.length;
   if ('status' in reply) return objectBytes + reply.status.length;
@@ -74,18 +88,18 @@ function measure(reply: Reply, objectBytes: number): number {
   if ('double' in reply || 'nullArray' in reply) return 2 * SCALAR_BYTES;
   // A pair has no elements beyond its two, and no buffer.
   let sum = isList(reply) && reply.length === 2 ? objectBytes / 4 : objectBytes;
-  for (const part of partsOf(reply)) sum += measure(part, objectBytes);
+  for (const part of partsOf(reply)) sum += measure(part, objectBytes, onProgress);
   return sum;
 }
 
 /** The approximate heap bytes of a reply. Pops are bounded by it, so a change needs a new feature level. */
-export function sizeOfReply(reply: Reply): number {
-  return measure(reply, OBJECT_BYTES);
+export function sizeOfReply(reply: Reply, onProgress?: OnProgress): number {
+  return measure(reply, OBJECT_BYTES, onProgress);
 }
 
 /** An upper bound for the bytes of a reply in RESP and between replicas. Pops are bounded by it, too. */
-export function encodedSizeOf(reply: Reply): number {
-  return measure(reply, FRAMING_BYTES);
+export function encodedSizeOf(reply: Reply, onProgress?: OnProgress): number {
+  return measure(reply, FRAMING_BYTES, onProgress);
 }
 
 /** The heap that the reply of one read outside the log may take, as `sizeOfReply` counts it. */
@@ -116,10 +130,15 @@ export class ReplyRoom {
     this.#encodedBytes = encodedBytes;
   }
 
+  /** Tells whether `count` parts fit that are no smaller than `smallest`, and counts none of them. */
+  mayTake(count: number, smallest: Reply): boolean {
+    return count * sizeOfReply(smallest) <= this.#heapBytes && count * encodedSizeOf(smallest) <= this.#encodedBytes;
+  }
+
   /** Counts a part of the reply. Returns false once the reply is too large. */
-  take(part: Reply): boolean {
-    this.#heapBytes -= sizeOfReply(part);
-    this.#encodedBytes -= encodedSizeOf(part);
+  take(part: Reply, onProgress?: OnProgress): boolean {
+    this.#heapBytes -= sizeOfReply(part, onProgress);
+    this.#encodedBytes -= encodedSizeOf(part, onProgress);
     return this.#heapBytes >= 0 && this.#encodedBytes >= 0;
   }
 }

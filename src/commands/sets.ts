@@ -1,10 +1,22 @@
 /** The commands on sets. */
+import { identityHeapBytes } from '../kv/collections/member-identity.js';
+import { expectRecords, HEAP, mapMetered } from '../kv/collections/meter.js';
 import { inIntsetOrder, inPages, MemberSet } from '../kv/collections/set.js';
 import { CommandAborted } from '../kv/containment.js';
 import type { KeyString } from '../kv/types.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Run } from './definition.js';
-import { collect, parseRandomCount, randomMembers, SCAN_ARGUMENTS, scanMembers } from './members.js';
+import {
+  collect,
+  longest,
+  OPERAND_HEAP_BYTES,
+  parseRandomCount,
+  surplus,
+  type LengthMin,
+  randomMembers,
+  SCAN_ARGUMENTS,
+  scanMembers,
+} from './members.js';
 import { isError, SYNTAX_ERROR } from './replies.js';
 import { deliveryRoom, REPLY_TOO_LARGE } from './reply-limit.js';
 import { integer, key, multiple, NUMKEYS, optional, stored, string } from './syntax.js';
@@ -87,7 +99,7 @@ const smembers: Run = (tx, [name]) => {
 
 const smismember: Run = (tx, args) => {
   const set = open(tx, args[0]);
-  return args.slice(1).map((member) => Number(set?.has(member) === true));
+  return mapMetered(args.slice(1), tx.budget, HEAP.slot, (member) => Number(set?.has(member) === true));
 };
 
 const srandmember: Run = (tx, args) => {
@@ -105,8 +117,12 @@ function openAll(tx: Transaction, names: Arguments): (MemberSet | null)[] {
   const opened = new Map<KeyString, MemberSet | null>();
   return names.map((name) => {
     const text = stringOf(name);
-    if (!opened.has(text)) opened.set(text, open(tx, name));
-    return opened.get(text) ?? null;
+    const known = opened.get(text);
+    if (known !== undefined) return known;
+    const set = open(tx, name);
+    tx.budget.hold(identityHeapBytes(text) + (set === null ? 0 : OPERAND_HEAP_BYTES));
+    opened.set(text, set);
+    return set;
   });
 }
 
@@ -126,9 +142,11 @@ function replying(operation: SetOperation): Run {
   };
 }
 
-function storing(operation: SetOperation, event: string): Run {
+function storing(operation: SetOperation, event: string, lengthMin: LengthMin = () => 0): Run {
   return (tx, args) => {
-    const members = operation(openAll(tx, args.slice(1)));
+    const sets = openAll(tx, args.slice(1));
+    expectRecords(tx.budget, lengthMin(sets.map((set) => set?.length ?? 0)));
+    const members = operation(sets);
     const destination = create(tx, args[0]);
     for (const page of inPages(members)) destination.add(page);
     if (destination.length === 0) remove(tx, stringOf(args[0]));
@@ -301,7 +319,7 @@ export const SET_COMMANDS = defineCommands('set', [
     flags: ['write', 'denyoom'],
     arguments: [key('OW update', 'destination'), KEYS],
     work: 'unbounded',
-    run: storing(union, 'sunionstore'),
+    run: storing(union, 'sunionstore', longest),
   },
   {
     name: 'sdiff',
@@ -321,6 +339,6 @@ export const SET_COMMANDS = defineCommands('set', [
     flags: ['write', 'denyoom'],
     arguments: [key('OW update', 'destination'), KEYS],
     work: 'unbounded',
-    run: storing(difference, 'sdiffstore'),
+    run: storing(difference, 'sdiffstore', surplus),
   },
 ]);

@@ -9,6 +9,7 @@ import { LIMITS } from '../base/limits.js';
 import type { Collection } from '../kv/collections/collection.js';
 import { Hash } from '../kv/collections/hash.js';
 import { List } from '../kv/collections/list.js';
+import { HEAP, mapMetered, sortMetered } from '../kv/collections/meter.js';
 import { MemberSet } from '../kv/collections/set.js';
 import { SortedSet } from '../kv/collections/sorted-set.js';
 import type { KeyString } from '../kv/types.js';
@@ -21,11 +22,13 @@ import { anyNumberWithToken, block, integer, key, oneOf, optional, pattern, word
 import type { Transaction } from './transaction.js';
 import { remove } from './values.js';
 
-/**
- * Work units (budget.ts). SORT holds its elements, weights and results in memory at once, so the charges for a value and
- * its bytes also bound that memory, to about 160 MiB.
- */
+/** Work units (budget.ts). The charges for a value and its bytes bound a logged call of feature level 2 at 160 MiB. */
 const WORK = { value: 25, bytesPerUnit: 4, comparison: 4 } as const;
+/** The measured costs beyond WORK: of keeping a value, of converting a weight, and of parsing a pattern. */
+const SURCHARGE = { value: 20, weight: 150, pattern: 200 } as const;
+/** SORT has its elements, weights and results in memory at once. These are their heap bytes, without the contents. */
+const VALUE_HEAP_BYTES = HEAP.slot + HEAP.view;
+const WEIGHT_HEAP_BYTES = HEAP.object + HEAP.string;
 
 const NOT_A_WEIGHT: ErrorReply = { error: "ERR One or more scores can't be converted into double" };
 const EMPTY = new Uint8Array(0);
@@ -129,6 +132,8 @@ class Pattern {
 /** Charges for holding a value in memory. */
 function held<Value extends Uint8Array | null>(tx: Transaction, value: Value): Value {
   tx.budget.charge(WORK.value + Math.floor((value?.length ?? 0) / WORK.bytesPerUnit));
+  tx.budget.chargeLocal(SURCHARGE.value);
+  tx.budget.hold(value === null ? HEAP.slot : VALUE_HEAP_BYTES + value.length);
   return value;
 }
 
@@ -140,6 +145,7 @@ function limitOf({ count, offset }: SortOptions, length: number): readonly [firs
 /** Reads the elements of a list or a sorted set at a range of positions, which count from its end with `reverse`. */
 function readRange(tx: Transaction, source: Collection, first: number, end: number, reverse: boolean): Uint8Array[] {
   const sequence = source.type === 'list' ? new List(source) : new SortedSet(source);
+  tx.budget.expect({ heapBytes: VALUE_HEAP_BYTES * (end - first) });
   const elements: Uint8Array[] = [];
   for (let position = first; position < end; position++) {
     const found = sequence.at(reverse ? source.length - 1 - position : position);
@@ -151,6 +157,8 @@ function readRange(tx: Transaction, source: Collection, first: number, end: numb
 function readAll(tx: Transaction, source: Collection): Uint8Array[] {
   if (source.type !== 'set') return readRange(tx, source, 0, source.length, false);
   const members: Uint8Array[] = [];
+  // The members of a set are not views.
+  tx.budget.hold((HEAP.bytes - HEAP.view) * source.length);
   for (const page of new MemberSet(source).pages()) for (const member of page) members.push(held(tx, member));
   return members;
 }
@@ -177,6 +185,7 @@ function compare(one: Weighted, other: Weighted): number {
 function sortAll(tx: Transaction, source: Collection, by: Pattern | null, options: SortOptions): Weighted[] | null {
   // The charge is the worst case, since the number of comparisons depends on the version of V8.
   tx.budget.charge(WORK.comparison * source.length * (32 - Math.clz32(source.length)));
+  tx.budget.expect({ heapBytes: (VALUE_HEAP_BYTES + WEIGHT_HEAP_BYTES) * source.length });
   const isAlpha = options.isAlpha || !options.isSorted;
   const weighted: Weighted[] = [];
   for (const element of readAll(tx, source)) {
@@ -184,9 +193,13 @@ function sortAll(tx: Transaction, source: Collection, by: Pattern | null, option
     // With ALPHA, a missing weight sorts before an empty one.
     const score = isAlpha ? Number(weight !== null) : scoreOf(weight ?? EMPTY);
     if (score === null) return null;
-    weighted.push({ element, score, text: stringOf(isAlpha ? (weight ?? EMPTY) : element) });
+    const text = stringOf(isAlpha ? (weight ?? EMPTY) : element);
+    tx.budget.chargeLocal(SURCHARGE.weight + Math.floor((weight?.length ?? 0) / WORK.bytesPerUnit));
+    tx.budget.hold(WEIGHT_HEAP_BYTES + text.length);
+    weighted.push({ element, score, text });
   }
-  return weighted.sort(options.isDescending ? (one, other) => compare(other, one) : compare);
+  const inOrder: typeof compare = options.isDescending ? (one, other) => compare(other, one) : compare;
+  return sortMetered(weighted, tx.budget, inOrder, ({ text }) => text.length);
 }
 
 function elsewhere(option: 'BY' | 'GET'): ErrorReply {
@@ -202,7 +215,12 @@ function resultsOf(
   args: Arguments,
   options: SortOptions,
 ): (Uint8Array | null)[] | ErrorReply {
-  const patternAt = (at: number): Pattern => new Pattern(args[at] as Uint8Array);
+  const patternAt = (at: number): Pattern => {
+    const argument = args[at] as Uint8Array;
+    tx.budget.chargeLocal(SURCHARGE.pattern);
+    tx.budget.hold(HEAP.object + 2 * HEAP.string + argument.length);
+    return new Pattern(argument);
+  };
   const by = options.isSorted && options.by !== null ? patternAt(options.by) : null;
   const gets = options.gets.map(patternAt);
   if (tx.isPartition) {
@@ -211,14 +229,14 @@ function resultsOf(
   }
   const [first, end] = limitOf(options, source.length);
   // A set has no order of its own. Redis sorts it by bytes for STORE and in scripts, which here holds for all calls.
+  const weighted = options.isSorted || source.type === 'set' ? sortAll(tx, source, by, options) : undefined;
+  if (weighted === null) return NOT_A_WEIGHT;
   const elements =
-    options.isSorted || source.type === 'set'
-      ? sortAll(tx, source, by, options)
-          ?.slice(first, end)
-          .map(({ element }) => element)
-      : readRange(tx, source, first, end, options.isDescending);
-  if (elements === undefined) return NOT_A_WEIGHT;
+    weighted === undefined
+      ? readRange(tx, source, first, end, options.isDescending)
+      : mapMetered(weighted.slice(first, end), tx.budget, HEAP.slot, ({ element }) => element);
   if (gets.length === 0) return elements;
+  tx.budget.expect({ heapBytes: HEAP.slot * elements.length * gets.length });
   return elements.flatMap((element) => gets.map((get) => held(tx, get.lookUp(tx, element))));
 }
 

@@ -1,11 +1,13 @@
 /** Unions, intersections and differences of sorted sets. A plain set takes part with the score 1 for each member. */
-import { memberIdentity } from '../kv/collections/member-identity.js';
+import { identityHeapBytes, memberIdentity } from '../kv/collections/member-identity.js';
+import { ALLOCATION_WORK, HEAP, sortMetered } from '../kv/collections/meter.js';
 import { MemberSet } from '../kv/collections/set.js';
-import { SortedSet, sortByScore, type ScoredMember } from '../kv/collections/sorted-set.js';
+import { SCORED_HEAP_BYTES, SortedSet, sortByScore, type ScoredMember } from '../kv/collections/sorted-set.js';
 import { doubleOf, integerOf, stringOf, wordOf } from './arguments.js';
 import type { Arguments, Definition, Run } from './definition.js';
+import { longest, OPERAND_HEAP_BYTES, surplus } from './members.js';
 import { isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply } from './replies.js';
-import { membersReply, storeSortedSet } from './sorted-set-values.js';
+import { heldBytesOf, keepAll, membersReply, storeSortedSet } from './sorted-set-values.js';
 import { anyNumber, integer, key, multiple, NUMKEYS, oneOf, optional, word } from './syntax.js';
 import type { Transaction } from './types.js';
 
@@ -28,14 +30,14 @@ interface Request {
 
 type Option = 'weights' | 'aggregate' | 'withscores' | 'limit';
 
-/** Yields the distinct members of the result, in any order. */
-type Combine = (tx: Transaction, request: Request) => Iterable<ScoredMember>;
+/** Returns the distinct members of the result, in any order. */
+type Combine = (tx: Transaction, request: Request) => ScoredMember[];
 
 const MISSING: Source = { length: 0, scoreOf: () => null, entries: () => [] };
 
 /** Work units for a member's entry in the map of a union. */
 const UNION_WORK = 20;
-/** The bytes of a plain set's members for each work unit, as for those of a sorted set: the result holds them. */
+/** The bytes of a plain set's members for each work unit, as for those of a sorted set. */
 const HELD_BYTES_PER_UNIT = 4;
 
 /** Redis counts the product of 0 and an infinity, and the sum of opposite infinities, as 0. */
@@ -55,6 +57,7 @@ const AGGREGATES: ReadonlyMap<string, Aggregate> = new Map<string, Aggregate>([
 function openSource(tx: Transaction, name: string): Source {
   const isPlain = tx.get(name)?.type === 'set';
   const collection = tx.collection(name, isPlain ? 'set' : 'zset');
+  tx.budget.hold(HEAP.object + (collection === null ? 0 : OPERAND_HEAP_BYTES));
   if (collection === null) return MISSING;
   if (!isPlain) return new SortedSet(collection);
   const set = new MemberSet(collection);
@@ -65,6 +68,7 @@ function openSource(tx: Transaction, name: string): Source {
       for (const page of set.pages()) {
         for (const member of page) {
           tx.budget.charge(Math.floor(member.length / HELD_BYTES_PER_UNIT));
+          tx.budget.chargeLocal(ALLOCATION_WORK);
           yield { member, score: 1 };
         }
       }
@@ -112,27 +116,30 @@ function parseRequest(
 }
 
 /** Redis aggregates from the smallest input to the largest, and floating-point sums depend on that order. */
-function smallestFirst(inputs: readonly Input[]): Input[] {
-  return inputs.toSorted((one, other) => one.source.length - other.source.length);
+function smallestFirst(tx: Transaction, inputs: readonly Input[]): Input[] {
+  return sortMetered([...inputs], tx.budget, (one, other) => one.source.length - other.source.length);
 }
 
 const union: Combine = (tx, { aggregate, inputs }) => {
   const found = new Map<string, { readonly member: Uint8Array; score: number }>();
-  for (const { source, weight } of smallestFirst(inputs)) {
+  for (const { source, weight } of smallestFirst(tx, inputs)) {
+    tx.budget.chargeLocal(ALLOCATION_WORK);
     for (const { member, score } of source.entries()) {
       tx.budget.charge(UNION_WORK);
       const weighted = withoutNaN(weight * score);
       const identity = memberIdentity(member, tx.budget);
       const entry = found.get(identity);
-      if (entry === undefined) found.set(identity, { member, score: weighted });
-      else entry.score = aggregate(entry.score, weighted);
+      if (entry === undefined) {
+        tx.budget.hold(identityHeapBytes(identity) + heldBytesOf(member));
+        found.set(identity, { member, score: weighted });
+      } else entry.score = aggregate(entry.score, weighted);
     }
   }
-  return found.values();
+  return [...found.values()];
 };
 
-const intersection: Combine = function* (_tx, { aggregate, inputs }) {
-  const [smallest, ...others] = smallestFirst(inputs) as [Input, ...Input[]];
+function* commonMembers(tx: Transaction, { aggregate, inputs }: Request): Generator<ScoredMember, void> {
+  const [smallest, ...others] = smallestFirst(tx, inputs) as [Input, ...Input[]];
   for (const { member, score } of smallest.source.entries()) {
     let total = withoutNaN(smallest.weight * score);
     const isInAll = others.every(({ source, weight }) => {
@@ -142,19 +149,29 @@ const intersection: Combine = function* (_tx, { aggregate, inputs }) {
     });
     if (isInAll) yield { member, score: total };
   }
-};
+}
 
-const difference: Combine = function* (_tx, { inputs }) {
+function* remainingMembers({ inputs }: Request): Generator<ScoredMember, void> {
   const [first, ...rest] = inputs as [Input, ...Input[]];
   // A lookup in a missing key is not charged, so it must not be repeated for each member.
   const others = rest.filter(({ source }) => source.length > 0);
   for (const entry of first.source.entries()) {
     if (others.every(({ source }) => source.scoreOf(entry.member) === null)) yield entry;
   }
-};
+}
+
+const intersection: Combine = (tx, request) => keepAll(tx, commonMembers(tx, request));
+const difference: Combine = (tx, request) => keepAll(tx, remainingMembers(request));
+
+/** The fewest members that the result has. */
+function lengthMinOf(combine: Combine, { inputs }: Request): number {
+  if (combine === intersection) return 0;
+  return (combine === union ? longest : surplus)(inputs.map(({ source }) => source.length));
+}
 
 function sortedResult(tx: Transaction, combine: Combine, request: Request): ScoredMember[] {
-  const entries = [...combine(tx, request)];
+  tx.budget.expect({ heapBytes: SCORED_HEAP_BYTES * Math.max(0, lengthMinOf(combine, request)) });
+  const entries = combine(tx, request);
   sortByScore(entries, tx.budget);
   return entries;
 }
@@ -162,7 +179,7 @@ function sortedResult(tx: Transaction, combine: Combine, request: Request): Scor
 const zintercard: Run = (tx, args) => {
   const request = parseRequest(tx, args, 'zintercard', ['limit']);
   if (isError(request)) return request;
-  const members = intersection(tx, request)[Symbol.iterator]();
+  const members = commonMembers(tx, request);
   let count = 0;
   while ((request.limit === 0 || count < request.limit) && members.next().done !== true) count++;
   return count;
@@ -204,7 +221,9 @@ function definitionsOf(name: string, result: string, combine: Combine, storeSinc
       work: 'unbounded',
       run(tx, args) {
         const request = parseRequest(tx, args.slice(1), storeName, options);
-        return isError(request) ? request : storeSortedSet(tx, args[0], sortedResult(tx, combine, request), storeName);
+        if (isError(request)) return request;
+        SortedSet.expectLoad(tx.budget, lengthMinOf(combine, request), SCORED_HEAP_BYTES);
+        return storeSortedSet(tx, args[0], sortedResult(tx, combine, request), storeName);
       },
     },
   ];

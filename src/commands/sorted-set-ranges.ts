@@ -1,9 +1,9 @@
 /** The commands that read, count, store or remove a range of a sorted set: by rank, by score or by member. */
-import { compareMembers, type SortedSet } from '../kv/collections/sorted-set.js';
+import { compareMembers, SCORED_HEAP_BYTES, SortedSet } from '../kv/collections/sorted-set.js';
 import { integerOf, looseDoubleOf, wordOf } from './arguments.js';
 import type { Arguments, Definition, Run } from './definition.js';
 import { isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply } from './replies.js';
-import { membersReply, openSortedSet, storeSortedSet } from './sorted-set-values.js';
+import { keepAll, membersReply, openSortedSet, storeSortedSet } from './sorted-set-values.js';
 import { block, double, integer, key, oneOf, optional, string, word } from './syntax.js';
 
 type RangeKind = 'rank' | 'score' | 'lex';
@@ -179,7 +179,8 @@ const zrangestore: Run = (tx, args) => {
   if (isError(request)) return request;
   const set = openSortedSet(tx, args[1]);
   const { count, first } = set === null ? NOTHING : request.range(set, request);
-  return storeSortedSet(tx, args[0], [...(set?.range(first, count) ?? [])], 'zrangestore');
+  SortedSet.expectLoad(tx.budget, count, SCORED_HEAP_BYTES);
+  return storeSortedSet(tx, args[0], keepAll(tx, set?.range(first, count) ?? []), 'zrangestore');
 };
 
 /** Counts the members of a range. With `event`, removes them too. */

@@ -1,5 +1,6 @@
 /** The commands of sorted sets. Those on ranges and those that combine several sets have files of their own. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import { SortedSet, type ScoredMember } from '../kv/collections/sorted-set.js';
 import type { ReplyPairs } from '../lua/reply.js';
 import { doubleOf, integerOf, stringOf, wordOf } from './arguments.js';
@@ -57,6 +58,7 @@ function scoreAfter({ gt, incr, lt, nx, xx }: AddOptions, given: number, current
 
 function add(increments: boolean): Run {
   return (tx, args) => {
+    tx.budget.hold((HEAP.object * args.length) / 2);
     const request = parseAdd(args, increments);
     if (isError(request)) return request;
     const { entries, options } = request;
@@ -89,7 +91,7 @@ const zscore: Run = (tx, args) => scoreReply(openSortedSet(tx, args[0])?.scoreOf
 
 const zmscore: Run = (tx, args) => {
   const set = openSortedSet(tx, args[0]);
-  return args.slice(1).map((member) => scoreReply(set?.scoreOf(member) ?? null));
+  return mapMetered(args.slice(1), tx.budget, HEAP.object, (member) => scoreReply(set?.scoreOf(member) ?? null));
 };
 
 function rank(reverse: boolean): Run {

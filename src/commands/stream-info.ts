@@ -16,6 +16,8 @@ import type { Reply, Transaction } from './types.js';
 const DEFAULT_COUNT = 10;
 /** Work units for one field of a reply. */
 const FIELD_WORK = 20;
+/** The measured cost of building and measuring a part of a reply. */
+const PART_WORK = 300;
 
 /** The encoded names of the fields of replies, which all replies share. */
 const FIELD_NAMES = new Map<string, Uint8Array>();
@@ -48,6 +50,7 @@ class Report {
   }
 
   count(part: Reply): Reply {
+    this.#tx.budget.chargeLocal(PART_WORK);
     if (!this.#room.take(part)) this.isTooLarge = true;
     return part;
   }

@@ -1,11 +1,13 @@
 /** XREAD and XREADGROUP: the reads that follow streams, and what they wait for with BLOCK (wait.ts). */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import type { PendingEntry } from '../kv/collections/stream-groups.js';
 import { MAX_ID, MIN_ID, compareIds, idAfter, idText, plus, type StreamId } from '../kv/collections/stream-id.js';
 import type { Stream, StreamEntry } from '../kv/collections/stream.js';
 import type { KeyString } from '../kv/types.js';
 import { cStringOf, integerOf, stringOf, wordOf } from './arguments.js';
 import type { Arguments, Definition, Run } from './definition.js';
+import { OPERAND_HEAP_BYTES } from './members.js';
 import { NOT_AN_INTEGER, NULL_ARRAY, SYNTAX_ERROR, isError, type ErrorReply } from './replies.js';
 import { deliveryRoom, ReplyRoom } from './reply-limit.js';
 import {
@@ -119,7 +121,9 @@ const xread: Run = (tx, args) => {
     const stream = openStream(tx, name);
     const id = readIdOf(read.ids[at]);
     if (isError(id)) return id;
-    if (stream !== null && id !== null) wanted.push([name, stream, id]);
+    if (stream === null || id === null) continue;
+    tx.budget.hold(OPERAND_HEAP_BYTES);
+    wanted.push([name, stream, id]);
   }
   const room = new ReplyRoom(tx);
   const keyed: [Reply, Reply][] = [];
@@ -147,7 +151,8 @@ function deliverNew(recipient: Recipient, { count, isNoAck }: Read, room: ReplyR
   if (ids.length === 0) return null;
   group.position = position;
   const { number: consumer, seenMs: deliveredMs } = recipient.see();
-  if (!isNoAck) group.setPending(ids.map((id) => ({ id, consumer, deliveredMs, deliveries: 1 })));
+  const pendingOf = (id: StreamId): PendingEntry => ({ id, consumer, deliveredMs, deliveries: 1 });
+  if (!isNoAck) group.setPending(mapMetered(ids, stream.collection, HEAP.object, pendingOf));
   return replies;
 }
 
@@ -182,6 +187,7 @@ const xreadgroup: Run = (tx, args) => {
     if (recipient === undefined) {
       const opened = openGroup(tx, name, groupName);
       if (opened === null) return noGroup(name, groupName, ' in XREADGROUP with GROUP option');
+      tx.budget.hold(4 * OPERAND_HEAP_BYTES);
       recipient = new Recipient(tx, opened, consumerName);
       recipients.set(stringOf(name), recipient);
     }

@@ -1,4 +1,5 @@
 /** What the commands of streams and consumer groups share: ids as arguments, and entries as replies. */
+import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import type { Consumer, ConsumerGroup } from '../kv/collections/stream-groups.js';
 import {
   MAX_ID,
@@ -69,8 +70,8 @@ export function idOf(argument: Uint8Array | undefined, missingSeq: Uint64 = 0): 
 }
 
 /** Parses a list of ids; null if any is malformed. */
-export function idsOf(args: readonly Uint8Array[]): StreamId[] | null {
-  const ids = args.map((argument) => idOf(argument));
+export function idsOf(tx: Transaction, args: readonly Uint8Array[]): StreamId[] | null {
+  const ids = mapMetered(args, tx.budget, HEAP.object, (argument) => idOf(argument));
   return ids.every((id) => id !== null) ? ids : null;
 }
 

@@ -163,7 +163,7 @@ const xtrim: Run = (tx, args) => {
 const xdel: Run = (tx, args) => {
   const stream = openStream(tx, args[0]);
   if (stream === null) return 0;
-  const ids = idsOf(args.slice(1));
+  const ids = idsOf(tx, args.slice(1));
   if (ids === null) return INVALID_ID;
   const deleted = ids.filter((id) => stream.delete(id)).length;
   if (deleted > 0) tx.store(stream.collection, 'xdel');

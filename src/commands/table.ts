@@ -2,7 +2,7 @@
 import { assert, assertDefined } from '../base/assert.js';
 import { KvorumError } from '../base/errors/error.js';
 import type { KeyString } from '../kv/types.js';
-import { stringOf } from './arguments.js';
+import { stringOf, withMeteredParsers } from './arguments.js';
 import { BITMAP_COMMANDS } from './bitmaps.js';
 import { BLOCKING_COMMANDS } from './blocking.js';
 import { CHUNK_COMMANDS } from './chunks.js';
@@ -94,11 +94,15 @@ export function keysOf(spec: KeySpec, args: ArgumentList): KeyString[] {
   return keyArguments(spec, args).map(stringOf);
 }
 
+/** The arguments that a call parses in well under a millisecond. */
+const UNMETERED_ARGUMENTS_MAX = 1000;
+
 /** Checks the arity and runs the command. */
 export function runCall(tx: Transaction, spec: CallSpec, args: Arguments): Reply {
   if (!hasArity(spec, args)) return wrongArity(spec.name);
   try {
-    return spec.run(tx, args);
+    if (args.length <= UNMETERED_ARGUMENTS_MAX) return spec.run(tx, args);
+    return withMeteredParsers(tx.budget, () => spec.run(tx, args));
   } catch (error) {
     if (error instanceof WrongType) return WRONG_TYPE;
     throw error;

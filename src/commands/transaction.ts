@@ -487,7 +487,8 @@ export class StagedTransaction extends MeteredReads implements Transaction {
 
   scan(options: ScanOptions): ScanPage {
     if (this.#indexed === null) this.budget.charge(WORK.scannedKey * this.#changes.size);
-    const above = (this.#indexed ??= new Overlay(this.#clears, this.#changes));
+    const onIndexed = (): void => this.budget.chargeLocal(SURCHARGE.indexedChange);
+    const above = (this.#indexed ??= new Overlay(this.#clears, this.#changes, onIndexed));
     return this.meteredScan(options, (metered) => this.#below.scan(metered, above));
   }
 

@@ -88,3 +88,27 @@ export class ByteWriter {
     return taken;
   }
 }
+
+/** Encoding reports its progress after this many bytes: about a millisecond. */
+const REPORTED_BYTES = 1024 * 1024;
+/** Encoding a field, however short, takes as long as copying this many bytes. */
+const FIELD_BYTES = 256;
+
+/** Reports its progress, because copying the values or replies of one request can outlast a heartbeat interval. */
+export class ReportingWriter extends ByteWriter {
+  readonly #onProgress: (() => void) | undefined;
+  #unreportedBytes = 0;
+
+  constructor(onProgress?: () => void) {
+    super();
+    this.#onProgress = onProgress;
+  }
+
+  override bytes(source: Uint8Array, start: number, end: number): void {
+    super.bytes(source, start, end);
+    this.#unreportedBytes += FIELD_BYTES + end - start;
+    if (this.#unreportedBytes < REPORTED_BYTES) return;
+    this.#unreportedBytes = 0;
+    this.#onProgress?.();
+  }
+}

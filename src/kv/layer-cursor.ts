@@ -98,12 +98,12 @@ export function overlayChanges<T>(overlays: readonly Overlay<T>[], span: Span): 
 const probe = new KeyProbe();
 
 /** The changes of `memtables`, topmost first. */
-export function memtableChanges<T>(memtables: readonly Memtable<T>[], span: Span): Changes<T> {
+export function memtableChanges<T>(memtables: readonly Memtable<T>[], span: Span, onProgress?: () => void): Changes<T> {
   const hasRanges = memtables.some(({ dropped }) => dropped.all.length > 0);
   const cursors: KeyCursor[] = [];
   for (const [at, memtable] of memtables.entries()) {
     const hiddenAbove = droppedBy(memtables.slice(0, at));
-    for (const run of memtable.sortedRuns()) {
+    for (const run of memtable.sortedRuns(onProgress)) {
       const open = (rest: Span): KeyCursor => new SortedCursor(run, rest);
       const hidden: HiddenRange = (key) => hiddenAbove(key) ?? memtable.deadRange(run, key);
       cursors.push(hasRanges ? new SkippingCursor(open, span, hidden) : open(span));

@@ -178,7 +178,7 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
 
   #cursorOver(memtables: readonly M[], span: Span): LayerCursor<T> {
     const isHidden = memtables.some(({ hidesBelow }) => hidesBelow);
-    const changed = memtableChanges<T>(memtables, span);
+    const changed = memtableChanges<T>(memtables, span, this.onProgress);
     const base = isHidden ? null : new BaseCursor(this.#base, this.#codec, span, memtables);
     return new LayerCursor(changed, base, span.reverse, this.onProgress);
   }

@@ -1,6 +1,7 @@
 import { KeyProbe, KeyTable } from '../../native-like/key-table/index.js';
 import { DroppedRanges, type DroppedRange } from './dropped-ranges.js';
 import type { SortedKeys } from './key-cursor.js';
+import { PROGRESS_CHANGES } from './overlay.js';
 import type { KeyString } from './types.js';
 
 /** The entries of a memtable that arrived between two scans, in key order. */
@@ -105,14 +106,14 @@ export abstract class Memtable<T> {
   }
 
   /** The keys of all entries, dead ones included, in a logarithmic number of sorted runs. A run never changes. */
-  sortedRuns(): readonly SortedRun[] {
+  sortedRuns(onProgress?: () => void): readonly SortedRun[] {
     const { keys } = this;
     const runs = this.#runs;
     const sorted = runs.at(-1)?.size ?? 0;
     if (sorted === keys.size) return runs;
-    let entries = keys.sorted(sorted, keys.size);
+    let entries = keys.sorted(sorted, keys.size, onProgress);
     for (let last = runs.at(-1); last !== undefined && last.length <= 2 * entries.length; last = runs.at(-1)) {
-      entries = merged(keys, last.entries, entries);
+      entries = merged(keys, last.entries, entries, onProgress);
       runs.pop();
     }
     runs.push(new SortedRun(keys, entries));
@@ -138,9 +139,10 @@ export abstract class Memtable<T> {
   }
 }
 
-function merged(keys: KeyTable, a: Int32Array, b: Int32Array): Int32Array {
+function merged(keys: KeyTable, a: Int32Array, b: Int32Array, onProgress?: () => void): Int32Array {
   const all = new Int32Array(a.length + b.length);
   for (let at = 0, atA = 0, atB = 0; at < all.length; at++) {
+    if (at % PROGRESS_CHANGES === PROGRESS_CHANGES - 1) onProgress?.();
     const isFromA = atB === b.length || (atA < a.length && keys.compare(a[atA] as number, b[atB] as number) <= 0);
     all[at] = (isFromA ? a[atA++] : b[atB++]) as number;
   }

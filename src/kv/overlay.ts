@@ -14,11 +14,14 @@ export class Overlay<T> {
   /** True if all keys were deleted before these changes, so that the layers below are invisible. */
   readonly hidesBelow: boolean;
 
-  /** Creates an overlay, which takes ownership of `items`. */
-  constructor(hidesBelow = false, items = new Map<KeyString, T | null>()) {
+  /** Creates an overlay, which takes ownership of `items`. `onIndexed` is called for each of them. */
+  constructor(hidesBelow = false, items = new Map<KeyString, T | null>(), onIndexed?: () => void) {
     this.hidesBelow = hidesBelow;
     this.items = items;
-    for (const key of items.keys()) this.index.add(key);
+    for (const key of items.keys()) {
+      onIndexed?.();
+      this.index.add(key);
+    }
   }
 
   set(key: KeyString, item: T | null): void {

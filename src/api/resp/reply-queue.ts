@@ -48,7 +48,7 @@ class LocalReply {
  * `pauseBytes` are unsent, results stay in their slots as references into the store, so a slow reader costs no copies.
  */
 export class ReplyQueue {
-  readonly out = new ReplyWriter();
+  readonly out: ReplyWriter;
   readonly slots = new SlotRing();
   readonly accounting: Accounting;
   readonly replyMode = new ReplyMode();
@@ -67,11 +67,14 @@ export class ReplyQueue {
   /** The connection's input, which begins with the running request. */
   readonly #query: QueryBuffer;
   /** The writer for replies that cannot be sent yet. */
-  readonly #scratch = new ReplyWriter();
+  readonly #scratch: ReplyWriter;
 
   constructor(owner: Owner, query: QueryBuffer) {
     this.#owner = owner;
     this.#query = query;
+    const keepAlive = (): void => owner.server.router.keepAlive?.();
+    this.out = new ReplyWriter(keepAlive);
+    this.#scratch = new ReplyWriter(keepAlive);
     this.#pauseBytes = owner.server.limits.outputPauseBytes;
     this.accounting = new Accounting(owner.server.router, owner.server.times.usage);
   }

@@ -14,6 +14,8 @@ const ERROR_CODE_BYTES_MAX = 32;
 const INITIAL_BYTES = 16 * 1024;
 /** The length up to which a copy loop is faster than TypedArray.set. */
 const LOOP_BYTES_MAX = 40;
+/** The bytes of a reply between two progress reports: a few milliseconds if they are all doubles. */
+const PROGRESS_BYTES = 16 * 1024;
 const NIL_ARRAY = Buffer.from('*-1\r\n');
 
 /**
@@ -24,6 +26,20 @@ export class ReplyWriter {
   version: RespVersion = 2;
   #buffer: Buffer | null = null;
   #length = 0;
+  readonly #onProgress: (() => void) | undefined;
+  #reportedLength = 0;
+
+  /** `onProgress` is called while a large reply is encoded, so that the replica keeps sending heartbeats. */
+  constructor(onProgress?: () => void) {
+    this.#onProgress = onProgress;
+  }
+
+  /** Marks the end of a part of a reply, and reports progress if enough has been written since the last report. */
+  endPart(): void {
+    if (Math.abs(this.#length - this.#reportedLength) < PROGRESS_BYTES) return;
+    this.#reportedLength = this.#length;
+    this.#onProgress?.();
+  }
 
   get length(): number {
     return this.#length;
@@ -277,10 +293,17 @@ export function writeReply(out: ReplyWriter, reply: Reply): void {
   else if (reply instanceof Uint8Array) out.bulk(reply);
   else if (isList(reply)) {
     out.array(reply.length);
-    for (const each of reply) writeReply(out, each);
+    writeParts(out, reply);
   } else if ('status' in reply) out.simple(reply.status);
   else if ('error' in reply) out.error(reply.error);
   else writeTyped(out, reply);
+}
+
+function writeParts(out: ReplyWriter, parts: readonly Reply[]): void {
+  for (const part of parts) {
+    writeReply(out, part);
+    out.endPart();
+  }
 }
 
 function writeTyped(out: ReplyWriter, reply: TypedReply): void {
@@ -288,12 +311,11 @@ function writeTyped(out: ReplyWriter, reply: TypedReply): void {
   if ('nullArray' in reply) return out.nilArray();
   if ('set' in reply) {
     out.set(reply.set.length);
-    for (const member of reply.set) writeReply(out, member);
-    return;
+    return writeParts(out, reply.set);
   }
   if ('pairs' in reply && out.version === 3) return writeReply(out, reply.pairs);
   if ('keyed' in reply && out.version === 2) return writeReply(out, reply.keyed);
   const pairs = 'map' in reply ? reply.map : 'pairs' in reply ? reply.pairs : reply.keyed;
   out.map(pairs.length);
-  for (const pair of pairs) for (const side of pair) writeReply(out, side);
+  for (const pair of pairs) writeParts(out, pair);
 }

@@ -1,3 +1,5 @@
+import { STRIDE_BYTES, UNMETERED, type Meter } from '../../kv/collections/meter.js';
+
 /** The reflected Jones polynomial that Redis uses, in 32-bit halves, because bigints are slow. */
 const POLYNOMIAL_HIGH = 0x95ac9329;
 const POLYNOMIAL_LOW = 0xac4bc9b5;
@@ -21,10 +23,11 @@ for (let byte = 0; byte < 256; byte++) {
 }
 
 /** The CRC-64 of a DUMP payload, as eight little-endian bytes. */
-export function crc64(bytes: Uint8Array): Uint8Array {
+export function crc64(bytes: Uint8Array, meter: Meter = UNMETERED): Uint8Array {
   let high = 0;
   let low = 0;
   for (let at = 0; at < bytes.length; at++) {
+    if (at % STRIDE_BYTES === STRIDE_BYTES - 1) meter.chargeLocal(STRIDE_BYTES);
     const index = (low ^ (bytes[at] as number)) & 0xff;
     low = ((low >>> 8) | (high << 24)) ^ (LOW[index] as number);
     high = (high >>> 8) ^ (HIGH[index] as number);

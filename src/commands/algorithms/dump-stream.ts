@@ -8,7 +8,8 @@
  *   consumer  name  seenMs  {activeMs}  count  id*
  */
 import { latin1Slice } from '../../../native-like/bytes/index.js';
-import { memberIdentity } from '../../kv/collections/member-identity.js';
+import { identityHeapBytes, memberIdentity } from '../../kv/collections/member-identity.js';
+import { HEAP, sortMetered, type Meter } from '../../kv/collections/meter.js';
 import type { GroupPosition } from '../../kv/collections/stream-groups.js';
 import {
   compareIds,
@@ -25,7 +26,16 @@ import {
 import { SEGMENT_ENTRIES_MAX, stringsSize } from '../../kv/collections/stream-segment.js';
 import { ENTRY_BYTES_MAX, ENTRY_STRINGS_MAX, type StreamEntry } from '../../kv/collections/stream.js';
 import { ListpackWriter, readListpack } from './listpack.js';
-import { check, ElementTooLong, RDB_WORK, RdbWriter, type Meter, type PackedElement, type RdbReader } from './rdb.js';
+import {
+  check,
+  concatenated,
+  ELEMENT_SURCHARGE,
+  ElementTooLong,
+  RDB_WORK,
+  RdbWriter,
+  type PackedElement,
+  type RdbReader,
+} from './rdb.js';
 
 export interface DumpedPending {
   readonly id: StreamId;
@@ -62,16 +72,24 @@ const SAME_NAMES = 2;
 const NODE_BYTES = 4096;
 /** The bytes of an entry for each work unit. Entries that share long field names are far larger than their payload. */
 const ENTRY_BYTES_PER_UNIT = 4;
+/** The measured cost of converting an entry or a pending entry, and of checking the order of an id. */
+const SURCHARGE = { entry: 300, id: 10 } as const;
+/** The heap of an entry or a pending entry with its id, without the fields. */
+export const ENTRY_HEAP_BYTES = 2 * HEAP.object;
 
 // Reading
 
 /** Reads a stream whose encoding has the given version. Throws DecodeError or ElementTooLong. */
 export function readStream(reader: RdbReader, version: 1 | 2 | 3): DumpedStream {
-  const entries = reader.list(() => readNode(reader)).flat();
+  const entries = concatenated(
+    reader.list(() => readNode(reader)),
+    reader.meter,
+  );
   check(reader.length() === entries.length, 'the length of the stream');
   const lastId = readNumericId(reader);
   let topId = MIN_ID;
   for (const { id } of entries) {
+    reader.meter.chargeLocal(SURCHARGE.id);
     check(compareIds(id, topId) > 0, 'ascending ids');
     topId = id;
   }
@@ -123,7 +141,7 @@ function readNode(reader: RdbReader): StreamEntry[] {
   const key = reader.string();
   check(key.length === ID_BYTES, 'the id of a node');
   const base = readId(key);
-  const elements = readListpack(reader.string(), reader.meter);
+  const elements = readListpack(reader.string(), reader);
   let at = 0;
   const take = (count: number): PackedElement[] => {
     check(count >= 0 && at + count <= elements.length, 'more elements in the node');
@@ -144,6 +162,7 @@ function readNode(reader: RdbReader): StreamEntry[] {
   const entries: StreamEntry[] = [];
   let read = 0;
   for (; at < elements.length; read++) {
+    reader.meter.chargeLocal(SURCHARGE.entry + ELEMENT_SURCHARGE * names.length);
     const start = at;
     const flags = count();
     const id = { ms: offset(base.ms, integer()), seq: offset(base.seq, integer()) };
@@ -156,6 +175,7 @@ function readNode(reader: RdbReader): StreamEntry[] {
     const bytes = stringsSize(fields);
     if (bytes > ENTRY_BYTES_MAX || fields.length > ENTRY_STRINGS_MAX) throw new ElementTooLong();
     reader.meter.charge(Math.floor(bytes / ENTRY_BYTES_PER_UNIT));
+    reader.meter.hold(ENTRY_HEAP_BYTES + HEAP.object + HEAP.slot * fields.length);
     entries.push({ id, fields });
   }
   check(live === entries.length && live + deleted === read, 'the entry counts of the node');
@@ -172,6 +192,8 @@ function readConsumers(reader: RdbReader, version: number): DumpedConsumer[] {
   const readKey = (): string => latin1Slice(reader.source, reader.skip(ID_BYTES), reader.at);
   const { length } = reader.list(() => {
     const key = readKey();
+    reader.meter.chargeLocal(SURCHARGE.entry);
+    reader.meter.hold(identityHeapBytes(key) + ENTRY_HEAP_BYTES);
     const id = readId(reader.source, reader.at - ID_BYTES);
     unowned.set(key, { id, deliveredMs: readTime(reader), deliveries: readUint64(reader) });
   });
@@ -187,7 +209,7 @@ function readConsumers(reader: RdbReader, version: number): DumpedConsumer[] {
       unowned.delete(key);
       return entry;
     });
-    return { name, seenMs, pending: pending.sort(byId) };
+    return { name, seenMs, pending: sortMetered(pending, reader.meter, byId) };
   });
   check(unowned.size === 0, 'an owner for each pending entry');
   checkDistinct(consumers, reader.meter);
@@ -202,7 +224,7 @@ function byId(one: DumpedPending, other: DumpedPending): number {
 
 /** Writes version 2. Charges for each node before the next one is read. */
 export function writeStream(writer: RdbWriter, stream: DumpedStream, meter: Meter): void {
-  const nodes = new RdbWriter();
+  const nodes = new RdbWriter(writer.bytesMax);
   const listpack = new ListpackWriter();
   let nodeCount = 0;
   let length = 0;
@@ -211,6 +233,7 @@ export function writeStream(writer: RdbWriter, stream: DumpedStream, meter: Mete
     const { id } = entries[0] as StreamEntry;
     if (nodeCount++ === 0) firstId = id;
     length += entries.length;
+    for (const { fields } of entries) meter.chargeLocal(SURCHARGE.entry + ELEMENT_SURCHARGE * fields.length);
     addNode(listpack, entries);
     meter.charge(RDB_WORK.byte * listpack.bytes);
     nodes.string(encodeId(id));
@@ -222,7 +245,7 @@ export function writeStream(writer: RdbWriter, stream: DumpedStream, meter: Mete
   for (const id of [stream.lastId, firstId, stream.maxDeletedId]) writeNumericId(writer, id);
   writer.integer(stream.entriesAdded);
   writer.integer(stream.groups.length);
-  for (const group of stream.groups) writeGroup(writer, group);
+  for (const group of stream.groups) writeGroup(writer, group, meter);
 }
 
 function* inNodes(entries: Iterable<StreamEntry>): Generator<readonly StreamEntry[]> {
@@ -269,22 +292,34 @@ function writeNumericId(writer: RdbWriter, { ms, seq }: StreamId): void {
   writer.integer(seq);
 }
 
-function writeGroup(writer: RdbWriter, { consumers, name, position }: DumpedGroup): void {
+function writeGroup(writer: RdbWriter, { consumers, name, position }: DumpedGroup, meter: Meter): void {
   writer.string(name);
   writeNumericId(writer, position.lastDeliveredId);
   writer.integer(position.entriesRead ?? UINT64_MAX);
-  const all = consumers.flatMap(({ pending }) => pending).sort(byId);
+  const all = sortMetered(
+    concatenated(
+      consumers.map(({ pending }) => pending),
+      meter,
+    ),
+    meter,
+    byId,
+  );
   writer.integer(all.length);
   for (const { deliveredMs, deliveries, id } of all) {
+    meter.chargeLocal(SURCHARGE.entry);
     writer.raw(encodeId(id));
     writer.int64(BigInt(deliveredMs));
     writer.integer(deliveries);
   }
   writer.integer(consumers.length);
   for (const consumer of consumers) {
+    meter.chargeLocal(SURCHARGE.entry);
     writer.string(consumer.name);
     writer.int64(BigInt(consumer.seenMs));
     writer.integer(consumer.pending.length);
-    for (const { id } of consumer.pending) writer.raw(encodeId(id));
+    for (const { id } of consumer.pending) {
+      meter.chargeLocal(ELEMENT_SURCHARGE);
+      writer.raw(encodeId(id));
+    }
   }
 }

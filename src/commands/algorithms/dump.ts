@@ -5,14 +5,25 @@
  *
  * Collections are written in the plain encodings, which Redis converts to compact ones as it loads them.
  */
-import { memberIdentity } from '../../kv/collections/member-identity.js';
+import { identityHeapBytes, memberIdentity } from '../../kv/collections/member-identity.js';
+import { HEAP, UNMETERED, type Meter } from '../../kv/collections/meter.js';
 import type { ScoredMember } from '../../kv/collections/sorted-set.js';
 import { DecodeError } from '../../kv/decode-error.js';
 import { looseDoubleOf } from '../arguments.js';
 import { crc64 } from './crc64.js';
 import { readStream, writeStream, type DumpedStream } from './dump-stream.js';
 import { readIntset, readListpack, readZiplist, readZipmap, type Unpack } from './listpack.js';
-import { check, ElementTooLong, RDB_WORK, RdbReader, RdbWriter, type Meter, type PackedElement } from './rdb.js';
+import {
+  check,
+  concatenated,
+  ELEMENT_SURCHARGE,
+  ElementTooLong,
+  RDB_WORK,
+  RdbReader,
+  RdbWriter,
+  type PackedElement,
+  type ReadOptions,
+} from './rdb.js';
 
 /** The RDB version of Redis 7.0. Payloads of older versions are accepted too. */
 const RDB_VERSION = 10;
@@ -71,22 +82,20 @@ export type DumpedCollection =
 /** `corrupt` is a wrong version or checksum, `too_long` an element above the limit, and `other` any other fault. */
 export type DumpFault = 'corrupt' | 'other' | 'too_long';
 
-const UNMETERED: Meter = { charge: () => undefined };
-
 // Writing
 
-function encode(type: number, write: (writer: RdbWriter) => void): Uint8Array {
-  const writer = new RdbWriter();
+function encode(type: number, writer: RdbWriter, meter: Meter, write: () => void): Uint8Array {
   writer.byte(type);
-  write(writer);
+  write();
   writer.littleEndian(RDB_VERSION, 2);
-  writer.raw(crc64(writer.buffer.subarray(0, writer.at)));
+  writer.raw(crc64(writer.buffer.subarray(0, writer.at), meter));
   return writer.take();
 }
 
 /** Encodes a string. */
-export function encodeDump(value: Uint8Array): Uint8Array {
-  return encode(TYPE.string, (writer) => writer.string(value));
+export function encodeDump(value: Uint8Array, meter: Meter = UNMETERED): Uint8Array {
+  const writer = new RdbWriter();
+  return encode(TYPE.string, writer, meter, () => writer.string(value));
 }
 
 /** The serialized length of a string, without type and footer. */
@@ -96,15 +105,17 @@ export function dumpedBytes(value: Uint8Array): number {
   return writer.at + (isWhole ? 0 : value.length);
 }
 
-/** Encodes a collection, and charges for its bytes as they accumulate. */
-export function encodeCollectionDump(value: DumpedCollection, meter: Meter): Uint8Array {
-  return encode(TYPE[value.type], (writer) => {
+/** Encodes a collection, and charges for its bytes as they accumulate. Throws PayloadTooLong above `bytesMax`. */
+export function encodeCollectionDump(value: DumpedCollection, meter: Meter, bytesMax: number): Uint8Array {
+  const writer = new RdbWriter(bytesMax);
+  return encode(TYPE[value.type], writer, meter, () => {
     const writeEach = <T>(elements: Counted<T>, write: (element: T) => void): void => {
       writer.integer(elements.length);
       for (const element of elements) {
         const start = writer.at;
         write(element);
         meter.charge(RDB_WORK.byte * (writer.at - start));
+        meter.chargeLocal(ELEMENT_SURCHARGE);
       }
     };
     switch (value.type) {
@@ -130,12 +141,17 @@ export function encodeCollectionDump(value: DumpedCollection, meter: Meter): Uin
 // Reading
 
 /** Checks the footer, and reads the rest. Like Redis, it ignores bytes between the value and the footer. */
-function decode<T>(payload: Uint8Array, acceptsLater: boolean, read: (body: Uint8Array) => T): T | DumpFault {
+function decode<T>(
+  payload: Uint8Array,
+  acceptsLater: boolean,
+  meter: Meter,
+  read: (body: Uint8Array) => T,
+): T | DumpFault {
   const end = payload.length - FOOTER_BYTES;
   if (end < 0) return 'corrupt';
   const version = (payload[end] as number) | ((payload[end + 1] as number) << 8);
   if (version > RDB_VERSION && !(acceptsLater && LATER_VERSIONS.includes(version))) return 'corrupt';
-  if (crc64(payload.subarray(0, end + 2)).some((byte, at) => byte !== payload[end + 2 + at])) return 'corrupt';
+  if (crc64(payload.subarray(0, end + 2), meter).some((byte, at) => byte !== payload[end + 2 + at])) return 'corrupt';
   try {
     return read(payload.subarray(0, end));
   } catch (error) {
@@ -150,9 +166,16 @@ export function isStringDump(payload: Uint8Array): boolean {
 }
 
 /** Decodes the payload of a string. With `acceptsLater`, it may come from a later version than Redis 7.0. */
-export function decodeDump(payload: Uint8Array, maxBytes: number, acceptsLater = false): Uint8Array | DumpFault {
-  return decode(payload, acceptsLater, (body) => {
-    const reader = new RdbReader(body, maxBytes, UNMETERED);
+export function decodeDump(
+  payload: Uint8Array,
+  maxBytes: number,
+  acceptsLater = false,
+  meter: Meter = UNMETERED,
+): Uint8Array | DumpFault {
+  // The caller makes the charges that logged calls depend on.
+  const local: Meter = { ...UNMETERED, chargeLocal: (work) => meter.chargeLocal(work) };
+  return decode(payload, acceptsLater, local, (body) => {
+    const reader = new RdbReader(body, { elementBytesMax: maxBytes, meter: local });
     check(reader.byte() === TYPE.string, 'a string');
     return reader.element();
   });
@@ -162,14 +185,11 @@ export function decodeDump(payload: Uint8Array, maxBytes: number, acceptsLater =
  * Decodes the payload of a collection, and charges for each step before it is taken. The result is valid: it is not
  * empty unless it is a stream, its members are distinct, and its scores are numbers.
  */
-export function decodeCollectionDump(
-  payload: Uint8Array,
-  maxBytes: number,
-  meter: Meter,
-): DumpedCollection | DumpFault {
+export function decodeCollectionDump(payload: Uint8Array, options: ReadOptions): DumpedCollection | DumpFault {
+  const { meter } = options;
   meter.charge(RDB_WORK.byte * payload.length);
-  return decode(payload, true, (body) => {
-    const reader = new RdbReader(body, maxBytes, meter);
+  return decode(payload, true, meter, (body) => {
+    const reader = new RdbReader(body, options);
     const read = READERS.get(reader.byte());
     check(read !== undefined, 'a known type');
     const value = read(reader);
@@ -177,19 +197,23 @@ export function decodeCollectionDump(
     check(value.elements.length > 0, 'an element');
     if (value.type === 'list') return value;
     const members = new Set<string>();
-    for (const element of value.elements)
-      members.add(memberIdentity('member' in element ? element.member : element, meter));
+    if (value.type !== 'set') meter.hold(HEAP.object * value.elements.length);
+    for (const element of value.elements) {
+      const identity = memberIdentity('member' in element ? element.member : element, meter);
+      meter.hold(identityHeapBytes(identity));
+      members.add(identity);
+    }
     check(members.size === value.elements.length, 'distinct members');
     return value;
   });
 }
 
 function unpack(reader: RdbReader, decoder: Unpack): Uint8Array[] {
-  return decoder(reader.string(), reader.meter).map((element) => reader.unpacked(element));
+  return decoder(reader.string(), reader).map((element) => reader.unpacked(element));
 }
 
 function unpackPairs<T>(reader: RdbReader, decoder: Unpack, pair: (member: Uint8Array, next: PackedElement) => T): T[] {
-  const elements = decoder(reader.string(), reader.meter);
+  const elements = decoder(reader.string(), reader);
   check(elements.length % 2 === 0, 'pairs of elements');
   return Array.from({ length: elements.length / 2 }, (_, at) =>
     pair(reader.unpacked(elements[2 * at] as PackedElement), elements[2 * at + 1] as PackedElement),
@@ -242,8 +266,24 @@ const plainHash: Read = (reader) => ({
 const READERS: ReadonlyMap<number, Read> = new Map<number, Read>([
   [TYPE.list, strings('list', (reader) => reader.list(() => reader.element()))],
   [TYPE.listZiplist, strings('list', (reader) => unpack(reader, readZiplist))],
-  [TYPE.listOfZiplists, strings('list', (reader) => reader.list(() => unpack(reader, readZiplist)).flat())],
-  [TYPE.listOfListpacks, strings('list', (reader) => reader.list(() => readListNode(reader)).flat())],
+  [
+    TYPE.listOfZiplists,
+    strings('list', (reader) =>
+      concatenated(
+        reader.list(() => unpack(reader, readZiplist)),
+        reader.meter,
+      ),
+    ),
+  ],
+  [
+    TYPE.listOfListpacks,
+    strings('list', (reader) =>
+      concatenated(
+        reader.list(() => readListNode(reader)),
+        reader.meter,
+      ),
+    ),
+  ],
   [TYPE.set, strings('set', (reader) => reader.list(() => reader.element()))],
   [TYPE.setIntset, strings('set', (reader) => unpack(reader, readIntset))],
   [TYPE.setListpack, strings('set', (reader) => unpack(reader, readListpack))],

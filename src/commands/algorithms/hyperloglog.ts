@@ -10,6 +10,7 @@
  * estimation algorithms for HyperLogLog sketches" (2017).
  */
 import { U64 } from '../../base/u64.js';
+import { HEAP, type Meter } from '../../kv/collections/meter.js';
 
 const INDEX_BITS = 14;
 export const REGISTERS = 1 << INDEX_BITS;
@@ -41,6 +42,8 @@ const JOINED_RUNS = 5;
 const PASS_WORK = REGISTERS;
 const BYTES_PER_UNIT = 4;
 const HASH_WORK = 30;
+/** The measured costs beyond those: of an element, of hashing 8 bytes, and of a new copy of the string. */
+const SURCHARGE = { element: 60, block: 15, splice: 500 } as const;
 
 /** The string is no HyperLogLog (`foreign`), or its runs do not cover exactly all registers (`corrupt`). */
 export class InvalidSketch extends Error {
@@ -50,10 +53,6 @@ export class InvalidSketch extends Error {
     super(`the HyperLogLog is ${reason}`);
     this.reason = reason;
   }
-}
-
-export interface Meter {
-  charge(work: number): void;
 }
 
 const MURMUR_FACTOR = new U64(0xc6a4_a793, 0x5bd1_e995);
@@ -72,9 +71,10 @@ function mixHighBits(value: U64): U64 {
 }
 
 /** MurmurHash64A by Austin Appleby, with the seed that Redis uses. */
-function murmur64(bytes: Uint8Array): U64 {
+function murmur64(bytes: Uint8Array, meter: Meter): U64 {
   const hash = new U64(0, bytes.length).multiply(MURMUR_FACTOR).xor(0, MURMUR_SEED);
   for (let at = 0; at < bytes.length; at += 8) {
+    meter.chargeLocal(SURCHARGE.block);
     const block = new U64(wordAt(bytes, at + 4), wordAt(bytes, at));
     if (at + 8 <= bytes.length) mixHighBits(block.multiply(MURMUR_FACTOR)).multiply(MURMUR_FACTOR);
     hash.xor(block.high, block.low).multiply(MURMUR_FACTOR);
@@ -162,7 +162,8 @@ export class Sketch {
   /** Returns true if a register has changed. */
   add(element: Uint8Array): boolean {
     this.#meter.charge(HASH_WORK + Math.floor(element.length / BYTES_PER_UNIT));
-    const { high, low } = murmur64(element);
+    this.#meter.chargeLocal(SURCHARGE.element);
+    const { high, low } = murmur64(element, this.#meter);
     const lowRank = low >>> INDEX_BITS;
     const zeros = lowRank === 0 ? 32 - INDEX_BITS + trailingZeros(high) : trailingZeros(lowRank);
     return this.raise(low & (REGISTERS - 1), zeros + 1);
@@ -193,6 +194,7 @@ export class Sketch {
       previousAt = at;
     }
     this.#meter.charge(Math.floor(at / BYTES_PER_UNIT));
+    this.#meter.chargeLocal(at);
     const opcode = bytes[at];
     if (opcode === undefined || at + runBytes(opcode) > bytes.length) throw new InvalidSketch('corrupt');
     const old = runValue(opcode);
@@ -221,6 +223,7 @@ export class Sketch {
   #splice(at: number, removed: number, inserted: readonly number[]): void {
     const old = this.#bytes;
     this.#meter.charge(Math.floor(old.length / BYTES_PER_UNIT));
+    this.#meter.chargeLocal(SURCHARGE.splice);
     const bytes = new Uint8Array(old.length - removed + inserted.length);
     bytes.set(old.subarray(0, at));
     bytes.set(inserted, at);
@@ -272,9 +275,11 @@ export class Sketch {
   describeRuns(): string {
     const bytes = this.#bytes;
     this.#meter.charge(HASH_WORK * bytes.length);
+    this.#meter.hold((HEAP.slot + HEAP.string) * bytes.length);
     const runs: string[] = [];
     for (let at = HEADER_BYTES; at < bytes.length; at += runBytes(bytes[at] as number)) {
       const opcode = bytes[at] as number;
+      this.#meter.chargeLocal(SURCHARGE.element);
       const zeros = opcode < LONG_ZEROS ? 'z:' : 'Z:';
       runs.push(`${opcode < VALUES ? zeros : `v:${runValue(opcode)},`}${runLength(bytes, at)}`);
     }

@@ -2,10 +2,11 @@
  * The compact encodings in which Redis dumps small collections and the nodes of large ones: listpack, its predecessors
  * ziplist and zipmap, and intset. The decoders check all redundant fields, as `sanitize-dump-payload yes` does.
  */
-import { ByteReader, check, RDB_WORK, RdbWriter, type Meter, type PackedElement } from './rdb.js';
+import { HEAP, type Meter } from '../../kv/collections/meter.js';
+import { ByteReader, chargeElement, check, RDB_WORK, RdbWriter, type PackedElement, type RdbReader } from './rdb.js';
 
 /** Decodes one encoding, and charges for each element before it is created. Throws DecodeError. */
-export type Unpack = (bytes: Uint8Array, meter: Meter) => PackedElement[];
+export type Unpack = (bytes: Uint8Array, payload: Pick<RdbReader, 'acceptsShortLengths' | 'meter'>) => PackedElement[];
 
 const END = 0xff;
 /** The element count of a listpack or ziplist with too many elements for its header. */
@@ -15,7 +16,8 @@ const UNKNOWN_COUNT = 0xffff;
 function readUntilEnd(reader: ByteReader, meter: Meter, read: () => PackedElement): PackedElement[] {
   const elements: PackedElement[] = [];
   while (reader.peek() !== END) {
-    meter.charge(RDB_WORK.element);
+    chargeElement(meter);
+    meter.expect({ heapBytes: HEAP.view * elements.length });
     elements.push(read());
   }
   check(reader.at === reader.source.length - 1, 'no bytes after the end marker');
@@ -32,7 +34,10 @@ const STRING_32 = 0xf0;
 /** The widths of the integers that follow the encodings from 0xf1 on. */
 const LISTPACK_INTEGER_WIDTHS = [2, 3, 4, 8];
 
-/** The bytes of an element's backward length, which has 7 bits in each. Redis' bounds are one below the powers of 2. */
+/**
+ * The bytes of an element's backward length, which has 7 bits in each. The bounds of Redis 7.0 are one below the powers
+ * of 2, so such a length begins with a zero byte. Valkey 9.1 leaves that byte out.
+ */
 function backwardLengthBytes(length: number): number {
   if (length <= 127) return 1;
   return length < 2 ** 14 - 1 ? 2 : length < 2 ** 21 - 1 ? 3 : length < 2 ** 28 - 1 ? 4 : 5;
@@ -50,7 +55,7 @@ function readListpackElement(reader: ByteReader): PackedElement {
   return reader.signed(width);
 }
 
-export const readListpack: Unpack = (bytes, meter) => {
+export const readListpack: Unpack = (bytes, { acceptsShortLengths, meter }) => {
   const reader = new ByteReader(bytes);
   check(reader.unsigned(4) === bytes.length, 'the size of the listpack');
   const count = reader.unsigned(2);
@@ -59,7 +64,9 @@ export const readListpack: Unpack = (bytes, meter) => {
     const element = readListpackElement(reader);
     const length = reader.at - start;
     let backward = 0;
-    for (let left = backwardLengthBytes(length); left > 0; left--) backward = backward * 128 + (reader.byte() & 0x7f);
+    let left = backwardLengthBytes(length);
+    if (acceptsShortLengths && length < 2 ** (7 * (left - 1)) && reader.peek() !== 0) left--;
+    for (; left > 0; left--) backward = backward * 128 + (reader.byte() & 0x7f);
     check(backward === length, 'the length of the element');
     return element;
   });
@@ -159,7 +166,7 @@ function readZiplistElement(reader: ByteReader): PackedElement {
   return first - ZIPLIST_ZERO;
 }
 
-export const readZiplist: Unpack = (bytes, meter) => {
+export const readZiplist: Unpack = (bytes, { meter }) => {
   const reader = new ByteReader(bytes);
   check(reader.unsigned(4) === bytes.length, 'the size of the ziplist');
   const lastAt = reader.unsigned(4);
@@ -178,7 +185,7 @@ export const readZiplist: Unpack = (bytes, meter) => {
 
 // zipmap:  count:u8  (length  field  length  unused bytes:u8  value  unused)*  0xff
 
-export const readZipmap: Unpack = (bytes, meter) => {
+export const readZipmap: Unpack = (bytes, { meter }) => {
   const reader = new ByteReader(bytes);
   const count = reader.byte();
   let isValue = true;
@@ -196,15 +203,20 @@ export const readZipmap: Unpack = (bytes, meter) => {
 
 // intset:  width:u32  count:u32  ascending integers
 
-export const readIntset: Unpack = (bytes, meter) => {
+export const readIntset: Unpack = (bytes, { meter }) => {
   const reader = new ByteReader(bytes);
   const width = reader.unsigned(4);
   const count = reader.unsigned(4);
   check(width === 2 || width === 4 || width === 8, 'the width of an integer');
   check(reader.at + width * count === bytes.length, 'the size of the intset');
   meter.charge(RDB_WORK.element * count);
-  const integers = Array.from({ length: count }, () => reader.signed(width));
-  const ascends = integers.every((integer, at) => integer > (integers[at - 1] ?? Number.NEGATIVE_INFINITY));
-  check(ascends, 'ascending integers');
+  meter.hold((HEAP.slot + HEAP.string) * count);
+  const integers: (number | bigint)[] = [];
+  while (integers.length < count) {
+    meter.chargeLocal(RDB_WORK.element);
+    const integer = reader.signed(width);
+    check(integer > (integers.at(-1) ?? Number.NEGATIVE_INFINITY), 'ascending integers');
+    integers.push(integer);
+  }
   return integers;
 };

@@ -1,9 +1,9 @@
 /** The scalars of Redis' RDB format, of which DUMP payloads consist: lengths, strings and fixed-width numbers. */
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { ByteWriter } from '../../kv/byte-writer.js';
+import { HEAP, type Meter } from '../../kv/collections/meter.js';
 import { DecodeError } from '../../kv/decode-error.js';
 import { parseInt64 } from '../../kv/integer.js';
-import type { Budget } from '../budget.js';
 import { decompressLzf } from './lzf.js';
 
 /** The length encodings, selected by the first byte or its two highest bits. */
@@ -22,15 +22,43 @@ const INTEGER_CHARS_MAX = 11;
 const LZF_RATIO_MAX = 88;
 
 /**
- * Work units for a byte that is checksummed or decompressed in JavaScript, and for decoding an element. All elements of
- * a payload are in memory at once, and this charge admits a million.
+ * Work units for a byte that is checksummed or decompressed in JavaScript, and for decoding an element. The latter
+ * bounds a logged call of feature level 2 at a million elements.
  */
 export const RDB_WORK = { byte: 1, element: 40 } as const;
+/** The measured cost of decoding or encoding an element beyond RDB_WORK. */
+export const ELEMENT_SURCHARGE = 60;
+const COPIED_ELEMENT_WORK = 5;
 
-export type Meter = Pick<Budget, 'charge'>;
+/** Charges for a decoded element. All elements of a payload are in memory at once. */
+export function chargeElement(meter: Meter): void {
+  meter.charge(RDB_WORK.element);
+  meter.chargeLocal(ELEMENT_SURCHARGE);
+  meter.hold(2 * HEAP.slot);
+}
+
+/** Joins the elements of nodes. */
+export function concatenated<T>(nodes: readonly (readonly T[])[], meter: Meter): T[] {
+  const elements: T[] = [];
+  for (const node of nodes) {
+    meter.chargeLocal(COPIED_ELEMENT_WORK * node.length);
+    for (const element of node) elements.push(element);
+  }
+  return elements;
+}
+
+export interface ReadOptions {
+  readonly meter: Meter;
+  readonly elementBytesMax: number;
+  /** True to accept listpacks with the shortest backward lengths, too (listpack.ts). */
+  readonly acceptsShortLengths?: boolean;
+}
 
 /** Thrown for a string or an element above the limit of the reader. */
 export class ElementTooLong extends Error {}
+
+/** Thrown when a payload outgrows the limit of its writer. */
+export class PayloadTooLong extends Error {}
 
 /** Throws DecodeError unless a payload satisfies the condition. */
 export function check(condition: boolean, expected: string): asserts condition {
@@ -98,10 +126,12 @@ const SCRATCH_BYTES = new Uint8Array(scratch.buffer);
 
 export class RdbReader extends ByteReader {
   readonly meter: Meter;
+  readonly acceptsShortLengths: boolean;
   readonly #elementBytesMax: number;
 
-  constructor(source: Uint8Array, elementBytesMax: number, meter: Meter) {
+  constructor(source: Uint8Array, { acceptsShortLengths = false, elementBytesMax, meter }: ReadOptions) {
     super(source);
+    this.acceptsShortLengths = acceptsShortLengths;
     this.meter = meter;
     this.#elementBytesMax = elementBytesMax;
   }
@@ -123,8 +153,10 @@ export class RdbReader extends ByteReader {
   /** Reads a count and that many items. Each item takes a byte at least, so a false count ends with the payload. */
   list<T>(read: () => T): T[] {
     const items: T[] = [];
-    for (const count = this.length(); items.length < count;) {
-      this.meter.charge(RDB_WORK.element);
+    const count = this.length();
+    if (count <= this.source.length - this.at) this.meter.expect({ heapBytes: count * HEAP.view });
+    while (items.length < count) {
+      chargeElement(this.meter);
       items.push(read());
     }
     return items;
@@ -137,13 +169,20 @@ export class RdbReader extends ByteReader {
 
   /** Reads a string that will be stored as a value or an element. */
   element(): Uint8Array {
-    return this.string(this.#elementBytesMax);
+    return this.#held(this.string(this.#elementBytesMax));
   }
 
   /** Converts an element of a compact encoding to the bytes that will be stored. */
   unpacked(element: PackedElement): Uint8Array {
     const bytes = elementBytes(element);
     if (bytes.length > this.#elementBytesMax) throw new ElementTooLong();
+    this.meter.chargeLocal(ELEMENT_SURCHARGE);
+    return this.#held(bytes);
+  }
+
+  /** Accounts for the object of an element, which is a view of the payload unless it was an integer or compressed. */
+  #held(bytes: Uint8Array): Uint8Array {
+    this.meter.hold(bytes.byteOffset === 0 ? HEAP.bytes : HEAP.view);
     return bytes;
   }
 
@@ -161,7 +200,7 @@ export class RdbReader extends ByteReader {
     if (kind !== COMPRESSED) return bytes;
     check(length <= LZF_RATIO_MAX * stored, 'a length that LZF can reach');
     this.meter.charge(RDB_WORK.byte * length);
-    const decompressed = decompressLzf(bytes, length);
+    const decompressed = decompressLzf(bytes, length, this.meter);
     check(decompressed !== null, 'valid LZF');
     return decompressed;
   }
@@ -169,6 +208,18 @@ export class RdbReader extends ByteReader {
 
 /** Writes without compression. */
 export class RdbWriter extends ByteWriter {
+  readonly bytesMax: number;
+
+  constructor(bytesMax = Number.POSITIVE_INFINITY) {
+    super();
+    this.bytesMax = bytesMax;
+  }
+
+  override reserve(bytes: number): void {
+    if (this.at + bytes > this.bytesMax) throw new PayloadTooLong();
+    super.reserve(bytes);
+  }
+
   /** Writes a little-endian integer of up to 4 bytes, signed or unsigned. */
   littleEndian(value: number, width: number): void {
     for (let at = 0; at < width; at++) this.byte((value >> (8 * at)) & 0xff);

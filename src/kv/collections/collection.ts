@@ -1,4 +1,5 @@
 import type { CollectionType, KeyString } from '../types.js';
+import type { Meter } from './meter.js';
 
 /** The longest sub-key. With its prefix it stays below the store's limit for keys. */
 export const SUB_KEY_BYTES_MAX = 1024;
@@ -27,7 +28,7 @@ export interface RecordRange {
  * immutable: a caller modifies neither what `get` returns nor what it has passed to `set`. All methods charge the
  * budget of the request.
  */
-export interface Collection {
+export interface Collection extends Meter {
   readonly key: KeyString;
   readonly type: CollectionType;
   /** The number of elements, which the type maintains. Storing an empty collection other than a stream deletes it. */
@@ -44,6 +45,4 @@ export interface Collection {
    * scan opens a cursor in each run of the store, which costs as much as ten or more point reads.
    */
   scan(range: RecordRange): readonly SubRecord[];
-  /** Charges work units (commands/budget.ts) for the type's own loops. The amount must be equal on all replicas. */
-  charge(work: number): void;
 }

@@ -13,6 +13,7 @@
  */
 import { assert, assertDefined } from '../../base/assert.js';
 import type { Collection, SubKey } from './collection.js';
+import { HEAP } from './meter.js';
 import { allocateRecord } from './record-slabs.js';
 import {
   build,
@@ -44,6 +45,8 @@ const UNDERFULL_SHARE = 1 / 3;
 
 /** Work units (commands/budget.ts). The collection charges for reading and writing records. */
 const WORK = { element: 10, searchedElement: 3, innerNode: 20, comparedBytesPerUnit: 4 } as const;
+/** The measured costs beyond WORK. */
+const SURCHARGE = { read: 80, searchedElement: 10, innerNode: 150, edit: 5, insertedElement: 5 } as const;
 
 /** The first byte of an anchor, where a node has its height. */
 const ANCHOR_TAG = 0xff;
@@ -129,8 +132,9 @@ export class CountedTree {
     return this.#length;
   }
 
-  /** Returns a view of an element. The next index in either direction takes constant time, and is not charged. */
+  /** Returns a view of an element. The next index in either direction takes constant time. */
   at(index: number): Uint8Array {
+    this.#collection.chargeLocal(SURCHARGE.read);
     const { node, start } = this.#leafAt(index);
     return node.subarray(startOf(node, index - start), startOf(node, index - start + 1));
   }
@@ -155,6 +159,7 @@ export class CountedTree {
         if (next - at === value.length && this.#compare(node, at, next, value, value.length) === 0) break;
       }
       this.#collection.charge(WORK.searchedElement * Math.abs(index - first));
+      this.#collection.chargeLocal(SURCHARGE.searchedElement * Math.abs(index - first));
       if (index !== leafStop) return index;
     }
     return -1;
@@ -208,11 +213,13 @@ export class CountedTree {
     let [length, end, inserted] = [this.#length, 0, 0];
     for (const { index, count, values } of edits) {
       assert(index >= end && count >= 0 && index + count <= this.#length, 'an edit of a tree is out of range');
+      this.#collection.chargeLocal(SURCHARGE.edit);
       end = index + count;
       inserted += values.length;
       length += values.length - count;
     }
     this.#collection.charge(WORK.element * (edits.length + inserted));
+    this.#collection.hold(2 * HEAP.slot * inserted);
 
     if (this.#height > 0 && edits.length === 1 && this.#editAtEnd(first)) {
       this.#length = length;
@@ -224,11 +231,15 @@ export class CountedTree {
     if (this.#length > 0) root = this.#rewrite(this.#root(), pass);
     else {
       const values = edits.length === 1 ? first.values : edits.flatMap((edit) => edit.values);
-      root = { id: SOLE_LEAF, before: new Uint8Array(0), nodes: pack(0, values, this.#nodeBytes, filling) };
+      root = { id: SOLE_LEAF, before: new Uint8Array(0), nodes: this.#pack(0, values, filling) };
     }
     this.#length = length;
     this.#path = [];
     this.#replaceRoot(root, filling);
+  }
+
+  #pack(height: number, parts: readonly Part[], filling: Filling): Node[] {
+    return pack(height, parts, this.#nodeBytes, filling, this.#collection);
   }
 
   #keyOf(id: number): SubKey {
@@ -275,6 +286,7 @@ export class CountedTree {
 
   #child(parent: Visit, entry: number, start: number): Visit {
     this.#collection.charge(WORK.innerNode);
+    this.#collection.chargeLocal(SURCHARGE.innerNode);
     const { node } = parent;
     return this.#visit(childId(node, entry), heightOf(node) - 1, start, this.#endOfChild(parent, entry, start));
   }
@@ -362,7 +374,7 @@ export class CountedTree {
     const { id, node } = visit;
     this.#noteReplaced(id);
     const parts = heightOf(node) === 0 ? this.#editedLeaf(visit, pass) : this.#editedInner(visit, pass);
-    return { id, before: node, nodes: pack(heightOf(node), parts, this.#nodeBytes, pass.filling) };
+    return { id, before: node, nodes: this.#pack(heightOf(node), parts, pass.filling) };
   }
 
   #editedLeaf({ node, start, end }: Visit, pass: Pass): Part[] {
@@ -370,7 +382,10 @@ export class CountedTree {
     let kept = Math.max(0, start);
     for (let edit = this.#editBefore(end, pass); edit !== undefined; edit = this.#editBefore(end, pass)) {
       if (edit.index > kept) parts.push({ node, from: kept - start, to: edit.index - start });
-      if (edit.index >= start) for (const value of edit.values) parts.push(value);
+      for (const value of edit.index >= start ? edit.values : []) {
+        this.#collection.chargeLocal(SURCHARGE.insertedElement);
+        parts.push(value);
+      }
       kept = edit.index + edit.count;
       if (kept > end) break;
       pass.next++;
@@ -480,7 +495,7 @@ export class CountedTree {
     while (root.nodes.length > 1) {
       const entries: Part[] = [];
       this.#write(root, entries);
-      const nodes = pack(heightOf(root.nodes[0] as Node) + 1, entries, this.#nodeBytes, filling);
+      const nodes = this.#pack(heightOf(root.nodes[0] as Node) + 1, entries, filling);
       root = { id: this.#nextId++, before: root.before, nodes };
     }
     let { id } = root;

@@ -1,6 +1,7 @@
 /** A list is one positional CountedTree of its elements, from left to right. It uses no header fields. */
 import type { Collection } from './collection.js';
 import { CountedTree, type TreeEdit } from './counted-tree.js';
+import { ALLOCATION_WORK, HEAP } from './meter.js';
 
 export type ListEnd = 'left' | 'right';
 
@@ -43,6 +44,8 @@ export class List {
       const index = this.#tree.find(value, isReverse ? last - searched : searched, count - searched, isReverse);
       if (index < 0) return;
       this.collection.charge(ELEMENT_WORK);
+      this.collection.chargeLocal(ALLOCATION_WORK);
+      this.collection.hold(HEAP.slot);
       yield index;
       searched = 1 + (isReverse ? last - index : index);
     }
@@ -75,6 +78,8 @@ export class List {
     for (let first = 0, next = 1; first < indexes.length; first = next++) {
       const index = indexes[first] as number;
       while (indexes[next] === index + next - first) next++;
+      this.collection.chargeLocal(ALLOCATION_WORK);
+      this.collection.hold(HEAP.object);
       edits.push({ index, count: next - first, values: NO_VALUES });
     }
     this.#tree.edit(edits);

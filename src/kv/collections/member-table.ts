@@ -13,6 +13,7 @@ import type { Prng } from '../../base/prng.js';
 import { sha256 } from '../../base/sha256.js';
 import { recentString } from '../recent-strings.js';
 import type { Collection, SubKey, SubRecord } from './collection.js';
+import { HEAP, mapMetered } from './meter.js';
 import { allocateRecord } from './record-slabs.js';
 import { sampleIndexes } from './sampling.js';
 
@@ -35,7 +36,12 @@ const ELEMENT_WORK = 10;
 /** Bytes that one work unit hashes and copies. */
 const HASHED_BYTES_PER_UNIT = 4;
 
-/** Bytes that one work unit keeps in memory until the call ends, so that a request holds at most 160 MB of elements. */
+/** The measured cost of decoding an element beyond ELEMENT_WORK, and of a lookup in a large Map. */
+const SURCHARGE = { element: 150, lookup: 50 } as const;
+/** The heap of a decoded entry besides its bytes. */
+const ENTRY_HEAP_BYTES = HEAP.object + HEAP.bytes + HEAP.view;
+
+/** Bytes that one work unit keeps in memory, which bounds logged calls of feature level 2 at 160 MB of elements. */
 const KEPT_BYTES_PER_UNIT = 4;
 
 /** The mean number of members in a sampling window, unless a large sample needs more. */
@@ -131,6 +137,7 @@ export class MemberTable {
 
   /** The member with a sub-key that is in the table. Only a long member needs a read. */
   memberAt(subKey: SubKey): Uint8Array {
+    this.#collection.chargeLocal(SURCHARGE.element);
     if (!isDigest(subKey)) return latin1ToBytes(subKey.slice(MEMBER_AT));
     return entryOf([subKey, this.#collection.get(subKey) ?? EMPTY]).member;
   }
@@ -152,6 +159,7 @@ export class MemberTable {
       for (const record of records) {
         const position = uint32At(record[0], 1);
         if (position !== last && (entries.length >= count || bytes >= PAGE_BYTES)) return { entries, cursor: position };
+        this.#collection.chargeLocal(SURCHARGE.element);
         entries.push(entryOf(record));
         bytes += record[0].length + record[1].length;
         last = position;
@@ -179,7 +187,7 @@ export class MemberTable {
   }
 
   #kept(entry: Entry): Entry {
-    chargeKept(this.#collection, entry.member.length + entry.value.length);
+    chargeKept(this.#collection, entry.member.length + entry.value.length, ENTRY_HEAP_BYTES);
     return entry;
   }
 
@@ -188,13 +196,17 @@ export class MemberTable {
     const { length } = this.#collection;
     const readsWhole = length <= Math.max(WHOLE_MEMBERS_PER_WINDOW * Math.min(count, SAMPLE_WINDOWS), 3 * count);
     const drawn = readsWhole ? null : this.#sampleWindows(random, count, isDistinct);
-    return drawn ?? this.#atRanks(sampleIndexes(random, length, count, isDistinct));
+    return drawn ?? this.#atRanks(sampleIndexes(random, length, count, isDistinct, this.#collection));
   }
 
   /** Picks members by their rank in one pass over the table, which keeps no others in memory. */
   #atRanks(ranks: readonly number[]): Entry[] {
     const wanted = new Map<number, Entry | null>();
-    for (const rank of ranks) wanted.set(rank, null);
+    this.#collection.hold(HEAP.entry * Math.min(ranks.length, this.#collection.length));
+    for (const rank of ranks) {
+      this.#collection.chargeLocal(SURCHARGE.lookup);
+      wanted.set(rank, null);
+    }
     let rank = 0;
     for (const page of this.pages()) {
       for (const entry of page) {
@@ -202,7 +214,7 @@ export class MemberTable {
         rank++;
       }
     }
-    return ranks.map((each) => wanted.get(each) as Entry);
+    return mapMetered(ranks, this.#collection, HEAP.slot, (each) => wanted.get(each) as Entry);
   }
 
   /**
@@ -223,7 +235,7 @@ export class MemberTable {
       if (misses === MISSES_MAX) return null;
       const window = random.between(0, windows - 1);
       const records = this.#collection.scan({ start: boundary(window), end: boundary(window + 1), limit: seats });
-      for (const seat of sampleIndexes(random, seats, draws, true)) {
+      for (const seat of sampleIndexes(random, seats, draws, true, this.#collection)) {
         const record = records[seat];
         if (record === undefined || drawn.length === count || seen.has(record[0])) continue;
         if (isDistinct) seen.add(record[0]);
@@ -249,7 +261,8 @@ export class MemberTable {
 }
 
 /** Charges for an element of a sample or of a whole collection, which may be larger than memory. */
-export function chargeKept(collection: Collection, bytes: number): void {
+export function chargeKept(collection: Collection, bytes: number, objectBytes: number): void {
+  collection.hold(objectBytes + bytes);
   collection.charge(Math.floor(bytes / KEPT_BYTES_PER_UNIT));
 }
 

@@ -5,6 +5,7 @@ import type { CollectionType, Item, KeyString, ValueRef } from '../types.js';
 import { SUB_KEY_BYTES_MAX, type Collection, type RecordRange, type SubKey, type SubRecord } from './collection.js';
 import { ID_BYTES, prefixOf, type ElementScan } from './elements.js';
 import { decodeHeader, headerSize, PACKED, writeHeader, type Header } from './header.js';
+import { expectRecords, UNMETERED, type Meter } from './meter.js';
 import { PackedRecords } from './packed-records.js';
 import { allocateRecord } from './record-slabs.js';
 
@@ -17,19 +18,21 @@ export const PACKED_BYTES_MAX = 4096;
 /** Work units (commands/budget.ts) of an access to packed records, and the bytes that a search passes for one more. */
 const PACKED_WORK = 10;
 const SEARCHED_BYTES_PER_UNIT = 64;
+/** The measured cost of such an access beyond PACKED_WORK. */
+const PACKED_SURCHARGE = 80;
 const FIELDS_MAX = 16;
 /** The bounds of the records that a copy reads at a time. */
 const COPIED_PAGE = { limit: 1000, maxBytes: 4 * 1024 * 1024 } as const;
 
 /** The element map (elements.ts) as one request sees it. All methods charge the request's budget. */
 export interface ElementAccess {
+  readonly budget: Meter;
   get(key: string): Uint8Array | null;
   scan(range: ElementScan): readonly SubRecord[];
   /** Writes a record; null deletes it. */
   set(key: string, value: Uint8Array | null): void;
   /** Takes the next unused id. */
   allocate(): number;
-  charge(work: number): void;
 }
 
 const EMPTY: ValueRef = { source: Uint8Array.of(PACKED, 0, 0), start: 0, end: 3 };
@@ -74,11 +77,24 @@ export class OpenCollection implements Collection, Header {
   }
 
   charge(work: number): void {
-    this.#elements.charge(work);
+    this.#elements.budget.charge(work);
+  }
+
+  chargeLocal(work: number): void {
+    this.#elements.budget.chargeLocal(work);
+  }
+
+  hold(heapBytes: number): void {
+    this.#elements.budget.hold(heapBytes);
+  }
+
+  expect(demand: Parameters<Meter['expect']>[0]): void {
+    this.#elements.budget.expect(demand);
   }
 
   #chargeSearch({ bytes }: PackedRecords): void {
-    this.#elements.charge(PACKED_WORK + Math.floor(bytes / SEARCHED_BYTES_PER_UNIT));
+    this.charge(PACKED_WORK + Math.floor(bytes / SEARCHED_BYTES_PER_UNIT));
+    this.chargeLocal(PACKED_SURCHARGE);
   }
 
   get(subKey: SubKey): Uint8Array | null {
@@ -99,7 +115,8 @@ export class OpenCollection implements Collection, Header {
   #change(subKey: SubKey, value: Uint8Array | null): void {
     const packed = this.#packed;
     if (packed === null) return this.#elements.set(this.#prefix + subKey, value);
-    this.#elements.charge(PACKED_WORK);
+    this.charge(PACKED_WORK);
+    this.chargeLocal(PACKED_SURCHARGE);
     if (value !== null && value.length > PACKED_BYTES_MAX) {
       this.#unpack(packed);
       return this.#change(subKey, value);
@@ -113,7 +130,8 @@ export class OpenCollection implements Collection, Header {
     if (this.#packed !== null) {
       this.#chargeSearch(this.#packed);
       const records = this.#packed.scan(range);
-      this.#elements.charge(PACKED_WORK * records.length);
+      this.charge(PACKED_WORK * records.length);
+      this.chargeLocal(PACKED_SURCHARGE * records.length);
       return records;
     }
     // The owner record has the empty sub-key.
@@ -157,6 +175,8 @@ export class OpenCollection implements Collection, Header {
   encodeCopy(owner: KeyString, value: ValueRef): Uint8Array {
     const copy = new OpenCollection(this.#elements, owner, this.type, value);
     if (this.#packed !== null) return copy.encode();
+    // The other types keep many elements in one record.
+    if (this.type !== 'list' && this.type !== 'stream') expectRecords(this, this.length);
     copy.#takeId(owner);
     for (let start: SubKey | null = ''; start !== null;) {
       const records = this.scan({ start, end: null, ...COPIED_PAGE });
@@ -181,7 +201,7 @@ export function collectionIn(base: KvBase, key: KeyString, item: Item): Collecti
     },
     set: refuseWrite,
     allocate: refuseWrite,
-    charge: () => undefined,
+    budget: UNMETERED,
   };
   return new OpenCollection(elements, key, assertDefined(item.type, 'the item is a collection'), item);
 }

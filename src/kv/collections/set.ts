@@ -21,6 +21,7 @@ import {
   raiseHighWaterMarks,
   type EntryPage,
 } from './member-table.js';
+import { HEAP, mapMetered, type Meter } from './meter.js';
 import { sampleIndexes } from './sampling.js';
 
 const TABLE_PREFIX = 0;
@@ -37,6 +38,11 @@ const PAGE_BYTES = 8 * 1024 * 1024;
 /** Work units for decoding a slot, and for remembering a member during a union or difference. */
 const SLOT_WORK = 10;
 const REMEMBER_WORK = 30;
+/** The measured costs beyond those. */
+const SURCHARGE = { slot: 15, remember: 100 } as const;
+/** The heap of a decoded chunk, and of a remembered member, besides the characters of the sub-keys. */
+const CHUNK_HEAP_BYTES = 2 * HEAP.entry + CHUNK_SLOTS * (HEAP.slot + HEAP.string);
+const REMEMBERED_HEAP_BYTES = HEAP.entry + HEAP.string;
 const EMPTY = new Uint8Array(0);
 
 export type MemberPages = Generator<readonly Uint8Array[]>;
@@ -81,7 +87,10 @@ class Slots {
   #chunkOf(slot: number): SubKey[] {
     const number = Math.floor(slot / CHUNK_SLOTS);
     let chunk = this.#chunks.get(number);
-    if (chunk === undefined) this.#chunks.set(number, (chunk = readChunk(this.#collection, number)));
+    if (chunk !== undefined) return chunk;
+    chunk = readChunk(this.#collection, number);
+    this.#collection.hold(chunk.reduce((sum, { length }) => sum + length, CHUNK_HEAP_BYTES));
+    this.#chunks.set(number, chunk);
     return chunk;
   }
 }
@@ -100,7 +109,16 @@ function readChunk(collection: Collection, number: number): SubKey[] {
     at = end;
   }
   collection.charge(SLOT_WORK * subKeys.length);
+  collection.chargeLocal(SURCHARGE.slot * subKeys.length);
   return subKeys;
+}
+
+/** Adds a sub-key to the working set of a union or difference. Returns true if it is new. */
+function remember(meter: Meter, subKeys: Set<SubKey>, subKey: SubKey): boolean {
+  meter.chargeLocal(SURCHARGE.remember);
+  const isNew = subKeys.size < subKeys.add(subKey).size;
+  if (isNew) meter.hold(REMEMBERED_HEAP_BYTES + subKey.length);
+  return isNew;
 }
 
 export class MemberSet {
@@ -183,7 +201,8 @@ export class MemberSet {
   sample(random: Prng, count: number, isDistinct: boolean): Uint8Array[] {
     const slots = new Slots(this.collection);
     const members = new Map<number, Uint8Array>();
-    return sampleIndexes(random, this.length, count, isDistinct).map((slot) => {
+    const drawn = sampleIndexes(random, this.length, count, isDistinct, this.collection);
+    return mapMetered(drawn, this.collection, HEAP.slot, (slot) => {
       let member = members.get(slot);
       if (member === undefined) members.set(slot, (member = this.#kept(this.#table.memberAt(slots.at(slot)))));
       return member;
@@ -191,7 +210,7 @@ export class MemberSet {
   }
 
   #kept(member: Uint8Array): Uint8Array {
-    chargeKept(this.collection, member.length);
+    chargeKept(this.collection, member.length, HEAP.entry + HEAP.bytes);
     return member;
   }
 
@@ -239,7 +258,7 @@ export class MemberSet {
     for (const set of sets) {
       yield* set.#members((subKey) => {
         set.collection.charge(REMEMBER_WORK);
-        return seen.size < seen.add(subKey).size;
+        return remember(set.collection, seen, subKey);
       });
     }
   }
@@ -252,7 +271,7 @@ export class MemberSet {
       if (other.length >= first.length) probed.push(other.collection);
       else {
         other.collection.charge(REMEMBER_WORK * other.length);
-        for (const subKey of other.#subKeys()) excluded.add(subKey);
+        for (const subKey of other.#subKeys()) remember(other.collection, excluded, subKey);
       }
     }
     return first.#members((subKey) => !excluded.has(subKey) && probed.every((other) => other.get(subKey) === null));

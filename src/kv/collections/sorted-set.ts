@@ -16,8 +16,10 @@ import {
   LENGTH_MAX_FIELD,
   MemberTable,
   raiseHighWaterMarks,
+  type Entry,
   type EntryPage,
 } from './member-table.js';
+import { ALLOCATION_WORK, expectRecords, HEAP, mapMetered, sortMetered, type Meter } from './meter.js';
 import { sampleIndexes } from './sampling.js';
 
 const TABLE_PREFIX = 0x6d;
@@ -31,8 +33,12 @@ const HAS_NEGATIVE_ZERO_FIELD = 2;
 /** The defaults of zset-max-listpack-entries and zset-max-listpack-value. */
 const LISTPACK = { length: 128, memberBytes: 64 } as const;
 
-/** Work units (commands/budget.ts). The rate for read bytes bounds the members that one request holds at 160 MB. */
+/** Work units (commands/budget.ts). The rate for read bytes bounds a logged call of feature level 2 at 160 MB. */
 const WORK = { element: 10, drawn: 20, readBytesPerUnit: 4, comparison: 2, comparedBytesPerUnit: 32 } as const;
+
+/** The heap of a ScoredMember whose member is a view, and of an element of the tree, besides the member's bytes. */
+export const SCORED_HEAP_BYTES = HEAP.object + HEAP.view;
+const ELEMENT_HEAP_BYTES = HEAP.slot + HEAP.bytes + SCORE_BYTES;
 
 export interface ScoredMember {
   readonly member: Uint8Array;
@@ -128,14 +134,15 @@ export class SortedSet {
   /** Draws `count` members uniformly. Distinct members need `count <= length`. */
   *sample(random: Prng, count: number, isDistinct: boolean): Generator<ScoredMember, void> {
     this.collection.charge(WORK.drawn * count);
-    for (const rank of sampleIndexes(random, this.length, count, isDistinct)) yield this.at(rank);
+    for (const rank of sampleIndexes(random, this.length, count, isDistinct, this.collection)) yield this.at(rank);
   }
 
   /** A page of ZSCAN (see MemberTable.page). A listpack is one page in the order of the set, as in Redis. */
   page(cursor: number, count: number): EntryPage<ScoredMember> {
     if (this.isListpack) return { entries: [...this.entries()], cursor: 0 };
     const page = this.#table.page(cursor, count);
-    return { ...page, entries: page.entries.map(({ member, value }) => ({ member, score: decodeScore(value) })) };
+    const scored = ({ member, value }: Entry): ScoredMember => ({ member, score: decodeScore(value) });
+    return { ...page, entries: mapMetered(page.entries, this.collection, HEAP.object, scored) };
   }
 
   /** Adds members or changes their scores, in the given order. Returns the number of additions and changes. */
@@ -151,6 +158,7 @@ export class SortedSet {
         raiseHighWaterMarks(this.collection, member.length);
       } else moves.push({ member, score: current, delta: -1 });
       moves.push({ member, score, delta: 1 });
+      this.collection.hold(current === null ? HEAP.object : 2 * HEAP.object);
       this.#setScore(member, score);
       changes++;
     }
@@ -160,11 +168,23 @@ export class SortedSet {
 
   /** Fills an empty set with distinct members, which are in the order of `sortByScore`. */
   load(entries: readonly ScoredMember[]): void {
-    this.collection.length = entries.length;
-    for (const { member } of entries) raiseHighWaterMarks(this.collection, member.length);
+    const { collection } = this;
+    SortedSet.expectLoad(collection, entries.length);
+    collection.length = entries.length;
+    for (const { member } of entries) {
+      collection.chargeLocal(WORK.element);
+      raiseHighWaterMarks(collection, member.length);
+    }
     for (const { member, score } of entries) this.#setScore(member, score);
-    const elements = entries.map(({ member, score }) => elementOf(score, member));
+    const elements = mapMetered(entries, collection, ELEMENT_HEAP_BYTES, ({ member, score }) =>
+      elementOf(score, member),
+    );
     this.#tree.insert(0, elements);
+  }
+
+  /** Refuses a call that cannot load at least `length` members while it holds `heapBytes` for each. */
+  static expectLoad(meter: Meter, length: number, heapBytes = 0): void {
+    expectRecords(meter, length, length * (ELEMENT_HEAP_BYTES + heapBytes));
   }
 
   /** Removes members, and returns how many of them were present. */
@@ -175,6 +195,7 @@ export class SortedSet {
       if (score === null) continue;
       this.#table.delete(member);
       moves.push({ member, score, delta: -1 });
+      this.collection.hold(HEAP.object);
     }
     this.collection.length -= moves.length;
     if (this.length > 0) this.#move(moves);
@@ -210,6 +231,8 @@ export class SortedSet {
       let delta: number = move.delta;
       for (; at < moves.length && compare(move, moves[at] as Move) === 0; at++) delta += (moves[at] as Move).delta;
       if (delta === 0) continue;
+      this.collection.chargeLocal(2 * ALLOCATION_WORK);
+      this.collection.hold(2 * HEAP.object + (delta > 0 ? ELEMENT_HEAP_BYTES : 0));
       const element = elementOf(move.score, move.member);
       const index = this.#tree.lowerBound(element);
       edits.push(delta > 0 ? { index, count: 0, values: [element] } : { index, count: 1, values: [] });
@@ -219,13 +242,17 @@ export class SortedSet {
 }
 
 /** Sorts by score, then by member. The charge is the worst case, since the comparisons depend on the version of V8. */
-export function sortByScore(entries: ScoredMember[], meter: Pick<Collection, 'charge'>): void {
+export function sortByScore(entries: ScoredMember[], meter: Meter): void {
   if (entries.length < 2) return;
   let bytes = 0;
   for (const { member } of entries) bytes += member.length;
   const rounds = 32 - Math.clz32(entries.length - 1);
   meter.charge(rounds * (WORK.comparison * entries.length + Math.floor(bytes / WORK.comparedBytesPerUnit)));
-  entries.sort(compare);
+  sortMetered(entries, meter, compare, memberBytesOf);
+}
+
+function memberBytesOf({ member }: ScoredMember): number {
+  return member.length;
 }
 
 function compare(one: ScoredMember, other: ScoredMember): number {

@@ -16,6 +16,7 @@ import { readVarint, varintSize, writeVarint } from '../../../native-like/bytes/
 import { assertDefined } from '../../base/assert.js';
 import type { Collection, SubKey } from './collection.js';
 import { CountedTree, type TreeEdit } from './counted-tree.js';
+import { HEAP, mapMetered, sortMetered } from './meter.js';
 import {
   ID_BYTES,
   MIN_ID,
@@ -60,6 +61,12 @@ const NAME_KEY_BYTES = 32;
 const UINT64_BYTES = 8;
 /** Work units for decoding a group, consumer or pending entry, and for finding a pending entry by its id. */
 const WORK = { read: 20, search: 60 } as const;
+/** The measured costs beyond WORK. */
+const SURCHARGE = { read: 100, search: 300 } as const;
+/** The heap of a TreeEdit, and of the element that it inserts. */
+const EDIT_HEAP_BYTES = { removal: HEAP.object + HEAP.string, insertion: 2 * HEAP.object + HEAP.bytes } as const;
+/** The heap of an open tree of a consumer's ids. */
+const TREE_HEAP_BYTES = 600;
 
 /** A sub-key or tree prefix that sorts by `number` and is no prefix of another. */
 export function numberedKey(kind: string, number: number): SubKey {
@@ -238,7 +245,10 @@ export class ConsumerGroup {
       this.#collection.charge(WORK.read);
       // Deliveries come in batches, so an id mostly extends the run of its predecessor and needs no search.
       if (run !== undefined && compareIds(readId(pending.at(run.index + run.count)), readId(id)) === 0) run.count++;
-      else edits.push((run = { index: this.#locate(readId(id))[0], count: 1, values: [] }));
+      else {
+        this.#collection.hold(EDIT_HEAP_BYTES.removal);
+        edits.push((run = { index: this.#locate(readId(id))[0], count: 1, values: [] }));
+      }
     }
     pending.edit(edits);
     this.#dropRecordsOf(number);
@@ -265,6 +275,7 @@ export class ConsumerGroup {
     const tree = consumer === undefined ? this.#pending : this.#idsOf(consumer.number);
     for (let index = tree.lowerBound(encodeId(start)); index < tree.length; index++) {
       this.#collection.charge(WORK.read);
+      this.#collection.chargeLocal(SURCHARGE.read);
       const element = tree.at(index);
       yield consumer === undefined
         ? pendingEntryOf(element)
@@ -274,13 +285,13 @@ export class ConsumerGroup {
 
   /** Adds or replaces pending entries, whose ids are distinct and whose consumers exist. */
   setPending(entries: readonly PendingEntry[]): void {
-    this.#change(entries.map((entry) => [entry.id, entry]));
+    this.#change(mapMetered(entries, this.#collection, HEAP.object, (entry) => [entry.id, entry]));
   }
 
   /** Removes pending entries, and returns how many there were. Ids may repeat. */
   removePending(ids: readonly StreamId[]): number {
     const before = this.#pending.length;
-    this.#change(ids.map((id) => [id, null]));
+    this.#change(mapMetered(ids, this.#collection, HEAP.object, (id) => [id, null]));
     return before - this.#pending.length;
   }
 
@@ -290,17 +301,20 @@ export class ConsumerGroup {
     const consumerEdits = new Map<CountedTree, TreeEdit[]>();
     const editConsumer = (consumer: number, id: StreamId, isAdded: boolean): void => {
       this.#collection.charge(WORK.search);
+      this.#collection.chargeLocal(SURCHARGE.search);
+      this.#collection.hold(isAdded ? EDIT_HEAP_BYTES.insertion : EDIT_HEAP_BYTES.removal);
       const tree = this.#idsOf(consumer);
       const element = encodeId(id);
       const edit = { index: tree.lowerBound(element), count: isAdded ? 0 : 1, values: isAdded ? [element] : [] };
       if (consumerEdits.get(tree)?.push(edit) === undefined) consumerEdits.set(tree, [edit]);
     };
     let previous: StreamId | null = null;
-    for (const [id, entry] of changes.sort(([one], [other]) => compareIds(one, other))) {
+    for (const [id, entry] of sortMetered(changes, this.#collection, (one, other) => compareIds(one[0], other[0]))) {
       if (previous !== null && compareIds(id, previous) === 0) continue;
       previous = id;
       const [index, old] = this.#locate(id);
       if (old === null && entry === null) continue;
+      this.#collection.hold(entry === null ? EDIT_HEAP_BYTES.removal : EDIT_HEAP_BYTES.insertion);
       edits.push({ index, count: old === null ? 0 : 1, values: entry === null ? [] : [pendingElement(entry)] });
       if (old?.consumer === entry?.consumer) continue;
       if (old !== null) editConsumer(old.consumer, id, false);
@@ -313,6 +327,7 @@ export class ConsumerGroup {
   /** The index that `id` has, or would have, among the pending entries; and its entry. */
   #locate(id: StreamId): readonly [index: number, entry: PendingEntry | null] {
     this.#collection.charge(WORK.search);
+    this.#collection.chargeLocal(SURCHARGE.search);
     const tree = this.#pending;
     const index = tree.lowerBound(encodeId(id));
     const entry = index < tree.length ? pendingEntryOf(tree.at(index)) : null;
@@ -340,6 +355,7 @@ export class ConsumerGroup {
   #idsOf(consumer: number): CountedTree {
     let tree = this.#idTrees.get(consumer);
     if (tree === undefined) {
+      this.#collection.hold(TREE_HEAP_BYTES);
       tree = new CountedTree(this.#collection, numberedKey('p', consumer), ID_BYTES);
       this.#idTrees.set(consumer, tree);
     }

@@ -54,6 +54,8 @@ const SUMMARY_LENGTH_AT = 2 * ID_BYTES;
 
 /** Work units for encoding an entry into its segment, for decoding one, per string of either, and for a search. */
 const WORK = { append: 100, read: 30, string: 10, search: 100 } as const;
+/** The measured costs beyond WORK. */
+const SURCHARGE = { append: 500, read: 200, string: 30, search: 400 } as const;
 
 /** Which entries a trim removes from the start of a stream. */
 export interface TrimRule {
@@ -148,6 +150,7 @@ export class Stream {
     for (const entry of entries) {
       assert(compareIds(entry.id, lastId) > 0, 'the ids of a stream ascend');
       collection.charge(WORK.append + WORK.string * entry.fields.length);
+      collection.chargeLocal(SURCHARGE.append + SURCHARGE.string * entry.fields.length);
       lastId = entry.id;
       if (segment?.hasRoomFor(entry) === true) {
         segment = segment.with(entry);
@@ -283,6 +286,7 @@ export class Stream {
 
   #find(id: StreamId): { position: number; segment: Segment; at: number } | null {
     this.collection.charge(WORK.search);
+    this.collection.chargeLocal(SURCHARGE.search);
     const position = this.#positionOf(id);
     if (position < 0) return null;
     const segment = this.#segmentAt(position);
@@ -293,6 +297,7 @@ export class Stream {
   #decode(segment: Segment, at: number): StreamEntry {
     const entry = segment.entryAt(at);
     this.collection.charge(WORK.read + WORK.string * entry.fields.length);
+    this.collection.chargeLocal(SURCHARGE.read + SURCHARGE.string * entry.fields.length);
     return entry;
   }
 

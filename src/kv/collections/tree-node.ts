@@ -6,6 +6,7 @@
  * The entries of a leaf (height 0) are elements. Only a leaf with a single element exceeds the node size, so no offset
  * overflows. An entry of an inner node describes a child: `id u48 | count u40 | separator`.
  */
+import { ALLOCATION_WORK, type Meter } from './meter.js';
 import { allocateRecord } from './record-slabs.js';
 
 export type Node = Uint8Array;
@@ -31,6 +32,7 @@ const OFFSET_BYTES = 2;
 const OVERHEAD_BYTES = 1;
 /** Below this length, a loop copies faster than `set` with a new view. */
 const LOOP_COPY_BYTES = 48;
+const MEASURED_PART_WORK = 5;
 
 export function readUint(bytes: Uint8Array, at: number, width: number): number {
   let value = 0;
@@ -162,9 +164,19 @@ export function build(height: number, parts: readonly Part[]): Node {
 }
 
 /** Distributes entries over nodes of at most `nodeBytes`. A larger entry gets a node of its own. */
-export function pack(height: number, parts: readonly Part[], nodeBytes: number, filling: Filling): Node[] {
+export function pack(
+  height: number,
+  parts: readonly Part[],
+  nodeBytes: number,
+  filling: Filling,
+  meter: Meter,
+): Node[] {
   if (parts.length === 0) return [];
-  const size = sizeOf(parts);
+  let size = OVERHEAD_BYTES;
+  for (const part of parts) {
+    meter.chargeLocal(MEASURED_PART_WORK);
+    size += weightOf(part);
+  }
   if (size <= nodeBytes) return [build(height, parts)];
 
   const isBackward = filling === 'from-right';
@@ -173,6 +185,7 @@ export function pack(height: number, parts: readonly Part[], nodeBytes: number, 
   let group: Part[] = [];
   let used = OVERHEAD_BYTES;
   const close = (): void => {
+    meter.chargeLocal(ALLOCATION_WORK * (1 + group.length));
     if (group.length > 0) nodes.push(build(height, isBackward ? group.reverse() : group));
     group = [];
     used = OVERHEAD_BYTES;

@@ -307,6 +307,7 @@ export class Replica implements ReplicaView {
     const { prng, self, topology, transport } = this.#options;
     const { forwarder, requests } = (this.#forwarding = new Forwarding({
       ...groups,
+      keepAlive: this.keepAlive,
       publish: (message) => this.#options.onPublished?.(message),
       self,
       clock: this.#clock,

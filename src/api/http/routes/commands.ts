@@ -152,6 +152,10 @@ function checkLevel({ router }: Exchange, list: readonly ParsedCall[]): void {
   throw new KvorumError('unsupported_operation', error.slice('ERR '.length));
 }
 
+function keepAliveOf({ router }: Exchange): () => void {
+  return () => router.keepAlive?.();
+}
+
 function runRead(exchange: Exchange, keyspace: Keyspace, { args, keys, name, spec }: ParsedCall): void {
   const { partitions } = keyspace;
   if (spec.level >= COLLECTIONS_LEVEL && new Set(keys.map((key) => partitions?.of(key))).size > 1) {
@@ -161,8 +165,12 @@ function runRead(exchange: Exchange, keyspace: Keyspace, { args, keys, name, spe
   const runHere = (reader: KvReader): Reply => readCall(reader, spec, args, partitions !== undefined);
   readByCall(exchange, keyspace, { keys, call: { name, args }, run: runHere }, (reply, revision) => {
     if (isError(reply)) throw problemOf(reply);
-    if (encodedSizeOf(reply) > LIMITS.requestBytes) throw tooLarge('reply');
-    exchange.json(200, replyDocument('{"reply":', reply, `,"revision":${revision}}`), revisionHeader(revision));
+    if (encodedSizeOf(reply, keepAliveOf(exchange)) > LIMITS.requestBytes) throw tooLarge('reply');
+    exchange.json(
+      200,
+      replyDocument('{"reply":', reply, `,"revision":${revision}}`, keepAliveOf(exchange)),
+      revisionHeader(revision),
+    );
   });
 }
 
@@ -175,7 +183,9 @@ function runLogged(exchange: Exchange, keyspace: Keyspace, { isSingle, list }: P
     const [first = null] = replies;
     if (isError(first) && (isSingle || budgetRefusal(replies) !== null)) throw problemOf(first);
     const tail = `,"revision":${result.revision}${acknowledgedMembers(exchange)}}`;
-    const body = isSingle ? replyDocument('{"reply":', first, tail) : replyDocument('{"replies":', replies, tail);
+    const body = isSingle
+      ? replyDocument('{"reply":', first, tail, keepAliveOf(exchange))
+      : replyDocument('{"replies":', replies, tail, keepAliveOf(exchange));
     exchange.json(200, body, headers);
   });
 }

@@ -17,6 +17,27 @@ function lineOf(bytes: string): string {
   return textOfBytes(bytes) ?? bytes;
 }
 
+/** The characters of a document between two progress reports: a few milliseconds if they are short strings. */
+const PROGRESS_CHARS = 8 * 1024;
+
+class ReplyDocument extends JsonWriter {
+  readonly #onProgress: () => void;
+  #unreportedChars = 0;
+
+  constructor(head: string, onProgress: () => void) {
+    super(head);
+    this.#onProgress = onProgress;
+  }
+
+  override add(text: string): void {
+    super.add(text);
+    this.#unreportedChars += text.length;
+    if (this.#unreportedChars < PROGRESS_CHARS) return;
+    this.#unreportedChars = 0;
+    this.#onProgress();
+  }
+}
+
 function writeReply(out: JsonWriter, reply: Reply): void {
   if (reply === null || typeof reply === 'number') return out.add(String(reply));
   if (typeof reply === 'bigint') {
@@ -46,9 +67,9 @@ function writeList(out: JsonWriter, list: readonly Reply[]): void {
   out.add(']');
 }
 
-/** Formats a reply between the JSON text `head` and `tail`. */
-export function replyDocument(head: string, reply: Reply, tail: string): string | Buffer {
-  const out = new JsonWriter(head);
+/** Formats a reply between the JSON text `head` and `tail`. `onProgress` keeps heartbeats going meanwhile. */
+export function replyDocument(head: string, reply: Reply, tail: string, onProgress: () => void): string | Buffer {
+  const out = new ReplyDocument(head, onProgress);
   writeReply(out, reply);
   return out.end(tail);
 }

@@ -198,6 +198,7 @@ function answerOf(client: Client, locals: readonly (QueuedLocal | null)[]): Writ
     for (const local of locals) {
       if (local === null) writeReply(out, replies?.next().value ?? null);
       else runHere(client, local, out);
+      out.endPart();
     }
   };
 }

@@ -5,7 +5,7 @@ import { LIMITS } from '../../../base/limits.js';
 import { ARGUMENT_HEAP_BYTES, type BudgetLimits } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
 import { takeTimed, withTime } from '../../../kv/batch-time.js';
-import { ByteWriter } from '../../../kv/byte-writer.js';
+import { ReportingWriter, type ByteWriter } from '../../../kv/byte-writer.js';
 import type { BatchCompressor } from '../../../kv/compressed-batch.js';
 import type { AppliedState } from '../ordered/applied-state.js';
 import type { TimeEntries } from '../ordered/time-entries.js';
@@ -32,10 +32,6 @@ const QUEUED_BYTES = LIMITS.uncommittedBytes;
  * answer.
  */
 const STALL_SHARE = 0.8;
-/** Encoding reports its progress after this many bytes: about a millisecond. */
-const REPORTED_BYTES = MIB;
-/** Encoding a field, however short, takes as long as copying this many bytes. */
-const FIELD_BYTES = 256;
 
 /** The reason why the queue has refused a proposal, of which nothing was appended. */
 export type Declined = 'not_leader' | 'busy';
@@ -349,27 +345,6 @@ export class Executor {
       'busy',
       this.#jobs.filter(({ isSubmitted }) => isSubmitted),
     );
-  }
-}
-
-/**
- * Reports its progress, because copying the values and replies of one script can take longer than a heartbeat interval.
- */
-class ReportingWriter extends ByteWriter {
-  readonly #onProgress: () => void;
-  #unreportedBytes = 0;
-
-  constructor(onProgress: () => void) {
-    super();
-    this.#onProgress = onProgress;
-  }
-
-  override bytes(source: Uint8Array, start: number, end: number): void {
-    super.bytes(source, start, end);
-    this.#unreportedBytes += FIELD_BYTES + end - start;
-    if (this.#unreportedBytes < REPORTED_BYTES) return;
-    this.#unreportedBytes = 0;
-    this.#onProgress();
   }
 }
 

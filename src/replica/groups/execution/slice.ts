@@ -77,7 +77,9 @@ export class Slice {
     }
     projection.commit(tx);
     const { published } = tx;
-    projection.hold(published.reduce((sum, { payload }) => sum + sizeOfReply(payload), sizeOfReply(replies)));
+    projection.hold(
+      published.reduce((sum, { payload }) => sum + sizeOfReply(payload), sizeOfReply(replies, projection.onProgress)),
+    );
     return { replies, published };
   }
 

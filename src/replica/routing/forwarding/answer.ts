@@ -4,6 +4,7 @@ import { ERRORS, type ErrorCode } from '../../../base/errors/catalogue.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Dot } from '../../../base/dot.js';
 import { encodeReplies } from '../../../commands/reply-codec.js';
+import { ReportingWriter } from '../../../kv/byte-writer.js';
 import { STATUSES } from '../../../state-machine/result-codec.js';
 import { COLLECTION_TYPES } from '../../../kv/types.js';
 import type { CommandResult, Item, OperationResult, OperationStatus, ValueRef } from '../../../kv/types.js';
@@ -37,12 +38,16 @@ const KNOWN_STATUSES: ReadonlySet<string> = new Set(STATUSES);
 const RESULT_ERRORS = ['stale_seq', 'session_evicted', 'session_conflict'] as const;
 const INTEGER = /^-?\d{1,19}$/;
 
-export function encodeAnswer(answer: EncodableAnswer, { acknowledged, epoch }: AnswerContext = {}): Uint8Array {
+export function encodeAnswer(
+  answer: EncodableAnswer,
+  { acknowledged, epoch }: AnswerContext = {},
+  onProgress?: () => void,
+): Uint8Array {
   const context = {
     ...(epoch !== undefined && { epoch }),
     ...(acknowledged !== undefined && { members: membersFields(acknowledged) }),
   };
-  return AnswerType.encode({ ...answerFields(answer), ...context }).finish();
+  return AnswerType.encode({ ...answerFields(answer, onProgress), ...context }).finish();
 }
 
 /** An answer ready for encoding, whose state is given as the protobuf fields that partial-state.ts builds. */
@@ -50,14 +55,14 @@ export type EncodableAnswer =
   | Exclude<ForwardedAnswer, { kind: 'state' }>
   | { readonly kind: 'state'; readonly state: Fields<'peer.ClientState'> };
 
-function answerFields(answer: EncodableAnswer): Fields<'peer.ClientAnswerBody'> {
+function answerFields(answer: EncodableAnswer, onProgress?: () => void): Fields<'peer.ClientAnswerBody'> {
   switch (answer.kind) {
     case 'put': {
       const { created, dot, revision } = answer;
       return { put: { created, revision, ...(dot !== undefined && { dot }) } };
     }
     case 'result':
-      return { result: resultFields(answer.result) };
+      return { result: resultFields(answer.result, onProgress) };
     case 'state':
       return { state: answer.state };
     case 'api':
@@ -71,7 +76,7 @@ function answerFields(answer: EncodableAnswer): Fields<'peer.ClientAnswerBody'> 
   }
 }
 
-function resultFields(result: CommandResult): Fields<'peer.ClientResult'> {
+function resultFields(result: CommandResult, onProgress?: () => void): Fields<'peer.ClientResult'> {
   const { dot, duplicate, error, held, operations, replies, revision } = result;
   return {
     revision,
@@ -80,7 +85,7 @@ function resultFields(result: CommandResult): Fields<'peer.ClientResult'> {
     ...(duplicate && { duplicate }),
     ...(dot !== undefined && { dot }),
     ...(held !== undefined && { held }),
-    ...(replies !== undefined && { replies: encodeReplies(replies) }),
+    ...(replies !== undefined && { replies: encodeReplies(replies, new ReportingWriter(onProgress)) }),
   };
 }
 
@@ -117,7 +122,7 @@ function membersFields({ regions, required }: Acknowledged): Fields<'peer.Client
 }
 
 /** Decodes an answer; values are views of `bytes`. Throws WireError. */
-export function decodeAnswer(bytes: Uint8Array): Answered {
+export function decodeAnswer(bytes: Uint8Array, onProgress?: () => void): Answered {
   const plain = decodePlainPutAnswer(bytes);
   if (plain !== null) return plain;
   const { api, epoch, error, members, put, result, state } = decodeChecked(AnswerType, bytes);
@@ -129,7 +134,7 @@ export function decodeAnswer(bytes: Uint8Array): Answered {
     const { created, dot, revision } = put;
     return { kind: 'put', created, revision: revision as Revision, ...dotMember(dot), ...context };
   }
-  if (isGiven(result)) return { kind: 'result', result: readResult(result), ...context };
+  if (isGiven(result)) return { kind: 'result', result: readResult(result, onProgress), ...context };
   if (isGiven(state)) return { kind: 'state', state, ...context };
   if (isGiven(api)) return { kind: 'api', response: { ...api, headers: readHeaders(api.headers) } };
   if (isGiven(error)) return { kind: 'error', error: readError(error), ...context };
@@ -145,7 +150,7 @@ function readMembers({ regions, required }: Messages['peer.ClientMembers']): Ack
   return { required, regions: counts.length === 0 ? null : new Map(counts) };
 }
 
-function readResult(result: Messages['peer.ClientResult']): CommandResult {
+function readResult(result: Messages['peer.ClientResult'], onProgress?: () => void): CommandResult {
   const { dot, duplicate, error, held, operations, replies, revision } = result;
   const refused = RESULT_ERRORS.find((name) => name === error) ?? null;
   if (refused === null && error !== '') throw new WireError('unknown_message', 'unknown result error');
@@ -156,7 +161,7 @@ function readResult(result: Messages['peer.ClientResult']): CommandResult {
     duplicate,
     ...dotMember(dot),
     ...(isGiven(held) && { held }),
-    ...(isGiven(replies) && { replies: readReplies(replies) }),
+    ...(isGiven(replies) && { replies: readReplies(replies, onProgress) }),
   };
 }
 

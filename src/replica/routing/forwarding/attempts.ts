@@ -25,6 +25,8 @@ export interface ForwardingHost {
   canAsk(replica: ReplicaId): boolean;
   /** Whether the replica runs forwarded read calls; if absent, all replicas do. */
   runsCalls?(replica: ReplicaId): boolean;
+  /** Sends due heartbeats while a large reply is decoded. */
+  readonly keepAlive?: () => void;
   /** Hands a message to the peer link. If the link refuses it, Forwarder.onDropped is called. */
   send(group: GroupId, message: ClientMessage): void;
 }
@@ -68,7 +70,7 @@ export class Attempts {
 
   /** Completes an attempt; answers to attempts that have already ended are ignored. */
   onAnswer({ body, from, id }: ClientMessage): void {
-    if (this.#open.get(id)?.to === from) this.#end(id, readable(body));
+    if (this.#open.get(id)?.to === from) this.#end(id, readable(body, this.#host.keepAlive));
   }
 
   onDropped({ id }: ClientMessage): void {
@@ -95,9 +97,9 @@ export class Attempts {
   }
 }
 
-function readable(body: Uint8Array): Answered | 'unreadable' {
+function readable(body: Uint8Array, onProgress: (() => void) | undefined): Answered | 'unreadable' {
   try {
-    return decodeAnswer(body);
+    return decodeAnswer(body, onProgress);
   } catch (error) {
     if (error instanceof WireError) return 'unreadable';
     throw error;

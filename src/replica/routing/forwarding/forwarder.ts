@@ -67,6 +67,10 @@ export class Forwarder {
     this.#attempts = new Attempts(host);
   }
 
+  get keepAlive(): (() => void) | undefined {
+    return this.#host.keepAlive;
+  }
+
   get self(): ReplicaId {
     return this.#host.self;
   }

@@ -129,13 +129,17 @@ export class PartialReader implements KvReader {
   readonly #next: KeyString | null;
 
   /** Validates and indexes the received state. Throws WireError. */
-  constructor(state: Messages['peer.ClientState'], { keys, range }: Pick<ReadOptions, 'keys' | 'range'>) {
+  constructor(
+    state: Messages['peer.ClientState'],
+    { keys, range }: Pick<ReadOptions, 'keys' | 'range'>,
+    onProgress?: () => void,
+  ) {
     const reverse = range?.reverse === true;
     if (reverse && !state.reverse) {
       const detail = 'A replica that holds a partition runs an older version, which cannot list in reverse: upgrade it';
       throw new KvorumError('unsupported_operation', detail);
     }
-    this.reply = isGiven(state.reply) ? readReplies(state.reply)[0] : undefined;
+    this.reply = isGiven(state.reply) ? readReplies(state.reply, onProgress)[0] : undefined;
     this.#fetched = new Set(keys);
     this.size = state.size;
     this.dataBytes = state.bytes;

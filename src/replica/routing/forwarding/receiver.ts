@@ -8,6 +8,7 @@ import { encodeReplies } from '../../../commands/reply-codec.js';
 import type { Reply } from '../../../commands/types.js';
 import type { ClientMessage } from '../../../engines/messages.js';
 import { asCommand, BatchReader } from '../../../kv/batch-reader.js';
+import { ReportingWriter } from '../../../kv/byte-writer.js';
 import { DecodeError } from '../../../kv/decode-error.js';
 import type { CallRequest, CommandResult, KvReader, ScriptMessage } from '../../../kv/types.js';
 import { FRAME_BODY_BYTES_MAX, GROUP_ID_BYTES_MAX } from '../../../wire/protocol.js';
@@ -45,6 +46,8 @@ export interface ReceiverHost {
   /** The replicas that hold a group, as far as known here. */
   holders(group: GroupId): readonly ReplicaId[];
   send(group: GroupId, message: ClientMessage): void;
+  /** Sends due heartbeats while a large reply is encoded. */
+  readonly keepAlive?: () => void;
   /** Publishes a script's message on this replica, since answers do not carry such messages. */
   publish(message: ScriptMessage): void;
 }
@@ -166,7 +169,7 @@ export class ForwardedRequests {
     if (this.#callsMs === null) scheduler.nextTurn(() => (this.#callsMs = null));
     const startMs = clock.monotonicMs();
     const reply = runReadCall(reader, call, keyspace.limits);
-    const encoded = encodeReplies([reply]);
+    const encoded = encodeReplies([reply], new ReportingWriter(this.#host.keepAlive));
     this.#callsMs = (this.#callsMs ?? 0) + clock.monotonicMs() - startMs;
     if (encoded.length <= REPLY_BYTES_MAX) return { reply, encoded };
     // The sender can fetch strings and run the call itself, but it cannot fetch elements.
@@ -218,11 +221,11 @@ function requireEnd(reader: BatchReader): null {
 /** Encodes and sends the outcome of one forwarded request. */
 class AnswerSender implements WriteWaiter {
   keyspace: Keyspace | null = null;
-  readonly #host: Pick<ReceiverHost, 'publish'>;
+  readonly #host: Pick<ReceiverHost, 'keepAlive' | 'publish'>;
   readonly #send: (body: Uint8Array) => void;
   #acknowledged: Acknowledged | undefined;
 
-  constructor(host: Pick<ReceiverHost, 'publish'>, send: (body: Uint8Array) => void) {
+  constructor(host: Pick<ReceiverHost, 'keepAlive' | 'publish'>, send: (body: Uint8Array) => void) {
     this.#host = host;
     this.#send = send;
   }
@@ -280,9 +283,10 @@ class AnswerSender implements WriteWaiter {
 
   #encode(answer: EncodableAnswer): Uint8Array {
     const epoch = this.keyspace?.epoch;
-    return encodeAnswer(answer, {
+    const context = {
       ...(epoch !== undefined && { epoch }),
       ...(this.#acknowledged !== undefined && { acknowledged: this.#acknowledged }),
-    });
+    };
+    return encodeAnswer(answer, context, this.#host.keepAlive);
   }
 }

@@ -145,7 +145,7 @@ export class RemotePartition implements Keyspace {
       return waiter.onError(token, new KvorumError('too_many_operations', detail));
     }
     this.#forwardRead({ kind: 'read', consistency, options }, (answer) => {
-      const reader = answer.kind === 'state' ? readerOf(answer, options) : errorOf(answer);
+      const reader = answer.kind === 'state' ? readerOf(answer, options, this.#forwarder.keepAlive) : errorOf(answer);
       if (reader instanceof KvorumError) return waiter.onError(token, reader);
       this.keys = reader.size;
       this.#observe(reader.revision);
@@ -209,9 +209,13 @@ function errorOf(answer: Answered): KvorumError {
     : new KvorumError('internal', 'The forwarded read got the answer to a write');
 }
 
-function readerOf(answer: Answered & { kind: 'state' }, asked: ReadOptions): PartialReader | KvorumError {
+function readerOf(
+  answer: Answered & { kind: 'state' },
+  asked: ReadOptions,
+  onProgress?: () => void,
+): PartialReader | KvorumError {
   try {
-    return new PartialReader(answer.state, asked);
+    return new PartialReader(answer.state, asked, onProgress);
   } catch (error) {
     if (error instanceof WireError)
       return new KvorumError('internal', `The answer to the forwarded read cannot be decoded: ${error.message}`);

@@ -173,9 +173,9 @@ function readCall(bytes: Uint8Array): CallRequest {
 }
 
 /** Decodes a list of replies. Throws WireError. */
-export function readReplies(bytes: Uint8Array): readonly Reply[] {
+export function readReplies(bytes: Uint8Array, onProgress?: () => void): readonly Reply[] {
   try {
-    return decodeReplies(bytes);
+    return decodeReplies(bytes, onProgress);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     throw new WireError('malformed', `replies that cannot be read: ${error.message}`);

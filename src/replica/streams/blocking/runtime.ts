@@ -6,6 +6,9 @@ const RETRY_MS = 50;
 /** The default of `cutOffMs`: many elections, and twice the default request timeout. */
 const CUT_OFF_MS = 10_000;
 
+/** The time for which woken readers run in one turn. Each runs its own read, so a thousand take seconds. */
+const READERS_SLICE_MS = 10;
+
 export interface RuntimeOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -25,6 +28,10 @@ export class Runtime {
   isPaused = false;
   readonly #tasks = new Set<() => void>();
   #isRunning = false;
+  /** The time at which this turn stops waking readers; null until it wakes the first. */
+  #sliceEndMs: number | null = null;
+  /** The tasks that wake further readers in later turns, in the order in which they do. */
+  readonly #deferred = new Set<() => void>();
 
   constructor({ clock, cutOffMs = CUT_OFF_MS, onProgress = () => undefined, scheduler }: RuntimeOptions) {
     this.clock = clock;
@@ -48,6 +55,31 @@ export class Runtime {
       }
     } finally {
       this.#isRunning = false;
+    }
+  }
+
+  /** Tells whether this turn has time to wake another reader. If not, a later turn runs `resume`. */
+  mayWakeReader(resume: () => void): boolean {
+    if (this.#sliceEndMs === null) {
+      this.#sliceEndMs = this.clock.monotonicMs() + READERS_SLICE_MS;
+      this.scheduler.nextTurn(() => this.#resumeDeferred());
+    } else if (this.#isSliceOver) {
+      this.#deferred.add(resume);
+      return false;
+    }
+    return true;
+  }
+
+  get #isSliceOver(): boolean {
+    return this.#sliceEndMs !== null && this.clock.monotonicMs() >= this.#sliceEndMs;
+  }
+
+  #resumeDeferred(): void {
+    this.#sliceEndMs = null;
+    for (const resume of this.#deferred) {
+      if (this.#isSliceOver) return;
+      this.#deferred.delete(resume);
+      this.run(resume);
     }
   }
 

@@ -162,6 +162,7 @@ export class WaitQueue {
     for (const call of this.#candidates) {
       if (left <= 0) return;
       if (call.isBusy || (call.demand > 0 && this.#runtime.isPaused)) continue;
+      if (call.demand === 0 && call.isBlocked && !this.#runtime.mayWakeReader(this.#serve)) return;
       left -= call.demand;
       call.onOffer(this);
       this.#runtime.onProgress();

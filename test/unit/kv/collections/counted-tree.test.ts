@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { UNMETERED } from '../../../../src/kv/collections/meter.js';
 import t from 'tap';
 import { createPrng, type Prng } from '../../../../src/base/prng.js';
 import type { Collection, SubKey, SubRecord } from '../../../../src/kv/collections/collection.js';
@@ -9,6 +10,9 @@ import { effort, FIRST_SEED } from '../../../fixtures/effort.js';
 class Records implements Collection {
   readonly key = 'key';
   readonly type = 'list';
+  readonly chargeLocal = UNMETERED.chargeLocal;
+  readonly hold = UNMETERED.hold;
+  readonly expect = UNMETERED.expect;
   length = 0;
   readonly records = new Map<SubKey, Uint8Array>();
   traffic = { reads: 0, readBytes: 0, writes: 0, writtenBytes: 0 };

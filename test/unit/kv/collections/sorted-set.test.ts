@@ -1,4 +1,5 @@
 import { deepStrictEqual } from 'node:assert/strict';
+import { UNMETERED } from '../../../../src/kv/collections/meter.js';
 import t from 'tap';
 import { latin1Slice, latin1ToBytes } from '../../../../native-like/bytes/index.js';
 import { createPrng, type Prng } from '../../../../src/base/prng.js';
@@ -123,7 +124,7 @@ t.test('a filled set equals one whose members were added', async (t) => {
   const prng = createPrng(FIRST_SEED);
   const model = new Map(Array.from({ length: 300 }, () => drawPair(prng)));
   const entries = [...model].map(entryOf);
-  sortByScore(entries, { charge: () => undefined });
+  sortByScore(entries, UNMETERED);
   const state = new CollectionState();
   change(state, (set) => set.load(entries));
   const probes = [...model].slice(0, 20);

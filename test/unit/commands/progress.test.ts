@@ -1,0 +1,125 @@
+import { KeyProbe } from '../../../native-like/key-table/index.js';
+import { memtableChanges } from '../../../src/kv/layer-cursor.js';
+import { ObjectMemtable } from '../../../src/kv/memtable.js';
+import t, { type Test } from 'tap';
+import { replyDocument } from '../../../src/api/http/views/reply.js';
+import { ReplyWriter, writeReply } from '../../../src/api/resp/reply-writer.js';
+import { limitsOf } from '../../../src/commands/budget.js';
+import { stageCalls } from '../../../src/commands/execute.js';
+import { readContained } from '../../../src/commands/read.js';
+import { isError } from '../../../src/commands/replies.js';
+import { decodeReplies, encodeReplies } from '../../../src/commands/reply-codec.js';
+import { sizeReadsFor } from '../../../src/commands/reply-limit.js';
+import { callNamed, CALLS } from '../../../src/commands/table.js';
+import type { Reply } from '../../../src/commands/types.js';
+import { ReportingWriter } from '../../../src/kv/byte-writer.js';
+import type { CallRequest } from '../../../src/kv/types.js';
+import { effort, FIRST_SEED, IS_LONG } from '../../fixtures/effort.js';
+import { longestGap } from '../../fixtures/progress-gaps.js';
+import { script } from '../../fixtures/replica/scripts.js';
+import { callsOf, isRefused, LARGE_CALLS, LargeKeys } from './large-calls.js';
+
+const LENGTH = effort(20_000, 1_000_000);
+/**
+ * Less than the default heartbeat interval. With a million elements, V8 takes longer than that for single steps, such
+ * as the growth of a Map; the long tier stays well below the default election timeout.
+ */
+const GAP_MS_MAX = effort(40, 150);
+const HEAP_BYTES = 8 * 1024 ** 3;
+const LEADER = limitsOf({ timeMs: 600_000, heapBytes: HEAP_BYTES });
+const ALL_KEYS = { start: '', end: null, reverse: false };
+
+t.setTimeout(effort(300, 7200) * 1000);
+
+function checkGap(t: Test, what: string, work: (onProgress: () => void) => void): void {
+  const { endedAt, ms } = longestGap(GAP_MS_MAX, work);
+  t.ok(ms <= GAP_MS_MAX, what, { ms, endedAt, seed: FIRST_SEED });
+}
+
+/** Runs calls as the leader does or, with `isEffects`, as every replica applies them. Commits nothing. */
+function checkCalls(
+  t: Test,
+  what: string,
+  { state }: LargeKeys,
+  list: readonly CallRequest[],
+  isEffects: boolean,
+): Reply {
+  let reply: Reply = null;
+  checkGap(t, `${what}, ${isEffects ? 'applied' : 'at the leader'}`, (onProgress) => {
+    state.onProgress = onProgress;
+    state.begin(state.timeMs);
+    const options = { wantsReplies: true, onProgress, limits: isEffects ? undefined : LEADER };
+    reply = stageCalls(state, { ...callsOf(list), isEffects }, options).replies.at(-1) ?? null;
+    state.onProgress = undefined;
+  });
+  return reply;
+}
+
+t.test('every command of the table has a large call', async (t) => {
+  const covered = new Set(LARGE_CALLS.map((line) => line.split(' ')[0]));
+  t.same(
+    [...CALLS.keys()].filter((name) => !covered.has(name)),
+    [],
+  );
+});
+
+t.test('no command leaves a gap between progress reports', async (t) => {
+  sizeReadsFor(HEAP_BYTES);
+  t.teardown(() => sizeReadsFor(0));
+  let keys = new LargeKeys(LENGTH, FIRST_SEED);
+  let group = '';
+  for (const [at, line] of LARGE_CALLS.entries()) {
+    const spec = callNamed(line.split(' ')[0] as string);
+    // All keys together would exceed the default heap.
+    if (IS_LONG && spec.group !== group) keys = new LargeKeys(LENGTH, FIRST_SEED);
+    group = spec.group;
+    const call = keys.callOf(line);
+    // In CI, writes take turns between the two ways to run.
+    const ways = !spec.writes ? [false] : IS_LONG ? [false, true] : [(at + FIRST_SEED) % 2 === 0];
+    for (const isEffects of ways) {
+      const reply = checkCalls(t, line, keys, [call], isEffects);
+      // A pop of a million elements meets the limit of replies, after it has read that much.
+      const hasFailed = isError(reply) && !(IS_LONG && reply.error.includes('the replies of one request'));
+      if (hasFailed !== isRefused(line)) t.fail(`${line} has not done its work`, { error: isError(reply) && reply });
+    }
+  }
+});
+
+t.test('nor does a script with large arguments and replies, or a scan of its own changes', async (t) => {
+  const keys = new LargeKeys(effort(100_000, 400_000), FIRST_SEED);
+  keys.callOf('lrange list 0 -1');
+  for (const list of [
+    [script("return redis.call('lrange', 'list', 0, -1)")],
+    [script('redis.setresp(3) local all = {} for n = 1, 100000 do all[n] = { double = n / 7 } end return all')],
+    [keys.callOf('sadd new <members>'), script("return redis.call('sscan', 'new', 0)")],
+  ]) {
+    t.notOk(isError(checkCalls(t, list.map(({ name }) => name).join(), keys, list, false)));
+  }
+});
+
+t.test('nor the first ordered scan of a memtable', async (t) => {
+  const length = effort(150_000, 1_000_000);
+  checkGap(t, 'sorting and merging', (onProgress) => {
+    const memtable = new ObjectMemtable<number>();
+    const probe = new KeyProbe();
+    for (let n = 0; n < length; n++) {
+      memtable.set(probe.setText(`key:${Math.imul(n + FIRST_SEED, 0x9e3779b1)}`), n);
+      if (n % 1000 === 0) onProgress();
+      // The second run is merged with the first.
+      if (n === length >> 1) memtableChanges([memtable], ALL_KEYS, onProgress);
+    }
+    memtableChanges([memtable], ALL_KEYS, onProgress);
+  });
+});
+
+t.test('nor measuring, encoding or decoding a large reply', async (t) => {
+  const member = new Uint8Array(8).fill(0x61);
+  const pairs = Array.from({ length: effort(150_000, 1_000_000) }, (_, n) => [member, { double: n / 7 }] as const);
+  const reply = { pairs };
+  const encoded = encodeReplies([reply]);
+  checkGap(t, 'its size', (onProgress) => readContained(() => reply, onProgress));
+  checkGap(t, 'RESP', (onProgress) => writeReply(new ReplyWriter(onProgress), reply));
+  checkGap(t, 'JSON', (onProgress) => replyDocument('', reply, '', onProgress));
+  checkGap(t, 'for another replica', (onProgress) => encodeReplies([reply], new ReportingWriter(onProgress)));
+  checkGap(t, 'from another replica', (onProgress) => decodeReplies(encoded, onProgress));
+});
