@@ -5,7 +5,7 @@ import { backgroundScheduler } from '../base/scheduler.js';
 import type { EngineMessage } from '../engines/messages.js';
 import { acceptsDeletes, DiskSpace } from '../storage/disk-space.js';
 import type { ReserveFile } from '../storage/reserve.js';
-import type { Envelope, Transport, TransportHandlers } from '../transport/transport.js';
+import type { BlockNotice, Envelope, Transport, TransportHandlers } from '../transport/transport.js';
 import { WrappedTransport } from '../transport/wrapped.js';
 import { envelopeBytes } from '../wire/codec.js';
 
@@ -189,6 +189,10 @@ export class FullDiskTransport extends WrappedTransport {
 
   override ping(to: ReplicaId, busy?: boolean): void {
     if (!this.#isolated) this.inner.ping(to, busy);
+  }
+
+  override reportBlocked(to: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void {
+    if (!this.#isolated) super.reportBlocked(to, notice, keepAlives);
   }
 
   /** Reports no received traffic while the replica is isolated, since incoming messages are dropped. */

@@ -6,6 +6,7 @@
  */
 import { Buffer } from 'node:buffer';
 import { InvariantViolation } from '../base/assert.js';
+import { ScriptAborted } from './aborts.js';
 import type { FueledLua } from './fueled-lua.js';
 import { GLOBALS, REGISTRY, TYPE, type Address, type LuaState } from './lua-exports.js';
 import { LuaError } from './lua.js';
@@ -204,7 +205,7 @@ export class Sandbox {
     let depth = 0;
     for (const byte of pattern) if (RECURSIVE_BYTES.has(byte)) depth++;
     if (depth > PATTERN_DEPTH_MAX) {
-      throw new LuaError(`the pattern has more than ${PATTERN_DEPTH_MAX} quantifiers and parentheses`);
+      throw new ScriptAborted(`the pattern has more than ${PATTERN_DEPTH_MAX} quantifiers and parentheses`);
     }
   }
 }

@@ -88,6 +88,7 @@ class DelayedTransport extends WrappedTransport {
       onBootstrap: (message) => this.#arrived(message.from, null, message),
       admits: (peer, folder) => handlers.admits(peer, folder),
       onPeerBusy: () => handlers.onPeerBusy?.(),
+      onPeerBlocked: (blockedMs) => handlers.onPeerBlocked?.(blockedMs),
       onRefused: (by, code, text) => handlers.onRefused(by, code, text),
       onPeerUp: (peer) => handlers.onPeerUp(peer),
       onPeerDown: (peer, reason) => {

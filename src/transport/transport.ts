@@ -47,6 +47,14 @@ export interface HeapHandshake {
   onAccepted(peer: ReplicaId, heapMiB: number): void;
 }
 
+/** The notice of a replica whose event loop a long command blocks. All fields are whole milliseconds. */
+export interface BlockNotice {
+  readonly blockedMs: number;
+  /** The interval of keep-alives, and the longest time for which the receiver may have to repeat them. */
+  readonly intervalMs: number;
+  readonly repeatMs: number;
+}
+
 export interface TransportHandlers {
   /** The feature levels to exchange in the handshake; absent to exchange none. */
   readonly levels?: LevelHandshake | undefined;
@@ -56,6 +64,8 @@ export interface TransportHandlers {
   onBootstrap(message: BootstrapMessage): void;
   /** Called for a ping that marks its sender as having work. */
   onPeerBusy?(): void;
+  /** Called again and again while a long command blocks a peer, with the length of the block so far. */
+  onPeerBlocked?(blockedMs: number): void;
   /**
    * Decides on both sides of every handshake whether a replica with this id and data directory (null for in-memory
    * storage) may take part. Null admits it (rules M4, M5).
@@ -85,6 +95,11 @@ export interface Transport {
   send(to: ReplicaId, envelopes: readonly Envelope[]): boolean;
   /** Sends a keep-alive, for quiescent groups that rely on the link. `busy` triggers the peer's `onPeerBusy`. */
   ping(to: ReplicaId, busy?: boolean): void;
+  /**
+   * Tells a peer, from within a long command, that this replica is alive. If `send` cannot deliver before the command
+   * ends, this delivers `keepAlives`, out of order and possibly several times.
+   */
+  reportBlocked?(to: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void;
   /** A counter of frames received from `peer`, pings included; if it stands still, the peer is silent. */
   received(peer: ReplicaId): number;
   /** Like `send`, for the bootstrap message, which belongs to no group. */

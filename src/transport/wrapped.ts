@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../base/brand.js';
 import type {
+  BlockNotice,
   BootstrapMessage,
   Envelope,
   PeerAddress,
@@ -24,6 +25,10 @@ export abstract class WrappedTransport implements Transport {
 
   ping(to: ReplicaId, busy?: boolean): void {
     this.inner.ping(to, busy);
+  }
+
+  reportBlocked(to: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void {
+    this.inner.reportBlocked?.(to, notice, keepAlives);
   }
 
   received(peer: ReplicaId): number {

@@ -7,6 +7,7 @@ export { decodeFrame, type DecodedFrame, type Route } from './decode.js';
 export {
   encodeFrames,
   encodePing,
+  encodeBlocked,
   encodePong,
   envelopeBytes,
   frameOf,

@@ -37,6 +37,8 @@ export interface DecodedFrame {
   readonly ping: number | null;
   /** Set if the ping reports a busy sender. */
   readonly busy?: true;
+  /** Set if the sender's event loop is blocked. */
+  readonly blocked?: Messages['peer.Blocked'];
   /** The byte count acknowledged by a pong, or null. */
   readonly pong: number | null;
   /** The frame's last Formation message, or null. */
@@ -44,6 +46,7 @@ export interface DecodedFrame {
 }
 
 const PingType = messageType('peer.Ping');
+const BlockedType = messageType('peer.Blocked');
 const PongType = messageType('peer.Pong');
 const NO_ENVELOPES: readonly WireEnvelope[] = [];
 
@@ -59,13 +62,14 @@ export function decodeFrame(body: Buffer, route: Route, ownsBody = false): Decod
   const frame = new Frame(body, ownsBody, route);
   let envelopes: WireEnvelope[] | null = null;
   let ping: Messages['peer.Ping'] | null = null;
+  let blocked: Messages['peer.Blocked'] | null = null;
   let pong: number | null = null;
   let formation: WireFormation | null = null;
   const reader = new FieldReader(body);
   while (reader.at < body.length) {
     const tag = reader.tag();
     const field = tag >>> 3;
-    if (field < 1 || field > 4 || (tag & 7) !== LENGTH_DELIMITED) {
+    if (field < 1 || field > 5 || (tag & 7) !== LENGTH_DELIMITED) {
       reader.skip(tag & 7);
     } else if (field === 1) {
       envelopes ??= [];
@@ -77,10 +81,12 @@ export function decodeFrame(body: Buffer, route: Route, ownsBody = false): Decod
       const bytes = reader.bytes();
       if (field === 2) ping = decodeChecked(PingType, bytes);
       else if (field === 3) pong = decodeChecked(PongType, bytes).receivedBytes;
+      else if (field === 5) blocked = decodeChecked(BlockedType, bytes);
       else formation = readFormation(bytes);
     }
   }
   const decoded = { envelopes: envelopes ?? NO_ENVELOPES, ping: ping?.sequence ?? null, pong, formation };
+  if (blocked !== null) return { ...decoded, blocked };
   return ping?.busy === true ? { ...decoded, busy: true } : decoded;
 }
 

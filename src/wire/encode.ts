@@ -8,7 +8,7 @@ import { isFrequent, MESSAGE_FIELDS, type FrequentMessage, type WireEnvelope } f
 import { FrameWriter, standalone, type MessageSize } from './frame-writer.js';
 import { frequentSize, writeFrequent } from './frequent-encode.js';
 import { groupIdBytes, writeGroupId } from './group-ids.js';
-import { messageType } from './protobuf.js';
+import { messageType, type Messages } from './protobuf.js';
 import {
   FRAME_BODY_BYTES_MAX,
   FRAME_BODY_BYTES_TARGET,
@@ -163,4 +163,8 @@ export function encodePing(sequence: number, busy = false): Buffer {
 /** A frame that acknowledges everything received so far, in bytes. */
 export function encodePong(receivedBytes: number): Buffer {
   return frameOf(FrameType.encode({ pong: { receivedBytes } }).finish());
+}
+
+export function encodeBlocked(blocked: Messages['peer.Blocked']): Buffer {
+  return frameOf(FrameType.encode({ blocked }).finish());
 }

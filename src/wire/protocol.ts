@@ -48,6 +48,8 @@ export const RUN_SNAPSHOTS_VERSION = 8;
 export const READ_ROUNDS_VERSION = 8;
 /** The first version that scans in reverse for other replicas (`ClientRange.reverse` in peer.proto). */
 export const REVERSE_SCANS_VERSION = 8;
+/** The first version that accepts `Blocked` notices (peer.proto). */
+export const BLOCKED_VERSION = 9;
 
 /** The magic number of a handshake: the bytes "KVRM", read as a little-endian number. */
 export const HELLO_MAGIC = 0x4d52564b;

@@ -52,6 +52,7 @@ export interface MemberHost {
   wakerOf(group: GroupId): () => void;
   /** Sends heartbeats during long work that blocks the event loop (loop/keep-alive.ts). */
   keepAlive(): void;
+  dueMs(nowMs: number): number;
   send(group: GroupId, message: EngineMessage): void;
   onFailed(error: unknown): void;
   onFailedAfterNotice(error: KvorumError): void;
@@ -133,6 +134,7 @@ export class MemberFactory {
       smallestHeapBytes: () => this.#host.smallestHeapBytes(group),
       knowsRuns: (peer: ReplicaId) => transport.versionOf(peer) >= RUN_SNAPSHOTS_VERSION,
       wake: this.#host.wakerOf(group),
+      dueMs: (nowMs: number) => this.#host.dueMs(nowMs),
       keepAlive: () => this.#host.keepAlive(),
       send: (message: EngineMessage) => this.#host.send(group, message),
       onFailed: (error: unknown) => this.#host.onFailed(error),

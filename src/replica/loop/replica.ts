@@ -15,6 +15,7 @@ import type { Envelope } from '../../transport/transport.js';
 import { FORWARDING_VERSION, READ_CALLS_VERSION, READ_ROUNDS_VERSION } from '../../wire/protocol.js';
 import { isLeaderless, MemberMap, type AnyMember } from '../groups/any-member.js';
 import type { ReplicaView } from '../routing/replica-view.js';
+import { DeadlineDelay } from './deadline-delay.js';
 import { FsyncMonitor } from './fsync-monitor.js';
 import { Forwarding, PeerLinkApi, type Forwarder, type HeldGroups } from '../routing/forwarding/index.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
@@ -73,6 +74,7 @@ export class Replica implements ReplicaView {
   readonly #scheduler: Scheduler;
   /** Sends due heartbeats from within a long command, so that no election timeout fires (keep-alive.ts). */
   readonly keepAlive: () => void;
+  readonly #deadlines: DeadlineDelay;
   readonly #outbox: Outbox;
   readonly #turns: Turns;
   readonly #readRounds: SharedReadRounds;
@@ -120,6 +122,7 @@ export class Replica implements ReplicaView {
         for (const member of this.#raft) member.onDirectoryReplaced(peer);
       },
     });
+    this.#deadlines = new DeadlineDelay(this.#clock, topology);
     this.keepAlive = this.#createKeepAlive(options);
     this.#readRounds = this.#createReadRounds(options);
     this.#probes = this.#createProbes(options);
@@ -149,6 +152,7 @@ export class Replica implements ReplicaView {
       readRounds: this.#readRounds,
       wakerOf: (group) => this.#turns.wakerOf(group),
       keepAlive: this.keepAlive,
+      dueMs: (nowMs) => this.#deadlines.dueMs(nowMs),
       send: (group, message) => this.#send(group, message),
       onFailed: (error) => this.#fail(toKvorumError(error)),
       onFailedAfterNotice: (error) => this.#failAfterNotice(error),
@@ -233,6 +237,8 @@ export class Replica implements ReplicaView {
       clock: this.#clock,
       ticks: this.#timer.counter,
       heartbeatMs: topology.timing.heartbeatMs,
+      commandTimeMs: topology.limits.commandTimeMs,
+      onBlocked: (blockedMs) => this.#deadlines.onBlocked(blockedMs),
       nameFor: (peer, group) => this.#nameFor(peer, group),
     });
   }
@@ -368,6 +374,7 @@ export class Replica implements ReplicaView {
       },
       onBootstrap: (message) => this.#guarded(() => this.admission.onBootstrap(message, this.#clock.monotonicMs())),
       onPeerBusy: () => this.#idleTicks.onPeerBusy(),
+      onPeerBlocked: (blockedMs) => this.#deadlines.onBlocked(blockedMs),
       admits: (peer, folder) => this.admission.admits(peer, folder),
       onRefused: (by, code, text) => {
         this.#guarded(() => this.admission.onRefused(by, code, text));
@@ -420,7 +427,7 @@ export class Replica implements ReplicaView {
     const isWaiting = !this.admission.open || (this.#forwarding?.forwarder.pending ?? 0) > 0;
     this.#idleTicks.tick(all, suspended, isWaiting || !this.#turns.areAllQuiescent);
     this.system?.tick();
-    this.#forwarding?.forwarder.tick();
+    this.#forwarding?.forwarder.tick(this.#deadlines.dueMs(nowMs));
     this.#idleTicks.setTimer(this.#turns.areAllQuiescent && this.admission.open);
   }
 

@@ -109,6 +109,11 @@ export class Connection {
     if (this.isLate(this.ticksInFrame, allowedMs)) this.close('slow_frame', 'a frame did not become complete in time');
   }
 
+  /** Restarts the silence timeout, for a peer that is known to be alive although it sends nothing. */
+  noteAlive(): void {
+    this.ticksSilent = 0;
+  }
+
   private isLate(ticks: number, allowedMs: number): boolean {
     return ticks * this.timings.pingIntervalMs > allowedMs;
   }

@@ -1,6 +1,6 @@
 import { assertDefined } from '../../base/assert.js';
 import type { ReplicaId } from '../../base/brand.js';
-import { decodeFrame, encodePong, type DecodedFrame } from '../../wire/codec.js';
+import { decodeFrame, encodeBlocked, encodeFrames, encodePong, type DecodedFrame } from '../../wire/codec.js';
 import {
   admissionText,
   decodeHello,
@@ -11,8 +11,9 @@ import {
   type Hello,
   type HelloAnswer,
 } from '../../wire/handshake.js';
-import { FRAME_BODY_BYTES_MAX, FRAME_HEADER_BYTES } from '../../wire/protocol.js';
+import { BLOCKED_VERSION, FRAME_BODY_BYTES_MAX, FRAME_HEADER_BYTES } from '../../wire/protocol.js';
 import { LinkCounters } from '../link-counters.js';
+import type { BlockNotice, Envelope } from '../transport.js';
 import { Connection } from './connection.js';
 import type { LinkContext } from './link-context.js';
 import { WRONG_CERTIFICATE, type ByteStream } from './streams.js';
@@ -22,7 +23,7 @@ const UNIDENTIFIED_MAX = 64;
 
 export const OTHER_DIRECTORY = 'the peer came back with another data directory';
 
-const UNIDENTIFIED = { incarnation: 0, folder: null, address: null, levels: NO_LEVELS } as const;
+const UNIDENTIFIED = { incarnation: 0, folder: null, address: null, levels: NO_LEVELS, version: 0 } as const;
 
 interface Inbound {
   readonly connection: Connection;
@@ -34,11 +35,12 @@ interface Inbound {
   /** The address that the peer's own topology names. */
   address: string | null;
   levels: FeatureLevels;
-  /** Value of `receivedBytes` that the last pong acknowledged. */
+  version: number;
+  /** Value of `receivedBytes` that the last pong acknowledged; -1 if a pong has to end a Blocked notice. */
   acknowledgedBytes: number;
 }
 
-/** The connections that peers have dialled: this replica receives on them, and sends only answers and pongs. */
+/** The connections that peers have dialled: this replica receives on them, and sends only answers, pongs and Blocked notices. */
 export class InboundLinks {
   readonly unidentified = new LinkCounters();
   private readonly context: LinkContext;
@@ -78,11 +80,23 @@ export class InboundLinks {
       const { connection } = inbound;
       connection.tick();
       if (connection.closed || inbound.peer === null) continue;
-      if (connection.receivedBytes === inbound.acknowledgedBytes) continue;
-      inbound.acknowledgedBytes = connection.receivedBytes;
       // A peer that does not read its pongs will time out anyway, so none are queued for it.
-      if (connection.stream.queuedBytes === 0) connection.stream.write([encodePong(connection.receivedBytes)]);
+      if (connection.receivedBytes === inbound.acknowledgedBytes || connection.stream.queuedBytes > 0) continue;
+      inbound.acknowledgedBytes = connection.receivedBytes;
+      connection.stream.write([encodePong(connection.receivedBytes)]);
     }
+  }
+
+  /** Sends a Blocked notice with its keep-alives (blocked-peer.ts). An older peer gets a pong, which keeps its link. */
+  reportBlocked(peer: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void {
+    const inbound = this.byPeer.get(peer);
+    if (inbound === undefined || inbound.connection.stream.queuedBytes > 0) return;
+    const { receivedBytes, stream } = inbound.connection;
+    if (inbound.version < BLOCKED_VERSION) return stream.write([encodePong(receivedBytes)]);
+    const canWriteAgain = stream.certificate === undefined;
+    const messages = keepAlives.length === 0 ? [] : encodeFrames(keepAlives).buffers;
+    stream.write([encodeBlocked(canWriteAgain ? { ...notice, repeatMs: 0 } : notice), ...messages]);
+    inbound.acknowledgedBytes = -1;
   }
 
   /** True while the peer is connected to this replica. */
@@ -143,6 +157,7 @@ export class InboundLinks {
     older?.connection.close('replaced', `a newer connection came from ${inbound.remote}`);
     this.byPeer.set(peer, inbound);
     inbound.peer = peer;
+    inbound.version = answer.version;
     inbound.incarnation = hello.incarnation;
     inbound.folder = hello.folder;
     inbound.address = hello.address ?? null;

@@ -7,7 +7,14 @@ import { formatAddress } from '../../config/address.js';
 import { identityProblem } from '../../tls/identity.js';
 import { PROTOCOL_VERSIONS } from '../../wire/protocol.js';
 import { LinkCounters } from '../link-counters.js';
-import type { AddressConflict, Envelope, BootstrapMessage, PeerLinkStatus, TransportHandlers } from '../transport.js';
+import type {
+  AddressConflict,
+  BlockNotice,
+  Envelope,
+  BootstrapMessage,
+  PeerLinkStatus,
+  TransportHandlers,
+} from '../transport.js';
 import { InboundLinks } from './inbound-links.js';
 import type { LinkContext } from './link-context.js';
 import type { TcpAddress, TcpPeer, TcpTransport, TcpTransportOptions } from './options.js';
@@ -76,6 +83,12 @@ class TcpLinks implements TcpTransport {
 
   ping(to: ReplicaId, busy = false): void {
     this.outbound.get(to)?.ping(busy);
+  }
+
+  reportBlocked(to: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void {
+    const link = this.outbound.get(to);
+    const isStuck = link !== undefined && (link.isEncrypted || link.queuedBytes > 0);
+    this.running?.inbound.reportBlocked(to, notice, isStuck ? keepAlives : []);
   }
 
   received(peer: ReplicaId): number {

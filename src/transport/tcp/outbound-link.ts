@@ -6,6 +6,7 @@ import {
   encodeFrames,
   encodePing,
   WireError,
+  type DecodedFrame,
   type EncodedFrames,
   type WireFormation,
   isSupportedIn,
@@ -23,6 +24,7 @@ import {
 import { NONCE_BYTES } from '../../wire/protocol.js';
 import type { LinkCounters } from '../link-counters.js';
 import type { Envelope } from '../transport.js';
+import { BlockedPeer } from './blocked-peer.js';
 import { Connection } from './connection.js';
 import { OTHER_DIRECTORY } from './inbound-links.js';
 import type { LinkContext } from './link-context.js';
@@ -69,12 +71,22 @@ export class OutboundLink {
   private nonce: Buffer = Buffer.alloc(0);
   private pings = 0;
   private sentSinceTick = false;
+  private readonly blocked: BlockedPeer;
 
   constructor(peer: TcpPeer, context: LinkContext, counters: LinkCounters) {
     this.peer = peer;
     this.context = context;
     this.counters = counters;
     this.pauseMs = context.timings.reconnectMinMs;
+    this.blocked = new BlockedPeer({
+      scheduler: context.scheduler,
+      onBlocked: (blockedMs) => {
+        this.connection?.noteAlive();
+        counters.receivedFrames++;
+        context.handlers.onPeerBlocked?.(blockedMs);
+      },
+      onMessages: (envelopes) => context.handlers.onMessages(peer.id, envelopes),
+    });
     this.dial();
   }
 
@@ -260,22 +272,27 @@ export class OutboundLink {
     handlers.onPeerUp(this.peer.id);
   }
 
-  /** Validates a frame from the accepting side, which may send only pongs; they serve just to show liveness. */
+  /** Takes a frame from the accepting side, which sends only pongs, and keep-alives while it is blocked. */
   private onPeerFrame(connection: Connection, body: Buffer): void {
+    let frame: DecodedFrame;
     try {
-      const { envelopes, formation } = decodeFrame(body, { from: this.peer.id, to: this.context.identity.self });
-      if (envelopes.length > 0 || formation !== null)
+      frame = decodeFrame(body, { from: this.peer.id, to: this.context.identity.self });
+      if (frame.formation !== null || (frame.envelopes.length > 0 && !this.blocked.isBlocked))
         throw new WireError('protocol_violation', 'the accepting side sent messages');
-      // Backoff resets only on a pong: a peer that accepts and then closes must not be dialled fifty times a second.
-      this.pauseMs = this.context.timings.reconnectMinMs;
     } catch (error) {
-      connection.fail(error);
+      return connection.fail(error);
     }
+    // Backoff resets only on a frame: a peer that accepts and then closes must not be dialled fifty times a second.
+    this.pauseMs = this.context.timings.reconnectMinMs;
+    if (frame.pong !== null) this.blocked.end();
+    if (frame.blocked !== undefined) this.blocked.onNotice(frame.blocked);
+    if (frame.envelopes.length > 0) this.blocked.onKeepAlives(frame.envelopes);
   }
 
   private onClosed(connection: Connection, reason: string, detail: string): void {
     assert(this.connection === connection, 'a link has one connection at a time');
     this.connection = null;
+    this.blocked.end();
     if (this.stopped) {
       if (connection.established) this.context.handlers.onPeerDown(this.peer.id, reason);
       return;

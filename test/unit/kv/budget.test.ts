@@ -7,6 +7,8 @@ import {
   BudgetExceeded,
   budgetRefusal,
   DEFAULT_LIMITS,
+  DEFAULT_POLICY,
+  limitsOf,
   PROGRESS_WORK,
   UNLIMITED,
 } from '../../../src/commands/budget.js';
@@ -51,9 +53,11 @@ function emptyState(): KvState {
   return new KvState(new MapBase(), { revision: 0 as Revision, size: 0 });
 }
 
+const LEADER_LIMITS = limitsOf({ ...DEFAULT_POLICY, timeMs: 200 });
+
 /** Runs calls as a leader does, without committing them. */
 function stage(...list: readonly CallRequest[]): StagedCalls {
-  return stageCalls(emptyState(), { list, ...SIZES, level: 1 }, { wantsReplies: true });
+  return stageCalls(emptyState(), { list, ...SIZES, level: 1 }, { wantsReplies: true, limits: LEADER_LIMITS });
 }
 
 function withBitmap(): KvStateMachine {
@@ -227,7 +231,7 @@ t.test('the effects of a script fit one log command, and omit calls that changed
   t.same(found, [1]);
   t.ok(batchOf(multi(tx.done, { isEffects: true })).length < LIMITS.commandBytes);
   for (const command of ['SET', 'PUBLISH']) {
-    t.match(budgetRefusal(stage(writing(command, 31)).replies), /more than 30 MiB/, command);
+    t.match(budgetRefusal(stage(writing(command, 31)).replies), /more than the 31 MiB of one log entry/, command);
   }
   t.equal(stage(writing('SETNX', 31)).tx.done.length, 1);
 });

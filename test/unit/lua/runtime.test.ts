@@ -1,4 +1,5 @@
 import t from 'tap';
+import { ScriptAborted } from '../../../src/lua/aborts.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { createPrng } from '../../../src/base/prng.js';
 import { BUDGET, Budget, BudgetExceeded } from '../../../src/commands/budget.js';
@@ -109,7 +110,7 @@ t.test('no script changes what the next one sees', async (t) => {
     try {
       run(source, limited(5e6));
     } catch (error) {
-      if (!(error instanceof BudgetExceeded)) throw error;
+      if (!(error instanceof BudgetExceeded || error instanceof ScriptAborted)) throw error;
     }
     t.same(run(WORLD), world, source);
   }
@@ -132,11 +133,16 @@ t.test('every script has its memory, whatever the ones before it left', async (t
     `local t, s = {}, redis.call("get") for i = 1, ${mib} do t[i] = s .. string.char(i) end return #t`;
   const server = { call: () => new Uint8Array(1024 * 1024) };
   for (const mib of [12, 55]) t.equal(run(fill(mib), server), mib);
-  t.match(run(fill(80), server), { error: /not enough memory/ });
+  t.throws(() => run(fill(80), server), /not enough memory: a script has at most 64 MiB/);
+  t.throws(
+    () => run(`pcall(function() ${fill(80)} end) return 1`, server),
+    /not enough memory/,
+    'even if it is caught',
+  );
   t.equal(run(fill(55), server), 55);
   const sameArgument =
     'local t, s = {}, redis.call("get") for i = 1, 5000 do t[i] = s end redis.call("del", unpack(t))';
-  t.match(run(sameArgument, server), { error: /arguments of a command in a script have more than 64 MiB/ });
+  t.throws(() => run(sameArgument, server), /a script has at most 64 MiB/);
   const repeated = 'local t = {"x"} for i = 1, 30 do t = {t, t} end return t';
   t.throws(() => run(repeated, { budget: { charge: () => {} } }), /not enough memory/, 'a reply is bounded too');
 });
@@ -209,12 +215,12 @@ t.test('recursion ends with an error of the script', async (t) => {
   for (const [source, error] of [
     ['local function f() return 1 + f() end f()', /stack overflow/],
     ['local function f() ("a"):gsub("a", f) end f()', /stack overflow/],
-    ['return (""):find(("a?"):rep(1001))', /more than 1000 quantifiers/],
     ['cjson.encode_max_depth(1e9) local t = {} t[1] = t cjson.encode(t)', /excessive nesting/],
     ['cjson.decode_max_depth(1e9) cjson.decode(("["):rep(1e5))', /too many nested/],
   ] as const) {
     t.match(run(source), { error }, source);
   }
+  t.throws(() => run('return pcall(string.find, "", ("a?"):rep(1001))'), /more than 1000 quantifiers/);
 });
 
 t.test('bytecode is refused', async (t) => {

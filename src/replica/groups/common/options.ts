@@ -64,6 +64,8 @@ export interface MemberOptions {
   wake(): void;
   /** Sends heartbeats during long work that blocks the event loop (loop/keep-alive.ts). */
   keepAlive?(): void;
+  /** The time with which request deadlines are compared, which long commands hold back (loop/deadline-delay.ts). */
+  dueMs?(nowMs: number): number;
   send(message: EngineMessage): void;
   onFailed(error: unknown): void;
 }

@@ -336,11 +336,11 @@ export class Executor {
   }
 
   /** Refuses the waiting proposals if no entry has been appended or applied for too long. */
-  tick(nowMs: number): void {
+  tick(dueMs: number): void {
     if (this.isIdle) return;
     this.#options.wake();
-    if (nowMs - this.#progressMs < this.#options.requestTimeoutMs * STALL_SHARE) return;
-    this.#progressMs = nowMs;
+    if (dueMs - this.#progressMs < this.#options.requestTimeoutMs * STALL_SHARE) return;
+    this.#progressMs = this.#options.clock.monotonicMs();
     this.#decline(
       'busy',
       this.#jobs.filter(({ isSubmitted }) => isSubmitted),

@@ -315,11 +315,12 @@ export class LeaderlessMember implements GroupMember {
     else if (ticks > 0) this.#tickActive(ticks, nowMs);
     if (!this.#transfers.finishing) this.#collector.run(nowMs);
     if (this.#core.hasEffects || this.#first !== null) this.#options.wake(); // Most ticks need no turn.
-    if (this.writes.pendingWrites > 0) this.writes.expire(nowMs);
+    const dueMs = this.#options.dueMs?.(nowMs) ?? nowMs;
+    if (this.writes.pendingWrites > 0) this.writes.expire(dueMs);
     if (this.writes.hasReadsToHandOver) this.#options.wake();
-    this.reads.expire(nowMs);
+    this.reads.expire(dueMs);
     this.bounded.expire(nowMs);
-    this.#replicationWaits.expire(nowMs);
+    this.#replicationWaits.expire(dueMs);
     this.#transfers.check(nowMs);
     this.scrubber.check(nowMs);
     this.#retryParked();

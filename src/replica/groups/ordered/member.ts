@@ -366,14 +366,15 @@ export abstract class OrderedMember<
     if (nowMs < this.#nextCheckMs && this.#options.pacer?.isSaturated === true) return;
     this.#nextCheckMs = nowMs + SATURATED_CHECK_MS;
     this.time.tick(nowMs);
-    this.executor.tick(nowMs);
+    const dueMs = this.#options.dueMs?.(nowMs) ?? nowMs;
+    this.executor.tick(dueMs);
     this.groupLevel.check();
-    this.writes.expire(nowMs);
+    this.writes.expire(dueMs);
     if (this.writes.hasReadsToHandOver) this.#options.wake();
-    this.reads.expire(nowMs);
-    this.expire(nowMs);
-    this.levels.expire(nowMs);
-    this.sessions.expire(nowMs, this.revision);
+    this.reads.expire(dueMs);
+    this.expire(dueMs);
+    this.levels.expire(dueMs);
+    this.sessions.expire(dueMs, this.revision);
     this.#catchUp.check(this.applied.index, core?.groupCommitIndex ?? null, nowMs);
     if ((core?.leader ?? null) !== null) this.#retryPostponed();
   }

@@ -236,9 +236,9 @@ export class Forwarder {
   }
 
   /** Expires deadlines and retries waiting requests; call it periodically. */
-  tick(): void {
+  tick(dueMs = this.#host.clock.monotonicMs()): void {
     const nowMs = this.#host.clock.monotonicMs();
-    if (this.#attempts.count > 0) this.#attempts.expire(nowMs);
+    if (this.#attempts.count > 0) this.#attempts.expire(dueMs);
     for (const [group, queue] of this.#queues) {
       if (queue.waiting.length === 0) continue;
       const late = queue.waiting.filter(({ untilMs }) => untilMs <= nowMs);

@@ -67,14 +67,17 @@ t.test(
       transport: {
         status: () => [to, stranger].map((peer) => ({ peer }) as PeerLinkStatus),
         send: (peer, envelopes: readonly Envelope[]) => sent.push(`${nowMs} ${peer} ${envelopes.length}`) > 0,
+        reportBlocked: (peer, { blockedMs }) => void sent.push(`${nowMs} ${peer} blocked for ${blockedMs}`),
         ping: (peer) => void sent.push(`${nowMs} ${peer} ping`),
       },
       clock: { monotonicMs: () => nowMs, wallMs: () => nowMs },
       ticks: { lastMs: 0 },
       heartbeatMs: 50,
+      commandTimeMs: 1000,
+      onBlocked: () => undefined,
       nameFor: (_peer, group) => group,
     });
     for (; nowMs <= 60; nowMs += 5) keepAlive();
-    t.same(sent, ['25 n2 1', '25 n3 ping', '50 n2 1', '50 n3 ping']);
+    t.same(sent, ['25 n2 1', '25 n3 ping', '50 n2 1', '50 n2 blocked for 25', '50 n3 ping', '50 n3 blocked for 25']);
   },
 );
