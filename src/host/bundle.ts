@@ -1,17 +1,19 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 import { constants, Script } from 'node:vm';
 
 /**
  * A bundle: a CommonJS file that the build makes of a module and all its imports, with V8's code cache beside it. The
- * cache cuts the CPU time of starting a replica thread to 60 %. V8 rejects a cache written by another V8 version.
+ * cache cuts the CPU time of starting a replica thread to 60 %.
  */
 interface Compiled {
   readonly script: Script;
   readonly run: () => object;
 }
 
+const SEAL_BYTES = 32;
 const WRAPPER = ['(function (exports, require, module, __filename, __dirname) {', '\n})'] as const;
 
 function compile(path: string, cachedData?: Buffer): Compiled {
@@ -33,9 +35,22 @@ function cachePath(path: string): string {
   return `${path}.compiled`;
 }
 
-function readCache(path: string): Buffer | undefined {
+/**
+ * The seal at the start of a cache file, which binds the cache to the Node.js binary that wrote it. V8 checks only its
+ * own version, which many releases of Node.js share, and crashes on the cache of another binary or on a damaged one.
+ */
+function sealOf(cache: Buffer): Buffer {
+  const { arch, config, execPath, platform, versions } = process;
+  const binary = JSON.stringify([versions, platform, arch, config, statSync(execPath).size]);
+  return createHash('sha256').update(binary).update(cache).digest();
+}
+
+/** Returns the code cache of a bundle, if it has one that this Node.js binary can use. */
+export function readCache(path: string): Buffer | undefined {
   try {
-    return readFileSync(cachePath(path));
+    const file = readFileSync(cachePath(path));
+    const cache = file.subarray(SEAL_BYTES);
+    return sealOf(cache).equals(file.subarray(0, SEAL_BYTES)) ? cache : undefined;
   } catch {
     return undefined; // The code cache is optional: it only speeds up the start.
   }
@@ -50,5 +65,6 @@ export function runBundle(path: string): object {
 export function writeCache(path: string): void {
   const { run, script } = compile(path);
   run();
-  writeFileSync(cachePath(path), script.createCachedData());
+  const cache = script.createCachedData();
+  writeFileSync(cachePath(path), Buffer.concat([sealOf(cache), cache]));
 }

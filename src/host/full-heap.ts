@@ -1,10 +1,9 @@
 import { constants, PerformanceObserver, type NodeGCPerformanceDetail } from 'node:perf_hooks';
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
-import { CHANGE_BYTES } from '../kv/overlay.js';
-import { oldSpaceBytes } from './heap.js';
+import { heapAdvice, oldSpaceBytes } from './heap.js';
 
 const MIB = 1024 * 1024;
 /** Initial estimate of heap usage: a replica with empty memtables. */
@@ -35,10 +34,17 @@ const PAUSE_FACTOR = 20;
  */
 const FREED_SHARE = 0.05;
 
+/** Heap share in use after a full collection at which a replay is given up; one growing table may take the rest. */
+const REPLAY_SHARE_MAX = 0.85;
+/** Heap share by which a replay must grow before the next forced collection. */
+const REPLAY_STEP_SHARE = 0.05;
+
 /** The memtables of a replica, which fill the heap under write load. */
 export interface Memtables {
   /** Counts the changed keys that are not yet in a checkpoint. */
   count(): number;
+  /** Estimates the heap that these changes take. */
+  heapBytes(): number;
   /** Checkpoints the group with the largest memtable; resolves when that memtable is released. */
   write(): Promise<void>;
 }
@@ -59,14 +65,16 @@ export class FullHeap {
     }
   });
   #timer: NodeJS.Timeout | undefined;
-  #memtables: Memtables = { count: () => 0, write: async () => undefined };
+  #memtables: Memtables = { count: () => 0, heapBytes: () => 0, write: async () => undefined };
   #isWriting = false;
   #usedBytes = EMPTY_BYTES;
-  #countWhenCollected = 0;
+  #memtableBytesWhenCollected = 0;
   /** The last forced collection. `repeats` counts the forced collections since a checkpoint last freed much memory. */
-  #collection = { endMs: -Infinity, tookMs: 0, count: Infinity, repeats: 0 };
+  #collection = { endMs: -Infinity, tookMs: 0, memtableBytes: Infinity, repeats: 0 };
   #refusal: KvorumError | null = null;
   #checkedMs = -Infinity;
+  /** The heap in use after the last collection that a replay has forced. */
+  #replayBytes = 0;
 
   readonly #collect: () => void;
 
@@ -86,11 +94,11 @@ export class FullHeap {
 
   /** Estimated share of the heap in use, from 0 to 1. */
   get share(): number {
-    return this.#bytesWith(this.#memtables.count()) / this.#limitBytes;
+    return this.#bytesWith(this.#memtables.heapBytes()) / this.#limitBytes;
   }
 
-  #bytesWith(count: number): number {
-    return this.#usedBytes + (count - this.#countWhenCollected) * CHANGE_BYTES;
+  #bytesWith(memtableBytes: number): number {
+    return this.#usedBytes + memtableBytes - this.#memtableBytesWhenCollected;
   }
 
   watch(memtables: Memtables): void {
@@ -108,22 +116,22 @@ export class FullHeap {
   /** Records the heap usage measured after a full garbage collection. */
   onCollected(usedBytes: number): void {
     this.#usedBytes = usedBytes;
-    this.#countWhenCollected = this.#memtables.count();
+    this.#memtableBytesWhenCollected = this.#memtables.heapBytes();
   }
 
   check(nowMs = performance.now()): void {
     this.#checkedMs = nowMs;
-    const count = this.#memtables.count();
-    const bytes = this.#bytesWith(count);
-    if (bytes > this.#limitBytes * EARLY_CHECKPOINT_SHARE) this.#checkpointEarly(count);
+    const memtableBytes = this.#memtables.heapBytes();
+    const bytes = this.#bytesWith(memtableBytes);
+    if (bytes > this.#limitBytes * EARLY_CHECKPOINT_SHARE) this.#checkpointEarly(memtableBytes);
     const wasFull = this.#refusal !== null;
     const isFull = bytes > this.#limitBytes * (wasFull ? RESUME_SHARE : FULL_SHARE);
-    if (isFull && wasFull) this.#collectAgain(count, nowMs);
+    if (isFull && wasFull) this.#collectAgain(memtableBytes, nowMs);
     if (isFull === wasFull) return;
     if (isFull) {
       const share = Math.round((100 * bytes) / this.#limitBytes);
       const limitMiB = Math.round(this.#limitBytes / MIB);
-      const detail = `The heap of ${limitMiB} MiB is ${share} % full, with ${count} changes that are in no checkpoint yet`;
+      const detail = `The heap of ${limitMiB} MiB is ${share} % full, with ${this.#memtables.count()} changes that are in no checkpoint yet`;
       this.#refusal = new KvorumError('memory_full', detail);
       this.#logger.error('memory_full', { detail });
     } else {
@@ -132,8 +140,8 @@ export class FullHeap {
     }
   }
 
-  #checkpointEarly(count: number): void {
-    if (this.#isWriting || count * CHANGE_BYTES < this.#limitBytes * MEMTABLES_SHARE_MIN) return;
+  #checkpointEarly(memtableBytes: number): void {
+    if (this.#isWriting || memtableBytes < this.#limitBytes * MEMTABLES_SHARE_MIN) return;
     this.#isWriting = true;
     // A failed checkpoint is reported by the group that writes it.
     void this.#memtables.write().finally(() => (this.#isWriting = false));
@@ -143,22 +151,43 @@ export class FullHeap {
    * Forces a full collection while writes are refused. V8 starts one only after much allocation, so the estimate would
    * otherwise count the garbage of finished requests forever. The pause doubles while checkpoints free little memory.
    */
-  #collectAgain(count: number, nowMs: number): void {
+  #collectAgain(memtableBytes: number, nowMs: number): void {
     const last = this.#collection;
-    const freedBytes = (last.count - count) * CHANGE_BYTES;
+    const freedBytes = last.memtableBytes - memtableBytes;
     const repeats = freedBytes >= this.#limitBytes * FREED_SHARE ? 0 : last.repeats + 1;
     const pauseMs = Math.max(COLLECT_PAUSE_MS, last.tookMs * PAUSE_FACTOR) * 2 ** repeats;
     if (nowMs < last.endMs + pauseMs) return;
     const startMs = performance.now();
     this.#collect();
     const tookMs = performance.now() - startMs;
-    this.#collection = { endMs: nowMs + tookMs, tookMs, count, repeats };
+    this.#collection = { endMs: nowMs + tookMs, tookMs, memtableBytes, repeats };
+  }
+
+  /**
+   * Throws memory_full if the entry that is being replayed is about to exhaust the heap. Left to V8, that may abort the
+   * whole process, at every start and without a word about the remedy.
+   */
+  checkReplay(): void {
+    const limit = this.#limitBytes;
+    if (tenuredBytes() < Math.max(limit * REPLAY_SHARE_MAX, this.#replayBytes + limit * REPLAY_STEP_SHARE)) return;
+    this.#collect();
+    this.#replayBytes = tenuredBytes();
+    if (this.#replayBytes < limit * REPLAY_SHARE_MAX) return;
+    const heapMiB = Math.round(limit / MIB);
+    throw new KvorumError('memory_full', `A log entry does not fit the replica's heap. ${heapAdvice(heapMiB)}`);
   }
 
   close(): void {
     this.#observer.disconnect();
     clearInterval(this.#timer);
   }
+}
+
+/** The heap in use outside the young generation's semi-spaces, which are mostly garbage. */
+function tenuredBytes(): number {
+  return getHeapSpaceStatistics().reduce((sum, { space_name: name, space_used_size: bytes }) => {
+    return name === 'new_space' ? sum : sum + bytes;
+  }, 0);
 }
 
 /** Forces a full garbage collection. Node.js exposes `gc` only behind a flag, which can be set at run time. */

@@ -16,6 +16,12 @@ const YOUNG_MIB = 48;
 const LARGE_YOUNG_MIB = 96;
 const LARGE_HEAP_MIB = 1024;
 
+/**
+ * A heap that can apply every entry of feature levels 1 and 2, whose fixed budget admitted them whatever the heap. The
+ * largest measured ones need half of it.
+ */
+const ANY_ENTRY_HEAP_MIB = 1024;
+
 export interface HeapSizes {
   /** Initial old-space limit of a replica's thread, in MiB. */
   readonly firstMiB: number;
@@ -45,6 +51,15 @@ export function threadLimits(heapMiB: number): ResourceLimits {
     maxOldGenerationSizeMb: heapMiB,
     ...(heapMiB >= LARGE_HEAP_MIB && { maxYoungGenerationSizeMb: LARGE_YOUNG_MIB }),
   };
+}
+
+/** The advice for a replica that cannot replay its log with a heap of `heapMiB`. */
+export function heapAdvice(heapMiB: number): string {
+  const neededMiB = Math.max(ANY_ENTRY_HEAP_MIB, 2 * heapMiB);
+  return (
+    `It needs a heap of up to ${neededMiB} MiB to replay its log: start it with ` +
+    `NODE_OPTIONS=--max-old-space-size=${neededMiB}. The smaller heap suffices again after the next checkpoint`
+  );
 }
 
 /**

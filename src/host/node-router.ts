@@ -232,7 +232,8 @@ export class NodeRouter implements Router {
   }
 
   readiness(): readonly HealthCheck[] {
-    const full = this.#full();
+    const stalled = [...this.#options.replica.members.values()].find(({ stallTrouble }) => stallTrouble !== null);
+    const full = this.#full()?.message ?? stalled?.stallTrouble ?? null;
     const { unplaced } = this.#keyspaces.table;
     return [
       ...this.liveness(),
@@ -250,7 +251,7 @@ export class NodeRouter implements Router {
       ...(this.#keyspaces.lineages.awaitsIdentity
         ? [{ name: 'identity', ok: false, detail: 'the system group has yet to agree on the identity of the cluster' }]
         : []),
-      { name: 'writes', ok: full === null, detail: full?.message ?? 'disk and memory have room' },
+      { name: 'writes', ok: full === null, detail: full ?? 'disk and memory have room' },
     ];
   }
 

@@ -161,15 +161,20 @@ const RECOUNT_MS = 1000;
 
 function memtablesOf({ members, stats }: Replica): Memtables {
   const countOf = ({ reader }: { reader: KvReader }): number => reader.changes ?? 0;
-  let last = { turns: -1, atMs: 0, count: 0 };
+  let last = { turns: -1, atMs: 0, count: 0, heapBytes: 0 };
+  const measure = (): typeof last => {
+    const atMs = performance.now();
+    if (stats.turns === last.turns && atMs - last.atMs < RECOUNT_MS) return last;
+    last = { turns: stats.turns, atMs, count: 0, heapBytes: 0 };
+    for (const member of members.values()) {
+      last.count += countOf(member);
+      last.heapBytes += member.reader.heapBytes ?? 0;
+    }
+    return last;
+  };
   return {
-    count: () => {
-      const atMs = performance.now();
-      if (stats.turns === last.turns && atMs - last.atMs < RECOUNT_MS) return last.count;
-      last = { turns: stats.turns, atMs, count: 0 };
-      for (const member of members.values()) last.count += countOf(member);
-      return last.count;
-    },
+    count: () => measure().count,
+    heapBytes: () => measure().heapBytes,
     write: async () => {
       const all = [...members.values()];
       const first = all.reduce((one, other) => (countOf(other) > countOf(one) ? other : one));
@@ -215,6 +220,7 @@ function createReplica(
     transport,
     hasSystemGroup: votes(topology),
     heapBytes: oldSpaceBytes(),
+    onReplayProgress: () => options.heap?.checkReplay(),
     historyBytes: Math.min(topology.storage.retainBytes, heapBytes * HISTORY_SHARE),
     prng,
     logger,

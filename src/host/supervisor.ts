@@ -6,10 +6,11 @@ import type { Logger } from '../base/logger.js';
 import type { Scheduler } from '../base/scheduler.js';
 import type { Topology } from '../config/topology.js';
 import { isMachineCode } from '../storage/machine-failure.js';
-import { threadLimits, type HeapSizes } from './heap.js';
+import { heapAdvice, oldSpaceBytes, threadLimits, type HeapSizes } from './heap.js';
 import type { GroupRole, HostToReplica, ReplicaEndpoints, ReplicaStart, ReplicaToHost } from './messages.js';
 import { ThreadWatch } from './thread-watch.js';
 
+const MIB = 1024 * 1024;
 /** Time beyond the drain timeout after which a draining thread is told to stop. */
 const DRAIN_GRACE_MS = 5000;
 /** Time that a stopping thread gets to close its files and sockets before it is terminated. */
@@ -62,6 +63,8 @@ export class SupervisedReplica {
   /** Number of consecutive failures caused by the machine, such as a full disk. */
   #machineFailures = 0;
   #heapMiB: number | null;
+  /** True once the current thread has served, and so has replayed its log. */
+  #hasServed = false;
   #cancelRestart: () => void = () => undefined;
   #cancelEnd: () => void = () => undefined;
   #waitingForEnd: (() => void)[] = [];
@@ -92,13 +95,14 @@ export class SupervisedReplica {
       restarts: this.restarts,
     });
     this.#worker = worker;
+    this.#hasServed = false;
     this.#enter('starting');
     worker.on('message', (message: ReplicaToHost) => this.#onMessage(message));
     worker.on('error', (cause: NodeJS.ErrnoException) => {
       const { code, message, stack } = cause;
       this.error =
         code === 'ERR_WORKER_OUT_OF_MEMORY'
-          ? new KvorumError('memory_full', `The keys of ${this.id} did not fit its heap${this.#heapText()}`, { cause })
+          ? new KvorumError('memory_full', this.#outOfHeapText(), { cause })
           : new KvorumError('internal', `The thread of ${this.id} crashed: ${message}`, { cause });
       this.#options.logger.error('replica_crashed', { replica: this.id, error: message, stack });
     });
@@ -116,8 +120,10 @@ export class SupervisedReplica {
     return worker;
   }
 
-  #heapText(): string {
-    return this.#heapMiB === null ? '' : ` of ${this.#heapMiB} MiB`;
+  #outOfHeapText(): string {
+    const heapMiB = this.#heapMiB ?? Math.round(oldSpaceBytes() / MIB);
+    const text = `Replica ${this.id} ran out of its heap of ${heapMiB} MiB`;
+    return this.#hasServed ? text : `${text}. ${heapAdvice(heapMiB)}`;
   }
 
   #onMessage(message: ReplicaToHost): void {
@@ -138,6 +144,7 @@ export class SupervisedReplica {
         return;
       case 'waiting':
         this.waitingFor = message.reason;
+        this.#hasServed ||= message.reason === null;
         this.#options.events.onChanged(this);
         return;
       case 'failed':
@@ -182,6 +189,7 @@ export class SupervisedReplica {
       return;
     }
     if (this.error?.code === 'memory_full' && !this.#growHeap()) {
+      this.#options.logger.error('heap_too_small', { replica: this.id, detail: this.error.message });
       this.#enter('failed');
       return;
     }
@@ -190,12 +198,11 @@ export class SupervisedReplica {
 
   /**
    * Raises the heap limit after an out-of-memory crash. Returns false if a restart is pointless, because the replica
-   * exhausted the largest heap while starting.
+   * exhausted the largest heap before it served.
    */
   #growHeap(): boolean {
     const { heap = null } = this.#options;
-    const wasReady = this.#state === 'ready';
-    if (heap === null || this.#heapMiB === heap.lastMiB) return wasReady;
+    if (heap === null || this.#heapMiB === heap.lastMiB) return this.#hasServed;
     this.#heapMiB = heap.lastMiB;
     return true;
   }
@@ -213,6 +220,7 @@ export class SupervisedReplica {
   #enter(state: ReplicaState): void {
     this.#state = state;
     if (state === 'ready') this.#watch.begin();
+    else if (state === 'starting') this.#watch.beginStart();
     else this.#watch.end();
     this.#options.events.onChanged(this);
   }

@@ -3,6 +3,7 @@ import type { Logger } from '../base/logger.js';
 import type { Scheduler } from '../base/scheduler.js';
 
 const PING_MS = 5000;
+const MINUTE_MS = 60_000;
 /** Unanswered ping intervals after which a thread counts as blocked; one may be due to a pause of the whole process. */
 const UNANSWERED_MAX = 2;
 
@@ -30,6 +31,20 @@ export class ThreadWatch {
   begin(): void {
     this.end();
     this.#poll();
+  }
+
+  /** Reports a start that lasts. It has no deadline, because the recovery of a long log on a slow disk takes minutes. */
+  beginStart(): void {
+    this.end();
+    const { logger, replica, scheduler } = this.#options;
+    const report = (minutes: number): void => {
+      this.#cancel = scheduler.after(MINUTE_MS, () => {
+        const detail = `The replica has been starting for ${minutes} min: its recovery is slow, or its disk hangs (dmesg)`;
+        logger.warn('start_lasts', { replica, detail });
+        report(minutes + 1);
+      });
+    };
+    report(1);
   }
 
   #poll(): void {

@@ -48,6 +48,10 @@ export function timeBatch(timeMs: number): Uint8Array {
   return withTime(new Uint8Array(0), timeMs);
 }
 
+export function isTimeBatch(payload: Uint8Array): boolean {
+  return payload.length === TIME_BYTES && hasTime(payload);
+}
+
 /** True if two batches hold the same commands, ignoring their timestamps. */
 export function sameCommands(a: Uint8Array, b: Uint8Array): boolean {
   const startA = hasTime(a) ? TIME_BYTES : 0;

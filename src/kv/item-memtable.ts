@@ -31,13 +31,19 @@ const FIRST_ROWS = 8;
 export class ItemMemtable extends Memtable<Item> {
   /** The entries that expire, unless a later memtable has changed their keys. */
   readonly expiring = new ExpiryHeap(this.keys);
-  protected readonly entryBytes = ROW_BYTES + 8;
+  protected readonly entryBytes = ROW_BYTES;
   /** The buffer that holds each entry's value: usually the payload of a log entry. */
   readonly #sources: (Uint8Array | null)[] = [];
   /** The entries whose values may be views of slabs. */
   readonly #inSlabs = new Set<number>();
   #floats = NO_FLOATS;
   #integers = NO_INTEGERS;
+  /** The number of items that commands have stored. Unlike plain puts, each may bring a buffer of its own. */
+  #stored = 0;
+
+  protected override get objects(): number {
+    return Math.min(this.#stored, this.keys.size);
+  }
 
   /** `expiryBelowMs` is the expiry of the key's item in the layers below, whose mark the next checkpoint deletes. */
   override add(probe: KeyProbe, expiryBelowMs = 0): number {
@@ -104,6 +110,7 @@ export class ItemMemtable extends Memtable<Item> {
       this.setMetadata(entry, 0, 0, 0, 0);
       return;
     }
+    this.#stored++;
     this.setValue(entry, item.source, item.start, item.end);
     this.setMetadata(entry, item.createRevision, item.modRevision, item.version, item.expiresAtMs ?? 0);
     if (item.isRaw === true) this.#integers[entry * INTEGERS + IS_RAW] = 1;

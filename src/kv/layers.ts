@@ -74,6 +74,11 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     return changesIn(this.#active) + (this.#frozen === null ? 0 : changesIn(this.#frozen));
   }
 
+  /** An estimate of the heap that the memtables hold. */
+  get heapBytes(): number {
+    return this.#active.heapBytes + (this.#frozen?.heapBytes ?? 0);
+  }
+
   /** True if a memtable has written or deleted the key since the last checkpoint. */
   isChanged(probe: KeyProbe): boolean {
     return hasChanged(this.#active, probe) || (this.#frozen !== null && hasChanged(this.#frozen, probe));

@@ -1,8 +1,11 @@
 import { KeyProbe, KeyTable } from '../../native-like/key-table/index.js';
 import { DroppedRanges, type DroppedRange } from './dropped-ranges.js';
 import type { SortedKeys } from './key-cursor.js';
-import { PROGRESS_CHANGES } from './overlay.js';
+import { CHANGE_BYTES, PROGRESS_CHANGES } from './overlay.js';
 import type { KeyString } from './types.js';
+
+/** The heap of an entry's reference to its value, with the spare capacity of a growing array. */
+const REFERENCE_BYTES = 12;
 
 /** The entries of a memtable that arrived between two scans, in key order. */
 export class SortedRun implements SortedKeys {
@@ -52,12 +55,22 @@ export abstract class Memtable<T> {
 
   abstract valueAt(entry: number): T | null;
   abstract store(entry: number, value: T | null): void;
-  /** The memory of one entry besides its key and its value's bytes. */
+  /** The memory of one entry outside the heap, besides its key and its value's bytes. */
   protected abstract readonly entryBytes: number;
 
-  /** An estimate of the memory that the memtable holds. */
+  /** The number of values that are objects of their own. */
+  protected get objects(): number {
+    return this.keys.size;
+  }
+
+  /** An estimate of the heap that the memtable holds. */
+  get heapBytes(): number {
+    return this.keys.size * REFERENCE_BYTES + (this.objects + this.dropped.all.length) * CHANGE_BYTES;
+  }
+
+  /** An estimate of the memory that the memtable holds, in the heap and outside it. */
   get bytes(): number {
-    return this.keys.bytes + this.keys.size * this.entryBytes + this.writtenBytes;
+    return this.keys.bytes + this.keys.size * this.entryBytes + this.writtenBytes + this.heapBytes;
   }
 
   /** The live entry of a key; -1 if it has none. */
@@ -151,7 +164,7 @@ function merged(keys: KeyTable, a: Int32Array, b: Int32Array, onProgress?: () =>
 
 /** A memtable that keeps its values as objects. */
 export class ObjectMemtable<T> extends Memtable<T> {
-  protected readonly entryBytes = 100;
+  protected readonly entryBytes = 0;
   readonly #values: (T | null)[] = [];
 
   valueAt(entry: number): T | null {

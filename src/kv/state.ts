@@ -160,6 +160,11 @@ export class KvState implements KvReader {
     return this.#layers.changes + this.elements.changes;
   }
 
+  /** An estimate of the heap that the memtables hold. */
+  get heapBytes(): number {
+    return this.#layers.heapBytes + this.elements.heapBytes;
+  }
+
   /**
    * About how many bytes of large values and elements commands have added to the active memtables. The log does not
    * bound them: a SETRANGE or COPY of a few bytes makes a large value.

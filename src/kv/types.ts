@@ -297,6 +297,8 @@ export interface KvReader {
   readonly isSettled?: boolean;
   /** The number of changes in the memtables. Absent unless this is the state of one local group. */
   readonly changes?: number;
+  /** An estimate of the heap that the memtables hold. Absent like `changes`. */
+  readonly heapBytes?: number;
   /** The number of keys that have expired since the replica started. Absent where they are not counted. */
   readonly expiredKeys?: number;
   /** The estimated size of a remote state; set when the request named no key. */

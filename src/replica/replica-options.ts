@@ -46,6 +46,8 @@ export interface ReplicaOptions {
   readonly sharedPace?: { readonly batchMs: number; readonly writesMin: number } | undefined;
   /** The old-space limit of the replica's heap, which bounds its memtables and its groups' requests. Default: none. */
   readonly heapBytes?: number | undefined;
+  /** Called every few milliseconds while a group replays a long entry. An exception stops the replica. */
+  readonly onReplayProgress?: () => void;
   /** Memory for the change history that a keyspace keeps for watchers. Default: storage.retainBytes. */
   readonly historyBytes?: number;
   /** Whether idle Raft and leaderless groups become quiescent, without messages and ticks. Default: true. */

@@ -339,6 +339,11 @@ export class KvStateMachine {
     return this.#state.changes;
   }
 
+  /** An estimate of the heap that the memtables hold. */
+  get heapBytes(): number {
+    return this.#state.heapBytes;
+  }
+
   /** True if the memtable holds tombstones. */
   get hasDeletes(): boolean {
     return this.#state.hasDeletes;

@@ -234,14 +234,19 @@ function mayAnswer(socket: HttpSocket): boolean {
   return current === undefined || current === null || (!current.headersSent && !current.req.complete);
 }
 
-function listen(server: Server, { host, port }: HttpServerOptions): Promise<void> {
+function listen(server: Server, { host, logger, port }: HttpServerOptions): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (error: Error & { code?: string }) => {
       const inUse = error.code === 'EADDRINUSE';
       const detail = `${host}:${port} is in use (option replicas.*.http)`;
       reject(inUse ? new KvorumError('address_in_use', detail, { cause: error }) : error);
     });
-    server.listen({ host, port }, resolve);
+    server.listen({ host, port }, () => {
+      // An accept error such as ENFILE loses one connection, but not the listener.
+      server.removeAllListeners('error');
+      server.on('error', (error) => logger?.error('http_listener_failed', { detail: error.message }));
+      resolve();
+    });
   });
 }
 

@@ -3,13 +3,12 @@ import { Cache, type CacheBudget } from '../cache.js';
 import { localError } from '../containment.js';
 import type { LayerCursor } from '../layer-cursor.js';
 import { Layers, type LayerCodec } from '../layers.js';
-import { ObjectMemtable } from '../memtable.js';
 import { PROGRESS_CHANGES, type Overlay } from '../overlay.js';
 import { PREFIX, PREFIX_END, type FrozenRecords, type KvBase } from '../records.js';
 import type { SubRecord } from './collection.js';
 import { FIRST_ID, NEXT_ID_KEY, nextIdOf, prefixOf } from './elements.js';
 import type { ElementChanges, ElementReader, ElementScan } from './elements.js';
-import { detach } from './record-slabs.js';
+import { ElementMemtable } from './element-memtable.js';
 
 const ELEMENTS: LayerCodec<Uint8Array> = {
   prefix: PREFIX.element,
@@ -25,26 +24,19 @@ function bytesOf({ length }: Uint8Array): number {
 
 /** The element map (elements.ts) of a group's state, in layers of its own. */
 export class ElementStore implements ElementReader {
-  /** The bytes of the values in the active memtable. The log does not bound them: a short push rewrites a tree node. */
+  /** The bytes of the records in the active memtable. The log does not bound them: a short push rewrites a tree node. */
   valueBytes = 0;
   /** True if the active memtable holds a tombstone. */
   hasDeletes = false;
-  readonly #layers: Layers<Uint8Array>;
+  readonly #layers: Layers<Uint8Array, ElementMemtable>;
   readonly #probe = new KeyProbe();
-  /** The entries of the active memtable whose values may be views of slabs. */
-  readonly #inSlabs = new Set<number>();
   #nextId: number;
   /** The first id of which the checkpoint has no record. */
   #firstUnflushedId: number;
   #atFreeze = { nextId: FIRST_ID, valueBytes: 0, hasDeletes: false };
 
   constructor(base: KvBase, onProgress: () => void, cacheBudget?: CacheBudget) {
-    this.#layers = new Layers(
-      base,
-      ELEMENTS,
-      ObjectMemtable<Uint8Array>,
-      cacheBudget && new Cache(cacheBudget, bytesOf),
-    );
+    this.#layers = new Layers(base, ELEMENTS, ElementMemtable, cacheBudget && new Cache(cacheBudget, bytesOf));
     this.#layers.onProgress = onProgress;
     this.#firstUnflushedId = this.#nextId = nextIdOf({ get: (key) => this.#layers.peek(key) });
   }
@@ -61,6 +53,10 @@ export class ElementStore implements ElementReader {
   /** The number of changes in the memtables. */
   get changes(): number {
     return this.#layers.changes;
+  }
+
+  get heapBytes(): number {
+    return this.#layers.heapBytes;
   }
 
   get(key: string): Uint8Array | null {
@@ -90,9 +86,8 @@ export class ElementStore implements ElementReader {
       const entry = found < 0 ? active.add(this.#probe) : found;
       active.store(entry, value);
       if (value === null) this.hasDeletes = true;
-      else this.#inSlabs.add(entry);
       active.writtenBytes += growth;
-      this.valueBytes += growth;
+      this.valueBytes += found < 0 ? key.length + growth : growth;
       if (++count % PROGRESS_CHANGES === 0) layers.onProgress?.();
     }
     if (changes.has(NEXT_ID_KEY)) this.#nextId = nextIdOf(this);
@@ -100,15 +95,7 @@ export class ElementStore implements ElementReader {
 
   /** Copies the values that were committed since the last call out of their slabs (record-slabs.ts). */
   detach(): void {
-    if (this.#inSlabs.size === 0) return;
-    const { active, onProgress } = this.#layers;
-    let count = 0;
-    for (const entry of this.#inSlabs) {
-      const value = active.valueAt(entry);
-      if (value !== null) active.store(entry, detach(value));
-      if (++count % PROGRESS_CHANGES === 0) onProgress?.();
-    }
-    this.#inSlabs.clear();
+    this.#layers.active.detach(this.#layers.onProgress);
   }
 
   /** Deletes the records of the ids in [from, to), in constant time. */

@@ -6,7 +6,7 @@
  * and one entry gets at most SLABS_PER_ENTRY slabs.
  */
 const SLAB_BYTES = 64 * 1024;
-const VIEW_BYTES_MAX = SLAB_BYTES / 8;
+export const VIEW_BYTES_MAX = SLAB_BYTES / 8;
 const SLABS_PER_ENTRY = 256;
 
 let slab = new ArrayBuffer(0);

@@ -296,6 +296,10 @@ export class DottedKv implements DottedStateMachine {
     return { total: this.#conflicts.total, entries: this.#conflicts.last(limit) };
   }
 
+  get heapBytes(): number {
+    return this.#state.heapBytes;
+  }
+
   get changes(): number {
     return this.#state.changes;
   }

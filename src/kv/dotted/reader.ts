@@ -30,6 +30,10 @@ export class StateReader implements DottedReader {
     return size === 0 ? 0 : size - countExpired(this.#state, nowMs);
   }
 
+  get heapBytes(): number {
+    return this.#state.heapBytes;
+  }
+
   get changes(): number {
     return this.#state.changes;
   }

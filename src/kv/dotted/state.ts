@@ -129,6 +129,11 @@ export class DottedState {
     assert(this.#size >= 0 && this.#tombstones >= 0, 'the counts of keys and tombstones are not negative');
   }
 
+  /** An estimate of the heap that the memtables hold. */
+  get heapBytes(): number {
+    return this.items.heapBytes + this.garbage.heapBytes + this.expiring.heapBytes;
+  }
+
   /** The number of changes in the memtables, including one that a checkpoint is writing. */
   get changes(): number {
     return this.items.changes + this.garbage.changes + this.expiring.changes;

@@ -104,6 +104,8 @@ export interface DottedStateMachine {
 
   /** The number of changes in the memtables. */
   readonly changes: number;
+  /** An estimate of the heap that the memtables hold. */
+  readonly heapBytes: number;
   freeze(): FrozenState;
   thaw(): void;
   abandonFreeze(): void;

@@ -48,6 +48,7 @@ export interface MemberHost {
   readonly ticks: TickCounter;
   readonly level: WritableLevel;
   readonly readRounds: SharedReadRounds;
+  readonly systemGroup: GroupId;
   /** Returns the function that schedules a turn for the member of `group`. Called once per group, in member order. */
   wakerOf(group: GroupId): () => void;
   /** Sends heartbeats during long work that blocks the event loop (loop/keep-alive.ts). */
@@ -83,7 +84,8 @@ export class MemberFactory {
     const { log } = options.storage;
     this.#logBytesMax = bytesMax;
     this.#checkpoints = new CheckpointQueue(() => 1 + Math.floor(log.bytes / bytesMax));
-    this.#memtables = new MemtableBudget(Math.max(options.topology.storage.checkpointBytes, 2 * STALL_BYTES_MIN));
+    const memtableBytes = Math.max(options.topology.storage.checkpointBytes, 2 * STALL_BYTES_MIN);
+    this.#memtables = new MemtableBudget(memtableBytes, options.heapBytes);
     this.#cacheBudget = new CacheBudget(options.topology.storage.cacheBytes);
     this.#options = options;
     this.#host = host;
@@ -122,6 +124,8 @@ export class MemberFactory {
       logBytesMax: this.#logBytesMax,
       cacheBudget: this.#cacheBudget,
       memtables: this.#memtables,
+      isEssential: group === this.#host.systemGroup,
+      heapBytes: this.#options.heapBytes,
       checkpoints: this.#checkpoints,
       agreedTime: this.#agreedTime,
       clusterLevel: this.#host.level,
@@ -136,6 +140,7 @@ export class MemberFactory {
       wake: this.#host.wakerOf(group),
       dueMs: (nowMs: number) => this.#host.dueMs(nowMs),
       keepAlive: () => this.#host.keepAlive(),
+      onReplayProgress: () => this.#options.onReplayProgress?.(),
       send: (message: EngineMessage) => this.#host.send(group, message),
       onFailed: (error: unknown) => this.#host.onFailed(error),
       onChanged: (status: EngineStatus) => this.#options.onChanged(group, status),

@@ -150,6 +150,7 @@ export class Replica implements ReplicaView {
       ticks: this.#timer.counter,
       level: this.level,
       readRounds: this.#readRounds,
+      systemGroup: SYSTEM_GROUP,
       wakerOf: (group) => this.#turns.wakerOf(group),
       keepAlive: this.keepAlive,
       dueMs: (nowMs) => this.#deadlines.dueMs(nowMs),

@@ -1,7 +1,3 @@
-import { existsSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { fileURLToPath } from 'node:url';
-import type * as piscina from 'piscina';
 import { KvorumError } from '../../base/errors/error.js';
 import { backgroundScheduler, systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { Semaphore } from '../../base/semaphore.js';
@@ -9,7 +5,7 @@ import { inSlices } from '../checkpoint/time-slices.js';
 import type { File, FileSystem } from '../file-system.js';
 import { DescriptorCache, KEPT } from './descriptor-cache.js';
 import { interrupted } from './errors.js';
-import type { JobFailure } from './job-thread.js';
+import { JobPool } from './job-pool.js';
 import { runJob, type Job, type JobResult } from './jobs.js';
 import type { RunCounters, RunGauges, RunStats } from './stats.js';
 import { DEFAULT_TUNING, type RunTuning } from './tuning.js';
@@ -20,10 +16,6 @@ const FILES_MAX = 1024;
 const BATCHES_MAX = 4;
 /** Size of a store up to which its jobs stay on the replica's thread: they cost less than starting another. */
 const LOCAL_BYTES_MAX = 1024 * 1024;
-/** Idle time after which the job thread ends. */
-const THREAD_IDLE_MS = 30_000;
-/** The job thread's garbage is short-lived and small, so a larger young generation would only take memory. */
-const THREAD_YOUNG_MB = 6;
 
 export interface RunHostOptions {
   readonly fs: FileSystem;
@@ -49,8 +41,6 @@ export interface RunHostOptions {
   readonly onMergeFailed?: ((error: Error) => void) | undefined;
 }
 
-type Pool = piscina.Piscina<Job, JobResult | JobFailure>;
-
 /** The resources shared by a replica's run stores: descriptors, the job thread, the merge queue and metrics. */
 export class RunHost {
   readonly options: RunHostOptions;
@@ -64,7 +54,7 @@ export class RunHost {
   readonly mergeTurns = new Semaphore(1);
   readonly stores = new Set<{ readonly gauges: RunGauges }>();
   readonly counters: RunCounters = { flushedBytes: 0, mergedBytes: 0, mergeSteps: 0, mergesFailed: 0, stalls: 0 };
-  #pool: Pool | null = null;
+  readonly #pool: JobPool;
 
   constructor(options: RunHostOptions) {
     this.options = options;
@@ -72,6 +62,7 @@ export class RunHost {
     this.tuning = { ...DEFAULT_TUNING, ...options.tuning };
     this.timers = options.scheduler ?? backgroundScheduler;
     this.descriptors = new DescriptorCache(options.fs, Math.max(KEPT, options.filesMax ?? FILES_MAX), this.timers);
+    this.#pool = new JobPool({ jobsMax: BATCHES_MAX + 1, timers: this.timers });
   }
 
   get stats(): RunStats {
@@ -113,8 +104,7 @@ export class RunHost {
       };
       return runJob(job, { fs: this.fs, pause, sync: syncFile });
     }
-    this.#pool ??= createPool();
-    const outcome = await this.#pool.run(job, { transferList: job.kind === 'flush' ? [job.batch.buffer] : [] });
+    const outcome = await this.#pool.run(job);
     if ('runs' in outcome) return outcome;
     const { code, message, systemCode } = outcome;
     throw new KvorumError(code, message, { cause: Object.assign(new Error(message), { code: systemCode }) });
@@ -123,7 +113,7 @@ export class RunHost {
   /** Ends the job thread. The stores must be closed first. */
   async close(): Promise<void> {
     this.descriptors.close();
-    await this.#pool?.destroy();
+    await this.#pool.close();
   }
 }
 
@@ -131,26 +121,4 @@ export function syncFile(file: File): Promise<void> {
   return new Promise((resolve, reject) => {
     file.sync((error) => (error === null ? resolve() : reject(error)));
   });
-}
-
-function createPool(): Pool {
-  // Piscina starts its thread from a file of its package, so it is loaded at run time and stays out of bundles.
-  const { Piscina } = createRequire(import.meta.url)('piscina') as typeof piscina;
-  // This code runs as a module in src/storage/runs, or as part of the replica's bundle in src/host.
-  const places = ['./job-thread.js', '../storage/runs/job-thread.js'].map((place) => new URL(place, import.meta.url));
-  const pool: Pool = new Piscina({
-    filename: fileURLToPath(places.find((place) => existsSync(place)) ?? (places[0] as URL)),
-    name: 'run',
-    minThreads: 0,
-    maxThreads: 1,
-    idleTimeout: THREAD_IDLE_MS,
-    concurrentTasksPerWorker: BATCHES_MAX + 1,
-    atomics: 'disabled',
-    recordTiming: false,
-    // The flags of a program that embeds a replica, such as --input-type or a loader, do not suit this thread.
-    execArgv: [],
-    resourceLimits: { maxYoungGenerationSizeMb: THREAD_YOUNG_MB },
-  });
-  pool.on('error', () => undefined); // A thread that fails rejects its jobs; without jobs, the next one replaces it.
-  return pool;
 }

@@ -11,7 +11,7 @@ t.test('writes end before the heap does, and begin again when there is room', as
   let count = 0;
   const heap = new FullHeap({ debug: log, info: log, warn: log, error: log }, 1000 * MIB);
   t.teardown(() => heap.close());
-  heap.watch({ count: () => count, write: async () => undefined });
+  heap.watch({ count: () => count, heapBytes: () => count * CHANGE_BYTES, write: async () => undefined });
   heap.check();
   count = (700 * MIB) / CHANGE_BYTES;
   heap.check();
@@ -46,7 +46,7 @@ t.test(
     let collections = 0;
     const heap = new FullHeap({ debug: log, info: log, warn: log, error: log }, 1000 * MIB, () => collections++);
     t.teardown(() => heap.close());
-    heap.watch({ count: () => count, write: async () => undefined });
+    heap.watch({ count: () => count, heapBytes: () => count * CHANGE_BYTES, write: async () => undefined });
     // V8's last collection was while the checkpoint was written, when they were in use still.
     heap.check(0);
     count -= (300 * MIB) / CHANGE_BYTES;
@@ -79,7 +79,11 @@ t.test('a checkpoint makes room before writes are refused, one at a time', async
   const written: (() => void)[] = [];
   const heap = new FullHeap({ debug: log, info: log, warn: log, error: log }, 1000 * MIB);
   t.teardown(() => heap.close());
-  heap.watch({ count: () => count, write: () => new Promise((resolve) => written.push(resolve)) });
+  heap.watch({
+    count: () => count,
+    heapBytes: () => count * CHANGE_BYTES,
+    write: () => new Promise((resolve) => written.push(resolve)),
+  });
   count = (500 * MIB) / CHANGE_BYTES;
   heap.check();
   t.equal(written.length, 0, 'there is room');
@@ -104,7 +108,7 @@ t.test('a burst of writes is refused before the timer checks again', async (t) =
   let count = 0;
   const heap = new FullHeap({ debug: log, info: log, warn: log, error: log }, 1000 * MIB);
   t.teardown(() => heap.close());
-  heap.watch({ count: () => count, write: async () => undefined });
+  heap.watch({ count: () => count, heapBytes: () => count * CHANGE_BYTES, write: async () => undefined });
   t.equal(heap.refusal, null);
   count = (790 * MIB) / CHANGE_BYTES;
   while (heap.refusal === null); // No timer runs meanwhile.
@@ -116,7 +120,7 @@ t.test('the heap of this thread is collected, and its size read again', async (t
   let count = (90 * MIB) / CHANGE_BYTES;
   const heap = new FullHeap({ debug: log, info: log, warn: log, error: log }, 100 * MIB);
   t.teardown(() => heap.close());
-  heap.watch({ count: () => count, write: async () => undefined });
+  heap.watch({ count: () => count, heapBytes: () => count * CHANGE_BYTES, write: async () => undefined });
   heap.check();
   count = 0;
   heap.onCollected(90 * MIB);

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { replicaId } from '../../../src/base/brand.js';
-import type { Logger } from '../../../src/base/logger.js';
+import { silentLogger, type Logger } from '../../../src/base/logger.js';
 import { ThreadWatch } from '../../../src/host/thread-watch.js';
 
 t.test('a thread that answers late is reported once, and once more when it goes on', async (t) => {
@@ -29,4 +29,21 @@ t.test('a thread that answers late is reported once, and once more when it goes 
   t.same(events.splice(0), ['thread_resumed', 'ping']);
   watch.end();
   t.equal(next, null);
+});
+
+t.test('a start that lasts is reported every minute, until it ends', async (t) => {
+  const details: unknown[] = [];
+  const timers: (() => void)[] = [];
+  const watch = new ThreadWatch({
+    replica: replicaId('n1'),
+    logger: { ...silentLogger, warn: (_event, fields) => details.push(fields?.['detail']) },
+    scheduler: { after: (_delayMs, task) => (timers.push(task), () => timers.pop()) },
+    ping: () => undefined,
+  });
+  watch.beginStart();
+  timers.pop()?.();
+  timers.pop()?.();
+  t.match(details, [/starting for 1 min/, /starting for 2 min/]);
+  watch.end();
+  t.same(timers, []);
 });

@@ -5,6 +5,7 @@ import type { Storage } from '../../../src/storage/storage.js';
 import { Caller, type WriteOutcome } from '../../fixtures/replica/caller.js';
 import { LeaderlessCluster, LIKES } from '../../fixtures/replica/leaderless-cluster.js';
 import { GROUP, LocalCluster, until } from '../../fixtures/replica/local-cluster.js';
+import { call, run } from '../../fixtures/replica/scripts.js';
 import { FEED, SemisyncCluster } from '../../fixtures/replica/semisync-cluster.js';
 
 const STORAGE = { checkpointBytes: 1024 * 1024, retainBytes: 64 * 1024 * 1024, compression: 'none' };
@@ -114,5 +115,44 @@ for (const engine of ['lww', 'causal'] as const) {
     t.equal(codeOf(await write), 'ok');
     await cluster.converged();
     t.same([slow.member.reader.size, other.member.reader.size], [3, 3]);
+  });
+}
+
+const MIB = 1024 * 1024;
+/** The memtables of this heap are full at 3 MiB, so after three copies of VALUE. */
+const SMALL_HEAP_BYTES = 4 * MIB;
+const COPIES = 12;
+
+for (const obstacle of ['a slow checkpoint', 'a task that excludes checkpoints'] as const) {
+  t.test(`raft: committed entries wait for ${obstacle} while the memtables fill the heap`, async (t) => {
+    const heapBytes = (id: string): number | undefined => (id === 'n3' ? SMALL_HEAP_BYTES : undefined);
+    const cluster = LocalCluster.prepare({ storage: { compression: 'none' }, heapBytes });
+    for (const id of cluster.ids) await cluster.startReplica(id);
+    const small = cluster.node('n3');
+    let release = (): void => undefined;
+    t.teardown(() => (release(), cluster.close()));
+    await fill((await cluster.leader()).keyspace, 1);
+    await cluster.converged();
+    await small.member.checkpointNow();
+    if (obstacle === 'a slow checkpoint') release = holdCheckpoints(small.storage, GROUP);
+    else void small.member.withCheckpoint(() => new Promise((resolve) => (release = resolve)));
+
+    // The copies take a few bytes of log each, so they all reach the member in one append.
+    cluster.isolate(small.id);
+    const leader = await cluster.leader([cluster.node('n1'), cluster.node('n2')]);
+    for (let at = 0; at < COPIES; at++) t.equal(await run(leader.keyspace, call('copy', 'large', `copy${at}`)), '1');
+    cluster.isolate(small.id, false);
+    await until('the commit', () => small.member.raft.commitIndex === leader.member.raft.lastIndex || undefined);
+    await pass(cluster, 25_000);
+    t.equal(small.member.reader.size, 4);
+    t.match(small.member.stallTrouble, /^writes to default\/0 have waited for 20 s for /);
+
+    await cluster.stopReplica(leader.id);
+    const next = await cluster.leader();
+    release();
+    await cluster.converged();
+    t.match(await caller.read(small.keyspace, 'copy11'), { ok: true, value: VALUE });
+    t.equal(small.member.digest(), next.member.digest());
+    await until('the end of the stall', () => small.member.stallTrouble === null || undefined);
   });
 }

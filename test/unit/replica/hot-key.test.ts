@@ -30,10 +30,14 @@ function replay(payloads: readonly Uint8Array[]): { turns: number; heldBytesMax:
     payloads.map((payload, at): Entry => ({ index: logIndex(at + 1), term: term(1), kind: 'commands', payload })),
   );
   for (; !state.isIdle; found.turns++) {
-    state.run({ entriesApplied: 0, commandsApplied: 0 } as MemberStats, (entry) => {
-      state.kv.applyBatch(entry.payload, null);
-      state.reached(entry);
-    });
+    state.run(
+      { entriesApplied: 0, commandsApplied: 0 } as MemberStats,
+      (entry) => {
+        state.kv.applyBatch(entry.payload, null);
+        state.reached(entry);
+      },
+      () => false,
+    );
     feed.onApplied();
   }
   return found;

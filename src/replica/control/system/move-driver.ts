@@ -10,6 +10,7 @@
  * its revision. A replica with an outdated record therefore cannot undo a later step.
  */
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
+import type { Logger } from '../../../base/logger.js';
 import type { Membership } from '../../../engines/raft/membership.js';
 import { dotsOf } from '../../../engines/leaderless/vector.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
@@ -22,6 +23,7 @@ import type { PartitionMove } from '../../system-control.js';
 import { abandoned, arrived, isUnwanted, left } from './moves.js';
 import type { RecordStore } from './record-store.js';
 import { groupBetween, type Moved, type PlacedRecord } from './records.js';
+import { Steps } from './steps.js';
 
 /** Interval between checks of the running moves. */
 const CHECK_MS = 50;
@@ -34,18 +36,19 @@ export interface MoveDriverOptions {
   readonly self: ReplicaId;
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly store: RecordStore;
+  readonly logger: Pick<Logger, 'warn'>;
   /** The cluster's membership; null if not known yet. */
   cluster(): Membership | null;
 }
 
 export class MoveDriver {
   readonly #options: MoveDriverOptions;
-  /** Keys of the moves that have a step in progress. */
-  readonly #busy = new Set<string>();
+  readonly #steps: Steps;
   #checkedMs = 0;
 
   constructor(options: MoveDriverOptions) {
     this.#options = options;
+    this.#steps = new Steps(options.logger, 'move_step_failed');
   }
 
   check(records: readonly PlacedRecord[], nowMs: number): void {
@@ -55,13 +58,7 @@ export class MoveDriver {
   }
 
   #advance(record: PlacedRecord, move: PartitionMove): void {
-    const key = `${record.created}/${move.number}`;
-    if (this.#busy.has(key)) return;
-    const step = this.#stepOf(record, move);
-    if (step === null) return;
-    this.#busy.add(key);
-    // A failed or refused step is derived again at the next check.
-    void step.catch(() => undefined).then(() => this.#busy.delete(key));
+    this.#steps.run(`${record.created}/${move.number}`, () => this.#stepOf(record, move));
   }
 
   /** Starts the next step of a move; null if this replica has nothing to do now. */

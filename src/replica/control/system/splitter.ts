@@ -45,6 +45,7 @@ import {
   toleratesMinority,
   type Replicas,
 } from './split.js';
+import { Steps } from './steps.js';
 import type { ChildMembers, SplitReport, SplitReports } from './split-reports.js';
 
 /**
@@ -109,7 +110,7 @@ interface Work {
 
 export class Splitter {
   readonly #options: SplitterOptions;
-  readonly #busy = new Set<string>();
+  readonly #steps: Steps;
   /** The progress per keyspace, keyed by the revision that created its record. */
   readonly #work = new Map<Revision, Work>();
   /** The child groups whose checkpoints are being written, one list per task. */
@@ -117,6 +118,7 @@ export class Splitter {
 
   constructor(options: SplitterOptions) {
     this.#options = options;
+    this.#steps = new Steps(options.logger, 'split_step_failed');
   }
 
   /** Whether a recent hold is keeping writes waiting, so that the next steps should not wait for a tick. */
@@ -155,7 +157,7 @@ export class Splitter {
       const reports = record.splitting?.reports;
       if (!work.isHeld && !work.isReopened) this.#reopen(record, work);
       if (reports !== undefined && work.isHeld && this.#rollsBack(record, reports, work, nowMs)) continue;
-      if (this.#busy.has(`${record.created}/discard`)) continue;
+      if (this.#steps.keys.has(`${record.created}/discard`)) continue;
       if (reports === undefined) this.#discard(record, work);
       else if (work.isHeld) this.#advance(record, reports, work, nowMs);
       else this.#copy(record, reports, work, nowMs);
@@ -223,7 +225,7 @@ export class Splitter {
     work.isReopened = closed.length === 0;
     for (const member of closed) {
       if (coreOf(member)?.role !== 'leader') continue;
-      this.#run(`reopen ${member.group}`, () => raiseClosingLevel(member, closingLevel(attemptOf(record), 0)));
+      this.#steps.run(`reopen ${member.group}`, () => raiseClosingLevel(member, closingLevel(attemptOf(record), 0)));
     }
   }
 
@@ -249,7 +251,7 @@ export class Splitter {
         ? `${down.join(', ')} could not be reached`
         : `${awaited.join(', ') || 'the leaders'} made no progress`;
     const reason = `${missing} while writes were held`;
-    this.#run(`${record.created}`, async () => {
+    this.#steps.run(`${record.created}`, async () => {
       if (await store.cancelSplit(record, reason))
         logger.warn('split_rolled_back', { keyspace: record.config.name, reason });
     });
@@ -259,9 +261,9 @@ export class Splitter {
   /** Deletes the children of cancelled splits, once no step is writing them. */
   #discard(record: PlacedRecord, work: Work): void {
     const { created } = record;
-    if (work.isDiscarded || [...this.#busy].some((key) => key.startsWith(`${created}/`))) return;
+    if (work.isDiscarded || [...this.#steps.keys].some((key) => key.startsWith(`${created}/`))) return;
     const { storage, store } = this.#options;
-    this.#run(`${created}/discard`, async () => {
+    this.#steps.run(`${created}/discard`, async () => {
       // Persist the cancellation first, or a restart would write the children again; and an outdated record must not
       // delete children that are in use.
       await store.persist();
@@ -287,10 +289,10 @@ export class Splitter {
     if (attemptOf(record) > 0 && !hasReported && !work.isDiscarded) return this.#discard(record, work);
     const { copiedMs } = work;
     if (copiedMs === null || nowMs - copiedMs >= COPY_AGAIN_MS)
-      this.#run(`${created}/copy`, () => this.#copyOwn(record, work));
+      this.#steps.run(`${created}/copy`, () => this.#copyOwn(record, work));
     if (copiedMs !== null && !hasReported) this.#report(record, { kind: 'copied', by: self });
     else if (store.leads && this.#replicas !== null && this.awaited(record).length === 0) {
-      this.#run(`${created}`, () => store.replace(record, held(record)));
+      this.#steps.run(`${created}`, () => store.replace(record, held(record)));
     }
   }
 
@@ -330,7 +332,7 @@ export class Splitter {
     }
     const partitions = Array.from({ length: config.partitions }, (_, partition) => partition);
     if (store.leads && partitions.every((partition) => isReady(record, reports, partition, replicas))) {
-      return this.#run(`${created}`, async () => {
+      return this.#steps.run(`${created}`, async () => {
         if (await store.replace(record, splitDone(record))) await store.forgetReports(record);
       });
     }
@@ -342,7 +344,7 @@ export class Splitter {
       const step = isLeaderless(member)
         ? this.#leaderless(record, reports, partition, member, holdersOf(record, partition, replicas))
         : this.#ordered(record, reports, partition, member, mayClose);
-      if (step !== null) this.#run(`${created}/${partition}`, step);
+      if (step !== null) this.#steps.run(`${created}/${partition}`, step);
     }
   }
 
@@ -351,17 +353,8 @@ export class Splitter {
     return this.#options.forwarded() === 0 && this.#membersOf(record).every(({ writes }) => writes.pendingWrites === 0);
   }
 
-  /** Runs a step unless one with the same key is running. A failed step is derived again at the next check. */
-  #run(key: string, step: Step): void {
-    if (this.#busy.has(key)) return;
-    this.#busy.add(key);
-    void step()
-      .catch(() => undefined)
-      .then(() => this.#busy.delete(key));
-  }
-
   #report(record: PlacedRecord, report: SplitReport): void {
-    this.#run(`${record.created}/${report.kind}`, () => this.#options.store.report(record, report));
+    this.#steps.run(`${record.created}/${report.kind}`, () => this.#options.store.report(record, report));
   }
 
   /** The next hold step for a leaderless partition; null while waiting for other replicas. */

@@ -108,7 +108,7 @@ export class SystemGroup {
     this.store = new RecordStore(options.system);
     const cluster = (): Membership | null =>
       options.clusterMembership() ?? options.system.memberships.committed.membership;
-    this.#moves = new MoveDriver({ self: options.self, members: options.members, store: this.store, cluster });
+    this.#moves = new MoveDriver({ ...options, store: this.store, cluster });
     const isUp = (replica: ReplicaId): boolean => replica === options.self || options.isUp(replica);
     this.#semisync = new SemisyncMembers({ ...options, isUp, cluster });
     this.#splitter = new Splitter({

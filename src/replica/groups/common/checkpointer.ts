@@ -30,10 +30,18 @@ const DUE_BYTES_PER_CHANGE = 1024;
  */
 const STALL_MEMTABLES = 2;
 const STALL_MEMTABLES_WHILE_HELD = 8;
+const LONG_STALL_MS = 20_000;
 /** The least size of a memtable for stalls, so that a small `checkpointBytes` does not throttle writes. */
 export const STALL_BYTES_MIN = 8 * 1024 * 1024;
 /** The unflushed bytes below which a group ignores the replica's budget, so that small groups stay available. */
 const SMALL_GROUP_BYTES = 256 * 1024;
+/**
+ * The bytes that an entry counts beyond its payload, for its headers on disk and its objects in memory. Below
+ * AMPLE_HEAP_BYTES they rise as the heap shrinks, so that a log of tiny entries is compacted before it fills the heap.
+ */
+const ENTRY_OVERHEAD_BYTES = 128;
+const ENTRY_OVERHEAD_BYTES_MAX = 1024;
+const AMPLE_HEAP_BYTES = 1024 * 1024 * 1024;
 /** The memory of a change besides the bytes that the log has for it. */
 const CHANGE_OVERHEAD_BYTES = 100;
 /**
@@ -79,6 +87,8 @@ export const MILESTONE_BYTES_MAX = 256 * 1024;
 export interface Freezable {
   /** The number of changes in the memtable. */
   readonly changes: number;
+  /** An estimate of the heap that the memtables hold, a frozen one included. */
+  readonly heapBytes: number;
   /** Bytes of large values in the memtable. Absent for a state machine whose values are all in the log. */
   readonly valueBytes?: number;
   /** True if the memtable holds tombstones. Absent for a state machine that keeps them in its checkpoint. */
@@ -153,6 +163,10 @@ export interface CheckpointerOptions {
  * writes stall, because checkpoints do not keep up.
  */
 export class Checkpointer implements Flushable {
+  /** The bytes to add to the payload of each entry for `onApplied`. */
+  readonly entryOverheadBytes: number;
+  /** What writes have been waiting for, once a stall has lasted LONG_STALL_MS without a checkpoint; otherwise null. */
+  stallTrouble: string | null = null;
   readonly #options: CheckpointerOptions;
   #bytesApplied = 0;
   #bytesAtCheckpoint = 0;
@@ -172,7 +186,11 @@ export class Checkpointer implements Flushable {
   #locked = false;
   /** True while the holder of the lock writes a checkpoint, or waits for its turn to. */
   #isWriting = false;
+  /** The size of the memtable that a checkpoint is writing; null if there is none. */
+  #frozen: { readonly changes: number; readonly valueBytes: number } | null = null;
   #wasStalled = false;
+  /** The start of the current stall, or the end of the last checkpoint within it. */
+  #stalledSinceMs: number | null = null;
   #isClosed = false;
   #running: Promise<void> | null = null;
   /** Rejects on `cancel`, which releases those who wait for an append that a failed WAL will never complete. */
@@ -182,6 +200,8 @@ export class Checkpointer implements Flushable {
 
   constructor(options: CheckpointerOptions) {
     this.#options = options;
+    const scarcity = Math.max(1, AMPLE_HEAP_BYTES / (options.member.heapBytes ?? AMPLE_HEAP_BYTES));
+    this.entryOverheadBytes = Math.min(ENTRY_OVERHEAD_BYTES_MAX, Math.round(ENTRY_OVERHEAD_BYTES * scarcity));
     // The entries recovered at startup may be compacted once enough new ones have followed.
     if (options.milestoneBytes !== undefined) {
       this.#milestones.push({ bytesApplied: 0, positions: new Map(options.positions()) });
@@ -262,13 +282,16 @@ export class Checkpointer implements Flushable {
     if (this.#bytesApplied - this.#bytesAtCheckpoint >= count * logBytes) return true;
     const { changes, valueBytes = 0 } = this.#options.kv();
     const valueBytesMax = Math.max(logBytes, this.#options.member.checkpointBytes);
-    return changes >= count * keys || valueBytes >= count * valueBytesMax;
+    // One command can freeze any number of changes. They are one memtable, and the budget bounds their memory.
+    const surplus = Math.max(0, (this.#frozen?.changes ?? 0) - keys);
+    return changes - surplus >= count * keys || valueBytes >= count * valueBytesMax;
   }
 
   /** An estimate of the memory that the next checkpoint releases. */
   get #unflushedBytes(): number {
     const { changes, valueBytes = 0 } = this.#options.kv();
-    return this.#bytesApplied - this.#bytesAtCheckpoint + valueBytes + changes * CHANGE_OVERHEAD_BYTES;
+    const logBytes = this.#bytesApplied - this.#bytesAtCheckpoint;
+    return logBytes + valueBytes + (this.#frozen?.valueBytes ?? 0) + changes * CHANGE_OVERHEAD_BYTES;
   }
 
   /** True while a task other than a checkpoint holds the lock. */
@@ -280,7 +303,22 @@ export class Checkpointer implements Flushable {
   get isStalled(): boolean {
     const count = this.#isHeld ? STALL_MEMTABLES_WHILE_HELD : STALL_MEMTABLES;
     if (this.#fills(count, Math.max(this.#dueBytes, STALL_BYTES_MIN), STALL_CHANGES)) return true;
-    return this.#options.member.memtables?.isExhausted === true && this.#unflushedBytes >= SMALL_GROUP_BYTES;
+    if (this.#options.member.memtables?.isExhausted(this.#isHeld) !== true) return false;
+    return this.#unflushedBytes >= SMALL_GROUP_BYTES || this.#isMemoryFull;
+  }
+
+  get #isMemoryFull(): boolean {
+    const { isEssential, memtables } = this.#options.member;
+    return isEssential !== true && memtables?.isFull(this.#isHeld) === true;
+  }
+
+  /**
+   * True while the member must apply no further commands, because the replica's memtables fill its memory. That stalls
+   * every group, so all of them flush. Neither a flush nor a task that holds the lock waits for an entry to be applied.
+   */
+  mustWaitForFlush(): boolean {
+    this.#report();
+    return this.#isMemoryFull;
   }
 
   /** Starts the checkpoints that this group or the replica's budget needs. Called after entries were applied. */
@@ -293,9 +331,9 @@ export class Checkpointer implements Flushable {
     this.#wasStalled = isStalled;
   }
 
-  /** A group that is held does not count in the budget: stalling the others would not release its memory. */
   #report(): void {
-    this.#options.member.memtables?.set(this, this.#isClosed || this.#isHeld ? 0 : this.#unflushedBytes);
+    const bytes = this.#isClosed ? 0 : this.#unflushedBytes;
+    this.#options.member.memtables?.set(this, bytes, this.#options.kv().heapBytes, this.#isHeld);
   }
 
   /** Leaves the replica's budget, because the member is closed. */
@@ -322,13 +360,34 @@ export class Checkpointer implements Flushable {
    * Called at each tick.
    */
   check(nowMs: number): void {
+    this.#report();
     // A stalled member applies nothing, which would otherwise start the checkpoint that it waits for.
-    if ((this.isStalled || this.#isReclaimDue(nowMs)) && this.mayStart) this.start();
+    const { isStalled } = this;
+    this.#watchStall(isStalled, nowMs);
+    const isNeeded = (isStalled || this.#options.member.memtables?.isFull(false) === true) && this.#unflushedBytes > 0;
+    if ((isNeeded || this.#isReclaimDue(nowMs)) && this.mayStart) this.start();
     if (nowMs < this.#nextCheckMs || !this.mayStart) return;
     if (this.#emptiedAtBytes === this.#bytesApplied || this.#options.positions().size === 0) return;
     const isTooLong = this.#blocksCompaction;
     this.#nextCheckMs = nowMs + (isTooLong ? UNBLOCK_MS : CHECK_MS);
     if (isTooLong) this.start();
+  }
+
+  /** Reports a stall that lasts, because a checkpoint has no deadline: a hung disk or thread would go unnoticed. */
+  #watchStall(isStalled: boolean, nowMs: number): void {
+    const { group, logger } = this.#options.member;
+    if (!isStalled) {
+      if (this.stallTrouble !== null) logger.warn('write_stall_ended', { group });
+      this.stallTrouble = this.#stalledSinceMs = null;
+    } else if (nowMs - (this.#stalledSinceMs ??= nowMs) >= LONG_STALL_MS && this.stallTrouble === null) {
+      this.stallTrouble = `writes to ${group} have waited for ${LONG_STALL_MS / 1000} s for ${this.#stallCause}`;
+      logger.error('write_stall_lasts', { group, detail: this.stallTrouble });
+    }
+  }
+
+  get #stallCause(): string {
+    if (this.#isHeld) return 'the copy of a split, a snapshot or a digest, which excludes checkpoints';
+    return this.#nowMs < this.#notBeforeMs ? 'disk space for a checkpoint' : 'a checkpoint: check the disk';
   }
 
   /** Aborts a running checkpoint, because the replica stops or its WAL has failed. */
@@ -424,6 +483,7 @@ export class Checkpointer implements Flushable {
     const startMs = this.#nowMs;
     const bytesApplied = this.#bytesApplied;
     const kv = this.#options.kv();
+    this.#frozen = { changes: kv.changes, valueBytes: kv.valueBytes ?? 0 };
     const frozen = kv.freeze();
     this.#reclaimAtMs = null;
     try {
@@ -434,10 +494,13 @@ export class Checkpointer implements Flushable {
     } catch (error) {
       kv.abandonFreeze();
       throw error;
+    } finally {
+      this.#frozen = null;
     }
     kv.thaw();
     this.#bytesAtCheckpoint = bytesApplied;
     this.#measure();
+    this.#stalledSinceMs = null;
     stats.checkpoints++;
     stats.checkpointMs += this.#nowMs - startMs;
   }

@@ -43,6 +43,10 @@ export interface MemberOptions {
   readonly cacheBudget?: CacheBudget;
   /** The replica's budget for the unflushed changes of all groups. Without it only each group's own are bounded. */
   readonly memtables?: MemtableBudget;
+  /** True for the system group, which never waits for the memory of others: splits and moves end through it. */
+  readonly isEssential?: boolean;
+  /** This replica's old-space limit; unlimited by default. */
+  readonly heapBytes?: number | undefined;
   /** The cluster time, by which keys expire in groups with a leader. Default: the local clock. */
   readonly agreedTime?: AgreedTime;
   /** The feature level of the cluster. Default: the highest level of this build. */
@@ -66,6 +70,8 @@ export interface MemberOptions {
   keepAlive?(): void;
   /** The time with which request deadlines are compared, which long commands hold back (loop/deadline-delay.ts). */
   dueMs?(nowMs: number): number;
+  /** Called every few milliseconds of a long entry, until the member has caught up. An exception stops the replica. */
+  onReplayProgress?(): void;
   send(message: EngineMessage): void;
   onFailed(error: unknown): void;
 }

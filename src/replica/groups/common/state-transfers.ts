@@ -23,6 +23,11 @@ export abstract class StateTransfers {
     return this.checkpointer.isStalled;
   }
 
+  /** What writes have been waiting for during a long stall; null if there is none. */
+  get stallTrouble(): string | null {
+    return this.checkpointer.stallTrouble;
+  }
+
   checkpointNow(): Promise<void> {
     return this.checkpointer.now();
   }

@@ -292,6 +292,11 @@ export class LeaderlessMember implements GroupMember {
     this.step({ type: 'members', members });
   }
 
+  /** What writes have been waiting for during a long stall; null if there is none. */
+  get stallTrouble(): string | null {
+    return this.#transfers.stallTrouble;
+  }
+
   get quiescent(): boolean {
     if (!this.#core.quiescent || this.writes.pendingBatches > 0 || this.reads.pending > 0) return false;
     return !this.#transfers.isSending && !this.scrubber.isRunning;

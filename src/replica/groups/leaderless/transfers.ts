@@ -33,8 +33,6 @@ import { FullSyncSender } from './full-sync-sender.js';
 import { originIn, positionOf } from './recover.js';
 import type { LeaderlessStats } from './stats.js';
 
-/** The cost of a batch beyond its bytes: record headers on disk, objects in memory. */
-const BATCH_OVERHEAD_BYTES = 128;
 /** Minimum distance between log compaction points, which applies when retainBytes is small. */
 const MILESTONE_BYTES_MIN = 1024;
 /** While a full sync is sent, batches after its state are kept, up to this many times retainBytes. */
@@ -130,7 +128,7 @@ export class Transfers extends StateTransfers {
   }
 
   onApplied(batch: OriginBatch): void {
-    this.checkpointer.onApplied(this.#moveTo(batch), batchBytes(batch) + BATCH_OVERHEAD_BYTES);
+    this.checkpointer.onApplied(this.#moveTo(batch), batchBytes(batch) + this.checkpointer.entryOverheadBytes);
   }
 
   /** Whether a received state is being merged and made durable; no write may be applied on top of it until then. */

@@ -74,6 +74,11 @@ export class AppliedState {
     return this.#queue.isEmpty;
   }
 
+  /** The committed entry that is applied next. */
+  get next(): Entry | undefined {
+    return this.#queue.first;
+  }
+
   /** Queues committed entries, which arrive in log order. */
   add(entries: readonly Entry[]): void {
     this.#queue.add(entries);
@@ -86,9 +91,9 @@ export class AppliedState {
   }
 
   /** Applies one turn's share of the queued entries. `apply` must call `reached` for each. */
-  run(stats: MemberStats, apply: (entry: Entry) => void): void {
+  run(stats: MemberStats, apply: (entry: Entry) => void, mustWait: (entry: Entry) => boolean): void {
     const revisionBefore = this.revision;
-    stats.entriesApplied += this.#queue.run(this.index, apply, () => this.kv.work);
+    stats.entriesApplied += this.#queue.run(this.index, apply, () => this.kv.work, mustWait);
     stats.commandsApplied += this.revision - revisionBefore;
   }
 

@@ -18,21 +18,31 @@ export class ApplyQueue {
     return this.#entries.length === 0;
   }
 
+  get first(): Entry | undefined {
+    return this.#entries[0];
+  }
+
   add(entries: readonly Entry[]): void {
     for (const entry of entries) this.#entries.push(entry);
   }
 
   /**
    * Passes one turn's share of the entries to `apply`, in order, and returns how many left the queue. Entries up to
-   * `applied` are skipped, because a snapshot has covered them. `work` is a counter that `apply` raises.
+   * `applied` are skipped, because a snapshot has covered them. `work` is a counter that `apply` raises. The
+   * turn ends at an entry that `mustWait`.
    */
-  run(applied: LogIndex, apply: (entry: Entry) => void, work: () => number): number {
+  run(
+    applied: LogIndex,
+    apply: (entry: Entry) => void,
+    work: () => number,
+    mustWait: (entry: Entry) => boolean,
+  ): number {
     const workMax = work() + APPLY_WORK_PER_TURN;
     let at = applied;
     let bytes = 0;
     let count = 0;
     for (const entry of this.#entries) {
-      if (bytes >= APPLY_BYTES_PER_TURN || work() >= workMax) break;
+      if (bytes >= APPLY_BYTES_PER_TURN || work() >= workMax || mustWait(entry)) break;
       count++;
       if (entry.index <= at) continue;
       assert(entry.index === at + 1, 'entries are applied in order, without a gap');

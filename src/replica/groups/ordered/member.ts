@@ -112,6 +112,8 @@ export abstract class OrderedMember<
   #leader: ReplicaId | null = null;
   /** True from the installation of a snapshot until the engine has been told of it. */
   #installing = false;
+  /** True while an entry is applied before the member has caught up for the first time. */
+  #isReplaying = false;
 
   protected constructor(options: OrderedMemberOptions, stats: MemberStats) {
     this.#options = options;
@@ -156,7 +158,10 @@ export abstract class OrderedMember<
 
   #createExecutor(options: OrderedMemberOptions): Executor {
     const keepAlive = (): void => options.keepAlive?.();
-    this.applied.onProgress = keepAlive;
+    this.applied.onProgress = () => {
+      keepAlive();
+      if (this.#isReplaying) options.onReplayProgress?.();
+    };
     return new Executor({
       self: options.self,
       clock: options.clock,
@@ -323,6 +328,11 @@ export abstract class OrderedMember<
     return this.transfers.trouble;
   }
 
+  /** What writes have been waiting for during a long stall; null if there is none. */
+  get stallTrouble(): string | null {
+    return this.transfers.stallTrouble;
+  }
+
   get quiescent(): boolean {
     if (this.core?.quiescent !== true || this.levels.waiting > 0 || !this.applied.kv.isSettled) return false;
     if (!this.executor.isIdle) return false;
@@ -363,6 +373,7 @@ export abstract class OrderedMember<
     if (core !== null && !this.closed) this.#tickCore(core, ticks);
     this.transfers.check(nowMs, this.#installing);
     this.applied.settle(this.hasCaughtUp, this.transfers.isStalled);
+    if (!this.closed && this.#canApply) this.#options.wake(); // The flush that it waited for may be another group's.
     if (nowMs < this.#nextCheckMs && this.#options.pacer?.isSaturated === true) return;
     this.#nextCheckMs = nowMs + SATURATED_CHECK_MS;
     this.time.tick(nowMs);
@@ -441,7 +452,9 @@ export abstract class OrderedMember<
 
   /** Applies one entry. It is a field so that no closure is allocated per turn. */
   readonly #applyEntry = (entry: Entry): void => {
+    this.#isReplaying = !this.hasCaughtUp;
     this.writes.applyEntry(entry, this.applied.kv);
+    this.#isReplaying = false;
     this.applied.reached(entry);
     this.time.onApplied();
     this.onEntryApplied(entry);
@@ -449,11 +462,22 @@ export abstract class OrderedMember<
     this.transfers.onApplied(entry);
   };
 
-  /** Applies committed entries and answers their waiters. A long backlog continues in the next turn. */
+  readonly #mustWait = (entry: Entry): boolean => this.transfers.mustWait(entry);
+
+  /** True if a committed entry can be applied now. */
+  get #canApply(): boolean {
+    const { next } = this.applied;
+    return next !== undefined && !this.transfers.installs && !this.#mustWait(next);
+  }
+
+  /**
+   * Applies committed entries and answers their waiters. A long backlog continues in the next turn, and while the
+   * memtables fill the replica's memory, after a flush.
+   */
   apply(): void {
     const { applied, core } = this;
-    if (core === null || applied.isIdle || this.transfers.installs) return;
-    atKnownLevel(this.group, () => applied.run(this.stats, this.#applyEntry));
+    if (core === null || !this.#canApply) return;
+    atKnownLevel(this.group, () => applied.run(this.stats, this.#applyEntry, this.#mustWait));
     if (!this.#installing) core.step({ type: 'applied', index: applied.index });
     this.executor.onApplied();
     this.groupLevel.check();

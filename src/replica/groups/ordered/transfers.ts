@@ -2,6 +2,7 @@ import type { LogIndex, ReplicaId, Term } from '../../../base/brand.js';
 import { assertDefined } from '../../../base/assert.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { SnapshotChunkResponse } from '../../../engines/raft/messages.js';
+import { isTimeBatch } from '../../../kv/batch-time.js';
 import { appliedBytes } from '../../../kv/compressed-batch.js';
 import type { CheckpointMark } from '../../../storage/storage.js';
 import type { MemberStats } from '../common/stats.js';
@@ -11,9 +12,6 @@ import type { MemberOptions } from '../common/options.js';
 import { StateTransfers } from '../common/state-transfers.js';
 import { SnapshotReceiver, type ReceivedChunk } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
-
-/** The cost of an entry beyond its payload: record and batch headers on disk, and objects in memory. */
-const ENTRY_OVERHEAD_BYTES = 128;
 
 const ZERO = 0 as LogIndex;
 
@@ -165,10 +163,15 @@ export class Transfers<Extra extends object> extends StateTransfers {
     return this.receiver.trouble;
   }
 
+  /** True if a committed entry must not be applied before a flush. One without commands takes next to no memory. */
+  mustWait({ kind, payload }: Entry): boolean {
+    return kind === 'commands' && !isTimeBatch(payload) && this.checkpointer.mustWaitForFlush();
+  }
+
   onApplied(entry: Entry): void {
     const { index, term } = entry;
     const log = this.#options.member.group;
-    this.checkpointer.onApplied({ log, index, term }, appliedBytes(entry) + ENTRY_OVERHEAD_BYTES);
+    this.checkpointer.onApplied({ log, index, term }, appliedBytes(entry) + this.checkpointer.entryOverheadBytes);
   }
 
   /** Resets the checkpoint counters after a snapshot has replaced the applied state. */

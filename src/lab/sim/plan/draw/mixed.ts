@@ -53,6 +53,8 @@ const IN_SPLIT = [
 const BURST_SCHEDULE: BurstSchedule = { bursts: [2, 3], calmMs: 800, calms: [1, 2, 3] };
 /** The time from the last action to the end of the fault phase, so that clients meet its consequences. */
 const AFTERMATH_MS = 1500;
+/** Heaps so small that some dozens of changes fill them, and committed entries wait for flushes. */
+const SMALL_HEAPS_BYTES = [16 * 1024, 64 * 1024];
 /** The smallest cluster in which one wrong clock is a minority. */
 const REPLICAS_MIN = 3;
 
@@ -91,8 +93,10 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   const areInStep = clocksAheadMs.every((aheadMs) => aheadMs === 0 || Math.abs(aheadMs) > RIGHT_MS);
   if (areInStep && chance(step, 0.4)) script.add(step, 'step-clocks', timeFromMs + step.between(200, 1500));
   const { leaderless, semisync } = plan;
+  const heap = prng.fork('heap');
   return {
     ...plan,
+    ...(chance(heap, 1 / 3) && { knobs: { ...plan.knobs, heapBytes: pick(heap, SMALL_HEAPS_BYTES) } }),
     replicas,
     expected: 0,
     faults,

@@ -32,6 +32,7 @@ function stage(
   const member = memberOptions({ retainBytes, ...shared });
   const kv = {
     changes: 0,
+    heapBytes: 0,
     hasDeletes: false,
     freeze: () => ({ dropped: [], changes: () => [], meta: new Uint8Array(1), revision: 0 as never }),
     thaw: () => undefined,
@@ -212,7 +213,7 @@ t.test('a task that excludes checkpoints leaves room for eight memtables', async
   checkpointer.tryLock();
   apply(A, 79);
   checkpointer.startIfDue();
-  t.same([checkpointer.isStalled, memtables.isExhausted], [false, false]);
+  t.same([checkpointer.isStalled, memtables.isExhausted(false)], [false, false]);
   apply(A, 1);
   t.ok(checkpointer.isStalled);
 });
@@ -240,7 +241,7 @@ t.test("the replica's budget flushes the largest memtables, and stalls all but s
   stages[2]?.apply(A, 20);
   stages[2]?.checkpointer.startIfDue();
   stages[2]?.checkpointer.close();
-  t.notOk(memtables.isExhausted, 'a closed group does not count');
+  t.notOk(memtables.isExhausted(false), 'a closed group does not count');
 });
 
 t.test('a large state retains its log for a connected follower, up to checkpointBytes', async (t) => {
@@ -256,4 +257,51 @@ t.test('a large state retains its log for a connected follower, up to checkpoint
       t.equal((await checkpoint()).get(A), index);
     }
   }
+});
+
+t.test('a small heap flushes, stalls and waits by the heap that the changes take', async (t) => {
+  const memtables = new MemtableBudget(128 * MIB, 120 * MIB);
+  const heavy = stage(0, MIB, undefined, { checkpointBytes: 128 * MIB, memtables });
+  const small = stage(0, KIB, undefined, { memtables });
+  const system = stage(0, KIB, undefined, { memtables, isEssential: true });
+  for (const { apply } of [heavy, small, system]) apply(A, 1);
+  const statesAt = (heapMiB: number): string[] => {
+    heavy.kv.heapBytes = heapMiB * MIB;
+    heavy.checkpointer.startIfDue();
+    return [heavy, small, system].map(({ checkpointer }) => {
+      if (checkpointer.mustWaitForFlush()) return 'waits';
+      if (checkpointer.isStalled) return 'stalled';
+      return checkpointer.mayStart ? 'runs' : 'flushes';
+    });
+  };
+  t.same(statesAt(10), ['runs', 'runs', 'runs']);
+  t.same(statesAt(11), ['flushes', 'runs', 'runs']);
+  t.same(statesAt(20), ['stalled', 'runs', 'runs']);
+  t.same(statesAt(30), ['waits', 'waits', 'runs']);
+  await heavy.checkpointer.idle();
+
+  heavy.checkpointer.tryLock();
+  heavy.apply(A, 1);
+  t.same(statesAt(20), ['stalled', 'runs', 'runs']);
+  t.same(statesAt(30), ['waits', 'runs', 'runs'], 'no flush would release the memory of a held group');
+});
+
+t.test('a frozen memtable of any size counts as one, and its values count in the budget', async (t) => {
+  const memtables = new MemtableBudget(128 * MIB);
+  const { apply, checkpointer, kv } = stage(0, MIB, undefined, { checkpointBytes: 128 * MIB, memtables });
+  apply(A, 1);
+  kv.changes = 600_000;
+  checkpointer.startIfDue();
+  t.notOk(checkpointer.isStalled, 'the active memtable is empty');
+  kv.changes += 200_000;
+  t.ok(checkpointer.isStalled);
+  await checkpointer.idle();
+
+  Object.assign(kv, { changes: 1, valueBytes: 300 * MIB });
+  checkpointer.start();
+  Object.assign(kv, { valueBytes: 0 });
+  checkpointer.startIfDue();
+  t.ok(checkpointer.isStalled);
+  await checkpointer.idle();
+  t.notOk(checkpointer.isStalled);
 });

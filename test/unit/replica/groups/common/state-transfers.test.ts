@@ -21,6 +21,7 @@ function stage() {
     pinnedBytesMax: 0,
     kv: () => ({
       changes: 1,
+      heapBytes: 0,
       freeze: () => ({ dropped: state.dropped, changes, meta: new Uint8Array(1), revision: 0 as never }),
       thaw: () => undefined,
       abandonFreeze: () => undefined,
