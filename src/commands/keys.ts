@@ -1,15 +1,16 @@
-/** The commands that apply to keys of any type, and to the keyspace as a whole. Expiry has a file of its own. */
-import { latin1ToBytes, latin1Write } from '../../native-like/bytes/index.js';
+/** The commands that apply to keys of any type, and to the keyspace as a whole. Expiry and iteration have their own files. */
+import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
 import { createPrng } from '../base/prng.js';
 import { parseInt64 } from '../kv/integer.js';
-import type { Item, KeyString, Operation, ScanOptions, ScanPage } from '../kv/types.js';
+import type { Item, KeyString, Operation } from '../kv/types.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
 import { container, type SubcommandDefinition } from './container.js';
 import { defineCommands, type Run, type ToOperations } from './definition.js';
 import { encodingOf } from './encodings.js';
-import { KEYS_BYTES_MAX, matchingKeys, parseScan, typeOf } from './matching.js';
-import { limitError, isError, NO_SUCH_KEY, NOT_AN_INTEGER, OK, SYNTAX_ERROR, type ErrorReply } from './replies.js';
+import { keys, scan } from './key-iteration.js';
+import { typeOf } from './matching.js';
+import { NO_SUCH_KEY, NOT_AN_INTEGER, OK, SYNTAX_ERROR } from './replies.js';
 import { integer, key, multiple, oneOf, optional, pattern, string, word } from './syntax.js';
 import type { Transaction, Reply } from './types.js';
 import { genericEvent, notifyReplaced, remove } from './values.js';
@@ -77,58 +78,8 @@ const flush: Run = (tx, args) => {
   return OK;
 };
 
-// Iteration. Plain requests use cursors and slices instead (api/resp/commands/iteration.ts).
-
 /** RANDOMKEY picks one of the first SAMPLE_KEYS keys. */
 const SAMPLE_KEYS = 1000;
-
-/** The limit for the keys that KEYS and SCAN visit in a transaction, during which the replica does nothing else. */
-const PASSED_MAX = 100_000;
-
-/** Encodes keys as views of one buffer, which take less than half the heap that separate arrays do. */
-function viewsOf(keys: readonly string[]): Uint8Array[] {
-  const bytes = new Uint8Array(keys.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  return keys.map((name) => {
-    latin1Write(bytes, at, name);
-    at += name.length;
-    return bytes.subarray(at - name.length, at);
-  });
-}
-
-/** The number of keys per page of a metered scan, small enough for the budget to report progress in time. */
-const METERED_PAGE_KEYS = 1000;
-/** Work units for compiling one byte of a pattern. */
-const PATTERN_BYTE_WORK = 300;
-
-/** Scans a page and charges for matching its keys: one step per byte of a key for every 32 bytes of the pattern. */
-function meteredScan(tx: Transaction, options: ScanOptions, glob: string): ScanPage {
-  const page = tx.scan(tx.budget.isLimited ? { ...options, limit: METERED_PAGE_KEYS } : options);
-  for (const [{ length }] of page.items) tx.budget.charge(length * (1 + (Math.min(glob.length, length) >> 5)));
-  return page;
-}
-
-function keysLike(tx: Transaction, glob: string, type: string | null = null): readonly Uint8Array[] | ErrorReply {
-  tx.budget.charge(PATTERN_BYTE_WORK * glob.length);
-  const found = matchingKeys({ scan: (options) => meteredScan(tx, options, glob) }, glob, {
-    passedMax: PASSED_MAX,
-    type,
-  });
-  if (typeof found !== 'string') return viewsOf(found);
-  const why = `There are more than ${PASSED_MAX} keys that may match, or they have more than ${KEYS_BYTES_MAX} bytes`;
-  return limitError(`ERR ${why}: use SCAN outside of transactions and scripts`);
-}
-
-/** SCAN in a transaction returns all keys at once, because a cursor would have to be replicated state. */
-const scan: Run = (tx, args) => {
-  const request = parseScan(args);
-  if (isError(request)) return request;
-  if (request.cursor !== 0) {
-    return { error: 'ERR invalid cursor: in transactions and scripts SCAN 0 answers all keys at once' };
-  }
-  const keys = keysLike(tx, request.pattern ?? '*', request.type);
-  return isError(keys) ? keys : [latin1ToBytes('0'), keys];
-};
 
 /** RANDOMKEY is seeded with the time of the entry, so that every replica picks the same key. */
 const randomkey: Run = (tx) => {
@@ -299,7 +250,7 @@ export const KEY_COMMANDS = defineCommands('generic', [
     categories: { add: ['dangerous'] },
     coversShard: true,
     work: 'unbounded',
-    run: (tx, [glob]) => keysLike(tx, stringOf(glob)),
+    run: keys,
   },
   {
     name: 'scan',

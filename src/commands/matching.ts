@@ -27,6 +27,13 @@ export function candidates(pattern: string): ScanOptions {
   return { start: prefix, end: afterPrefix(prefix), limit: LIMITS.scanKeys, maxBytes: LIMITS.scanBytes };
 }
 
+interface MatchOptions {
+  readonly passedMax?: number;
+  readonly type?: string | null;
+  /** Called before a key is added to the result. It may throw to end the listing. */
+  readonly onFound?: (key: KeyString) => void;
+}
+
 /**
  * Lists the matching keys in order. `too_large` means that they exceed KEYS_BYTES_MAX, or that more than `passedMax`
  * keys had to be read. `incomplete` means that the reader holds only part of the range.
@@ -34,7 +41,7 @@ export function candidates(pattern: string): ScanOptions {
 export function matchingKeys(
   reader: { scan(options: ScanOptions): ScanPage },
   pattern: string,
-  { passedMax = Infinity, type = null }: { readonly passedMax?: number; readonly type?: string | null } = {},
+  { onFound, passedMax = Infinity, type = null }: MatchOptions = {},
 ): KeyString[] | 'too_large' | 'incomplete' {
   const range = candidates(pattern);
   const matches = globMatcher(pattern);
@@ -46,6 +53,7 @@ export function matchingKeys(
     if (page.items.length === 0 && page.next !== null) return 'incomplete';
     for (const [key, item] of page.items) {
       if (!matches(key) || (type !== null && typeOf(item) !== type)) continue;
+      onFound?.(key);
       found.push(key);
       bytes += key.length;
       if (bytes > KEYS_BYTES_MAX) return 'too_large';

@@ -7,9 +7,10 @@ import { integerOf, stringOf, wordOf } from './arguments.js';
 import type { Budget } from './budget.js';
 import { calledCommand } from './container.js';
 import { arityMatches, derivesKeys } from './facts.js';
+import { memoryUsage, usageError } from './memory-usage.js';
 import { NOT_AN_INTEGER, wrongArity, type ErrorReply } from './replies.js';
 import { callerMay } from './script-caller.js';
-import { COLLECTIONS_LEVEL, keysOf, refusalOfUnknown } from './table.js';
+import { callNamed, COLLECTIONS_LEVEL, keysOf, refusalOfUnknown, runCall } from './table.js';
 import type { Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
 
@@ -32,6 +33,7 @@ const WRONG_ARITY: ErrorReply = { error: 'ERR Wrong number of args calling Redis
 const READ_ONLY: ErrorReply = { error: 'ERR Write commands are not allowed from read-only scripts.' };
 const NOT_LOCAL: ErrorReply = { error: 'ERR Script attempted to access a non local key in a cluster node' };
 const NOT_ALLOWED: ErrorReply = { error: 'ERR This Redis command is not allowed from script' };
+const NO_COMMAND: ErrorReply = { error: "ERR The user executing the script can't run this command or subcommand" };
 const NO_CHANNEL: ErrorReply = {
   error: "ERR The user executing the script can't publish to the channel mentioned in the command",
 };
@@ -120,6 +122,7 @@ export class ScriptCommands implements ScriptServer {
     if (called === undefined) return { error: UNKNOWN };
     if (!arityMatches(called.arity, args.length + 1)) return WRONG_ARITY;
     if (spec.flags.includes('noscript')) return NOT_ALLOWED;
+    if (this.#caller.rights !== null && called.flags.includes('admin')) return NO_COMMAND;
     if (this.#isReadOnly && spec.writes) return READ_ONLY;
     if (host.isElsewhere(spec, args)) return NOT_LOCAL;
     return spec.scriptRefusal?.(args) ?? host.run(spec, args);
@@ -138,6 +141,8 @@ export class ScriptCommands implements ScriptServer {
         return args.length === 1 ? this.#select(args[0]) : WRONG_ARITY;
       case 'info':
         return this.#info(args);
+      case 'memory':
+        return wordOf(args[0]) === 'usage' ? this.#memoryUsage(args) : NOT_ALLOWED;
       case 'publish':
         return this.#publish('channel', args);
       case 'spublish':
@@ -156,6 +161,18 @@ export class ScriptCommands implements ScriptServer {
     const database = integerOf(argument);
     if (database === null) return NOT_AN_INTEGER;
     return Number(database) === this.#caller.database ? { status: 'OK' } : OTHER_KEYSPACE;
+  }
+
+  #memoryUsage(args: readonly Uint8Array[]): Reply {
+    if (args.length < 2) return WRONG_ARITY;
+    const host = this.#host;
+    if (host.isElsewhere(callNamed('type'), args.slice(1, 2))) return NOT_LOCAL;
+    this.budget.charge(SERVER_COMMAND_WORK * args.length);
+    const error = usageError(args);
+    if (error !== null) return error;
+    const name = stringOf(args[1]);
+    const item = this.#tx.get(name);
+    return item === null ? null : memoryUsage((spec, words) => runCall(this.#tx, spec, words), name, item);
   }
 
   /** The reply of INFO has only the fields that hold on whichever replica runs the script. */
@@ -203,6 +220,8 @@ export class ScriptCommands implements ScriptServer {
       return keysOf(spec, args).every(mayWrite);
     }
     if (typeof right === 'object') return !right.admin.includes(wordOf(args[0]));
+    // SCRIPT FLUSH needs the right to write all keyspaces, which is also the one to publish to all channels.
+    if (name === 'script' && wordOf(args[0]) === 'flush') return callerMay(caller, 'publish', '');
     if (right === 'write-all') return mayWrite('');
     if (right === 'write-key') return mayWrite(stringOf(args[0]));
     if (right === 'publish') return callerMay(caller, 'publish', stringOf(args[0]));

@@ -23,7 +23,7 @@ import {
   openStream,
 } from './stream-values.js';
 import { block, integer, key, multiple, optional, string, word } from './syntax.js';
-import type { Reply } from './types.js';
+import type { Reply, Transaction } from './types.js';
 import type { Blocks, Source } from './wait.js';
 
 type Name = 'xread' | 'xreadgroup';
@@ -32,6 +32,9 @@ type Name = 'xread' | 'xreadgroup';
 const WOKEN_COUNT = 1000;
 /** The number of undelivered entries at which counting for waiting consumers stops. Each delivery counts anew. */
 const SUPPLY_MAX = 100_000;
+
+/** The heap of the smallest replica for each entry that XREADGROUP delivers from one stream. An entry takes a quarter. */
+const HEAP_BYTES_PER_DELIVERY = 6144;
 
 const UNBALANCED: ErrorReply = {
   error: "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
@@ -175,6 +178,18 @@ function deliverPending(recipient: Recipient, after: StreamId, { count }: Read, 
   return replies;
 }
 
+/**
+ * Lowers the COUNT of a read to what the smallest heap can deliver, since a consumer whose read is refused would never
+ * get past its backlog. The log carries the lower COUNT.
+ */
+function limitCount(tx: Transaction, args: Arguments, read: Read, backlog: number): void {
+  const countMax = Math.ceil(tx.budget.heapLimitBytes / HEAP_BYTES_PER_DELIVERY);
+  if (!tx.budget.isLocal || Math.min(read.count, backlog) <= countMax) return;
+  read.count = countMax;
+  const streamsAt = args.length - 2 * read.keys.length - 1;
+  tx.logAs?.(args.toSpliced(streamsAt, 0, latin1ToBytes('COUNT'), latin1ToBytes(String(countMax))));
+}
+
 const xreadgroup: Run = (tx, args) => {
   const read = parseRead('xreadgroup', args);
   if (isError(read)) return read;
@@ -197,6 +212,12 @@ const xreadgroup: Run = (tx, args) => {
   }
   const refusal = nameSizeError(tx, consumerName);
   if (refusal !== null) return refusal;
+  // Pending entries may outlive those of the stream, so its length does not bound them.
+  const backlog = wanted.reduce(
+    (most, [, { stream }, id]) => Math.max(most, id === null ? stream.length : Infinity),
+    0,
+  );
+  limitCount(tx, args, read, backlog);
   const room = deliveryRoom();
   const keyed: [Reply, Reply][] = [];
   for (const [name, recipient, id] of wanted) {

@@ -86,7 +86,7 @@ export interface Transaction {
   scan(options: ScanOptions): ScanPage;
   /** Records a keyspace event, which is published after the commit. */
   notify(event: KeyEvent, key: KeyString): void;
-  /** Has the log carry the running call with these arguments, which have the same effect and fewer bytes. */
+  /** Has the log carry the running call with these arguments, which have the effect that this run has had. */
   logAs?(args: readonly Uint8Array[]): void;
   /** Returns a key's idle time. Absent for logged calls, whose replies must not depend on replica-local state. */
   idleSeconds?(key: KeyString): number;

@@ -62,6 +62,8 @@ export function denialOf(
   if (principal.unlimited || flags.includes('no_auth')) return null;
   const notRun = { reason: 'command', object: name, what: `run the '${name}' command` } as const;
   if (flags.includes('admin')) return notRun;
+  // All keyspaces share the loaded scripts.
+  if (name === 'script|flush' && !principal.mayUseAll('write', NO_KEYSPACE)) return notRun;
   const channel = channels.find(
     (each) => !mayUseChannel(principal, command.channels?.role ?? 'read', each, command.channels?.arePatterns),
   );

@@ -136,6 +136,26 @@ t.test('entries below feature level 2 refuse collections and later versions, as 
   t.equal(new Key().restore(sealed('00 0161', 11)), 'OK');
 });
 
+t.test('RESTORE reads both forms of a backward length of 16,383 from feature level 3 on', async (t) => {
+  const member = Buffer.alloc(16_378, 'v');
+  const setWith = (backward: readonly number[]): Buffer => {
+    const listpack = new RdbWriter();
+    listpack.littleEndian(6 + 5 + member.length + backward.length + 1, 4);
+    listpack.raw(Uint8Array.of(1, 0, 0xf0));
+    listpack.littleEndian(member.length, 4);
+    listpack.raw(Buffer.concat([member, Uint8Array.of(...backward, 0xff)]));
+    const payload = new RdbWriter();
+    payload.byte(20);
+    payload.string(listpack.take());
+    return sealed(payload.take());
+  };
+  const [long, short] = [setWith([0, 0xff, 0xff]), setWith([0x7f, 0xff])];
+  const key = new Key({ level: 3 });
+  for (const payload of [long, short]) t.same([key.restore(payload), key.text('sismember', member)], ['OK', '1']);
+  t.equal(key.restore(setWith([0x7e, 0xff])), BAD_FORMAT);
+  t.same([new Key().restore(long), new Key().restore(short)], ['OK', BAD_FORMAT]);
+});
+
 t.test('RESTORE sets the expiry, and one that has passed deletes the key', async (t) => {
   const key = new Key();
   const payload = sealed('01 01 0161');

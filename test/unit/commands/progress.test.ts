@@ -22,9 +22,9 @@ import { callsOf, isRefused, LARGE_CALLS, LargeKeys } from './large-calls.js';
 const LENGTH = effort(20_000, 1_000_000);
 /**
  * Less than the default heartbeat interval. With a million elements, V8 takes longer than that for single steps, such
- * as the growth of a Map; the long tier stays well below the default election timeout.
+ * as the growth of a Map; the long tier stays below the default election timeout.
  */
-const GAP_MS_MAX = effort(40, 150);
+const GAP_MS_MAX = effort(40, 100);
 const HEAP_BYTES = 8 * 1024 ** 3;
 const LEADER = limitsOf({ timeMs: 600_000, heapBytes: HEAP_BYTES });
 const ALL_KEYS = { start: '', end: null, reverse: false };

@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { assertDefined } from '../../../src/base/assert.js';
 import t from 'tap';
 import type { Grant } from '../../../src/access/grants.js';
 import { Principal } from '../../../src/access/principal.js';
@@ -46,6 +47,40 @@ t.test('a script publishes only to the channels of its user', async (t) => {
   }
   t.match(evaluate('return redis.call("publish", "a", 1)', { name: 'eval_ro' }), { error: /read-only/ });
   t.match(evaluate('#!lua flags=no-writes\nreturn redis.call("publish", "a", 1)'), { error: /read-only/ });
+});
+
+t.test('a script runs the commands of admins only for an admin', async (t) => {
+  const source = 'redis.call("pfadd", "a", 1) return redis.pcall("pfdebug", "encoding", "a")';
+  t.same(evaluate(source, { caller: callerOf([{ role: 'admin' }]) }), { status: 'sparse' });
+  const denied = { error: /can't run this command/ };
+  t.match(evaluate(source, { caller: callerOf([{ role: 'write' }]) }), denied);
+  t.match(
+    evaluate('return redis.pcall("pfselftest")', { name: 'eval_ro', caller: callerOf([{ role: 'read' }]) }),
+    denied,
+  );
+});
+
+t.test('SCRIPT FLUSH needs the right to write all keyspaces', async (t) => {
+  const command = assertDefined(
+    COMMANDS.all.find(({ name }) => name === 'script'),
+    'SCRIPT is a command',
+  );
+  const denialTo = (grant: Grant): unknown =>
+    denialOf(new Principal('app', null, [grant]), 'default', accessRequestOf(command, requestOf(['script', 'flush'])));
+  t.equal(denialTo({ role: 'write' }), null);
+  t.match(denialTo({ role: 'write', keyspace: 'default' }), { object: 'script|flush' });
+});
+
+t.test('a script estimates the memory of a key', async (t) => {
+  const usage = (before: string, ...words: readonly string[]): unknown =>
+    evaluate(`${before} return redis.pcall("memory", unpack(ARGV))`, { args: ['0', ...words] });
+  t.equal(usage('redis.call("set", "key", "value")', 'USAGE', 'key', 'SAMPLES', '0'), 25 + 3 + 5);
+  const large = usage('for n = 1, 1000 do redis.call("hset", "h", n, string.rep("v", 100)) end', 'usage', 'h');
+  t.ok(Number(large) > 100_000 && Number(large) < 200_000, 'a large collection is sampled');
+  t.equal(usage('', 'usage', 'absent'), null);
+  t.match(usage('', 'usage', 'key', 'samples'), { error: /syntax error/ });
+  t.match(usage('', 'usage'), { error: /Wrong number of args/ });
+  t.match(usage('', 'stats'), { error: /not allowed from script/ });
 });
 
 t.test('redis.acl_check_cmd agrees with the check of plain requests', async (t) => {

@@ -1,6 +1,8 @@
 import { systemClock } from '../../../base/clock.js';
 import { dumpedBytes } from '../../../commands/algorithms/dump.js';
 import { valueOf } from '../../../commands/arguments.js';
+import { storedBytes } from '../../../commands/memory-usage.js';
+import { readCall } from '../../../commands/read.js';
 import type { KeyString, KvReader } from '../../../kv/types.js';
 import type { Client } from '../client.js';
 import { Refusal } from '../replies.js';
@@ -8,7 +10,6 @@ import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import type { Settings } from '../settings.js';
 import { readCommand, type WaitCommand, type Waiting } from './command.js';
-import { storedBytes } from './memory.js';
 import { cString } from './subcommands.js';
 
 /** The help text of DEBUG. Only harmless subcommands that application tests use are offered. */
@@ -73,7 +74,10 @@ type Inspected = readonly [key: KeyString, settings: Settings];
 function describe(reader: KvReader, [key, settings]: Inspected): string | null {
   const item = reader.get(key);
   if (item === undefined) return null;
-  const stored = item.type === undefined ? dumpedBytes(valueOf(item)) : storedBytes(reader, key, item);
+  const stored =
+    item.type === undefined
+      ? dumpedBytes(valueOf(item))
+      : storedBytes((spec, args) => readCall(reader, spec, args), key, item);
   const idle = reader.idleSeconds?.(key) ?? 0;
   const used = Math.floor(systemClock.wallMs() / 1000) - idle;
   const address = `Value at:0x${item.createRevision.toString(16).padStart(12, '0')} refcount:1`;

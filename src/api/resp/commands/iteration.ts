@@ -7,6 +7,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { KvorumError } from '../../../base/errors/error.js';
 import { globMatcher } from '../../../base/glob.js';
 import { LIMITS } from '../../../base/limits.js';
+import { keyOfCursor } from '../../../commands/key-iteration.js';
 import { candidates, KEYS_BYTES_MAX, matchingKeys, parseScan, typeOf } from '../../../commands/matching.js';
 import { isError } from '../../../commands/replies.js';
 import { callNamed } from '../../../commands/table.js';
@@ -86,7 +87,7 @@ function prepareScan(request: Request, client: Client): ScanState | Refusal {
   // A scan cannot go on when the replica has become the master of other partitions.
   const name = [keyspace.name, ...(ownPartitions(client.server, keyspace)?.partitions ?? [])].join(' ');
   const { scans } = client.server;
-  const start = cursor === 0 ? '' : scans.find(cursor, name);
+  const start = cursor === 0 ? '' : (scans.find(cursor, name) ?? keyOfCursor(cursor));
   if (start === undefined) return UNKNOWN_CURSOR;
   return {
     from: cursor,

@@ -1,59 +1,18 @@
-import { latin1ToBytes } from '../../../../native-like/bytes/index.js';
+import { memoryUsage, usageError } from '../../../commands/memory-usage.js';
 import { readCall } from '../../../commands/read.js';
-import { isError } from '../../../commands/replies.js';
-import { encodedSizeOf } from '../../../commands/reply-limit.js';
 import { integer, key, optional } from '../../../commands/syntax.js';
-import { callNamed } from '../../../commands/table.js';
-import { collectionId, collectionLength, PACKED } from '../../../kv/collections/header.js';
-import type { CollectionType, Item, KeyString, KvReader } from '../../../kv/types.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import type { Client } from '../client.js';
 import { humanBytes, memoryLimitBytes } from '../memory.js';
-import { NOT_AN_INTEGER, SYNTAX_ERROR, type Refusal } from '../replies.js';
+import { Refusal } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { readCommand, type LocalCommand } from './command.js';
 import { container, type Subcommand } from './subcommands.js';
 
-/** The overhead of a key in the checkpoint: revisions, checksum and page slot. */
-const RECORD_BYTES = 25;
-
-/** The number of elements from which the size of a large collection is extrapolated. */
-const SAMPLES = 8;
-/** The assumed size of an element that cannot be read, because another replica holds the partition. */
-const UNKNOWN_ELEMENT_BYTES = 64;
-
-/** The call that samples each type, and how often the type stores the bytes of an element. */
-const SAMPLING: Readonly<Record<CollectionType, readonly [call: string, copies: number]>> = {
-  hash: [`hrandfield -${SAMPLES} withvalues`, 1],
-  list: [`lrange 0 ${SAMPLES - 1}`, 1],
-  set: [`srandmember -${SAMPLES}`, 2],
-  zset: [`zrandmember -${SAMPLES} withscores`, 2],
-  stream: [`xrange - + count ${SAMPLES}`, 1],
-};
-
-/** The bytes that a value takes in the checkpoint: exact for a string or a packed collection, otherwise estimated. */
-export function storedBytes(reader: KvReader, name: KeyString, item: Item): number {
-  const { end, start, type } = item;
-  if (type === undefined || collectionId(item) === PACKED) return end - start;
-  const [call, copies] = SAMPLING[type];
-  const [command = '', ...rest] = call.split(' ');
-  const sample = readCall(reader, callNamed(command), [name, ...rest].map(latin1ToBytes));
-  const length = collectionLength(item);
-  const sampled = type === 'list' || type === 'stream' ? Math.max(1, Math.min(length, SAMPLES)) : SAMPLES;
-  const elementBytes = isError(sample) ? UNKNOWN_ELEMENT_BYTES : encodedSizeOf(sample) / sampled;
-  return end - start + Math.round(length * copies * elementBytes);
-}
-
-/** Parses MEMORY USAGE key [SAMPLES count]. SAMPLES has no effect. */
 function parseUsage(request: Request): string | Refusal {
-  for (let at = 3; at < request.count; at += 2) {
-    if (!request.is(at, 'samples') || at + 1 === request.count) return SYNTAX_ERROR;
-    const count = request.integer(at + 1);
-    if (count === null) return NOT_AN_INTEGER;
-    if (count < 0n) return SYNTAX_ERROR;
-  }
-  return request.byteString(2);
+  const error = usageError(request.shortLivedArguments());
+  return error === null ? request.byteString(2) : Refusal.ofReply(error);
 }
 
 const USAGE = readCommand<string, number | null>({
@@ -69,7 +28,7 @@ const USAGE = readCommand<string, number | null>({
   prepare: parseUsage,
   look: (reader, key) => {
     const item = reader.get(key);
-    return item === undefined ? null : RECORD_BYTES + key.length + storedBytes(reader, key, item);
+    return item === undefined ? null : memoryUsage((spec, args) => readCall(reader, spec, args), key, item);
   },
   answer: (out, bytes) => {
     if (bytes === null) out.nil();
