@@ -1,14 +1,11 @@
 /** A cluster of release 4495295b is upgraded replica by replica while clients run scripts. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { loadTopology } from '../../src/config/load.js';
-import { createCluster } from '../../src/host/cluster.js';
-import { isLeaderless } from '../../src/replica/groups/any-member.js';
 import { eventually } from '../cluster/process-cluster.js';
-import { until } from '../fixtures/replica/local-cluster.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
+import { digestsOf } from './digests.js';
 import { Hosts, PATIENCE_MS } from './hosts.js';
 
 t.setTimeout(900_000);
@@ -190,18 +187,5 @@ t.test('a replica of the release is not added, but one of this version is', asyn
 
 t.test('the replicas end with equal digests', async (t) => {
   await hosts.stopAll();
-  const cluster = await createCluster({ topology: loadTopology({ file: hosts.topology }).topology });
-  t.teardown(() => cluster.close());
-  await until(
-    'readiness',
-    () => cluster.nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)) || undefined,
-  );
-  for (const { group } of cluster.nodes[0]?.replica.members.values() ?? []) {
-    const members = cluster.nodes.map(({ replica }) => replica.member(group)).filter((member) => !isLeaderless(member));
-    await until(
-      `${group} converges`,
-      () => new Set(members.map((member) => member.appliedIndex)).size === 1 || undefined,
-    );
-    t.equal(new Set(members.map((member) => member.digest())).size, 1, group);
-  }
+  for (const [group, digests] of await digestsOf(hosts)) t.equal(digests.size, 1, group);
 });

@@ -13,7 +13,7 @@ for (const engine of SIMULATED_ENGINES) {
     const statistics = await sweepOf(t, engine, seeds, 'mixed');
     const { crashes, cuts, mixed, pauses, splits } = statistics;
     const { drops, historiesRefused, keysExpired, locksHeld, locksLost, moves, sessionReads } = mixed;
-    const { transfers, watchesResumed, watchEvents } = mixed;
+    const { transfers, transfersOverLimit, watchesResumed, watchEvents } = mixed;
     const { collectionsCompared, collectionsRenamed, jobsPopped, jobsPoppedBlocking, jobsPushed } = mixed;
     const isOrdered = engine === 'raft' || engine === 'semisync';
     t.ok(acknowledged(statistics) > 100 * seeds, 'operations are acknowledged');
@@ -28,6 +28,7 @@ for (const engine of SIMULATED_ENGINES) {
     t.ok(splits > 0, `splits: ${splits}`);
     if (!IS_LONG) return; // Rare events need the seeds of a long run.
     const sometimes = {
+      ...(isOrdered && { transfersOverLimit }),
       splits,
       drops,
       moves,

@@ -109,9 +109,9 @@ export class Connection {
     if (this.isLate(this.ticksInFrame, allowedMs)) this.close('slow_frame', 'a frame did not become complete in time');
   }
 
-  /** Restarts the silence timeout, for a peer that is known to be alive although it sends nothing. */
+  /** Restarts the deadlines, for a peer that is known to be alive although it sends nothing. */
   noteAlive(): void {
-    this.ticksSilent = 0;
+    this.ticksSilent = this.ticksInFrame = 0;
   }
 
   private isLate(ticks: number, allowedMs: number): boolean {

@@ -99,6 +99,10 @@ export class InboundLinks {
     inbound.acknowledgedBytes = -1;
   }
 
+  noteAlive(peer: ReplicaId): void {
+    this.byPeer.get(peer)?.connection.noteAlive();
+  }
+
   /** True while the peer is connected to this replica. */
   has(peer: ReplicaId): boolean {
     return this.byPeer.has(peer);

@@ -219,6 +219,7 @@ class TcpLinks implements TcpTransport {
         return peer === undefined ? null : formatAddress(peer);
       },
       onPeerSeen: (peer) => this.outbound.get(peer)?.nudge(),
+      onPeerBlocked: (peer) => this.running?.inbound.noteAlive(peer),
       onFolder: (peer, name) => this.onFolder(peer, name),
     };
   }

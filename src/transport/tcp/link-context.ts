@@ -25,6 +25,8 @@ export interface LinkContext {
   addressOf(peer: string): string | null;
   /** Reports an admitted inbound connection, so that the peer is dialled back at once. */
   onPeerSeen(peer: ReplicaId): void;
+  /** Reports a peer that is blocked, and so may send nothing on its own connection. */
+  onPeerBlocked(peer: ReplicaId): void;
   /** A handshake was accepted; `folder` names the peer's data directory. */
   onFolder(peer: ReplicaId, folder: string | null): void;
 }

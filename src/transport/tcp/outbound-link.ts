@@ -82,6 +82,7 @@ export class OutboundLink {
       scheduler: context.scheduler,
       onBlocked: (blockedMs) => {
         this.connection?.noteAlive();
+        context.onPeerBlocked(peer.id);
         counters.receivedFrames++;
         context.handlers.onPeerBlocked?.(blockedMs);
       },

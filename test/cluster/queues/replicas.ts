@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { connect } from '../../../src/client/client.js';
+import type { Status } from '../../../src/client/status.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { HostProcess } from '../faults/host-process.js';
 import { portsBelowEphemeral } from '../ports.js';
@@ -28,7 +29,11 @@ export class Replicas {
     this.all = all;
   }
 
-  static async start(t: Test, keyspace: object = { engine: 'raft' }): Promise<Replicas> {
+  static async start(
+    t: Test,
+    keyspace: object = { engine: 'raft' },
+    settingsOf: (id: string) => object = () => ({}),
+  ): Promise<Replicas> {
     const folder = testDirectory(t);
     const ports = await portsBelowEphemeral(9);
     const replicas = [0, 1, 2].map((at) => {
@@ -40,7 +45,10 @@ export class Replicas {
     const topology = { cluster: 'queues', dataDir: join(folder, 'data'), replicas, timing };
     const all = replicas.map(({ http, id }, at) => {
       const file = join(folder, `${id}.yaml`);
-      writeFileSync(file, JSON.stringify({ ...topology, local: [id], keyspaces: { default: keyspace } }));
+      writeFileSync(
+        file,
+        JSON.stringify({ ...topology, ...settingsOf(id), local: [id], keyspaces: { default: keyspace } }),
+      );
       const url = `http://${http}`;
       return { id, http: url, redisPort: ports[3 * at + 2] ?? 0, process: new HostProcess(file, url, []) };
     });
@@ -67,6 +75,16 @@ export class Replicas {
       const status = (await (await fetch(`${this.all[0]?.http}/status`)).json()) as { keyspaces: { leader: string }[] };
       return this.all.find(({ id }) => id === status.keyspaces[0]?.leader);
     });
+  }
+
+  /** The term of the default keyspace at each replica. */
+  terms(): Promise<number[]> {
+    return Promise.all(
+      this.all.map(async ({ http }) => {
+        const status = (await (await fetch(`${http}/status`)).json()) as Status;
+        return Number(status.keyspaces[0]?.['term'] ?? status.keyspaces[0]?.['epoch']);
+      }),
+    );
   }
 
   async transferLeadership({ id }: Replica): Promise<void> {

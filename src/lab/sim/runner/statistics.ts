@@ -91,6 +91,8 @@ export interface MixedStatistics {
   /** The number of lock holders whose `lost` signal fired. */
   locksLost: number;
   transfers: number;
+  /** Transfers that a limit has undone. */
+  transfersOverLimit: number;
   keysExpired: number;
   jobsPushed: number;
   /** The number of jobs popped without blocking, and by blocking commands. */
@@ -222,6 +224,7 @@ function createMixedStatistics(): MixedStatistics {
     locksHeld: 0,
     locksLost: 0,
     transfers: 0,
+    transfersOverLimit: 0,
     keysExpired: 0,
     jobsPushed: 0,
     jobsPopped: 0,

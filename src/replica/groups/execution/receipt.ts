@@ -1,5 +1,5 @@
 /**
- * A receipt tells the proposer of a request which of its commands an entry holds, and what their scripts answered. The
+ * A receipt tells the proposer of a request which of its commands an entry holds, and what their calls answered. The
  * leader keeps its own receipts in memory; those of a follower travel in the log (command.proto, Receipt).
  */
 import { varintSize } from '../../../../native-like/bytes/index.js';

@@ -1,6 +1,7 @@
 import type { Revision } from '../../../../base/brand.js';
 import { isKvorumError } from '../../../../base/errors/error.js';
-import type { Command, Guard } from '../../../../kv/types.js';
+import { budgetRefusal } from '../../../../commands/budget.js';
+import type { Command, CommandResult, Guard } from '../../../../kv/types.js';
 import { checkTotal, TransferCount } from '../../checks/mixed/bank.js';
 import { pick } from '../../plan/random.js';
 import { shuffled } from '../../plan/nemesis/stage.js';
@@ -16,12 +17,18 @@ const SCRIPT = `
 redis.call('DECRBY', KEYS[1], ARGV[1])
 redis.call('INCRBY', KEYS[2], ARGV[1])
 return redis.call('INCR', KEYS[3])`;
+/** An offset that Redis accepts, and that lies beyond every value limit. */
+const OVERSIZED_OFFSET = String(2 ** 28);
+const OVERSIZED_SCRIPT = `${SCRIPT.replace('return ', '')}
+return redis.call('SETRANGE', KEYS[1], ${OVERSIZED_OFFSET}, 'x')`;
 
 interface Transfer {
   readonly from: string;
   readonly to: string;
   readonly counter: string;
   readonly amount: number;
+  /** True if a MULTI or script ends with a call that meets the value limit, which must undo the transfer. */
+  readonly isOversized: boolean;
 }
 
 /** Transfers amounts between accounts by guarded transaction, MULTI or script. Every read must show a total of 0. */
@@ -38,12 +45,16 @@ export class BankClient implements MixedClient {
     const [bank, count] = pick(prng, [...this.#counts]);
     const known = await this.#audit(bank, count, pick(prng, ['local', 'strong'] as const));
     const [from = '', to = ''] = shuffled(prng, accountsOf(bank));
-    const transfer = { from, to, counter: this.#counterOf(bank), amount: prng.between(1, 99) };
+    const amount = prng.between(1, 99);
+    const transfer = { from, to, counter: this.#counterOf(bank), amount, isOversized: amount % 4 === 0 };
     const command = pick(prng, [guarded, guarded, multi, script])(transfer, known);
+    const changes = (result: CommandResult): readonly string[] =>
+      result.held === false || isOverLimit(result) ? [] : [from, to, transfer.counter];
     count.sent();
     try {
-      const { history, result } = await connection.write(command);
-      if (result.held === false) return count.refused();
+      const { history, result } = await connection.write(command, { changes });
+      if (isOverLimit(result)) cluster.statistics.mixed.transfersOverLimit++;
+      if (result.held === false || isOverLimit(result)) return count.refused();
       count.acknowledged(history);
       cluster.statistics.mixed.transfers++;
     } catch (error) {
@@ -72,6 +83,10 @@ export class BankClient implements MixedClient {
   }
 }
 
+function isOverLimit({ replies = [] }: CommandResult): boolean {
+  return budgetRefusal(replies) !== null;
+}
+
 function accountsOf(bank: string): readonly string[] {
   return ACCOUNTS.map((name) => `${bank}account:${name}`);
 }
@@ -94,15 +109,17 @@ function guarded({ amount, counter, from, to }: Transfer, known: Done): Command 
   return { operations, guards, otherwise: [] };
 }
 
-function multi({ amount, counter, from, to }: Transfer): Command {
+function multi({ amount, counter, from, isOversized, to }: Transfer): Command {
   const calls = [
     ['decrby', from, String(amount)],
     ['incrby', to, String(amount)],
     ['incr', counter],
+    ...(isOversized ? [['setrange', from, OVERSIZED_OFFSET, 'x']] : []),
   ];
   return { operations: [], calls: callsOf(calls, false) };
 }
 
-function script({ amount, counter, from, to }: Transfer): Command {
-  return { operations: [], calls: callsOf([['eval', SCRIPT, '3', from, to, counter, String(amount)]], false) };
+function script({ amount, counter, from, isOversized, to }: Transfer): Command {
+  const source = isOversized ? OVERSIZED_SCRIPT : SCRIPT;
+  return { operations: [], calls: callsOf([['eval', source, '3', from, to, counter, String(amount)]], false) };
 }

@@ -1,0 +1,52 @@
+/** A command that blocks the leader for longer than every timeout only delays the other clients. */
+import { Redis } from 'ioredis';
+import t from 'tap';
+import { TestAuthority } from '../fixtures/certificates.js';
+import { effort, IS_LONG } from '../fixtures/effort.js';
+import { testDirectory } from '../fixtures/test-directory.js';
+import { Replicas } from './queues/replicas.js';
+
+/** In the long tier, the block also outlasts the silence timeout of the peer links. */
+const COMMAND_TIME_MS = effort(4000, 8000);
+const SETTINGS = {
+  timing: { electionTimeoutMs: [1000, 1500], requestTimeoutMs: 2500 },
+  limits: { commandTimeMs: COMMAND_TIME_MS },
+};
+const ENGINES = {
+  raft: { engine: 'raft' },
+  ...(IS_LONG && { semisync: { engine: 'semisync', leader: 'n1', writeQuorum: 1, promotion: 'auto' } }),
+};
+const authority = new TestAuthority(testDirectory(t));
+
+for (const [engine, keyspace] of Object.entries(ENGINES)) {
+  for (const isEncrypted of [false, true]) {
+    t.test(`${engine}, ${isEncrypted ? 'TLS' : 'plain'} links: no term rises and no request fails`, async (t) => {
+      const tlsOf = (id: string): object => (isEncrypted ? { tls: { peer: authority.files(id) } } : {});
+      const replicas = await Replicas.start(t, keyspace, (id) => ({ ...SETTINGS, ...tlsOf(id) }));
+      const connect = (port: number): Redis => {
+        const client = new Redis({ host: '127.0.0.1', port });
+        t.teardown(() => client.disconnect());
+        return client;
+      };
+      const runaway = connect((await replicas.leader()).redisPort);
+      await runaway.set('k', 'before');
+      const terms = await replicas.terms();
+
+      const ended = new AbortController();
+      const others = replicas.all.flatMap(({ redisPort }) =>
+        [
+          ['set', 'other', '1'],
+          ['incr', 'n'],
+          ['get', 'other'],
+        ].map(async ([name = '', ...args]) => {
+          const client = connect(redisPort);
+          while (!ended.signal.aborted) await client.call(name, ...args);
+        }),
+      );
+      const refused = runaway.eval("redis.call('SET', 'k', 'after') while true do end", 0).finally(() => ended.abort());
+      await Promise.all([t.rejects(refused, /limits\.commandTimeMs/), t.resolves(Promise.all(others))]);
+      t.equal(await runaway.get('k'), 'before');
+      t.same(await replicas.terms(), terms);
+    });
+  }
+}

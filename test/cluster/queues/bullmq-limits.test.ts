@@ -1,0 +1,65 @@
+/** BullMQ with its default settings, at the sizes where Kvorum's limits are nearest. */
+import { once } from 'node:events';
+import { FlowProducer, Queue, Worker, type Job } from 'bullmq';
+import { Redis } from 'ioredis';
+import t from 'tap';
+import { effort } from '../../fixtures/effort.js';
+import { Replicas } from './replicas.js';
+
+const COMPLETED_JOBS = effort(5000, 200_000);
+const CHILDREN = effort(500, 20_000);
+const JOBS_PER_SCRIPT = 5000;
+
+t.setTimeout(900_000);
+const replicas = await Replicas.start(t);
+const leader = await replicas.leader();
+const connection = { host: '127.0.0.1', port: replicas.all.find((replica) => replica !== leader)?.redisPort ?? 0 };
+const terms = await replicas.terms();
+
+/** Resolves when the worker has completed or failed its next job. */
+async function nextEnd(worker: Worker): Promise<void> {
+  const waiting = new AbortController();
+  await Promise.race(['completed', 'failed'].map((event) => once(worker, event, waiting)));
+  waiting.abort();
+}
+
+t.test('a large result completes its job, and one above the limit fails it with the reason', async (t) => {
+  const queue = new Queue('results', { connection });
+  const worker = new Worker('results', async ({ data }: Job<number>) => 'x'.repeat(data), { connection });
+  t.teardown(() => Promise.all([worker.close(), queue.close()]));
+  const outcomeOf = async (bytes: number): Promise<unknown> => {
+    const [{ id = '' }] = await Promise.all([queue.add('report', bytes), nextEnd(worker)]);
+    const job = await queue.getJob(id);
+    return [await job?.getState(), job?.failedReason ?? String(job?.returnvalue).length];
+  };
+  t.same(await outcomeOf(5_000_000), ['completed', 5_000_000]);
+  for (const bytes of [9_000_000, 40_000_000]) t.match(await outcomeOf(bytes), ['failed', /limit/], `${bytes} bytes`);
+});
+
+t.test('removeOnComplete trims a backlog of completed jobs in one run', async (t) => {
+  const client = new Redis(connection);
+  const fill = `for id = ARGV[1], ARGV[1] + ${JOBS_PER_SCRIPT - 1} do
+    redis.call('HSET', 'bull:mail:old' .. id, 'name', 'send', 'data', '{}', 'finishedOn', id)
+    redis.call('ZADD', 'bull:mail:completed', id, 'old' .. id)
+  end`;
+  for (let first = 0; first < COMPLETED_JOBS; first += JOBS_PER_SCRIPT) await client.eval(fill, 0, first);
+  let runs = 0;
+  const queue = new Queue('mail', { connection });
+  const worker = new Worker('mail', async () => void runs++, { connection, removeOnComplete: { count: 100 } });
+  t.teardown(() => Promise.all([worker.close(), queue.close(), client.quit()]));
+  await Promise.all([queue.add('send', {}, { attempts: 2 }), nextEnd(worker)]);
+  t.same([runs, await queue.getJobCounts('completed', 'failed')], [1, { completed: 100, failed: 0 }]);
+  t.equal(await client.exists('bull:mail:old0'), 0);
+});
+
+t.test('a flow has many children', async (t) => {
+  const flows = new FlowProducer({ connection });
+  t.teardown(() => flows.close());
+  const children = Array.from({ length: CHILDREN }, (_, data) => ({ name: 'part', queueName: 'parts', data }));
+  const { job } = await flows.add({ name: 'whole', queueName: 'wholes', children });
+  t.match(await job.getDependenciesCount(), { unprocessed: CHILDREN });
+});
+
+t.test('no term has risen', async (t) => {
+  t.same(await replicas.terms(), terms);
+});

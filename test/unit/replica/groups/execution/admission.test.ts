@@ -1,0 +1,76 @@
+/** From feature level 3 the leader decides whether a request fits, and no replica repeats the decision. */
+import t, { type Test } from 'tap';
+import { logIndex } from '../../../../../src/base/brand.js';
+import { decodeBatch } from '../../../../../src/kv/batch-reader.js';
+import { ADMISSION_LEVEL } from '../../../../../src/kv/feature-level.js';
+import type { CallRequest } from '../../../../../src/kv/types.js';
+import { LocalCluster, until, type LocalReplica } from '../../../../fixtures/replica/local-cluster.js';
+import { call, run } from '../../../../fixtures/replica/scripts.js';
+
+const HEAP_BYTES = 128 * 1024 * 1024;
+const OVER_HEAP = /^ERR Request too large: .* a heap of 128 MiB \(--max-old-space-size\)\. Nothing was changed/;
+
+function names(count: number): string[] {
+  return Array.from({ length: count }, (_, at) => `m${at}`);
+}
+
+function copies(count: number): CallRequest[] {
+  return names(count).map((name) => call('copy', 'set', name));
+}
+
+function loggedNames({ member: { raft } }: LocalReplica): string[] {
+  return Array.from({ length: raft.lastIndex }, (_, at) => raft.entryAt(logIndex(at + 1))).flatMap((entry) => {
+    const batch = entry.kind === 'commands' ? decodeBatch(entry.payload) : null;
+    return batch?.ok === true ? batch.commands.flatMap(({ calls }) => calls?.list.map(({ name }) => name) ?? []) : [];
+  });
+}
+
+async function started(t: Test): Promise<{ cluster: LocalCluster; leader: LocalReplica; follower: LocalReplica }> {
+  const cluster = await LocalCluster.start({ heapBytes: HEAP_BYTES });
+  t.teardown(() => cluster.close());
+  const leader = await cluster.leader();
+  await until(
+    'the feature level',
+    () => cluster.running.every(({ member }) => member.featureLevel >= ADMISSION_LEVEL) || undefined,
+  );
+  await run(leader.keyspace, call('sadd', 'set', ...names(10_000)));
+  await cluster.converged();
+  return { cluster, leader, follower: await cluster.follower() };
+}
+
+for (const at of ['leader', 'follower'] as const) {
+  t.test(`at the ${at}, a transaction that would not fit the heap never enters the log`, async (t) => {
+    const { cluster, [at]: node } = await started(t);
+    t.match(await run(node.keyspace, ...copies(20)), OVER_HEAP);
+    t.equal(
+      await run(node.keyspace, call('dbsize'), ...copies(2), call('incr', 'set')),
+      '1 1 1 WRONGTYPE Operation against a key holding the wrong kind of value',
+    );
+    await cluster.converged();
+    t.same(loggedNames(node), ['sadd', 'copy', 'copy'], 'reads and failed calls are not logged either');
+    t.equal(new Set(cluster.running.map(({ member }) => member.digest())).size, 1);
+  });
+}
+
+t.test('a command whose arguments would not fit the heap is refused, and the pipeline goes on', async (t) => {
+  const { follower } = await started(t);
+  const replies = await Promise.all([
+    run(follower.keyspace, call('incr', 'n')),
+    run(follower.keyspace, call('incr', 'n'), call('del', ...names(300_000))),
+    run(follower.keyspace, call('incr', 'n')),
+  ]);
+  t.match(replies, [/^1$/, OVER_HEAP, /^2$/]);
+});
+
+t.test('heavy commands of one batch become separate entries', async (t) => {
+  const { leader } = await started(t);
+  const before = leader.member.raft.lastIndex;
+  await Promise.all(copies(4).map((copy) => run(leader.keyspace, copy)));
+  t.ok(leader.member.raft.lastIndex >= before + 4);
+});
+
+t.test('a transaction may have more calls than a command has operations', async (t) => {
+  const { follower } = await started(t);
+  const replies = await run(follower.keyspace, ...names(12_000).map(() => call('incr', 'n')));
+  t.ok(replies.endsWith(' 11999 12000'));
+});
