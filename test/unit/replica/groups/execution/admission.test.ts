@@ -26,7 +26,7 @@ function loggedNames({ member: { raft } }: LocalReplica): string[] {
 }
 
 async function started(t: Test): Promise<{ cluster: LocalCluster; leader: LocalReplica; follower: LocalReplica }> {
-  const cluster = await LocalCluster.start({ heapBytes: HEAP_BYTES });
+  const cluster = await LocalCluster.start({ heapBytes: () => HEAP_BYTES });
   t.teardown(() => cluster.close());
   const leader = await cluster.leader();
   await until(
