@@ -1,5 +1,6 @@
 /** From feature level 3 the leader decides whether a request fits, and no replica repeats the decision. */
 import t, { type Test } from 'tap';
+import { latin1ToBytes } from '../../../../../native-like/bytes/index.js';
 import { logIndex } from '../../../../../src/base/brand.js';
 import { decodeBatch } from '../../../../../src/kv/batch-reader.js';
 import { ADMISSION_LEVEL } from '../../../../../src/kv/feature-level.js';
@@ -56,7 +57,7 @@ t.test('a command whose arguments would not fit the heap is refused, and the pip
   const { follower } = await started(t);
   const replies = await Promise.all([
     run(follower.keyspace, call('incr', 'n')),
-    run(follower.keyspace, call('incr', 'n'), call('del', ...names(300_000))),
+    run(follower.keyspace, call('incr', 'n'), { name: 'del', args: names(300_000).map(latin1ToBytes) }),
     run(follower.keyspace, call('incr', 'n')),
   ]);
   t.match(replies, [/^1$/, OVER_HEAP, /^2$/]);
