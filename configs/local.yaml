@@ -30,4 +30,4 @@ keyspaces:
 timing: { heartbeatMs: 50, electionTimeoutMs: [150, 300], gossipMs: 200 }
 
 # Size limits of keys and values.
-limits: { keyBytes: 1024, valueBytes: 1048576 }
+limits: { keyBytes: 1024, valueBytes: 8388608 }

@@ -48,6 +48,11 @@ export function growSlots(out: RespScan): void {
   out.slots = grown;
 }
 
+/** Returns the slot array to its first size, and discards its contents. */
+export function shrinkSlots(out: RespScan): void {
+  out.slots = new Int32Array(FIRST_SLOTS);
+}
+
 /**
  * Scans the request that begins at `start` in bytes [start, end), exactly as redis-server 7.0 parses it.
  *
@@ -73,6 +78,43 @@ export function scanRequest(
     if (status !== RespStatus.REQUEST) return status;
   }
   return scanArguments(buffer, start, end, limits, out);
+}
+
+/**
+ * Continues an array request whose count `scanRequest` has read, without recording its arguments. Every status consumes
+ * `out.requestBytes` bytes, also INCOMPLETE, so the request need not fit a buffer. REQUEST marks its end.
+ */
+export function skipRequest(
+  buffer: Uint8Array,
+  start: number,
+  end: number,
+  limits: RespLimits,
+  out: RespScan,
+): RespStatus {
+  while (out.argumentsLeft > 0) {
+    const status = out.bulkBytes < 0 ? scanLength(buffer, start, end, limits, out) : RespStatus.REQUEST;
+    if (status === RespStatus.INCOMPLETE) return consume(out, out.at);
+    if (status !== RespStatus.REQUEST) return status;
+    const next = out.at + out.bulkBytes + 2;
+    if (start + next > end) {
+      const skipped = Math.min(out.bulkBytes, end - start - out.at);
+      out.bulkBytes -= skipped;
+      return consume(out, out.at + skipped);
+    }
+    out.argumentsLeft--;
+    out.bulkBytes = -1;
+    out.at = next;
+    out.searchedTo = next;
+  }
+  return finish(out, RespStatus.REQUEST);
+}
+
+/** Makes the positions of an unfinished scan relative to the byte after the first `bytes`. */
+function consume(out: RespScan, bytes: number): RespStatus {
+  out.requestBytes = bytes;
+  out.searchedTo = Math.max(0, out.searchedTo - bytes);
+  out.at = 0;
+  return RespStatus.INCOMPLETE;
 }
 
 /** Publishes the results of a finished or failed scan, and resets the state for the next request. */

@@ -66,7 +66,7 @@ export interface RespScan {
   /** For INCOMPLETE, the number of bytes from `start` that must be present before a rescan can progress. */
   wantedBytes: number;
 
-  /** Internal state, like the fields below: offset from `start` of the line or value being read. */
+  /** The state of an unfinished scan, like the fields below: offset from `start` of the line or value being read. */
   at: number;
   /** How far the line at `at` has been searched for its end. */
   searchedTo: number;

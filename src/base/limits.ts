@@ -12,12 +12,17 @@ export const LIMITS = {
   keyBytes: 1024,
   /** The hard ceiling for the option `limits.keyBytes`. */
   keyBytesCeiling: 1900,
-  /** Default maximum value length, near etcd's 1.5 MiB request limit: large enough for documents, cheap to copy. */
-  valueBytes: 1 * MIB,
+  /** Default maximum value length. Redis clients expect no limit, so it is the ceiling. */
+  valueBytes: 8 * MIB,
   /** The hard ceiling for the option `limits.valueBytes`: a quarter of a frame, so an entry always fits one. */
   valueBytesCeiling: 8 * MIB,
   /** Operations in one atomic batch (mput, mdelete, MSET, DEL). Bounds the time that one apply blocks the loop. */
   batchOperations: 10_000,
+  /**
+   * Arguments of a Redis command whose heap no replica admits: a server command, a read that is forwarded, and a write
+   * below feature level 3. Room for the largest atomic batch as MSET sends it, twice over.
+   */
+  unmeteredArguments: 40_001,
   /** Bytes of one client request after decoding (keys, values, framing) in one atomic batch. */
   requestBytes: 16 * MIB,
   /** Size of one encoded command. Commands are never split, so it must fit a frame with its entry and envelope. */

@@ -1,6 +1,7 @@
 /** The table of all data commands, and the checks that precede each of them. */
 import { assert, assertDefined } from '../base/assert.js';
 import { KvorumError } from '../base/errors/error.js';
+import { PROGRESS_ARGUMENTS } from '../kv/command-fields.js';
 import type { KeyString } from '../kv/types.js';
 import { stringOf, withMeteredParsers } from './arguments.js';
 import { BITMAP_COMMANDS } from './bitmaps.js';
@@ -90,8 +91,16 @@ export function hasArity({ arity }: CallSpec, args: Arguments): boolean {
 }
 
 /** The keys of a call as byte strings, in their order, with repetitions. */
-export function keysOf(spec: KeySpec, args: ArgumentList): KeyString[] {
-  return keyArguments(spec, args).map(stringOf);
+export function keysOf(spec: KeySpec, args: ArgumentList, onProgress?: () => void): KeyString[] {
+  return keyStrings(keyArguments(spec, args), onProgress);
+}
+
+/** Converts keys to byte strings, and calls `onProgress` about every millisecond. */
+export function keyStrings(keys: readonly Uint8Array[], onProgress?: () => void): KeyString[] {
+  return keys.map((key, at) => {
+    if ((at + 1) % PROGRESS_ARGUMENTS === 0) onProgress?.();
+    return stringOf(key);
+  });
 }
 
 /** The arguments that a call parses in well under a millisecond. */

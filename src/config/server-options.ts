@@ -119,7 +119,7 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     max: LIMITS.valueBytesCeiling,
     default: LIMITS.valueBytes,
     unit: 'bytes',
-    doc: 'The maximum length of a value. Must be equal on all replicas.',
+    doc: 'The maximum length of a value. The replica that receives a write checks it, so give all replicas the same limit.',
   },
   {
     path: 'limits.commandTimeMs',

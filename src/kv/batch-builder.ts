@@ -81,10 +81,10 @@ export class BatchBuilder {
   }
 
   /** Adds any command. If `writeCommand` throws, the batch stays unchanged. */
-  addCommand(command: Command): void {
+  addCommand(command: Command, onProgress?: () => void): void {
     const start = this.#writer.at;
     try {
-      writeCommand(this.#writer, command, this.#hasLeader);
+      writeCommand(this.#writer, command, this.#hasLeader, onProgress);
     } catch (error) {
       this.#writer.at = start;
       throw error;

@@ -15,6 +15,7 @@ import {
   OPERATION,
   OPERATION_KINDS,
   SESSION,
+  PROGRESS_ARGUMENTS,
   PROGRESS_BYTES,
 } from './command-fields.js';
 import { DecodeError } from './decode-error.js';
@@ -243,7 +244,7 @@ function decodeSession(reader: ByteReader): { client: KeyString; seq: number } {
   return { client, seq };
 }
 
-function decodeCall(reader: ByteReader): CallRequest {
+function decodeCall(reader: ByteReader, onProgress?: () => void): CallRequest {
   let name = '';
   const args: Uint8Array[] = [];
   let sha = '';
@@ -256,6 +257,7 @@ function decodeCall(reader: ByteReader): CallRequest {
       const length = fieldLength(reader, LIMITS.commandBytes);
       // The source may be a Buffer, whose `subarray` is several times slower.
       args.push(new Uint8Array(buffer, byteOffset + reader.take(length), length));
+      if (args.length % PROGRESS_ARGUMENTS === 0) onProgress?.();
     } else if (tag === CALL.sha) sha = recurringString(reader, SHA_BYTES);
     else if (tag === CALL.caller) callerText = byteString(reader, LIMITS.commandBytes);
     else reader.skip(tag);
@@ -358,7 +360,7 @@ function decodeFields(reader: ByteReader, level: number, onProgress?: () => void
       closes = reader.varint();
       if (closes === 0) throw new DecodeError('an unknown way to close a group');
     } else if (tag === COMMAND.calls) {
-      calls.push(decodeCall(nested(reader)));
+      calls.push(decodeCall(nested(reader), onProgress));
       if (reader.at < progressAt) continue;
       progressAt = reader.at + PROGRESS_BYTES;
       onProgress?.();

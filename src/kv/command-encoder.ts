@@ -17,6 +17,7 @@ import {
   OPERATION,
   OPERATION_KINDS,
   SESSION,
+  PROGRESS_ARGUMENTS,
   PROGRESS_BYTES,
 } from './command-fields.js';
 import { callsMax, levelOf } from './feature-level.js';
@@ -274,11 +275,15 @@ function guardSize({ condition, key }: Guard): number {
   return fieldSize(key.length) + fieldSize(conditionSize(condition));
 }
 
-function writeCall(writer: ByteWriter, call: CallRequest): void {
+function writeCall(writer: ByteWriter, call: CallRequest, onProgress?: () => void): void {
   const { args, name, script } = call;
   writeHead(writer, COMMAND.calls, callSize(call));
   writeText(writer, CALL.name, name);
-  for (const argument of args) writeBytes(writer, CALL.arguments, argument);
+  let count = 0;
+  for (const argument of args) {
+    writeBytes(writer, CALL.arguments, argument);
+    if (++count % PROGRESS_ARGUMENTS === 0) onProgress?.();
+  }
   if (script === undefined) return;
   writeText(writer, CALL.sha, script.sha);
   writeText(writer, CALL.caller, encodeScriptCaller(script.caller));
@@ -311,7 +316,7 @@ function writeTransaction(
 ): void {
   let progressAt = writer.at + PROGRESS_BYTES;
   for (const call of calls?.list ?? []) {
-    writeCall(writer, call);
+    writeCall(writer, call, onProgress);
     if (writer.at < progressAt) continue;
     progressAt = writer.at + PROGRESS_BYTES;
     onProgress?.();

@@ -50,3 +50,5 @@ export const LEVEL_PREFIX = [COMMAND.operations, 4, OPERATION.kind, 6, 0x60] as 
 
 /** Bytes of calls that are encoded or decoded between two progress reports: a few milliseconds. */
 export const PROGRESS_BYTES = 64 * 1024;
+/** The arguments or keys of one request between two progress reports: about a millisecond. */
+export const PROGRESS_ARGUMENTS = 8192;

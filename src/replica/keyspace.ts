@@ -84,6 +84,8 @@ export interface Seen {
 }
 
 export interface RequestOptions {
+  /** Set for a request with many keys or arguments: routing calls it in long loops, so that heartbeats go on. */
+  readonly onProgress?: () => void;
   /**
    * Writes that must be applied here first. The request waits for them, and on timeout fails naming the missing ones.
    */

@@ -1,9 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../src/base/assert.js';
+import { LIMITS } from '../../src/base/limits.js';
 import { OPTIONS } from '../../src/config/options.js';
 import * as kvorum from '../../src/index.js';
 import { METRICS } from '../../src/observe/catalogue.js';
@@ -56,12 +57,19 @@ testReleases('metrics keep their names, types and labels', async (t, from) => {
   }
 });
 
+/** The defaults of limits that have risen, which refuses nothing that a release accepted. */
+const RAISED: Readonly<Record<string, number>> = { 'limits.valueBytes': LIMITS.valueBytes };
+
 testReleases('options keep their names, units and defaults', async (t, from) => {
   const before = (await load(from, 'config/options.js'))['OPTIONS'] as typeof OPTIONS;
   for (const option of before) {
     const now = OPTIONS.find(({ path, scope }) => path === option.path && scope === option.scope);
     const { kind, unit } = option as { kind?: string; unit?: string };
-    t.match(now, { ...(kind && { kind }), ...(unit && { unit }), default: option.default }, option.path);
+    t.match(
+      now,
+      { ...(kind && { kind }), ...(unit && { unit }), default: RAISED[option.path] ?? option.default },
+      option.path,
+    );
   }
 });
 
@@ -72,7 +80,10 @@ testReleases('topology files are read as before', async (t, from) => {
     readdirSync(join(configs, dir)).map((name) => join(configs, dir, name)),
   );
   for (const file of files.filter((path) => path.endsWith('.yaml') && existsSync(path))) {
-    t.match(kvorum.loadTopology({ file }).topology, before.loadTopology({ file }).topology, file.slice(configs.length));
+    const { topology } = before.loadTopology({ file });
+    const isDefault = !readFileSync(file, 'utf8').includes('valueBytes');
+    const limits = { ...topology.limits, ...(isDefault && { valueBytes: LIMITS.valueBytes }) };
+    t.match(kvorum.loadTopology({ file }).topology, { ...topology, limits }, file.slice(configs.length));
   }
 });
 

@@ -1,10 +1,15 @@
 /** A connection that holds buffers. */
 export interface BufferHolder {
-  /** Closes the connection to free its buffers. */
+  /** True while the connection is sending a large request or transaction, which can be refused to free its buffers. */
+  readonly isUploading: boolean;
+  /** Frees the connection's buffers: by refusing its upload if it has one, otherwise by closing it. */
   evict(limitBytes: number): void;
 }
 
-/** Bounds the buffers of many connections together, by closing the one that holds the most. */
+/**
+ * Bounds the buffers of many connections together, by evicting the one that holds the most. If that one is uploading,
+ * the smallest uploads are refused instead: otherwise none would ever complete under overload.
+ */
 export class BufferPool {
   readonly #limitBytes: number;
   readonly #held = new Map<BufferHolder, number>();
@@ -16,19 +21,26 @@ export class BufferPool {
 
   /** Records the total bytes that a connection holds. This may evict any holder, including that one. */
   set(holder: BufferHolder, bytes: number): void {
+    this.#record(holder, bytes);
+    while (this.#bytes > this.#limitBytes) {
+      const victim = this.#victim(holder);
+      this.#record(victim, 0);
+      victim.evict(this.#limitBytes);
+    }
+  }
+
+  #record(holder: BufferHolder, bytes: number): void {
     this.#bytes += bytes - (this.#held.get(holder) ?? 0);
     if (bytes === 0) this.#held.delete(holder);
     else this.#held.set(holder, bytes);
-    if (this.#bytes <= this.#limitBytes) return;
-    let largest = holder;
-    let most = 0;
-    for (const [other, held] of this.#held) {
-      if (held <= most) continue;
-      largest = other;
-      most = held;
-    }
-    // The largest holder has at least what has just been added, so one eviction is enough.
-    this.set(largest, 0);
-    largest.evict(this.#limitBytes);
+  }
+
+  #victim(holder: BufferHolder): BufferHolder {
+    let [largest, most] = [holder, 0];
+    for (const [other, held] of this.#held) if (held > most) [largest, most] = [other, held];
+    if (!largest.isUploading) return largest;
+    let [smallest, least] = [largest, most];
+    for (const [other, held] of this.#held) if (held < least && other.isUploading) [smallest, least] = [other, held];
+    return smallest;
   }
 }

@@ -1,6 +1,11 @@
-import { keySizeError, valueSizeError, type SizeLimits } from '../../commands/table.js';
-import { LOOKUPS_MAX } from './limits.js';
-import { Refusal } from './replies.js';
+import { LIMITS } from '../../base/limits.js';
+import { isScript } from '../../commands/scripts.js';
+import { CALLS, keySizeError, valueSizeError, type SizeLimits } from '../../commands/table.js';
+import { ADMISSION_LEVEL } from '../../kv/feature-level.js';
+import { levelOf, type Client } from './client.js';
+import { LOOKUPS_MAX, UNTIL_UPGRADED } from './limits.js';
+import { writes, type CommandMetadata } from './metadata.js';
+import { Refusal, tooLarge } from './replies.js';
 import type { Request } from './request.js';
 
 /** Refuses argument `at` if it cannot be the key of a write. */
@@ -19,4 +24,15 @@ export function checkValue(request: Request, at: number, limits: SizeLimits): Re
 export function checkLookups(request: Request): Refusal | null {
   if (request.count - 2 <= LOOKUPS_MAX) return null;
   return new Refusal(`ERR At most ${LOOKUPS_MAX} names can be looked up at once`, 'too_many_operations');
+}
+
+/** Refuses more than LIMITS.unmeteredArguments arguments, except for the commands whose work a budget meters. */
+export function tooManyArguments(client: Client, command: CommandMetadata, count: number): Refusal | null {
+  if (count <= LIMITS.unmeteredArguments) return null;
+  const { name } = command;
+  const reason = `it has ${count} arguments, the limit is ${LIMITS.unmeteredArguments}`;
+  const isMetered = CALLS.has(name) || (isScript(name) && name !== 'script');
+  if (!isMetered) return tooLarge(`${reason} for ${name.toUpperCase()}`);
+  const isLogged = writes(command) || client.transaction !== null;
+  return isLogged && levelOf(client) < ADMISSION_LEVEL ? tooLarge(`${reason} ${UNTIL_UPGRADED}`) : null;
 }

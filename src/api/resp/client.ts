@@ -7,9 +7,11 @@ import type { Keyspace, Router } from '../../replica/router.js';
 import type { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import type { FailedLogin } from '../logins.js';
+import type { ArgumentHeap } from './argument-heap.js';
 import type { CommandTimes } from './command-times.js';
 import type { Denials } from './denials.js';
 import type { ExpiringKeys } from './expiring-keys.js';
+import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
 import type { AccessTimes } from './access-times.js';
 import type { RespLimits } from './limits.js';
 import type { MemoryCap } from './memory.js';
@@ -62,6 +64,9 @@ export interface ServerView {
   readonly sentinel: SentinelMonitor;
   readonly pause: Pause;
   readonly watched: WatchedKeys;
+  readonly argumentHeap: ArgumentHeap;
+  /** Sends heartbeats if they are due. Loops over many arguments or commands call it. */
+  readonly keepAlive: () => void;
   /** The heap budget for queued commands and watched keys. */
   readonly transactionMemory: Shares;
   /** Limits the KEYS commands that collect a large reply at the same time. */
@@ -105,6 +110,11 @@ export interface ClientBuffers {
   readonly replyBuffer: number;
   /** Bytes that the socket has not sent yet. */
   readonly socket: number;
+}
+
+/** The feature level of the cluster, as far as this replica knows it. */
+export function levelOf({ server }: Pick<Client, 'server'>): number {
+  return server.router.featureLevel?.current ?? SUPPORTED_LEVEL;
 }
 
 /** Formats a client address as Redis does, with IPv6 in brackets. */

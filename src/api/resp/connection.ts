@@ -1,15 +1,7 @@
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
-import {
-  createRespScan,
-  growSlots,
-  protocolErrorText,
-  resetRespScan,
-  RespStatus,
-  scanRequest,
-  type RespLimits as ScanLimits,
-} from '../../../native-like/resp-scan/index.js';
+import { protocolErrorText, RespStatus, type RespLimits as ScanLimits } from '../../../native-like/resp-scan/index.js';
 import type { Grant } from '../../access/grants.js';
 import type { Principal } from '../../access/principal.js';
 import { quotaName } from '../../access/quota.js';
@@ -28,8 +20,10 @@ import { Dispatcher } from './dispatcher.js';
 import { LOGIN_PAUSE_BYTES } from './limits.js';
 import type { Lookups } from './lookups.js';
 import { QueryBuffer } from './query-buffer.js';
+import { Refusal } from './replies.js';
 import { ReplyQueue } from './reply-queue.js';
 import { Request } from './request.js';
+import { RequestScanner } from './request-scanner.js';
 import type { ReplyMode } from './reply-mode.js';
 import { PushLimit } from './push-limit.js';
 import type { RespVersion } from './reply-writer.js';
@@ -46,6 +40,11 @@ const PUSH_COUNTED_BYTES = 64 * 1024;
 
 /** The heap below which unanswered commands are not tracked, so that an ordinary client costs no bookkeeping. */
 const COMMAND_HEAP_COUNTED_BYTES = 4 * 1024;
+
+/** The size from which a request or transaction is worth refusing when the buffers of all connections are full. */
+const UPLOAD_BYTES_MIN = 64 * 1024;
+/** The silence after which a client's upload no longer takes precedence over smaller ones. */
+const UPLOAD_IDLE_MS = 5000;
 
 /** The server state that a connection needs in addition to ServerView. */
 export interface ConnectionHost extends ServerView {
@@ -90,10 +89,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   keyspace: Keyspace;
   readonly subscriber: ClientSubscriber;
   readonly replies: ReplyQueue;
-  readonly request = new Request();
+  readonly request: Request;
   readonly #socket: Socket;
   readonly #query = new QueryBuffer();
-  readonly #scan = createRespScan();
+  readonly #scanner: RequestScanner;
   readonly #dispatcher: Dispatcher;
   readonly #pushLimit: PushLimit;
   #principal: Principal;
@@ -131,6 +130,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#principal = server.access.anonymous;
     this.#grants = this.#principal.grants;
     this.keyspace = server.router.defaultKeyspace;
+    this.request = new Request(server.keepAlive);
+    this.#scanner = new RequestScanner(this.#query, server.limits);
     this.replies = new ReplyQueue(this, this.#query);
     this.#dispatcher = new Dispatcher(this);
     this.subscriber = new ClientSubscriber(server.pubsub, server.subscriptionBudget, this);
@@ -255,9 +256,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   #countBuffers(): void {
     const { replies, server } = this;
-    const received = this.#query.bytes.length + (this.#paused ? this.#socket.readableLength : 0);
+    const received =
+      this.#query.bytes.length + this.#scanner.slotBytes + (this.#paused ? this.#socket.readableLength : 0);
     const unsent = replies.out.length + replies.waitingBytes + this.#socket.writableLength;
-    const bytes = this.#closed ? 0 : received + unsent + (this.transaction?.bytes ?? 0);
+    const bytes = this.#closed ? 0 : received + unsent + (this.transaction?.bufferBytes ?? 0);
     if (bytes === 0 && this.#pool === null) return;
     const pool = bytes === 0 ? null : this.#mustLogIn ? server.loginBuffers : server.buffers;
     if (pool !== this.#pool) this.#pool?.set(this, 0);
@@ -265,17 +267,33 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     pool?.set(this, bytes);
   }
 
+  get #uploadBytes(): number {
+    return this.#scanner.receivedBytes + (this.transaction?.bufferBytes ?? 0);
+  }
+
+  get isUploading(): boolean {
+    if (this.#uploadBytes < UPLOAD_BYTES_MIN || this.#mustLogIn) return false;
+    return this.#stalled || performance.now() - this.lastActiveMs < UPLOAD_IDLE_MS;
+  }
+
   evict(limitBytes: number): void {
     const { replies, server } = this;
     server.warn('client_buffers_exceeded', { client: this.address, limitBytes });
+    const full = `BUSY The buffers of all connections take up more than ${limitBytes} bytes`;
+    if (this.#uploadBytes >= UPLOAD_BYTES_MIN && !this.#mustLogIn) return this.#refuseUpload(new Refusal(full, 'busy'));
     server.router.countRefused('resp', 'busy');
     // After pending replies, the client would mistake this error for the reply to another command.
     if (replies.slots.size + replies.out.length + this.#socket.writableLength > 0) return this.destroy();
-    this.#socket.write(
-      `-BUSY The buffers of all connections take up more than ${limitBytes} bytes, and this one has the most\r\n`,
-    );
+    this.#socket.write(`-${full}, and this one has the most\r\n`);
     this.closing = true;
     this.#end();
+  }
+
+  /** Aborts the transaction, and has the next flush discard a large request. */
+  #refuseUpload(refusal: Refusal): void {
+    this.transaction?.abort(refusal);
+    if (this.#scanner.receivedBytes >= UPLOAD_BYTES_MIN) this.#scanner.refusal = refusal;
+    this.scheduleFlush();
   }
 
   /** Stops reading, except behind a blocked command: a paused socket does not report that its client has left. */
@@ -295,7 +313,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #process(nowMs: number): void {
     if (requestHold.isHolding) return this.#awaitAccepts();
     const query = this.#query;
-    const scan = this.#scan;
+    const scanner = this.#scanner;
     this.#stalled = false;
     this.server.accessTimes.nowMs = nowMs;
     const { commandsPerTurn, turnMs } = this.server.limits;
@@ -309,17 +327,11 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
         this.#outOfBudget = false;
         break;
       }
-      const limits = this.#mustLogIn ? this.server.loginScanLimits : this.server.scanLimits;
-      const status = scanRequest(query.bytes, query.start, query.end, limits, scan);
+      const status = scanner.next(this.#mustLogIn ? this.server.loginScanLimits : this.server.scanLimits);
       if (status === RespStatus.INCOMPLETE) break;
-      if (status === RespStatus.NEED_MORE_SLOTS) {
-        growSlots(scan);
-        continue;
-      }
       if (status === RespStatus.REQUEST || status === RespStatus.INLINE) {
-        this.#readRequest(status === RespStatus.INLINE);
         this.#outOfBudget = budget-- === 0 || this.#busyMs > turnMs;
-        if (this.#outOfBudget || !this.#dispatcher.dispatch(nowMs)) {
+        if (this.#outOfBudget || !this.#dispatch(nowMs)) {
           this.#stalled = true;
           break;
         }
@@ -332,27 +344,22 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
           this.#busyMs = busyBeforeMs + performance.now() - nowMs;
         }
       } else if (status !== RespStatus.EMPTY) {
-        this.#protocolError(protocolErrorText(status, scan.unexpectedByte) ?? 'ERR Protocol error', nowMs);
+        this.#protocolError(protocolErrorText(status, scanner.scan.unexpectedByte) ?? 'ERR Protocol error', nowMs);
       }
       if (this.#closed) return; // A command may have closed the connection, for example by publishing too much to itself.
-      query.start += scan.requestBytes;
+      scanner.consume();
       if (this.closing) query.clear();
     }
-    if (query.trim()) this.request.release();
+    query.trim();
+    this.request.release();
     if (this.replies.out.length > 0 || this.closing || (this.#stalled && this.#outOfBudget)) this.scheduleFlush();
   }
 
-  #readRequest(inline: boolean): void {
-    const { request } = this;
-    const scan = this.#scan;
-    if (inline) {
-      request.setInline(scan.inline);
-      return;
-    }
-    request.buffer = this.#query.bytes;
-    request.base = this.#query.start;
-    request.slots = scan.slots;
-    request.count = scan.argumentCount;
+  #dispatch(nowMs: number): boolean {
+    const { refusal } = this.#scanner;
+    if (refusal !== null) return this.#dispatcher.refuseUnread(refusal, nowMs);
+    this.#scanner.read(this.request);
+    return this.#dispatcher.dispatch(nowMs);
   }
 
   /** Replies with a protocol error and closes the connection, because the start of the next request is unknown. */
@@ -377,7 +384,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   onPut(token: number): void {
-    if (this.#closed) return;
+    if (this.#closed) return this.replies.releaseHeap(token);
     this.replies.settleOk(token);
     this.scheduleFlush();
   }
@@ -385,14 +392,14 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   onResult(token: number, result: CommandResult): void {
     // Messages are published even if the client has disconnected, because the script has run.
     for (const message of result.published ?? []) this.server.pubsub.publish(message);
-    if (this.#closed) return;
+    if (this.#closed) return this.replies.releaseHeap(token);
     this.server.lookups.countPrevious(this.replies.slots.state(token) as WritePlan, result, this.database);
     this.replies.settle(token, PHASE.result, result);
     this.scheduleFlush();
   }
 
   onReadable(token: number, reader: KvReader, reply?: Reply): void {
-    if (this.#closed) return;
+    if (this.#closed) return this.replies.releaseHeap(token);
     if (token < this.#revokedBefore) return this.onError(token, lostRights());
     const { slots } = this.replies;
     const command = slots.command(token);
@@ -410,7 +417,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   onError(token: number, error: KvorumError): void {
-    if (this.#closed) return;
+    if (this.#closed) return this.replies.releaseHeap(token);
     this.replies.fail(token, error);
     this.scheduleFlush();
   }
@@ -460,11 +467,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const nowMs = performance.now();
     this.replies.socketBytes = this.#socket.writableLength;
     this.#busyMs = 0;
-    if (this.#stalled) {
-      // The waiting request is scanned again: its bytes may have moved.
-      resetRespScan(this.#scan);
-      this.#process(nowMs);
-    }
+    if (this.#stalled || this.#scanner.refusal !== null) this.#process(nowMs);
     this.#flushing = false;
     if (this.#closed) return;
     this.#send();
@@ -480,8 +483,9 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const { replies } = this;
     if (this.#stalled) {
       if (this.#dispatcher.blocking?.isBlocked === true) this.#resume();
-      // Only a keyspace's result, the end of a pause and the socket's `drain` event wake the connection.
-      const isWoken = replies.pending > 0 || replies.blocked || this.#dispatcher.isHeld || this.server.pause.has(this);
+      // Only a keyspace's result, the end of a pause, freed heap and the socket's `drain` event wake the connection.
+      const isQueued = this.server.pause.has(this) || this.server.argumentHeap.isWaiting(this);
+      const isWoken = replies.pending > 0 || replies.blocked || this.#dispatcher.isHeld || isQueued;
       if (this.#outOfBudget || !isWoken) this.scheduleFlush();
       return;
     }
@@ -553,6 +557,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.subscriber.end();
     this.server.monitors.delete(this);
     this.server.pause.forget(this);
+    this.server.argumentHeap.leave(this);
     this.watches.clear();
     this.transaction?.release();
     this.replies.slots.forget();

@@ -3,18 +3,21 @@ import { unreachable } from '../../base/assert.js';
 import { revision } from '../../base/brand.js';
 import { toKvorumError } from '../../base/errors/error.js';
 import { hashSlot } from '../../base/hash-slot.js';
+import { LIMITS } from '../../base/limits.js';
 import { keysOfCommand } from '../../commands/command-keys.js';
 import type { Arguments } from '../../commands/definition.js';
 import { arityMatches } from '../../commands/facts.js';
 import { callNamed, keysOf } from '../../commands/table.js';
 import type { Wait } from '../../commands/wait.js';
+import { PROGRESS_ARGUMENTS } from '../../kv/command-fields.js';
 import type { Command, CommandResult } from '../../kv/types.js';
 import type { Consistency, Keyspace, ReadWaiter, WriteOptions, WriteWaiter } from '../../replica/router.js';
 import { currentConsistency } from '../../replica/routing/supply.js';
 import { tooMuch } from '../quota.js';
+import { heapOfRequest, tooMuchHeap, UNCOUNTED_BYTES } from './argument-heap.js';
 import { Blocked } from './blocked.js';
 import { BlockingCall } from './blocking-call.js';
-import { checkKey, checkValue } from './checks.js';
+import { checkKey, checkValue, tooManyArguments } from './checks.js';
 import type { Client } from './client.js';
 import { GET, SET } from './commands/calls.js';
 import type {
@@ -47,6 +50,9 @@ const NOTHING_DONE: CommandResult = { revision: revision(0), operations: [], err
 const REPLACES_ALL: WriteOptions = { replacesAll: true };
 
 const NOT_QUEUED = new Refusal('ERR There is no transaction');
+
+/** The arguments up to which the heap of a command is not even estimated. */
+const FEW_ARGUMENTS = 32;
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -96,6 +102,8 @@ export class Dispatcher {
   #isCounted = false;
   /** The `before` of the scanned request's command was called. */
   #isPrepared = false;
+  /** The current request has a place in the queue of the server's ArgumentHeap. */
+  #awaitsHeap = false;
   /** The keyspace of all pending writes, or null if they go to several. */
   #writesTo: Keyspace | null = null;
 
@@ -122,8 +130,8 @@ export class Dispatcher {
   /** Runs the connection's current request. Returns false if it must be retried after the next reply or flush. */
   dispatch(nowMs: number): boolean {
     const connection = this.#connection;
-    const { request, replies, server } = connection;
-    if (replies.full || replies.slots.size >= server.limits.outstandingCommands) return false;
+    const { request, server } = connection;
+    if (this.#isFull()) return false;
     const command = findCommand(request);
     connection.lastCommand = command === undefined ? 'NULL' : fullName(command, request);
     const notRun = connection.transactionRefused ? refusedInTransaction(connection, command) : null;
@@ -139,12 +147,15 @@ export class Dispatcher {
       this.#abort();
       this.#refuse(command, wrongArity(command.name), nowMs, true);
     } else {
+      const admission = this.#admit(command);
+      if (admission === false) return false;
       const refusal =
+        (admission === true ? null : admission) ??
         (server.quota === null ? null : this.#exceeded(server.quota, nowMs)) ??
         (connection.principal.unlimited ? null : refusedTo(connection, command, request)) ??
         server.memoryCap.refusal(command, request, nowMs, isQueued(connection, command));
       if (refusal !== null) {
-        this.#abort();
+        this.#abort(refusal);
         this.#refuse(command, refusal, nowMs, true);
       } else if (connection.subscriber.active && this.#isRefusedWhileSubscribed(command, nowMs)) {
         // The refusal has been written as the reply.
@@ -158,6 +169,59 @@ export class Dispatcher {
         server.monitors.show(command, request, connection);
       }
     }
+    return this.#onDispatched(nowMs);
+  }
+
+  /** Answers a request that the scanner has discarded. Returns false if that must be retried, like `dispatch`. */
+  refuseUnread(refusal: Refusal, nowMs: number): boolean {
+    if (this.#isFull()) return false;
+    const connection = this.#connection;
+    connection.lastCommand = 'NULL';
+    connection.server.router.countRefused('resp', refusal.code);
+    this.#abort(refusal);
+    this.#local(null, nowMs, refusal, true);
+    return this.#onDispatched(nowMs);
+  }
+
+  /** True if no command may start until the client has read replies. Other clients do not wait behind this one then. */
+  #isFull(): boolean {
+    const { replies, server } = this.#connection;
+    if (!replies.full && replies.slots.size < server.limits.outstandingCommands) return false;
+    this.#stopAwaitingHeap();
+    return true;
+  }
+
+  #stopAwaitingHeap(): void {
+    if (this.#awaitsHeap) this.#connection.server.argumentHeap.leave(this.#connection);
+    this.#awaitsHeap = false;
+  }
+
+  /** Admits the heap for the arguments of a request, before any check has made objects of them. False: it has to wait. */
+  #admit(command: RespCommand): Refusal | boolean {
+    const connection = this.#connection;
+    const { replies, request, server, transaction } = connection;
+    const isExec = transaction !== null && command.name === 'exec';
+    replies.admittedBytes = 0;
+    if (request.count <= FEW_ARGUMENTS && !isExec) return true;
+    const bytes = isExec ? transaction.heapBytes : heapOfRequest(command, request);
+    if (bytes <= UNCOUNTED_BYTES) return true;
+    const { argumentHeap } = server;
+    const refusal =
+      tooManyArguments(connection, command, request.count) ??
+      (bytes > argumentHeap.limitBytes ? tooMuchHeap(argumentHeap.limitBytes) : null);
+    if (refusal !== null || isQueued(connection, command)) return refusal ?? true;
+    // The checks of such a command are too slow to be repeated while it waits for earlier ones.
+    if (request.count > LIMITS.unmeteredArguments && replies.pending > 0) return false;
+    this.#awaitsHeap = !argumentHeap.admits(connection, bytes);
+    if (this.#awaitsHeap) return false;
+    replies.admittedBytes = bytes;
+    return true;
+  }
+
+  #onDispatched(nowMs: number): true {
+    const connection = this.#connection;
+    const { server } = connection;
+    this.#stopAwaitingHeap();
     this.#isCounted = this.#isPrepared = false;
     server.stats.commandsProcessed++;
     server.stats.commandRate.count(nowMs);
@@ -199,9 +263,8 @@ export class Dispatcher {
   }
 
   /** Marks the open transaction, if any, so that EXEC aborts. */
-  #abort(): void {
-    const { transaction } = this.#connection;
-    if (transaction !== null) transaction.aborted = true;
+  #abort(refusal?: Refusal): void {
+    this.#connection.transaction?.abort(refusal);
   }
 
   #queue(command: RespCommand, nowMs: number): void {
@@ -213,7 +276,7 @@ export class Dispatcher {
       if (server.monitors.active) server.monitors.show(command, request, connection);
       return;
     }
-    this.#abort();
+    this.#abort(refusal);
     this.#refuse(command, refusal, nowMs, true);
   }
 
@@ -322,6 +385,8 @@ export class Dispatcher {
     if (consistency instanceof Refusal) this.#refuse(command, consistency, nowMs);
     else {
       for (const key of keys) server.accessTimes.use(connection.database, key);
+      // A blocked command may wait for ever, and its arguments have a bound of their own.
+      connection.replies.admittedBytes = 0;
       // A move also pushes.
       if (spec.creates) this.#mayHaveWoken = true;
       this.#blocking = new BlockingCall(connection, command, { keyspace, spec, args, wait, consistency }, nowMs);
@@ -454,8 +519,13 @@ export class Dispatcher {
       return;
     }
     const submitted: Command = plan.command ?? { operations: plan.operations };
-    const keys = keysOfCommand(submitted);
-    for (const key of keys) connection.server.accessTimes.use(connection.database, key);
+    const { accessTimes, keepAlive } = connection.server;
+    const keys = keysOfCommand(submitted, keepAlive);
+    let used = 0;
+    for (const key of keys) {
+      accessTimes.use(connection.database, key);
+      if (++used % PROGRESS_ARGUMENTS === 0) keepAlive();
+    }
     const refused =
       leaderlessRefusal(keyspace, connection.server.router, plan.needsLeader) ??
       redirection(connection, keys) ??
@@ -469,8 +539,11 @@ export class Dispatcher {
       return;
     }
     this.#mayHaveWoken ||= connection.server.blockedCalls.awaits(keyspace, keys);
-    const token = replies.open(command, plan, nowMs);
-    const options = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);
+    // The keyspace encodes the command, so the slot need not keep its arguments.
+    const kept = replies.admittedBytes === 0 ? plan : { ...plan, operations: [], command: undefined };
+    const token = replies.open(command, kept, nowMs);
+    const given = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);
+    const options = replies.admittedBytes === 0 ? given : { ...given, onProgress: keepAlive };
     try {
       keyspace.submit(submitted, connection, token, options);
     } catch (error) {
@@ -557,7 +630,7 @@ function argumentHead(request: Request, at: number): string {
 /** The keys that a command reads, or undefined if it names none (SCAN, KEYS, DBSIZE, RANDOMKEY). */
 function keysRead(command: AnyReadCommand, request: Request): readonly string[] | undefined {
   if (command === GET) return [request.byteString(1)];
-  const keys = keysOf(command, request.argumentsAfter(0));
+  const keys = keysOf(command, request.argumentsAfter(0), request.onProgress);
   return keys.length > 0 ? keys : undefined;
 }
 
@@ -581,7 +654,10 @@ function readKeys(
   }
   const keys = keysRead(command, request);
   const call = isHere ? undefined : command.call?.(state);
-  if (keys !== undefined) return keyspace.read(consistency, connection, token, { keys, ...(call && { call }) });
+  if (keys !== undefined) {
+    const progress = keys.length >= PROGRESS_ARGUMENTS && { onProgress: request.onProgress };
+    return keyspace.read(consistency, connection, token, { keys, ...(call && { call }), ...progress });
+  }
   const range = command.range?.(state);
   const shard = command.coversShard === true ? ownPartitions(connection.server, keyspace) : undefined;
   const options = range === undefined ? shard : { ...shard, range, keysOnly: true as const };

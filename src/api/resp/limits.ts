@@ -1,4 +1,5 @@
 import { LIMITS } from '../../base/limits.js';
+import { ADMISSION_LEVEL } from '../../kv/feature-level.js';
 import { SUBSCRIPTION_LIMITS, type SubscriptionLimits } from '../../replica/streams/pubsub/costs.js';
 import { memoryLimitBytes } from './memory.js';
 import type { PushLimits } from './push-limit.js';
@@ -16,10 +17,12 @@ export interface RespLimits extends PushLimits, SubscriptionLimits {
   readonly commandsPerTurn: number;
   /** The time after which one connection yields to others, if its commands are slow. */
   readonly turnMs: number;
-  /** The limit for one argument. A longer one is a protocol error (Redis proto-max-bulk-len). */
+  /** The limit for one argument. A request beyond it, or beyond the next two limits, is discarded and refused. */
   readonly bulkBytes: number;
-  /** The limit for the number of arguments in one request. */
+  /** The limit for the number of arguments in one request or transaction. */
   readonly arguments: number;
+  /** The limit for one request as it is sent, with its framing. */
+  readonly requestBytes: number;
   /** The limit for an inline request, or for the header of an argument (Redis PROTO_INLINE_MAX_SIZE). */
   readonly inlineBytes: number;
   /** The limit for unparsed input, beyond which the connection is closed (Redis client-query-buffer-limit). */
@@ -36,7 +39,9 @@ export interface RespLimits extends PushLimits, SubscriptionLimits {
   readonly bufferBytes: number;
   /** A separate buffer limit for connections that have not logged in, so that they never evict an authenticated one. */
   readonly loginBufferBytes: number;
-  /** The heap limit for the unanswered commands of all connections, beyond which the largest holder is closed. */
+  /** The heap limit for the running commands that have many arguments, beyond which further ones wait. */
+  readonly argumentHeapBytes: number;
+  /** The heap limit for the other unanswered commands of all connections, beyond which the largest holder is closed. */
   readonly commandHeapBytes: number;
   /** The heap limit for the queued commands and watched keys of all connections (base/shares.ts). */
   readonly transactionBytes: number;
@@ -65,21 +70,37 @@ export const LARGE_LISTINGS_MAX = 2;
 export const SERVER_COMMANDS_MAX = 64;
 export const SERVER_ARGUMENTS_MAX = 2 * LOOKUPS_MAX;
 
+/** The end of the error for a limit that holds only until the cluster reaches ADMISSION_LEVEL. */
+export const UNTIL_UPGRADED = `until every replica runs this version (feature level ${ADMISSION_LEVEL})`;
+
+/** The bounds of redis-server, beyond which input is a protocol error. A discarded request may have any size. */
+export const PROTOCOL_LIMITS = {
+  argumentsMax: 2 ** 31 - 1,
+  bulkBytesMax: 512 * MIB,
+  requestBytesMax: 2 ** 31 - 1,
+} as const;
+
+/** The heap of an idle replica with its young generation. Arguments may take half of the rest. */
+const RESERVED_HEAP_BYTES = 112 * MIB;
+
 export const RESP_LIMITS: RespLimits = {
   connections: 10_000,
   outstandingCommands: 10_000,
   commandsPerTurn: 1024,
   turnMs: 10,
-  bulkBytes: LIMITS.requestBytes,
-  // Room for the largest atomic batch as MSET sends it, twice over.
-  arguments: 4 * LIMITS.batchOperations + 1,
+  bulkBytes: LIMITS.commandBytes,
+  // Room for 2^20 pairs, as MSET, HSET and ZADD send them.
+  arguments: 2_100_000,
+  // The largest command of the log, with the framing of that many arguments.
+  requestBytes: 64 * MIB,
   inlineBytes: 64 * KIB,
-  queryBytes: 2 * LIMITS.requestBytes + 1 * MIB,
+  queryBytes: 65 * MIB,
   queryPauseBytes: 256 * KIB,
   outputPauseBytes: 1 * MIB,
   outputBytes: 64 * MIB,
   bufferBytes: Math.max(256 * MIB, memoryLimitBytes()),
   loginBufferBytes: 32 * MIB,
+  argumentHeapBytes: Math.max(8 * MIB, Math.floor((memoryLimitBytes() - RESERVED_HEAP_BYTES) / 2)),
   commandHeapBytes: Math.floor(memoryLimitBytes() / 4),
   transactionBytes: Math.floor(memoryLimitBytes() / 4),
   ...SUBSCRIPTION_LIMITS,

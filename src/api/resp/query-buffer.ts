@@ -1,6 +1,8 @@
 import { Buffer } from 'node:buffer';
 
 const EMPTY = Buffer.alloc(0);
+/** The size of a chunk from the socket. */
+const SMALL_BYTES = 64 * 1024;
 
 /**
  * The unconsumed input of a connection, `bytes[start, end)`. A chunk from the socket is used in place. Only a remainder
@@ -45,6 +47,15 @@ export class QueryBuffer {
     }
     chunk.copy(this.bytes, this.end);
     this.end += chunk.length;
+  }
+
+  /** Moves a short remainder out of a large buffer. */
+  shrink(): void {
+    if (this.trim() || this.bytes.length <= Math.max(SMALL_BYTES, 4 * this.length)) return;
+    this.bytes = Buffer.from(this.bytes.subarray(this.start, this.end));
+    this.start = 0;
+    this.end = this.bytes.length;
+    this.#owned = false;
   }
 
   /** Releases the buffer if all input is consumed, and returns whether it was. */

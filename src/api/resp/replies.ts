@@ -43,3 +43,8 @@ export function overShare(what: string, { limit, of }: ExceededShare, unit = 'by
   const whose = of === 'user' ? 'user or address' : of;
   return new Refusal(`ERR The ${what} of this ${whose} would take up more than ${limit} ${unit}`, 'request_too_large');
 }
+
+/** Refuses a request that exceeds a limit that Redis lacks. `reason` names the limit, and its option if it has one. */
+export function tooLarge(reason: string): Refusal {
+  return new Refusal(`ERR Request too large: ${reason}`, 'request_too_large');
+}

@@ -24,7 +24,7 @@ const SCRATCH_BYTES_MAX = 64 * 1024;
 
 /** The connection that owns a reply queue. */
 interface Owner {
-  readonly server: Pick<ServerView, 'router' | 'stats' | 'times' | 'limits'>;
+  readonly server: Pick<ServerView, 'argumentHeap' | 'router' | 'stats' | 'times' | 'limits'>;
   readonly address: string;
   readonly name: string;
   /** The full name of the running command. */
@@ -59,7 +59,11 @@ export class ReplyQueue {
   socketBytes = 0;
   /** Bytes of encoded replies that wait in their slots. */
   waitingBytes = 0;
+  /** The heap that the running request was admitted with (argument-heap.ts), which its slot takes over. */
+  admittedBytes = 0;
   readonly #owner: Owner;
+  /** The heap and the argument count of each admitted command that awaits its result, by slot. */
+  readonly #admitted = new Map<number, { readonly bytes: number; readonly count: number }>();
   readonly #pauseBytes: number;
   /** The argument counts of commands with many arguments, by slot; `#wideArguments` is their sum. */
   readonly #wide = new Map<number, number>();
@@ -117,13 +121,27 @@ export class ReplyQueue {
     if (command.kind === 'write') this.pendingWrites++;
     const token = this.slots.open(command, state, startedMs);
     const { count } = this.#owner.request;
-    if (count > FEW_ARGUMENTS) {
-      this.#wide.set(token, count);
-      this.#wideArguments += count;
-    }
+    if (this.admittedBytes > 0 && (command.kind === 'read' || command.kind === 'write')) {
+      this.#admitted.set(token, { bytes: this.admittedBytes, count });
+      this.#owner.server.argumentHeap.take(this.admittedBytes);
+    } else if (count > FEW_ARGUMENTS) this.#countWide(token, count);
     this.replyMode.opened(token);
     if (this.#owner.server.times.thresholdMs < Infinity) this.#keepRequest(token);
     return token;
+  }
+
+  #countWide(token: number, count: number): void {
+    this.#wide.set(token, count);
+    this.#wideArguments += count;
+  }
+
+  /** Ends the admission of a command whose result has arrived, so that a client that reads no replies delays no other. */
+  releaseHeap(token: number): void {
+    const admitted = this.#admitted.get(token);
+    if (admitted === undefined) return;
+    this.#admitted.delete(token);
+    this.#owner.server.argumentHeap.release(admitted.bytes);
+    if (token >= this.slots.head) this.#countWide(token, admitted.count);
   }
 
   #keepRequest(token: number): void {
@@ -167,6 +185,7 @@ export class ReplyQueue {
     const tookMs = this.accounting.answered(command.name, 'ok', slots.startedMs(token));
     if (tookMs >= this.#owner.server.times.thresholdMs) this.#onAnswered(command, tookMs, slots.request(token));
     slots.advance();
+    if (this.#admitted.size > 0) this.releaseHeap(token);
     if (slots.head < slots.tail && slots.phase(slots.head) !== PHASE.pending) this.writeReady();
   }
 
@@ -175,6 +194,7 @@ export class ReplyQueue {
     if (this.slots.command(token)?.kind === 'write') this.pendingWrites--;
     this.slots.settle(token, phase, payload);
     if (token === this.slots.head) this.writeReady();
+    if (this.#admitted.size > 0) this.releaseHeap(token);
   }
 
   /** Settles a slot with the reply of an asynchronous or blocked command. */

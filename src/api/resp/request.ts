@@ -1,11 +1,15 @@
 import { Buffer } from 'node:buffer';
 import { latin1Slice } from '../../../native-like/bytes/index.js';
 import type { ArgumentList } from '../../commands/facts.js';
+import { PROGRESS_ARGUMENTS } from '../../kv/command-fields.js';
 import { parseInt64 } from '../../kv/integer.js';
 
 const EMPTY = Buffer.alloc(0);
+const NO_SLOTS = new Int32Array(0);
 /** Up to this length a copy on the V8 heap is cheaper than a view of the buffer. */
 const SHORT_BYTES = 32;
+/** From this number on, arguments are views of one buffer: a copy of its own doubles the heap of each. */
+const MANY_ARGUMENTS = 64;
 
 /**
  * One parsed request: the offsets of its arguments in the input buffer. A connection reuses both the object and the
@@ -17,7 +21,13 @@ export class Request {
   count = 0;
   /** Argument i is bytes [base + slots[2i], base + slots[2i + 1]), as the scanner reports it. */
   base = 0;
-  slots: ArrayLike<number> = [];
+  slots: ArrayLike<number> = NO_SLOTS;
+  /** Callback for loops over many arguments, so that the replica keeps sending heartbeats. */
+  readonly onProgress: () => void;
+
+  constructor(onProgress: () => void = ignore) {
+    this.onProgress = onProgress;
+  }
 
   start(at: number): number {
     return this.base + (this.slots[at * 2] as number);
@@ -44,6 +54,7 @@ export class Request {
   /** Releases the input buffer. */
   release(): void {
     this.buffer = EMPTY;
+    this.slots = NO_SLOTS;
     this.count = 0;
   }
 
@@ -59,18 +70,37 @@ export class Request {
   /** The arguments of the command whose name is word `first`, as views. */
   argumentsAfter(first: number): ArgumentList {
     const length = this.count - first - 1;
-    return { length, at: (index) => (index < length ? this.bytes(first + 1 + index) : undefined) };
+    let calls = 0;
+    const at = (index: number): Uint8Array | undefined => {
+      if (++calls % PROGRESS_ARGUMENTS === 0) this.onProgress();
+      return index < length ? this.bytes(first + 1 + index) : undefined;
+    };
+    return { length, at };
   }
 
-  /** Copies of all arguments after the command name. */
-  copyArguments(): Uint8Array[] {
-    const args: Uint8Array[] = [];
-    for (let at = 1; at < this.count; at++) args.push(this.copy(at));
+  /** Copies of the arguments from word `first` on, appended to `args`. */
+  copyArguments(first = 1, args: Uint8Array[] = []): Uint8Array[] {
+    if (this.count >= MANY_ARGUMENTS) {
+      const start = this.start(first);
+      const copy = new Uint8Array(this.buffer.subarray(start, this.end(this.count - 1)));
+      return this.#views(copy.buffer, -start, first, args);
+    }
+    for (let at = first; at < this.count; at++) args.push(this.copy(at));
+    return args;
+  }
+
+  /** Appends views of the words from `first` on. Byte 0 of the input buffer corresponds to `offset` in `memory`. */
+  #views(memory: ArrayBufferLike, offset: number, first: number, args: Uint8Array[]): Uint8Array[] {
+    for (let at = first; at < this.count; at++) {
+      args.push(new Uint8Array(memory, offset + this.start(at), this.byteLength(at)));
+      if (at % PROGRESS_ARGUMENTS === 0) this.onProgress();
+    }
     return args;
   }
 
   /** All arguments after the command name, valid during the dispatch only: long ones are views. */
   shortLivedArguments(): Uint8Array[] {
+    if (this.count >= MANY_ARGUMENTS) return this.#views(this.buffer.buffer, this.buffer.byteOffset, 1, []);
     const args: Uint8Array[] = [];
     for (let at = 1; at < this.count; at++)
       args.push(this.byteLength(at) > SHORT_BYTES ? this.bytes(at) : this.copy(at));
@@ -111,6 +141,10 @@ export class Request {
   integer(at: number): bigint | null {
     return parseInt64(this.buffer, this.start(at), this.end(at));
   }
+}
+
+function ignore(): void {
+  // A request that is kept for later has few arguments.
 }
 
 /** Compares bytes to a lower-case ASCII word, ignoring the case of letters. */

@@ -50,7 +50,14 @@ export function accessRequestOf(command: CommandMetadata, request: Request, firs
   const hasKeys = (spec.keys?.[0] !== 0 || spec.movableKeys !== undefined) && command.group !== 'pubsub';
   const isScript = command.group === 'scripting' && flags.includes('movablekeys');
   const mayUseAnyKey = isScript || derivesKeys(command, args);
-  return { command, name, flags, keys: hasKeys ? keysOf(spec, args) : null, channels, mayUseAnyKey };
+  return {
+    command,
+    name,
+    flags,
+    keys: hasKeys ? keysOf(spec, args, request.onProgress) : null,
+    channels,
+    mayUseAnyKey,
+  };
 }
 
 /** Checks a request against a user's rights. The required role follows from the command's flags and keys. */

@@ -18,6 +18,7 @@ import { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
 import { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import { PendingHandshakes, serverOptions } from '../../tls/accept.js';
 import { failedLogins, type FailedLogin } from '../logins.js';
+import { ArgumentHeap } from './argument-heap.js';
 import { BufferPool } from './buffer-pool.js';
 import type { Client, ServerStats, Traffic } from './client.js';
 import { lingeringClose } from './lingering-close.js';
@@ -27,7 +28,14 @@ import { Denials } from './denials.js';
 import { describeClient } from './describe-client.js';
 import { countExpired, ExpiringKeys } from './expiring-keys.js';
 import { AccessTimes } from './access-times.js';
-import { BACKLOG, KEEP_ALIVE_SECONDS, LARGE_LISTINGS_MAX, RESP_LIMITS, type RespLimits } from './limits.js';
+import {
+  BACKLOG,
+  KEEP_ALIVE_SECONDS,
+  LARGE_LISTINGS_MAX,
+  PROTOCOL_LIMITS,
+  RESP_LIMITS,
+  type RespLimits,
+} from './limits.js';
 import { Lookups } from './lookups.js';
 import { MemoryCap, memoryLimitBytes } from './memory.js';
 import { Monitors } from './monitors.js';
@@ -67,6 +75,8 @@ class RespListener implements RespServer, ConnectionHost {
   readonly buffers: BufferPool;
   readonly loginBuffers: BufferPool;
   readonly commandHeap: BufferPool;
+  readonly argumentHeap: ArgumentHeap;
+  readonly keepAlive = (): void => this.router.keepAlive?.();
   readonly subscriptionBudget: SubscriptionBudget;
   readonly transactionMemory: Shares;
   readonly #databases: readonly Keyspace[];
@@ -130,17 +140,12 @@ class RespListener implements RespServer, ConnectionHost {
     this.#stopWatching = this.access.watch(() => this.#onRightsChanged());
     const connections = options.connectionsMax ?? RESP_LIMITS.connections;
     this.limits = { ...RESP_LIMITS, connections, ...options.limits };
-    this.scanLimits = {
-      argumentsMax: this.limits.arguments,
-      bulkBytesMax: this.limits.bulkBytes,
-      lineBytesMax: this.limits.inlineBytes,
-      requestBytesMax: this.limits.queryBytes,
-      authenticated: true,
-    };
+    this.scanLimits = { ...PROTOCOL_LIMITS, lineBytesMax: this.limits.inlineBytes, authenticated: true };
     this.loginScanLimits = { ...this.scanLimits, authenticated: false };
     this.buffers = new BufferPool(this.limits.bufferBytes);
     this.loginBuffers = new BufferPool(this.limits.loginBufferBytes);
     this.commandHeap = new BufferPool(this.limits.commandHeapBytes);
+    this.argumentHeap = new ArgumentHeap(this.limits.argumentHeapBytes);
     this.subscriptionBudget = new SubscriptionBudget(this.limits);
     this.transactionMemory = new Shares(this.limits.transactionBytes);
     const { defaultKeyspace } = router;

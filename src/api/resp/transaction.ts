@@ -1,20 +1,30 @@
 import { Buffer } from 'node:buffer';
-import { KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Share } from '../../base/shares.js';
+import { ADMISSION_LEVEL, callsMax } from '../../kv/feature-level.js';
 import type { CallRequest, Guard, KeyString, KvReader } from '../../kv/types.js';
 import type { Keyspace } from '../../replica/router.js';
-import { SERVER_ARGUMENTS_MAX, SERVER_COMMANDS_MAX } from './limits.js';
+import { heapOfRequest, tooMuchHeap } from './argument-heap.js';
+import { SERVER_ARGUMENTS_MAX, SERVER_COMMANDS_MAX, UNTIL_UPGRADED, type RespLimits } from './limits.js';
 import { needsMemory, writes, type CommandMetadata } from './metadata.js';
-import { overShare, Refusal } from './replies.js';
+import { QueuedArguments } from './queued-arguments.js';
+import { overShare, Refusal, tooLarge } from './replies.js';
 import type { ReplyWriter } from './reply-writer.js';
 import { Request } from './request.js';
 import type { WatchedKeys, Watcher } from './watched-keys.js';
 
 /** A queued command: a call for the state machine, or a server command that this replica runs. */
-export type Queued =
-  | { readonly kind: 'call'; readonly command: CommandMetadata; readonly call: CallRequest }
-  | QueuedLocal;
+export type Queued = QueuedCall | QueuedLocal;
+
+interface QueuedCall {
+  readonly kind: 'call';
+  readonly command: CommandMetadata;
+  /** The call with its first arguments, such as the source of a script; null if it is named like the command. */
+  readonly head: CallRequest | null;
+  /** The position and the number of the other arguments in the transaction's QueuedArguments. */
+  readonly position: number;
+  readonly count: number;
+}
 
 export interface QueuedLocal {
   readonly kind: 'local';
@@ -23,21 +33,23 @@ export interface QueuedLocal {
   readonly run: (request: Request, out: ReplyWriter) => void;
 }
 
-/** Estimated heap bytes of a queued command, of an argument, and of a watched key, without their contents. */
-const COMMAND_BYTES = 100;
-const ARGUMENT_BYTES = 200;
+/** Estimated heap bytes of a queued call, of its head, of a server command, and of a watched key, without contents. */
+const CALL_BYTES = 100;
+const HEAD_BYTES = 200;
+const LOCAL_BYTES = 500;
+const LOCAL_ARGUMENT_BYTES = 32;
 const WATCH_BYTES = 600;
+/** The commands between two progress reports of EXEC. */
+export const PROGRESS_COMMANDS = 256;
 
-/** Rebuilds the request of a queued command, so that EXEC can check its rights again. */
-export function requestOf(queued: Queued): Request {
-  if (queued.kind === 'local') return queued.request;
-  const request = new Request();
-  request.setInline([
-    Buffer.from(queued.command.name),
-    ...(queued.command.flags.includes('movablekeys') ? [] : queued.call.args),
-  ]);
-  return request;
-}
+/** The codes of the limits that Redis lacks. EXEC names such a limit, because libraries show only its error. */
+const LIMIT_CODES: ReadonlySet<string> = new Set([
+  'busy',
+  'empty_key',
+  'key_too_large',
+  'request_too_large',
+  'value_too_large',
+]);
 
 const TOO_MUCH_WORK = new Refusal(
   `ERR A transaction has at most ${SERVER_COMMANDS_MAX} commands about the server, such as INFO, CONFIG and CLIENT, with ${SERVER_ARGUMENTS_MAX} arguments together`,
@@ -46,26 +58,52 @@ const TOO_MUCH_WORK = new Refusal(
 
 /** The commands that a connection has queued since MULTI. */
 export class Transaction {
-  readonly queued: Queued[] = [];
+  queued: Queued[] = [];
   /** A command was refused while queueing, so EXEC aborts. */
   aborted = false;
+  /** The refusal that has aborted the transaction; null if Redis would have aborted it too. */
+  limit: Refusal | null = null;
   /** A queued command writes or publishes, so CLIENT PAUSE WRITE holds EXEC. */
   writes = false;
   /** A queued command is flagged `denyoom`. */
   needsMemory = false;
   /** A queued command may do unbounded work. */
   isHeavy = false;
-  /** Total size of the queued arguments. */
-  bytes = 0;
+  /** The heap that the arguments take once EXEC has made objects of them. */
+  heapBytes = 0;
   /** The number of queued commands that this replica runs itself. */
   locals = 0;
   /** The number of queued server commands that are not cheap. */
   serverCommands = 0;
   #serverArguments = 0;
+  /** The size and the number of the queued arguments. */
+  #bytes = 0;
+  #count = 0;
+  #arguments = new QueuedArguments();
   readonly #memory: Share;
+  readonly #limits: RespLimits;
+  readonly #onProgress: () => void;
 
-  constructor(memory: Share) {
+  constructor(memory: Share, limits: RespLimits, onProgress: () => void) {
     this.#memory = memory;
+    this.#limits = limits;
+    this.#onProgress = onProgress;
+  }
+
+  /** The memory outside the heap that the queued arguments take. */
+  get bufferBytes(): number {
+    return Math.max(this.#bytes, this.#arguments.capacity);
+  }
+
+  /** Makes EXEC fail, and frees the queued commands. */
+  abort(refusal?: Refusal): void {
+    if (refusal === undefined || !LIMIT_CODES.has(refusal.code)) this.limit = null;
+    else if (!this.aborted) this.limit = refusal;
+    this.aborted = true;
+    this.queued = [];
+    this.#arguments = new QueuedArguments();
+    this.heapBytes = this.#bytes = 0;
+    this.release();
   }
 
   /** Returns the transaction's heap to the connection's share. */
@@ -74,42 +112,84 @@ export class Transaction {
   }
 
   /** Accounts for a request that is about to be queued, or refuses it if the transaction would exceed a limit. */
-  reserve(command: CommandMetadata, request: Request): Refusal | null {
+  reserve(command: CommandMetadata, request: Request, level: number): Refusal | null {
     this.writes ||= writes(command);
     this.isHeavy ||= command.work === 'unbounded';
     this.needsMemory ||= needsMemory(command, request);
-    let { bytes } = this;
-    for (let at = 1; at < request.count; at++) bytes += request.byteLength(at);
-    if (this.queued.length >= LIMITS.batchOperations || bytes > LIMITS.requestBytes) {
-      const detail = `A transaction has at most ${LIMITS.batchOperations} commands and ${LIMITS.requestBytes} bytes`;
-      return Refusal.of(new KvorumError('request_too_large', detail));
+    if (this.aborted) return null;
+    for (let at = 1; at < request.count; at++) this.#bytes += request.byteLength(at);
+    this.#count += request.count;
+    this.heapBytes += heapOfRequest(command, request);
+    const { argumentHeapBytes, arguments: countMax, transactionBytes } = this.#limits;
+    if (this.queued.length >= callsMax(level)) {
+      return tooLarge(`a transaction has at most ${callsMax(level)} commands ${UNTIL_UPGRADED}`);
     }
-    const heapBytes = COMMAND_BYTES + ARGUMENT_BYTES * Math.max(2, request.count - 1);
+    if (this.#bytes > LIMITS.commandBytes || this.#count > countMax) {
+      return tooLarge(`a transaction has at most ${LIMITS.commandBytes} bytes and ${countMax} arguments`);
+    }
+    // Below ADMISSION_LEVEL no leader protects the replicas that decode the transaction.
+    const heapBytesMax = Math.min(argumentHeapBytes, level < ADMISSION_LEVEL ? transactionBytes / 4 : Infinity);
+    return this.heapBytes > heapBytesMax ? tooMuchHeap(heapBytesMax) : null;
+  }
+
+  /** Queues a call with the words of `request` from `first` on, behind the arguments of `head`. */
+  addCall(command: CommandMetadata, request: Request, head: CallRequest | null = null, first = 1): Refusal | null {
+    if (this.aborted) return null;
+    const refusal = this.#take(CALL_BYTES + (head === null ? 0 : HEAD_BYTES));
+    if (refusal !== null) return refusal;
+    const position = this.#arguments.add(request, first);
+    this.queued.push({ kind: 'call', command, head, position, count: request.count - first });
+    return null;
+  }
+
+  #take(heapBytes: number): Refusal | null {
     const exceeded = this.#memory.exceededBy(heapBytes);
     if (exceeded !== null) return overShare('transactions', exceeded);
     this.#memory.take(heapBytes);
-    this.bytes = bytes;
     return null;
   }
 
   /** Queues a command that this replica runs itself, with a copy of its request. */
   addLocal(command: CommandMetadata, request: Request, run: QueuedLocal['run']): Refusal | null {
+    if (this.aborted) return null;
     if (command.isCheap !== true) {
       this.serverCommands++;
       this.#serverArguments += request.count - 1;
       if (this.serverCommands > SERVER_COMMANDS_MAX || this.#serverArguments > SERVER_ARGUMENTS_MAX)
         return TOO_MUCH_WORK;
     }
+    const refusal = this.#take(LOCAL_BYTES + LOCAL_ARGUMENT_BYTES * request.count);
+    if (refusal !== null) return refusal;
     const kept = new Request();
-    const words = Array.from({ length: request.count }, (_, at) => new Uint8Array(request.bytes(at)));
-    kept.setInline(words);
+    kept.setInline(Array.from({ length: request.count }, (_, at) => request.bytes(at)));
     this.queued.push({ kind: 'local', command, request: kept, run });
     this.locals++;
     return null;
   }
 
-  get calls(): readonly CallRequest[] {
-    return this.queued.flatMap((each) => (each.kind === 'call' ? [each.call] : []));
+  /** The queued calls, or only those of the command `name`. */
+  calls(name?: string): readonly CallRequest[] {
+    const calls: CallRequest[] = [];
+    for (const each of this.queued) {
+      if (each.kind !== 'call' || (name !== undefined && each.command.name !== name)) continue;
+      if (calls.push(this.#callOf(each)) % PROGRESS_COMMANDS === 0) this.#onProgress();
+    }
+    return calls;
+  }
+
+  #callOf({ command, count, head, position }: QueuedCall): CallRequest {
+    const args = this.#arguments.read(head?.args ?? [], position, count, this.#onProgress);
+    return head === null ? { name: command.name, args } : { ...head, args };
+  }
+
+  /** Rebuilds the request of a queued command, so that EXEC can check its rights again. */
+  requestOf(queued: Queued): Request {
+    if (queued.kind === 'local') return queued.request;
+    this.#onProgress();
+    const { flags, name } = queued.command;
+    const request = new Request(this.#onProgress);
+    request.setInline([Buffer.from(name), ...(flags.includes('movablekeys') ? [] : this.#callOf(queued).args)]);
+    return request;
   }
 }
 

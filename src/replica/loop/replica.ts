@@ -3,6 +3,7 @@ import { assert, assertDefined } from '../../base/assert.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { isKvorumError, KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
+import { limitsOf } from '../../commands/budget.js';
 import {
   isClientMessage,
   isMessageOf,
@@ -312,10 +313,12 @@ export class Replica implements ReplicaView {
   /** Enables forwarding: peers' requests are served on the local groups, and requests for other groups are sent on. */
   forwardWith(groups: HeldGroups): Forwarder {
     const { prng, self, topology, transport } = this.#options;
+    const { heapBytes } = this.#options;
     const { forwarder, requests } = (this.#forwarding = new Forwarding({
       ...groups,
       keepAlive: this.keepAlive,
       publish: (message) => this.#options.onPublished?.(message),
+      limits: heapBytes === undefined ? undefined : limitsOf({ timeMs: topology.limits.commandTimeMs, heapBytes }),
       self,
       clock: this.#clock,
       scheduler: this.#scheduler,

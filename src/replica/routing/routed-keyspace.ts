@@ -18,6 +18,7 @@ import type { Scheduler } from '../../base/scheduler.js';
 import { putOperation } from '../../kv/batch-builder.js';
 import { keysOfCommand } from '../../commands/command-keys.js';
 import type { Command, CommandResult, KeyString, ValueRef } from '../../kv/types.js';
+import { keptCommand } from './kept-command.js';
 import type { LineageTracker } from './position/lineage-tracker.js';
 import { lineageOf, locate, seenOfMarks } from './position/position.js';
 import { ReadCall } from './read-call.js';
@@ -134,7 +135,7 @@ export class RoutedKeyspace implements Keyspace {
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const located = this.#held === null ? this.#located(options) : null;
     if (located !== null) return this.#target.submit(command, this.#acrossSplit(command, waiter), token, located);
-    const kept = structuredClone(command); // The caller reuses the bytes of its values.
+    const kept = keptCommand(command, options?.onProgress);
     const run = (rest = options): void => this.submit(kept, waiter, token, rest);
     const fail = (error: KvorumError): void => waiter.onError(token, error);
     if (this.#held === null) this.#catchUp(options ?? {}, keysOfCommand(kept), run, fail);

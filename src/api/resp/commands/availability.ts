@@ -2,8 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { CallSpec } from '../../../commands/definition.js';
 import { levelRefusal } from '../../../commands/table.js';
-import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
-import { keyspaceOf, type Client } from '../client.js';
+import { keyspaceOf, levelOf, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
 import { Refusal } from '../replies.js';
 import type { CommandFacts } from './command.js';
@@ -11,10 +10,6 @@ import type { CommandFacts } from './command.js';
 /** The longest wait for the level of a cluster that is being bootstrapped, and the interval of its checks. */
 const BOOTSTRAP_WAIT_MS = 5000;
 const POLL_MS = 10;
-
-function levelOf({ server }: Client): number {
-  return server.router.featureLevel?.current ?? SUPPORTED_LEVEL;
-}
 
 /** True while the replica cannot know the cluster's level. Other writes wait for a leader at such a time. */
 function isBootstrapping({ server }: Client): boolean {

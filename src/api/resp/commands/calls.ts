@@ -12,7 +12,8 @@ import { readCall } from '../../../commands/read.js';
 import { isError, WRONG_TYPE, type ErrorReply } from '../../../commands/replies.js';
 import { callNamed, COLLECTIONS_LEVEL, keysOf, sizeError, type SizeLimits } from '../../../commands/table.js';
 import type { Reply } from '../../../commands/types.js';
-import type { CallRequest, Calls, CommandResult, Item, KvReader } from '../../../kv/types.js';
+import { PROGRESS_ARGUMENTS } from '../../../kv/command-fields.js';
+import type { CallRequest, Calls, CommandResult, Item, KeyString, KvReader } from '../../../kv/types.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { keyspaceOf, type Client } from '../client.js';
@@ -22,11 +23,6 @@ import type { Request } from '../request.js';
 import type { Settings } from '../settings.js';
 import { availabilityOf } from './availability.js';
 import { readCommand, type AnyReadCommand, type RespCommand, type WriteCommand, type WritePlan } from './command.js';
-
-/** The request as a call. Its arguments are copies, so it outlives the request. */
-export function callOf(name: string, request: Request): CallRequest {
-  return { name, args: request.copyArguments() };
-}
 
 /** `isPartition` is true if the keyspace has several partitions. */
 export function callsOf(
@@ -75,6 +71,16 @@ function operationFormOf(
   return spec.toOperations?.(args, context) ?? fallback?.(args, context) ?? null;
 }
 
+/** The number of partitions that hold the keys. */
+function partitionCount({ partitions }: Keyspace, keys: readonly KeyString[], onProgress: () => void): number {
+  const found = new Set<number>();
+  for (let at = 0; at < keys.length; at++) {
+    found.add(partitions?.of(keys[at] as KeyString) ?? 0);
+    if ((at + 1) % PROGRESS_ARGUMENTS === 0) onProgress();
+  }
+  return found.size;
+}
+
 function planWrite(
   spec: CallSpec,
   request: Request,
@@ -86,7 +92,10 @@ function planWrite(
   const args = request.shortLivedArguments();
   const oversized = sizeError(spec, args, limits, SUPPORTED_LEVEL);
   if (oversized !== null) return Refusal.of(oversized);
-  const form = operationFormOf(spec, args, keyspace, level);
+  request.onProgress();
+  // Operations take several times the heap of their arguments, and no command has room for this many.
+  const isTooWide = spec.toOperations !== undefined && request.count > LIMITS.unmeteredArguments;
+  const form = request.count > LIMITS.unmeteredArguments ? null : operationFormOf(spec, args, keyspace, level);
   if (isError(form)) return Refusal.ofReply(form);
   const returnsOldValue = spec.returnsOldValue?.(args) === true;
   const oldValueKey = returnsOldValue ? request.byteString(1) : undefined;
@@ -95,9 +104,13 @@ function planWrite(
     return { operations: form.operations, needsLeader: form.needsLeader, oldValueKey, answer };
   }
   // Only a call can change more keys than a command has operations, and a call cannot be split across partitions.
-  if (form !== null && (!can.order || partitions !== undefined)) {
-    const detail = `The command changes ${form.operations.length} keys, the limit is ${LIMITS.batchOperations}`;
-    return Refusal.of(new KvorumError('too_many_operations', detail));
+  if ((form !== null || isTooWide) && (!can.order || partitions !== undefined)) {
+    const keys = keysOf(spec, args, request.onProgress);
+    if (!can.order || partitionCount(keyspace, keys, request.onProgress) > 1) {
+      const where = can.order ? 'across partitions' : 'without a leader';
+      const detail = `The command changes ${keys.length} keys, the limit is ${LIMITS.batchOperations} ${where}`;
+      return Refusal.of(new KvorumError('too_many_operations', detail));
+    }
   }
   const isPartition = spec.readsUndeclaredKeys === true && partitions !== undefined;
   const command = { operations: NO_OPERATIONS, calls: callsOf([{ name: spec.name, args }], limits, isPartition) };
@@ -119,9 +132,11 @@ export function writeCommandOf(spec: CallSpec): WriteCommand {
 
 /** Refuses a read that needs the elements of collections in several partitions. No replica need hold all of them. */
 function crossingRefusal(spec: CallSpec, args: Arguments, client: Client): Refusal | null {
-  const { name, partitions } = keyspaceOf(client);
+  const keyspace = keyspaceOf(client);
+  const { name, partitions } = keyspace;
   if (partitions === undefined || spec.level < COLLECTIONS_LEVEL) return null;
-  const { size } = new Set(keysOf(spec, args).map((key) => partitions.of(key)));
+  const { keepAlive } = client.server;
+  const size = partitionCount(keyspace, keysOf(spec, args, keepAlive), keepAlive);
   if (size <= 1) return null;
   const detail = `The keys are in ${size} partitions of keyspace ${name}, but ${spec.name.toUpperCase()} must stay in one`;
   return Refusal.of(new KvorumError('crosses_partitions', `${detail}. Give them the same {tag}`));

@@ -28,7 +28,7 @@ import { subcommandNamed } from '../metadata.js';
 import { Refusal, SYNTAX_ERROR } from '../replies.js';
 import { writeReply } from '../reply-writer.js';
 import type { Request } from '../request.js';
-import { answerCall, callOf, callsOf } from './calls.js';
+import { answerCall, callsOf } from './calls.js';
 import {
   readCommand,
   type Answer,
@@ -60,17 +60,16 @@ function loadedScripts({ server }: Client): ScriptControl | null {
 }
 
 /**
- * The call for EVAL, EVALSHA and their read-only forms. It shares the cached source. EVAL fills the cache at once,
- * because an EVALSHA may follow in the same pipeline or transaction. An unknown hash stays `evalsha`, which answers
- * NOSCRIPT.
+ * The call for EVAL, EVALSHA and their read-only forms, with its first argument only. It shares the cached source. EVAL
+ * fills the cache at once, because an EVALSHA may follow in the same pipeline or transaction. An unknown hash stays
+ * `evalsha`, which answers NOSCRIPT.
  */
-export function scriptCall(name: string, request: Request): CallRequest {
+export function scriptHead(name: string, request: Request): CallRequest & { readonly args: Uint8Array[] } {
   const script = name.startsWith('evalsha')
     ? scriptCache.get(request.byteString(1))
     : scriptCache.add(request.bytes(1));
-  if (script === undefined) return callOf(name, request);
+  if (script === undefined) return { name, args: [request.copy(1)] };
   const args = [script.source];
-  for (let at = 2; at < request.count; at++) args.push(request.copy(at));
   return { name: name.endsWith('_ro') ? 'eval_ro' : 'eval', args, script: { sha: script.sha, caller: DEFAULT_CALLER } };
 }
 
@@ -89,7 +88,8 @@ function calledBy(call: CallRequest, client: Client): CallRequest {
 function checkedCall(name: string, request: Request, client: Client): CallRequest | Refusal {
   const failure = scriptsFailure();
   if (failure !== null) return Refusal.of(failure);
-  const call = scriptCall(name, request);
+  const call = scriptHead(name, request);
+  request.copyArguments(2, call.args);
   const refusal = refusedScript(call) ?? (call.script === undefined ? NO_SCRIPT : null);
   return refusal === null ? calledBy(call, client) : new Refusal(refusal.error);
 }
@@ -268,11 +268,11 @@ function beforeScript(client: Client, request: Request): Promise<void> | null {
   return missing.length === 0 ? null : loaded.find(missing);
 }
 
-/** Replicates the SCRIPT LOAD and SCRIPT FLUSH among the calls of a transaction, in order. Rejects if a flush fails. */
+/** Replicates the SCRIPT LOAD and SCRIPT FLUSH calls of a transaction, in order. Rejects if a flush fails. */
 export async function replicateQueued(client: Client, calls: readonly CallRequest[]): Promise<void> {
   const loaded = loadedScripts(client);
   if (loaded === null) return;
-  for (const { args } of calls.filter(({ name }) => name === 'script')) {
+  for (const { args } of calls) {
     const [, source] = args;
     if (source === undefined) await loaded.flush();
     const script = source === undefined ? null : compiled(source);

@@ -4,19 +4,21 @@
 import { LIMITS } from '../../../base/limits.js';
 import type { Share } from '../../../base/shares.js';
 import { budgetRefusal } from '../../../commands/budget.js';
+import type { CallSpec } from '../../../commands/definition.js';
 import { isScript } from '../../../commands/scripts.js';
 import { key, multiple } from '../../../commands/syntax.js';
-import { CALLS, type SizeLimits } from '../../../commands/table.js';
-import type { CallRequest, CommandResult } from '../../../kv/types.js';
-import { databaseNamed, keyspaceOf, shareName, type Client } from '../client.js';
+import { CALLS, sizeError, type SizeLimits } from '../../../commands/table.js';
+import type { CommandResult } from '../../../kv/types.js';
+import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
+import { databaseNamed, keyspaceOf, levelOf, shareName, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
 import { OUT_OF_MEMORY } from '../memory.js';
 import { Refusal, wrongArity } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { refusedTo } from '../rights.js';
-import { requestOf, Transaction, type QueuedLocal } from '../transaction.js';
-import { callOf, callsOf } from './calls.js';
+import { PROGRESS_COMMANDS, Transaction, type QueuedLocal } from '../transaction.js';
+import { callsOf } from './calls.js';
 import {
   readCommand,
   type CommandFlag,
@@ -26,7 +28,7 @@ import {
   type WriteCommand,
   type WritePlan,
 } from './command.js';
-import { replicateQueued, scriptCall, scriptEntry, withCaller } from './scripts.js';
+import { replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
 import { subcommandRefusal } from './subcommands.js';
 
 /**
@@ -63,9 +65,30 @@ export function isQueued(client: Client, command: RespCommand): boolean {
 
 const NOT_INSIDE = new Refusal('ERR Command not allowed inside a transaction');
 
-function scriptIn(name: string, request: Request): CallRequest | null {
-  if (name === 'script') return scriptEntry(request);
-  return isScript(name) ? scriptCall(name, request) : null;
+/** Refuses a call with a key or value that cannot be stored, which would otherwise fail in the middle of EXEC. */
+function oversized(spec: CallSpec, request: Request, limits: SizeLimits): Refusal | null {
+  if (!spec.creates) return null;
+  const bytesMax = Math.min(limits.keyBytes, limits.valueBytes);
+  for (let at = 1; at < request.count; at++) {
+    const bytes = request.byteLength(at);
+    if (bytes > 0 && bytes <= bytesMax) continue;
+    const error = sizeError(spec, request.shortLivedArguments(), limits, SUPPORTED_LEVEL);
+    return error && Refusal.of(error);
+  }
+  return null;
+}
+
+function enqueueCall(client: Client, transaction: Transaction, command: RespCommand, request: Request): Refusal | null {
+  const { name } = command;
+  const spec = CALLS.get(name);
+  if (spec !== undefined) {
+    const refusal = subcommandRefusal(command, request) ?? oversized(spec, request, keyspaceOf(client).limits);
+    return refusal ?? transaction.addCall(command, request);
+  }
+  if (!isScript(name)) return NOT_INSIDE;
+  if (name !== 'script') return transaction.addCall(command, request, scriptHead(name, request), 2);
+  const call = scriptEntry(request);
+  return call === null ? NOT_INSIDE : transaction.addCall(command, request, call, request.count);
 }
 
 /** Queues a command until EXEC, or refuses it. */
@@ -76,16 +99,9 @@ export function enqueue(
   request: Request,
 ): Refusal | null {
   const { name } = command;
-  const refusal = command.unavailable?.(client) ?? transaction.reserve(command, request);
+  const refusal = command.unavailable?.(client) ?? transaction.reserve(command, request, levelOf(client));
   if (refusal !== null) return refusal;
-  if (command.kind === 'read' || command.kind === 'write') {
-    const call = CALLS.has(name) ? callOf(name, request) : scriptIn(name, request);
-    if (call === null) return NOT_INSIDE;
-    const unknown = CALLS.has(name) ? subcommandRefusal(command, request) : null;
-    if (unknown !== null) return unknown;
-    transaction.queued.push({ kind: 'call', command, call });
-    return null;
-  }
+  if (command.kind === 'read' || command.kind === 'write') return enqueueCall(client, transaction, command, request);
   // An asynchronous command cannot be part of one log entry.
   if (command.kind === 'later' || command.flags.includes('no_multi')) return NOT_INSIDE;
   const malformed = subcommandRefusal(command, request);
@@ -101,10 +117,10 @@ function multi(client: Client, _request: Request, out: ReplyWriter): void {
     out.error('ERR MULTI calls can not be nested');
     return;
   }
-  const { router } = client.server;
+  const { keepAlive, limits, router, transactionMemory } = client.server;
   const why = leaderlessRefusal(keyspaceOf(client), router, 'MULTI runs commands with nothing in between');
   if (why === null) {
-    client.transaction = new Transaction(client.server.transactionMemory.open(shareName(client)));
+    client.transaction = new Transaction(transactionMemory.open(shareName(client)), limits, keepAlive);
     out.ok();
     return;
   }
@@ -134,7 +150,7 @@ function discard(client: Client, _request: Request, out: ReplyWriter): void {
 function beforeExec(client: Client): Promise<void> | null {
   const { transaction } = client;
   if (transaction?.queued.some(({ command }) => command.name === 'script') !== true || transaction.aborted) return null;
-  return replicateQueued(client, transaction.calls).catch(() => void (transaction.aborted = true));
+  return replicateQueued(client, transaction.calls('script')).catch(() => transaction.abort());
 }
 
 /** An EXEC with arguments ends the transaction as well, and has an error of its own. */
@@ -147,7 +163,8 @@ function planExec(client: Client, request: Request, limits: SizeLimits): WritePl
   const guards = watches.take();
   endTransaction(client);
   if (why !== null || transaction === null) return why ?? NOT_RUN;
-  const { calls, queued } = transaction;
+  const { queued } = transaction;
+  const calls = transaction.calls();
   // The arguments of calls are not kept until the answer.
   const locals = queued.map((each) => (each.kind === 'local' ? each : null));
   const answer = answerOf(client, locals);
@@ -166,11 +183,13 @@ function execRefusal(client: Client, request: Request): Refusal | null {
   const { transaction, transactionRefused, watches } = client;
   const discarded = (reason: string): Refusal => new Refusal(`EXECABORT Transaction discarded because of${reason}`);
   if (request.count > 1) return discarded(`: ${wrongArity('exec').message.slice('ERR '.length)}`);
+  const limit = transaction?.limit ?? null;
+  if (limit !== null) return new Refusal(discarded(`: ${limit.message.replace(/^ERR /, '')}`).message, limit.code);
   if (transactionRefused || transaction?.aborted === true) return discarded(' previous errors.');
   if (transaction === null) return null;
   // Rights may have been taken away since the commands were queued.
   for (const queued of client.principal.unlimited ? [] : transaction.queued) {
-    const denied = refusedTo(client, queued.command, requestOf(queued));
+    const denied = refusedTo(client, queued.command, transaction.requestOf(queued));
     if (denied !== null) return new Refusal(discarded(`: ${denied.message}`).message, denied.code);
   }
   if (transaction.needsMemory && client.server.memoryCap.isExceeded(performance.now()))
@@ -195,7 +214,9 @@ function answerOf(client: Client, locals: readonly (QueuedLocal | null)[]): Writ
     const replies = result.replies?.values();
     client.matchSteps = 0;
     out.array(locals.length);
+    let written = 0;
     for (const local of locals) {
+      if (++written % PROGRESS_COMMANDS === 0) client.server.keepAlive();
       if (local === null) writeReply(out, replies?.next().value ?? null);
       else runHere(client, local, out);
       out.endPart();

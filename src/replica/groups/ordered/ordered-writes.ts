@@ -28,6 +28,8 @@ export interface OrderedWritesOptions extends WritesOptions {
   readonly stats: MemberStats;
   readonly time: Pick<TimeEntries, 'isReady' | 'isUsed'>;
   readonly executor: Pick<Executor, 'propose' | 'takeReceipt'>;
+  /** Sends heartbeats while a large command is encoded. */
+  readonly keepAlive?: () => void;
   /** Hands a proposal to the engine and schedules a turn. */
   step(event: { readonly type: 'propose'; readonly id: number; readonly payload: Uint8Array }): void;
 }
@@ -72,7 +74,7 @@ export abstract class OrderedWrites extends Writes {
   protected override encode(command: Command, builder: BatchBuilder): void {
     const { calls } = command;
     if (!needsLeader(calls)) return builder.addCommand(withoutScriptRequests(command));
-    builder.addCommand({ ...command, calls: withoutSentSources(calls, this.#sources) });
+    builder.addCommand({ ...command, calls: withoutSentSources(calls, this.#sources) }, this.#options.keepAlive);
     this.#needsLeader = true;
     for (const { script } of calls.list) if (script !== undefined) this.#sources.add(script.sha);
   }

@@ -86,6 +86,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
       compressor: this.compressor,
       pacer: options.pacer,
       executor: this.executor,
+      keepAlive: () => options.keepAlive?.(),
       leaderWaitMs: options.leaderWaitMs,
       level: () => this.featureLevel,
       target: () => ({ leader: this.#raft.leader, term: this.#raft.term }),

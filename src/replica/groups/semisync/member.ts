@@ -113,6 +113,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
       compressor: this.compressor,
       pacer: options.pacer,
       executor: this.executor,
+      keepAlive: () => options.keepAlive?.(),
       epoch: () => this.#core?.term ?? (0 as Term),
       leaderWaitMs: options.leaderWaitMs,
       ledMs: () => (this.#led === this.#core?.term ? clock.monotonicMs() - this.#ledSinceMs : 0),

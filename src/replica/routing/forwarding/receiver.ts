@@ -3,12 +3,14 @@ import type { Clock } from '../../../base/clock.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Scheduler } from '../../../base/scheduler.js';
+import { ARGUMENT_HEAP_BYTES, heapReason, type BudgetLimits } from '../../../commands/budget.js';
 import { keysOfCall } from '../../../commands/command-keys.js';
 import { encodeReplies } from '../../../commands/reply-codec.js';
 import type { Reply } from '../../../commands/types.js';
 import type { ClientMessage } from '../../../engines/messages.js';
 import { asCommand, BatchReader } from '../../../kv/batch-reader.js';
 import { ReportingWriter } from '../../../kv/byte-writer.js';
+import { countCalls } from '../../../kv/command-decoder.js';
 import { DecodeError } from '../../../kv/decode-error.js';
 import type { CallRequest, CommandResult, KvReader, ScriptMessage } from '../../../kv/types.js';
 import { FRAME_BODY_BYTES_MAX, GROUP_ID_BYTES_MAX } from '../../../wire/protocol.js';
@@ -39,6 +41,8 @@ export interface ReceiverHost {
   readonly clock: Clock;
   readonly scheduler: Pick<Scheduler, 'after' | 'nextTurn'>;
   readonly requestTimeoutMs: number;
+  /** The limits of one request on this replica's heap; none if absent. */
+  readonly limits?: BudgetLimits | undefined;
   /** The local keyspace of a group, never one that forwards; null if this replica does not hold the group. */
   ownGroup(group: GroupId): Keyspace | null;
   /** Whether a split is holding the group's writes; never, if absent. */
@@ -46,7 +50,7 @@ export interface ReceiverHost {
   /** The replicas that hold a group, as far as known here. */
   holders(group: GroupId): readonly ReplicaId[];
   send(group: GroupId, message: ClientMessage): void;
-  /** Sends due heartbeats while a large reply is encoded. */
+  /** Sends due heartbeats while a large command is decoded, or a large reply encoded. */
   readonly keepAlive?: () => void;
   /** Publishes a script's message on this replica, since answers do not carry such messages. */
   publish(message: ScriptMessage): void;
@@ -98,7 +102,7 @@ export class ForwardedRequests {
       if (request.kind === 'read') this.#read(keyspace, request, answer);
       else if (this.#host.refusesWrites?.(group) === true)
         answer.fail(new KvorumError('not_member', `${group} is being split`));
-      else write(keyspace, request, answer);
+      else write(this.#host, keyspace, request, answer);
     } catch (error) {
       if (!(error instanceof WireError || error instanceof DecodeError)) throw error;
       answer.fail(
@@ -179,7 +183,8 @@ export class ForwardedRequests {
 }
 
 /** Decodes, validates and submits a forwarded write. Throws DecodeError. */
-function write(keyspace: Keyspace, { batch, countsMembers, options }: ForwardedWrite, answer: AnswerSender): void {
+function write(host: ReceiverHost, keyspace: Keyspace, request: ForwardedWrite, answer: AnswerSender): void {
+  const { batch, countsMembers, options } = request;
   const reader = new BatchReader(batch);
   const form = reader.next();
   if (form === 'end') throw new DecodeError('no command');
@@ -193,7 +198,9 @@ function write(keyspace: Keyspace, { batch, countsMembers, options }: ForwardedW
     else answer.fail(refusal);
     return;
   }
-  const command = asCommand(reader.decode());
+  const tooLarge = heapRefusal(reader, host.limits);
+  if (tooLarge !== null) return answer.fail(tooLarge);
+  const command = asCommand(reader.decode(host.keepAlive));
   if (command.calls !== undefined) restoreSources(command.calls, new Map());
   const refusal = [...command.operations, ...(command.otherwise ?? [])]
     .map((operation) => refusalOf(keyspace, operation.key.length, 'value' in operation ? operation.value.length : 0))
@@ -201,6 +208,16 @@ function write(keyspace: Keyspace, { batch, countsMembers, options }: ForwardedW
   const refused = refusal ?? requireEnd(reader);
   if (refused === null) keyspace.submit(command, answer, 0, withMembers);
   else answer.fail(refused);
+}
+
+/** Refuses a command whose decoded arguments would not fit this replica's heap, which may be smaller than the sender's. */
+function heapRefusal({ commandEnd, commandStart, source }: BatchReader, limits?: BudgetLimits): KvorumError | null {
+  if (limits?.heapBytes === undefined) return null;
+  const fieldsMax = limits.heapBytes / ARGUMENT_HEAP_BYTES;
+  // A field has at least two bytes.
+  if (commandEnd - commandStart <= 2 * fieldsMax) return null;
+  if (countCalls(source, commandStart, commandEnd).fields <= fieldsMax) return null;
+  return new KvorumError('request_too_large', `Request too large: ${heapReason(limits)}`);
 }
 
 /** Checks key and value sizes against the local limits, which may differ from those that the sender checked. */

@@ -2,6 +2,7 @@ import type { GroupId, ReplicaId, Revision, Term } from '../../../base/brand.js'
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
+import { callsMax } from '../../../kv/feature-level.js';
 import { BatchBuilder } from '../../../state-machine/index.js';
 import type { Command, ValueRef } from '../../../kv/types.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../wire/protocol.js';
@@ -94,15 +95,22 @@ export class RemotePartition implements Keyspace {
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
-    const { calls } = command;
-    // From level 1 on, every holder restores the source of a repeated script.
-    const mayOmit = calls !== undefined && calls.list.length > 1 && (this.#options.level?.() ?? 0) >= 1;
     try {
-      this.#builder.addCommand(mayOmit ? { ...command, calls: withoutSentSources(calls, new Set()) } : command);
+      this.#builder.addCommand(this.#forwarded(command), options?.onProgress);
     } catch (error) {
       return waiter.onError(token, toKvorumError(error));
     }
     this.#write(waiter, token, options);
+  }
+
+  #forwarded(command: Command): Command {
+    const { calls } = command;
+    if (calls === undefined || calls.list.length === 1) return command;
+    const level = this.#options.level?.() ?? 0;
+    // From level 1 on, every holder restores the source of a repeated script.
+    const sent = level >= 1 ? withoutSentSources(calls, new Set()) : calls;
+    // The holder sets the level itself, but decodes more calls than level 0 allows only with a level that does.
+    return { ...command, calls: calls.list.length > callsMax(0) ? { ...sent, level } : sent };
   }
 
   /** Forwards the command in the batch builder. */
@@ -139,10 +147,14 @@ export class RemotePartition implements Keyspace {
   }
 
   read(consistency: Consistency, waiter: ReadWaiter, token: number, options: ReadOptions = {}): void {
-    const { keys = [] } = options;
+    const { call, keys = [] } = options;
     if (keys.length > LIMITS.batchOperations) {
       const detail = `At most ${LIMITS.batchOperations} keys of one partition are read at a time from another replica`;
       return waiter.onError(token, new KvorumError('too_many_operations', detail));
+    }
+    if (call !== undefined && call.args.length > LIMITS.unmeteredArguments) {
+      const detail = `A read that is forwarded to another replica has at most ${LIMITS.unmeteredArguments} arguments`;
+      return waiter.onError(token, new KvorumError('request_too_large', detail));
     }
     this.#forwardRead({ kind: 'read', consistency, options }, (answer) => {
       const reader = answer.kind === 'state' ? readerOf(answer, options, this.#forwarder.keepAlive) : errorOf(answer);

@@ -37,8 +37,9 @@ export function partsOfTransaction(
   command: Command,
   partitions: number,
   partitionOf: (key: KeyString) => number,
+  onProgress?: () => void,
 ): readonly CommandPart[] {
-  const named = new Set(keysOfCommand(command).map(partitionOf));
+  const named = new Set(keysOfCommand(command, onProgress).map(partitionOf));
   const all = named.size > 0 ? [...named] : Array.from({ length: partitions }, (_, partition) => partition);
   return all.map((partition) => ({ partition, command, positions: [] }));
 }
@@ -48,9 +49,9 @@ export function partsOfTransaction(
  * idempotent ones (unconditional puts and deletes, a call for all keys), but not for those that depend on a key's
  * state.
  */
-export function maySplit(command: Command): boolean {
+export function maySplit(command: Command, onProgress?: () => void): boolean {
   const { calls, guards, operations } = command;
-  if (calls !== undefined) return calls.list.length === 1 && keysOfCommand(command).length === 0;
+  if (calls !== undefined) return calls.list.length === 1 && keysOfCommand(command, onProgress).length === 0;
   if (guards !== undefined) return false;
   return operations.every(
     (operation) => (operation.op === 'put' || operation.op === 'delete') && operation.condition === undefined,

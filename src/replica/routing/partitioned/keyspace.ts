@@ -5,6 +5,7 @@ import { partitionOf, partitionOfBytes } from '../../../base/hash-slot.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import { byPartition } from '../../../cluster/placement.js';
 import { putOperation } from '../../../kv/batch-builder.js';
+import { PROGRESS_ARGUMENTS } from '../../../kv/command-fields.js';
 import type { Command, KeyString, ValueRef } from '../../../kv/types.js';
 import type {
   Capabilities,
@@ -19,6 +20,7 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../../router.js';
+import { keptCommand } from '../kept-command.js';
 import { maySplit, partsOfTransaction, splitCommand, type CommandPart } from './command-parts.js';
 import { GatheredRead, type ReadablePartition } from './gathered-read.js';
 import { GatheredWrite } from './gathered-write.js';
@@ -135,7 +137,7 @@ export class PartitionedKeyspace implements Keyspace {
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
-    const parts = this.#partsOf(command, options?.partitions);
+    const parts = this.#partsOf(command, options);
     const [first] = parts;
     const level = options?.level;
     assert(first !== undefined, 'a command has operations');
@@ -143,7 +145,7 @@ export class PartitionedKeyspace implements Keyspace {
     const whole = !this.can.order && command.operations.some(({ op }) => op !== 'delete');
     if (parts.length === 1 || whole) {
       this.#submitTo(first.partition, command, waiter, token, options);
-    } else if (!maySplit(command)) {
+    } else if (!maySplit(command, options?.onProgress)) {
       waiter.onError(token, new KvorumError('crosses_partitions', this.#crossing(parts.length)));
     } else if (this.can.order && namesReplicas(level) && this.#leadersOf(parts) > 1) {
       const detail = `The keys are in partitions with different leaders, and only the leader knows when level ${level} is reached`;
@@ -156,17 +158,28 @@ export class PartitionedKeyspace implements Keyspace {
     }
   }
 
-  #partsOf(command: Command, only?: readonly number[]): readonly CommandPart[] {
+  #partsOf(command: Command, options?: RequestOptions): readonly CommandPart[] {
     if (command.operations.length > 0 && command.guards === undefined) return splitCommand(command, this.#partitionOf);
-    const parts = partsOfTransaction(command, this.#groups.length, this.#partitionOf);
+    const { onProgress, partitions: only } = options ?? {};
+    const parts = partsOfTransaction(command, this.#groups.length, this.#reporting(onProgress), onProgress);
     return only === undefined ? parts : parts.filter(({ partition }) => only.includes(partition));
+  }
+
+  /** `#partitionOf` for a loop over many keys. */
+  #reporting(onProgress: (() => void) | undefined): (key: KeyString) => number {
+    if (onProgress === undefined) return this.#partitionOf;
+    let count = 0;
+    return (key) => {
+      if (++count % PROGRESS_ARGUMENTS === 0) onProgress();
+      return this.#partitionOf(key);
+    };
   }
 
   #submitTo(partition: number, command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const group = this.#serving(partition);
     const answered = this.#answeredBy(group, partition, waiter);
     if (!this.#mayRedirect(group)) return group.submit(command, answered, token, seenOf(partition, options));
-    const kept = structuredClone(command); // The caller reuses the bytes of its values.
+    const kept = keptCommand(command, options?.onProgress);
     const again = (): void => this.#submitTo(partition, kept, waiter, token, options);
     group.submit(command, redirectedWrite(answered, again), token, seenOf(partition, options));
   }
@@ -197,7 +210,7 @@ export class PartitionedKeyspace implements Keyspace {
       const partition = this.#partitionOf(key);
       return this.#group(partition).read(consistency, waiter, token, seenOf(partition, options));
     }
-    const asked = this.#asked(options?.keys, options?.partitions);
+    const asked = this.#asked(options?.keys, options);
     const [first] = asked.keys();
     if (asked.size === 1 && first !== undefined) {
       this.#readFrom(first, consistency, token, seenOf(first, options), (group) =>
@@ -238,10 +251,11 @@ export class PartitionedKeyspace implements Keyspace {
   /** The partitions that a read covers, each with its keys, or with null for all its keys. */
   #asked(
     keys: readonly KeyString[] | undefined,
-    only?: readonly number[],
+    options?: RequestOptions,
   ): ReadonlyMap<number, readonly KeyString[] | null> {
+    const only = options?.partitions;
     if (keys === undefined) return new Map([...(only ?? this.#groups.keys())].map((partition) => [partition, null]));
-    return byPartition(keys, this.#partitionOf);
+    return byPartition(keys, this.#reporting(options?.onProgress));
   }
 
   /** Orders a single-partition read among that partition's writes; writes of other partitions cannot affect it. */

@@ -55,9 +55,9 @@ t.test('keys and values beyond the limits of the keyspace are refused, the conne
   t.equal(router.refused.get('key_too_large'), 2);
 });
 
-t.test('an argument longer than a request may be is a protocol error', async (t) => {
-  const { client } = await start(t, { bulkBytes: 100 });
-  client.send(`${encodeRequest('PING').toString()}*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$101\r\n`);
+t.test('an argument longer than Redis takes is a protocol error', async (t) => {
+  const { client } = await start(t);
+  client.send(`${encodeRequest('PING').toString()}*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$536870913\r\n`);
   t.equal(await client.untilClosed(), '+PONG\r\n-ERR Protocol error: invalid bulk length\r\n');
 });
 
@@ -65,7 +65,7 @@ t.test('a client that is still sending reads the protocol error', async (t) => {
   const { client } = await start(t);
   const value = Buffer.alloc(32 * 1024 * 1024);
   const sent = new Promise((resolve) => {
-    client.send(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${value.length}\r\n`);
+    client.send('*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$536870913\r\n');
     client.socket.write(value, resolve);
   });
   t.equal(await client.untilClosed(), '-ERR Protocol error: invalid bulk length\r\n');
@@ -127,10 +127,9 @@ t.test('a client whose replies pass the hard limit is closed', async (t) => {
   t.same(warnings, ['client_output_buffer_exceeded']);
 });
 
-t.test('requests that are never completed are bounded', async (t) => {
-  const { client, warnings } = await start(t, { queryBytes: 100_000, bulkBytes: 90_000 });
-  client.send('*2\r\n$3\r\nSET\r\n$90000\r\n');
-  client.send('x'.repeat(200_000));
+t.test('input that waits behind a blocked command is bounded', async (t) => {
+  const { client, warnings } = await start(t, { queryBytes: 100_000 });
+  client.send(Buffer.concat([encodeRequest('BLPOP', 'list', '0'), encodeRequest('SET', 'k', 'x'.repeat(200_000))]));
   await client.untilClosed();
   t.same(warnings, ['client_query_buffer_exceeded']);
 });

@@ -61,8 +61,8 @@ t.test('buffers have a limit for all connections together, and one of their own 
   stranger.send(`*2\r\n$4\r\nAUTH\r\n$16000\r\n${'x'.repeat(15_000)}`);
   t.match(await stranger.untilClosed(), /^-BUSY The buffers of all connections take up more than 10000 bytes/);
   const greedy = await open('writer');
-  greedy.send(encodeRequest('SET', 'k', 'v'.repeat(200_000)).subarray(0, -10));
-  t.match(await greedy.untilClosed(), /^-BUSY .* more than 100000 bytes/);
+  t.match(await greedy.ask('SET', 'k', 'v'.repeat(2_000_000)), /^-BUSY .* more than 100000 bytes/);
+  t.equal(await greedy.ask('PING'), '+PONG\r\n');
   user.send(request.subarray(-10));
   t.equal(await user.reply(), '+OK\r\n');
 });
@@ -164,14 +164,13 @@ t.test('KEYS and SCAN match a costly pattern against few keys at a time', async 
   t.notMatch(await client.ask('SCAN', '0', 'MATCH', costly, 'COUNT', '10000'), /^\*2\r\n\$1\r\n0\r\n/);
 });
 
-t.test('queued arguments and watched keys count against the heap until their transaction ends', async (t) => {
+t.test('queued commands and watched keys count against the heap until their transaction ends', async (t) => {
   const client = await (await start(t, { transactionBytes: 4 * 10_000 })).open('root');
-  const empty = Array.from({ length: 30 }, () => '');
   for (const _ of [1, 2]) {
     await client.ask('MULTI');
-    t.equal(await client.ask('MGET', ...empty), '+QUEUED\r\n');
-    t.match(await client.ask('MGET', ...empty), /^-ERR The transactions of this connection would/);
-    t.match(await client.ask('EXEC'), /^-EXECABORT/);
+    for (let count = 0; count < 100; count++) await client.ask('GET', 'k');
+    t.match(await client.ask('GET', 'k'), /^-ERR The transactions of this connection would/);
+    t.match(await client.ask('EXEC'), /^-EXECABORT .* The transactions of this connection would/);
   }
   t.equal(await client.ask('WATCH', 'k'.repeat(100_000), ...names(10, 'a')), '+OK\r\n');
   t.match(await client.ask('WATCH', ...names(10, 'b')), /^-ERR The watched keys of this connection would/);
