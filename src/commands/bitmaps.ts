@@ -1,4 +1,5 @@
 /** The commands that treat a string as an array of bits. Bit 0 is the most significant bit of the first byte. */
+import { addNew, SegmentedMap } from '../base/segmented-map.js';
 import { identityHeapBytes } from '../kv/collections/member-identity.js';
 import { HEAP, STRIDE_BYTES } from '../kv/collections/meter.js';
 import { clampRange, cStringOf, integerOf, isReversed, stringOf, valueOf, wordOf } from './arguments.js';
@@ -246,12 +247,12 @@ const bitop: Run = (tx, args) => {
   if (operation === 'not' && args.length !== 3) {
     return { error: 'ERR BITOP NOT must be called with a single source key.' };
   }
-  const seen = new Set<string>();
+  const seen = new SegmentedMap<string, true>();
   const values = args.slice(2).map((argument) => {
     const name = stringOf(argument);
     const value = valueOf(tx.string(name));
     // A value from the checkpoint is a copy, which the transaction shares if the key is named again.
-    tx.budget.hold(HEAP.view + (seen.size < seen.add(name).size ? identityHeapBytes(name) + value.length : 0));
+    tx.budget.hold(HEAP.view + (addNew(seen, name) ? identityHeapBytes(name) + value.length : 0));
     return value;
   });
   const target = stringOf(args[1]);
@@ -413,7 +414,7 @@ function bitfield(readOnly: boolean): Run {
     const name = stringOf(args[0]);
     tx.budget.charge(FIELD_WORK * steps.length);
     const before = valueOf(tx.string(name));
-    const patched: Patched = { value: before, written: new Map() };
+    const patched: Patched = { value: before, written: new SegmentedMap() };
     const changes = steps.filter(({ op }) => op !== 'get');
     if (changes.length === 0) return steps.map((step) => runStep(tx, patched, step));
     if (readOnly) return { error: 'ERR BITFIELD_RO only supports the GET subcommand' };

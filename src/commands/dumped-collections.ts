@@ -2,7 +2,7 @@
 import type { Collection } from '../kv/collections/collection.js';
 import { Hash } from '../kv/collections/hash.js';
 import { List } from '../kv/collections/list.js';
-import { expectRecords, HEAP, mapMetered } from '../kv/collections/meter.js';
+import { concatenated, expectRecords, HEAP, mapMetered } from '../kv/collections/meter.js';
 import { MemberSet } from '../kv/collections/set.js';
 import { SortedSet, sortByScore } from '../kv/collections/sorted-set.js';
 import type { ConsumerGroup } from '../kv/collections/stream-groups.js';
@@ -10,7 +10,7 @@ import { MIN_ID } from '../kv/collections/stream-id.js';
 import { Stream } from '../kv/collections/stream.js';
 import { ENTRY_HEAP_BYTES, type DumpedGroup, type DumpedStream } from './algorithms/dump-stream.js';
 import type { Counted, DumpedCollection } from './algorithms/dump.js';
-import { concatenated, RDB_WORK } from './algorithms/rdb.js';
+import { RDB_WORK } from './algorithms/rdb.js';
 import { OPERAND_HEAP_BYTES } from './members.js';
 
 function counted<T>({ length }: Collection, pages: Iterable<Iterable<T>>): Counted<T> {

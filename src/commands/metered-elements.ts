@@ -1,4 +1,5 @@
 import { InvariantViolation } from '../base/assert.js';
+import { SegmentedMap } from '../base/segmented-map.js';
 import type { RecordRange, SubRecord } from '../kv/collections/collection.js';
 import { encodeNextId, NEXT_ID_KEY, nextIdOf } from '../kv/collections/elements.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
@@ -62,7 +63,7 @@ export class MeteredElements implements ElementAccess {
 export class StagedElements extends MeteredElements {
   /** The memory of the staged changes. */
   bytes = 0;
-  readonly #changes = new Map<string, Uint8Array | null>();
+  readonly #changes = new SegmentedMap<string, Uint8Array | null>();
   readonly #onWrite: () => void;
   /** An ordered index of `#changes`, built by the first scan. */
   #indexed: Overlay<Uint8Array> | null = null;
@@ -95,7 +96,7 @@ export class StagedElements extends MeteredElements {
 
   override set(key: string, value: Uint8Array | null): void {
     const staged = this.#changes.get(key);
-    if (!this.#wasEmpty && !(this.#undo ??= new Map()).has(key)) this.#undo.set(key, staged);
+    if (!this.#wasEmpty && !(this.#undo ??= new SegmentedMap()).has(key)) this.#undo.set(key, staged);
     if (this.#indexed === null) this.#changes.set(key, value);
     else this.#indexed.set(key, value);
     const bytes = value?.length ?? 0;

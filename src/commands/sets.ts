@@ -1,4 +1,5 @@
 /** The commands on sets. */
+import { SegmentedMap } from '../base/segmented-map.js';
 import { identityHeapBytes } from '../kv/collections/member-identity.js';
 import { expectRecords, HEAP, mapMetered } from '../kv/collections/meter.js';
 import { inIntsetOrder, inPages, MemberSet } from '../kv/collections/set.js';
@@ -114,7 +115,7 @@ const srandmember: Run = (tx, args) => {
 type SetOperation = (sets: readonly (MemberSet | null)[]) => Iterable<Uint8Array>;
 
 function openAll(tx: Transaction, names: Arguments): (MemberSet | null)[] {
-  const opened = new Map<KeyString, MemberSet | null>();
+  const opened = new SegmentedMap<KeyString, MemberSet | null>();
   return names.map((name) => {
     const text = stringOf(name);
     const known = opened.get(text);

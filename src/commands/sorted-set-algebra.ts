@@ -1,4 +1,5 @@
 /** Unions, intersections and differences of sorted sets. A plain set takes part with the score 1 for each member. */
+import { SegmentedMap } from '../base/segmented-map.js';
 import { identityHeapBytes, memberIdentity } from '../kv/collections/member-identity.js';
 import { ALLOCATION_WORK, HEAP, sortMetered } from '../kv/collections/meter.js';
 import { MemberSet } from '../kv/collections/set.js';
@@ -121,7 +122,7 @@ function smallestFirst(tx: Transaction, inputs: readonly Input[]): Input[] {
 }
 
 const union: Combine = (tx, { aggregate, inputs }) => {
-  const found = new Map<string, { readonly member: Uint8Array; score: number }>();
+  const found = new SegmentedMap<string, { readonly member: Uint8Array; score: number }>();
   for (const { source, weight } of smallestFirst(tx, inputs)) {
     tx.budget.chargeLocal(ALLOCATION_WORK);
     for (const { member, score } of source.entries()) {
@@ -135,7 +136,12 @@ const union: Combine = (tx, { aggregate, inputs }) => {
       } else entry.score = aggregate(entry.score, weighted);
     }
   }
-  return [...found.values()];
+  const entries: ScoredMember[] = [];
+  for (const entry of found.values()) {
+    tx.budget.chargeLocal(UNION_WORK);
+    entries.push(entry);
+  }
+  return entries;
 };
 
 function* commonMembers(tx: Transaction, { aggregate, inputs }: Request): Generator<ScoredMember, void> {

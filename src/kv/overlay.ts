@@ -1,3 +1,4 @@
+import { SegmentedMap } from '../base/segmented-map.js';
 import { KeyIndex } from './key-index.js';
 import type { KeyString } from './types.js';
 
@@ -15,7 +16,7 @@ export class Overlay<T> {
   readonly hidesBelow: boolean;
 
   /** Creates an overlay, which takes ownership of `items`. `onIndexed` is called for each of them. */
-  constructor(hidesBelow = false, items = new Map<KeyString, T | null>(), onIndexed?: () => void) {
+  constructor(hidesBelow = false, items: Map<KeyString, T | null> = new SegmentedMap(), onIndexed?: () => void) {
     this.hidesBelow = hidesBelow;
     this.items = items;
     for (const key of items.keys()) {

@@ -8,8 +8,9 @@
  *   consumer  name  seenMs  {activeMs}  count  id*
  */
 import { latin1Slice } from '../../../native-like/bytes/index.js';
+import { SegmentedMap } from '../../base/segmented-map.js';
 import { identityHeapBytes, memberIdentity } from '../../kv/collections/member-identity.js';
-import { HEAP, sortMetered, type Meter } from '../../kv/collections/meter.js';
+import { concatenated, HEAP, sortMetered, type Meter } from '../../kv/collections/meter.js';
 import type { GroupPosition } from '../../kv/collections/stream-groups.js';
 import {
   compareIds,
@@ -28,7 +29,6 @@ import { ENTRY_BYTES_MAX, ENTRY_STRINGS_MAX, type StreamEntry } from '../../kv/c
 import { ListpackWriter, readListpack } from './listpack.js';
 import {
   check,
-  concatenated,
   ELEMENT_SURCHARGE,
   ElementTooLong,
   RDB_WORK,
@@ -188,7 +188,7 @@ function offset(base: Uint64, difference: number | bigint): Uint64 {
 
 /** Reads a group's pending entries and its consumers, of which exactly one must own each entry. */
 function readConsumers(reader: RdbReader, version: number): DumpedConsumer[] {
-  const unowned = new Map<string, DumpedPending>();
+  const unowned = new SegmentedMap<string, DumpedPending>();
   const readKey = (): string => latin1Slice(reader.source, reader.skip(ID_BYTES), reader.at);
   const { length } = reader.list(() => {
     const key = readKey();

@@ -5,8 +5,9 @@
  *
  * Collections are written in the plain encodings, which Redis converts to compact ones as it loads them.
  */
+import { SegmentedMap } from '../../base/segmented-map.js';
 import { identityHeapBytes, memberIdentity } from '../../kv/collections/member-identity.js';
-import { HEAP, UNMETERED, type Meter } from '../../kv/collections/meter.js';
+import { concatenated, HEAP, UNMETERED, type Meter } from '../../kv/collections/meter.js';
 import type { ScoredMember } from '../../kv/collections/sorted-set.js';
 import { DecodeError } from '../../kv/decode-error.js';
 import { looseDoubleOf } from '../arguments.js';
@@ -15,7 +16,6 @@ import { readStream, writeStream, type DumpedStream } from './dump-stream.js';
 import { readIntset, readListpack, readZiplist, readZipmap, type Unpack } from './listpack.js';
 import {
   check,
-  concatenated,
   ELEMENT_SURCHARGE,
   ElementTooLong,
   RDB_WORK,
@@ -196,12 +196,12 @@ export function decodeCollectionDump(payload: Uint8Array, options: ReadOptions):
     if (value.type === 'stream') return value;
     check(value.elements.length > 0, 'an element');
     if (value.type === 'list') return value;
-    const members = new Set<string>();
+    const members = new SegmentedMap<string, true>();
     if (value.type !== 'set') meter.hold(HEAP.object * value.elements.length);
     for (const element of value.elements) {
       const identity = memberIdentity('member' in element ? element.member : element, meter);
       meter.hold(identityHeapBytes(identity));
-      members.add(identity);
+      members.set(identity, true);
     }
     check(members.size === value.elements.length, 'distinct members');
     return value;

@@ -28,23 +28,12 @@ const LZF_RATIO_MAX = 88;
 export const RDB_WORK = { byte: 1, element: 40 } as const;
 /** The measured cost of decoding or encoding an element beyond RDB_WORK. */
 export const ELEMENT_SURCHARGE = 60;
-const COPIED_ELEMENT_WORK = 5;
 
 /** Charges for a decoded element. All elements of a payload are in memory at once. */
 export function chargeElement(meter: Meter): void {
   meter.charge(RDB_WORK.element);
   meter.chargeLocal(ELEMENT_SURCHARGE);
   meter.hold(2 * HEAP.slot);
-}
-
-/** Joins the elements of nodes. */
-export function concatenated<T>(nodes: readonly (readonly T[])[], meter: Meter): T[] {
-  const elements: T[] = [];
-  for (const node of nodes) {
-    meter.chargeLocal(COPIED_ELEMENT_WORK * node.length);
-    for (const element of node) elements.push(element);
-  }
-  return elements;
 }
 
 export interface ReadOptions {

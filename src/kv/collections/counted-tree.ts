@@ -13,7 +13,7 @@
  */
 import { assert, assertDefined } from '../../base/assert.js';
 import type { Collection, SubKey } from './collection.js';
-import { HEAP } from './meter.js';
+import { concatenated, HEAP } from './meter.js';
 import { allocateRecord } from './record-slabs.js';
 import {
   build,
@@ -46,7 +46,7 @@ const UNDERFULL_SHARE = 1 / 3;
 /** Work units (commands/budget.ts). The collection charges for reading and writing records. */
 const WORK = { element: 10, searchedElement: 3, innerNode: 20, comparedBytesPerUnit: 4 } as const;
 /** The measured costs beyond WORK. */
-const SURCHARGE = { read: 80, searchedElement: 10, innerNode: 150, edit: 5, insertedElement: 5 } as const;
+const SURCHARGE = { read: 120, searchedElement: 10, innerNode: 150, edit: 5, insertedElement: 5 } as const;
 
 /** The first byte of an anchor, where a node has its height. */
 const ANCHOR_TAG = 0xff;
@@ -230,7 +230,13 @@ export class CountedTree {
     let root: Rewritten;
     if (this.#length > 0) root = this.#rewrite(this.#root(), pass);
     else {
-      const values = edits.length === 1 ? first.values : edits.flatMap((edit) => edit.values);
+      const values =
+        edits.length === 1
+          ? first.values
+          : concatenated(
+              edits.map((edit) => edit.values),
+              this.#collection,
+            );
       root = { id: SOLE_LEAF, before: new Uint8Array(0), nodes: this.#pack(0, values, filling) };
     }
     this.#length = length;

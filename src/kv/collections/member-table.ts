@@ -10,6 +10,7 @@
 import { latin1ToBytes, readVarint, varintSize, writeVarint, type Cursor } from '../../../native-like/bytes/index.js';
 import { keyHash } from '../../../native-like/key-hash/index.js';
 import type { Prng } from '../../base/prng.js';
+import { SegmentedMap } from '../../base/segmented-map.js';
 import { sha256 } from '../../base/sha256.js';
 import { recentString } from '../recent-strings.js';
 import type { Collection, SubKey, SubRecord } from './collection.js';
@@ -201,7 +202,7 @@ export class MemberTable {
 
   /** Picks members by their rank in one pass over the table, which keeps no others in memory. */
   #atRanks(ranks: readonly number[]): Entry[] {
-    const wanted = new Map<number, Entry | null>();
+    const wanted = new SegmentedMap<number, Entry | null>();
     this.#collection.hold(HEAP.entry * Math.min(ranks.length, this.#collection.length));
     for (const rank of ranks) {
       this.#collection.chargeLocal(SURCHARGE.lookup);
@@ -230,7 +231,7 @@ export class MemberTable {
     const windows = Math.ceil(this.#collection.length / mean);
     const boundary = (window: number): SubKey => this.#startOf(Math.floor((window / windows) * POSITIONS));
     const drawn: Entry[] = [];
-    const seen = new Set<SubKey>();
+    const seen = new SegmentedMap<SubKey, true>();
     for (let misses = 0; drawn.length < count; misses++) {
       if (misses === MISSES_MAX) return null;
       const window = random.between(0, windows - 1);
@@ -238,7 +239,7 @@ export class MemberTable {
       for (const seat of sampleIndexes(random, seats, draws, true, this.#collection)) {
         const record = records[seat];
         if (record === undefined || drawn.length === count || seen.has(record[0])) continue;
-        if (isDistinct) seen.add(record[0]);
+        if (isDistinct) seen.set(record[0], true);
         drawn.push(this.#kept(entryOf(record)));
         misses = -1;
       }

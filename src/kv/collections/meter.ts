@@ -78,5 +78,17 @@ export function mapMetered<T, Mapped>(
   });
 }
 
+const COPIED_ITEM_WORK = 5;
+
+/** Joins lists. `Array.prototype.flat` is ten times slower, and reports no progress. */
+export function concatenated<T>(lists: readonly (readonly T[])[], meter: Meter): T[] {
+  const items: T[] = [];
+  for (const list of lists) {
+    meter.chargeLocal(COPIED_ITEM_WORK * (1 + list.length));
+    for (const item of list) items.push(item);
+  }
+  return items;
+}
+
 /** The bytes that a loop in JavaScript passes between two charges: well below a millisecond of work. */
 export const STRIDE_BYTES = 64 * 1024;

@@ -1,4 +1,5 @@
 import type { Prng } from '../../base/prng.js';
+import { SegmentedMap } from '../../base/segmented-map.js';
 import { HEAP, type Meter } from './meter.js';
 
 /** Work units for drawing an index, and for recording a swap. */
@@ -15,7 +16,7 @@ export function sampleIndexes(
   isDistinct: boolean,
   meter: Meter,
 ): number[] {
-  const swapped = isDistinct && count > 1 ? new Map<number, number>() : null;
+  const swapped = isDistinct && count > 1 ? new SegmentedMap<number, number>() : null;
   meter.hold(count * (swapped === null ? HEAP.slot : HEAP.slot + HEAP.entry));
   return Array.from({ length: count }, (_, at) => {
     meter.chargeLocal(swapped === null ? WORK.draw : WORK.draw + WORK.swap);

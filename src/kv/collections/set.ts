@@ -11,6 +11,7 @@ import { latin1Slice, latin1ToBytes } from '../../../native-like/bytes/index.js'
 import { keyHash } from '../../../native-like/key-hash/index.js';
 import { assertDefined } from '../../base/assert.js';
 import { createPrng, type Prng } from '../../base/prng.js';
+import { addNew, SegmentedMap } from '../../base/segmented-map.js';
 import { parseInt64 } from '../integer.js';
 import type { Collection, SubKey } from './collection.js';
 import {
@@ -114,9 +115,9 @@ function readChunk(collection: Collection, number: number): SubKey[] {
 }
 
 /** Adds a sub-key to the working set of a union or difference. Returns true if it is new. */
-function remember(meter: Meter, subKeys: Set<SubKey>, subKey: SubKey): boolean {
+function remember(meter: Meter, subKeys: Map<SubKey, true>, subKey: SubKey): boolean {
   meter.chargeLocal(SURCHARGE.remember);
-  const isNew = subKeys.size < subKeys.add(subKey).size;
+  const isNew = addNew(subKeys, subKey);
   if (isNew) meter.hold(REMEMBERED_HEAP_BYTES + subKey.length);
   return isNew;
 }
@@ -200,7 +201,7 @@ export class MemberSet {
 
   sample(random: Prng, count: number, isDistinct: boolean): Uint8Array[] {
     const slots = new Slots(this.collection);
-    const members = new Map<number, Uint8Array>();
+    const members = new SegmentedMap<number, Uint8Array>();
     const drawn = sampleIndexes(random, this.length, count, isDistinct, this.collection);
     return mapMetered(drawn, this.collection, HEAP.slot, (slot) => {
       let member = members.get(slot);
@@ -254,7 +255,7 @@ export class MemberSet {
   }
 
   static *union(sets: readonly MemberSet[]): Generator<Uint8Array> {
-    const seen = new Set<SubKey>();
+    const seen = new SegmentedMap<SubKey, true>();
     for (const set of sets) {
       yield* set.#members((subKey) => {
         set.collection.charge(REMEMBER_WORK);
@@ -265,7 +266,7 @@ export class MemberSet {
 
   /** Yields the members of `first` that no other set has. Reads the sets that are smaller, and probes the rest. */
   static difference(first: MemberSet, others: readonly MemberSet[]): Generator<Uint8Array> {
-    const excluded = new Set<SubKey>();
+    const excluded = new SegmentedMap<SubKey, true>();
     const probed: Collection[] = [];
     for (const other of others) {
       if (other.length >= first.length) probed.push(other.collection);

@@ -21,8 +21,8 @@ import { callsOf, isRefused, LARGE_CALLS, LargeKeys } from './large-calls.js';
 
 const LENGTH = effort(20_000, 1_000_000);
 /**
- * Less than the default heartbeat interval. With a million elements, V8 takes longer than that for single steps, such
- * as the growth of a Map; the long tier stays below the default election timeout.
+ * Less than the default heartbeat interval. With a million elements, single steps of V8 may take longer, such as the
+ * copy of an array; the long tier stays below the default election timeout.
  */
 const GAP_MS_MAX = effort(40, 100);
 const HEAP_BYTES = 8 * 1024 ** 3;
