@@ -91,9 +91,7 @@ export async function takeBackup(
         onProgress(bytes, name);
       }
       const part = next.value;
-      if (part.keyspace !== keyspace || part.partitions !== partitions) {
-        throw new KvorumError('busy', `Keyspace ${keyspace} was split while it was read: take the backup again`);
-      }
+      if (part.keyspace !== keyspace || part.partitions !== partitions) throw splitMeanwhile(keyspace);
       parts.push(part);
     }
   }
@@ -113,13 +111,28 @@ export function partName(keyspace: string, partition: number, partitions: number
   return partitions === 1 ? keyspace : `${keyspace}/${partition}`;
 }
 
+function splitMeanwhile(keyspace: string): KvorumError {
+  return new KvorumError('busy', `Keyspace ${keyspace} was split while it was read: take the backup again`);
+}
+
+/** Sends a request for the part `name`. After a keyspace's first split, a replica refuses its name as ambiguous. */
+async function askForPart<T>(client: KvorumClient, name: string, request: () => Promise<T>): Promise<T> {
+  try {
+    return await withRetries(RETRY_TIMEOUT_MS, request);
+  } catch (error) {
+    if (!isKvorumError(error) || error.code !== 'bad_request') throw error;
+    const isSplit = (await client.keyspaces()).some(({ keyspace, partitions }) => keyspace === name && partitions > 1);
+    throw isSplit ? splitMeanwhile(name) : error;
+  }
+}
+
 /** Whether a keyspace holds a collection. The format version precedes the keys, and a pipe cannot be rewritten. */
 async function holdCollections(client: KvorumClient, keyspaces: readonly KeyspaceView[]): Promise<boolean> {
   try {
     for (const { keyspace, partitions } of keyspaces.filter(hasLeader)) {
       for (let partition = 0; partition < partitions; partition++) {
         const name = partName(keyspace, partition, partitions);
-        if (await withRetries(RETRY_TIMEOUT_MS, () => client.holdsCollections(name))) return true;
+        if (await askForPart(client, name, () => client.holdsCollections(name))) return true;
       }
     }
   } catch (error) {
@@ -189,7 +202,7 @@ export async function* readPart(
   const decoder = new FrameDecoder();
   const checker = new PartChecker();
   let summary: PartSummary | null = null;
-  const chunks = await withRetries(RETRY_TIMEOUT_MS, () => client.openBackup(name, { ...options, collections: true }));
+  const chunks = await askForPart(client, name, () => client.openBackup(name, { ...options, collections: true }));
   try {
     for await (const chunk of chunks) {
       for (const frame of decoder.read(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length))) {
