@@ -3,6 +3,7 @@ import type { FailoversView } from '../../client/quorum.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
+import { visibleJson } from '../output/visible.js';
 
 interface FailoverFlags {
   readonly file?: string;
@@ -69,6 +70,6 @@ async function dump(command: Command, file: string, keyspace: string | undefined
   }
   const { commands } = lost;
   for (const each of Array.isArray(commands) ? (commands as unknown[]) : []) {
-    process.stdout.write(`${JSON.stringify(each)}\n`);
+    process.stdout.write(`${visibleJson(each)}\n`);
   }
 }

@@ -3,6 +3,7 @@ import { decodeBatch as decodeOriginBatch } from '../../engines/leaderless/batch
 import { decodeBatch } from '../../kv/batch-reader.js';
 import { levelOf } from '../../kv/feature-level.js';
 import type { CallRequest, Command, KeyString, Operation } from '../../kv/types.js';
+import { visibleJson } from '../output/visible.js';
 
 type Put = Extract<Operation, { readonly op: 'put' }>;
 
@@ -88,6 +89,6 @@ export function instantText(ms: number): string {
 
 function quoted(source: Uint8Array): string {
   const bytes = Buffer.from(source.buffer, source.byteOffset, source.byteLength);
-  const text = isUtf8(bytes) ? JSON.stringify(bytes.toString('utf8')) : `base64:${bytes.toString('base64')}`;
+  const text = isUtf8(bytes) ? visibleJson(bytes.toString('utf8')) : `base64:${bytes.toString('base64')}`;
   return text.length <= SHOWN_CHARS ? text : `${text.slice(0, SHOWN_CHARS)}… (${bytes.length} bytes)`;
 }

@@ -19,6 +19,7 @@ import type { StoredRecord } from '../../storage/wal/unit-encoder.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { commandDocument, commandsOf, commandText, instantText } from './stored-text.js';
+import { visibleJson } from '../output/visible.js';
 
 const DUMP_LIMIT = 100;
 
@@ -154,7 +155,7 @@ function dump(dir: string, json: boolean, group: string | null, limit: number): 
     const { commands, ...rest } = line;
     if (json) {
       const written = commands?.map(commandDocument);
-      process.stdout.write(`${JSON.stringify({ ...rest, ...(written === undefined ? {} : { commands: written }) })}\n`);
+      process.stdout.write(`${visibleJson({ ...rest, ...(written === undefined ? {} : { commands: written }) })}\n`);
       return;
     }
     const detail = commands === undefined ? line.detail : commands.map(commandText).join(', ');

@@ -4,6 +4,7 @@ import { KvorumError } from '../../base/errors/error.js';
 import type { Change, GetResult, WatchEvent, WatchOptions } from '../../client/client.js';
 import { bytesText, collectionText, itemJson, keyJson } from '../output/item.js';
 import { clientOf, keyOf, keyspaceCommand, positiveNumber, wantsJson, wholeNumber } from './client-command.js';
+import { visibleJson } from '../output/visible.js';
 
 interface WatchFlags extends Pick<WatchOptions, 'after' | 'from' | 'partition' | 'partitions' | 'state'> {
   readonly prefix?: boolean;
@@ -65,5 +66,5 @@ function eventJson({ changes, ...event }: WatchEvent): string {
     const { type: valueType, ...members } = item === null ? keyJson(keyBytes) : itemJson(item);
     return { type, value_type: valueType, ...members };
   };
-  return `${JSON.stringify({ ...event, changes: changes.map(changeJson) })}\n`;
+  return `${visibleJson({ ...event, changes: changes.map(changeJson) })}\n`;
 }

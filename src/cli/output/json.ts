@@ -1,6 +1,8 @@
+import { visibleJson } from './visible.js';
+
 /** Writes one JSON document to stdout, indented, with a line end. */
 export function printJson(value: unknown): void {
-  process.stdout.write(`${JSON.stringify(value, null, 2)}\n`);
+  process.stdout.write(`${visibleJson(value, 2)}\n`);
 }
 
 /** Streams a document like `printJson`'s, whose first member is a list that need not fit in memory. */
@@ -14,7 +16,7 @@ export class JsonListPrinter {
 
   add(elements: readonly unknown[]): void {
     if (elements.length === 0) return;
-    const texts = elements.map((element) => indent(JSON.stringify(element, null, 2)));
+    const texts = elements.map((element) => indent(visibleJson(element, 2)));
     process.stdout.write(`${this.#count === 0 ? `{\n  "${this.#name}": [\n` : ',\n'}${texts.join(',\n')}`);
     this.#count += elements.length;
   }
@@ -22,7 +24,7 @@ export class JsonListPrinter {
   /** Ends the list and writes the other members. */
   end(members: Readonly<Record<string, unknown>>): void {
     const list = this.#count === 0 ? `{\n  "${this.#name}": []` : '\n  ]';
-    process.stdout.write(`${list},\n${JSON.stringify(members, null, 2).slice('{\n'.length)}\n`);
+    process.stdout.write(`${list},\n${visibleJson(members, 2).slice('{\n'.length)}\n`);
   }
 }
 
