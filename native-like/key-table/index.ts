@@ -113,6 +113,11 @@ export class KeyTable {
     return this.#size;
   }
 
+  /** The total length of all keys. */
+  get keyBytes(): number {
+    return this.#offsets[this.#size] as number;
+  }
+
   /** The memory of the table in bytes. */
   get bytes(): number {
     return this.#slots.byteLength + this.#offsets.byteLength + this.#keys.length;

@@ -132,6 +132,7 @@ export const BLOCKING_COMMANDS = [
   ...defineCommands('list', [
     {
       name: 'blpop',
+      removes: 'only',
       since: '2.0.0',
       summary: 'Remove and return the first element of one of several lists, or wait for one',
       flags: ['write', 'noscript', 'blocking'],
@@ -139,6 +140,7 @@ export const BLOCKING_COMMANDS = [
     },
     {
       name: 'brpop',
+      removes: 'only',
       since: '2.0.0',
       summary: 'Remove and return the last element of one of several lists, or wait for one',
       flags: ['write', 'noscript', 'blocking'],
@@ -146,18 +148,21 @@ export const BLOCKING_COMMANDS = [
     },
     {
       name: 'blmove',
+      removes: 'moves',
       since: '6.2.0',
       summary: 'Move an element from an end of one list to an end of another, or wait for one',
       ...move(plain('lmove')),
     },
     {
       name: 'brpoplpush',
+      removes: 'moves',
       since: '2.2.0',
       summary: 'Move the last element of one list to the front of another, or wait for one',
       ...move(plain('rpoplpush')),
     },
     {
       name: 'blmpop',
+      removes: 'only',
       summary: 'Remove and return elements of one of several lists, or wait for some',
       ...manyOfKeys('list', plain('lmpop'), parseMultiPop),
     },
@@ -165,6 +170,7 @@ export const BLOCKING_COMMANDS = [
   ...defineCommands('sorted-set', [
     {
       name: 'bzpopmin',
+      removes: 'only',
       since: '5.0.0',
       summary: 'Remove and return the lowest member of one of several sorted sets, or wait for one',
       flags: ['write', 'noscript', 'blocking', 'fast'],
@@ -172,6 +178,7 @@ export const BLOCKING_COMMANDS = [
     },
     {
       name: 'bzpopmax',
+      removes: 'only',
       since: '5.0.0',
       summary: 'Remove and return the highest member of one of several sorted sets, or wait for one',
       flags: ['write', 'noscript', 'blocking', 'fast'],
@@ -179,6 +186,7 @@ export const BLOCKING_COMMANDS = [
     },
     {
       name: 'bzmpop',
+      removes: 'only',
       summary: 'Remove and return members of one of several sorted sets, or wait for some',
       ...manyOfKeys('zset', plain('zmpop'), parseScoredMultiPop),
     },

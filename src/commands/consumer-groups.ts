@@ -449,6 +449,7 @@ export const CONSUMER_GROUP_COMMANDS = defineCommands('stream', [
   XGROUP,
   {
     name: 'xack',
+    removes: 'only',
     level: 2,
     since: '5.0.0',
     summary: 'Acknowledge pending entries of a consumer group',

@@ -57,6 +57,11 @@ export interface Definition extends Omit<Facts, 'arity' | 'keys' | 'group'> {
    * Whether the command may create its keys, so that size limits apply. By default true for commands flagged `denyoom`.
    */
   readonly creates?: boolean;
+  /**
+   * Marks a command that takes keys or elements out: `only` if it adds nothing, and `moves` if it puts them elsewhere. A
+   * disk that refuses other writes still accepts these (removals.ts).
+   */
+  readonly removes?: 'only' | 'moves';
   /** True if the call writes and replies with the old value, which counts as a keyspace hit or miss. */
   readonly returnsOldValue?: (args: Arguments) => boolean;
   /**

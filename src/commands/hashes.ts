@@ -147,6 +147,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
   },
   {
     name: 'hdel',
+    removes: 'only',
     level: 2,
     since: '2.0.0',
     summary: 'Delete fields of a hash',

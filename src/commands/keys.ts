@@ -149,6 +149,7 @@ const FLUSH_MODE = optional(oneOf('async', [word('ASYNC'), word('SYNC')]));
 export const KEY_COMMANDS = defineCommands('generic', [
   {
     name: 'del',
+    removes: 'only',
     level: 0,
     since: '1.0.0',
     summary: 'Delete a key',
@@ -159,6 +160,7 @@ export const KEY_COMMANDS = defineCommands('generic', [
   },
   {
     name: 'unlink',
+    removes: 'only',
     level: 0,
     since: '4.0.0',
     summary: 'Delete a key',
@@ -293,6 +295,7 @@ export const KEY_COMMANDS = defineCommands('generic', [
   },
   {
     name: 'flushdb',
+    removes: 'only',
     level: 0,
     since: '1.0.0',
     summary: 'Remove all keys from the current database',
@@ -305,6 +308,7 @@ export const KEY_COMMANDS = defineCommands('generic', [
   },
   {
     name: 'flushall',
+    removes: 'only',
     level: 0,
     since: '1.0.0',
     summary: 'Remove all keys from the current keyspace',

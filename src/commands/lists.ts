@@ -305,6 +305,7 @@ function commandsAt(end: ListEnd): Definition[] {
     },
     {
       name: POP_EVENT[end],
+      removes: 'only',
       level: 2,
       since: '1.0.0',
       summary: `Remove and return elements from the ${end} end of a list`,
@@ -320,6 +321,7 @@ export const LIST_COMMANDS = defineCommands('list', [
   ...commandsAt('right'),
   {
     name: 'lmpop',
+    removes: 'only',
     level: 2,
     since: '7.0.0',
     summary: 'Remove and return elements from the first of several lists that exists',
@@ -329,6 +331,7 @@ export const LIST_COMMANDS = defineCommands('list', [
   },
   {
     name: 'lmove',
+    removes: 'moves',
     level: 2,
     since: '6.2.0',
     summary: 'Move an element from an end of one list to an end of another, and return it',
@@ -338,6 +341,7 @@ export const LIST_COMMANDS = defineCommands('list', [
   },
   {
     name: 'rpoplpush',
+    removes: 'moves',
     level: 2,
     since: '1.2.0',
     summary: 'Move the last element of one list to the front of another, and return it',
@@ -384,6 +388,7 @@ export const LIST_COMMANDS = defineCommands('list', [
   },
   {
     name: 'ltrim',
+    removes: 'only',
     level: 2,
     since: '1.0.0',
     summary: 'Remove the elements outside a range of a list',
@@ -404,6 +409,7 @@ export const LIST_COMMANDS = defineCommands('list', [
   },
   {
     name: 'lrem',
+    removes: 'only',
     level: 2,
     since: '1.0.0',
     summary: 'Remove the elements of a list that equal a value',

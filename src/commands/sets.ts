@@ -189,6 +189,7 @@ export const SET_COMMANDS = defineCommands('set', [
   },
   {
     name: 'srem',
+    removes: 'only',
     level: 2,
     since: '1.0.0',
     summary: 'Remove members from a set',
@@ -198,6 +199,7 @@ export const SET_COMMANDS = defineCommands('set', [
   },
   {
     name: 'smove',
+    removes: 'moves',
     level: 2,
     since: '1.0.0',
     summary: 'Move a member to another set',
@@ -208,6 +210,7 @@ export const SET_COMMANDS = defineCommands('set', [
   },
   {
     name: 'spop',
+    removes: 'only',
     level: 2,
     since: '1.0.0',
     summary: 'Remove and return random members of a set',

@@ -295,6 +295,7 @@ export const RANGE_DEFINITIONS: readonly Definition[] = [
   },
   {
     name: 'zremrangebyrank',
+    removes: 'only',
     level: 2,
     since: '2.0.0',
     summary: 'Remove the members of a sorted set in a range of ranks',
@@ -305,6 +306,7 @@ export const RANGE_DEFINITIONS: readonly Definition[] = [
   },
   {
     name: 'zremrangebyscore',
+    removes: 'only',
     level: 2,
     since: '1.2.0',
     summary: 'Remove the members of a sorted set in a range of scores',
@@ -315,6 +317,7 @@ export const RANGE_DEFINITIONS: readonly Definition[] = [
   },
   {
     name: 'zremrangebylex',
+    removes: 'only',
     level: 2,
     since: '2.8.9',
     summary: 'Remove the members of a sorted set in a lexicographic range',

@@ -234,6 +234,7 @@ export const SORTED_SET_COMMANDS = defineCommands('sorted-set', [
   },
   {
     name: 'zrem',
+    removes: 'only',
     level: 2,
     since: '1.2.0',
     summary: 'Remove members from a sorted set',
@@ -288,6 +289,7 @@ export const SORTED_SET_COMMANDS = defineCommands('sorted-set', [
   },
   {
     name: 'zpopmin',
+    removes: 'only',
     level: 2,
     since: '5.0.0',
     summary: 'Remove and return the members with the lowest scores',
@@ -297,6 +299,7 @@ export const SORTED_SET_COMMANDS = defineCommands('sorted-set', [
   },
   {
     name: 'zpopmax',
+    removes: 'only',
     level: 2,
     since: '5.0.0',
     summary: 'Remove and return the members with the highest scores',
@@ -306,6 +309,7 @@ export const SORTED_SET_COMMANDS = defineCommands('sorted-set', [
   },
   {
     name: 'zmpop',
+    removes: 'only',
     level: 2,
     since: '7.0.0',
     summary: 'Remove and return members at one end of the first sorted set that exists',

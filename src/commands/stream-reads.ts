@@ -317,6 +317,7 @@ export const READ_COMMANDS: readonly Definition[] = [
   },
   {
     ...common('xreadgroup'),
+    removes: 'moves',
     summary: 'Deliver new or pending entries of streams to a consumer, or wait for some',
     flags: ['write', 'blocking', 'movablekeys'],
     arguments: [

@@ -254,6 +254,7 @@ export const STREAM_COMMANDS = defineCommands('stream', [
   },
   {
     name: 'xtrim',
+    removes: 'only',
     ...COMMON,
     summary: 'Remove the oldest entries of a stream',
     flags: ['write'],
@@ -263,6 +264,7 @@ export const STREAM_COMMANDS = defineCommands('stream', [
   },
   {
     name: 'xdel',
+    removes: 'only',
     ...COMMON,
     summary: 'Remove entries of a stream by their ids',
     flags: ['write', 'fast'],

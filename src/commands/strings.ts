@@ -501,6 +501,7 @@ export const STRING_COMMANDS = defineCommands('string', [
   },
   {
     name: 'getdel',
+    removes: 'only',
     level: 0,
     since: '6.2.0',
     summary: 'Get the value of a key and delete the key',

@@ -66,6 +66,18 @@ export interface ClockMessage {
   readonly asks: boolean;
 }
 
+/** The room on a replica's disk (`DiskReport` in peer.proto). Not seen by engines. */
+export interface DiskReport {
+  readonly type: 'diskReport';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly writeBytes: number;
+  readonly drainBytes: number;
+  readonly deleteBytes: number;
+  readonly isLagging: boolean;
+  readonly isCongested: boolean;
+}
+
 /** One group in a shared read round. `index` is the read index of a leader, or the commit index of a follower. */
 export interface GroupPosition {
   readonly group: GroupId;
@@ -105,7 +117,8 @@ export type EngineMessage =
   | ClientMessage
   | PubSubMessage
   | ReadRoundMessage
-  | ClockMessage;
+  | ClockMessage
+  | DiskReport;
 
 /** The replication protocols; the engines `lww` and `causal` share the leaderless one. */
 export type Protocol = 'raft' | 'semisync' | 'leaderless';
@@ -156,6 +169,7 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   subscribed: [],
   readRoundRequest: [],
   readRoundResponse: [],
+  diskReport: [],
 };
 
 export function isClientMessage(message: EngineMessage): message is ClientMessage {

@@ -1,62 +1,101 @@
-import type { ReplicaId } from '../base/brand.js';
+import type { GroupId, ReplicaId } from '../base/brand.js';
+import { systemClock, type Clock } from '../base/clock.js';
 import type { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
-import { backgroundScheduler } from '../base/scheduler.js';
-import type { EngineMessage } from '../engines/messages.js';
-import { acceptsDeletes, DiskSpace } from '../storage/disk-space.js';
+import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
+import { DiskRooms } from '../replica/disks/disk-rooms.js';
+import { DiskReportTransport } from '../replica/disks/report-transport.js';
+import type { GroupMember } from '../replica/groups/group-member.js';
+import type { SpaceLeft } from '../storage/disk-limits.js';
+import { DiskSpace } from '../storage/disk-space.js';
 import type { ReserveFile } from '../storage/reserve.js';
-import type { BlockNotice, Envelope, Transport, TransportHandlers } from '../transport/transport.js';
-import { WrappedTransport } from '../transport/wrapped.js';
-import { envelopeBytes } from '../wire/codec.js';
+import type { CheckpointStore, Storage } from '../storage/storage.js';
+import type { Transport } from '../transport/transport.js';
 
-/** Minimum interval between leadership handovers, which would circle endlessly if all disks are full. */
+/** Minimum interval between leadership handovers, which would circle endlessly among replicas with full disks. */
 const HANDOVER_MS_MIN = 30_000;
-
-/** Interval of the checkpoints that bring deletes to compaction while other writes are refused. */
+/** How long writes are refused before a handover, since reclaiming often ends the refusal sooner. */
+const HANDOVER_AFTER_MS = 1000;
+/** Interval of the flushes that bring deletes to compaction while the disk is nearly full. */
 const FLUSH_MS = 1000;
+/** The pause after a round of reclaiming that has not brought the WAL and the memtables within their size. */
+const RETRY_MS = 50;
+const REFRESH_MS = 10;
 
-/** The data of a replica, as far as a full disk concerns it. */
-export interface StoredData {
-  /** The size of the WAL and the checkpoints. */
-  bytes(): number;
-  /** Writes the checkpoint of the largest memtable, unless all are empty. */
-  flush(): Promise<void>;
+/** Requests that outrun the reclaiming are held and released in turns, so that a long merge slows but never stops them. */
+const HOLD_MS = 700;
+const RELEASE_MS = 100;
+
+export interface FullDiskOptions {
+  readonly self: ReplicaId;
+  readonly dir: string;
+  readonly storage: Pick<Storage, 'checkpoint' | 'log'>;
+  readonly reserve: ReserveFile;
+  readonly logger: Logger;
+  /** Replacements of the system's clock, timers and statfs, for tests. */
+  readonly clock?: Clock;
+  readonly scheduler?: Scheduler;
+  readonly measure?: () => SpaceLeft | null;
 }
 
 /**
- * Handles a full disk: the replica refuses writes, keeps serving reads, and hands its leaderships to other replicas.
- * While there is headroom for compaction, it accepts deletes and flushes them, so that they free space.
+ * Handles a disk that fills up. The replica first reclaims what its WAL and memtables take. When the data alone reach
+ * the headroom, it refuses writes, keeps serving reads and deletes, and hands its leaderships to replicas with room.
  */
 export class FullDisk {
+  readonly rooms: DiskRooms;
+  readonly #options: FullDiskOptions;
+  readonly #clock: Clock;
+  readonly #scheduler: Scheduler;
   readonly #space: DiskSpace;
+  #members: ReadonlyMap<GroupId, Pick<GroupMember, 'reclaim'>> = new Map();
+  #reports: DiskReportTransport | null = null;
   #handOver: () => void = () => undefined;
+  /** The earliest time of the next handover; null if none is needed. */
+  #handOverAtMs: number | null = null;
   #handedOverMs = Number.NEGATIVE_INFINITY;
-  readonly #dir: string;
-  readonly #logger: Logger;
-  /** Monotonic time since which deletes are refused too. */
-  #fullSinceMs: number | null = null;
-  #data: StoredData | null = null;
-  #stopFlushing: (() => void) | null = null;
+  /** True if a request was refused since the last round of reclaiming. */
+  #hasRefused = false;
+  /** True if the last update found ample room everywhere, so that the next such update has nothing to do. */
+  #wasAmple = false;
+  #isReclaiming = false;
+  #reclaimedMs = Number.NEGATIVE_INFINITY;
+  #notBeforeMs = 0;
+  /** The time since which writes have outrun the reclaiming; null while they have not. */
+  #congestedSinceMs: number | null = null;
+  #stopRefresh: (() => void) | null = null;
   #isClosed = false;
 
-  constructor(dir: string, reserve: ReserveFile, logger: Logger) {
-    this.#dir = dir;
-    this.#logger = logger;
+  constructor(options: FullDiskOptions) {
+    const { clock = systemClock, dir, logger, measure, reserve, scheduler = backgroundScheduler, storage } = options;
+    this.#options = options;
+    this.#clock = clock;
+    this.#scheduler = scheduler;
     this.#space = new DiskSpace({
       dir,
       reserve,
-      scheduler: backgroundScheduler,
-      dataBytes: () => this.#data?.bytes() ?? 0,
+      scheduler,
+      measure,
+      dataBytes: () => this.#stores.reduce((sum, { bytes }) => sum + bytes, storage.log.bytes),
+      logBytes: () => storage.log.bytes,
       onChanged: (refusal) => {
-        this.#fullSinceMs = refusal === null || acceptsDeletes(refusal) ? null : performance.now();
-        if (refusal !== null && acceptsDeletes(refusal)) this.#flushLater();
-        if (refusal === null) {
-          logger.warn('disk_has_room', { detail: 'Writes are accepted again' });
-        } else {
-          logger.error(refusal.code, { detail: refusal.message });
-          this.#requestHandOver();
-        }
+        if (refusal === null) logger.warn('disk_has_room', { detail: 'Writes are accepted again' });
+        else logger.error(refusal.code, { detail: refusal.message });
+        this.#handOverAtMs = refusal === null ? null : clock.monotonicMs() + HANDOVER_AFTER_MS;
       },
+      onUpdated: () => this.#onUpdated(),
+    });
+    this.rooms = new DiskRooms({
+      self: options.self,
+      clock,
+      space: this.#space,
+      onRefused: () => (this.#hasRefused = true),
+      onLagging: (isLagging) =>
+        logger.warn(isLagging ? 'left_for_full_disk' : 'back_with_room', {
+          detail: isLagging
+            ? 'The other replicas keep writing: this replica stops replicating until its disk has space'
+            : 'The disk has space again: this replica is catching up',
+        }),
     });
   }
 
@@ -68,36 +107,17 @@ export class FullDisk {
   /** Free and total disk space; null if unknown. */
   get left(): { readonly dir: string; readonly freeBytes: number; readonly totalBytes: number } | null {
     const { left } = this.#space;
-    return left === null || left.totalBytes === 0 ? null : { ...left, dir: this.#dir };
+    return left === null || left.totalBytes === 0 ? null : { ...left, dir: this.#options.dir };
   }
 
-  /** Wraps a transport so that the replica isolates itself when its disk is full and its peers keep writing. */
-  guard(transport: Transport): Transport {
-    return new FullDiskTransport(transport, {
-      fullSinceMs: () => this.#fullSinceMs,
-      nowMs: () => performance.now(),
-      onIsolated: (isolated) =>
-        this.#logger.warn(isolated ? 'left_for_full_disk' : 'back_with_room', {
-          detail: isolated
-            ? 'The other replicas keep writing: this replica stops replicating until its disk has space'
-            : 'The disk has space again: this replica is catching up',
-        }),
-    });
+  /** Wraps a transport so that the replica and its peers know each other's room. */
+  reportOver(transport: Transport): Transport {
+    return (this.#reports = new DiskReportTransport(transport, this.rooms));
   }
 
-  watch(data: StoredData): void {
-    this.#data = data;
-  }
-
-  #flushLater(): void {
-    if (!this.#isClosed) this.#stopFlushing ??= backgroundScheduler.after(FLUSH_MS, () => void this.#flush());
-  }
-
-  async #flush(): Promise<void> {
-    const isDue = (): boolean => this.refusal !== null && acceptsDeletes(this.refusal);
-    if (isDue()) await this.#data?.flush();
-    this.#stopFlushing = null;
-    if (isDue()) this.#flushLater();
+  /** Sets the members whose WAL and memtables are reclaimed. */
+  watch(members: ReadonlyMap<GroupId, Pick<GroupMember, 'reclaim'>>): void {
+    this.#members = members;
   }
 
   /** Registers the callback that hands over all leaderships of this replica. */
@@ -107,101 +127,100 @@ export class FullDisk {
 
   /** Called when this replica becomes a leader; with a full disk, it hands over again. */
   onLeading(): void {
-    if (this.refusal !== null) this.#requestHandOver();
+    if (this.refusal !== null) this.#handOverAtMs ??= this.#clock.monotonicMs();
   }
 
-  #requestHandOver(): void {
-    if (performance.now() - this.#handedOverMs < HANDOVER_MS_MIN) return;
-    this.#handedOverMs = performance.now();
-    setImmediate(() => this.#handOver());
+  #onUpdated(): void {
+    const { rooms } = this;
+    if (this.#isClosed || (this.#wasAmple && rooms.areAmple)) return;
+    this.#wasAmple = rooms.areAmple;
+    rooms.settle();
+    if (rooms.areAmple) rooms.isCongested = false;
+    else {
+      const nowMs = this.#clock.monotonicMs();
+      this.#handOverIfDue(nowMs);
+      if (!this.#isReclaiming && this.#isReclaimDue(nowMs)) void this.#reclaim();
+      this.#congestedSinceMs = this.#isOutrun ? (this.#congestedSinceMs ?? nowMs) : null;
+      const sinceMs = this.#congestedSinceMs;
+      rooms.isCongested = sinceMs !== null && (nowMs - sinceMs) % (HOLD_MS + RELEASE_MS) < HOLD_MS;
+      if (sinceMs !== null) this.#refreshSoon();
+    }
+    this.#reports?.report();
+  }
+
+  /** True if requests take space faster than flushes and merges give it back. Even pops do, by the nodes they rewrite. */
+  get #isOutrun(): boolean {
+    const { pendingBytes, pendingBytesMax, room } = this.#space;
+    if (pendingBytes > 2 * pendingBytesMax) return true;
+    if (room.writeBytes > 0 || room.drainBytes > pendingBytesMax) return false;
+    return this.#isReclaiming || this.#stores.some(({ isReclaiming }) => isReclaiming === true);
+  }
+
+  get #stores(): readonly CheckpointStore[] {
+    return [...this.#members.keys()].map((group) => this.#options.storage.checkpoint(group, 'none'));
+  }
+
+  #handOverIfDue(nowMs: number): void {
+    if (this.#handOverAtMs === null || nowMs < Math.max(this.#handOverAtMs, this.#handedOverMs + HANDOVER_MS_MIN))
+      return;
+    const { rooms } = this;
+    // Replicas with equal disks fill up together, and gain nothing from a handover.
+    const bytesMin = 2 * this.#space.pendingBytesMax;
+    if (![...rooms.connected].some((peer) => rooms.bytesOf(peer, 'writeBytes') > bytesMin)) return;
+    this.#handOverAtMs = null;
+    this.#handedOverMs = nowMs;
+    this.#scheduler.nextTurn(() => this.#handOver());
+  }
+
+  /** The most room for a snapshot that a lagging peer has; 0 if none lags. */
+  get #snapshotBytes(): number {
+    const lagging = [...this.rooms.peers.values()].filter(({ isLagging }) => isLagging);
+    return Math.max(0, ...lagging.map(({ deleteBytes }) => deleteBytes));
+  }
+
+  get #isShort(): boolean {
+    return this.#hasRefused || this.#space.isNearlyFull;
+  }
+
+  #isReclaimDue(nowMs: number): boolean {
+    if (this.#space.left === null || nowMs < this.#notBeforeMs) return false;
+    if (this.#space.pendingBytes > this.#space.pendingBytesMax) return true;
+    return nowMs - this.#reclaimedMs >= FLUSH_MS && (this.#isShort || this.#snapshotBytes > 0);
+  }
+
+  /** Flushes the memtables of all groups, and compacts the WAL behind them. */
+  async #reclaim(): Promise<void> {
+    const space = this.#space;
+    const order = { logBytes: space.pendingBytesMax / 2, snapshotBytes: this.#snapshotBytes, isShort: this.#isShort };
+    this.#isReclaiming = true;
+    this.#hasRefused = false;
+    await Promise.resolve(); // The caller may be in the middle of a turn.
+    await this.#syncLog(); // Seals a segment that one large entry has filled.
+    for (const member of this.#members.values()) if (!this.#isClosed) await member.reclaim(order);
+    await this.#syncLog(); // Segments are deleted once their cuts are durable.
+    this.#reclaimedMs = this.#clock.monotonicMs();
+    if (this.#options.storage.log.bytes > space.pendingBytesMax) this.#notBeforeMs = this.#reclaimedMs + RETRY_MS;
+    this.#isReclaiming = false;
+    this.#refreshSoon();
+  }
+
+  /** Looks at the disk again shortly, because segments and tables are deleted in the background. */
+  #refreshSoon(): void {
+    if (this.#isClosed) return;
+    this.#stopRefresh ??= this.#scheduler.after(REFRESH_MS, () => {
+      this.#stopRefresh = null;
+      this.#space.refresh();
+    });
+  }
+
+  #syncLog(): Promise<void> {
+    if (this.#isClosed) return Promise.resolve();
+    return new Promise((resolve) => this.#options.storage.log.append([], true, resolve));
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#stopFlushing?.();
+    this.#stopRefresh?.();
     this.#space.close();
-  }
-}
-
-/** Grace period after the disk fills up, for peer messages that were already in flight. */
-const IN_FLIGHT_MS = 300;
-/** Data accepted after the grace period: enough for a new leader's first entries, without which reads would block. */
-const DATA_BYTES_MAX = 1024 * 1024;
-
-/** Types of the messages whose payload is written to the WAL or to a checkpoint. */
-const DATA: readonly EngineMessage['type'][] = ['appendRequest', 'snapshotChunk', 'gossipDelta', 'fullSyncItems'];
-
-export interface FullDiskTransportOptions {
-  /** Monotonic time at which the disk became full; null while it has space. */
-  fullSinceMs(): number | null;
-  nowMs(): number;
-  /** Called when the replica isolates itself from its peers (true) or rejoins them (false). */
-  onIsolated(isolated: boolean): void;
-}
-
-/**
- * Isolates a replica with a full disk while its peers keep writing, since replication would use up the space reserved
- * for restarts and elections. The replica neither receives nor answers group messages, as in a network partition, and
- * catches up once it has space. If all disks are full, no replica accepts writes and all stay connected.
- */
-export class FullDiskTransport extends WrappedTransport {
-  readonly #options: FullDiskTransportOptions;
-  #dataBytes = 0;
-  #isolated = false;
-
-  constructor(inner: Transport, options: FullDiskTransportOptions) {
-    super(inner);
-    this.#options = options;
-  }
-
-  start(handlers: TransportHandlers): Promise<void> {
-    return this.inner.start({
-      ...handlers,
-      onMessages: (from, envelopes) => {
-        if (this.#takes(envelopes)) handlers.onMessages(from, envelopes);
-      },
-    });
-  }
-
-  #takes(envelopes: readonly Envelope[]): boolean {
-    const sinceMs = this.#options.fullSinceMs();
-    if (sinceMs === null) {
-      if (this.#dataBytes > 0) this.#rejoin();
-      return true;
-    }
-    if (this.#isolated) return false;
-    if (this.#options.nowMs() - sinceMs < IN_FLIGHT_MS) return true;
-    for (const envelope of envelopes) {
-      if (DATA.includes(envelope.message.type)) this.#dataBytes += envelopeBytes(envelope);
-    }
-    if (this.#dataBytes <= DATA_BYTES_MAX) return true;
-    this.#isolated = true;
-    this.#options.onIsolated(true);
-    return false;
-  }
-
-  #rejoin(): void {
-    this.#dataBytes = 0;
-    if (!this.#isolated) return;
-    this.#isolated = false;
-    this.#options.onIsolated(false);
-  }
-
-  override ping(to: ReplicaId, busy?: boolean): void {
-    if (!this.#isolated) this.inner.ping(to, busy);
-  }
-
-  override reportBlocked(to: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void {
-    if (!this.#isolated) super.reportBlocked(to, notice, keepAlives);
-  }
-
-  /** Reports no received traffic while the replica is isolated, since incoming messages are dropped. */
-  override received(peer: ReplicaId): number {
-    return this.#isolated ? 0 : this.inner.received(peer);
-  }
-
-  override send(to: ReplicaId, envelopes: readonly Envelope[]): boolean {
-    if (this.#isolated && this.#options.fullSinceMs() !== null) return false;
-    return this.inner.send(to, envelopes);
   }
 }

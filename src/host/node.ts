@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { randomBytes } from 'node:crypto';
-import type { GroupId, ReplicaId } from '../base/brand.js';
+import type { ReplicaId } from '../base/brand.js';
 import { assertDefined } from '../base/assert.js';
 import { systemClock, type Clock } from '../base/clock.js';
 import type { KvorumError } from '../base/errors/error.js';
@@ -31,7 +31,7 @@ import type { Transport } from '../transport/transport.js';
 import { embeddedRouter, type EmbeddedRouter } from './embedded-router.js';
 import type { GroupRole, RecoverySummary, ReplicaEndpoints } from './messages.js';
 import { createLinks, type LinksOptions } from './links.js';
-import { FullDisk, type StoredData } from './full-disk.js';
+import { FullDisk } from './full-disk.js';
 import type { Memtables, FullHeap } from './full-heap.js';
 import { oldSpaceBytes } from './heap.js';
 import { collectReplicaMetrics } from './collect-metrics.js';
@@ -99,11 +99,12 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
 
   const prng = createPrng(randomBytes(4).readUInt32LE(0));
   const { reserve } = storage;
-  const space = reserve === null ? null : new FullDisk(join(topology.dataDir, config.id), reserve, logger);
+  const dir = join(topology.dataDir, config.id);
+  const space = reserve === null ? null : new FullDisk({ self: config.id, dir, storage, reserve, logger });
   if (space !== null) closers.push(async () => space.close());
   const pubsub = new PubSub();
   const links = createLinks({ ...options, config, storage, certificates, pubsub, prng: prng.fork('transport') });
-  const transport = space?.guard(links) ?? links;
+  const transport = space?.reportOver(links) ?? links;
   const replica = createReplica(options, { config, storage, transport, space, pubsub, prng: prng.fork('replica') });
   closers.push(() => replica.close());
   pubsub.onProgress = replica.keepAlive;
@@ -115,9 +116,8 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   closers.push(async () => warnings.close());
   const router = new NodeRouter({ ...parts, warnings, firstUser });
   closers.push(async () => router.close());
-  const memtables = memtablesOf(replica);
-  heap?.watch(memtables);
-  space?.watch(storedDataOf(replica, storage, memtables));
+  heap?.watch(memtablesOf(replica));
+  space?.watch(replica.members);
   replica.onIdle((isIdle) => {
     for (const each of [metrics, heap]) each?.onIdle(isIdle);
   });
@@ -132,9 +132,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   });
   await replica.start();
   router.updateUsers();
-  const reset = topology.memory
-    ? null
-    : new AdminReset(join(topology.dataDir, config.id), router.system?.users ?? null, logger);
+  const reset = topology.memory ? null : new AdminReset(dir, router.system?.users ?? null, logger);
   closers.push(async () => reset?.close());
   const http = await startHttp(router, config, topology, logger, { journal, requests: () => metrics.requestTotals() });
   if (http !== null) closers.push(() => http.close());
@@ -183,14 +181,6 @@ function memtablesOf({ members, stats }: Replica): Memtables {
   };
 }
 
-function storedDataOf({ members }: Replica, storage: Storage, memtables: Memtables): StoredData {
-  const bytesOf = (group: GroupId): number => storage.checkpoint(group, 'none').bytes;
-  return {
-    bytes: () => [...members.keys()].reduce((sum, group) => sum + bytesOf(group), storage.log.bytes),
-    flush: () => (memtables.count() > 0 ? memtables.write() : Promise.resolve()),
-  };
-}
-
 /** Heap share that the change history of one keyspace may use. */
 const HISTORY_SHARE = 0.02;
 /** Heap share that caches may use. */
@@ -218,6 +208,7 @@ function createReplica(
     self: config.id,
     storage,
     transport,
+    disks: space?.rooms,
     hasSystemGroup: votes(topology),
     heapBytes: oldSpaceBytes(),
     onReplayProgress: () => options.heap?.checkReplay(),

@@ -79,6 +79,11 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     return this.#active.heapBytes + (this.#frozen?.heapBytes ?? 0);
   }
 
+  /** An upper estimate of the bytes that flushing the memtables writes. */
+  get flushBytes(): number {
+    return this.#active.flushBytes + (this.#frozen?.flushBytes ?? 0);
+  }
+
   /** True if a memtable has written or deleted the key since the last checkpoint. */
   isChanged(probe: KeyProbe): boolean {
     return hasChanged(this.#active, probe) || (this.#frozen !== null && hasChanged(this.#frozen, probe));

@@ -6,6 +6,8 @@ import type { KeyString } from './types.js';
 
 /** The heap of an entry's reference to its value, with the spare capacity of a growing array. */
 const REFERENCE_BYTES = 12;
+/** The bytes of a checkpoint record besides its key and value: its header, an item's metadata, and its share of the index. */
+export const RECORD_BYTES = 32;
 
 /** The entries of a memtable that arrived between two scans, in key order. */
 export class SortedRun implements SortedKeys {
@@ -71,6 +73,11 @@ export abstract class Memtable<T> {
   /** An estimate of the memory that the memtable holds, in the heap and outside it. */
   get bytes(): number {
     return this.keys.bytes + this.keys.size * this.entryBytes + this.writtenBytes + this.heapBytes;
+  }
+
+  /** An upper estimate of the bytes that a flush writes. */
+  get flushBytes(): number {
+    return this.keys.keyBytes + this.keys.size * RECORD_BYTES + this.writtenBytes;
   }
 
   /** The live entry of a key; -1 if it has none. */

@@ -173,6 +173,13 @@ export class KvState implements KvReader {
     return this.#largeValueBytes + this.elements.valueBytes;
   }
 
+  /** An upper estimate of the bytes that flushing the memtables writes. A key that expires is written twice. */
+  get flushBytes(): number {
+    const { active, flushBytes, frozen } = this.#layers;
+    const keyBytes = active.keys.keyBytes + (frozen?.keys.keyBytes ?? 0);
+    return flushBytes + (this.#expiries.isEmpty ? 0 : keyBytes) + this.elements.flushBytes;
+  }
+
   /** True if the active memtables hold the tombstone of a key or an element. */
   get hasDeletes(): boolean {
     return this.#hasDeletes || this.elements.hasDeletes;

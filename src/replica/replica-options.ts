@@ -14,12 +14,15 @@ import type { Entry } from '../engines/raft/messages.js';
 import type { Discarded } from '../engines/semisync/events.js';
 import type { Storage } from '../storage/storage.js';
 import type { Transport } from '../transport/transport.js';
+import type { DiskRooms } from './disks/disk-rooms.js';
 
 export interface ReplicaOptions {
   readonly topology: Topology;
   readonly self: ReplicaId;
   readonly storage: Storage;
   readonly transport: Transport;
+  /** The room on the disks of the replica and its peers; absent if the disk is not monitored. */
+  readonly disks?: DiskRooms | undefined;
   readonly prng: Prng;
   readonly logger: Logger;
   readonly clock?: Clock;

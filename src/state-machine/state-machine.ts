@@ -344,6 +344,11 @@ export class KvStateMachine {
     return this.#state.heapBytes;
   }
 
+  /** An upper estimate of the bytes that flushing the memtables writes. */
+  get flushBytes(): number {
+    return this.#state.flushBytes;
+  }
+
   /** True if the memtable holds tombstones. */
   get hasDeletes(): boolean {
     return this.#state.hasDeletes;

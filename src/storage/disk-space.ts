@@ -1,39 +1,44 @@
-import { statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { KvorumError } from '../base/errors/error.js';
 import type { Scheduler } from '../base/scheduler.js';
-import { errorCode } from './file-system.js';
+import { headroomBytesMaxOf, reserveBytesOf, RESUME_FACTOR, spaceLeft, type SpaceLeft } from './disk-limits.js';
 import { IDENTITY_FILE } from './identity.js';
 import { RESERVE_FILE, type ReserveFile } from './reserve.js';
 
 const MIB = 1024 * 1024;
-/** Fraction of the disk kept free, within the bounds below, so that writes are refused before the log hits ENOSPC. */
-const RESERVE_OF_DISK = 1 / 16;
-const RESERVE_BYTES_MIN = 4 * MIB;
-const RESERVE_BYTES_MAX = 64 * MIB;
-/**
- * Deletes free space only after a flush and a compaction step, which first need space themselves. Other writes therefore
- * stop earlier, by a headroom of the data's size within these bounds. A merge of 16 runs holds up to 16 tables of 64 MiB
- * that it has only partly consumed.
- */
-const HEADROOM_OF_DISK = 1 / 8;
-const HEADROOM_BYTES_MAX = 1024 * MIB;
 /** Number of inodes kept free for new segments and checkpoint files. */
 const RESERVE_FILES = 64;
-/** Hysteresis: writes resume only when free space reaches this multiple of the threshold. */
-const RESUME_FACTOR = 1.25;
 /** Bounds on the interval between disk checks, which shrinks when the disk could fill up sooner. */
 const CHECK_MS_MAX = 1000;
 const CHECK_MS_MIN = 50;
 /** Upper bound on a replica's log write rate, for estimating the time until the disk is full. */
 const BYTES_PER_MS_MAX = 0.5 * MIB;
+/** The shares of the headroom that the last accepted write, and requests that drain data, leave free. */
+const HEADROOM_LEFT_BY_WRITES = 7 / 8;
+const HEADROOM_LEFT_BY_DRAINING = 1 / 2;
+/** The share of the reserve below which deletes are refused too. */
+const RESERVE_LEFT_BY_DELETES = 1 / 2;
+/**
+ * The share of the room for writes that the WAL and the memtables may take before they are reclaimed. It is small,
+ * because up to four replicas that share a disk must all be able to flush.
+ */
+const RECLAIM_SHARE = 1 / 4;
 
-export interface SpaceLeft {
-  readonly freeBytes: number;
-  readonly totalBytes: number;
-  /** Number of free inodes; absent if the file system has no inode limit. */
-  readonly freeFiles?: number;
+/** Room above this size is not counted: no request is that large. */
+const AMPLE_BYTES = 1024 * MIB;
+
+/** The bytes that a disk has for each kind of request. */
+export interface Room {
+  /** For any write; 0 while writes are refused. */
+  readonly writeBytes: number;
+  /** For requests that replace data, or take some out and add a little. */
+  readonly drainBytes: number;
+  /** For requests that free space. */
+  readonly deleteBytes: number;
 }
+
+export const AMPLE_ROOM: Room = { writeBytes: AMPLE_BYTES, drainBytes: AMPLE_BYTES, deleteBytes: AMPLE_BYTES };
+const NO_ROOM: Room = { writeBytes: 0, drainBytes: 0, deleteBytes: 0 };
 
 export interface DiskSpaceOptions {
   readonly dir: string;
@@ -42,42 +47,19 @@ export interface DiskSpaceOptions {
   readonly reserve: Pick<ReserveFile, 'make' | 'missingBytes' | 'refused'>;
   /** The size of the WAL and the checkpoints. Default: 0. */
   readonly dataBytes?: () => number;
+  /** The size of the WAL, by which the free space is followed between two checks. Default: 0. */
+  readonly logBytes?: () => number;
   /** Called when writes or deletes start or stop being refused. */
   readonly onChanged: (refusal: KvorumError | null) => void;
+  /** Called whenever `room` was computed anew, but not by the constructor. */
+  readonly onUpdated?: () => void;
   /** Replaces statfs of `dir` in tests. Returns null if the directory is gone. */
-  readonly measure?: () => SpaceLeft | null;
+  readonly measure?: (() => SpaceLeft | null) | undefined;
 }
 
-/** Measures the disk of a data directory; null if the directory is gone. */
-function spaceLeft(dir: string): SpaceLeft | null {
-  try {
-    const { bavail, blocks, bsize, ffree, files } = statfsSync(join(dir, IDENTITY_FILE));
-    // Some network file systems report no sizes; a full disk then shows only when a write fails.
-    const space = { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
-    if (blocks > 0) return files > 0 ? { ...space, freeFiles: ffree } : space;
-  } catch (error) {
-    // Open files of a removed directory still accept writes, which would be lost when the process ends.
-    if (errorCode(error) === 'ENOENT') return null;
-  }
-  return { freeBytes: Number.POSITIVE_INFINITY, totalBytes: 0 };
-}
-
-function reserveBytesOf(totalBytes: number): number {
-  return Math.min(RESERVE_BYTES_MAX, Math.max(RESERVE_BYTES_MIN, totalBytes * RESERVE_OF_DISK));
-}
-
-function headroomBytesMaxOf(totalBytes: number): number {
-  return Math.min(HEADROOM_BYTES_MAX, totalBytes * HEADROOM_OF_DISK);
-}
-
-/**
- * The bytes that background work may take on the disk of `dir` while the replica goes on accepting all writes, or with
- * `usesHeadroom` only deletes.
- */
-export function bytesToSpare(dir: string, usesHeadroom: boolean, dataBytes: () => number): number {
-  const { freeBytes = 0, totalBytes = 0 } = spaceLeft(dir) ?? {};
-  const aboveReserve = freeBytes - RESUME_FACTOR * reserveBytesOf(totalBytes);
-  return usesHeadroom ? aboveReserve : aboveReserve - Math.min(headroomBytesMaxOf(totalBytes), dataBytes());
+/** The refusal of a write for lack of space. */
+export function diskFull(detail: string, allowsDeletes: boolean): KvorumError {
+  return new KvorumError('disk_full', detail, allowsDeletes ? { extra: { accepts_deletes: true } } : {});
 }
 
 /** True if a refusal of writes does not apply to commands that only delete. */
@@ -85,16 +67,37 @@ export function acceptsDeletes(refusal: KvorumError): boolean {
   return refusal.extra?.['accepts_deletes'] === true;
 }
 
-/** Monitors the data directory's disk, and provides the error for refusing writes when it is full or gone. */
+export function mibText(bytes: number): string {
+  return `${(Math.max(0, bytes) / MIB).toFixed(1)} MiB`;
+}
+
+type Accepted = 'all' | 'deletes' | 'nothing' | 'gone';
+
+/**
+ * Monitors the data directory's disk, and provides the error for refusing writes when it is full or gone. The space
+ * that the memtables will take when they are flushed counts as used.
+ */
 export class DiskSpace {
   readonly #options: DiskSpaceOptions;
+  #accepted: Accepted = 'all';
   #refusal: KvorumError | null = null;
+  #room = AMPLE_ROOM;
   #left: SpaceLeft | null = null;
+  /** The free space at the last check plus the WAL's size then, so that appends need no check. */
+  #freeWithoutLogBytes = 0;
+  #dataBytes = 0;
+  /** What the disk lacks besides bytes, and the limit for it; null if nothing. */
+  #lack: readonly [left: string, limit: string] | null = null;
+  #unflushedBytes = 0;
+  /** The part of `#unflushedBytes` that is being written, and `#freeWithoutLogBytes` before that began. */
+  #flushing = { bytes: 0, freeBeforeBytes: 0 };
+  #isStarted = false;
   #stop: () => void = () => undefined;
 
   constructor(options: DiskSpaceOptions) {
     this.#options = options;
     this.#check();
+    this.#isStarted = true;
   }
 
   /** The error with which writes are refused; null while there is enough space. See also `acceptsDeletes`. */
@@ -107,71 +110,162 @@ export class DiskSpace {
     return this.#left;
   }
 
+  get room(): Room {
+    return this.#room;
+  }
+
+  /** True from one headroom before writes are refused, when garbage is worth collecting early. */
+  get isNearlyFull(): boolean {
+    return this.#room !== AMPLE_ROOM && this.#room.writeBytes <= this.#headroomBytes;
+  }
+
+  /** The bytes of the WAL, and those that a flush of all memtables writes. */
+  get pendingBytes(): number {
+    return this.#logBytes + this.#unflushedBytes;
+  }
+
+  /** The size of `pendingBytes` above which the memtables should be flushed and the WAL compacted. */
+  get pendingBytesMax(): number {
+    if (this.#room === AMPLE_ROOM) return Number.POSITIVE_INFINITY;
+    return Math.max(this.#reserveBytes / 2, RECLAIM_SHARE * this.#room.writeBytes);
+  }
+
+  get #logBytes(): number {
+    return this.#options.logBytes?.() ?? 0;
+  }
+
+  get #reserveBytes(): number {
+    return reserveBytesOf(this.#left?.totalBytes ?? 0);
+  }
+
+  /** Accounts for a change of the bytes that a flush of all memtables writes. */
+  addUnflushed(bytes: number): void {
+    this.#unflushedBytes += bytes;
+    this.#update();
+  }
+
+  /**
+   * Notes that a flush of `bytes` begins, so that its tables do not count twice. The returned function ends it, given
+   * the change of the unflushed bytes.
+   */
+  beginFlush(bytes: number): (unflushedBytes: number) => void {
+    if (this.#flushing.bytes === 0) this.#addFlushing(bytes);
+    else this.#flushing.bytes += bytes;
+    return (unflushedBytes) => {
+      this.#unflushedBytes += unflushedBytes;
+      this.#addFlushing(-bytes);
+    };
+  }
+
+  #addFlushing(bytes: number): void {
+    this.#measure();
+    this.#flushing = { bytes: this.#flushing.bytes + bytes, freeBeforeBytes: this.#freeWithoutLogBytes };
+    this.#update();
+  }
+
+  /** Measures the disk before its next check is due. */
+  refresh(): void {
+    this.#measure();
+    this.#update();
+  }
+
   #check(): void {
-    const { dir, measure } = this.#options;
-    const space = measure === undefined ? spaceLeft(dir) : measure();
-    this.#left = space;
-    if (space === null) this.#onGone();
-    else this.#onSpace(space);
+    this.#measure();
+    const spareMs = this.#left === null ? CHECK_MS_MAX : (this.#freeBytes - this.#reserveBytes) / BYTES_PER_MS_MAX;
+    const delayMs = Math.min(CHECK_MS_MAX, Math.max(CHECK_MS_MIN, spareMs));
+    this.#stop = this.#options.scheduler.after(delayMs, () => this.#check());
+    this.#update();
   }
 
-  #onGone(): void {
-    const { dir, onChanged, scheduler } = this.#options;
-    this.#stop = scheduler.after(CHECK_MS_MAX, () => this.#check());
-    if (this.#refusal?.code === 'data_dir_gone') return;
-    this.#refusal = new KvorumError(
-      'data_dir_gone',
-      `${dir} was removed while the replica runs: writes are refused, reads go on`,
-    );
-    onChanged(this.#refusal);
-  }
-
-  #onSpace({ freeBytes, freeFiles = Number.POSITIVE_INFINITY, totalBytes }: SpaceLeft): void {
-    const { onChanged, reserve, scheduler } = this.#options;
-    const reserveBytes = reserveBytesOf(totalBytes);
-    const before = this.#refusal;
-    const factor = before === null || acceptsDeletes(before) ? 1 : RESUME_FACTOR;
-    const spareBytes = freeBytes - reserve.missingBytes;
-    const spareMs = (spareBytes - reserveBytes) / BYTES_PER_MS_MAX;
-    this.#stop = scheduler.after(Math.min(CHECK_MS_MAX, Math.max(CHECK_MS_MIN, spareMs)), () => this.#check());
-    let refusal: KvorumError | null;
-    if (spareBytes < reserveBytes * factor) refusal = this.#full(mibText(spareBytes), mibText(reserveBytes));
-    else if (freeFiles < RESERVE_FILES * factor) {
-      refusal = this.#full(`${freeFiles} inodes`, `${RESERVE_FILES} (df -i shows them)`);
-    } else {
+  #measure(): void {
+    const { dataBytes, dir, measure, reserve } = this.#options;
+    this.#left = measure === undefined ? spaceLeft(join(dir, IDENTITY_FILE)) : measure();
+    if (this.#left === null) return;
+    const { freeBytes, freeFiles = Number.POSITIVE_INFINITY, totalBytes } = this.#left;
+    this.#freeWithoutLogBytes = freeBytes - reserve.missingBytes + this.#logBytes;
+    const boundBytes = headroomBytesMaxOf(totalBytes);
+    // Measuring the data visits every group.
+    this.#dataBytes = freeBytes < 2 * AMPLE_BYTES + boundBytes ? (dataBytes?.() ?? 0) : boundBytes;
+    this.#lack = null;
+    if (freeFiles < RESERVE_FILES * this.#factor) {
+      this.#lack = [`${freeFiles} inodes`, `${RESERVE_FILES} (df -i shows them)`];
+    } else if (this.#freeBytes >= this.#reserveBytes * this.#factor) {
       void reserve.make();
       // Quotas and blocks reserved by the file system do not show in statfs, but make the refill fail.
-      if (reserve.refused) refusal = this.#full(`no room for the file ${RESERVE_FILE}`, 'that (is there a quota?)');
-      else refusal = this.#lackOfHeadroom(spareBytes, reserveBytes, totalBytes);
+      if (reserve.refused) this.#lack = [`no room for the file ${RESERVE_FILE}`, 'that (is there a quota?)'];
     }
-    if (refusal?.code === before?.code && (refusal && acceptsDeletes(refusal)) === (before && acceptsDeletes(before)))
-      return;
-    this.#refusal = refusal;
-    onChanged(refusal);
   }
 
-  /** The refusal of all writes but deletes, if the disk has the reserve but not the headroom above it. */
-  #lackOfHeadroom(spareBytes: number, reserveBytes: number, totalBytes: number): KvorumError | null {
-    const aboveBytes = spareBytes - reserveBytes * (this.#refusal === null ? 1 : RESUME_FACTOR);
-    const boundBytes = headroomBytesMaxOf(totalBytes);
-    if (aboveBytes >= boundBytes) return null; // Measuring the data visits every group.
-    const headroomBytes = Math.min(boundBytes, this.#options.dataBytes?.() ?? 0);
-    if (aboveBytes >= headroomBytes) return null;
-    return this.#full(mibText(spareBytes), mibText(reserveBytes + headroomBytes), true);
+  get #freeBytes(): number {
+    return this.#freeWithoutLogBytes - this.#logBytes;
   }
 
-  #full(left: string, limit: string, allowsDeletes = false): KvorumError {
+  /** The hysteresis of the limits below which deletes are refused. */
+  get #factor(): number {
+    return this.#accepted === 'nothing' ? RESUME_FACTOR : 1;
+  }
+
+  /** The free space once all memtables are flushed. */
+  get #spareBytes(): number {
+    const { bytes, freeBeforeBytes } = this.#flushing;
+    const writtenBytes = freeBeforeBytes > this.#freeWithoutLogBytes ? freeBeforeBytes - this.#freeWithoutLogBytes : 0;
+    return this.#freeBytes - this.#unflushedBytes + Math.min(bytes, writtenBytes);
+  }
+
+  get #headroomBytes(): number {
+    return Math.min(headroomBytesMaxOf(this.#left?.totalBytes ?? 0), this.#dataBytes + this.#unflushedBytes);
+  }
+
+  #update(): void {
+    const accepted = this.#acceptedNow();
+    const hasChanged = accepted !== this.#accepted;
+    this.#accepted = accepted;
+    this.#room = this.#roomNow();
+    if (hasChanged) {
+      this.#refusal = this.#refusalNow();
+      this.#options.onChanged(this.#refusal);
+    }
+    if (this.#isStarted) this.#options.onUpdated?.();
+  }
+
+  #acceptedNow(): Accepted {
+    if (this.#left === null) return 'gone';
+    const reserveBytes = this.#reserveBytes;
+    // Unflushed data does not keep deletes out, since they may be what makes it fit.
+    if (this.#lack !== null || this.#freeBytes < RESERVE_LEFT_BY_DELETES * reserveBytes * this.#factor)
+      return 'nothing';
+    const factor = this.#accepted === 'all' ? 1 : RESUME_FACTOR;
+    return this.#spareBytes < reserveBytes * factor + this.#headroomBytes ? 'deletes' : 'all';
+  }
+
+  #roomNow(): Room {
+    if (this.#accepted === 'gone' || this.#accepted === 'nothing') return NO_ROOM;
+    const [headroomBytes, aboveBytes] = [this.#headroomBytes, this.#spareBytes - this.#reserveBytes];
+    const writeBytes = this.#accepted === 'all' ? aboveBytes - HEADROOM_LEFT_BY_WRITES * headroomBytes : 0;
+    if (writeBytes >= AMPLE_BYTES) return AMPLE_ROOM;
+    return {
+      writeBytes: Math.floor(writeBytes),
+      drainBytes: Math.max(0, Math.floor(aboveBytes - HEADROOM_LEFT_BY_DRAINING * headroomBytes)),
+      deleteBytes: Math.floor(this.#freeBytes - RESERVE_LEFT_BY_DELETES * this.#reserveBytes),
+    };
+  }
+
+  #refusalNow(): KvorumError | null {
+    const { dir } = this.#options;
+    if (this.#accepted === 'all') return null;
+    if (this.#accepted === 'gone') {
+      const detail = `${dir} was removed while the replica runs: writes are refused, reads go on`;
+      return new KvorumError('data_dir_gone', detail);
+    }
+    const allowsDeletes = this.#accepted === 'deletes';
+    const [left, limit] = this.#lack ?? [mibText(this.#spareBytes), mibText(this.#reserveBytes + this.#headroomBytes)];
     const detail =
-      `The disk of ${this.#options.dir} has ${left} left, and writes stop below ${limit}: they are refused until ` +
+      `The disk of ${dir} has ${left} left, and writes stop below ${limit}: they are refused until ` +
       `there is room, and reads ${allowsDeletes ? 'and deletes ' : ''}go on`;
-    return new KvorumError('disk_full', detail, allowsDeletes ? { extra: { accepts_deletes: true } } : {});
+    return diskFull(detail, allowsDeletes);
   }
 
   close(): void {
     this.#stop();
   }
-}
-
-function mibText(bytes: number): string {
-  return `${(Math.max(0, bytes) / MIB).toFixed(1)} MiB`;
 }

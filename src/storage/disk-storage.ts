@@ -6,7 +6,7 @@ import { systemClock, type Clock } from '../base/clock.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import type { Scheduler } from '../base/scheduler.js';
 import { CheckpointDirectory, groupsWithCheckpoints } from './checkpoint-directory.js';
-import { bytesToSpare } from './disk-space.js';
+import { bytesToSpare, fileBytesMaxOf, spaceLeft, UNBOUNDED_SPACE, type SpaceLeft } from './disk-limits.js';
 import type { FileSystem, DirectoryLock } from './file-system.js';
 import {
   allowsRuns,
@@ -23,7 +23,7 @@ import { LostWritesDirectory } from './lost-writes/directory.js';
 import { isDiskFull } from './machine-failure.js';
 import { nodeFileSystem } from './node-file-system.js';
 import { ReserveFile, START_BYTES } from './reserve.js';
-import type { RunHost, RunTuning } from './runs/index.js';
+import { DEFAULT_TUNING, type RunHost, type RunTuning } from './runs/index.js';
 import type {
   CheckpointMark,
   CheckpointStore,
@@ -51,6 +51,8 @@ export interface StorageOptions {
   /** Whether checkpoint values are compressed, where that saves enough space. Default: false. */
   readonly compresses?: boolean;
   readonly fs?: FileSystem;
+  /** Measures the disk of `fs`. By default only the real disk is measured, and others count as unbounded. */
+  readonly measure?: () => SpaceLeft | null;
   /** Maximum number of checkpoint files that are open at once. */
   readonly checkpointFilesMax?: number;
   /** Overrides the sizes of blocks and runs, for tests and the simulator. */
@@ -124,7 +126,7 @@ async function openLocked(options: StorageOptions, fs: FileSystem, lock: Directo
     fs,
     dir: logDir,
     identity,
-    segmentBytes,
+    segmentBytes: Math.min(segmentBytes, fileBytesMaxOf(measure(options))),
     fsync,
     ...(options.logger === undefined ? {} : { logger: options.logger }),
     ...(clock === undefined ? {} : { clock }),
@@ -146,6 +148,11 @@ async function openLocked(options: StorageOptions, fs: FileSystem, lock: Directo
   }
 }
 
+function measure({ dir, fs = nodeFileSystem, measure: given }: StorageOptions): SpaceLeft | null {
+  if (given !== undefined) return given();
+  return fs === nodeFileSystem ? spaceLeft(dir) : UNBOUNDED_SPACE;
+}
+
 function openCheckpoints(
   options: StorageOptions,
   file: IdentityFile,
@@ -156,7 +163,8 @@ function openCheckpoints(
   const { checkpointFilesMax, dir, fs = nodeFileSystem, logger = () => undefined, runTuning, scheduler } = options;
   const isRealDisk = fs === nodeFileSystem;
   const dataBytes = (): number => [...stores.values()].reduce((sum, { bytes }) => sum + bytes, log.bytes);
-  const freeBytes = (usesHeadroom: boolean): number => bytesToSpare(dir, usesHeadroom, dataBytes);
+  const freeBytes = (usesHeadroom: boolean): number => bytesToSpare(measure(options), usesHeadroom, dataBytes);
+  const tableBytesMax = Math.min(DEFAULT_TUNING.tableBytesMax, fileBytesMaxOf(measure(options)));
   return CheckpointDirectory.open({
     fs,
     dir: join(dir, DATA_DIR.checkpoint),
@@ -164,8 +172,9 @@ function openCheckpoints(
     scheduler,
     // Another thread can reach only the real disk.
     jobs: isRealDisk ? 'thread' : 'inline',
-    ...(isRealDisk && { freeBytes, isShortOfSpace: () => freeBytes(false) < 0 }),
-    tuning: runTuning,
+    freeBytes,
+    isShortOfSpace: () => freeBytes(false) < 0,
+    tuning: { tableBytesMax, ...runTuning },
     filesMax: checkpointFilesMax,
     // Compress only once the log's format keeps out older versions, which could not read such a checkpoint.
     compresses: () => options.compresses === true && log.formatVersion >= COMPRESSED_FORMAT_VERSION,

@@ -84,6 +84,8 @@ export interface Log {
   heldBytes(group: GroupId): number;
   /** The index to which `group` must compact to free all segments over `bytes` behind the log's end; 0 if none. */
   heldBefore(group: GroupId, bytes: number): number;
+  /** The index to which `group` must compact for the log to shrink to `bytes`, or to its active segment; 0 if none. */
+  heldBeyond(group: GroupId, bytes: number): number;
   /** Waits for pending appends, fsyncs, and closes the files. */
   close(): Promise<void>;
 }
@@ -138,6 +140,10 @@ export interface CheckpointStore extends CheckpointReader {
   write(mark: CheckpointMark, changes: Iterable<CheckpointChange>, dropped?: readonly KeyRange[]): Promise<void>;
   /** Aborts a write in progress, for shutdown. Absent in stores whose writes are quick. */
   interrupt?(): void;
+  /** Starts to drop even small amounts of garbage, because the disk is nearly full. Absent in stores without compaction. */
+  reclaim?(): void;
+  /** True while a compaction that drops garbage is under way. */
+  readonly isReclaiming?: boolean;
   /**
    * Opens a consistent snapshot of the last checkpoint for streaming. The caller must close it. A store that cannot
    * give the wanted format gives `pairs`, the default.

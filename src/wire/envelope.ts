@@ -5,6 +5,7 @@ import type { ForwardProposalResponse } from '../engines/raft/messages.js';
 import { enumNames, messageType } from './protobuf.js';
 import {
   COMPRESSION_VERSION,
+  DISK_REPORTS_VERSION,
   FORWARDING_VERSION,
   LEADERLESS_VERSION,
   READ_ROUNDS_VERSION,
@@ -77,6 +78,7 @@ const FORWARDING_FIELD_FIRST = 34;
 
 /** True when a peer that speaks `version` understands the message: an unknown one would cost the connection. */
 export function isSupportedIn(version: number, { message }: WireEnvelope): boolean {
+  if (version < DISK_REPORTS_VERSION && message.type === 'diskReport') return false;
   if (version < READ_ROUNDS_VERSION && isReadRoundMessage(message)) return false;
   return version >= COMPRESSION_VERSION || (isKnownIn(version, message) && !hasCompressed(message));
 }

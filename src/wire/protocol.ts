@@ -50,6 +50,8 @@ export const READ_ROUNDS_VERSION = 8;
 export const REVERSE_SCANS_VERSION = 8;
 /** The first version that accepts `Blocked` notices (peer.proto). */
 export const BLOCKED_VERSION = 9;
+/** The first version whose replicas report the room on their disks (`DiskReport` in peer.proto). */
+export const DISK_REPORTS_VERSION = 9;
 
 /** The magic number of a handshake: the bytes "KVRM", read as a little-endian number. */
 export const HELLO_MAGIC = 0x4d52564b;

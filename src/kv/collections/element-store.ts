@@ -59,6 +59,10 @@ export class ElementStore implements ElementReader {
     return this.#layers.heapBytes;
   }
 
+  get flushBytes(): number {
+    return this.#layers.flushBytes;
+  }
+
   get(key: string): Uint8Array | null {
     try {
       return this.#layers.find(key);

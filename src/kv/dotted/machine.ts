@@ -304,6 +304,14 @@ export class DottedKv implements DottedStateMachine {
     return this.#state.changes;
   }
 
+  get flushBytes(): number {
+    return this.#state.flushBytes;
+  }
+
+  get hasDeletes(): boolean {
+    return this.#state.hasDeletes;
+  }
+
   freeze(): FrozenState {
     const records = this.#state.freeze();
     const { size, tombstones, tombstoneBytes, collectedTo } = this.#state;

@@ -39,6 +39,9 @@ export class DottedState {
   readonly listeners = new Set<ChangeListener>();
   /** The time by which readers judge expiry. Stored items do not depend on it. */
   nowMs = 0;
+  /** True if a value or a tombstone was removed since the last freeze. */
+  hasDeletes = false;
+  #hadDeletesAtFreeze = false;
   #size: number;
   #tombstones: number;
   #tombstoneBytes: number;
@@ -85,6 +88,7 @@ export class DottedState {
     }
     if (before !== null) this.#account(key, before, -1);
     if (after !== null) this.#account(key, after, 1);
+    this.hasDeletes ||= after === null || versionsOf(after).some(({ source }) => source === DELETED);
   }
 
   #account(key: KeyString, item: DottedItem, sign: 1 | -1): void {
@@ -120,6 +124,8 @@ export class DottedState {
       assert(before !== null, 'a collected key has an item');
       for (const listener of this.listeners) listener.beforeChange(key, before);
       this.#account(key, before, -1);
+      const after = changes.get(key) ?? null;
+      this.hasDeletes ||= after === null || versionsOf(after).length < versionsOf(before).length;
     }
     this.#collectedTo = collectedTo;
     for (const [key, after] of changes) {
@@ -139,7 +145,13 @@ export class DottedState {
     return this.items.changes + this.garbage.changes + this.expiring.changes;
   }
 
+  get flushBytes(): number {
+    return this.items.flushBytes + this.garbage.flushBytes + this.expiring.flushBytes;
+  }
+
   freeze(): FrozenRecords {
+    this.#hadDeletesAtFreeze = this.hasDeletes;
+    this.hasDeletes = false;
     return allOf([this.items.freeze(), this.garbage.freeze(), this.expiring.freeze()]);
   }
 
@@ -148,6 +160,7 @@ export class DottedState {
   }
 
   abandonFreeze(): void {
+    this.hasDeletes ||= this.#hadDeletesAtFreeze;
     for (const part of [this.items, this.garbage, this.expiring]) part.abandonFreeze();
   }
 }

@@ -106,6 +106,10 @@ export interface DottedStateMachine {
   readonly changes: number;
   /** An estimate of the heap that the memtables hold. */
   readonly heapBytes: number;
+  /** An upper estimate of the bytes that flushing the memtables writes. */
+  readonly flushBytes: number;
+  /** True if the active memtable holds a delete, or the removal of a collected tombstone or expired value. */
+  readonly hasDeletes: boolean;
   freeze(): FrozenState;
   thaw(): void;
   abandonFreeze(): void;

@@ -3,6 +3,7 @@ import type { KvorumError } from '../../base/errors/error.js';
 import type { EngineMessage } from '../../engines/messages.js';
 import type { KvReader } from '../../kv/types.js';
 import type { LogRecord } from '../../storage/storage.js';
+import type { ReclaimOrder } from './common/checkpointer.js';
 
 /** The messages and WAL records that one drain of a member produces. */
 export interface MemberOutput {
@@ -57,6 +58,8 @@ export interface GroupMember {
   onPersisted(batch: number): void;
   /** Applies committed entries and answers their waiters. */
   apply(): void;
+  /** Frees the disk space that the member's memtable and log hold. Resolves when that is durable. */
+  reclaim(order: ReclaimOrder): Promise<void>;
   /** Aborts the maintenance that waits for the WAL, which has failed. */
   cancelMaintenance(): void;
   /** Stops the member. Waiting requests that may have taken effect get `unknown`, the others `certain`. */

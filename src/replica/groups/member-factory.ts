@@ -126,6 +126,8 @@ export class MemberFactory {
       memtables: this.#memtables,
       isEssential: group === this.#host.systemGroup,
       heapBytes: this.#options.heapBytes,
+      // The system group is small, and must be able to drop a keyspace on a full disk.
+      disks: group === this.#host.systemGroup ? undefined : this.#options.disks,
       checkpoints: this.#checkpoints,
       agreedTime: this.#agreedTime,
       clusterLevel: this.#host.level,

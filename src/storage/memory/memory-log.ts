@@ -36,6 +36,10 @@ export class MemoryLog implements Log {
     return 0;
   }
 
+  heldBeyond(): number {
+    return 0;
+  }
+
   stalledMs(): number {
     return 0;
   }

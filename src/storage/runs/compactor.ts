@@ -11,6 +11,9 @@ import { tableBytesFor } from './tuning.js';
 import type { VersionSet } from './version-set.js';
 import type { BottomLayer, Pair, Version } from './version.js';
 
+/** The merge of a tier takes at most half of the headroom that is left. */
+const TIER_PEAKS_IN_HEADROOM = 2;
+
 /** A merge in progress. It is not persisted: each step leaves a valid version, from which a restart plans anew. */
 interface Merge {
   /** The adjacent runs being merged, as they are in the current version. */
@@ -19,6 +22,8 @@ interface Merge {
   position: string;
   /** True if the merge began with all runs of the store. */
   readonly isWhole: boolean;
+  /** True if the merge drops the garbage of the store, or makes room for the one that does. */
+  readonly freesSpace: boolean;
 }
 
 /** The copy of the bottom layer in progress; a failure or a restart begins it again. */
@@ -48,6 +53,8 @@ export class Compactor {
   /** Ends the wait for the steps of other stores, so that a store closes promptly; null while it does not wait. */
   #leaveQueue: (() => void) | null = null;
   #hasFailed = false;
+  /** True from `urge` until no work is left. */
+  #isUrged = false;
 
   constructor(versions: VersionSet) {
     this.#versions = versions;
@@ -61,8 +68,20 @@ export class Compactor {
   start(): void {
     if (this.#running !== null) return;
     this.#stopRetryTimer?.();
+    this.#stopRetryTimer = null;
     this.#merges = [];
     if (this.#hasWork()) this.#running = this.#work();
+  }
+
+  /** True while a merge that frees space is under way. */
+  get isFreeing(): boolean {
+    return this.#running !== null && this.#merges[0]?.freesSpace === true;
+  }
+
+  /** Merges as if the disk were short of space, which it is for a large request before it is for all. */
+  urge(): void {
+    this.#isUrged = true;
+    if (this.#stopRetryTimer === null) this.start();
   }
 
   /** Resolves when no step is running, and none is due or can run now. */
@@ -104,18 +123,36 @@ export class Compactor {
     // An installed snapshot replaces the inputs of all merges, and the bottom layer.
     this.#merges = this.#merges.filter(({ inputs }) => current.runs.includes(inputs[0] as Run));
     const runs = current.runs.filter((run) => run !== this.absorbed);
-    const isShortOfSpace = host.options.isShortOfSpace?.() === true;
+    const isShortOfSpace = this.#isUrged || host.options.isShortOfSpace?.() === true;
     // Merging a tier frees little, so on a full disk it gives way to the merge that drops the garbage.
     const mayMergeAll =
       current.bottom === null && (isShortOfSpace ? this.#merges[0]?.isWhole !== true : this.#merges.length === 0);
     if (mayMergeAll && isGarbageDue(runs, isShortOfSpace, host.tuning)) {
-      this.#merges = [{ inputs: runs, position: '', isWhole: true }];
+      this.#planGarbageMerge(runs);
     } else {
       const newest = this.#merges.at(-1)?.inputs[0];
       const tier = fullTier(newest === undefined ? runs : runs.slice(0, runs.indexOf(newest)), host.tuning);
-      if (tier !== null) this.#merges.push({ inputs: tier, position: '', isWhole: false });
+      if (tier !== null) this.#merges.push({ inputs: tier, position: '', isWhole: false, freesSpace: false });
     }
+    this.#isUrged &&= this.#merges.length > 0;
     return this.#merges.length > 0 || current.bottom !== null || this.#migration !== null;
+  }
+
+  /**
+   * Plans the merge of all runs. If its peak does not fit on the disk, it first merges as many of the newest runs as do
+   * fit, since the peak grows with the number of runs.
+   */
+  #planGarbageMerge(runs: readonly Run[]): void {
+    const mergeOf = (count: number): Merge => {
+      return { inputs: runs.slice(0, count), position: '', isWhole: count === runs.length, freesSpace: true };
+    };
+    const whole = mergeOf(runs.length);
+    if (this.#hasRoom(whole)) this.#merges = [whole];
+    else if (this.#merges[0]?.freesSpace !== true) {
+      let count = runs.length - 1;
+      while (count >= 2 && !this.#hasRoom(mergeOf(count))) count--;
+      this.#merges = [count >= 2 ? mergeOf(count) : whole];
+    }
   }
 
   async #work(): Promise<void> {
@@ -159,10 +196,9 @@ export class Compactor {
 
   async #step(): Promise<void> {
     if (!this.#hasWork()) return;
-    const { current, directory, host } = this.#versions;
+    const { current, directory } = this.#versions;
     const merge = this.#merges.at(-1);
-    const freeBytes = host.options.freeBytes?.(merge?.isWhole === true) ?? Number.POSITIVE_INFINITY;
-    if (freeBytes < this.#bytesToWrite(merge)) {
+    if (!this.#hasRoom(merge)) {
       const cause = Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
       throw new KvorumError('storage_failed', `${directory.path}: no room for a merge`, { cause });
     }
@@ -172,21 +208,30 @@ export class Compactor {
   }
 
   /**
-   * Estimates the output of the next step: one table, or what is left of the inputs without their garbage. A whole merge
-   * begins only with room for its peak, because one that stalls halfway keeps the space that later deletes would need.
+   * True if the next step fits on the disk. A merge that frees space begins only with room for its peak, because one that stalls
+   * halfway keeps the space that later deletes would need. A tier may use the headroom if its peak is small: the flushes
+   * on a full disk would otherwise pile up runs, each of which raises the peak of the whole merge.
    */
-  #bytesToWrite(merge: Merge | undefined): number {
+  #hasRoom(merge: Merge | undefined): boolean {
     const { current, host } = this.#versions;
-    const inputs = merge?.inputs ?? [];
+    const { freeBytes } = host.options;
+    if (freeBytes === undefined) return true;
+    const tableBytes = tableBytesFor(host.tuning, current.bytes);
+    if (merge === undefined) return freeBytes(false) >= Math.min(tableBytes, current.bytes);
+    const { freesSpace, inputs, isWhole, position } = merge;
     // Slices, because the tables of an abandoned merge also hold records that it has copied already.
     const inputBytes = inputs.flat().reduce((sum, { bytes }) => sum + bytes, 0);
-    const liveBytes = Math.max(0, inputBytes - garbageBytes(inputs));
-    const tableBytes = tableBytesFor(host.tuning, current.bytes);
-    if (merge === undefined) return Math.min(tableBytes, current.bytes);
-    if (!merge.isWhole || merge.position !== '') return Math.min(tableBytes, liveBytes);
-    // Each input run retains up to one table that is already copied but not yet deleted.
-    const heldBytes = inputs.reduce((sum, run) => sum + Math.max(...run.map(({ bytes }) => bytes)), 0);
-    return Math.min(liveBytes, tableBytes + (heldBytes * liveBytes) / Math.max(1, inputBytes));
+    // What the inputs hide may lie in older runs, so only a whole merge is certain to drop it.
+    const liveBytes = Math.max(0, inputBytes - (isWhole ? garbageBytes(inputs) : 0));
+    const largest = inputs.map((run) => Math.max(...run.map(({ bytes }) => bytes)));
+    const leftBytes = inputs.flat().reduce((sum, { bytes, end }) => (end > position ? sum + bytes : sum), 0);
+    // A large value at its end takes a table beyond its size.
+    const stepBytes = Math.min(liveBytes, leftBytes, Math.max(tableBytes, ...largest));
+    // Each input run retains the part of one table that is already copied, which excludes such a value.
+    const heldBytes = largest.reduce((sum, bytes) => sum + Math.min(bytes, host.tuning.tableBytesMax), 0);
+    const peakBytes = Math.min(liveBytes, stepBytes + (heldBytes * liveBytes) / Math.max(1, inputBytes));
+    if (freesSpace) return freeBytes(true) >= (position === '' ? peakBytes : stepBytes);
+    return freeBytes(false) >= stepBytes || freeBytes(true) >= TIER_PEAKS_IN_HEADROOM * peakBytes;
   }
 
   async #mergeStep(merge: Merge): Promise<void> {

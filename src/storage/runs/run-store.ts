@@ -187,6 +187,14 @@ export class RunStore implements CheckpointStore {
     this.#compactor.stop();
   }
 
+  get isReclaiming(): boolean {
+    return this.#compactor.isFreeing;
+  }
+
+  reclaim(): void {
+    this.#compactor.urge();
+  }
+
   /** Resolves when no merge or migration is running, and none is due or can run now. */
   compacted(): Promise<void> {
     return this.#compactor.idle();

@@ -47,6 +47,18 @@ export class SealedSegments {
     return highestIndex;
   }
 
+  /** The highest index that `group` needs in the oldest segments, without which at most `bytes` remain; 0 if none. */
+  heldBeyond(group: GroupId, groups: LiveGroups, bytes: number): number {
+    let remaining = this.#bytes;
+    let highestIndex = 0;
+    for (const { bytes: own, highest } of this.#segments) {
+      if (remaining <= bytes) break;
+      if (groups.needs(group, highest)) highestIndex = Math.max(highestIndex, highest.get(group) ?? 0);
+      remaining -= own;
+    }
+    return highestIndex;
+  }
+
   get removing(): boolean {
     return this.#removing;
   }

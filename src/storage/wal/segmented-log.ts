@@ -107,6 +107,10 @@ export class SegmentedLog implements Log {
     return this.#old.heldBefore(group, this.#groups, bytes - this.#current.endBytes);
   }
 
+  heldBeyond(group: GroupId, bytes: number): number {
+    return this.#old.heldBeyond(group, this.#groups, bytes - this.#current.fileBytes);
+  }
+
   stalledMs(): number {
     return this.#syncStartedMs === null ? 0 : this.#clock.monotonicMs() - this.#syncStartedMs;
   }

@@ -64,10 +64,26 @@ t.test('other writes stop before deletes do, by the headroom that compaction nee
       return space.refusal === null ? 'all' : acceptsDeletes(space.refusal) ? 'deletes' : 'none';
     });
   };
-  t.same(accepted(100_000, 50_000, 1089, 1087, 65, 63), ['all', 'deletes', 'deletes', 'none']);
-  t.same(accepted(100_000, 50_000, 63, 79, 81, 1103, 1105), ['none', 'none', 'deletes', 'deletes', 'all']);
+  t.same(accepted(100_000, 50_000, 1089, 1087, 33, 31), ['all', 'deletes', 'deletes', 'none']);
+  t.same(accepted(100_000, 50_000, 31, 39, 41, 1103, 1105), ['none', 'none', 'deletes', 'deletes', 'all']);
   t.same(accepted(100_000, 10, 75, 73), ['all', 'deletes'], 'no more than the data');
   t.same(accepted(160, 100, 31, 29), ['all', 'deletes'], 'no more than an eighth of the disk');
+  t.same(accepted(64, 40, 21, 19), ['all', 'deletes'], 'but room to rewrite a large value');
+});
+
+t.test('what the memtables will write counts as used, and only once while it is being written', async (t) => {
+  const { disk, look, space } = stage(160 * MIB, 100 * MIB);
+  look(100 * MIB);
+  space.addUnflushed(60 * MIB);
+  t.equal(space.room.writeBytes, 12.5 * MIB);
+  const end = space.beginFlush(60 * MIB);
+  look(55 * MIB);
+  t.equal(space.room.writeBytes, 12.5 * MIB);
+  disk.freeBytes = 40 * MIB;
+  end(-60 * MIB);
+  t.equal(space.room.writeBytes, 12.5 * MIB);
+  space.addUnflushed(50 * MIB);
+  t.match(space.refusal, { extra: { accepts_deletes: true } }, 'a delete may be what makes the memtable fit');
 });
 
 t.test('a disk without inodes is full, however many bytes are free', (t) => {

@@ -46,6 +46,22 @@ t.test('merges leave the headroom to those that free space, so deletes get a sto
   t.same([stateOf(store) === stateAfter(...history), failures], [true, []]);
 });
 
+t.test('a store with too many runs to merge at once merges the newest first', async (t) => {
+  const fs = new SimulatedFileSystem();
+  const freeBytes = (): number => fs.freeBytes;
+  const tuning = { embeddedBytes: KIB, tableBytesMin: 16 * KIB, tableBytesMax: 16 * KIB, fanIn: 99, runsMax: 99 };
+  const { failures, store } = openStore(fs, { tuning, freeBytes, isShortOfSpace: () => true });
+  const history = Array.from({ length: PARTS }, (_, part) => partOf(puts(0, KEYS, 'value', 1000), part));
+  for (const [at, changes] of history.entries()) await store.write(markAt(at + 1), changes);
+  const before = store.bytes;
+  fs.capacityBytes = before + 128 * KIB;
+  history.push(deletes(0, KEYS).filter((_, at) => at % 3 === 0));
+  await store.write(markAt(history.length), history.at(-1) ?? []);
+  await store.compacted();
+  t.ok(store.bytes < 0.75 * before, `${store.bytes} of ${before} bytes are left`);
+  t.same([stateOf(store) === stateAfter(...history), failures], [true, []]);
+});
+
 t.test('within the headroom a keyspace accepts the commands that only delete', async (t) => {
   const cluster = await LocalCluster.start();
   t.teardown(() => cluster.close());

@@ -305,9 +305,22 @@ const anySubscribed: fc.Arbitrary<EngineMessage> = fc.record({
   names: fc.array(fc.record({ kind: fc.nat(2), name: bytes, subscribers: fc.nat(1000) }), { maxLength: 4 }),
 });
 
+const anyDiskReport: fc.Arbitrary<EngineMessage> = fc
+  .record({ writeBytes: number, drainBytes: number, deleteBytes: number, isLagging: flag, isCongested: flag })
+  .map((fields) => ({ type: 'diskReport', ...ROUTE, ...fields }));
+
 export const anyEnvelope: fc.Arbitrary<WireEnvelope> = fc.record({
   group,
-  message: fc.oneof(anyRaft, anySemisync, anyLeaderless, anyClient, anyPublished, anySubscribed, anyReadRound),
+  message: fc.oneof(
+    anyRaft,
+    anySemisync,
+    anyLeaderless,
+    anyClient,
+    anyPublished,
+    anySubscribed,
+    anyReadRound,
+    anyDiskReport,
+  ),
 });
 export const anyEnvelopes: fc.Arbitrary<WireEnvelope[]> = fc.array(anyEnvelope, { minLength: 1, maxLength: 8 });
 

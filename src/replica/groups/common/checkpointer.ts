@@ -80,6 +80,11 @@ const RECLAIM_STATE_BYTES_MIN = 1024 * 1024;
 /** The pause between attempts to write a checkpoint on a full disk. */
 const FULL_PAUSE_MS = 10_000;
 
+/** How long a disk that is filling up keeps the entries that a connected follower or an outgoing snapshot still needs. */
+const AWAITED_MS_MAX = 3000;
+/** The size of a flush below which it is not worth its fsyncs on such a disk, unless it holds tombstones. */
+const RECLAIMED_FLUSH_BYTES_MIN = 16 * 1024;
+
 /** The spacing of milestones in applied bytes, and so the granularity of log compaction. */
 export const MILESTONE_BYTES_MAX = 256 * 1024;
 
@@ -91,13 +96,28 @@ export interface Freezable {
   readonly heapBytes: number;
   /** Bytes of large values in the memtable. Absent for a state machine whose values are all in the log. */
   readonly valueBytes?: number;
-  /** True if the memtable holds tombstones. Absent for a state machine that keeps them in its checkpoint. */
-  readonly hasDeletes?: boolean;
+  /** An upper estimate of the bytes that flushing the memtables writes. */
+  readonly flushBytes: number;
+  /** True if the memtable holds tombstones. */
+  readonly hasDeletes: boolean;
   /** False while deferred key lookups would make a freeze slow. Absent for a state machine that defers none. */
   readonly isSettled?: boolean;
   freeze(): FrozenState;
   thaw(): void;
   abandonFreeze(): void;
+}
+
+/** What a disk that is filling up asks of each group. */
+export interface ReclaimOrder {
+  /** The size to which the replica's WAL must shrink, whatever `retainBytes` says. */
+  readonly logBytes: number;
+  /**
+   * The room of a peer that ignores entries for lack of space; 0 if there is none. A state that fits drops its whole
+   * log, so that the peer gets a snapshot instead of the writes that were deleted since.
+   */
+  readonly snapshotBytes: number;
+  /** True if the disk is nearly full, so that even a little garbage is worth a merge. */
+  readonly isShort: boolean;
 }
 
 export interface CheckpointStats {
@@ -183,6 +203,12 @@ export class Checkpointer implements Flushable {
   #notBeforeMs = 0;
   /** The keys of the checkpoint records that changed since `takeWritten`; null while they are not tracked. */
   #written: Set<string> | null = null;
+  /** The order that the running checkpoint carries out; null for an ordinary checkpoint. */
+  #order: ReclaimOrder | null = null;
+  /** The time since which a follower or a snapshot has kept an order from being carried out; null if none does. */
+  #awaitedSinceMs: number | null = null;
+  /** The bytes of the next flush, as the replica's disk space counts them. */
+  #reportedFlushBytes = 0;
   #locked = false;
   /** True while the holder of the lock writes a checkpoint, or waits for its turn to. */
   #isWriting = false;
@@ -334,6 +360,15 @@ export class Checkpointer implements Flushable {
   #report(): void {
     const bytes = this.#isClosed ? 0 : this.#unflushedBytes;
     this.#options.member.memtables?.set(this, bytes, this.#options.kv().heapBytes, this.#isHeld);
+    const { disks } = this.#options.member;
+    const change = disks === undefined ? 0 : this.#takeFlushChange();
+    if (change !== 0) disks?.space.addUnflushed(change);
+  }
+
+  #takeFlushChange(): number {
+    const before = this.#reportedFlushBytes;
+    this.#reportedFlushBytes = this.#isClosed ? 0 : this.#options.kv().flushBytes;
+    return this.#reportedFlushBytes - before;
   }
 
   /** Leaves the replica's budget, because the member is closed. */
@@ -351,7 +386,7 @@ export class Checkpointer implements Flushable {
   }
 
   #isReclaimDue(nowMs: number): boolean {
-    if (this.#stateBytes < RECLAIM_STATE_BYTES_MIN || this.#options.kv().hasDeletes !== true) return false;
+    if (this.#stateBytes < RECLAIM_STATE_BYTES_MIN || !this.#options.kv().hasDeletes) return false;
     return nowMs >= (this.#reclaimAtMs ??= nowMs + RECLAIM_MS);
   }
 
@@ -445,6 +480,30 @@ export class Checkpointer implements Flushable {
     await this.#running;
   }
 
+  /** Flushes the memtable and compacts the logs as far as `order` asks, unless another task holds the lock. */
+  async reclaim(order: ReclaimOrder): Promise<void> {
+    if (!this.#isHeld) await this.#running;
+    if (this.#isClosed || this.#cancelled || !this.mayStart) return;
+    const { flushBytes, hasDeletes } = this.#options.kv();
+    const positions = [...this.#options.positions().values()];
+    const holdsLog = positions.some((position) => this.#reclaimedIndex(position, order) > 0);
+    if (holdsLog || hasDeletes || (order.snapshotBytes === 0 && flushBytes >= RECLAIMED_FLUSH_BYTES_MIN)) {
+      this.#order = order;
+      this.start();
+      await this.#running;
+      this.#order = null;
+    }
+    if (!this.#isClosed && (order.isShort || order.snapshotBytes > 0)) this.#options.member.store.reclaim?.();
+  }
+
+  /** The index up to which `order` compacts a log that is checkpointed up to `position`; 0 if it leaves the log alone. */
+  #reclaimedIndex({ index, log }: LogPosition, { logBytes, snapshotBytes }: ReclaimOrder): number {
+    const { member } = this.#options;
+    const isEmptied = this.#emptiedAtBytes === this.#bytesApplied;
+    if (!isEmptied && member.store.bytes + this.#options.kv().flushBytes < snapshotBytes) return index;
+    return Math.min(index, member.log.heldBeyond(log, logBytes));
+  }
+
   /** Resolves when no checkpoint is being written. */
   async idle(): Promise<void> {
     await this.#running;
@@ -466,7 +525,7 @@ export class Checkpointer implements Flushable {
       applied = new Map(this.#options.positions());
       bytesApplied = this.#bytesApplied;
       const mark = this.#cancelled ? null : this.#options.mark(evenEmpty);
-      if (mark === null) isNeeded = this.#blocksCompaction;
+      if (mark === null) isNeeded = this.#order !== null || this.#blocksCompaction;
       else await this.#writeState(mark);
     } finally {
       this.#isWriting = false;
@@ -484,6 +543,7 @@ export class Checkpointer implements Flushable {
     const bytesApplied = this.#bytesApplied;
     const kv = this.#options.kv();
     this.#frozen = { changes: kv.changes, valueBytes: kv.valueBytes ?? 0 };
+    const endFlush = member.disks?.space.beginFlush(kv.flushBytes);
     const frozen = kv.freeze();
     this.#reclaimAtMs = null;
     try {
@@ -493,11 +553,13 @@ export class Checkpointer implements Flushable {
       await member.store.write({ ...mark, meta: frozen.meta }, changes, frozen.dropped);
     } catch (error) {
       kv.abandonFreeze();
+      endFlush?.(this.#takeFlushChange());
       throw error;
     } finally {
       this.#frozen = null;
     }
     kv.thaw();
+    endFlush?.(this.#takeFlushChange());
     this.#bytesAtCheckpoint = bytesApplied;
     this.#measure();
     this.#stalledSinceMs = null;
@@ -529,9 +591,29 @@ export class Checkpointer implements Flushable {
     const pinned = this.#options.pinned();
     const cut = this.#takeCut(checkpointed, pinned);
     const held = this.#blocksCompaction && (pinned === null || !isBeyond(checkpointed, pinned));
-    if (held && this.#extendCut(cut, checkpointed)) this.#emptiedAtBytes = bytesApplied;
+    const { log: wal, retainBytes } = this.#options.member;
+    const order = this.#order;
+    let isEmpty = held && this.#extendCut(cut, checkpointed, ({ log }) => wal.heldBefore(log, retainBytes));
+    if (order !== null && !this.#waitsForPeers(order, checkpointed, pinned)) {
+      isEmpty = this.#extendCut(cut, checkpointed, (position) => this.#reclaimedIndex(position, order));
+    }
+    if (isEmpty) this.#emptiedAtBytes = bytesApplied;
     this.#options.onCheckpointed(cut, checkpointed);
     for (const { log, index, term } of cut.values()) this.#options.member.log.cut(log, index, term);
+  }
+
+  /**
+   * True while `order` would drop entries that a peer is about to get. Such a peer would need a snapshot instead, for
+   * which a disk as full as this one has no room.
+   */
+  #waitsForPeers(order: ReclaimOrder, checkpointed: LogPositions, pinned: Limits | null): boolean {
+    const isAwaited = [...checkpointed.values()].some((position) => {
+      const index = logIndex(this.#reclaimedIndex(position, order));
+      if (pinned !== null && index > (pinned.get(position.log)?.index ?? 0)) return true;
+      return index > 0 && this.#options.isAwaited?.({ ...position, index }) === true;
+    });
+    if (!isAwaited) this.#awaitedSinceMs = null;
+    return isAwaited && this.#nowMs - (this.#awaitedSinceMs ??= this.#nowMs) < AWAITED_MS_MAX;
   }
 
   /** The highest positions up to which the logs may be compacted, leaving about `retainBytes` behind the checkpoint. */
@@ -553,15 +635,17 @@ export class Checkpointer implements Flushable {
   }
 
   /**
-   * Extends `cut` over the oldest WAL segments, as far as the checkpoint covers them; slightly lagging members still
-   * find their entries. Returns true if no entry of the group remains.
+   * Extends `cut` to the index that `wanted` gives for each log, as far as the checkpoint covers it. Returns true if no entry of the group remains.
    */
-  #extendCut(cut: Map<GroupId, LogPosition>, checkpointed: LogPositions): boolean {
-    const { log, retainBytes } = this.#options.member;
+  #extendCut(
+    cut: Map<GroupId, LogPosition>,
+    checkpointed: LogPositions,
+    wanted: (position: LogPosition) => number,
+  ): boolean {
     let isEmpty = true;
     for (const position of checkpointed.values()) {
       const { log: id } = position;
-      const index = logIndex(Math.min(position.index, log.heldBefore(id, retainBytes)));
+      const index = logIndex(Math.min(position.index, wanted(position)));
       const behind = cut.get(id)?.index ?? 0;
       if (index > behind) {
         const isAll = index === position.index;

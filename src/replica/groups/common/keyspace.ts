@@ -20,6 +20,10 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../../router.js';
+import { loggedBytesOf, mayTakeOut, onlyRemoves } from '../../../commands/removals.js';
+import { diskBytesOf } from '../../disks/disk-rooms.js';
+import type { GroupDisks } from '../../disks/group-disks.js';
+import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 
 export interface GroupKeyspaceOptions {
   readonly name: string;
@@ -32,22 +36,6 @@ export interface GroupKeyspaceOptions {
   failure(): KvorumError | null;
   /** The error for writes while the replica's disk or heap is full; reads go on. */
   full?(): KvorumError | null;
-}
-
-/** The calls that only remove keys or elements, so that a queue that has filled the disk can be drained. */
-const DELETING_CALLS: ReadonlySet<string> = new Set(
-  `del unlink getdel flushdb flushall hdel srem spop
-   lpop rpop lmpop blpop brpop blmpop lrem ltrim
-   zrem zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop zremrangebyrank zremrangebyscore zremrangebylex
-   xdel xtrim xack`.split(/\s+/),
-);
-
-function onlyDeletes({ calls, operations, otherwise = [] }: Command): boolean {
-  const deletes = [
-    ...[...operations, ...otherwise].map(({ op }) => op === 'delete'),
-    ...(calls?.list ?? []).map(({ name }) => DELETING_CALLS.has(name)),
-  ];
-  return deletes.length > 0 && !deletes.includes(false);
 }
 
 /** A keyspace that consists of one group. This base class holds the refusals that all engines share. */
@@ -101,12 +89,34 @@ export abstract class GroupKeyspace implements Keyspace, GroupAdmin {
     return this.#options.draining() ? new KvorumError('draining') : this.notMember();
   }
 
-  /** The error for a write while the disk or heap is full. A nearly full disk still accepts a `command` that deletes. */
-  protected full(command?: Command): KvorumError | null {
+  /** The room on the disks that must store a write; null if it is not monitored, or this member takes no writes. */
+  protected abstract get disks(): GroupDisks | null;
+
+  /** Admits a put, or returns its error if the heap or a disk has no room for it. */
+  protected admitPut(key: ValueRef, value: ValueRef): KvorumError | null {
+    return this.#options.full?.() ?? this.#admitBytes(key.end - key.start + value.end - value.start);
+  }
+
+  /** Admits a command, or returns its error. A disk that refuses other writes still accepts those that remove. */
+  protected admit(command: Command): KvorumError | null {
     const refusal = this.#options.full?.() ?? null;
-    return refusal !== null && command !== undefined && acceptsDeletes(refusal) && onlyDeletes(command)
-      ? null
-      : refusal;
+    if (refusal !== null && !acceptsDeletes(refusal)) return refusal;
+    const { disks } = this;
+    if (refusal === null && (disks === null || disks.rooms.areAmple)) return null;
+    if (onlyRemoves(command)) return disks?.laggingRefusal ?? disks?.refusal('deleteBytes', 0) ?? null;
+    const { calls } = command;
+    if (calls === undefined || (calls.level ?? 0) < ADMISSION_LEVEL || disks === null) {
+      return refusal ?? this.#admitBytes(loggedBytesOf(command));
+    }
+    // The leader judges calls by what they stage (execution/disk-admission.ts). Those that cannot pass are spared the trip.
+    if (calls.list.some(mayTakeOut)) return disks.laggingRefusal;
+    return refusal ?? disks.laggingRefusal ?? disks.refusal('writeBytes', loggedBytesOf(command));
+  }
+
+  #admitBytes(loggedBytes: number): KvorumError | null {
+    const { disks } = this;
+    if (disks === null || disks.rooms.areAmple) return null;
+    return disks.laggingRefusal ?? disks.admit('writeBytes', diskBytesOf(loggedBytes));
   }
 
   protected checkSizes(key: ValueRef, value: ValueRef): void {

@@ -9,6 +9,7 @@ import type { AgreedTime } from './agreed-time.js';
 import type { CheckpointQueue } from './checkpoint-queue.js';
 import type { MemtableBudget } from './memtable-budget.js';
 import type { RateLimiter } from './rate-limiter.js';
+import type { DiskRooms } from '../../disks/disk-rooms.js';
 
 /** The services and settings that a replica gives to each member, for every engine. */
 export interface MemberOptions {
@@ -47,6 +48,8 @@ export interface MemberOptions {
   readonly isEssential?: boolean;
   /** This replica's old-space limit; unlimited by default. */
   readonly heapBytes?: number | undefined;
+  /** The room on the disks of the replica and its peers. Without it no request is checked against it. */
+  readonly disks?: DiskRooms | undefined;
   /** The cluster time, by which keys expire in groups with a leader. Default: the local clock. */
   readonly agreedTime?: AgreedTime;
   /** The feature level of the cluster. Default: the highest level of this build. */

@@ -1,6 +1,6 @@
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import type { CheckpointStore, SnapshotSource } from '../../../storage/storage.js';
-import type { Checkpointer } from './checkpointer.js';
+import type { Checkpointer, ReclaimOrder } from './checkpointer.js';
 
 /**
  * A task that reads the checkpoint. `written` has the keys of the records that changed since the last successful task,
@@ -30,6 +30,10 @@ export abstract class StateTransfers {
 
   checkpointNow(): Promise<void> {
     return this.checkpointer.now();
+  }
+
+  reclaim(order: ReclaimOrder): Promise<void> {
+    return this.checkpointer.reclaim(order);
   }
 
   /**

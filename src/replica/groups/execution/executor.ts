@@ -3,16 +3,19 @@ import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../../b
 import type { Clock } from '../../../base/clock.js';
 import { LIMITS } from '../../../base/limits.js';
 import { ARGUMENT_HEAP_BYTES, type BudgetLimits } from '../../../commands/budget.js';
+import { sizeOfReply } from '../../../commands/reply-limit.js';
 import type { Entry } from '../../../engines/entry.js';
 import { takeTimed, withTime } from '../../../kv/batch-time.js';
 import { ReportingWriter, type ByteWriter } from '../../../kv/byte-writer.js';
 import type { BatchCompressor } from '../../../kv/compressed-batch.js';
+import type { GroupDisks } from '../../disks/group-disks.js';
 import type { AppliedState } from '../ordered/applied-state.js';
 import type { TimeEntries } from '../ordered/time-entries.js';
+import { admitStaged } from './disk-admission.js';
 import { Projection } from './projection.js';
 import { withReceipt, type Receipt } from './receipt.js';
 import { decodeRequest, isRequest, type Request } from './request.js';
-import { Slice } from './slice.js';
+import { Slice, type AdmitStaged } from './slice.js';
 
 const MIB = 1024 * 1024;
 /** Execution time of one turn, far below the heartbeat interval. A single command may take longer. */
@@ -73,6 +76,8 @@ export interface ExecutorOptions {
   readonly isStalled?: () => boolean;
   /** The limits of one request, which follow the heaps of the group's members. */
   readonly limits: () => BudgetLimits;
+  /** The room on the members' disks. Without it no request is checked against it. */
+  readonly disks?: GroupDisks | null;
   /** Sends heartbeats during long work. */
   readonly keepAlive: () => void;
   readonly wake: () => void;
@@ -251,7 +256,7 @@ export class Executor {
     const timeMs = time.take();
     const bytesMax = projection.bytes + SLICE_BYTES;
     projection.begin(timeMs);
-    const slice = new Slice(projection, writer, limits());
+    const slice = new Slice(projection, writer, limits(), this.#admitter(projection, job.proposal.from));
     for (let at = job.done, next = commands[at]; next !== undefined; next = commands[++at]) {
       if (!slice.add(next, source) || !slice.isPredicted) break;
       if (writer.at >= LIMITS.entryPayloadBytes || projection.bytes >= bytesMax || clock.monotonicMs() >= endMs) break;
@@ -268,6 +273,16 @@ export class Executor {
       return withTime(compressor.pack(batch, answers.length), timeMs);
     });
     return { receipt, payloads, timeMs, isPredicted, after: log.lastIndex };
+  }
+
+  /** The check of the disks for the commands that `askedAt` has proposed; undefined if they have ample room. */
+  #admitter(projection: Projection, askedAt: ReplicaId): AdmitStaged | undefined {
+    const { disks = null, self } = this.#options;
+    if (disks === null || disks.rooms.areAmple) return undefined;
+    return (tx, replies) => {
+      const receiptBytes = askedAt === self ? 0 : sizeOfReply(replies);
+      return admitStaged(disks, projection, { tx, askedAt, receiptBytes });
+    };
   }
 
   /** Appends the next entry of the output. Returns false if the engine takes none now. */

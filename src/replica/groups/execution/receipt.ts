@@ -3,6 +3,7 @@
  * leader keeps its own receipts in memory; those of a follower travel in the log (command.proto, Receipt).
  */
 import { varintSize } from '../../../../native-like/bytes/index.js';
+import type { KvorumError } from '../../../base/errors/error.js';
 import { decodeReplies, encodeReplies } from '../../../commands/reply-codec.js';
 import type { Reply } from '../../../commands/types.js';
 import { hasTime, takeTimed, TIME_BYTES } from '../../../kv/batch-time.js';
@@ -10,11 +11,14 @@ import { ByteReader } from '../../../kv/byte-reader.js';
 import type { ByteWriter } from '../../../kv/byte-writer.js';
 import { BATCH, RECEIPT } from '../../../kv/command-fields.js';
 import type { ScriptMessage } from '../../../kv/types.js';
+import { acceptsDeletes, diskFull } from '../../../storage/disk-space.js';
 
 /** The part of a command's result that applying its effects does not give. */
 export interface Answer {
   readonly replies: readonly Reply[];
   readonly published: readonly ScriptMessage[];
+  /** The error in place of the replies, if the disks had no room for the command. */
+  readonly diskFull?: KvorumError;
 }
 
 export interface Receipt {
@@ -117,6 +121,8 @@ type MessageReply = readonly [isShard: number, channel: { readonly status: strin
 
 function asReply(answer: Answer | null): Reply {
   if (answer === null) return null;
+  const { diskFull: error } = answer;
+  if (error !== undefined) return [Number(acceptsDeletes(error)), { status: error.message }];
   const messages = answer.published.map(({ channel, kind, payload }): MessageReply => [
     Number(kind === 'shard'),
     { status: channel },
@@ -127,6 +133,8 @@ function asReply(answer: Answer | null): Reply {
 
 function asAnswer(reply: Reply): Answer | null {
   if (reply === null) return null;
+  const [first, detail] = reply as readonly [acceptsDeletes: number | readonly Reply[], { readonly status: string }];
+  if (typeof first === 'number') return { replies: [], published: [], diskFull: diskFull(detail.status, first === 1) };
   const [replies, ...messages] = reply as readonly [readonly Reply[], ...MessageReply[]];
   const published = messages.map(([isShard, channel, payload]): ScriptMessage => ({
     kind: isShard === 1 ? 'shard' : 'channel',

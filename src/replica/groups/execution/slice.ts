@@ -6,11 +6,16 @@ import type { ByteWriter } from '../../../kv/byte-writer.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { writeCommand } from '../../../kv/command-encoder.js';
 import { BATCH } from '../../../kv/command-fields.js';
+import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { Calls, Command } from '../../../kv/types.js';
 import { scriptsFailure } from '../../../lua/index.js';
+import type { StagedRequest } from './disk-admission.js';
 import type { Projection } from './projection.js';
 import type { Answer } from './receipt.js';
 import { isScriptRequest, needsLeader, type RequestCommand } from './request.js';
+
+/** Decides whether the disks have room for a staged request with these replies. Returns its error, or null. */
+export type AdmitStaged = (tx: StagedRequest['tx'], replies: readonly Reply[]) => KvorumError | null;
 
 /** Consecutive commands of a request, executed on the topmost layer of a projection. They become one entry. */
 export class Slice {
@@ -21,9 +26,11 @@ export class Slice {
   readonly #projection: Projection;
   readonly #writer: ByteWriter;
   readonly #limits: BudgetLimits;
+  readonly #admit: AdmitStaged | undefined;
 
   /** The commands of the entry are encoded into `writer`. */
-  constructor(projection: Projection, writer: ByteWriter, limits: BudgetLimits) {
+  constructor(projection: Projection, writer: ByteWriter, limits: BudgetLimits, admit?: AdmitStaged) {
+    this.#admit = admit;
     this.#projection = projection;
     this.#writer = writer;
     this.#limits = limits;
@@ -67,6 +74,9 @@ export class Slice {
     const { replies, tx } = projection.stage(calls, this.#limits);
     const list = tx.done;
     const { keyBytes, level = 0, valueBytes } = calls;
+    // A proposer below this level cannot read the refusal, and has judged the request by its arguments.
+    const diskFull = level >= ADMISSION_LEVEL ? (this.#admit?.(tx, replies) ?? null) : null;
+    if (diskFull !== null) return { ...this.#refuse(calls, 0, ''), diskFull };
     const effects = { list, keyBytes, valueBytes, level, isEffects: true };
     try {
       const command = list.length === 0 ? nothing(calls) : { operations: [], calls: effects };

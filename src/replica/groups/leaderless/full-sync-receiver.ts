@@ -46,6 +46,8 @@ export interface FullSyncReceiverOptions {
   readonly logger: Logger;
   readonly stats: LeaderlessStats;
   openShadow(): ItemShadow;
+  /** Whether the disk has room for items of this size. Without it any size is taken. */
+  fits?(bytes: number): boolean;
   have(): readonly Dot[];
   send(message: LeaderlessMessage): void;
   /** The Lamport counter up to which this member has seen every write (see LeaderlessEffects.fullSync). */
@@ -128,7 +130,8 @@ export class FullSyncReceiver {
       this.#fail(String(error));
       return;
     }
-    this.#ack(message, false);
+    if (this.#options.fits?.(incoming.shadow.bytes) === false) this.#fail('the disk has no room for it');
+    else this.#ack(message, false);
   }
 
   onEnd(message: FullSyncEnd): void {

@@ -27,6 +27,7 @@ import { LEVELS } from '../../router.js';
 import { acknowledgedBy, isLocal, requirementOf, shortageOf } from '../common/levels.js';
 import type { LeaderlessMember } from './member.js';
 import { SplitDeletes } from './split-deletes.js';
+import type { GroupDisks } from '../../disks/group-disks.js';
 
 export interface LeaderlessKeyspaceOptions extends GroupKeyspaceOptions {
   readonly member: LeaderlessMember;
@@ -76,10 +77,14 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     return this.#member.engine;
   }
 
+  protected get disks(): GroupDisks | null {
+    return this.#member.disks;
+  }
+
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     this.checkSizes(key, value);
     const level = options?.level ?? this.#options.writes;
-    const refusal = this.refusal() ?? this.full() ?? this.#shortage(level);
+    const refusal = this.refusal() ?? this.admitPut(key, value) ?? this.#shortage(level);
     if (refusal !== null) return waiter.onError(token, refusal);
     const reporting = options?.onAcknowledged === undefined ? waiter : this.#reporting(waiter, level, options);
     this.#put(key, value, reporting, token, level, options);
@@ -110,7 +115,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     const refusal =
       this.refusal() ??
       (deletes === null ? this.#unsupported(command) : null) ??
-      this.full(command) ??
+      this.admit(command) ??
       this.#shortage(level);
     if (refusal !== null) return waiter.onError(token, refusal);
     const reporting = options?.onAcknowledged === undefined ? waiter : this.#reporting(waiter, level, options);

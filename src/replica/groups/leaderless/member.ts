@@ -32,6 +32,8 @@ import { Sessions } from './sessions.js';
 import { createLeaderlessStats } from './stats.js';
 import { Transfers } from './transfers.js';
 import { WritePath } from './write-path.js';
+import { GroupDisks } from '../../disks/group-disks.js';
+import type { ReclaimOrder } from '../common/checkpointer.js';
 
 /**
  * The interval at which a quiescent group compares digests anyway, which bounds the life of a divergence that no event
@@ -53,6 +55,8 @@ export class LeaderlessMember implements GroupMember {
   readonly bounded: BoundedReads;
   readonly sessions: Sessions;
   readonly scrubber: Scrub;
+  /** The room on this replica's disk; null if it is not monitored. */
+  readonly disks: GroupDisks | null;
   readonly copy = (): ReturnType<Transfers['copyItems']> => this.#transfers.copyItems();
   readonly #options: LeaderlessMemberOptions;
   readonly #replicationWaits: ReplicationWaits;
@@ -86,6 +90,7 @@ export class LeaderlessMember implements GroupMember {
     this.#options = options;
     this.group = options.group;
     this.engine = options.engine;
+    this.disks = options.disks === undefined ? null : new GroupDisks(options.disks, null);
     const kv = DottedKv.open(options.store, options.store.mark?.meta ?? null, options.state, options.cacheBudget);
     this.#kv = kv;
     const { core, fresh } = openEngine(options, kv, (members) => this.#mayQuiesce(members));
@@ -249,11 +254,21 @@ export class LeaderlessMember implements GroupMember {
   }
 
   #onDelta(delta: GossipDelta): void {
-    if (this.#transfers.isStalled) return this.#options.wake(); // Gossip repeats the batches after the stall.
+    if (!this.#receives(delta)) return this.#options.wake(); // Gossip repeats the batches later.
     const message = withoutInvalidBatches(delta, (dot) => {
       this.#options.logger.warn('batch_refused', { group: this.group, from: delta.from, ...dot });
     });
     this.step({ type: 'message', message });
+  }
+
+  #receives({ batches, from }: GossipDelta): boolean {
+    const { disks } = this;
+    if (this.#transfers.isStalled) return false;
+    if (disks === null || disks.rooms.areAmple || batches.length === 0) return true;
+    return disks.receives(
+      batches.reduce((sum, batch) => sum + batch.encoded.length, 0),
+      from,
+    );
   }
 
   onPeerUp(peer: ReplicaId): void {
@@ -364,7 +379,7 @@ export class LeaderlessMember implements GroupMember {
 
   /** Writes wait for a merged full sync to be durable: they would be neither newer than its items nor depend on them. */
   get #holdsWrites(): boolean {
-    return this.#transfers.finishing || this.#transfers.isStalled;
+    return this.#transfers.finishing || this.#transfers.isStalled || this.disks?.isCongested === true;
   }
 
   /** Closes the open batches, carries out the effects of the engine, applies batches and answers requests. */
@@ -441,6 +456,10 @@ export class LeaderlessMember implements GroupMember {
   /** Writes a checkpoint now, whatever its size; resolves when it is durable. */
   checkpointNow(): Promise<void> {
     return this.#transfers.checkpointNow();
+  }
+
+  reclaim(order: ReclaimOrder): Promise<void> {
+    return this.#transfers.reclaim(order);
   }
 
   /** Runs `task` on an up-to-date checkpoint, for the copy phase of a split. */

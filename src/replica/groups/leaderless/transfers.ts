@@ -77,6 +77,7 @@ export class Transfers extends StateTransfers {
     this.receiver = new FullSyncReceiver({
       ...shared,
       openShadow: () => kv.openShadow(),
+      fits: (bytes) => member.disks?.fitsFullSync(bytes) !== false,
       have: () => dotsOf(kv.vector),
       closedTo: () => core.closedTo,
       isAlive: (peer) => core.aliveMembers().includes(peer),

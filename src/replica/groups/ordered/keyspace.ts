@@ -22,6 +22,7 @@ import { withChannelRights } from './channel-rights.js';
 import { isStillAllowed } from '../common/session-waits.js';
 import type { GroupLevel } from './group-level.js';
 import type { WriteLevels } from './write-levels.js';
+import type { GroupDisks } from '../../disks/group-disks.js';
 
 export interface OrderedKeyspaceOptions extends GroupKeyspaceOptions {
   readonly self: ReplicaId;
@@ -43,6 +44,7 @@ interface KeyspaceMember {
   readonly reader: KvReader;
   readonly levels: Pick<WriteLevels, 'begin'>;
   readonly feed: ChangeFeed;
+  readonly disks: GroupDisks | null;
   readonly groupLevel: Pick<GroupLevel, 'stamp'>;
   copy(): Promise<StateCopy>;
   asRetry(command: Command): Command;
@@ -79,11 +81,16 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     then: () => void,
   ): void;
 
+  protected get disks(): GroupDisks | null {
+    // A semisync follower refuses every write with the name of its leader.
+    return this.can.writeQuorum && this.leaderId !== this.#options.self ? null : this.#member.disks;
+  }
+
   put(key: ValueRef, value: PutValue, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     this.checkSizes(key, value);
     const { writes } = this.#member;
     const { ttlMs = 0 } = value;
-    const refusal = this.refusal() ?? (ttlMs > 0 ? this.#olderMember() : null) ?? this.full();
+    const refusal = this.refusal() ?? (ttlMs > 0 ? this.#olderMember() : null) ?? this.admitPut(key, value);
     const answered = refusal ?? this.#atLevel(waiter, options);
     if (answered instanceof KvorumError) waiter.onError(token, answered);
     else if (!this.mustWait(options)) writes.put(key, value, answered, token);
@@ -96,7 +103,7 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   submit(given: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const { writes } = this.#member;
     const command = this.#member.groupLevel.stamp(this.#member.asRetry(given));
-    const refusal = this.refusal() ?? this.#tooNew(command) ?? this.full(command);
+    const refusal = this.refusal() ?? this.#tooNew(command) ?? this.admit(command);
     const answered = refusal ?? this.#atLevel(withChannelRights(command, waiter), options);
     if (answered instanceof KvorumError) waiter.onError(token, answered);
     else if (!this.mustWait(options)) writes.submit(command, answered, token);

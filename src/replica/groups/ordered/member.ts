@@ -11,7 +11,7 @@ import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { MembershipPair } from '../../../engines/raft/membership.js';
-import { BatchCompressor } from '../../../kv/compressed-batch.js';
+import { appliedBytes, BatchCompressor } from '../../../kv/compressed-batch.js';
 import type { Command, KvReader } from '../../../kv/types.js';
 import type { KvStateMachine } from '../../../state-machine/index.js';
 import type { CheckpointMark, LogRecord } from '../../../storage/storage.js';
@@ -35,11 +35,15 @@ import type { ReceivedChunk } from './snapshot-receiver.js';
 import { TimeEntries } from './time-entries.js';
 import { Transfers } from './transfers.js';
 import { WriteLevels, type LogHolders } from './write-levels.js';
+import { GroupDisks } from '../../disks/group-disks.js';
+import type { ReclaimOrder } from '../common/checkpointer.js';
 
 /** The proposal id of entries that no client waits for. Client batches are numbered from 1. */
 const OWN_PROPOSAL = 0;
 /** The interval at which the members of a saturated replica check deadlines and retry, which costs more than a tick. */
 const SATURATED_CHECK_MS = 50;
+
+type AppendRequest = Extract<EngineMessage, { readonly type: 'appendRequest' }>;
 
 /** The write path, as OrderedMember drives it. */
 interface MemberWrites {
@@ -95,6 +99,8 @@ export abstract class OrderedMember<
   readonly levels: WriteLevels;
   readonly feed: AppliedChanges;
   readonly groupLevel: GroupLevel;
+  /** The room on the members' disks; null if it is not monitored. */
+  readonly disks: GroupDisks | null;
   protected readonly time: TimeEntries;
   protected readonly applied: AppliedState;
   protected readonly transfers: Transfers<Extra>;
@@ -125,6 +131,7 @@ export abstract class OrderedMember<
     this.time = this.#createTime(options);
     const members = (): ReplicaId[] => this.memberships.latest.membership.members.map(({ id }) => id);
     this.compressor = new BatchCompressor(stats, () => options.compresses?.(members()) === true);
+    this.disks = this.#createDisks(options);
     this.executor = this.#createExecutor(options);
     this.sessions = new RevisionWaits(options.clock, options.sessionWaitMs);
     this.levels = new WriteLevels({
@@ -153,7 +160,16 @@ export abstract class OrderedMember<
   #isAwaited(index: LogIndex): boolean {
     const holders = this.holders();
     const having = holders?.at(index) ?? [];
-    return holders?.alive.some((id) => !having.includes(id)) === true;
+    return holders?.alive.some((id) => !having.includes(id) && this.disks?.rooms.isLagging(id) !== true) === true;
+  }
+
+  #createDisks({ disks }: OrderedMemberOptions): GroupDisks | null {
+    if (disks === undefined) return null;
+    return new GroupDisks(disks, () => ({
+      leader: this.core?.leader ?? null,
+      voters: this.memberships.latest.membership.voters,
+      count: this.committedAt(),
+    }));
   }
 
   #createExecutor(options: OrderedMemberOptions): Executor {
@@ -171,7 +187,8 @@ export abstract class OrderedMember<
       compressor: this.compressor,
       log: () => (this.closed ? null : this.core),
       append: (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload }),
-      isStalled: () => this.transfers.isStalled,
+      isStalled: () => this.transfers.isStalled || this.disks?.isCongested === true,
+      disks: this.disks,
       limits: () =>
         limitsOf({
           timeMs: options.commandTimeMs ?? DEFAULT_POLICY.timeMs,
@@ -345,9 +362,19 @@ export abstract class OrderedMember<
 
   step(event: Event | OrderedEvent): void {
     const { core } = this;
-    if (this.closed || core === null || (isAppendOfWrites(event) && this.transfers.isStalled)) return;
+    if (this.closed || core === null || (isAppendOfWrites(event) && !this.#receives(event.message))) return;
     core.step(event);
     this.#options.wake();
+  }
+
+  #receives({ entries, from }: AppendRequest): boolean {
+    const { disks } = this;
+    if (this.transfers.isStalled) return false;
+    if (disks === null || disks.rooms.areAmple) return true;
+    return disks.receives(
+      entries.reduce((sum, entry) => sum + appliedBytes(entry), 0),
+      from,
+    );
   }
 
   abstract onMessage(message: EngineMessage): void;
@@ -499,6 +526,10 @@ export abstract class OrderedMember<
     return this.transfers.checkpointNow();
   }
 
+  reclaim(order: ReclaimOrder): Promise<void> {
+    return this.#installing ? Promise.resolve() : this.transfers.reclaim(order);
+  }
+
   /** Runs `task` on a fresh checkpoint that stays unchanged meanwhile (StateTransfers.withCheckpoint). */
   withCheckpoint(task: CheckpointTask): Promise<void> {
     return this.transfers.withCheckpoint(this.#options.store, task);
@@ -561,10 +592,10 @@ export abstract class OrderedMember<
 }
 
 /**
- * True for an append with client writes. A stalled follower ignores it like a lost message: heartbeats and votes go on,
+ * True for an append with client writes. A follower that is stalled or lacks disk space ignores it like a lost message: heartbeats and votes go on,
  * and the leader's probes find out when the follower takes entries again.
  */
-function isAppendOfWrites(event: unknown): boolean {
+function isAppendOfWrites(event: unknown): event is { readonly message: AppendRequest } {
   const { message } = event as { readonly message?: EngineMessage };
   return message?.type === 'appendRequest' && message.entries.some(({ kind }) => kind === 'commands');
 }

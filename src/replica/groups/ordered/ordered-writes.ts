@@ -159,7 +159,8 @@ export abstract class OrderedWrites extends Writes {
   override onResult(at: number, result: CommandResult): void {
     const answer = this.#answers?.[at] ?? null;
     if (answer === null) return super.onResult(at, result);
-    const { published, replies } = answer;
+    const { diskFull, published, replies } = answer;
+    if (diskFull !== undefined) return this.onFailed(at, diskFull);
     const { duplicate, error, operations, revision } = result;
     const answered = { revision, operations, error, duplicate, replies };
     super.onResult(at, published.length === 0 ? answered : { ...answered, published });

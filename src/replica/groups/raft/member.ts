@@ -263,6 +263,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     const { from, payload, term } = message;
     // A member that does not lead the message's term leaves the refusal to the engine, which also adopts a newer term.
     if (term > this.#raft.term || this.#raft.role !== 'leader') return this.#appendForwarded(message, payload);
+    if (this.disks?.admitsForwarded(payload, from) === false) return this.#refuseForward(message, 'busy');
     this.executor.propose({
       from,
       payload,

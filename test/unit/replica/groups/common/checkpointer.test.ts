@@ -33,6 +33,7 @@ function stage(
   const kv = {
     changes: 0,
     heapBytes: 0,
+    flushBytes: 0,
     hasDeletes: false,
     freeze: () => ({ dropped: [], changes: () => [], meta: new Uint8Array(1), revision: 0 as never }),
     thaw: () => undefined,

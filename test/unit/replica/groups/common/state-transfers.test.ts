@@ -22,6 +22,8 @@ function stage() {
     kv: () => ({
       changes: 1,
       heapBytes: 0,
+      flushBytes: 0,
+      hasDeletes: false,
       freeze: () => ({ dropped: state.dropped, changes, meta: new Uint8Array(1), revision: 0 as never }),
       thaw: () => undefined,
       abandonFreeze: () => undefined,

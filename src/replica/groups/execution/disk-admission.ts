@@ -1,0 +1,101 @@
+/** The leader's decision whether the disks have room for a request, from what the request has staged. */
+import type { ReplicaId } from '../../../base/brand.js';
+import type { KvorumError } from '../../../base/errors/error.js';
+import { bytesOfCalls, isRemoval, takesOut } from '../../../commands/removals.js';
+import type { KeysBelow, StagedTransaction } from '../../../commands/transaction.js';
+import { prefixOf } from '../../../kv/collections/elements.js';
+import { collectionId, PACKED } from '../../../kv/collections/header.js';
+import { RECORD_BYTES } from '../../../kv/memtable.js';
+import { PROGRESS_CHANGES } from '../../../kv/overlay.js';
+import type { Item } from '../../../kv/types.js';
+import type { Room } from '../../../storage/disk-space.js';
+import type { GroupDisks } from '../../disks/group-disks.js';
+
+/** The most that a request may add after it has taken something out: a job's state, events and result. */
+const DRAINING_GROWTH_BYTES = 64 * 1024;
+/** The records of a deleted collection that one scan reads to measure it. */
+const SCANNED_RECORDS = 1024;
+
+type Staged = Pick<StagedTransaction, 'changes' | 'clears' | 'done' | 'elementChanges' | 'hasChanges'>;
+type Stored = Pick<KeysBelow, 'elements' | 'find'> & { onProgress(): void };
+
+export interface StagedRequest {
+  readonly tx: Staged;
+  /** The replica that the client has asked. */
+  readonly askedAt: ReplicaId;
+  /** The bytes of the replies that travel in the log. */
+  readonly receiptBytes: number;
+}
+
+/** Admits a request that is staged on top of `stored`, or returns its error. */
+export function admitStaged(disks: GroupDisks, stored: Stored, request: StagedRequest): KvorumError | null {
+  const { askedAt, receiptBytes, tx } = request;
+  const writtenBytes = tx.hasChanges ? writtenBytesOf(tx) : 0;
+  const bytes = bytesOfCalls(tx.done) + writtenBytes + receiptBytes;
+  if (disks.fits('writeBytes', bytes, askedAt)) return disks.admit('writeBytes', bytes, askedAt);
+  return disks.admit(roomFor(tx, stored), bytes, askedAt);
+}
+
+/**
+ * The room that a request may use. One that frees more than it logs counts as a delete. One that only replaces data, or
+ * begins by taking something out and adds little, is a queue's worker: a producer begins by adding.
+ */
+export function roomFor(tx: Staged, stored: Stored): keyof Room {
+  const [first] = tx.done;
+  if (first === undefined || tx.clears || tx.done.every(isRemoval)) return 'deleteBytes';
+  const loggedBytes = bytesOfCalls(tx.done);
+  const growth = growthOf(tx, stored, -loggedBytes);
+  if (growth <= -loggedBytes) return 'deleteBytes';
+  return growth <= (takesOut(first) ? DRAINING_GROWTH_BYTES : 0) ? 'drainBytes' : 'writeBytes';
+}
+
+function lengthOf(item: Item | null): number | undefined {
+  return item === null ? undefined : item.end - item.start;
+}
+
+/** The bytes of a record in a table; 0 if it has no value. */
+function bytesOf(key: string, valueBytes: number | undefined): number {
+  return valueBytes === undefined ? 0 : RECORD_BYTES + key.length + valueBytes;
+}
+
+/** The bytes that a flush writes for the staged changes, tombstones included. */
+function writtenBytesOf({ changes, elementChanges }: Staged): number {
+  let bytes = 0;
+  for (const [key, item] of changes) bytes += bytesOf(key, lengthOf(item) ?? 0);
+  for (const [key, value] of elementChanges) bytes += bytesOf(key, value?.length ?? 0);
+  return bytes;
+}
+
+/** The change of the stored data's size. Deleted collections are measured only until it is down to `enough`. */
+function growthOf({ changes, elementChanges }: Staged, stored: Stored, enough: number): number {
+  const released = new Set<number>();
+  let [growth, count] = [0, 0];
+  for (const [key, item] of changes) {
+    const before = stored.find(key);
+    growth += bytesOf(key, lengthOf(item)) - bytesOf(key, lengthOf(before));
+    released.add(collectionId(before));
+    if (++count % PROGRESS_CHANGES === 0) stored.onProgress();
+  }
+  for (const [key, value] of elementChanges) {
+    growth += bytesOf(key, value?.length) - bytesOf(key, stored.elements.get(key)?.length);
+    if (++count % PROGRESS_CHANGES === 0) stored.onProgress();
+  }
+  released.delete(PACKED);
+  for (const item of changes.values()) released.delete(collectionId(item));
+  for (const id of released) growth -= measure(id, stored, growth - enough);
+  return growth;
+}
+
+/** The bytes of the records of a collection, counted until they reach `bytesMax`. */
+function measure(id: number, stored: Stored, bytesMax: number): number {
+  let bytes = 0;
+  for (let start = prefixOf(id); bytes < bytesMax; stored.onProgress()) {
+    const range = { start, end: prefixOf(id + 1), limit: SCANNED_RECORDS, maxBytes: bytesMax - bytes };
+    const records = stored.elements.scan(range);
+    const last = records.at(-1);
+    if (last === undefined) break;
+    for (const [key, value] of records) bytes += bytesOf(key, value.length);
+    start = `${last[0]}\0`;
+  }
+  return bytes;
+}

@@ -1,0 +1,175 @@
+import t, { type Test } from 'tap';
+import { KvorumError } from '../../../../src/base/errors/error.js';
+import type { KeyspaceConfig } from '../../../../src/config/topology.js';
+import type { CallRequest, Command } from '../../../../src/kv/types.js';
+import { acceptsDeletes } from '../../../../src/storage/disk-space.js';
+import { IS_LONG } from '../../../fixtures/effort.js';
+import { call, calls, run, script, submit } from '../../../fixtures/replica/scripts.js';
+import { MIB, SmallDiskCluster } from '../../../fixtures/replica/small-disk-cluster.js';
+
+const KIB = 1024;
+/** A disk of 16 MiB holds about 6 MiB of data, besides its reserve file, reserve and headroom. */
+const DISK_MIB = 16;
+/** The reserve file and a short WAL. */
+const EMPTY_MIB = 5;
+const VALUE = 'v'.repeat(128 * KIB);
+
+const ENGINES = IS_LONG ? (['raft', 'semisync', 'lww', 'causal'] as const) : (['semisync', 'causal'] as const);
+
+t.setTimeout(300_000);
+
+async function start(t: Test, engine: KeyspaceConfig['engine'], ...disksMib: number[]): Promise<SmallDiskCluster> {
+  const cluster = await SmallDiskCluster.start(engine, disksMib);
+  t.teardown(() => cluster.close());
+  if (engine === 'raft') await cluster.lead('n1');
+  return cluster;
+}
+
+function put(key: string, value = VALUE): Command {
+  return { operations: [{ op: 'put', key, value: Buffer.from(value) }] };
+}
+
+function remove(key: string): Command {
+  return { operations: [{ op: 'delete', key }] };
+}
+
+/** Writes until a refusal outlasts the reclaiming, and returns the number of accepted writes. */
+async function fill(t: Test, cluster: SmallDiskCluster, at: string, write: (n: number) => Command): Promise<number> {
+  for (let count = 0, refusals = 0; ;) {
+    const outcome = await submit(cluster.at(at).keyspace, write(count));
+    if (!(outcome instanceof KvorumError)) [count, refusals] = [count + 1, 0];
+    else if (++refusals === 1) await cluster.pass(2500);
+    else {
+      t.same([outcome.code, acceptsDeletes(outcome)], ['disk_full', true], outcome.message);
+      return count;
+    }
+  }
+}
+
+/** The error codes of commands that are sent one by one. */
+async function errorsOf(
+  cluster: SmallDiskCluster,
+  at: string,
+  count: number,
+  nth: (n: number) => Command,
+): Promise<string[]> {
+  const codes = new Set<string>();
+  for (let n = 0; n < count; n++) {
+    const outcome = await submit(cluster.at(at).keyspace, nth(n));
+    if (outcome instanceof KvorumError) codes.add(outcome.code);
+  }
+  return [...codes];
+}
+
+async function checkEmptied(t: Test, cluster: SmallDiskCluster, smallIds: readonly string[]): Promise<void> {
+  await cluster.until('all replicas take writes', () => cluster.all.every(({ space }) => space.refusal === null));
+  await cluster.until('the space is back', () => smallIds.every((id) => cluster.usedMib(id) < EMPTY_MIB));
+  t.same(await errorsOf(cluster, 'n1', 1, () => put('again')), []);
+  await cluster.until('all have the write', () => cluster.all.every(({ keyspace }) => keyspace.reader.has('again')));
+  t.same([cluster.all.map(({ keyspace }) => keyspace.reader.size), cluster.failures], [cluster.all.map(() => 1), []]);
+}
+
+for (const engine of ENGINES) {
+  t.test(`${engine}: deletes empty full disks after a restart, though an idle group shares the WAL`, async (t) => {
+    const cluster = await start(t, engine, DISK_MIB, DISK_MIB, DISK_MIB);
+    const count = await fill(t, cluster, 'n1', (n) => put(`k${n}`));
+    t.ok(count * VALUE.length > 3.5 * MIB, `the WAL leaves the disk to the data: ${count} values`);
+    await cluster.restartAll();
+    t.same(await errorsOf(cluster, 'n1', count, (n) => remove(`k${n}`)), []);
+    await checkEmptied(t, cluster, ['n1', 'n2', 'n3']);
+  });
+}
+
+t.test('a sorted set, whose flush writes twice its log, is popped from a full disk through a follower', async (t) => {
+  const cluster = await start(t, 'raft', DISK_MIB, DISK_MIB, DISK_MIB);
+  const count = await fill(t, cluster, 'n2', (n) => calls(call('zadd', 'z', String(n), `${n}${VALUE}`)));
+  t.same(await errorsOf(cluster, 'n2', count, () => calls(call('zpopmin', 'z'))), []);
+  await checkEmptied(t, cluster, ['n1', 'n2', 'n3']);
+});
+
+t.test('writes stop when a majority is full, although the leader has room', async (t) => {
+  const cluster = await start(t, 'raft', 1000, DISK_MIB, DISK_MIB);
+  await fill(t, cluster, 'n1', (n) => calls(call('rpush', 'l', `${n}${VALUE}`)));
+  t.equal(await run(cluster.at('n1').keyspace, call('flushall')), 'OK');
+  await checkEmptied(t, cluster, ['n2', 'n3']);
+});
+
+for (const engine of ['raft', 'lww'] as const) {
+  t.test(`${engine}: a replica with a smaller disk falls behind, and returns once the data are deleted`, async (t) => {
+    const cluster = await start(t, engine, 1000, 1000, DISK_MIB);
+    const count = (DISK_MIB * MIB) / VALUE.length;
+    t.same(await errorsOf(cluster, 'n1', count, (n) => put(`k${n}`)), []);
+    await cluster.pass(2500);
+    t.ok(cluster.at('n3').keyspace.reader.size < count);
+    t.ok(cluster.diskOf('n3').freeBytes > 4 * MIB, 'it keeps its reserve');
+    t.same(await errorsOf(cluster, 'n1', count, (n) => remove(`k${n}`)), []);
+    await checkEmptied(t, cluster, ['n3']);
+  });
+}
+
+t.test(
+  'no request jumps over the headroom: large values, at once, and small commands with large effects',
+  async (t) => {
+    const cluster = await start(t, 'raft', 24);
+    const { keyspace } = cluster.at('n1');
+    const large = 'v'.repeat(4 * MIB);
+    const outcomes = await Promise.all(['a', 'b', 'c', 'd', 'e', 'f'].map((key) => submit(keyspace, put(key, large))));
+    t.same(
+      outcomes.map((outcome) => outcome instanceof KvorumError),
+      [false, false, true, true, true, true],
+    );
+    await cluster.pass(2500);
+    const copies = Array.from({ length: 5 }, (_, n) => call('copy', 'a', `copy${n}`));
+    const refusal = await submit(keyspace, calls(...copies));
+    t.match(refusal, { code: 'disk_full', message: /left for writes, and this request needs 20\.0 MiB/ });
+    t.equal(await run(keyspace, call('setrange', 'wide', String(8 * MIB - 1), 'x')), 'disk_full');
+    t.equal(await run(keyspace, call('dbsize')), '2');
+    t.equal(await run(keyspace, call('del', 'a', 'b')), '2');
+    await checkEmptied(t, cluster, ['n1']);
+  },
+);
+
+const TAKE = "local id = redis.call('rpop', 'wait'); redis.call('hset', id, 'state', 'done'); return 1";
+const ADD = "redis.call('hset', 'job', 'data', 'small'); return redis.call('lpush', 'wait', 'job')";
+
+for (const [place, disksMib] of [
+  ['all disks', [DISK_MIB, DISK_MIB, DISK_MIB]],
+  ["the leader's disk", [DISK_MIB, 1000, 1000]],
+  ["the follower's disk", [1000, DISK_MIB, 1000]],
+] as const) {
+  t.test(`with ${place} full, a follower's scripts and transactions are judged by what they change`, async (t) => {
+    const cluster = await start(t, 'raft', ...disksMib);
+    const add = (n: number): Command => calls(call('hset', `j${n}`, 'data', VALUE), call('lpush', 'wait', `j${n}`));
+    const count = await fill(t, cluster, 'n2', add);
+    // Strings take the last of the room, which jobs are too large for.
+    await fill(t, cluster, 'n2', (n) => put(`s${n}`, VALUE.slice(0, 16 * KIB)));
+    const ask = (...list: readonly CallRequest[]): Promise<string> => run(cluster.at('n2').keyspace, ...list);
+    t.equal(await ask(script(ADD)), 'disk_full', 'a producer');
+    t.equal(await ask(call('rpop', 'wait'), call('set', 'result', VALUE)), 'disk_full', 'takes a little, adds much');
+    t.equal(
+      await ask(script("return {redis.call('llen', 'wait'), redis.call('exists', 'job', 'result')}")),
+      `${count} 0`,
+    );
+    t.equal(await ask(script(TAKE)), '1', 'a worker');
+    t.equal(await ask(call('rpoplpush', 'wait', 'active')), 'j1');
+    t.equal(await ask(script("return redis.call('hset', 'j0', 'state', 'gone')")), '0', 'replaces a value');
+    t.equal(await ask(call('set', 'note', 'j2 is gone'), call('del', 'j2')), 'OK 1', 'frees more than it writes');
+  });
+}
+
+t.test('a quiet leaderless keyspace returns the space of deleted and expired keys on a disk with room', async (t) => {
+  const cluster = await start(t, 'lww', 100_000);
+  const { keyspace, replica } = cluster.at('n1');
+  const member = replica.leaderlessMembers[0];
+  const expiresAtMs = replica.time.nowMs() + 40_000;
+  const expiring = (n: number): Command => ({
+    operations: [{ op: 'put', key: `e${n}`, value: Buffer.from(VALUE), expiresAtMs }],
+  });
+  t.same(await errorsOf(cluster, 'n1', 32, (n) => (n < 16 ? put(`k${n}`) : expiring(n))), []);
+  await member?.checkpointNow();
+  const walMib = cluster.usedMib('n1') - 4;
+  t.same(await errorsOf(cluster, 'n1', 16, (n) => remove(`k${n}`)), []);
+  await cluster.until('deleted keys are dropped', () => cluster.usedMib('n1') < walMib + 2.5);
+  await cluster.until('expired keys are dropped', () => cluster.usedMib('n1') < walMib + 0.5);
+  t.equal(keyspace.reader.size, 0);
+});
