@@ -41,6 +41,7 @@ const LONG_ONLY: readonly string[] = [
   'cluster/queues/other-languages.test.js',
   'cluster/report.test.js',
   'cluster/semisync-members.test.js',
+  'cluster/small-heaps.test.js',
   'cluster/transfer-collections.test.js',
   'installation/promtool.test.js',
   'sim/order-statistic.test.js',
