@@ -7,6 +7,8 @@ import { MEMORY_BYTES_MAX } from './output.js';
 /** The budget that a script draws its steps from. `charge` throws to end the script. */
 export interface Meter {
   charge(steps: number): void;
+  /** Accounts for JavaScript heap that the script's reply is about to take. */
+  hold?(heapBytes: number): void;
 }
 
 export const UNMETERED: Meter = { charge: () => {} };

@@ -14,6 +14,9 @@ const VALUE_STEPS = 20;
 const TABLE_STEPS = 60;
 /** The JavaScript heap that one element of a script's reply takes besides its bytes: at most a typed array. */
 const ELEMENT_BYTES = 64;
+/** The measured heap of a string or a list in a reply, and of its place in the list above. Unlike ELEMENT_BYTES, it may change. */
+const OBJECT_HEAP_BYTES = 200;
+const SLOT_HEAP_BYTES = 16;
 /** A string above this size is copied once, however often the reply refers to it. */
 const SHARED_BYTES = 64;
 const CR = 13;
@@ -131,7 +134,9 @@ export class Values {
     const lua = this.#lua;
     const { exports, state: l } = lua;
     lua.charge(VALUE_STEPS);
-    switch (lua.typeAt(l, -1)) {
+    const type = lua.typeAt(l, -1);
+    lua.meter.hold?.(SLOT_HEAP_BYTES + (type === TYPE.string || type === TYPE.table ? OBJECT_HEAP_BYTES : 0));
+    switch (type) {
       case TYPE.string:
         return this.#bytes();
       case TYPE.number:

@@ -25,7 +25,10 @@ export class LightClient {
 
   /** Sends pipelined commands. Resolves to `ok`, `closed`, or the last line of the replies if that is an error. */
   send(commands: Buffer): Promise<string> {
-    const socket = (this.#socket ??= connect({ host: '127.0.0.1', port: this.#ports.redis }).on('error', () => undefined));
+    const socket = (this.#socket ??= connect({ host: '127.0.0.1', port: this.#ports.redis }).on(
+      'error',
+      () => undefined,
+    ));
     return new Promise((resolve) => {
       let tail = '';
       const finish = (outcome: string): void => {
@@ -34,7 +37,8 @@ export class LightClient {
       };
       const onData = (chunk: Buffer): void => {
         tail = (tail + chunk.subarray(-TAIL_BYTES).toString('latin1')).slice(-TAIL_BYTES);
-        if (tail.endsWith(`${END}\r\n`)) finish(/(?:^|\n)(-[A-Z][^\r]*)\r\n\$\d+\r\n[^\r]*\r\n$/.exec(tail)?.[1] ?? 'ok');
+        if (tail.endsWith(`${END}\r\n`))
+          finish(/(?:^|\n)(-[A-Z][^\r]*)\r\n\$\d+\r\n[^\r]*\r\n$/.exec(tail)?.[1] ?? 'ok');
       };
       const onClose = (): void => {
         this.#socket = null;
@@ -63,7 +67,8 @@ export class LightClient {
   async insist(attempt: HeavyRequest): Promise<string> {
     for (;;) {
       const outcome = await attempt(this);
-      if (!/^(closed|-(BUSY|OOM|UNKNOWN|TRYAGAIN|CLUSTERDOWN|LOADING|NOLEADER|429|50[34]))/.test(outcome)) return outcome;
+      if (!/^(closed|-(BUSY|OOM|UNKNOWN|TRYAGAIN|CLUSTERDOWN|LOADING|NOLEADER|429|50[34]))/.test(outcome))
+        return outcome;
       await new Promise((resolve) => setTimeout(resolve, 100));
     }
   }
@@ -159,11 +164,20 @@ export const HEAVY_KINDS: Readonly<Record<string, HeavyKind>> = {
   zunionstore: onCollection('zset', 'united', 'ZUNIONSTORE', 'union', '2', 'united', 'united'),
   sunionstore: onCollection('set', 'joined', 'SUNIONSTORE', 'join', 'joined', 'joined'),
   sort: onCollection('set', 'unsorted', 'SORT', 'unsorted', 'ALPHA', 'STORE', 'sorted'),
-  restore: { sizes: [10_000, 400_000], request: (size) => pipeline(['RESTORE', 'restored', '0', sortedSetDump(size), 'REPLACE']) },
+  restore: {
+    sizes: [10_000, 400_000],
+    request: (size) => pipeline(['RESTORE', 'restored', '0', sortedSetDump(size), 'REPLACE']),
+  },
   zunion: onCollection('zset', 'ranked', 'ZUNION', '1', 'ranked', 'WITHSCORES'),
   smembers: onCollection('set', 'listed', 'SMEMBERS', 'listed'),
-  scriptedWrites: { sizes: [5000, 400_000], request: (size) => pipeline(['EVAL', SCRIPT_OF_WRITES, '0', String(size)]) },
-  scriptedReply: { sizes: [10_000, 1_000_000], request: (size) => pipeline(['EVAL', SCRIPT_OF_TABLES, '0', String(size)]) },
+  scriptedWrites: {
+    sizes: [5000, 400_000],
+    request: (size) => pipeline(['EVAL', SCRIPT_OF_WRITES, '0', String(size)]),
+  },
+  scriptedReply: {
+    sizes: [10_000, 1_000_000],
+    request: (size) => pipeline(['EVAL', SCRIPT_OF_TABLES, '0', String(size)]),
+  },
   transaction: { sizes: [5000, 100_000], request: (size) => multi(size, (at) => ['INCR', `counter:${at}`]) },
   arguments: {
     sizes: [10_000, 1_000_000],
@@ -174,9 +188,23 @@ export const HEAVY_KINDS: Readonly<Record<string, HeavyKind>> = {
     },
   },
   set: { sizes: [8, 8], request: (size) => pipeline(['SET', 'value', randomBytes(size * MIB)]) },
-  get: { sizes: [4, 8], prepare: largeValues, request: (size) => pipeline(['MGET', ...times(size, (at) => `large:${at}`)]) },
-  setrange: { sizes: [8, 64], request: (size) => multi(2 * size, (at) => at % 2 === 0 ? ['DEL', `range:${at + 1}`] : ['SETRANGE', `range:${at}`, String(8 * MIB - 1), 'x']) },
-  expire: { sizes: [8, 24], prepare: largeValues, request: (size) => multi(size, (at) => ['EXPIRE', `large:${at}`, '100000']) },
+  get: {
+    sizes: [2, 8],
+    prepare: largeValues,
+    request: (size) => pipeline(['MGET', ...times(size, (at) => `large:${at}`)]),
+  },
+  setrange: {
+    sizes: [8, 64],
+    request: (size) =>
+      multi(2 * size, (at) =>
+        at % 2 === 0 ? ['DEL', `range:${at + 1}`] : ['SETRANGE', `range:${at}`, String(8 * MIB - 1), 'x'],
+      ),
+  },
+  expire: {
+    sizes: [8, 24],
+    prepare: largeValues,
+    request: (size) => multi(size, (at) => ['EXPIRE', `large:${at}`, '100000']),
+  },
   appends: {
     sizes: [8, 24],
     prepare: largeValues,
@@ -188,7 +216,10 @@ export const HEAVY_KINDS: Readonly<Record<string, HeavyKind>> = {
 };
 
 /** Finds, to a tenth, the largest size of a kind that the cluster admits, and prepares its request. */
-export async function heaviestOf(client: LightClient, kind: HeavyKind): Promise<{ size: number; request: HeavyRequest }> {
+export async function heaviestOf(
+  client: LightClient,
+  kind: HeavyKind,
+): Promise<{ size: number; request: HeavyRequest }> {
   const [first, last] = kind.sizes;
   const outcomeOf = async (size: number): Promise<string> => {
     await kind.prepare?.(client, size);

@@ -20,8 +20,8 @@ const ENDED = /replica_crashed|replica_failed|replica_exited|FATAL ERROR/;
 interface Processes {
   readonly ports: readonly Ports[];
   /** Starts a replica in a process of its own. */
-  start(at: number, heapMiB: number): Server;
-  untilReady(at: number): Promise<unknown>;
+  readonly start: (at: number, heapMiB: number) => Server;
+  readonly untilReady: (at: number) => Promise<unknown>;
 }
 
 async function processesOf(t: Test, dataDir: string, count: number): Promise<Processes> {
@@ -57,7 +57,10 @@ async function logUnflushed(dir: string, entries: readonly (readonly CallRequest
   const { keyspace, member } = await cluster.leader();
   const log = async (list: readonly CallRequest[]): Promise<void> => {
     const command = calls(...list);
-    const outcome = await submit(keyspace, { ...command, ...(command.calls && { calls: { ...command.calls, level: 2 } }) });
+    const outcome = await submit(keyspace, {
+      ...command,
+      ...(command.calls && { calls: { ...command.calls, level: 2 } }),
+    });
     if (outcome instanceof Error) throw outcome;
   };
   await log([call('sadd', 'set', ...Array.from({ length: 20_000 }, (_, at) => `m${at}`))]);
@@ -70,7 +73,8 @@ async function logUnflushed(dir: string, entries: readonly (readonly CallRequest
   await closed;
 }
 
-const copies = (count: number): CallRequest[] => Array.from({ length: count }, (_, at) => call('copy', 'set', `copy${at}`));
+const copies = (count: number): CallRequest[] =>
+  Array.from({ length: count }, (_, at) => call('copy', 'set', `copy${at}`));
 
 async function sizeOf(ports: Ports | undefined, key: string): Promise<string> {
   const client = await RawClient.open(ports?.redis ?? 0);
@@ -80,7 +84,10 @@ async function sizeOf(ports: Ports | undefined, key: string): Promise<string> {
 t.test('a heap of 128 MiB replays a log whose entries together change over a million records', async (t) => {
   t.setTimeout(PATIENCE_MS);
   const dir = testDirectory(t);
-  await logUnflushed(dir, copies(70).map((copy) => [copy]));
+  await logUnflushed(
+    dir,
+    copies(70).map((copy) => [copy]),
+  );
   const { ports, start, untilReady } = await processesOf(t, dir, 1);
   const server = start(0, 128);
   await untilReady(0);
@@ -105,7 +112,8 @@ t.test('a replica that cannot replay an entry names a heap with which it can', a
 async function load(ports: readonly Ports[], requests: readonly HeavyRequest[], durationMs: number): Promise<number> {
   const clients = Array.from({ length: CLIENTS }, (_, at) => new LightClient(ports[at % ports.length] as Ports));
   const startMs = performance.now();
-  const current = (): HeavyRequest | undefined => requests[Math.floor(((performance.now() - startMs) / durationMs) * requests.length)];
+  const current = (): HeavyRequest | undefined =>
+    requests[Math.floor(((performance.now() - startMs) / durationMs) * requests.length)];
   let successes = 0;
   const repeat = async (client: LightClient): Promise<void> => {
     for (let request = current(); request !== undefined; request = current()) {
@@ -146,6 +154,10 @@ for (const heapsMiB of [
     t.ok((await loaded) > 0, 'requests succeed');
     await untilAllReady();
     t.equal(await client.insist((each) => each.send(encodeRequest('SET', 'after', '1'))), 'ok');
-    for (const { stderr } of servers) t.same(stderr.split('\n').filter((line) => ENDED.test(line)), []);
+    for (const { stderr } of servers)
+      t.same(
+        stderr.split('\n').filter((line) => ENDED.test(line)),
+        [],
+      );
   });
 }

@@ -63,6 +63,23 @@ export abstract class Reads {
     for (let at = 0; at < waiters.length; at++) waiters[at]?.onReadable(tokens[at] ?? 0, reader);
   }
 
+  /** Serves the first reads of a batch, until `isOver` holds after one of them. Returns how many it has answered. */
+  protected serveUntil(batch: ReadRequests, reader: KvReader, isOver: (served: number) => boolean): number {
+    const { tokens, waiters } = batch;
+    if (reader.closed === 2) {
+      this.fail(batch, closedGroup());
+      return waiters.length;
+    }
+    let at = 0;
+    while (at < waiters.length && (at === 0 || !isOver(at))) {
+      this.#count--;
+      this.#stats.readsServed++;
+      waiters[at]?.onReadable(tokens[at] ?? 0, reader);
+      at++;
+    }
+    return at;
+  }
+
   protected fail({ tokens, waiters }: ReadRequests, error: KvorumError): void {
     this.#count -= waiters.length;
     this.#stats.readsRefused += waiters.length;

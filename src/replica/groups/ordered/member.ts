@@ -61,6 +61,7 @@ interface MemberWrites {
 interface MemberReads {
   readonly pendingBatches: number;
   seal(): void;
+  serveBacklog(): void;
   retry(): void;
   onApplied(appliedIndex: LogIndex): void;
   expire(nowMs: number): void;
@@ -438,6 +439,7 @@ export abstract class OrderedMember<
     this.executor.checkLeadership();
     this.writes.sealIfDue();
     this.executor.run();
+    this.reads.serveBacklog();
     this.reads.seal();
     this.levels.check();
     const { core } = this;

@@ -26,6 +26,11 @@ export interface OrderedReadsOptions {
   reader(): KvReader;
 }
 
+/** The time for which one turn serves a batch of reads. */
+const SHARE_MS = 20;
+/** Reading the clock after every read would slow down the short ones. */
+const READS_PER_CLOCK_CHECK = 8;
+
 /**
  * The base of the raft and semisync read paths. A batch of reads first waits for its read index round, and then until
  * that index is applied here.
@@ -34,6 +39,8 @@ export abstract class OrderedReads<B extends ReadBatch> extends Reads {
   readonly #options: OrderedReadsOptions;
   readonly #asked = new Map<number, B>();
   #waiting: { readonly batch: B; readonly index: LogIndex }[] = [];
+  /** Confirmed batches that wait for a later turn, oldest first. */
+  #backlog: B[] = [];
   #nextId = 1;
 
   protected constructor(options: OrderedReadsOptions) {
@@ -45,7 +52,7 @@ export abstract class OrderedReads<B extends ReadBatch> extends Reads {
   protected abstract request(batch: B): void;
 
   protected get rounds(): number {
-    return this.#asked.size + this.#waiting.length;
+    return this.#asked.size + this.#waiting.length + this.#backlog.length;
   }
 
   protected batchOf(waiters: readonly ReadWaiter[], tokens: readonly number[]): ReadBatch {
@@ -79,7 +86,30 @@ export abstract class OrderedReads<B extends ReadBatch> extends Reads {
     // entries.
     else if (batch.isChecked !== true && time.showsExpired(batch.deadlineMs - requestTimeoutMs)) {
       this.ask({ ...this.again(batch), isChecked: true });
-    } else this.serve(batch, this.#options.reader());
+    } else if (this.#backlog.length > 0) this.#backlog.push(batch);
+    else if (batch.waiters.length === 1) this.serve(batch, this.#options.reader());
+    else this.#serveShare(batch, READS_PER_CLOCK_CHECK);
+  }
+
+  /** Serves the reads that earlier turns have left. Called once per turn. */
+  serveBacklog(): void {
+    const batch = this.#backlog.shift();
+    if (batch !== undefined) this.#serveShare(batch, 1);
+  }
+
+  /**
+   * Serves reads for SHARE_MS, and leaves the rest to later turns. Replies are sent and counted against the buffer
+   * limits only at the end of a turn, so hundreds of large ones in one turn would exhaust the memory.
+   */
+  #serveShare(batch: B, readsPerCheck: number): void {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + SHARE_MS;
+    const isOver = (served: number): boolean => served % readsPerCheck === 0 && clock.monotonicMs() >= endMs;
+    const served = this.serveUntil(batch, this.#options.reader(), isOver);
+    const { tokens, waiters } = batch;
+    if (served < waiters.length)
+      this.#backlog.unshift({ ...batch, waiters: waiters.slice(served), tokens: tokens.slice(served) });
+    if (this.#backlog.length > 0) this.#options.wake();
   }
 
   /** Queues a batch until `index` is applied. */
@@ -90,7 +120,7 @@ export abstract class OrderedReads<B extends ReadBatch> extends Reads {
   protected takeWaiting(): readonly B[] {
     const waiting = this.#waiting;
     this.#waiting = [];
-    return waiting.map(({ batch }) => batch);
+    return [...this.#backlog.splice(0), ...waiting.map(({ batch }) => batch)];
   }
 
   /** Serves the batches whose read index is now applied. */

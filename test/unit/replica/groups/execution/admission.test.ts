@@ -6,7 +6,7 @@ import { decodeBatch } from '../../../../../src/kv/batch-reader.js';
 import { ADMISSION_LEVEL } from '../../../../../src/kv/feature-level.js';
 import type { CallRequest } from '../../../../../src/kv/types.js';
 import { LocalCluster, until, type LocalReplica } from '../../../../fixtures/replica/local-cluster.js';
-import { call, run } from '../../../../fixtures/replica/scripts.js';
+import { call, run, script } from '../../../../fixtures/replica/scripts.js';
 
 const HEAP_BYTES = 128 * 1024 * 1024;
 const OVER_HEAP = /^ERR Request too large: .* a heap of 128 MiB \(--max-old-space-size\)\. Nothing was changed/;
@@ -74,4 +74,12 @@ t.test('a transaction may have more calls than a command has operations', async 
   const { follower } = await started(t);
   const replies = await run(follower.keyspace, ...names(12_000).map(() => call('incr', 'n')));
   t.ok(replies.endsWith(' 11999 12000'));
+});
+
+t.test('the reply of a script counts against the heap before it is built', async (t) => {
+  const { leader } = await started(t);
+  const source =
+    "redis.call('set', 'a', 1) local row, rows = {'x'}, {} for i = 1, 100000 do rows[i] = row end return rows";
+  t.match(await run(leader.keyspace, script(source)), OVER_HEAP);
+  t.equal(await run(leader.keyspace, call('exists', 'a')), '0');
 });
