@@ -1,7 +1,7 @@
 import { InvariantViolation } from '../base/assert.js';
 import { SegmentedMap } from '../base/segmented-map.js';
 import type { RecordRange, SubRecord } from '../kv/collections/collection.js';
-import { encodeNextId, NEXT_ID_KEY, nextIdOf } from '../kv/collections/elements.js';
+import { encodeNextId, ID_BYTES, NEXT_ID_KEY, nextIdOf } from '../kv/collections/elements.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
 import { Overlay } from '../kv/overlay.js';
@@ -26,8 +26,8 @@ export class MeteredElements implements ElementAccess {
     return this.below.get(key);
   }
 
-  /** The changes that scans see on top of the stored records. */
-  protected above(): readonly Overlay<Uint8Array>[] {
+  /** The changes that a scan from `start` sees on top of the stored records. It stays within one collection. */
+  protected above(_start: string): readonly Overlay<Uint8Array>[] {
     return [];
   }
 
@@ -45,7 +45,7 @@ export class MeteredElements implements ElementAccess {
       budget.chargeBytes(bytes);
     };
     const onSkipped = (records: number): void => budget.chargeLocal(WORK.scannedElement * records);
-    return this.below.scan({ ...range, onRecord, onSkipped }, this.above());
+    return this.below.scan({ ...range, onRecord, onSkipped }, this.above(range.start));
   }
 
   set(_key: string, _value: Uint8Array | null): void {
@@ -65,7 +65,9 @@ export class StagedElements extends MeteredElements {
   bytes = 0;
   readonly #changes = new SegmentedMap<string, Uint8Array | null>();
   readonly #onWrite: () => void;
-  /** An ordered index of `#changes`, built by the first scan. */
+  /** The prefixes of the collections with changes. A scan of another one, as in COPY, needs no index. */
+  readonly #changedIds = new Set<string>();
+  /** An ordered index of `#changes`, built by the first scan that needs it. */
   #indexed: Overlay<Uint8Array> | null = null;
   /** True if nothing was staged at the savepoint, so that no undo log is needed. */
   #wasEmpty = true;
@@ -87,8 +89,8 @@ export class StagedElements extends MeteredElements {
     return staged === undefined ? this.below.get(key) : staged;
   }
 
-  protected override above(): readonly Overlay<Uint8Array>[] {
-    if (this.#changes.size === 0) return [];
+  protected override above(start: string): readonly Overlay<Uint8Array>[] {
+    if (this.#changes.size === 0 || !this.#changedIds.has(start.slice(0, ID_BYTES))) return [];
     return [
       (this.#indexed ??= new Overlay(false, this.#changes, () => this.budget.chargeLocal(SURCHARGE.indexedChange))),
     ];
@@ -96,6 +98,7 @@ export class StagedElements extends MeteredElements {
 
   override set(key: string, value: Uint8Array | null): void {
     const staged = this.#changes.get(key);
+    if (staged === undefined) this.#changedIds.add(key.slice(0, ID_BYTES));
     if (!this.#wasEmpty && !(this.#undo ??= new SegmentedMap()).has(key)) this.#undo.set(key, staged);
     if (this.#indexed === null) this.#changes.set(key, value);
     else this.#indexed.set(key, value);

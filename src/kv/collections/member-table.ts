@@ -38,7 +38,7 @@ const ELEMENT_WORK = 10;
 const HASHED_BYTES_PER_UNIT = 4;
 
 /** The measured cost of decoding an element beyond ELEMENT_WORK, and of a lookup in a large Map. */
-const SURCHARGE = { element: 150, lookup: 50 } as const;
+const SURCHARGE = { element: 300, lookup: 50 } as const;
 /** The heap of a decoded entry besides its bytes. */
 const ENTRY_HEAP_BYTES = HEAP.object + HEAP.bytes + HEAP.view;
 

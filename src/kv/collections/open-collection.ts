@@ -20,6 +20,8 @@ const PACKED_WORK = 10;
 const SEARCHED_BYTES_PER_UNIT = 64;
 /** The measured cost of such an access beyond PACKED_WORK. */
 const PACKED_SURCHARGE = 80;
+/** The measured cost of copying a record beyond the charges for reading and writing it. */
+const COPIED_RECORD_SURCHARGE = 400;
 const FIELDS_MAX = 16;
 /** The bounds of the records that a copy reads at a time. */
 const COPIED_PAGE = { limit: 1000, maxBytes: 4 * 1024 * 1024 } as const;
@@ -180,7 +182,10 @@ export class OpenCollection implements Collection, Header {
     copy.#takeId(owner);
     for (let start: SubKey | null = ''; start !== null;) {
       const records = this.scan({ start, end: null, ...COPIED_PAGE });
-      for (const [subKey, record] of records) copy.set(subKey, record);
+      for (const [subKey, record] of records) {
+        this.chargeLocal(COPIED_RECORD_SURCHARGE);
+        copy.set(subKey, record);
+      }
       start = records.length === 0 ? null : `${records.at(-1)?.[0]}\0`;
     }
     return copy.encode();
