@@ -129,7 +129,7 @@ function resizing(type: 'set' | 'zset', key: string): NonNullable<HeavyKind['pre
 }
 
 function onCollection(type: 'set' | 'zset', key: string, ...words: readonly string[]): HeavyKind {
-  return { sizes: [10_000, 400_000], prepare: resizing(type, key), request: () => pipeline(words) };
+  return { sizes: [20_000, 400_000], prepare: resizing(type, key), request: () => pipeline(words) };
 }
 
 /** The DUMP payload of a sorted set. */
@@ -157,7 +157,7 @@ const SCRIPT_OF_TABLES = "local t = {} for i = 1, ARGV[1] do t[i] = {i, 'v' .. i
 export const HEAVY_KINDS: Readonly<Record<string, HeavyKind>> = {
   copy: onCollection('set', 'copied', 'COPY', 'copied', 'copy', 'REPLACE'),
   copies: {
-    sizes: [5, 200],
+    sizes: [20, 200],
     prepare: (client) => must(client, ['SADD', 'small', ...times(2000, (at) => `member:${at}`)]),
     request: (size) => multi(size, (at) => ['COPY', 'small', `copy:${at}`, 'REPLACE']),
   },
@@ -165,22 +165,22 @@ export const HEAVY_KINDS: Readonly<Record<string, HeavyKind>> = {
   sunionstore: onCollection('set', 'joined', 'SUNIONSTORE', 'join', 'joined', 'joined'),
   sort: onCollection('set', 'unsorted', 'SORT', 'unsorted', 'ALPHA', 'STORE', 'sorted'),
   restore: {
-    sizes: [10_000, 400_000],
+    sizes: [20_000, 400_000],
     request: (size) => pipeline(['RESTORE', 'restored', '0', sortedSetDump(size), 'REPLACE']),
   },
   zunion: onCollection('zset', 'ranked', 'ZUNION', '1', 'ranked', 'WITHSCORES'),
   smembers: onCollection('set', 'listed', 'SMEMBERS', 'listed'),
   scriptedWrites: {
-    sizes: [5000, 400_000],
+    sizes: [20_000, 400_000],
     request: (size) => pipeline(['EVAL', SCRIPT_OF_WRITES, '0', String(size)]),
   },
   scriptedReply: {
-    sizes: [10_000, 1_000_000],
+    sizes: [50_000, 1_000_000],
     request: (size) => pipeline(['EVAL', SCRIPT_OF_TABLES, '0', String(size)]),
   },
-  transaction: { sizes: [5000, 100_000], request: (size) => multi(size, (at) => ['INCR', `counter:${at}`]) },
+  transaction: { sizes: [25_000, 100_000], request: (size) => multi(size, (at) => ['INCR', `counter:${at}`]) },
   arguments: {
-    sizes: [10_000, 1_000_000],
+    sizes: [50_000, 1_000_000],
     request(size) {
       const head = Buffer.from(`*${size + 2}\r\n$4\r\nSREM\r\n$6\r\nabsent\r\n`);
       const bytes = Buffer.concat([head, Buffer.from('$1\r\nm\r\n'.repeat(size))]);

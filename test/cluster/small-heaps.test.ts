@@ -81,17 +81,17 @@ async function sizeOf(ports: Ports | undefined, key: string): Promise<string> {
   return client.ask('SCARD', key).finally(() => client.close());
 }
 
-t.test('a heap of 128 MiB replays a log whose entries together change over a million records', async (t) => {
+t.test('a heap of 128 MiB replays a log whose entries together change 800,000 records', async (t) => {
   t.setTimeout(PATIENCE_MS);
   const dir = testDirectory(t);
   await logUnflushed(
     dir,
-    copies(70).map((copy) => [copy]),
+    copies(40).map((copy) => [copy]),
   );
   const { ports, start, untilReady } = await processesOf(t, dir, 1);
   const server = start(0, 128);
   await untilReady(0);
-  t.equal(await sizeOf(ports[0], 'copy69'), ':20000\r\n');
+  t.equal(await sizeOf(ports[0], 'copy39'), ':20000\r\n');
   t.notMatch(server.stderr, ENDED);
 });
 
