@@ -55,7 +55,7 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
   const keepsEvents = options.keepsEvents === true;
   const tx = new StagedTransaction(below, { level, isPartition, keyBytes, valueBytes, budget, keepsEvents });
   const replyLimit = budget.isLocal
-    ? new AdmittedReplies(budget, options.onProgress)
+    ? new AdmittedReplies(budget, calls.isForwarded === true, options.onProgress)
     : new ReplyLimit(options.wantsReplies, options.onProgress);
   const replies: Reply[] = [];
   for (const call of list) {

@@ -14,6 +14,7 @@ const FRAMING_BYTES = 12;
 const SMALL_BYTES = 1024;
 
 const LIMIT = `the replies of one request have at most ${LIMITS.replyBytes} bytes`;
+const FORWARDED_LIMIT = `the replies of a request that another replica runs have at most ${LIMITS.commandBytes} bytes`;
 export const REPLY_TOO_LARGE: ErrorReply = limitError(`ERR Reply too large: ${LIMIT}. Ask for less at once`, LIMIT);
 export const REPLY_DROPPED: ErrorReply = { error: `ERR The command has run, but its reply was dropped: ${LIMIT}` };
 
@@ -42,15 +43,19 @@ export class ReplyLimit {
 
 /**
  * Bounds the replies of a request in the leader's run, where a reply that does not fit refuses the request instead of
- * being dropped. The proposer's heap must hold them, and one connection's output buffer their encoding.
+ * being dropped. The proposer's heap must hold them, and one connection's output buffer their encoding, or one frame
+ * if the request was forwarded.
  */
 export class AdmittedReplies implements Pick<ReplyLimit, 'bytes' | 'take'> {
   bytes: number;
-  #encodedBytes: number = LIMITS.replyBytes;
+  #encodedBytes: number;
+  readonly #isForwarded: boolean;
   readonly #budget: Budget;
   readonly #onProgress: OnProgress;
 
-  constructor(budget: Budget, onProgress?: OnProgress) {
+  constructor(budget: Budget, isForwarded: boolean, onProgress?: OnProgress) {
+    this.#isForwarded = isForwarded;
+    this.#encodedBytes = isForwarded ? LIMITS.commandBytes : LIMITS.replyBytes;
     this.#onProgress = onProgress;
     this.#budget = budget;
     this.bytes = replyHeapBytes(budget.heapLimitBytes);
@@ -60,6 +65,7 @@ export class AdmittedReplies implements Pick<ReplyLimit, 'bytes' | 'take'> {
     this.bytes -= sizeOfReply(reply, this.#onProgress);
     this.#encodedBytes -= encodedSizeOf(reply, this.#onProgress);
     if (this.bytes >= 0 && this.#encodedBytes >= 0) return reply;
+    if (this.#isForwarded) this.#budget.refuse(FORWARDED_LIMIT);
     return writes ? this.#budget.refuse(LIMIT) : REPLY_TOO_LARGE;
   }
 }

@@ -350,6 +350,7 @@ function decodeFields(reader: ByteReader, level: number, onProgress?: () => void
   let valueBytesMax = 0;
   let isPartition = false;
   let isEffects = false;
+  let isForwarded = false;
   while (!reader.done) {
     const tag = reader.varint();
     if (tag === COMMAND.operations) {
@@ -380,6 +381,8 @@ function decodeFields(reader: ByteReader, level: number, onProgress?: () => void
       isPartition = reader.varint() !== 0;
     } else if (tag === COMMAND.isEffects) {
       isEffects = reader.varint() !== 0;
+    } else if (tag === COMMAND.isForwarded) {
+      isForwarded = reader.varint() !== 0;
     } else {
       reader.skip(tag);
     }
@@ -391,6 +394,7 @@ function decodeFields(reader: ByteReader, level: number, onProgress?: () => void
     if (level > 0) bounded.level = level;
     if (isPartition) bounded.isPartition = true;
     if (isEffects) bounded.isEffects = true;
+    if (isForwarded) bounded.isForwarded = true;
     return withGuards({ operations, session, calls: bounded }, guards, otherwise);
   }
   if (guards.length > 0) return withGuards({ operations, session }, guards, otherwise);

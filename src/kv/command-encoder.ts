@@ -305,6 +305,7 @@ function transactionSize({ calls, guards = [], otherwise = [] }: Command, hasLea
   for (const call of calls.list) size += fieldSize(callSize(call));
   if (calls.isPartition === true) size += 2;
   if (calls.isEffects === true) size += 2;
+  if (calls.isForwarded === true) size += 2;
   return size + 2 + varintSize(calls.keyBytes) + varintSize(calls.valueBytes);
 }
 
@@ -328,6 +329,7 @@ function writeTransaction(
   writeHead(writer, COMMAND.valueBytes, calls.valueBytes);
   if (calls.isPartition === true) writeHead(writer, COMMAND.isPartition, 1);
   if (calls.isEffects === true) writeHead(writer, COMMAND.isEffects, 1);
+  if (calls.isForwarded === true) writeHead(writer, COMMAND.isForwarded, 1);
 }
 
 /**

@@ -19,6 +19,7 @@ export const COMMAND = {
   isPartition: 0x48,
   minRevision: 0x50,
   isEffects: 0x58,
+  isForwarded: 0x60,
 } as const;
 export const REQUEST = { ticket: 0x08, skipped: 0x10 } as const;
 export const RECEIPT = { ticket: 0x08, offset: 0x10, isLast: 0x18, answers: 0x22 } as const;

@@ -122,6 +122,8 @@ export interface Calls {
   readonly level?: number;
   /** True if the calls are the writes of a request that the leader has executed. They are applied without a budget. */
   readonly isEffects?: boolean;
+  /** True if another replica has forwarded the calls, so that their replies must fit one frame. */
+  readonly isForwarded?: boolean;
 }
 
 /** A keyspace event as Redis names it. */

@@ -4,7 +4,7 @@ import type { Revision } from '../../../src/base/brand.js';
 import { budgetRefusal, DEFAULT_POLICY, limitsOf, type RequestPolicy } from '../../../src/commands/budget.js';
 import { stageCalls, type StagedCalls } from '../../../src/commands/execute.js';
 import { KvState } from '../../../src/kv/state.js';
-import type { CallRequest } from '../../../src/kv/types.js';
+import type { CallRequest, Calls } from '../../../src/kv/types.js';
 import { SUPPORTED_LEVEL } from '../../../src/state-machine/supported-level.js';
 import { call, script, textOf } from '../../fixtures/replica/scripts.js';
 import { MapBase } from '../kv/support.js';
@@ -12,10 +12,18 @@ import { MapBase } from '../kv/support.js';
 const MIB = 1024 * 1024;
 const BEFORE = call('set', 'before', 'x'.repeat(100));
 
-function stage(list: readonly CallRequest[], policy: Partial<RequestPolicy> = {}, valueBytes = 100): StagedCalls {
+function stage(
+  list: readonly CallRequest[],
+  policy: Partial<RequestPolicy> = {},
+  more: Partial<Calls> = {},
+): StagedCalls {
   const state = new KvState(new MapBase(), { revision: 0 as Revision, size: 0 });
   const limits = limitsOf({ ...DEFAULT_POLICY, ...policy });
-  return stageCalls(state, { list, keyBytes: 10, valueBytes, level: SUPPORTED_LEVEL }, { wantsReplies: true, limits });
+  return stageCalls(
+    state,
+    { list, keyBytes: 10, valueBytes: 100, level: SUPPORTED_LEVEL, ...more },
+    { wantsReplies: true, limits },
+  );
 }
 
 /** The refusal of a request that has changed nothing; otherwise its replies. */
@@ -80,7 +88,8 @@ t.test('a single command keeps its own error', async (t) => {
 t.test('the limits of replies and of Lua undo the whole request', async (t) => {
   const large = call('setrange', 'large', String(8 * MIB - 1), 'x');
   const reads = Array.from({ length: 9 }, () => call('get', 'large'));
-  const outcome = (...list: readonly CallRequest[]): string => outcomeOf(stage([large, ...list], {}, 8 * MIB));
+  const outcome = (...list: readonly CallRequest[]): string =>
+    outcomeOf(stage([large, ...list], {}, { valueBytes: 8 * MIB }));
   t.match(outcome(...reads), /^Request too large: the replies of one request/);
   t.match(outcome(call('mget', ...reads.map(() => 'large'))), /^Request too large: the replies of one request/);
   const repeating = "local v, t = redis.call('GET', 'large'), {} for i = 1, 9 do t[i] = v end return t";
@@ -88,6 +97,14 @@ t.test('the limits of replies and of Lua undo the whole request', async (t) => {
   const doubling = "pcall(function() local s = 'x' while true do s = s .. s end end)";
   t.match(outcome(script(doubling)), /^Request too large: a script has ended: not enough memory/);
   t.match(outcomeOf(stage([script(`redis.call('SET', 'k', 1) ${doubling}`)])), /^ERR Script ended: not enough memory/);
+});
+
+t.test('a forwarded request is refused if its replies would not fit one frame', async (t) => {
+  const reads = Array.from({ length: 4 }, () => call('get', 'large'));
+  const list = [call('setrange', 'large', String(8 * MIB - 1), 'x'), ...reads];
+  const { replies, tx } = stage(list, {}, { valueBytes: 8 * MIB, isForwarded: true });
+  t.match([tx.hasChanges, budgetRefusal(replies)], [false, /a request that another replica runs/]);
+  t.ok(stage(list, {}, { valueBytes: 8 * MIB }).tx.hasChanges);
 });
 
 t.test('the clock ends a request at limits.commandTimeMs', async (t) => {

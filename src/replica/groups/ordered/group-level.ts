@@ -44,8 +44,8 @@ export class GroupLevel {
     const level = this.current;
     if (level === (calls.level ?? 0)) return command;
     // The fields are listed because a spread that adds one takes V8 about a microsecond.
-    const { isPartition = false, keyBytes, list, valueBytes } = calls;
-    return { ...command, calls: { list, keyBytes, valueBytes, isPartition, level } };
+    const { isForwarded = false, isPartition = false, keyBytes, list, valueBytes } = calls;
+    return { ...command, calls: { list, keyBytes, valueBytes, isPartition, isForwarded, level } };
   }
 
   /**

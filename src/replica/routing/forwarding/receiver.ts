@@ -12,7 +12,7 @@ import { asCommand, BatchReader } from '../../../kv/batch-reader.js';
 import { ReportingWriter } from '../../../kv/byte-writer.js';
 import { countCalls } from '../../../kv/command-decoder.js';
 import { DecodeError } from '../../../kv/decode-error.js';
-import type { CallRequest, CommandResult, KvReader, ScriptMessage } from '../../../kv/types.js';
+import type { CallRequest, Command, CommandResult, KvReader, ScriptMessage } from '../../../kv/types.js';
 import { FRAME_BODY_BYTES_MAX, GROUP_ID_BYTES_MAX } from '../../../wire/protocol.js';
 import { WireError } from '../../../wire/wire-error.js';
 import { tooManyReads } from '../../groups/common/reads.js';
@@ -200,7 +200,7 @@ function write(host: ReceiverHost, keyspace: Keyspace, request: ForwardedWrite, 
   }
   const tooLarge = heapRefusal(reader, host.limits);
   if (tooLarge !== null) return answer.fail(tooLarge);
-  const command = asCommand(reader.decode(host.keepAlive));
+  const command = asForwarded(asCommand(reader.decode(host.keepAlive)));
   if (command.calls !== undefined) restoreSources(command.calls, new Map());
   const refusal = [...command.operations, ...(command.otherwise ?? [])]
     .map((operation) => refusalOf(keyspace, operation.key.length, 'value' in operation ? operation.value.length : 0))
@@ -218,6 +218,13 @@ function heapRefusal({ commandEnd, commandStart, source }: BatchReader, limits?:
   if (commandEnd - commandStart <= 2 * fieldsMax) return null;
   if (countCalls(source, commandStart, commandEnd).fields <= fieldsMax) return null;
   return new KvorumError('request_too_large', `Request too large: ${heapReason(limits)}`);
+}
+
+function asForwarded(command: Command): Command {
+  if (command.calls === undefined) return command;
+  // The fields are listed because a spread that adds one takes V8 about a microsecond.
+  const { isPartition = false, keyBytes, level = 0, list, valueBytes } = command.calls;
+  return { ...command, calls: { list, keyBytes, valueBytes, isPartition, isForwarded: true, level } };
 }
 
 /** Checks key and value sizes against the local limits, which may differ from those that the sender checked. */
