@@ -248,11 +248,14 @@ const bitop: Run = (tx, args) => {
     return { error: 'ERR BITOP NOT must be called with a single source key.' };
   }
   const seen = new SegmentedMap<string, true>();
+  let bytes = 0;
   const values = args.slice(2).map((argument) => {
     const name = stringOf(argument);
     const value = valueOf(tx.string(name));
     // A value from the checkpoint is a copy, which the transaction shares if the key is named again.
-    tx.budget.hold(HEAP.view + (addNew(seen, name) ? identityHeapBytes(name) + value.length : 0));
+    const isNew = addNew(seen, name);
+    tx.budget.hold(HEAP.view + (isNew ? identityHeapBytes(name) : 0));
+    if (isNew) tx.budget.expect({ bytes: (bytes += value.length) });
     return value;
   });
   const target = stringOf(args[1]);

@@ -10,7 +10,7 @@ import { ARGUMENT_HEAP_BYTES, BUDGET, Budget, PROGRESS_WORK, UNLIMITED, type Bud
 import { runLoggedScript } from './logged-scripts.js';
 import { ReadTransaction, readContained } from './read.js';
 import { limitError, limitReasonOf } from './replies.js';
-import { AdmittedReplies, REPLY_TOO_LARGE, ReplyLimit } from './reply-limit.js';
+import { AdmittedReplies, REPLY_TOO_LARGE, ReplyLimit, sizeOfReply } from './reply-limit.js';
 import { evalScript, isScript, refusedScript, scriptKeys, type ScriptHost } from './scripts.js';
 import { ALL_CALLS, COMMANDS_LEVEL, findCall, keyArguments, refusalOfUnknown, runCall, sizeError } from './table.js';
 import { StagedTransaction, type KeysBelow, type Transaction } from './transaction.js';
@@ -20,6 +20,9 @@ type Limits = Omit<Calls, 'list'>;
 
 /** The most bytes that the log takes for a call or a message besides its name and arguments. */
 const LOGGED_CALL_BYTES = 8;
+
+/** The size from which the reply of a write counts against the heap: that of a pop of thousands of elements. */
+const LARGE_REPLY_BYTES = 1024 * 1024;
 
 export interface StagedCalls {
   /** The transaction with the staged changes, which the caller commits. */
@@ -191,18 +194,20 @@ function run(tx: StagedTransaction, spec: CallSpec, call: CallRequest, { keyByte
   tx.loggedArguments = null;
   const reply = runCall(tx, spec, args);
   tx.share(reply);
-  if (tx.budget.isLocal && tx.writeCount !== writeCount) addEffect(tx, call);
+  if (tx.budget.isLocal && tx.writeCount !== writeCount) addEffect(tx, call, reply);
   return reply;
 }
 
-/** Records a call that has written, for the log. Every replica decodes its arguments into objects. */
-function addEffect(tx: StagedTransaction, call: CallRequest): void {
+/** Records a call that has written, for the log. Every replica decodes its arguments, and builds its reply. */
+function addEffect(tx: StagedTransaction, call: CallRequest, reply: Reply): void {
   const { name } = call;
   const args = tx.loggedArguments ?? call.args;
   let bytes = LOGGED_CALL_BYTES + name.length;
   for (const { length } of args) bytes += 1 + varintSize(length) + length;
   tx.budget.chargeLogged(bytes);
   tx.budget.retain(ARGUMENT_HEAP_BYTES * (1 + args.length));
+  const replyBytes = sizeOfReply(reply, () => tx.budget.chargeLocal(PROGRESS_WORK));
+  if (replyBytes > LARGE_REPLY_BYTES) tx.budget.expect({ heapBytes: replyBytes });
   tx.done.push(args === call.args ? call : { name, args });
 }
 

@@ -36,7 +36,7 @@ interface Inbound {
   address: string | null;
   levels: FeatureLevels;
   version: number;
-  /** Value of `receivedBytes` that the last pong acknowledged; -1 if a pong has to end a Blocked notice. */
+  /** Value of `receivedBytes` that the last pong acknowledged. */
   acknowledgedBytes: number;
 }
 
@@ -80,23 +80,36 @@ export class InboundLinks {
       const { connection } = inbound;
       connection.tick();
       if (connection.closed || inbound.peer === null) continue;
-      // A peer that does not read its pongs will time out anyway, so none are queued for it.
-      if (connection.receivedBytes === inbound.acknowledgedBytes || connection.stream.queuedBytes > 0) continue;
-      inbound.acknowledgedBytes = connection.receivedBytes;
-      connection.stream.write([encodePong(connection.receivedBytes)]);
+      if (connection.receivedBytes !== inbound.acknowledgedBytes) this.pong(inbound);
     }
+  }
+
+  /** Returns false if bytes are queued: a peer that does not read its pongs will time out anyway. */
+  private pong(inbound: Inbound): boolean {
+    const { receivedBytes, stream } = inbound.connection;
+    if (stream.queuedBytes > 0) return false;
+    inbound.acknowledgedBytes = receivedBytes;
+    stream.write([encodePong(receivedBytes)]);
+    return true;
   }
 
   /** Sends a Blocked notice with its keep-alives (blocked-peer.ts). An older peer gets a pong, which keeps its link. */
   reportBlocked(peer: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void {
     const inbound = this.byPeer.get(peer);
     if (inbound === undefined || inbound.connection.stream.queuedBytes > 0) return;
-    const { receivedBytes, stream } = inbound.connection;
-    if (inbound.version < BLOCKED_VERSION) return stream.write([encodePong(receivedBytes)]);
+    if (inbound.version < BLOCKED_VERSION) return void this.pong(inbound);
+    const { stream } = inbound.connection;
     const canWriteAgain = stream.certificate === undefined;
     const messages = keepAlives.length === 0 ? [] : encodeFrames(keepAlives).buffers;
     stream.write([encodeBlocked(canWriteAgain ? { ...notice, repeatMs: 0 } : notice), ...messages]);
-    inbound.acknowledgedBytes = -1;
+    if (!canWriteAgain) this.endBlock(inbound, notice.intervalMs);
+  }
+
+  /** Ends the peer's repetition of keep-alives. A timer fires only after the block, and before the next turn. */
+  private endBlock(inbound: Inbound, afterMs: number): void {
+    this.context.scheduler.after(afterMs, () => {
+      if (!inbound.connection.closed && !this.pong(inbound)) this.endBlock(inbound, afterMs);
+    });
   }
 
   noteAlive(peer: ReplicaId): void {

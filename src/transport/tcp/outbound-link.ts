@@ -21,7 +21,7 @@ import {
   judgeAcceptance,
   type HelloAnswer,
 } from '../../wire/handshake.js';
-import { NONCE_BYTES } from '../../wire/protocol.js';
+import { FRAME_BODY_BYTES_MAX, NONCE_BYTES } from '../../wire/protocol.js';
 import type { LinkCounters } from '../link-counters.js';
 import type { Envelope } from '../transport.js';
 import { BlockedPeer } from './blocked-peer.js';
@@ -261,6 +261,7 @@ export class OutboundLink {
     handlers.levels?.onAccepted(this.peer.id, this.levels);
     handlers.heaps?.onAccepted(this.peer.id, answer.heapMib ?? 0);
     connection.established = true;
+    connection.decoder.bodyBytesMax = FRAME_BODY_BYTES_MAX; // The keep-alives of many groups share one frame.
     this.refused = false;
     this.nudged = false;
     this.folder = answer.folder;

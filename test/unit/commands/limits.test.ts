@@ -121,6 +121,20 @@ t.test('what a request may stage follows from the heap', async (t) => {
   t.equal(outcomeOf(stage(filling, { heapBytes: 512 * MIB })), 'changed: 1');
 });
 
+t.test('a pop is refused if the replicas could not build its reply', async (t) => {
+  const state = new KvState(new MapBase(), { revision: 0 as Revision, size: 0 });
+  const members = Array.from({ length: 100_000 }, (_, at) => String(at));
+  const run = (request: CallRequest, heapBytes: number): StagedCalls =>
+    stageCalls(
+      state,
+      { list: [request], keyBytes: 10, valueBytes: 100, level: SUPPORTED_LEVEL },
+      { wantsReplies: true, limits: limitsOf({ ...DEFAULT_POLICY, heapBytes }) },
+    );
+  state.commit(run(call('rpush', 'list', ...members), 1024 * MIB).tx);
+  t.match(outcomeOf(run(call('lpop', 'list', '100000'), 100 * MIB)), /a heap of 100 MiB/);
+  t.ok(run(call('lpop', 'list', '100000'), 256 * MIB).tx.hasChanges);
+});
+
 t.test('the log carries DEL with the keys that it has deleted', async (t) => {
   const { tx } = stage([BEFORE, call('del', 'absent', 'before', 'before'), call('del', 'absent')]);
   t.same(

@@ -7,7 +7,7 @@ import { createTlsNetwork } from '../../../src/transport/tcp/tls-sockets.js';
 import type { StreamNetwork } from '../../../src/transport/tcp/streams.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
-import { at, eventually, N1, N2, node, type Node } from '../transport/tcp/harness.js';
+import { at, eventually, heartbeat, N1, N2, node, type Node } from '../transport/tcp/harness.js';
 
 /** Handshakes take longer than in the other tests of links. */
 const timings = { handshakeTimeoutMs: 5000, silenceTimeoutMs: 5000, frameDeadlineMs: 5000 };
@@ -74,4 +74,24 @@ t.test('a replica that wants TLS never talks without it', async (t) => {
     () => attempts() > 3 && strict.transport.unidentified()['wrong_certificate'] !== undefined,
   );
   t.notOk(strict.transport.isUp(N1) || plain.transport.isUp(N2));
+});
+
+t.test('the keep-alives of a blocked replica arrive for many groups, and end with the block', async (t) => {
+  const authority = new TestAuthority(testDirectory(t));
+  // No periodic pong may end the repetition.
+  const rarePings = { ...timings, pingIntervalMs: 3_600_000 };
+  const a = await node(t, N1, { network: await network(authority, 'n1'), timings: rarePings });
+  const b = await node(t, N2, { network: await network(authority, 'n2'), timings: rarePings });
+  link(a, b);
+  await eventually('both links are up', () => a.transport.isUp(N2) && b.transport.isUp(N1));
+  const keepAlives = Array.from({ length: 1000 }, () => heartbeat(N1, N2, 0));
+  a.transport.reportBlocked?.(N2, { blockedMs: 50, intervalMs: 1, repeatMs: 3_600_000 }, keepAlives);
+  await b.recorder.until(() => b.recorder.frames.length > 0 || b.recorder.downReasons.length > 0);
+  t.equal(b.recorder.frames[0]?.envelopes.length, keepAlives.length);
+  const counts: number[] = [];
+  await eventually(
+    'the repetition has ended',
+    () => counts.push(b.recorder.frames.length) > 10 && counts.at(-10) === counts.at(-1),
+  );
+  t.same(b.recorder.links, ['up n1']);
 });

@@ -37,7 +37,9 @@ const OMITTED = new Uint8Array(0);
 /** True if only the leader may run these calls. */
 export function needsLeader(calls: Calls | undefined): calls is Calls {
   const level = calls?.level ?? 0;
-  return level >= ADMISSION_LEVEL || (level >= 1 && calls?.list.some(isScriptRequest) === true);
+  // A logged SCRIPT LOAD or SCRIPT FLUSH changes no key, but the script cache of every member.
+  if (level >= ADMISSION_LEVEL) return calls?.list.length !== 1 || calls.list[0]?.name !== 'script';
+  return level >= 1 && calls?.list.some(isScriptRequest) === true;
 }
 
 export function isScriptRequest({ script }: CallRequest): boolean {
