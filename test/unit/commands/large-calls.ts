@@ -193,6 +193,7 @@ export class LargeKeys {
       entryFields: () => order.slice(0, 100_000).flatMap((n) => [`m${n}`, 'value']),
       fieldReads: () => first(1 / 3).flatMap((n) => ['get', 'i64', String(n)]),
       fieldWrites: () => first(1 / 4).flatMap((n) => ['incrby', 'i64', `#${n}`, '1']),
+      ranks: () => order.flatMap(() => ['rank', '1', 'count', '1', 'maxlen', '1']),
       gets: () => first(1 / 2).flatMap((n) => ['get', `*:${n}`]),
       sketches: () => first(1 / 500).map(() => 'sketch'),
     };

@@ -85,10 +85,12 @@ t.test('no command leaves a gap between progress reports', async (t) => {
   }
 });
 
-t.test('nor does a script with large arguments and replies, or a scan of its own changes', async (t) => {
+// These steps are too fast to leave a gap with the elements that CI gives every command.
+t.test('nor does a long sort, a script with large replies, or a scan of staged changes', async (t) => {
   const keys = new LargeKeys(effort(100_000, 400_000), FIRST_SEED);
-  keys.callOf('lrange list 0 -1');
   for (const list of [
+    [keys.callOf('sort_ro list alpha limit 0 10')],
+    [keys.callOf('lpos list m1 <ranks>')],
     [script("return redis.call('lrange', 'list', 0, -1)")],
     [script('redis.setresp(3) local all = {} for n = 1, 100000 do all[n] = { double = n / 7 } end return all')],
     [keys.callOf('sadd new <members>'), script("return redis.call('sscan', 'new', 0)")],
