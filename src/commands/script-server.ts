@@ -1,4 +1,6 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { imitatesSentinel, RESERVED_CHANNEL } from '../base/sentinel-events.js';
+import { CommandAborted } from '../kv/containment.js';
 import type { ScriptCaller } from '../kv/script-caller.js';
 import type { ScriptMessage } from '../kv/types.js';
 import { REDIS_VERSION, type ScriptServer } from '../lua/index.js';
@@ -198,6 +200,7 @@ export class ScriptCommands implements ScriptServer {
     const channel = stringOf(name);
     if (!callerMay(this.#caller, 'publish', channel)) return NO_CHANNEL;
     if (this.#isReadOnly || this.#host.publish === undefined) return READ_ONLY;
+    if (imitatesSentinel({ kind, channel })) throw new CommandAborted(RESERVED_CHANNEL);
     this.budget.charge(MESSAGE_WORK);
     this.#host.publish({ kind, channel, payload });
     return 0;
@@ -220,8 +223,6 @@ export class ScriptCommands implements ScriptServer {
       return keysOf(spec, args).every(mayWrite);
     }
     if (typeof right === 'object') return !right.admin.includes(wordOf(args[0]));
-    // SCRIPT FLUSH needs the right to write all keyspaces, which is also the one to publish to all channels.
-    if (name === 'script' && wordOf(args[0]) === 'flush') return callerMay(caller, 'publish', '');
     if (right === 'write-all') return mayWrite('');
     if (right === 'write-key') return mayWrite(stringOf(args[0]));
     if (right === 'publish') return callerMay(caller, 'publish', stringOf(args[0]));

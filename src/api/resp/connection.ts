@@ -537,6 +537,13 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     else this.closing = true;
   }
 
+  /** Runs no further request, and closes the connection when the started ones are answered. */
+  dismiss(): void {
+    this.closing = true;
+    this.#dispatcher.blocking?.abandon();
+    this.scheduleFlush();
+  }
+
   #end(): void {
     if (this.closing) lingeringClose(this.#socket);
     else this.#socket.destroySoon();

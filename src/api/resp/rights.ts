@@ -1,5 +1,6 @@
 import type { Principal } from '../../access/principal.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { isSentinelEvent } from '../../base/sentinel-events.js';
 import { stringOf } from '../../commands/arguments.js';
 import { argumentsAt, derivesKeys } from '../../commands/facts.js';
 import { keysOf } from '../../commands/table.js';
@@ -8,7 +9,6 @@ import type { CommandFlag } from './commands/command.js';
 import { describedSubcommand, type CommandMetadata } from './metadata.js';
 import { errorLine, Refusal } from './replies.js';
 import type { Request } from './request.js';
-import { isSentinelEvent } from './sentinel-monitor.js';
 
 export const NOT_AUTHENTICATED = new Refusal('NOAUTH Authentication required.', 'unauthenticated');
 const NO_CHANNELS: readonly string[] = [];
@@ -69,8 +69,6 @@ export function denialOf(
   if (principal.unlimited || flags.includes('no_auth')) return null;
   const notRun = { reason: 'command', object: name, what: `run the '${name}' command` } as const;
   if (flags.includes('admin')) return notRun;
-  // All keyspaces share the loaded scripts.
-  if (name === 'script|flush' && !principal.mayUseAll('write', NO_KEYSPACE)) return notRun;
   const channel = channels.find(
     (each) => !mayUseChannel(principal, command.channels?.role ?? 'read', each, command.channels?.arePatterns),
   );

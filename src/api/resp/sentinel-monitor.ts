@@ -5,6 +5,7 @@ import { Buffer } from 'node:buffer';
 import type { ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
 import type { Scheduler } from '../../base/scheduler.js';
+import { isSentinelEvent } from '../../base/sentinel-events.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { heldGroups } from '../../replica/routing/keyspace-admin.js';
 import type { PubSub, Subscriber } from '../../replica/streams/pubsub/pubsub.js';
@@ -32,27 +33,6 @@ const SWITCH_CHANNEL = '+switch-master';
  * master, as it does throughout an election. After a longer outage it may sleep for a second between two rounds.
  */
 const SWITCH_DELAY_MS = { election: 500, outage: 1500 } as const;
-
-/** The channels and patterns with which client libraries subscribe to a sentinel's events. */
-const EVENT_SUBSCRIPTIONS: ReadonlySet<string> = new Set([
-  SWITCH_CHANNEL,
-  'switch-master',
-  '+sdown',
-  '-sdown',
-  '[-+]sdown',
-  '+odown',
-  '-odown',
-  '[-+]odown',
-  '+slave',
-  '+sentinel',
-  '+slave-reconf-done',
-  '+replica-reconf-done',
-]);
-
-/** True for a channel or pattern of Sentinel's events, to which every user may subscribe. */
-export function isSentinelEvent(name: string): boolean {
-  return EVENT_SUBSCRIPTIONS.has(name);
-}
 
 /** A replica that Redis clients can be sent to. */
 export interface Instance extends RedisAddress {
@@ -84,8 +64,10 @@ interface PendingSwitch {
 interface MonitoredClient {
   readonly keyspace: Keyspace;
   readonly lastCommand: string;
+  readonly name: string;
   readonly subscriber: ClientSubscriber;
   kill(): void;
+  dismiss(): void;
 }
 
 /** The part of the server that the monitor uses. */
@@ -266,8 +248,9 @@ export class SentinelMonitor {
     this.#scheduleSwitch(keyspace, old, master, hasDisconnected ? SWITCH_DELAY_MS.outage : SWITCH_DELAY_MS.election);
     // node-redis does not receive `+switch-master`, and looks for the master again on `+slave`.
     this.#publish(keyspace, '+slave', (name) => slaveText(old, name, master));
-    // A deposed Raft leader keeps its clients, because it forwards their requests.
-    if (old.id === this.#host.router.self && writesOnlyAtLeader(keyspace)) this.#disconnectClients(keyspace);
+    if (old.id !== this.#host.router.self) return;
+    if (writesOnlyAtLeader(keyspace)) this.#disconnectClients(keyspace);
+    else this.#dismissNamedClients(keyspace);
   }
 
   /**
@@ -336,6 +319,17 @@ export class SentinelMonitor {
   #publish(keyspace: Keyspace, channel: string, textOf: (name: string) => string): void {
     for (const name of this.#namesOf(keyspace)) {
       this.#host.pubsub.deliver({ kind: 'channel', channel, payload: Buffer.from(textOf(name)) });
+    }
+  }
+
+  /**
+   * A deposed Raft leader forwards requests, so most clients can stay. Those with a name must follow the master, because
+   * others look for them in its CLIENT LIST, as BullMQ does for workers. A subscriber stays: it would miss messages.
+   */
+  #dismissNamedClients({ name }: Keyspace): void {
+    for (const client of this.#host.clients()) {
+      if (client.keyspace.name !== name || client.name === '' || client.subscriber.active) continue;
+      if (!isSentinelClient(client)) client.dismiss();
     }
   }
 

@@ -1,5 +1,4 @@
 import { Buffer } from 'node:buffer';
-import { assertDefined } from '../../../src/base/assert.js';
 import t from 'tap';
 import type { Grant } from '../../../src/access/grants.js';
 import { Principal } from '../../../src/access/principal.js';
@@ -58,17 +57,6 @@ t.test('a script runs the commands of admins only for an admin', async (t) => {
     evaluate('return redis.pcall("pfselftest")', { name: 'eval_ro', caller: callerOf([{ role: 'read' }]) }),
     denied,
   );
-});
-
-t.test('SCRIPT FLUSH needs the right to write all keyspaces', async (t) => {
-  const command = assertDefined(
-    COMMANDS.all.find(({ name }) => name === 'script'),
-    'SCRIPT is a command',
-  );
-  const denialTo = (grant: Grant): unknown =>
-    denialOf(new Principal('app', null, [grant]), 'default', accessRequestOf(command, requestOf(['script', 'flush'])));
-  t.equal(denialTo({ role: 'write' }), null);
-  t.match(denialTo({ role: 'write', keyspace: 'default' }), { object: 'script|flush' });
 });
 
 t.test('a script estimates the memory of a key', async (t) => {

@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { errorOfAll } from '../../../base/errors/partial.js';
 import type { Operation } from '../../../kv/types.js';
 import type { Keyspace, ReadOptions, Router } from '../../../replica/router.js';
 import { leaderlessControlOf } from '../../../replica/routing/keyspace-admin.js';
@@ -43,7 +44,7 @@ function replicate(exchange: Exchange, keyspace: Keyspace, entries: readonly Ope
     );
     const [first] = refused;
     if (first === undefined) answer(Math.max(...outcomes.map((outcome) => ('value' in outcome ? outcome.value : 0))));
-    else if (refused.length === entries.length) throw first;
+    else if (refused.length === entries.length) throw errorOfAll(first, refused);
     else {
       const detail = `${refused.length} of ${entries.length} writes are not known to be in every region: ${first.message}`;
       throw new KvorumError('outcome_unknown', detail, { cause: first });

@@ -2,8 +2,10 @@
 // sequence of requests and are not atomic.
 
 import { randomInt } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Revision } from '../../../base/brand.js';
-import { KvorumError } from '../../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
+import { mayHaveHappened, partlyDone } from '../../../base/errors/partial.js';
 import {
   abandoning,
   LOAD_ID_MAX,
@@ -37,6 +39,11 @@ type Across = (client: Client, request: Request) => LaterCommand | null;
 
 /** Attempts to copy or move a key that other clients keep changing. */
 const TRIES = 5;
+/**
+ * The time for which a collection must be unchanged before MOVE makes its copy visible. It is longer if a client waits
+ * for the copy, or if an earlier attempt has met a change.
+ */
+const QUIET_MS = { idle: 2, inUse: 100 } as const;
 
 /** A copy of a stored string. */
 interface Found {
@@ -105,11 +112,12 @@ async function put({ client, replaces, target, to }: Route, found: Found): Promi
  */
 type Copied = { readonly source: Revision; readonly target: Revision } | null | 'changed';
 
-async function copyOnce(route: Route): Promise<Copied> {
+/** Copies the key once. A collection is copied only if it is still unchanged after `quietMs`, unless that is 0. */
+async function copyOnce(route: Route, quietMs = 0): Promise<Copied> {
   const { consistency, from, key } = route;
   const found = await readOf(from, consistency, { keys: [key] }, (reader) => copyOf(reader, key));
   if (found === null) return null;
-  if (found === 'collection') return await copyCollection(route);
+  if (found === 'collection') return await copyCollection(route, quietMs);
   const target = await put(route, found);
   return target === null ? null : { source: found.revision, target };
 }
@@ -130,8 +138,13 @@ function chunkAt({ consistency, from, key }: Route, place: ReadPlace | null): Pr
   });
 }
 
+async function isQuiet({ consistency, from, key }: Route, revision: number, quietMs: number): Promise<boolean> {
+  await sleep(quietMs);
+  return await readOf(from, consistency, { keys: [key] }, (reader) => reader.get(key)?.modRevision === revision);
+}
+
 /** Copies a collection chunk by chunk. The destination changes with the last one, or not at all. */
-async function copyCollection(route: Route): Promise<Copied> {
+async function copyCollection(route: Route, quietMs: number): Promise<Copied> {
   const { client, replaces, target, to } = route;
   const { router } = client.server;
   let chunk = await chunkAt(route, null);
@@ -143,6 +156,7 @@ async function copyCollection(route: Route): Promise<Copied> {
   let mayBeStaged = false;
   try {
     for (let index = 0; chunk !== null; index++) {
+      if (chunk.isLast && quietMs > 0 && !(await isQuiet(route, chunk.next.revision, quietMs))) break;
       checkRightsKept(client);
       mayBeStaged ||= !chunk.isLast;
       const result = await submitted(to, load.commandOf({ ...chunk, index }));
@@ -177,15 +191,32 @@ async function remove(keyspace: Keyspace, key: KeyString, revision: Revision): P
   return operations[0]?.status === 'deleted';
 }
 
-/** MOVE writes the destination before it deletes the source, so a failure in between does not lose the value. */
+const IN_BOTH = 'The key was copied and is still in the source';
+
+/** Deletes the copy of a MOVE whose source stays. Throws if it may have been used, since then no answer is certain. */
+async function undo({ target, to }: Route, revision: Revision): Promise<void> {
+  const isUndone = await remove(to, target, revision).catch((error: unknown) => {
+    throw partlyDone(IN_BOTH, toKvorumError(error));
+  });
+  if (!isUndone) throw new KvorumError('outcome_unknown', `${IN_BOTH}: both were changed during the move`);
+}
+
+/**
+ * MOVE writes the destination before it deletes the source, so a failure in between does not lose the value. Clients
+ * may take elements from a visible copy, which no undo can recall, so a collection that is in use is not copied.
+ */
 async function move(route: Route): Promise<number> {
+  const { client, from, key, target, to } = route;
   for (let tries = 0; tries < TRIES; tries++) {
-    const copied = await copyOnce(route);
+    const isInUse = tries > 0 || client.server.blockedCalls.awaits(to, [target]);
+    const copied = await copyOnce(route, isInUse ? QUIET_MS.inUse : QUIET_MS.idle);
     if (copied === null) return 0;
     if (copied === 'changed') continue;
-    if (await remove(route.from, route.key, copied.source)) return 1;
-    // The source has changed since it was read: undo the copy and retry.
-    await remove(route.to, route.target, copied.target);
+    const removed = await remove(from, key, copied.source).catch(toKvorumError);
+    if (removed === true) return 1;
+    if (removed !== false && mayHaveHappened(removed)) throw removed;
+    await undo(route, copied.target);
+    if (removed !== false) throw removed;
   }
   throw new KvorumError('busy', 'The key was changed each time before it could be moved');
 }
@@ -297,13 +328,16 @@ function flushRefusal(keyspace: Keyspace, { server }: Client): Refusal | null {
 }
 
 async function emptyAll(client: Client, keyspaces: readonly Keyspace[]): Promise<Answer> {
-  for (const keyspace of keyspaces) {
+  for (const [at, keyspace] of keyspaces.entries()) {
     checkRightsKept(client);
     const { keyBytes, valueBytes } = keyspace.limits;
     const calls = { list: [{ name: 'flushdb', args: [] }], keyBytes, valueBytes };
     // A cluster client knows the masters of the selected keyspace only.
     const shard = keyspace === keyspaceOf(client) ? ownPartitions(client.server, keyspace) : undefined;
-    await submitted(keyspace, { operations: [], calls }, shard);
+    await submitted(keyspace, { operations: [], calls }, shard).catch((error: unknown) => {
+      const done = `FLUSHALL has emptied ${at} of ${keyspaces.length} keyspaces`;
+      throw at === 0 ? error : partlyDone(done, toKvorumError(error));
+    });
   }
   return (out) => out.ok();
 }

@@ -1,3 +1,4 @@
+import { imitatesSentinel, RESERVED_CHANNEL } from '../../../base/sentinel-events.js';
 import { arityMatches } from '../../../commands/facts.js';
 import { anyNumber, block, multiple, optional, pattern, string } from '../../../commands/syntax.js';
 import { stepsPerByte } from '../../../replica/streams/pubsub/costs.js';
@@ -95,7 +96,8 @@ function publish(kind: 'channel' | 'shard'): LocalCommand['run'] {
       kind === 'shard' ? null : spendSteps(client, pubsub.subscriptions.matchSteps(request.byteLength(1)));
     if (refusal !== null) return out.error(refusal.message);
     const message = { kind, channel: request.byteString(1), payload: request.bytes(2) };
-    out.integer(pubsub.publish(message));
+    if (imitatesSentinel(message)) out.error(RESERVED_CHANNEL);
+    else out.integer(pubsub.publish(message));
   };
 }
 

@@ -246,6 +246,15 @@ export function scriptEntry(request: Request): CallRequest | null {
   return { name: 'script', args: [Buffer.from('load'), new Uint8Array(request.bytes(2))] };
 }
 
+/**
+ * True for a SCRIPT FLUSH that must remove nothing, because all keyspaces share the scripts and the user may not write
+ * every one. It still succeeds, as it did in earlier releases: a client only needs its own scripts to stay correct.
+ */
+export function isForeignFlush({ principal, server }: Client, { args }: CallRequest): boolean {
+  if (args.length > 1 || principal.unlimited) return false;
+  return !server.router.keyspaces.every(({ name }) => principal.mayUseAll('write', name));
+}
+
 function isFlushMode(request: Request): boolean {
   return request.is(2, 'sync') || request.is(2, 'async');
 }
@@ -289,6 +298,7 @@ function withoutKeyspace(client: Client, request: Request): LaterCommand | null 
   const later = (run: LaterCommand['run']): LaterCommand => ({ ...SCRIPT, kind: 'later', run });
   const call = scriptEntry(request);
   if (call === null) return later(() => (out) => SCRIPT.run(client, request, out));
+  if (isForeignFlush(client, call)) return later(() => (out) => out.ok());
   const loaded = loadedScripts(client);
   if (loaded === null || scriptsFailure() !== null) return null;
   const [, source] = call.args;

@@ -28,7 +28,7 @@ import {
   type WriteCommand,
   type WritePlan,
 } from './command.js';
-import { replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
+import { isForeignFlush, replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
 import { subcommandRefusal } from './subcommands.js';
 
 /**
@@ -88,7 +88,9 @@ function enqueueCall(client: Client, transaction: Transaction, command: RespComm
   if (!isScript(name)) return NOT_INSIDE;
   if (name !== 'script') return transaction.addCall(command, request, scriptHead(name, request), 2);
   const call = scriptEntry(request);
-  return call === null ? NOT_INSIDE : transaction.addCall(command, request, call, request.count);
+  if (call === null) return NOT_INSIDE;
+  if (isForeignFlush(client, call)) return transaction.addLocal(command, request, (_kept, out) => out.ok());
+  return transaction.addCall(command, request, call, request.count);
 }
 
 /** Queues a command until EXEC, or refuses it. */

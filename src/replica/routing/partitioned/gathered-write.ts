@@ -1,6 +1,7 @@
 import type { Revision, Term } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { errorOfAll } from '../../../base/errors/partial.js';
 import type { CommandPartResult, CommandResult, OperationResult } from '../../../kv/types.js';
 import type { WriteWaiter } from '../../router.js';
 import type { CommandPart } from './command-parts.js';
@@ -56,7 +57,7 @@ export class GatheredWrite implements WriteWaiter {
     const errors = this.#results.filter((each) => each instanceof KvorumError);
     const [first] = errors;
     if (first === undefined) this.#waiter.onResult(this.#token, this.#whole(this.#results as CommandResult[]));
-    else if (errors.length === this.#results.length) this.#waiter.onError(this.#token, first);
+    else if (errors.length === this.#results.length) this.#waiter.onError(this.#token, errorOfAll(first, errors));
     else this.#waiter.onError(this.#token, this.#partly(first));
   }
 

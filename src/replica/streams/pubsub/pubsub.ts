@@ -1,4 +1,5 @@
 import type { ReplicaId } from '../../../base/brand.js';
+import { imitatesSentinel } from '../../../base/sentinel-events.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../wire/protocol.js';
 import type { PublishedBody } from './codec.js';
 import { SUBSCRIPTION_LIMITS } from './costs.js';
@@ -68,6 +69,8 @@ export class PubSub {
 
   /** Publishes to the subscribers on all replicas; returns their number as far as known here. */
   publish(message: PublishedBody): number {
+    // A script of feature level 0, or one that an older leader has run, is not refused such a message.
+    if (imitatesSentinel(message)) return 0;
     const { count, here, replicas } = this.subscriptions.recipients(message.kind, message.channel);
     this.stats.published++;
     this.#deliver(message, here);
@@ -80,7 +83,12 @@ export class PubSub {
     return count;
   }
 
-  /** Delivers a message to the local subscribers only, whether it comes from a peer or from this replica. */
+  /** Delivers a message that a client of a peer has published. An older peer passes on Sentinel's events too. */
+  receive(message: PublishedBody): void {
+    if (!imitatesSentinel(message)) this.deliver(message);
+  }
+
+  /** Delivers an event of this replica, to the local subscribers only. */
   deliver(message: PublishedBody): void {
     this.#deliver(message, this.subscriptions.recipients(message.kind, message.channel).here);
   }

@@ -139,7 +139,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     try {
       if (message.type === 'published') {
         this.stats.received++;
-        this.pubsub.deliver(decodePublished(message.body));
+        this.pubsub.receive(decodePublished(message.body));
       } else this.#onSubscribed(from, message);
     } catch (error) {
       if (!(error instanceof WireError)) throw error; // Undecodable messages are dropped.

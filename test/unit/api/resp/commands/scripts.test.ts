@@ -2,6 +2,7 @@ import { Redis } from 'ioredis';
 import t from 'tap';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
 import { RawClient } from '../../../../fixtures/resp-wire.js';
+import { accessWith, PASSWORD, userWith } from '../../../../fixtures/users.js';
 
 t.test('a script runs as one command of the log; one that does too much changes nothing', async (t) => {
   const { client, router } = await openRespSession(t, { leaderless: true });
@@ -56,4 +57,20 @@ t.test('a script publishes when it has run, and nothing when it is undone', asyn
   t.match(await client.ask('EVAL', `redis.call('publish', 'news')`, '0'), /^-ERR Wrong number of args/);
   const message = (text: string): string => `*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$3\r\n${text}\r\n`;
   t.same(await subscriber.replies(2), ['one', 'two'].map(message));
+});
+
+t.test('SCRIPT FLUSH removes the scripts only for a user who may write every keyspace', async (t) => {
+  const access = accessWith({ users: [userWith('tenant', { role: 'write', keyspace: 'default' })] });
+  for (const keyspaces of [['default', 'other'], ['default']]) {
+    const { client, expect } = await openRespSession(t, { access, keyspaces });
+    await client.ask('AUTH', 'tenant', PASSWORD);
+    const sha = (await client.ask('SCRIPT', 'LOAD', 'return 42')).slice(5, -2);
+    await expect([
+      ['SCRIPT FLUSH', '+OK\r\n'],
+      ['MULTI', '+OK\r\n'],
+      ['SCRIPT FLUSH', '+QUEUED\r\n'],
+      ['EXEC', '*1\r\n+OK\r\n'],
+      [`EVALSHA ${sha} 0`, keyspaces.length > 1 ? ':42\r\n' : /^-NOSCRIPT/],
+    ]);
+  }
 });

@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap';
 import { createRespServer } from '../../../../../src/api/resp/index.js';
 import { replicaId } from '../../../../../src/base/brand.js';
+import { PubSub } from '../../../../../src/replica/streams/pubsub/pubsub.js';
 import type { PeerLinkStatus } from '../../../../../src/transport/transport.js';
 import { createFakeRouter, type FakeRouter, type FakeRouterOptions } from '../../../../fixtures/fake-router-resp.js';
 import { encodeRequest, RawClient } from '../../../../fixtures/resp-wire.js';
@@ -101,14 +102,35 @@ t.test('a replica that is cut off names no master, and disconnects the clients o
   t.equal(await later.ask('PING'), '+PONG\r\n', 'an operator can still connect');
 });
 
-t.test('a deposed semisync leader disconnects its clients, and a deposed Raft leader keeps them', async (t) => {
+t.test('a deposed semisync leader disconnects its clients, and a deposed Raft leader the named ones', async (t) => {
   const { open, router } = await start(t, LONG_MS, { semisync: true });
   const [client, ofRaft, ofFeed] = [await open(), await open(), await open()];
+  const worker = await open();
+  await worker.ask('CLIENT', 'SETNAME', 'worker');
   await ofFeed.ask('SELECT', 'feed');
   t.equal(await masterOf(client, 'feed'), N1);
+  worker.send(encodeRequest('BLPOP', 'jobs', '0'));
   router.feed.leading = router.defaultKeyspace.leading = false;
   t.equal(await ofFeed.untilClosed(), '');
+  t.equal(await worker.untilClosed(), '');
   t.equal(await ofRaft.ask('PING'), '+PONG\r\n');
+});
+
+t.test('no client, script or peer publishes the events of a sentinel', async (t) => {
+  const pubsub = new PubSub();
+  const server = await createRespServer(createFakeRouter(), { host: '127.0.0.1', port: 0, pubsub });
+  t.teardown(() => server.close());
+  const [client, subscriber] = [await RawClient.open(server.address.port), await RawClient.open(server.address.port)];
+  await subscriber.ask('PSUBSCRIBE', '*');
+  t.match(await client.ask('PUBLISH', '+switch-master', 'x'), /^-ERR The channel is reserved/);
+  const script = "redis.call('SET', 'k', 'v') redis.pcall('PUBLISH', '+sdown', 'x')";
+  t.match(await client.ask('EVAL', script, '0'), /^-ERR The channel is reserved/);
+  t.equal(await client.ask('EXISTS', 'k'), ':0\r\n');
+  const forged = { kind: 'channel', channel: '+switch-master', payload: Buffer.from('x') } as const;
+  pubsub.publish(forged);
+  pubsub.receive(forged);
+  await client.ask('PUBLISH', 'news', 'first');
+  t.equal(words(await subscriber.reply()), 'pmessage * news first');
 });
 
 t.test('a cluster in which no client uses Sentinel has no subscription of its own', async (t) => {
