@@ -109,8 +109,7 @@ t.test('a transaction has more than 10,000 commands, and heartbeats go on while 
 });
 
 t.test('below feature level 3, writes keep the limits that older replicas rely on', async (t) => {
-  const featureLevel = { current: 2, settling: null, waitsFor: [] } as unknown as NonNullable<Router['featureLevel']>;
-  const { client } = await start(t, {}, {}, { featureLevel });
+  const { client } = await start(t, {}, { featureLevel: 2 });
   t.match(await answer(client, wide(['DEL'], 50_000)), /^-ERR .* the limit is 40001 until every replica runs/);
   t.equal(await answer(client, wide(['EXISTS'], 50_000)), ':0\r\n');
   client.send(Buffer.concat([encodeRequest('MULTI'), ...Array.from({ length: 10_002 }, () => wide(['INCR'], 1))]));
