@@ -335,8 +335,8 @@ async function emptyAll(client: Client, keyspaces: readonly Keyspace[]): Promise
     // A cluster client knows the masters of the selected keyspace only.
     const shard = keyspace === keyspaceOf(client) ? ownPartitions(client.server, keyspace) : undefined;
     await submitted(keyspace, { operations: [], calls }, shard).catch((error: unknown) => {
-      const done = `FLUSHALL has emptied ${at} of ${keyspaces.length} keyspaces`;
-      throw at === 0 ? error : partlyDone(done, toKvorumError(error));
+      const effect = `FLUSHALL has emptied ${at} of ${keyspaces.length} keyspaces`;
+      throw at === 0 ? error : partlyDone(effect, toKvorumError(error));
     });
   }
   return (out) => out.ok();

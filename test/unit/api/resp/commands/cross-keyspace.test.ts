@@ -1,6 +1,6 @@
 import t from 'tap';
-import { assertDefined } from '../../../../../src/base/assert.js';
 import { KvorumError } from '../../../../../src/base/errors/error.js';
+import type { FakeKeyspace } from '../../../../fixtures/fake-router-resp.js';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
 import { accessWith, PASSWORD, USERS } from '../../../../fixtures/users.js';
 
@@ -63,7 +63,7 @@ t.test('MOVE keeps the expiry, and does not lose a change that is made meanwhile
 
 t.test('MOVE publishes no copy of a list that keeps changing', async (t) => {
   const { client, router } = await openRespSession(t);
-  const [from, to] = [router.defaultKeyspace, assertDefined(router.keyspace('other'), 'there are two')];
+  const [from, to] = [router.defaultKeyspace, router.keyspace('other') as FakeKeyspace];
   await client.ask('RPUSH', 'jobs', 'first');
   const push = { name: 'rpush', args: [Buffer.from('jobs'), Buffer.from('next')] };
   from.fault = () => {
@@ -81,7 +81,7 @@ t.test('MOVE publishes no copy of a list that keeps changing', async (t) => {
 
 t.test('MOVE says that nothing happened only if its copy is undone', async (t) => {
   const { client, router } = await openRespSession(t);
-  const [from, to] = [router.defaultKeyspace, assertDefined(router.keyspace('other'), 'there are two')];
+  const [from, to] = [router.defaultKeyspace, router.keyspace('other') as FakeKeyspace];
   const move = async (onCopied: () => KvorumError | null): Promise<readonly [string, number]> => {
     from.fault = to.fault = null;
     to.store.apply({ operations: [{ op: 'delete', key: 'k' }] });
@@ -103,7 +103,7 @@ t.test('MOVE says that nothing happened only if its copy is undone', async (t) =
 
 t.test('FLUSHALL that fails after its first keyspace does not say that nothing happened', async (t) => {
   const { client, router } = await openRespSession(t);
-  assertDefined(router.keyspace('other'), 'there are two').fault = () => new KvorumError('no_leader');
+  (router.keyspace('other') as FakeKeyspace).fault = () => new KvorumError('no_leader');
   t.match(await client.ask('FLUSHALL'), /^-UNKNOWN FLUSHALL has emptied 1 of 2 keyspaces/);
   router.defaultKeyspace.fault = () => new KvorumError('no_leader');
   t.match(await client.ask('FLUSHALL'), /^-CLUSTERDOWN/);
