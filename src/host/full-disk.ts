@@ -14,7 +14,7 @@ import type { Transport } from '../transport/transport.js';
 
 /** Minimum interval between leadership handovers, which would circle endlessly among replicas with full disks. */
 const HANDOVER_MS_MIN = 30_000;
-/** How long writes are refused before a handover, since reclaiming often ends the refusal sooner. */
+/** How long the disk is nearly full before a handover, since reclaiming often ends that sooner. */
 const HANDOVER_AFTER_MS = 1000;
 /** Interval of the flushes that bring deletes to compaction while the disk is nearly full. */
 const FLUSH_MS = 1000;
@@ -39,8 +39,8 @@ export interface FullDiskOptions {
 }
 
 /**
- * Handles a disk that fills up. The replica first reclaims what its WAL and memtables take. When the data alone reach
- * the headroom, it refuses writes, keeps serving reads and deletes, and hands its leaderships to replicas with room.
+ * Handles a disk that fills up. The replica first reclaims what its WAL and memtables take. As the data alone near
+ * the headroom, it hands its leaderships to replicas with room. Then it refuses writes, and serves reads and deletes.
  */
 export class FullDisk {
   readonly rooms: DiskRooms;
@@ -51,8 +51,9 @@ export class FullDisk {
   #members: ReadonlyMap<GroupId, Pick<GroupMember, 'reclaim'>> = new Map();
   #reports: DiskReportTransport | null = null;
   #handOver: () => void = () => undefined;
-  /** The earliest time of the next handover; null if none is needed. */
-  #handOverAtMs: number | null = null;
+  /** False from a handover until this replica leads again. */
+  #mayLead = true;
+  #nearlyFullSinceMs: number | null = null;
   #handedOverMs = Number.NEGATIVE_INFINITY;
   /** True if a request was refused since the last round of reclaiming. */
   #hasRefused = false;
@@ -81,7 +82,6 @@ export class FullDisk {
       onChanged: (refusal) => {
         if (refusal === null) logger.warn('disk_has_room', { detail: 'Writes are accepted again' });
         else logger.error(refusal.code, { detail: refusal.message });
-        this.#handOverAtMs = refusal === null ? null : clock.monotonicMs() + HANDOVER_AFTER_MS;
       },
       onUpdated: () => this.#onUpdated(),
     });
@@ -127,7 +127,7 @@ export class FullDisk {
 
   /** Called when this replica becomes a leader; with a full disk, it hands over again. */
   onLeading(): void {
-    if (this.refusal !== null) this.#handOverAtMs ??= this.#clock.monotonicMs();
+    this.#mayLead = true;
   }
 
   #onUpdated(): void {
@@ -160,14 +160,17 @@ export class FullDisk {
     return [...this.#members.keys()].map((group) => this.#options.storage.checkpoint(group, 'none'));
   }
 
+  /** Hands over before writes are refused: a leader without room for large values would refuse them for all. */
   #handOverIfDue(nowMs: number): void {
-    if (this.#handOverAtMs === null || nowMs < Math.max(this.#handOverAtMs, this.#handedOverMs + HANDOVER_MS_MIN))
-      return;
     const { rooms } = this;
+    const { isNearlyFull, pendingBytesMax, room } = this.#space;
+    const sinceMs = (this.#nearlyFullSinceMs = isNearlyFull ? (this.#nearlyFullSinceMs ?? nowMs) : null);
+    if (sinceMs === null || !this.#mayLead) return;
+    if (nowMs < Math.max(sinceMs + HANDOVER_AFTER_MS, this.#handedOverMs + HANDOVER_MS_MIN)) return;
     // Replicas with equal disks fill up together, and gain nothing from a handover.
-    const bytesMin = 2 * this.#space.pendingBytesMax;
+    const bytesMin = 2 * (room.writeBytes + pendingBytesMax);
     if (![...rooms.connected].some((peer) => rooms.bytesOf(peer, 'writeBytes') > bytesMin)) return;
-    this.#handOverAtMs = null;
+    this.#mayLead = false;
     this.#handedOverMs = nowMs;
     this.#scheduler.nextTurn(() => this.#handOver());
   }

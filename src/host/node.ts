@@ -106,7 +106,10 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const links = createLinks({ ...options, config, storage, certificates, pubsub, prng: prng.fork('transport') });
   const transport = space?.reportOver(links) ?? links;
   const replica = createReplica(options, { config, storage, transport, space, pubsub, prng: prng.fork('replica') });
-  closers.push(() => replica.close());
+  closers.push(() => {
+    space?.close(); // It must not reclaim from a storage that is closing.
+    return replica.close();
+  });
   pubsub.onProgress = replica.keepAlive;
   const metrics = createMetrics({ replica: config.id });
   closers.push(async () => metrics.close());

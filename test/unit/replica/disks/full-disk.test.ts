@@ -129,6 +129,20 @@ t.test(
   },
 );
 
+t.test(
+  'a replica that has no room for large values hands over to a larger disk, but not to an equal one',
+  async (t) => {
+    for (const otherMib of [1000, DISK_MIB]) {
+      const cluster = await start(t, 'raft', DISK_MIB, otherMib);
+      const { space } = cluster.at('n1');
+      let handovers = 0;
+      space.onHandOver(() => handovers++);
+      await fill(t, cluster, 'n1', (n) => put(`k${n}`, 'v'.repeat(2 * MIB)));
+      t.same([space.refusal, handovers], [null, Number(otherMib > DISK_MIB)]);
+    }
+  },
+);
+
 const TAKE = "local id = redis.call('rpop', 'wait'); redis.call('hset', id, 'state', 'done'); return 1";
 const ADD = "redis.call('hset', 'job', 'data', 'small'); return redis.call('lpush', 'wait', 'job')";
 
