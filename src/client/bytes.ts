@@ -98,7 +98,11 @@ function asText(value: unknown): string {
   return plain ? `, for example '${String(value)}'` : '';
 }
 
-/** A member of a JSON body: text where the bytes are UTF-8, base64 otherwise. */
+/** JSON escapes may take six times the bytes, so a longer text might not fit a request. */
+const TEXT_BYTES_MAX = LIMITS.requestBytes / 8;
+
+/** A member of a JSON body: text where the bytes are UTF-8 and not very long, base64 otherwise. */
 export function bytesMember(name: string, bytes: Buffer): Record<string, string> {
-  return isUtf8(bytes) ? { [name]: bytes.toString('utf8') } : { [`${name}_base64`]: bytes.toString('base64') };
+  const isText = bytes.length <= TEXT_BYTES_MAX && isUtf8(bytes);
+  return isText ? { [name]: bytes.toString('utf8') } : { [`${name}_base64`]: bytes.toString('base64') };
 }
