@@ -33,10 +33,10 @@ t.test('keys come from files, backups and Redis', async (t) => {
     t.equal(await client.get('b'), null, 'nothing of a wrong file is written');
     const named = Buffer.from('{"keyspace":"nope","key":"b","value":"3"}');
     t.match(await kvorum(['import', '-'], { input: named }), { exit: 7, stderr: /stdin:1 is for keyspace nope/ });
-    const large = Buffer.from(`{"key":"b","value":"3"}\n{"key":"large","value":"${'x'.repeat(1_100_000)}"}`);
+    const large = Buffer.from(`{"key":"b","value":"3"}\n{"key":"large","value":"${'x'.repeat(8_400_000)}"}`);
     t.match(await kvorum(['import', '-'], { input: large }), {
       exit: 2,
-      stderr: /stdin:2 \(large\) has a value of 1100000 bytes/,
+      stderr: /stdin:2 \(large\) has a value of 8400000 bytes/,
     });
     t.equal(await client.get('b'), null, 'sizes are checked before the first write');
   });
@@ -60,13 +60,13 @@ t.test('keys come from files, backups and Redis', async (t) => {
       await source.ask(...command.split(' '));
     }
     await source.ask('SELECT', '1');
-    for (const command of ['SET far v PX 9007199254740991', 'SETRANGE large 1048576 x', 'SET  v']) {
+    for (const command of ['SET far v PX 9007199254740991', 'SETRANGE large 8388608 x', 'SET  v']) {
       await source.ask(...command.split(' '));
     }
     source.close();
     const limited = await kvorum(['import', `redis://127.0.0.1:${redis.port}/1`]);
     t.match(limited, { exit: 2, stdout: '1 keys imported, 0 had expired\n', stderr: /2 keys do not fit/ });
-    for (const line of ['more than 1048576 bytes (large)', '1 with an empty name']) {
+    for (const line of ['more than 8388608 bytes (large)', '1 with an empty name']) {
       t.match(limited.stderr, line);
     }
     t.match(await client.get('far'), { expiresAtMs: Number.MAX_SAFE_INTEGER });

@@ -116,13 +116,13 @@ t.test('collections leave and enter a cluster whole', async (t) => {
     const wanted = await contentOf(source);
     await runAll(source, [
       ...filling('RPUSH', 'oversize', 3100, () => ['x']),
-      ['RPUSH', 'oversize', 'x'.repeat(1_100_000)],
+      ['RPUSH', 'oversize', 'x'.repeat(8_400_000)],
     ]);
     const imported = await kvorum(['import', `${url}/0`, '--keyspace', 'spread']);
     t.match(imported, {
       exit: 2,
       stdout: `${SAMPLE_KEYS} keys imported, 0 had expired`,
-      stderr: /1048576 bytes \(oversize\)/,
+      stderr: /8388608 bytes \(oversize\)/,
     });
     t.same(differences(withoutTimes(await contentOf(spread)), withoutTimes(wanted)), []);
   });

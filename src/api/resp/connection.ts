@@ -281,6 +281,9 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     server.warn('client_buffers_exceeded', { client: this.address, limitBytes });
     const full = `BUSY The buffers of all connections take up more than ${limitBytes} bytes`;
     if (this.#uploadBytes >= UPLOAD_BYTES_MIN && !this.#mustLogIn) return this.#refuseUpload(new Refusal(full, 'busy'));
+    // The next flush frees a refused request, unless the connection is held up.
+    const isHeldUp = replies.full || this.#dispatcher.isHeld || this.#dispatcher.blocking !== null;
+    if (this.#scanner.refusal !== null && !isHeldUp) return this.scheduleFlush();
     server.router.countRefused('resp', 'busy');
     // After pending replies, the client would mistake this error for the reply to another command.
     if (replies.slots.size + replies.out.length + this.#socket.writableLength > 0) return this.destroy();
