@@ -127,7 +127,7 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     type: 'integer',
     min: 1,
     max: HOUR_MS,
-    default: 15_000,
+    default: 30_000,
     unit: 'ms',
     doc:
       'The longest time for which one command, script or transaction may run, while other clients of its replica ' +

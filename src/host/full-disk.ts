@@ -7,7 +7,7 @@ import { DiskRooms } from '../replica/disks/disk-rooms.js';
 import { DiskReportTransport } from '../replica/disks/report-transport.js';
 import type { GroupMember } from '../replica/groups/group-member.js';
 import type { SpaceLeft } from '../storage/disk-limits.js';
-import { DiskSpace } from '../storage/disk-space.js';
+import { AMPLE_ROOM, DiskSpace } from '../storage/disk-space.js';
 import type { ReserveFile } from '../storage/reserve.js';
 import type { CheckpointStore, Storage } from '../storage/storage.js';
 import type { Transport } from '../transport/transport.js';
@@ -25,6 +25,9 @@ const REFRESH_MS = 10;
 /** Requests that outrun the reclaiming are held and released in turns, so that a long merge slows but never stops them. */
 const HOLD_MS = 700;
 const RELEASE_MS = 100;
+
+/** The interval at which a room that is not ample is reported even if it has not changed. */
+const REPORT_AGAIN_MS = 1000;
 
 export interface FullDiskOptions {
   readonly self: ReplicaId;
@@ -59,6 +62,7 @@ export class FullDisk {
   #hasRefused = false;
   /** True if the last update found ample room everywhere, so that the next such update has nothing to do. */
   #wasAmple = false;
+  #reportedMs = Number.NEGATIVE_INFINITY;
   #isReclaiming = false;
   #reclaimedMs = Number.NEGATIVE_INFINITY;
   #notBeforeMs = 0;
@@ -93,7 +97,7 @@ export class FullDisk {
       onLagging: (isLagging) =>
         logger.warn(isLagging ? 'left_for_full_disk' : 'back_with_room', {
           detail: isLagging
-            ? 'The other replicas keep writing: this replica stops replicating until its disk has space'
+            ? 'The other replicas keep writing: this replica stops replicating until its disk has space. Add space, or replace the replica'
             : 'The disk has space again: this replica is catching up',
         }),
     });
@@ -132,7 +136,8 @@ export class FullDisk {
 
   #onUpdated(): void {
     const { rooms } = this;
-    if (this.#isClosed || (this.#wasAmple && rooms.areAmple)) return;
+    if (this.#isClosed) return;
+    if (this.#wasAmple && rooms.areAmple) return this.#report();
     this.#wasAmple = rooms.areAmple;
     rooms.settle();
     if (rooms.areAmple) rooms.isCongested = false;
@@ -145,7 +150,15 @@ export class FullDisk {
       rooms.isCongested = sinceMs !== null && (nowMs - sinceMs) % (HOLD_MS + RELEASE_MS) < HOLD_MS;
       if (sinceMs !== null) this.#refreshSoon();
     }
-    this.#reports?.report();
+    this.#report();
+  }
+
+  /** Repeats lost reports: a link may drop one, and a peer forgets the last one whenever it dials this replica anew. */
+  #report(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const isDue = this.#space.room !== AMPLE_ROOM && nowMs >= this.#reportedMs + REPORT_AGAIN_MS;
+    if (isDue) this.#reportedMs = nowMs;
+    this.#reports?.report(isDue);
   }
 
   /** True if requests take space faster than flushes and merges give it back. Even pops do, by the nodes they rewrite. */

@@ -52,7 +52,7 @@ export class ThreadWatch {
     if (this.#unanswered === 0) ping();
     if (this.#unanswered === UNANSWERED_MAX) {
       const lasts = `${(UNANSWERED_MAX * PING_MS) / 1000} s`;
-      const detail = `The replica thread has been blocked for ${lasts}, and answers no request: check for a hung disk (dmesg) or an overloaded machine`;
+      const detail = `The replica thread has been blocked for ${lasts}, and answers no request: check for a long command (SLOWLOG), a hung disk (dmesg) or an overloaded machine`;
       logger.error('thread_blocked', { replica, detail });
     }
     this.#unanswered++;

@@ -188,7 +188,7 @@ function loop({ blockedMs }: Vitals): Warning[] {
   if (blockedMs < BLOCKED_MS_MAX) return [];
   const detail =
     `the event loop was blocked for ${Math.round(blockedMs)} ms in the last two minutes, and every request waited: ` +
-    'is the machine overloaded, does it swap, or does a disk hang?';
+    'did a long command run (SLOWLOG), is the machine overloaded, does it swap, or does a disk hang?';
   return [{ name: 'event_loop_blocked', detail }];
 }
 

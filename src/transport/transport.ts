@@ -96,8 +96,8 @@ export interface Transport {
   /** Sends a keep-alive, for quiescent groups that rely on the link. `busy` triggers the peer's `onPeerBusy`. */
   ping(to: ReplicaId, busy?: boolean): void;
   /**
-   * Tells a peer, from within a long command, that this replica is alive. If `send` cannot deliver before the command
-   * ends, this delivers `keepAlives`, out of order and possibly several times.
+   * Tells a peer, from within a long command, that this replica is alive. The peer gets `keepAlives` even if `send`
+   * cannot deliver before the command ends: out of order, and possibly several times.
    */
   reportBlocked?(to: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void;
   /** A counter of frames received from `peer`, pings included; if it stands still, the peer is silent. */

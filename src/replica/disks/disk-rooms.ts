@@ -159,6 +159,12 @@ export class DiskRooms {
     this.#options.onRefused();
   }
 
+  /** The size up to which a snapshot is stored. It replaces the data, so it may take what deletes may. */
+  get snapshotBytesMax(): number {
+    const { room } = this.space;
+    return room === AMPLE_ROOM ? Infinity : room.deleteBytes;
+  }
+
   /** True if a full sync of `bytes` fits. It may be all tombstones, so it may take half of what deletes have left. */
   fitsFullSync(bytes: number): boolean {
     const { room } = this.space;

@@ -56,11 +56,11 @@ export class DiskReportTransport extends WrappedTransport {
     });
   }
 
-  /** Sends this replica's room to the peers that know a different one. */
-  report(): void {
+  /** Sends this replica's room to the peers that know a different one, or with `toAll` to every peer. */
+  report(toAll = false): void {
     const { own, self } = this.#rooms;
     for (const [to, known] of this.#sent) {
-      if (!differs(known, own)) continue;
+      if (!toAll && !differs(known, own)) continue;
       const message = { type: 'diskReport', from: self, to, ...own } as const;
       if (this.inner.send(to, [{ group: GROUP, message }])) this.#sent.set(to, own);
     }

@@ -37,6 +37,11 @@ export class DeadlineDelay {
     return timeMs - this.#blockedUntilMs > this.#timeoutMs ? 0 : this.#delayMs;
   }
 
+  /** True during a long command, and for one request timeout after it. */
+  get isActive(): boolean {
+    return this.#delayMs > 0 && this.#delayAt(this.#clock.monotonicMs()) > 0;
+  }
+
   /** The time with which deadlines are compared at `nowMs`. */
   dueMs(nowMs: number): number {
     return nowMs - this.#delayAt(nowMs);

@@ -217,7 +217,8 @@ export class Replica implements ReplicaView {
       onDrained: () => this.#readRounds.flush(),
       onAppended: (milliseconds, sync) => {
         this.onLogSynced(milliseconds);
-        if (sync) this.disk.observe(milliseconds);
+        // A long command delays the completion of an fsync, through no fault of the disk.
+        if (sync && !this.#deadlines.isActive) this.disk.observe(milliseconds);
       },
       onFailed: (error) => this.#fail(toKvorumError(error)),
     });
@@ -421,7 +422,7 @@ export class Replica implements ReplicaView {
     const suspended = this.#timer.counter.takeSuspension();
     if (suspended) for (const member of this.members.values()) member.onStalled();
     this.admission.onTick(nowMs);
-    this.disk.check(nowMs);
+    if (!this.#deadlines.isActive) this.disk.check(nowMs);
     this.#readRounds.expire(nowMs);
     // While admission is closed, engines get no ticks; only client deadlines advance.
     this.#turns.tick(this.admission.open ? ticks : 0, nowMs, this.#idleTicks.isIdle);

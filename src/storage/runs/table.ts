@@ -64,6 +64,8 @@ export class TableRecord extends RecordView {
 /** Scratch space of this thread's point reads and index searches, none of which yields. */
 const pointBuffer = new Uint8Array(WINDOW_BYTES);
 const pointRecord = new TableRecord();
+/** The verified block in `pointBuffer`. Bulk commands look up neighbouring keys, which then share one read. */
+const pointBlock: { table: Table | null; block: number } = { table: null, block: 0 };
 const bound = new SearchKey();
 
 /** Reads one table. The index is loaded on first use; every read verifies a checksum or throws checkpoint_corrupt. */
@@ -119,8 +121,13 @@ export class Table {
     const from = index.blockStart(block);
     const length = index.blockStart(block + 1) - from;
     const bytes = length <= WINDOW_BYTES ? pointBuffer.subarray(0, length) : new Uint8Array(length);
-    this.read(bytes, from);
-    this.verify(block, bytes);
+    if (pointBlock.table !== this || pointBlock.block !== block) {
+      pointBlock.table = null;
+      this.read(bytes, from);
+      this.verify(block, bytes);
+      if (length <= WINDOW_BYTES) pointBlock.table = this;
+      pointBlock.block = block;
+    }
     for (let at = 0; at < length;) {
       const end = this.recordEnd(block, bytes, at, length);
       if (key.isAt(bytes, at + HEADER_BYTES, keyEndOf(bytes, at))) {

@@ -12,9 +12,9 @@ export interface BlockedPeerOptions {
  * Receives the keep-alives of a peer whose event loop is blocked by a long command. They arrive on the connection that
  * this replica has dialled, because the peer's own may hold queued bytes, which only its event loop sends.
  *
- * A TLS stream completes a write only in the event loop, so a blocked peer can write to it once. That notice asks this
- * side to repeat the keep-alives until the next pong, the end of the connection, or its limit. Engines tolerate
- * duplicate messages, so a repetition can only delay an election.
+ * This side repeats the keep-alives until the next notice or pong, the end of the connection, or the notice's limit. The
+ * peer is silent during a garbage collection, and under TLS for the whole block, because a TLS stream completes a write
+ * only in the event loop. Engines tolerate duplicate messages, so a repetition can only delay an election.
  */
 export class BlockedPeer {
   readonly #options: BlockedPeerOptions;

@@ -21,6 +21,11 @@ import { WRONG_CERTIFICATE, type ByteStream } from './streams.js';
 /** Limit on connections without a completed handshake; further ones are closed at once. */
 const UNIDENTIFIED_MAX = 64;
 
+/** The longest pause within a long command that repeated keep-alives bridge, such as a full garbage collection. */
+const PAUSE_MS_MAX = 1500;
+/** The keep-alive intervals for which a repetition outlasts its notice, since a long request takes several turns. */
+const LINGER_INTERVALS = 8;
+
 export const OTHER_DIRECTORY = 'the peer came back with another data directory';
 
 const UNIDENTIFIED = { incarnation: 0, folder: null, address: null, levels: NO_LEVELS, version: 0 } as const;
@@ -38,6 +43,8 @@ interface Inbound {
   version: number;
   /** Value of `receivedBytes` that the last pong acknowledged. */
   acknowledgedBytes: number;
+  /** Cancels the pong that ends the last Blocked notice. */
+  cancelEnd?: () => void;
 }
 
 /** The connections that peers have dialled: this replica receives on them, and sends only answers, pongs and Blocked notices. */
@@ -99,15 +106,17 @@ export class InboundLinks {
     if (inbound === undefined || inbound.connection.stream.queuedBytes > 0) return;
     if (inbound.version < BLOCKED_VERSION) return void this.pong(inbound);
     const { stream } = inbound.connection;
-    const canWriteAgain = stream.certificate === undefined;
+    // A TLS stream takes no further notice during this block.
+    const repeatMs = stream.certificate === undefined ? Math.min(notice.repeatMs, PAUSE_MS_MAX) : notice.repeatMs;
     const messages = keepAlives.length === 0 ? [] : encodeFrames(keepAlives).buffers;
-    stream.write([encodeBlocked(canWriteAgain ? { ...notice, repeatMs: 0 } : notice), ...messages]);
-    if (!canWriteAgain) this.endBlock(inbound, notice.intervalMs);
+    stream.write([encodeBlocked({ ...notice, repeatMs }), ...messages]);
+    this.endBlock(inbound, LINGER_INTERVALS * notice.intervalMs);
   }
 
   /** Ends the peer's repetition of keep-alives. A timer fires only after the block, and before the next turn. */
   private endBlock(inbound: Inbound, afterMs: number): void {
-    this.context.scheduler.after(afterMs, () => {
+    inbound.cancelEnd?.();
+    inbound.cancelEnd = this.context.scheduler.after(afterMs, () => {
       if (!inbound.connection.closed && !this.pong(inbound)) this.endBlock(inbound, afterMs);
     });
   }

@@ -86,9 +86,7 @@ class TcpLinks implements TcpTransport {
   }
 
   reportBlocked(to: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void {
-    const link = this.outbound.get(to);
-    const isStuck = link !== undefined && (link.isEncrypted || link.queuedBytes > 0);
-    this.running?.inbound.reportBlocked(to, notice, isStuck ? keepAlives : []);
+    this.running?.inbound.reportBlocked(to, notice, keepAlives);
   }
 
   received(peer: ReplicaId): number {

@@ -4,11 +4,12 @@
  */
 import { Buffer } from 'node:buffer';
 import t, { type Test } from 'tap';
+import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { eventsOf } from '../../../src/api/resp/notifications.js';
 import type { Revision } from '../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
 import type { Argument } from '../../../src/commands/syntax.js';
-import { CALLS } from '../../../src/commands/table.js';
+import { CALLS, sizeError } from '../../../src/commands/table.js';
 import { SUPPORTED_LEVEL } from '../../../src/state-machine/supported-level.js';
 import { drawCommands, FAMILIES, isQueued, KEYS, pick, type Words } from '../../fixtures/call-commands.js';
 import { effort } from '../../fixtures/effort.js';
@@ -17,7 +18,7 @@ import { encodeRequest, type RawClient } from '../../fixtures/resp-wire.js';
 
 const SEEDS = effort(4, 100);
 const COMMANDS = 150;
-/** Small limits, so that generated keys and values exceed them. */
+/** Small limits, which some generated commands meet while they run. */
 const LIMITS = { keyBytes: 64, valueBytes: 1000 };
 
 const SAMPLES: Readonly<Partial<Record<Argument['type'], readonly string[]>>> = {
@@ -57,6 +58,8 @@ function isComparable([given = '', ...args]: Words): boolean {
   const name = given.toLowerCase();
   const spec = CALLS.get(name);
   if (spec === undefined || !isQueued([name, ...args])) return false;
+  // An argument over a limit aborts a transaction when it is queued (api/resp/large-requests.test.ts).
+  if (sizeError(spec, args.map(latin1ToBytes), LIMITS, SUPPORTED_LEVEL) !== null) return false;
   if (name === 'object') return !/^(encoding|idletime)$/i.test(args[0] ?? '');
   // Only a plain request waits (conformance/redis-blocking.test.ts).
   if (

@@ -1,7 +1,6 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import { BudgetExceeded, heapReason, type BudgetLimits } from '../../../commands/budget.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
-import type { Reply } from '../../../commands/types.js';
 import type { ByteWriter } from '../../../kv/byte-writer.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { writeCommand } from '../../../kv/command-encoder.js';
@@ -94,8 +93,9 @@ export class Slice {
   }
 
   #refuse(at: Pick<Calls, 'level'>, callCount: number, error: string): Answer {
+    const refusal = { error };
     writeCommand(this.#writer, nothing(at), true);
-    return { replies: new Array<Reply>(callCount).fill({ error }), published: [] };
+    return { replies: Array.from({ length: callCount }, () => refusal), published: [] };
   }
 }
 

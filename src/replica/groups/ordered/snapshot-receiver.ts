@@ -1,6 +1,6 @@
 import type { LogIndex, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import { isKvorumError } from '../../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import type { Logger } from '../../../base/logger.js';
 import type { SnapshotChunk, SnapshotChunkResponse } from '../../../engines/raft/messages.js';
 import type { CheckpointMark, CheckpointStore, SnapshotSink } from '../../../storage/storage.js';
@@ -27,6 +27,8 @@ interface Incoming {
   readonly replaces: boolean;
   readonly sink: SnapshotSink;
   nextSequence: number;
+  /** The bytes that the disk has left for the stream. The room itself is measured too rarely for a fast one. */
+  roomBytes: number;
   progressMs: number;
   /** True from the last chunk on, while the store turns the snapshot into its checkpoint. */
   finishing: boolean;
@@ -43,6 +45,8 @@ export interface SnapshotReceiverOptions {
   tryLock(): boolean;
   unlock(): void;
   appliedIndex(): LogIndex;
+  /** The bytes that a snapshot may take on the disk now; unlimited if absent. */
+  roomBytes?(): number;
   /**
    * Gates the installation of a complete snapshot, which is abandoned if the promise rejects. Without it, the snapshot
    * is installed at once.
@@ -116,7 +120,17 @@ export class SnapshotReceiver {
     if (behind || this.#backOff.paused('store', progressMs) || !this.#options.tryLock()) return false;
     const sink = this.#openSink();
     if (sink === null) return false;
-    this.#incoming = { from, streamId, index, replaces, sink, nextSequence: 0, progressMs, finishing: false };
+    this.#incoming = {
+      from,
+      streamId,
+      index,
+      replaces,
+      sink,
+      nextSequence: 0,
+      roomBytes: Infinity,
+      progressMs,
+      finishing: false,
+    };
     this.#options.logger.info('snapshot_receive_started', { from: chunk.from, index: chunk.index });
     return true;
   }
@@ -139,7 +153,9 @@ export class SnapshotReceiver {
   }
 
   #store(incoming: Incoming, chunk: ReceivedChunk): void {
+    incoming.roomBytes = Math.min(incoming.roomBytes, this.#options.roomBytes?.() ?? Infinity) - chunk.data.length;
     try {
+      if (incoming.roomBytes < 0) throw new KvorumError('disk_full', 'The disk has no room for the snapshot');
       if (chunk.data.length > 0) incoming.sink.write(chunk.data);
     } catch (error) {
       this.#cannotStore(error);

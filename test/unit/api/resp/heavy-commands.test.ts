@@ -53,7 +53,7 @@ t.test('at most 16 heavy writes or transactions of a connection are pending', as
 
 t.test('EXEC past the budget answers one error and runs nothing', async (t) => {
   const { pipeline } = await start(t);
-  const bitop = ['BITOP', 'OR', 'all', ...times(5000, 'day')];
+  const bitop = ['BITOP', 'OR', 'all', ...times(20_000, 'day')];
   await pipeline(['SETBIT', 'day', '8388607', '1']);
   const replies = await pipeline(['MULTI'], ['SET', 'a', '1'], ['CLIENT', 'SETNAME', 'x'], bitop, ['EXEC']);
   t.match(replies.at(-1), /^-EXECABORT Transaction discarded because of: Request too large: .* Nothing was changed/);

@@ -26,6 +26,7 @@ class Bench {
   nowMs = 0;
   applied: LogIndex = logIndex(0);
   locked = false;
+  roomBytes = Infinity;
   readonly chunks: SnapshotChunk[] = [];
   readonly answers: RaftMessage[] = [];
   readonly steps: RaftEvent[] = [];
@@ -54,6 +55,7 @@ class Bench {
       tryLock: () => !this.locked && (this.locked = true),
       unlock: () => (this.locked = false),
       appliedIndex: () => this.applied,
+      roomBytes: () => this.roomBytes,
       onInstalled: () => this.installed++,
       onAborted: () => this.aborted++,
       onFailed: (error) => {
@@ -85,6 +87,15 @@ t.test('a stream: a window of pieces, then one for each answer, then the end', a
   t.equal(bench.sender.oldestMark, null);
   t.equal(bench.locked, false);
   t.equal(bench.aborted, 0);
+});
+
+t.test('a snapshot that outgrows the room on the disk is aborted', async (t) => {
+  const bench = new Bench(await filled(9, 3000));
+  bench.sender.start(N2, term(1), {});
+  bench.roomBytes = 2 * (bench.chunks[0]?.data.length ?? 0);
+  await bench.deliver();
+  t.same([bench.installed, bench.locked], [0, false]);
+  t.match(bench.receiver.trouble, /no room for the snapshot/);
 });
 
 t.test('a lost piece ends the stream on both sides', async (t) => {
