@@ -1,6 +1,7 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import { BudgetExceeded, heapReason, type BudgetLimits } from '../../../commands/budget.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
+import type { Reply } from '../../../commands/types.js';
 import type { ByteWriter } from '../../../kv/byte-writer.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { writeCommand } from '../../../kv/command-encoder.js';
