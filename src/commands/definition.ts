@@ -71,6 +71,8 @@ export interface Definition extends Omit<Facts, 'arity' | 'keys' | 'group'> {
   readonly work?: 'value' | 'unbounded';
   /** The share of `unbounded` work that a call may need besides, if its arguments bound it. */
   readonly workShare?: (args: Arguments) => number;
+  /** Marks the calls that stage little more than their arguments, however large the stored values are (light.ts). */
+  readonly isLight?: true | ((args: Arguments) => boolean);
   /** The error for arguments that scripts may not use, such as BLOCK; null if the call is allowed. */
   readonly scriptRefusal?: (args: Arguments) => ErrorReply | null;
   /** Describes what a call waits for when it is sent alone (wait.ts). */

@@ -125,6 +125,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     summary: 'Set fields of a hash',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW update'), FIELDS_AND_VALUES],
+    isLight: true,
     run: setFields('hset'),
   },
   {
@@ -134,6 +135,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     summary: 'Set fields of a hash and reply OK',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW update'), FIELDS_AND_VALUES],
+    isLight: true,
     run: setFields('hmset'),
   },
   {
@@ -143,6 +145,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     summary: 'Set a field of a hash unless it exists',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW insert'), stored('field'), VALUE],
+    isLight: true,
     run: hsetnx,
   },
   {
@@ -153,6 +156,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     summary: 'Delete fields of a hash',
     flags: ['write', 'fast'],
     arguments: [key('RW delete'), multiple(FIELD)],
+    isLight: true,
     run: hdel,
   },
   {
@@ -162,6 +166,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     summary: 'Add an integer to a field of a hash',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update'), stored('field'), integer('increment')],
+    isLight: true,
     run: hincrby,
   },
   {

@@ -294,6 +294,7 @@ function commandsAt(end: ListEnd): Definition[] {
       name: PUSH_EVENT[end],
       since: '1.0.0',
       summary: `Add elements at the ${end} end of a list`,
+      isLight: true,
       run: push(end, false),
     },
     {
@@ -311,6 +312,7 @@ function commandsAt(end: ListEnd): Definition[] {
       summary: `Remove and return elements from the ${end} end of a list`,
       flags: ['write', 'fast'],
       arguments: [key('RW access delete'), optional(integer('count'))],
+      isLight: (args) => args.length === 1,
       run: pop(end),
     },
   ];

@@ -185,6 +185,7 @@ export const SET_COMMANDS = defineCommands('set', [
     summary: 'Add members to a set',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW insert'), multiple(stored('member'))],
+    isLight: true,
     run: sadd,
   },
   {
@@ -195,6 +196,7 @@ export const SET_COMMANDS = defineCommands('set', [
     summary: 'Remove members from a set',
     flags: ['write', 'fast'],
     arguments: [key('RW delete'), multiple(MEMBER)],
+    isLight: true,
     run: srem,
   },
   {

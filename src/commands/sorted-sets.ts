@@ -221,6 +221,7 @@ export const SORTED_SET_COMMANDS = defineCommands('sorted-set', [
       optional({ ...word('INCR'), name: 'increment' }),
       multiple(block('score_member', [double('score'), stored('member')])),
     ],
+    isLight: true,
     run: add(false),
   },
   {
@@ -230,6 +231,7 @@ export const SORTED_SET_COMMANDS = defineCommands('sorted-set', [
     summary: 'Increment the score of a member of a sorted set',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update'), integer('increment'), stored('member')],
+    isLight: true,
     run: add(true),
   },
   {
@@ -240,6 +242,7 @@ export const SORTED_SET_COMMANDS = defineCommands('sorted-set', [
     summary: 'Remove members from a sorted set',
     flags: ['write', 'fast'],
     arguments: [key('RW delete'), multiple(string('member'))],
+    isLight: true,
     run: zrem,
   },
   {

@@ -250,6 +250,7 @@ export const STREAM_COMMANDS = defineCommands('stream', [
       oneOf('id_or_auto', [symbol('auto_id', '*'), string('id')]),
       multiple(block('field_value', [stored('field'), stored('value')])),
     ],
+    isLight: ([, id]) => stringOf(id) === '*',
     run: xadd,
   },
   {

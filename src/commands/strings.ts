@@ -447,6 +447,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     ],
     keyAccess: (args) => (hasGetOption(args) ? 'RW access update' : undefined),
     returnsOldValue: hasGetOption,
+    isLight: true,
     run: set,
     toOperations: blindSet,
     fallback: conditionalSet,
@@ -476,6 +477,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     summary: 'Set the value of a key, only if the key does not exist',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('OW insert'), VALUE],
+    isLight: true,
     run(tx, args) {
       const name = stringOf(args[0]);
       return tx.has(name) ? 0 : store(tx, name, args[1], null, 1);
@@ -642,6 +644,10 @@ export const STRING_COMMANDS = defineCommands('string', [
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update'), double('increment')],
     work: 'value',
+    isLight: true,
+    isLight: true,
+    isLight: true,
+    isLight: true,
     run(tx, args) {
       const name = stringOf(args[0]);
       const before = tx.string(name);

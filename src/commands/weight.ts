@@ -23,8 +23,8 @@ export function weightOf({ calls, operations }: Command): number {
 }
 
 function weightOfCall({ args, name }: CallRequest, level: number): number {
-  // The leader ends each entry by the time and memory that its calls have taken.
-  if (level >= ADMISSION_LEVEL) return 1;
+  // The leader ends an entry by the time and memory that its calls have taken. Light calls grow with their arguments.
+  if (level >= ADMISSION_LEVEL) return 1 + Math.floor(args.length / 4);
   const spec = ALL_CALLS.get(name);
   if (spec?.work !== undefined) return WEIGHTS[spec.work] + Math.floor(BATCH_WEIGHT * (spec.workShare?.(args) ?? 0));
   // Above level 0, the leader runs scripts and ends each entry by the time that they have taken.

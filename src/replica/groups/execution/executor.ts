@@ -4,10 +4,12 @@ import type { Clock } from '../../../base/clock.js';
 import { LIMITS } from '../../../base/limits.js';
 import { ARGUMENT_HEAP_BYTES, type BudgetLimits } from '../../../commands/budget.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
+import { isLight } from '../../../commands/light.js';
 import type { Entry } from '../../../engines/entry.js';
 import { takeTimed, withTime } from '../../../kv/batch-time.js';
 import { ReportingWriter, type ByteWriter } from '../../../kv/byte-writer.js';
 import type { BatchCompressor } from '../../../kv/compressed-batch.js';
+import type { Calls } from '../../../kv/types.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
 import type { AppliedState } from '../ordered/applied-state.js';
 import type { TimeEntries } from '../ordered/time-entries.js';
@@ -138,6 +140,11 @@ export class Executor {
    */
   get holdsEffects(): boolean {
     return this.#output !== null;
+  }
+
+  /** True if calls may enter the log without the leader's run: they fit the budget, and no disk needs them measured. */
+  passes(calls: Calls): boolean {
+    return this.#options.disks?.rooms.areAmple !== false && isLight(calls);
   }
 
   /** Takes a proposal for the current term. */

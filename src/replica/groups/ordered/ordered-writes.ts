@@ -27,7 +27,7 @@ export interface OrderedWritesOptions extends WritesOptions {
   readonly self: ReplicaId;
   readonly stats: MemberStats;
   readonly time: Pick<TimeEntries, 'isReady' | 'isUsed'>;
-  readonly executor: Pick<Executor, 'propose' | 'takeReceipt'>;
+  readonly executor: Pick<Executor, 'passes' | 'propose' | 'takeReceipt'>;
   /** Sends heartbeats while a large command is encoded. */
   readonly keepAlive?: () => void;
   /** Hands a proposal to the engine and schedules a turn. */
@@ -73,7 +73,8 @@ export abstract class OrderedWrites extends Writes {
 
   protected override encode(command: Command, builder: BatchBuilder): void {
     const { calls } = command;
-    if (!needsLeader(calls)) return builder.addCommand(withoutScriptRequests(command));
+    if (!needsLeader(calls) || this.#options.executor.passes(calls))
+      return builder.addCommand(withoutScriptRequests(command));
     builder.addCommand({ ...command, calls: withoutSentSources(calls, this.#sources) }, this.#options.keepAlive);
     this.#needsLeader = true;
     for (const { script } of calls.list) if (script !== undefined) this.#sources.add(script.sha);
