@@ -607,6 +607,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     summary: 'Increment the integer value of a key by one',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update')],
+    isLight: true,
     ...counter(() => 1n),
   },
   {
@@ -616,6 +617,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     summary: 'Decrement the integer value of a key by one',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update')],
+    isLight: true,
     ...counter(() => -1n),
   },
   {
@@ -625,6 +627,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     summary: 'Increment the integer value of a key by the given amount',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update'), integer('increment')],
+    isLight: true,
     ...counter((args) => integerOf(args[1]) ?? NOT_AN_INTEGER),
   },
   {
@@ -634,6 +637,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     summary: 'Decrement the integer value of a key by the given number',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update'), integer('decrement')],
+    isLight: true,
     ...counter(decrementOf),
   },
   {
@@ -644,10 +648,6 @@ export const STRING_COMMANDS = defineCommands('string', [
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update'), double('increment')],
     work: 'value',
-    isLight: true,
-    isLight: true,
-    isLight: true,
-    isLight: true,
     run(tx, args) {
       const name = stringOf(args[0]);
       const before = tx.string(name);

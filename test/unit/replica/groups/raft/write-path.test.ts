@@ -38,6 +38,7 @@ class Bench implements WriteWaiter {
     prng: createPrng(1),
     level: () => this.level,
     executor: {
+      passes: () => false,
       propose: (proposal) => {
         proposal.submit(proposal.payload);
         return true;
