@@ -153,11 +153,20 @@ function sequences(seed: number): (readonly [name: string, commands: Words[]])[]
   return all.map(([name, commands]) => [`${name}, seed ${seed}`, commands.filter(isComparable)]);
 }
 
+/** Omits the commands that may have met the value limit, which undoes a transaction or script (limits.test.ts). */
+async function withinLimits(t: Test, commands: readonly Words[]): Promise<Words[]> {
+  const { client, server } = await openRespSession(t, { keyspaces: ['default'], limits: LIMITS });
+  const replies = await ask(client, commands);
+  await server.close();
+  return commands.filter((_, at) => !/^-ERR (string exceeds|bit offset is not|.*the limit is)/.test(replies[at] ?? ''));
+}
+
 t.test('the same commands give the same replies, state and events alone, in MULTI and from EVAL', async (t) => {
   stopWallClock(t);
   const seen = new Set<string>();
   for (let seed = 1; seed <= SEEDS; seed++) {
-    for (const [name, commands] of sequences(seed)) {
+    for (const [name, drawn] of sequences(seed)) {
+      const commands = await withinLimits(t, drawn);
       const expected = await outcomeOf(t, EACH_IN_MULTI, commands);
       for (const event of expected.events) seen.add(event.split(' ')[1] ?? '');
       for (const [how, way] of Object.entries(WAYS)) {
