@@ -31,6 +31,8 @@ const SLICE_BYTES = MIB;
 const AHEAD_BYTES = 2 * MIB;
 /** Bytes of queued batches beyond which proposals are refused, as those of uncommitted entries are. */
 const QUEUED_BYTES = LIMITS.uncommittedBytes;
+/** The slices that a job must have waited for to be shed: one long command, however slow, only delays others. */
+const SHEDDING_SLICES_MIN = 8;
 
 /**
  * The share of the request timeout after which a stalled queue is emptied, so that its own clients get a certain
@@ -93,6 +95,9 @@ interface Job {
   done: number;
   /** True once the engine has been given the job's first entry, and so reports an outcome to the proposer. */
   isSubmitted: boolean;
+  /** The time and the executor's count of slices when the job was queued. */
+  readonly queuedMs: number;
+  readonly slicesBefore: number;
 }
 
 /** An executed slice of the first job, until all of its entries are appended. */
@@ -124,6 +129,7 @@ export class Executor {
   /** Nothing is executed before this index is applied. */
   #barrier = 0;
   #progressMs = 0;
+  #slices = 0;
 
   constructor(options: ExecutorOptions) {
     this.#options = options;
@@ -155,8 +161,9 @@ export class Executor {
       this.#submitPlain(proposal);
     } else if (this.#queuedBytes + payload.length > QUEUED_BYTES) proposal.decline('busy');
     else {
-      if (this.isIdle) this.#progressMs = this.#options.clock.monotonicMs();
-      this.#jobs.push({ proposal, request: null, done: 0, isSubmitted: false });
+      const queuedMs = this.#options.clock.monotonicMs();
+      if (this.isIdle) this.#progressMs = queuedMs;
+      this.#jobs.push({ proposal, request: null, done: 0, isSubmitted: false, queuedMs, slicesBefore: this.#slices });
       this.#queuedBytes += payload.length;
       this.#options.wake();
     }
@@ -264,6 +271,8 @@ export class Executor {
     const bytesMax = projection.bytes + SLICE_BYTES;
     projection.begin(timeMs);
     const slice = new Slice(projection, writer, limits(), this.#admitter(projection, job.proposal.from));
+    slice.sheds = this.#isOverdue(job);
+    this.#slices++;
     for (let at = job.done, next = commands[at]; next !== undefined; next = commands[++at]) {
       if (!slice.add(next, source) || !slice.isPredicted) break;
       if (writer.at >= LIMITS.entryPayloadBytes || projection.bytes >= bytesMax || clock.monotonicMs() >= endMs) break;
@@ -280,6 +289,16 @@ export class Executor {
       return withTime(compressor.pack(batch, answers.length), timeMs);
     });
     return { receipt, payloads, timeMs, isPredicted, after: log.lastIndex };
+  }
+
+  /**
+   * True if a job has waited for longer than one command may run. Each slice extends the deadlines of the queue, so
+   * without load shedding hundreds of heavy commands would keep all later clients waiting for minutes.
+   */
+  #isOverdue({ queuedMs, slicesBefore }: Job): boolean {
+    if (this.#slices - slicesBefore < SHEDDING_SLICES_MIN) return false;
+    const { clock, limits, requestTimeoutMs } = this.#options;
+    return clock.monotonicMs() - queuedMs > Math.max(requestTimeoutMs, limits().policy?.timeMs ?? 0);
   }
 
   /** The check of the disks for the commands that `askedAt` has proposed; undefined if they have ample room. */

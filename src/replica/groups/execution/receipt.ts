@@ -3,7 +3,7 @@
  * leader keeps its own receipts in memory; those of a follower travel in the log (command.proto, Receipt).
  */
 import { varintSize } from '../../../../native-like/bytes/index.js';
-import type { KvorumError } from '../../../base/errors/error.js';
+import { KvorumError } from '../../../base/errors/error.js';
 import { decodeReplies, encodeReplies } from '../../../commands/reply-codec.js';
 import type { Reply } from '../../../commands/types.js';
 import { hasTime, takeTimed, TIME_BYTES } from '../../../kv/batch-time.js';
@@ -17,8 +17,8 @@ import { acceptsDeletes, diskFull } from '../../../storage/disk-space.js';
 export interface Answer {
   readonly replies: readonly Reply[];
   readonly published: readonly ScriptMessage[];
-  /** The error in place of the replies, if the disks had no room for the command. */
-  readonly diskFull?: KvorumError;
+  /** The error in place of the replies: `disk_full`, or `busy` for a command that has waited too long. */
+  readonly refusal?: KvorumError;
 }
 
 export interface Receipt {
@@ -119,10 +119,21 @@ function joined(chunks: readonly Uint8Array[], length: number): Uint8Array {
 
 type MessageReply = readonly [isShard: number, channel: { readonly status: string }, payload: Uint8Array];
 
+const REFUSAL = { diskFull: 0, diskTakesDeletes: 1, busy: 2 } as const;
+
+function kindOf(refusal: KvorumError): number {
+  if (refusal.code === 'busy') return REFUSAL.busy;
+  return acceptsDeletes(refusal) ? REFUSAL.diskTakesDeletes : REFUSAL.diskFull;
+}
+
+function refusalOf(kind: number, detail: string): KvorumError {
+  return kind === REFUSAL.busy ? new KvorumError('busy', detail) : diskFull(detail, kind === REFUSAL.diskTakesDeletes);
+}
+
 function asReply(answer: Answer | null): Reply {
   if (answer === null) return null;
-  const { diskFull: error } = answer;
-  if (error !== undefined) return [Number(acceptsDeletes(error)), { status: error.message }];
+  const { refusal } = answer;
+  if (refusal !== undefined) return [kindOf(refusal), { status: refusal.message }];
   const messages = answer.published.map(({ channel, kind, payload }): MessageReply => [
     Number(kind === 'shard'),
     { status: channel },
@@ -133,8 +144,8 @@ function asReply(answer: Answer | null): Reply {
 
 function asAnswer(reply: Reply): Answer | null {
   if (reply === null) return null;
-  const [first, detail] = reply as readonly [acceptsDeletes: number | readonly Reply[], { readonly status: string }];
-  if (typeof first === 'number') return { replies: [], published: [], diskFull: diskFull(detail.status, first === 1) };
+  const [first, detail] = reply as readonly [kind: number | readonly Reply[], { readonly status: string }];
+  if (typeof first === 'number') return { replies: [], published: [], refusal: refusalOf(first, detail.status) };
   const [replies, ...messages] = reply as readonly [readonly Reply[], ...MessageReply[]];
   const published = messages.map(([isShard, channel, payload]): ScriptMessage => ({
     kind: isShard === 1 ? 'shard' : 'channel',

@@ -1,5 +1,6 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import { BudgetExceeded, heapReason, type BudgetLimits } from '../../../commands/budget.js';
+import { isLight } from '../../../commands/light.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
 import type { Reply } from '../../../commands/types.js';
 import type { ByteWriter } from '../../../kv/byte-writer.js';
@@ -23,6 +24,8 @@ export class Slice {
   readonly answers: (Answer | null)[] = [];
   /** False if the last command is unpredictable, so that nothing may run until its entry is applied. */
   isPredicted = true;
+  /** True if calls that may be heavy are refused instead of run, because the request has waited too long. */
+  sheds = false;
   readonly #projection: Projection;
   readonly #writer: ByteWriter;
   readonly #limits: BudgetLimits;
@@ -69,14 +72,17 @@ export class Slice {
 
   #run(calls: Calls): Answer {
     const projection = this.#projection;
+    if (this.sheds && (calls.level ?? 0) >= ADMISSION_LEVEL && !isLight(calls)) {
+      return this.#fail(calls, new KvorumError('busy', 'The command has waited too long behind heavy ones'));
+    }
     const failure = calls.list.some(isScriptRequest) ? scriptsFailure() : null;
     if (failure !== null) return this.#refuse(calls, calls.list.length, lineOf(failure));
     const { replies, tx } = projection.stage(calls, this.#limits);
     const list = tx.done;
     const { keyBytes, level = 0, valueBytes } = calls;
     // A proposer below this level cannot read the refusal, and has judged the request by its arguments.
-    const diskFull = level >= ADMISSION_LEVEL ? (this.#admit?.(tx, replies) ?? null) : null;
-    if (diskFull !== null) return { ...this.#refuse(calls, 0, ''), diskFull };
+    const refusal = level >= ADMISSION_LEVEL ? (this.#admit?.(tx, replies) ?? null) : null;
+    if (refusal !== null) return this.#fail(calls, refusal);
     const effects = { list, keyBytes, valueBytes, level, isEffects: true };
     try {
       const command = list.length === 0 ? nothing(calls) : { operations: [], calls: effects };
@@ -91,6 +97,11 @@ export class Slice {
       published.reduce((sum, { payload }) => sum + sizeOfReply(payload), sizeOfReply(replies, projection.onProgress)),
     );
     return { replies, published };
+  }
+
+  #fail(calls: Calls, refusal: KvorumError): Answer {
+    writeCommand(this.#writer, nothing(calls), true);
+    return { replies: [], published: [], refusal };
   }
 
   #refuse(at: Pick<Calls, 'level'>, callCount: number, error: string): Answer {

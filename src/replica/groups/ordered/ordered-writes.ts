@@ -160,8 +160,8 @@ export abstract class OrderedWrites extends Writes {
   override onResult(at: number, result: CommandResult): void {
     const answer = this.#answers?.[at] ?? null;
     if (answer === null) return super.onResult(at, result);
-    const { diskFull, published, replies } = answer;
-    if (diskFull !== undefined) return this.onFailed(at, diskFull);
+    const { published, refusal, replies } = answer;
+    if (refusal !== undefined) return this.onFailed(at, refusal);
     const { duplicate, error, operations, revision } = result;
     const answered = { revision, operations, error, duplicate, replies };
     super.onResult(at, published.length === 0 ? answered : { ...answered, published });

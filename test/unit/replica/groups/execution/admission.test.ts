@@ -83,3 +83,19 @@ t.test('the reply of a script counts against the heap before it is built', async
   t.match(await run(leader.keyspace, script(source)), OVER_HEAP);
   t.equal(await run(leader.keyspace, call('exists', 'a')), '0');
 });
+
+t.test(
+  'heavy commands that have waited for the command time limit are refused, and light ones still run',
+  async (t) => {
+    const { cluster, follower, leader } = await started(t);
+    // Each of these commands pauses the queue until it is applied, which the leader does seldom.
+    const heavy = names(25).map((name) => call('setrange', name, '4000000', 'x'));
+    const { member } = leader;
+    const apply = member.apply.bind(member);
+    member.apply = () => undefined;
+    t.teardown(cluster.scheduler.every((2 * cluster.topology.timing.requestTimeoutMs) / 3, apply));
+    const replies = await Promise.all([...heavy, call('incr', 'n')].map((each) => run(follower.keyspace, each)));
+    t.same([...new Set(replies)], ['4000001', 'busy', '1']);
+    t.equal(follower.member.reader.size, 1 + replies.filter((reply) => reply !== 'busy').length);
+  },
+);
