@@ -108,7 +108,7 @@ export function filesTogether(directory: string): readonly string[] {
 
 function unordered(tier: Tier): string[] {
   if (tier === 'long') {
-    const files = Object.values(QUICK).flat().flatMap(testFiles);
+    const files = [...new Set(Object.values(QUICK).flat().flatMap(testFiles))];
     return files.filter((file) => isLongOnly(file) || SCALES.test(textOf(file)));
   }
   const directories = QUICK[tier].filter((name) => name === 'sim' || UNITS.includes(name));

@@ -1,5 +1,4 @@
 /** BullMQ with its default settings, at the sizes where Kvorum's limits are nearest. */
-import { once } from 'node:events';
 import { FlowProducer, Queue, Worker, type Job } from 'bullmq';
 import { Redis } from 'ioredis';
 import t from 'tap';
@@ -17,15 +16,14 @@ const connection = { host: '127.0.0.1', port: replicas.all.find((replica) => rep
 const terms = await replicas.terms();
 
 /** Resolves when the worker has completed or failed its next job. */
-async function nextEnd(worker: Worker): Promise<void> {
-  const waiting = new AbortController();
-  await Promise.race(['completed', 'failed'].map((event) => once(worker, event, waiting)));
-  waiting.abort();
+function nextEnd(worker: Worker): Promise<unknown> {
+  return new Promise((resolve) => worker.once('completed', resolve).once('failed', resolve));
 }
 
 t.test('a large result completes its job, and one above the limit fails it with the reason', async (t) => {
   const queue = new Queue('results', { connection });
   const worker = new Worker('results', async ({ data }: Job<number>) => 'x'.repeat(data), { connection });
+  worker.on('error', () => undefined); // BullMQ also reports a refused result here.
   t.teardown(() => Promise.all([worker.close(), queue.close()]));
   const outcomeOf = async (bytes: number): Promise<unknown> => {
     const [{ id = '' }] = await Promise.all([queue.add('report', bytes), nextEnd(worker)]);
