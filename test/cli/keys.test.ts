@@ -95,7 +95,7 @@ t.test('whatever key was typed', async (t) => {
     const file = join(folder, 'large');
     for (const [bytes, of] of [
       [100_000_000, 0],
-      [8_000_000, 120],
+      [9_000_000, 120],
     ] as const) {
       writeFileSync(file, Buffer.alloc(bytes, of));
       const { exit, stderr, stdout } = await kvorum('put', 'z', '--file', file);
