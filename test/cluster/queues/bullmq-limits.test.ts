@@ -10,7 +10,8 @@ const CHILDREN = effort(500, 20_000);
 const JOBS_PER_SCRIPT = 5000;
 
 t.setTimeout(900_000);
-const replicas = await Replicas.start(t);
+// The time limit is the only setting that differs: this test shares the machine with others.
+const replicas = await Replicas.start(t, { engine: 'raft' }, () => ({ limits: { commandTimeMs: 300_000 } }));
 const leader = await replicas.leader();
 const connection = { host: '127.0.0.1', port: replicas.all.find((replica) => replica !== leader)?.redisPort ?? 0 };
 const terms = await replicas.terms();

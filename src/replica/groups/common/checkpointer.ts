@@ -72,9 +72,10 @@ const CHEAP_SNAPSHOT_BYTES = 64 * 1024 * 1024;
 
 /**
  * Tombstones free disk space only once they are flushed, and the few that empty a queue fill no memtable. They wait at
- * most RECLAIM_MS, unless the state is too small to matter.
+ * most RECLAIM_MS, unless the state is too small to matter, and less in a memtable that is cheap to flush.
  */
 const RECLAIM_MS = 15_000;
+const CHEAP_RECLAIM = { waitMs: 5000, changesMax: 1000 } as const;
 const RECLAIM_STATE_BYTES_MIN = 1024 * 1024;
 
 /** The pause between attempts to write a checkpoint on a full disk. */
@@ -197,8 +198,8 @@ export class Checkpointer implements Flushable {
   /** The value of `#bytesApplied` when the WAL last held no entry of this group; null if that never happened. */
   #emptiedAtBytes: number | null = null;
   #nextCheckMs = 0;
-  /** The time at which the memtable's tombstones are flushed; null while it has none that matter. */
-  #reclaimAtMs: number | null = null;
+  /** The time since which the memtable has tombstones; null while it has none that matter. */
+  #deletesSinceMs: number | null = null;
   /** No checkpoint starts before this time, after one has failed on a full disk. */
   #notBeforeMs = 0;
   /** The keys of the checkpoint records that changed since `takeWritten`; null while they are not tracked. */
@@ -387,7 +388,8 @@ export class Checkpointer implements Flushable {
 
   #isReclaimDue(nowMs: number): boolean {
     if (this.#stateBytes < RECLAIM_STATE_BYTES_MIN || !this.#options.kv().hasDeletes) return false;
-    return nowMs >= (this.#reclaimAtMs ??= nowMs + RECLAIM_MS);
+    const waitMs = this.#options.kv().changes <= CHEAP_RECLAIM.changesMax ? CHEAP_RECLAIM.waitMs : RECLAIM_MS;
+    return nowMs >= (this.#deletesSinceMs ??= nowMs) + waitMs;
   }
 
   /**
@@ -545,7 +547,7 @@ export class Checkpointer implements Flushable {
     this.#frozen = { changes: kv.changes, valueBytes: kv.valueBytes ?? 0 };
     const endFlush = member.disks?.space.beginFlush(kv.flushBytes);
     const frozen = kv.freeze();
-    this.#reclaimAtMs = null;
+    this.#deletesSinceMs = null;
     try {
       await (appliesAhead ? this.#append([]) : Promise.resolve());
       this.#noteDropped(frozen.dropped);

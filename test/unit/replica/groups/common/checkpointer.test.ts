@@ -84,7 +84,7 @@ t.test('tombstones that fill no memtable are flushed after a while, unless the s
     apply(A, 1);
     t.same([await isFlushedAt(0), await isFlushedAt(60_000)], [false, false]);
     kv.hasDeletes = true;
-    t.same([await isFlushedAt(61_000), await isFlushedAt(80_000)], [false, stateBytes > 0]);
+    t.same([await isFlushedAt(61_000), await isFlushedAt(66_000)], [false, stateBytes > 0]);
   }
 });
 
