@@ -107,7 +107,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const transport = space?.reportOver(links) ?? links;
   const replica = createReplica(options, { config, storage, transport, space, pubsub, prng: prng.fork('replica') });
   closers.push(() => {
-    space?.close(); // It must not reclaim from a storage that is closing.
+    space?.close(); // The disk monitor must not reclaim from a storage that is closing.
     return replica.close();
   });
   pubsub.onProgress = replica.keepAlive;

@@ -86,7 +86,7 @@ export class DiskSpace {
   /** The free space at the last check plus the WAL's size then, so that appends need no check. */
   #freeWithoutLogBytes = 0;
   #dataBytes = 0;
-  /** What the disk lacks besides bytes, and the limit for it; null if nothing. */
+  /** The resource that the disk lacks besides bytes, with its limit; null if there is none. */
   #lack: readonly [left: string, limit: string] | null = null;
   #unflushedBytes = 0;
   /** The part of `#unflushedBytes` that is being written, and `#freeWithoutLogBytes` before that began. */

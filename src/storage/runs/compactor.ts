@@ -221,7 +221,7 @@ export class Compactor {
     const { freesSpace, inputs, isWhole, position } = merge;
     // Slices, because the tables of an abandoned merge also hold records that it has copied already.
     const inputBytes = inputs.flat().reduce((sum, { bytes }) => sum + bytes, 0);
-    // What the inputs hide may lie in older runs, so only a whole merge is certain to drop it.
+    // Records that the inputs hide may lie in older runs, so only a whole merge is certain to drop them.
     const liveBytes = Math.max(0, inputBytes - (isWhole ? garbageBytes(inputs) : 0));
     const largest = inputs.map((run) => Math.max(...run.map(({ bytes }) => bytes)));
     const leftBytes = inputs.flat().reduce((sum, { bytes, end }) => (end > position ? sum + bytes : sum), 0);

@@ -108,7 +108,7 @@ export interface Freezable {
   abandonFreeze(): void;
 }
 
-/** What a disk that is filling up asks of each group. */
+/** The order that each group gets when the disk is filling up. */
 export interface ReclaimOrder {
   /** The size to which the replica's WAL must shrink, whatever `retainBytes` says. */
   readonly logBytes: number;
@@ -186,7 +186,7 @@ export interface CheckpointerOptions {
 export class Checkpointer implements Flushable {
   /** The bytes to add to the payload of each entry for `onApplied`. */
   readonly entryOverheadBytes: number;
-  /** What writes have been waiting for, once a stall has lasted LONG_STALL_MS without a checkpoint; otherwise null. */
+  /** The cause of a write stall that has lasted LONG_STALL_MS without a checkpoint; otherwise null. */
   stallTrouble: string | null = null;
   readonly #options: CheckpointerOptions;
   #bytesApplied = 0;

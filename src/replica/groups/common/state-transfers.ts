@@ -23,7 +23,7 @@ export abstract class StateTransfers {
     return this.checkpointer.isStalled;
   }
 
-  /** What writes have been waiting for during a long stall; null if there is none. */
+  /** The cause of a long write stall; null if there is none. */
   get stallTrouble(): string | null {
     return this.checkpointer.stallTrouble;
   }

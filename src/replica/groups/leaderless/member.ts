@@ -307,7 +307,7 @@ export class LeaderlessMember implements GroupMember {
     this.step({ type: 'members', members });
   }
 
-  /** What writes have been waiting for during a long stall; null if there is none. */
+  /** The cause of a long write stall; null if there is none. */
   get stallTrouble(): string | null {
     return this.#transfers.stallTrouble;
   }

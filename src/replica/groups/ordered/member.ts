@@ -346,7 +346,7 @@ export abstract class OrderedMember<
     return this.transfers.trouble;
   }
 
-  /** What writes have been waiting for during a long stall; null if there is none. */
+  /** The cause of a long write stall; null if there is none. */
   get stallTrouble(): string | null {
     return this.transfers.stallTrouble;
   }
