@@ -28,12 +28,14 @@ for (const [engine, keyspace] of Object.entries(ENGINES)) {
         t.teardown(() => client.disconnect());
         return client;
       };
-      const runaway = connect((await replicas.leader()).redisPort);
+      const leader = await replicas.leader();
+      const runaway = connect(leader.redisPort);
       await runaway.set('k', 'before');
       const terms = await replicas.terms();
 
       const ended = new AbortController();
-      const others = replicas.all.flatMap(({ redisPort }) =>
+      // The followers of a semisync keyspace refuse Redis writes.
+      const others = (engine === 'raft' ? replicas.all : [leader]).flatMap(({ redisPort }) =>
         [
           ['set', 'other', '1'],
           ['incr', 'n'],
