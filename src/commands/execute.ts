@@ -80,26 +80,26 @@ function runContained(tx: StagedTransaction, call: CallRequest, calls: Calls, re
   try {
     const reply = spec === undefined ? runUnlisted(tx, call, calls) : run(tx, spec, call, calls);
     const taken = replyLimit.take(reply, spec?.writes !== false);
-    return isPart ? unlessLimit(tx.budget, taken) : taken;
+    return isPart ? unlessLimit(tx, taken) : taken;
   } catch (error) {
     const failure = failureOf(error);
     tx.rollBack();
-    const reason = isPart && tx.budget.isLocal ? limitReasonOfAbort(error) : undefined;
+    const reason = isPart && tx.budget.isLocal ? limitReasonOfAbort(error, tx) : undefined;
     if (reason !== undefined) tx.budget.exceed(reason);
     return { error: failure.error };
   }
 }
 
 /** Passes on the reply of one of several calls. In the leader's run, the error of a limit ends the request instead. */
-function unlessLimit(budget: Budget, reply: Reply): Reply {
-  const reason = budget.isLocal ? limitReasonOf(reply) : undefined;
+function unlessLimit({ budget, valueBytes }: Transaction, reply: Reply): Reply {
+  const reason = budget.isLocal ? limitReasonOf(reply, valueBytes) : undefined;
   return reason === undefined ? reply : budget.refuse(reason);
 }
 
-function limitReasonOfAbort(error: unknown): string | undefined {
+function limitReasonOfAbort(error: unknown, { valueBytes }: Transaction): string | undefined {
   if (error instanceof ScriptAborted) return `a script has ended: ${error.reason}`;
   const isReplyLimit = error instanceof CommandAborted && error.message === REPLY_TOO_LARGE.error;
-  return isReplyLimit ? limitReasonOf(REPLY_TOO_LARGE) : undefined;
+  return isReplyLimit ? limitReasonOf(REPLY_TOO_LARGE, valueBytes) : undefined;
 }
 
 /** The reply size at which a call may stop reading. */
@@ -116,7 +116,7 @@ function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits): 
     return (level > 0 ? refusalOfUnknown(call.name, level) : null) ?? { error: `ERR unknown command '${call.name}'` };
   }
   const host = hostOf(call, limits, tx.seed, (spec, args) =>
-    unlessLimit(tx.budget, run(tx, spec, { name: spec.name, args }, limits)),
+    unlessLimit(tx, run(tx, spec, { name: spec.name, args }, limits)),
   );
   host.publish = (message) => {
     tx.budget.chargeLogged(4 * LOGGED_CALL_BYTES + message.channel.length + message.payload.length);

@@ -14,7 +14,10 @@ export const NO_SUCH_KEY: ErrorReply = { error: 'ERR no such key' };
 /** The longest string of Redis, with its default proto-max-bulk-len. */
 export const REDIS_STRING_BYTES = 512 * 1024 * 1024;
 
-const limitReasons = new WeakMap<ErrorReply, string>();
+/** Describes a limit, given the option `limits.valueBytes`. */
+type LimitReason = (valueBytes: number) => string;
+
+const limitReasons = new WeakMap<ErrorReply, LimitReason>();
 
 /**
  * Creates the error for a limit that Redis lacks. Libraries do not expect it in the middle of a script or transaction,
@@ -22,18 +25,20 @@ const limitReasons = new WeakMap<ErrorReply, string>();
  */
 export function limitError(error: string, reason = error.slice(error.indexOf(' ') + 1)): ErrorReply {
   const reply = { error };
-  limitReasons.set(reply, reason);
+  limitReasons.set(reply, () => reason);
   return reply;
 }
 
-/** The reason of an error that `limitError` has created; undefined for any other reply. */
-export function limitReasonOf(reply: Reply): string | undefined {
-  return isError(reply) ? limitReasons.get(reply) : undefined;
+/** The reason of an error that `limitError` or `valueLimitError` has created; undefined for any other reply. */
+export function limitReasonOf(reply: Reply, valueBytes: number): string | undefined {
+  return isError(reply) ? limitReasons.get(reply)?.(valueBytes) : undefined;
 }
 
 /** Creates Redis' error `error` for a value that `limits.valueBytes` alone refuses. */
 export function valueLimitError(error: string): ErrorReply {
-  return limitError(error, 'a value would be longer than the option limits.valueBytes allows');
+  const reply = { error };
+  limitReasons.set(reply, (valueBytes) => `a value would exceed the limit of ${valueBytes} bytes (limits.valueBytes)`);
+  return reply;
 }
 
 export const TOO_LONG_FOR_REDIS: ErrorReply = { error: 'ERR string exceeds maximum allowed size (proto-max-bulk-len)' };
