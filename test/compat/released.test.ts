@@ -14,7 +14,7 @@ import { buildReleased, CURRENT_CLI, RELEASES, type Release, releasedCli } from 
 import { Hosts, KEYSPACES, PATIENCE_MS } from './hosts.js';
 import { everything, Load } from './load.js';
 
-t.setTimeout(900_000);
+t.setTimeout(1_200_000);
 
 interface Released {
   readonly release: Release;

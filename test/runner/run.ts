@@ -6,7 +6,7 @@ import { TESTS } from './files.js';
 import { resultOf, type Result } from './result.js';
 
 /** Bounds what hangs, also on a machine several times slower than a developer's. */
-const TIMEOUT_S = { quick: 600, long: 3600 };
+const TIMEOUT_S = { quick: 1200, long: 3600 };
 /** What each process printed. */
 const OUTPUT = '.out/tests';
 
