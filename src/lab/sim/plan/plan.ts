@@ -1,6 +1,7 @@
 import type { DiskFaults, LinkFaults } from '../world/types.js';
 import type { Knobs, LeaderlessKnobs, PlacedKnobs, SemisyncKnobs } from '../world/options.js';
 import type { FaultClass } from './faults.js';
+import type { MixedClientPlan } from './mixed-clients.js';
 
 /**
  * The complete input of a run, as plain JSON. `drawPlan` derives one from a seed and `runPlan` executes it. After a
@@ -67,28 +68,6 @@ export interface MixedPlan {
   /** Each replica's initial wall clock offset. At most one clock is wrong, that is, off by more than 2 s. */
   readonly clocksAheadMs: readonly number[];
   readonly clients: readonly MixedClientPlan[];
-}
-
-export const MIXED_CLIENT_KINDS = [
-  'session',
-  'expiry',
-  'bank',
-  'watch',
-  'lock',
-  'producer',
-  'consumer',
-  'collections',
-] as const;
-export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
-
-export interface MixedClientPlan {
-  readonly kind: MixedClientKind;
-  /** The seed of the client's PRNG. */
-  readonly seed: number;
-  /** The client's start time, on the same scale as the times of nemeses. */
-  readonly fromMs: number;
-  /** The mean pause between two rounds. */
-  readonly thinkMeanMs: number;
 }
 
 export interface ExpiringClients {

@@ -2,7 +2,8 @@ import { Ajv, type ValidateFunction } from 'ajv';
 import { KvorumError } from '../../../base/errors/error.js';
 import { FAULT_CLASSES } from './faults.js';
 import { NEMESES } from './nemesis/index.js';
-import { MIXED_CLIENT_KINDS, PLAN_VERSION, SIMULATED_ENGINES, type Plan } from './plan.js';
+import { MIXED_CLIENT_KINDS } from './mixed-clients.js';
+import { PLAN_VERSION, SIMULATED_ENGINES, type Plan } from './plan.js';
 
 type Schema = Readonly<Record<string, unknown>>;
 

@@ -1,7 +1,8 @@
 import { ddmin } from './ddmin.js';
 import { HEALED_CLIENT_LINKS, HEALED_DISK, HEALED_LINKS } from './healed.js';
 import { NEMESES } from './nemesis/index.js';
-import type { ClientPlan, MixedClientPlan, NemesisAction, OperationMix, Plan } from './plan.js';
+import type { MixedClientPlan } from './mixed-clients.js';
+import type { ClientPlan, NemesisAction, OperationMix, Plan } from './plan.js';
 
 export interface ShrinkOptions {
   readonly runsMax: number;

@@ -1,4 +1,5 @@
 import type { ClientStats } from '../clients/client.js';
+import { createMixedStatistics, type MixedStatistics } from '../clients/mixed/statistics.js';
 import { createClientStats } from '../clients/workload.js';
 
 /** Counters of one or more runs. They show that a run without violations exercised the system. */
@@ -73,34 +74,6 @@ export interface LeaderlessStatistics {
   /** Bytes of batches sent after faults ended (`healedBytes`), and bytes that members lacked then (`missingBytes`). */
   healedBytes: number;
   missingBytes: number;
-}
-
-/** Counters of the mixed workload. */
-export interface MixedStatistics {
-  drops: number;
-  moves: number;
-  /** The number of local reads that had to reflect a write that their session had seen. */
-  sessionReads: number;
-  /** Requests and watches that were refused because their keyspace had been dropped. */
-  historiesRefused: number;
-  watchEvents: number;
-  watchesResumed: number;
-  /** Watches that were given up with `compacted`. */
-  watchesCompacted: number;
-  locksHeld: number;
-  /** The number of lock holders whose `lost` signal fired. */
-  locksLost: number;
-  transfers: number;
-  /** Transfers that a limit has undone. */
-  transfersOverLimit: number;
-  keysExpired: number;
-  jobsPushed: number;
-  /** The number of jobs popped without blocking, and by blocking commands. */
-  jobsPopped: number;
-  jobsPoppedBlocking: number;
-  collectionsRenamed: number;
-  /** The number of reads of a whole collection that were compared with its model. */
-  collectionsCompared: number;
 }
 
 export interface SemisyncStatistics {
@@ -209,28 +182,6 @@ export function createStatistics(): Statistics {
     mixed: createMixedStatistics(),
     excused: 0,
     poorRuns: 0,
-  };
-}
-
-function createMixedStatistics(): MixedStatistics {
-  return {
-    drops: 0,
-    moves: 0,
-    sessionReads: 0,
-    historiesRefused: 0,
-    watchEvents: 0,
-    watchesResumed: 0,
-    watchesCompacted: 0,
-    locksHeld: 0,
-    locksLost: 0,
-    transfers: 0,
-    transfersOverLimit: 0,
-    keysExpired: 0,
-    jobsPushed: 0,
-    jobsPopped: 0,
-    jobsPoppedBlocking: 0,
-    collectionsRenamed: 0,
-    collectionsCompared: 0,
   };
 }
 

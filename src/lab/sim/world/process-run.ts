@@ -1,4 +1,3 @@
-import { assertDefined } from '../../../base/assert.js';
 import { groupId, type GroupId } from '../../../base/brand.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { silentLogger } from '../../../base/logger.js';
@@ -10,13 +9,11 @@ import type { Discarded } from '../../../engines/semisync/events.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { Entry } from '../../../engines/raft/messages.js';
 import type { AnyMember } from '../../../replica/groups/any-member.js';
-import { BlockedCalls } from '../../../replica/streams/blocking/blocked-calls.js';
-import { ReplicaKeyspaces } from '../../../replica/routing/replica-keyspaces.js';
 import { LeaderlessKeyspace } from '../../../replica/groups/leaderless/keyspace.js';
 import { RaftKeyspace } from '../../../replica/groups/raft/keyspace.js';
 import { SemisyncKeyspace } from '../../../replica/groups/semisync/keyspace.js';
 import { Replica } from '../../../replica/loop/replica.js';
-import type { Keyspace, ReplicaInfo } from '../../../replica/router.js';
+import type { Keyspace } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system-control.js';
 import { SYSTEM_GROUP } from '../../../replica/control/system/records.js';
 import { openStorage } from '../../../storage/disk-storage.js';
@@ -31,7 +28,7 @@ import { createLinks } from './network/links.js';
 import type { Network } from './network/network.js';
 import { ObservedCheckpoint } from './observed-checkpoint.js';
 import type { Knobs, LeaderlessOptions } from './options.js';
-import type { Served } from './types.js';
+import { placedKeyspaces, replicasOf, type Served } from './served.js';
 
 /** The only group of a world without placed partitions. */
 const GROUP = groupId('default', 0);
@@ -133,40 +130,6 @@ function isPlaced({ keyspaces }: Topology): boolean {
 /** The group that `SimProcess.member` refers to: the one that all replicas hold. */
 export function groupShown(topology: Topology): GroupId {
   return isPlaced(topology) ? SYSTEM_GROUP : GROUP;
-}
-
-function placedKeyspaces(
-  { machine, runId, self, topology }: ProcessRunOptions,
-  replica: Replica,
-  storage: Storage,
-  transport: Transport,
-): Pick<ProcessRun, 'keyspace' | 'system' | 'served'> {
-  let sessions = 0;
-  const keyspaces = new ReplicaKeyspaces({
-    topology,
-    replica,
-    storage,
-    transport,
-    replicas: replicasOf(topology),
-    clock: machine.clock,
-    scheduler: machine.schedulerOf(runId),
-    mintClientId: () => `${self} ${runId} ${++sessions}`,
-    draining: () => false,
-    full: () => null,
-  });
-  const keyspace = assertDefined(keyspaces.keyspace(topology.defaultKeyspace), 'the topology has the keyspace');
-  const served: Served = {
-    scheduler: machine.schedulerOf(runId),
-    time: replica.time,
-    blockedCalls: new BlockedCalls({ clock: machine.clock, scheduler: machine.schedulerOf(runId) }),
-    keyspace: (name) => keyspaces.keyspace(name),
-    createdAt: (name) => replica.system?.records.find(({ config }) => config.name === name)?.created ?? null,
-  };
-  return { keyspace, system: keyspaces.system ?? null, served };
-}
-
-function replicasOf({ replicas }: Topology): readonly ReplicaInfo[] {
-  return replicas.map(({ id, region }) => ({ id, region, peer: '', http: null, redis: null }));
 }
 
 /** Wraps the transport in the topology's injected delay, as src/host does. */

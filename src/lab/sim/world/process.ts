@@ -15,6 +15,7 @@ import { Disk } from './disk/disk.js';
 import { EVENT } from './event-kinds.js';
 import { partitionOfGroup } from './group-names.js';
 import { groupShown, startRun, openDirectory, type DirectoryOptions, type ProcessRun } from './process-run.js';
+import type { Served } from './served.js';
 import { Machine } from './machine.js';
 import type { Network } from './network/network.js';
 import type { Knobs, LeaderlessOptions } from './options.js';
@@ -24,7 +25,6 @@ import {
   type DiskFaults,
   type Failure,
   type ProcessState,
-  type Served,
   type SimProcess,
 } from './types.js';
 import type { WorldTime } from './virtual-time.js';

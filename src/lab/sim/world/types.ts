@@ -1,7 +1,6 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import type { Prng } from '../../../base/prng.js';
-import type { Scheduler } from '../../../base/scheduler.js';
 import type { Topology } from '../../../config/topology.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
@@ -12,12 +11,11 @@ import type { AnyMember } from '../../../replica/groups/any-member.js';
 import type { LeaderlessMember } from '../../../replica/groups/leaderless/member.js';
 import type { RaftMember } from '../../../replica/groups/raft/member.js';
 import type { SemisyncMember } from '../../../replica/groups/semisync/member.js';
-import type { Replica } from '../../../replica/loop/replica.js';
 import type { Keyspace } from '../../../replica/router.js';
-import type { BlockedCalls } from '../../../replica/streams/blocking/blocked-calls.js';
 import type { SystemControl } from '../../../replica/system-control.js';
 import type { CheckpointMark, RecoveredGroup } from '../../../storage/storage.js';
 import type { StoredRecord } from '../../../storage/wal/unit-encoder.js';
+import type { Served } from './served.js';
 
 /**
  * The simulated world: production replicas on one thread and virtual time, with a network and disks that fail like real
@@ -164,16 +162,6 @@ export interface SimProcess {
    * connection, if the process is not running.
    */
   request(call: (keyspace: Keyspace, member: AnyMember) => void): boolean;
-}
-
-/** The parts of a running replica that a client protocol uses. */
-export interface Served {
-  readonly scheduler: Scheduler;
-  readonly time: Replica['time'];
-  readonly blockedCalls: BlockedCalls;
-  keyspace(name: string): Keyspace | undefined;
-  /** The system group revision that created the keyspace, as known to this replica; null if it has no record. */
-  createdAt(name: string): number | null;
 }
 
 export interface SimDisk {

@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../../../../base/brand.js';
-import type { Served, SimProcess } from '../../world/types.js';
+import type { Served } from '../../world/served.js';
+import type { SimProcess } from '../../world/types.js';
 
 /** The maximum difference between clocks that count as correct. */
 export const RIGHT_MS = 2000;

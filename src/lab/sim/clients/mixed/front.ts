@@ -21,7 +21,7 @@ import { openWatch, type KeyspaceWatch, type WatchSink } from '../../../../repli
 import type { HistoryId, Shown } from '../../checks/mixed/ledger.js';
 import type { WatchedChange } from '../../checks/mixed/watch.js';
 import { MIXED_KEYSPACE } from '../../world/options.js';
-import type { Served } from '../../world/types.js';
+import type { Served } from '../../world/served.js';
 import type { Done, Failed, ReadLevel, Request, WatchMessage, WatchRequest } from './messages.js';
 
 const TOKENS = createSessionTokens({

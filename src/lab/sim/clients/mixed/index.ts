@@ -1,6 +1,6 @@
 import { isKvorumError } from '../../../../base/errors/error.js';
 import { createPrng } from '../../../../base/prng.js';
-import type { MixedClientKind, MixedClientPlan } from '../../plan/plan.js';
+import type { MixedClientKind, MixedClientPlan } from '../../plan/mixed-clients.js';
 import { exponential } from '../../world/chance.js';
 import { BankClient } from './bank.js';
 import type { ClientParts, MixedClient } from './client.js';

@@ -5,7 +5,8 @@ import { chance, pick } from '../random.js';
 import type { FaultClass } from '../faults.js';
 import { NEMESES } from '../nemesis/index.js';
 import { HOUR_MS, WRONG_CLOCKS_MS } from '../nemesis/mixed.js';
-import type { MixedClientKind, MixedClientPlan, MixedPlan, NemesisAction, Plan, Scalar } from '../plan.js';
+import type { MixedPlan, NemesisAction, Plan, Scalar } from '../plan.js';
+import { drawMixedClients } from './mixed-clients.js';
 import { drawAction, drawNemeses, type BurstSchedule, type Weights } from './nemeses.js';
 import type { DrawOptions } from './options.js';
 
@@ -58,26 +59,6 @@ const SMALL_HEAPS_BYTES = [16 * 1024, 64 * 1024];
 /** The smallest cluster in which one wrong clock is a minority. */
 const REPLICAS_MIN = 3;
 
-interface ClientTemplate {
-  readonly count: readonly [min: number, max: number];
-  readonly thinkMeanMs: readonly number[];
-  /** True if the client needs a leader-based keyspace. */
-  readonly needsOrder: boolean;
-  /** True if the client writes keys with a TTL. */
-  readonly usesTime: boolean;
-}
-
-const CLIENT_TEMPLATES: Readonly<Record<MixedClientKind, ClientTemplate>> = {
-  session: { count: [2, 3], thinkMeanMs: [20, 60], needsOrder: false, usesTime: false },
-  expiry: { count: [1, 2], thinkMeanMs: [40, 100], needsOrder: false, usesTime: true },
-  bank: { count: [2, 2], thinkMeanMs: [60, 150], needsOrder: true, usesTime: false },
-  watch: { count: [2, 3], thinkMeanMs: [10, 100], needsOrder: true, usesTime: false },
-  lock: { count: [2, 3], thinkMeanMs: [20, 200], needsOrder: true, usesTime: true },
-  producer: { count: [1, 2], thinkMeanMs: [60, 200], needsOrder: true, usesTime: false },
-  consumer: { count: [2, 2], thinkMeanMs: [30, 150], needsOrder: true, usesTime: false },
-  collections: { count: [1, 1], thinkMeanMs: [20, 60], needsOrder: true, usesTime: false },
-};
-
 /** Replaces a plan's keyspace, clients and faults by those of the mixed workload, drawn from a separate PRNG fork. */
 export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions): Plan {
   const prng = createPrng(seed).fork('mixed');
@@ -105,7 +86,7 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
     // These worlds have no operator to promote a leader.
     ...(semisync !== undefined && { semisync: { ...semisync, promotion: 'auto', allowAsync: false, writeQuorum: 1 } }),
     clients: [],
-    mixed: { ...keyspace, clocksAheadMs, clients: drawClients(prng.fork('clients'), plan, timeFromMs) },
+    mixed: { ...keyspace, clocksAheadMs, clients: drawMixedClients(prng.fork('clients'), plan, timeFromMs) },
     nemeses: [...nemeses, ...script.actions].sort((one, other) => one.atMs - other.atMs),
     settled: true,
     safetyMs: safetyMs + AFTERMATH_MS,
@@ -188,16 +169,4 @@ function drawClocks(
   const atMs = prng.between(0, Math.floor(script.untilMs / 4));
   script.add(prng, 'lose-right-clock', atMs, { replica: (wrong + prng.between(1, replicas - 1)) % replicas });
   return { clocksAheadMs, timeFromMs: atMs + 1 };
-}
-
-/** Draws the clients. Each kind has its own PRNG fork, so adding a kind changes no other clients. */
-function drawClients(prng: Prng, { leaderless }: Plan, timeFromMs: number): MixedClientPlan[] {
-  const seed = prng.uint32();
-  return (Object.keys(CLIENT_TEMPLATES) as MixedClientKind[]).flatMap((kind) => {
-    const { count, needsOrder, thinkMeanMs, usesTime } = CLIENT_TEMPLATES[kind];
-    if (needsOrder && leaderless !== undefined) return [];
-    const random = createPrng(seed).fork(kind);
-    const behaviour = { fromMs: usesTime ? timeFromMs : 0, thinkMeanMs: pick(random, thinkMeanMs) };
-    return Array.from({ length: random.between(...count) }, () => ({ kind, seed: random.uint32(), ...behaviour }));
-  });
 }

@@ -2,7 +2,8 @@ import type { Prng } from '../../../../base/prng.js';
 import type { SystemControl } from '../../../../replica/system-control.js';
 import { pick } from '../../plan/random.js';
 import { MIXED_KEYSPACE, type MixedKeyspace } from '../../world/options.js';
-import type { Served, SimProcess } from '../../world/types.js';
+import type { Served } from '../../world/served.js';
+import type { SimProcess } from '../../world/types.js';
 import { PlacedStage, type PlacedStageOptions } from '../placed/stage.js';
 import type { PlacedView } from '../placed/view.js';
 

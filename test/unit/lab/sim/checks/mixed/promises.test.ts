@@ -7,7 +7,7 @@ import { Ledger, type Shown } from '../../../../../../src/lab/sim/checks/mixed/l
 import { LockCheck } from '../../../../../../src/lab/sim/checks/mixed/lock.js';
 import { SessionCheck } from '../../../../../../src/lab/sim/checks/mixed/session.js';
 import { WatchCheck } from '../../../../../../src/lab/sim/checks/mixed/watch.js';
-import type { Served } from '../../../../../../src/lab/sim/world/types.js';
+import type { Served } from '../../../../../../src/lab/sim/world/served.js';
 
 function at(revision: number, version = 1): Shown {
   return { value: `v${revision}`, revision, createRevision: 1, version };

@@ -1,0 +1,49 @@
+/** Counters of the mixed workload. */
+export interface MixedStatistics {
+  drops: number;
+  moves: number;
+  /** The number of local reads that had to reflect a write that their session had seen. */
+  sessionReads: number;
+  /** Requests and watches that were refused because their keyspace had been dropped. */
+  historiesRefused: number;
+  watchEvents: number;
+  watchesResumed: number;
+  /** Watches that were given up with `compacted`. */
+  watchesCompacted: number;
+  locksHeld: number;
+  /** The number of lock holders whose `lost` signal fired. */
+  locksLost: number;
+  transfers: number;
+  /** Transfers that a limit has undone. */
+  transfersOverLimit: number;
+  keysExpired: number;
+  jobsPushed: number;
+  /** The number of jobs popped without blocking, and by blocking commands. */
+  jobsPopped: number;
+  jobsPoppedBlocking: number;
+  collectionsRenamed: number;
+  /** The number of reads of a whole collection that were compared with its model. */
+  collectionsCompared: number;
+}
+
+export function createMixedStatistics(): MixedStatistics {
+  return {
+    drops: 0,
+    moves: 0,
+    sessionReads: 0,
+    historiesRefused: 0,
+    watchEvents: 0,
+    watchesResumed: 0,
+    watchesCompacted: 0,
+    locksHeld: 0,
+    locksLost: 0,
+    transfers: 0,
+    transfersOverLimit: 0,
+    keysExpired: 0,
+    jobsPushed: 0,
+    jobsPopped: 0,
+    jobsPoppedBlocking: 0,
+    collectionsRenamed: 0,
+    collectionsCompared: 0,
+  };
+}

@@ -1,0 +1,36 @@
+import { createPrng, type Prng } from '../../../../base/prng.js';
+import type { MixedClientKind, MixedClientPlan } from '../mixed-clients.js';
+import type { Plan } from '../plan.js';
+import { pick } from '../random.js';
+
+interface ClientTemplate {
+  readonly count: readonly [min: number, max: number];
+  readonly thinkMeanMs: readonly number[];
+  /** True if the client needs a leader-based keyspace. */
+  readonly needsOrder: boolean;
+  /** True if the client writes keys with a TTL. */
+  readonly usesTime: boolean;
+}
+
+const CLIENT_TEMPLATES: Readonly<Record<MixedClientKind, ClientTemplate>> = {
+  session: { count: [2, 3], thinkMeanMs: [20, 60], needsOrder: false, usesTime: false },
+  expiry: { count: [1, 2], thinkMeanMs: [40, 100], needsOrder: false, usesTime: true },
+  bank: { count: [2, 2], thinkMeanMs: [60, 150], needsOrder: true, usesTime: false },
+  watch: { count: [2, 3], thinkMeanMs: [10, 100], needsOrder: true, usesTime: false },
+  lock: { count: [2, 3], thinkMeanMs: [20, 200], needsOrder: true, usesTime: true },
+  producer: { count: [1, 2], thinkMeanMs: [60, 200], needsOrder: true, usesTime: false },
+  consumer: { count: [2, 2], thinkMeanMs: [30, 150], needsOrder: true, usesTime: false },
+  collections: { count: [1, 1], thinkMeanMs: [20, 60], needsOrder: true, usesTime: false },
+};
+
+/** Draws the clients. Each kind has its own PRNG fork, so adding a kind changes no other clients. */
+export function drawMixedClients(prng: Prng, { leaderless }: Plan, timeFromMs: number): MixedClientPlan[] {
+  const seed = prng.uint32();
+  return (Object.keys(CLIENT_TEMPLATES) as MixedClientKind[]).flatMap((kind) => {
+    const { count, needsOrder, thinkMeanMs, usesTime } = CLIENT_TEMPLATES[kind];
+    if (needsOrder && leaderless !== undefined) return [];
+    const random = createPrng(seed).fork(kind);
+    const behaviour = { fromMs: usesTime ? timeFromMs : 0, thinkMeanMs: pick(random, thinkMeanMs) };
+    return Array.from({ length: random.between(...count) }, () => ({ kind, seed: random.uint32(), ...behaviour }));
+  });
+}

@@ -1,0 +1,21 @@
+export const MIXED_CLIENT_KINDS = [
+  'session',
+  'expiry',
+  'bank',
+  'watch',
+  'lock',
+  'producer',
+  'consumer',
+  'collections',
+] as const;
+export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
+
+export interface MixedClientPlan {
+  readonly kind: MixedClientKind;
+  /** The seed of the client's PRNG. */
+  readonly seed: number;
+  /** The client's start time, on the same scale as the times of nemeses. */
+  readonly fromMs: number;
+  /** The mean pause between two rounds. */
+  readonly thinkMeanMs: number;
+}
