@@ -13,6 +13,7 @@ import type { ProcessRun, ProcessRunOptions } from './process-run.js';
 export interface Served {
   readonly scheduler: Scheduler;
   readonly time: Replica['time'];
+  readonly level: Replica['level'];
   readonly blockedCalls: BlockedCalls;
   keyspace(name: string): Keyspace | undefined;
   /** The system group revision that created the keyspace, as known to this replica; null if it has no record. */
@@ -43,6 +44,7 @@ export function placedKeyspaces(
   const served: Served = {
     scheduler: machine.schedulerOf(runId),
     time: replica.time,
+    level: replica.level,
     blockedCalls: new BlockedCalls({ clock: machine.clock, scheduler: machine.schedulerOf(runId) }),
     keyspace: (name) => keyspaces.keyspace(name),
     createdAt: (name) => replica.system?.records.find(({ config }) => config.name === name)?.created ?? null,

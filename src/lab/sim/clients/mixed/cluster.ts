@@ -1,5 +1,6 @@
 import { KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
+import { SUPPORTED_LEVEL } from '../../../../state-machine/supported-level.js';
 import { ClockLimits, RIGHT_MS } from '../../checks/mixed/clocks.js';
 import type { ExpiryRules } from '../../checks/mixed/expiry.js';
 import { Ledger, type HistoryId } from '../../checks/mixed/ledger.js';
@@ -52,6 +53,7 @@ export class Cluster {
   readonly #options: ClusterOptions;
   readonly #clocks: ClockLimits;
   readonly #isStepped: boolean;
+  #upgradedAtMs = Number.POSITIVE_INFINITY;
   #timeUnknownAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ClusterOptions) {
@@ -81,6 +83,11 @@ export class Cluster {
    */
   isTimeKnownSince(calledMs: number): boolean {
     return this.#timeUnknownAtMs < (this.isOrdered ? 0 : calledMs);
+  }
+
+  /** Whether a replica may have lacked a feature at `calledMs`: the level had not yet risen on all of them. */
+  mayBeOldAt(calledMs: number): boolean {
+    return calledMs <= this.#upgradedAtMs;
   }
 
   /** How many partitions each creation of the keyspace begins with. */
@@ -186,6 +193,11 @@ export class Cluster {
   }
 
   #enter(process: SimProcess, use: (front: ApiFrontend) => void): boolean {
+    if (
+      this.nowMs < this.#upgradedAtMs &&
+      this.replicas.every((each) => each.served?.level.current === SUPPORTED_LEVEL)
+    )
+      this.#upgradedAtMs = this.nowMs;
     const { served } = process;
     if (served === null) return false;
     const { isCreated } = this.#options.mixed;

@@ -6,7 +6,7 @@ import { KvorumError, toKvorumError } from '../../../../base/errors/error.js';
 import { LIMITS } from '../../../../base/limits.js';
 import { keysOfCall, keysOfCommand } from '../../../../commands/command-keys.js';
 import { isError } from '../../../../commands/replies.js';
-import { callNamed } from '../../../../commands/table.js';
+import { callNamed, levelRefusal } from '../../../../commands/table.js';
 import { membershipsOf } from '../../../../replica/routing/keyspace-admin.js';
 import type { Change } from '../../../../state-machine/index.js';
 import { collectionLength } from '../../../../kv/collections/header.js';
@@ -33,6 +33,9 @@ const TOKENS = createSessionTokens({
 const PROGRESS_MS = 500;
 
 const NO_CHANGE: CommandResult = { revision: 0 as Revision, operations: [], error: null, duplicate: false };
+
+/** The error replies to a command above the feature level of its entry. */
+export const LACKS_COMMAND = /needs feature level|unknown (Redis )?command/i;
 
 /** The consistency level names that every engine accepts. */
 const LEVEL_NAMES: Readonly<Record<ReadLevel, string>> = { local: 'one', strong: 'quorum' };
@@ -68,6 +71,9 @@ export class ApiFrontend {
     const keyspace = this.#options.served.keyspace(MIXED_KEYSPACE);
     const { history } = this;
     if (keyspace === undefined || history === null) return fail(new KvorumError('unknown_keyspace'));
+    const { current } = this.#options.served.level;
+    const late = callsIn(request).find(({ name }) => callNamed(name).level > current);
+    if (late !== undefined) return fail(tooNew(levelRefusal(callNamed(late.name), current).error));
     const session = new SessionScope(TOKENS, token);
     const done = (outcome: Outcome): void => reply({ type: 'done', history, token: session.header(), ...outcome });
     const call = { keyspace, session, options: session.optionsFor(keyspace) ?? {}, done, fail };
@@ -103,6 +109,15 @@ export class ApiFrontend {
     }
     return () => closing.abort();
   }
+}
+
+function callsIn(request: Request): readonly CallRequest[] {
+  if (request.type === 'query') return [request.call];
+  return request.type === 'write' ? (request.command.calls?.list ?? []) : [];
+}
+
+function tooNew(detail: string): KvorumError {
+  return new KvorumError('unsupported_operation', detail);
 }
 
 function sinkOf(send: (message: WatchMessage) => void): WatchSink {
@@ -141,7 +156,10 @@ function write({ done, fail, keyspace, options, session }: Call, command: Comman
   const [key = ''] = keysOfCommand(command);
   const onResult = (_token: number, result: CommandResult): void => {
     session.observeWrite(keyspace, key, result);
-    if (result.error === null) done({ items: new Map(), result });
+    // The clients' scripts call their newest command first, so a script that lacks it has had no effect.
+    const [first = null] = result.replies ?? [];
+    if (isError(first) && LACKS_COMMAND.test(first.error)) fail(tooNew(first.error));
+    else if (result.error === null) done({ items: new Map(), result });
     else fail(new KvorumError(result.error));
   };
   const onPut = (token: number, created: boolean, revision: Revision, dot?: Dot): void => {
