@@ -6,7 +6,7 @@ import { KvorumError, toKvorumError } from '../../../../base/errors/error.js';
 import { LIMITS } from '../../../../base/limits.js';
 import { keysOfCall, keysOfCommand } from '../../../../commands/command-keys.js';
 import { isError } from '../../../../commands/replies.js';
-import { callNamed, levelRefusal } from '../../../../commands/table.js';
+import { callNamed, CALLS, levelRefusal } from '../../../../commands/table.js';
 import { membershipsOf } from '../../../../replica/routing/keyspace-admin.js';
 import type { Change } from '../../../../state-machine/index.js';
 import { collectionLength } from '../../../../kv/collections/header.js';
@@ -72,7 +72,7 @@ export class ApiFrontend {
     const { history } = this;
     if (keyspace === undefined || history === null) return fail(new KvorumError('unknown_keyspace'));
     const { current } = this.#options.served.level;
-    const late = callsIn(request).find(({ name }) => callNamed(name).level > current);
+    const late = callsIn(request).find(({ name }) => (CALLS.get(name)?.level ?? 0) > current);
     if (late !== undefined) return fail(tooNew(levelRefusal(callNamed(late.name), current).error));
     const session = new SessionScope(TOKENS, token);
     const done = (outcome: Outcome): void => reply({ type: 'done', history, token: session.header(), ...outcome });
