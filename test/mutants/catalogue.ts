@@ -1,16 +1,20 @@
 import type { Mutant } from './mutant.js';
 import { APPLICATION_MUTANTS } from './catalogue/applications.js';
 import { CONSENSUS_MUTANTS } from './catalogue/consensus.js';
+import { DISK_MUTANTS } from './catalogue/disks.js';
 import { DURABILITY_MUTANTS } from './catalogue/durability.js';
 import { LEADERLESS_MUTANTS } from './catalogue/leaderless.js';
 import { MEMBERSHIP_MUTANTS } from './catalogue/membership.js';
 import { MIXED_MUTANTS } from './catalogue/mixed.js';
 import { ORIGIN_MUTANTS } from './catalogue/origins.js';
 import { READ_MUTANTS } from './catalogue/reads.js';
+import { REDIS_MUTANTS } from './catalogue/redis.js';
+import { REGRESSION_MUTANTS } from './catalogue/regressions.js';
 import { RUN_STORE_MUTANTS } from './catalogue/runs.js';
 import { SEMISYNC_MUTANTS } from './catalogue/semisync.js';
 import { SPLIT_MUTANTS } from './catalogue/splits.js';
 import { STATE_MUTANTS } from './catalogue/state.js';
+import { UPGRADE_MUTANTS } from './catalogue/upgrades.js';
 
 export type { Mutant } from './mutant.js';
 
@@ -28,4 +32,14 @@ export const MUTANTS: readonly Mutant[] = [
   ...APPLICATION_MUTANTS,
   ...SPLIT_MUTANTS,
   ...MIXED_MUTANTS,
+  ...UPGRADE_MUTANTS,
+  ...REDIS_MUTANTS,
+  ...DISK_MUTANTS,
+  ...REGRESSION_MUTANTS,
 ];
+
+export function mutantOf(name: string): Mutant {
+  const mutant = MUTANTS.find((candidate) => candidate.name === name);
+  if (mutant === undefined) throw new Error(`there is no mutant ${name}`);
+  return mutant;
+}

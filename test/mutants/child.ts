@@ -1,59 +1,60 @@
-import type { DrawOptions } from '../../src/lab/sim/plan/draw/index.js';
-import type { PlanFile } from '../../src/lab/sim/plan/file.js';
+import { join } from 'node:path';
+import * as original from '../../src/lab/sim/job.js';
+import { drawPlan, DEFAULT_DRAW } from '../../src/lab/sim/plan/draw/index.js';
+import { loadPlanFile } from '../../src/lab/sim/plan/file.js';
 import type { Plan } from '../../src/lab/sim/plan/plan.js';
-import type { RunResult } from '../../src/lab/sim/run.js';
-import type { ChildMessage, Task } from './task.js';
+import { projectRoot } from '../fixtures/project-root.js';
+import { mutantOf } from './catalogue.js';
+import { filesOf, VAGUE, type Mutant } from './mutant.js';
+import type { ChildMessage, Finding, Outcome, Task } from './task.js';
 
-/**
- * A process that runs simulations of one mutant after the other. Each gets its own instance of the modules
- * that it changes, by the address that they are imported by (hooks.ts).
- */
+/** A process that searches one mutant after the other. Each gets its own instance of the modules it changes (hooks.ts). */
 
-interface Simulator {
-  drawPlan(seed: number, options?: DrawOptions): Plan;
-  loadPlanFile(path: string): PlanFile;
-  runCaught(plan: Plan, twice: boolean): Promise<RunResult>;
-}
+const RANDOM_SEEDS = 100;
+/** A directed plan sets up the interleaving, but delays in the world may still spoil it, so it gets several tries. */
+const WORLD_SEEDS = 20;
 
-async function load(mutant: string | null): Promise<Simulator> {
-  const query = mutant === null ? '' : `?mutant=${mutant}`;
-  const load = async (file: string): Promise<unknown> => import(`${new URL(file, import.meta.url).href}${query}`);
-  const { drawPlan } = (await load('../../src/lab/sim/plan/draw/index.js')) as Pick<Simulator, 'drawPlan'>;
-  const { loadPlanFile } = (await load('../../src/lab/sim/plan/file.js')) as Pick<Simulator, 'loadPlanFile'>;
-  const { runCaught } = (await load('../../src/lab/sim/job.js')) as Pick<Simulator, 'runCaught'>;
-  return { drawPlan, loadPlanFile, runCaught };
-}
-
-/** What to run, one after the other; seed null: the plan that was written for this mutant. */
-function* plansOf(
-  { draw, plan, seeds }: Task,
-  simulator: Simulator,
-): Iterable<{ readonly seed: number | null; readonly plan: Plan }> {
-  if (plan !== null) {
-    yield { seed: null, plan: simulator.loadPlanFile(plan).plan };
-    return;
-  }
-  for (const seed of seeds) {
-    send({ type: 'seed', seed });
-    yield { seed, plan: simulator.drawPlan(seed, draw) };
-  }
-}
-
-async function work(task: Task): Promise<void> {
-  const { files, mutant, vague } = task;
-  const original = await load(null); // First: see hooks.ts.
-  const simulator = await load(mutant);
+async function simulatorOf(mutant: Mutant): Promise<typeof original> {
+  const simulator = (await import(`../../src/lab/sim/job.js?mutant=${mutant.name}`)) as typeof original;
   const loaded = (globalThis as { kvorumMutants?: Set<string> }).kvorumMutants;
-  const unused = files.find((file) => loaded?.has(`${mutant} ${file}`) !== true);
-  if (unused !== undefined) throw new Error(`the simulator does not load ${unused}: ${mutant} changes nothing`);
-  for (const { plan, seed } of plansOf(task, simulator)) {
-    const { violation } = await simulator.runCaught(plan, false);
-    if (violation === null || vague.includes(violation.invariant)) continue;
-    // Where the program as it is fails as well, nothing is proved.
-    if (mutant !== null && (await original.runCaught(plan, false)).violation !== null) continue;
-    return send({ type: 'found', seed, invariant: violation.invariant, detail: violation.detail });
+  const unused = filesOf(mutant).find((file) => loaded?.has(`${mutant.name} ${file}`) !== true);
+  if (unused !== undefined) throw new Error(`the simulator does not load ${unused}: ${mutant.name} changes nothing`);
+  return simulator;
+}
+
+function* plansOf(mutant: Mutant | null, { random, seeds, skip = 0 }: Task): Iterable<readonly [string, Plan]> {
+  const file = random === true ? undefined : mutant?.plan;
+  const plan = file === undefined ? null : loadPlanFile(join(projectRoot(), file)).plan;
+  const end = skip + (seeds ?? (plan === null ? RANDOM_SEEDS : WORLD_SEEDS));
+  for (let at = skip; at < end; at++) {
+    if (plan === null) yield [`seed ${at + 1}`, drawPlan(at + 1, { ...DEFAULT_DRAW, ...mutant })];
+    else yield [`its plan +${at}`, { ...plan, seed: (plan.seed + at) >>> 0 }];
   }
-  send({ type: 'nothing' });
+}
+
+async function work(task: Task): Promise<Outcome> {
+  const before = process.cpuUsage();
+  const mutant = task.name === null ? null : mutantOf(task.name);
+  const simulator = mutant === null ? original : await simulatorOf(mutant);
+  const findings: Finding[] = [];
+  let runs = 0;
+  for (const [where, plan] of plansOf(mutant, task)) {
+    send({ type: 'running', where });
+    runs++;
+    const { violation } = await simulator.runCaught(plan, false);
+    if (violation === null) continue;
+    const { detail, invariant } = violation;
+    if (mutant !== null) {
+      if (!(mutant.by?.includes(invariant) ?? !VAGUE.includes(invariant))) continue;
+      // A violation that the unchanged program shares is a bug of its own, and proves nothing about the mutant.
+      const shared = (await original.runCaught(plan, false)).violation;
+      if (shared !== null) throw new Error(`the unchanged program fails in ${where}: ${JSON.stringify(shared)}`);
+    }
+    findings.push({ where, invariant, detail });
+    if (task.rate !== true) break;
+  }
+  const { system, user } = process.cpuUsage(before);
+  return { finding: findings[0] ?? null, runs, hits: findings.length, cpuMs: (system + user) / 1000 };
 }
 
 function send(message: ChildMessage): void {
@@ -61,7 +62,8 @@ function send(message: ChildMessage): void {
 }
 
 process.on('message', (task: Task) => {
-  work(task).catch((error: unknown) => {
-    send({ type: 'failed', detail: error instanceof Error ? (error.stack ?? error.message) : String(error) });
-  });
+  work(task).then(
+    (outcome) => send({ type: 'done', outcome }),
+    (error: unknown) => send({ type: 'failed', detail: (error instanceof Error && error.stack) || String(error) }),
+  );
 });

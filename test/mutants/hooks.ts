@@ -1,5 +1,5 @@
 import type { InitializeHook, LoadHook, ResolveHook } from 'node:module';
-import { MUTANTS } from './catalogue.js';
+import { mutantOf } from './catalogue.js';
 import type { Mutant } from './mutant.js';
 import { patched } from './patch.js';
 
@@ -15,11 +15,13 @@ interface HookData {
   /** Address of the compiled tree, with a slash at the end. */
   readonly root: string;
   readonly everywhere: string | null;
+  /** Whether the simulator gets shifted-prng.ts in place of the program's generator. */
+  readonly isShifted: boolean;
 }
 
 const PARAMETER = 'mutant';
 
-let data: HookData = { root: '', everywhere: null };
+let data: HookData = { root: '', everywhere: null, isShifted: false };
 /** By the address of a module of the program: those that import it. */
 const importers = new Map<string, Set<string>>();
 /** By name: the modules that each mutant has of its own. */
@@ -33,6 +35,10 @@ export const resolve: ResolveHook = async (specifier, context, nextResolve) => {
   const resolved = await nextResolve(specifier, context);
   const [url = resolved.url] = resolved.url.split('?');
   if (!isOurs(url)) return resolved;
+  const isInSimulator = context.parentURL?.startsWith(`${data.root}src/lab/sim/`) === true;
+  if (data.isShifted && isInSimulator && url === `${data.root}src/base/prng.js`) {
+    return { ...resolved, url: new URL('./shifted-prng.js', import.meta.url).href };
+  }
   const name = nameOf(resolved.url) ?? nameOf(context.parentURL);
   if (name === null) {
     noteImport(url, context.parentURL);
@@ -83,10 +89,4 @@ function nameOf(url: string | undefined): string | null {
 
 function isOurs(url: string): boolean {
   return url.startsWith(data.root) && !url.startsWith(`${data.root}test/`);
-}
-
-function mutantOf(name: string): Mutant {
-  const mutant = MUTANTS.find((candidate) => candidate.name === name);
-  if (mutant === undefined) throw new Error(`there is no mutant ${name}`);
-  return mutant;
 }

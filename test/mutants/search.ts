@@ -1,57 +1,31 @@
 import { fork, type ChildProcess } from 'node:child_process';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { FAULT_CLASSES } from '../../src/lab/sim/plan/faults.js';
-import { projectRoot } from '../fixtures/project-root.js';
-import { filesOf, VAGUE, type Finding, type Mutant } from './mutant.js';
-import type { ChildMessage, Task } from './task.js';
+import type { Mutant } from './mutant.js';
+import type { ChildMessage, Outcome, Task } from './task.js';
 import { noticedByTest } from './unit-test.js';
 
-export interface SearchOptions {
-  /** Processes at the same time. */
-  readonly children: number;
-  /** A single seed that takes longer hangs: a mutant may loop for ever. */
-  readonly seedTimeoutMs: number;
-}
+/** A single run that takes longer hangs: a mutant may loop for ever. */
+const RUN_TIMEOUT_MS = 240_000;
 
-export interface Hunt {
-  /** Null: the program as it is, which must pass. */
-  readonly mutant: Mutant | null;
-  /** Not tried for a mutant that has a plan or a test. */
-  readonly seeds: readonly number[];
-}
-
-export interface Outcome {
-  readonly hunt: Hunt;
-  /** Null: every seed passed. */
-  readonly finding: (Finding & { readonly detail: string }) | null;
-}
-
-/** Runs each hunt until its first failing seed; reports every outcome as it comes. */
-export async function search(
-  hunts: readonly Hunt[],
-  options: SearchOptions,
-  onOutcome: (outcome: Outcome) => void,
+/** Searches the mutants in order and reports each outcome. Null stands for the unchanged program. */
+export async function search<M extends Mutant | null>(
+  mutants: readonly M[],
+  options: Omit<Task, 'name'>,
+  onOutcome: (mutant: M, outcome: Outcome) => void,
 ): Promise<void> {
-  const queue = [...hunts];
-  const worker = async (): Promise<void> => {
-    for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
-      const child = startChild();
-      try {
-        while (next !== undefined) {
-          const finding = await (hasTest(next.mutant)
-            ? runTest(next.mutant, options.seedTimeoutMs)
-            : runInChild(child, next, options.seedTimeoutMs));
-          onOutcome({ hunt: next, finding });
-          if (child.exitCode !== null || child.killed) break;
-          next = queue.shift();
-        }
-      } finally {
-        child.kill('SIGKILL');
+  let child: ChildProcess | null = null;
+  try {
+    for (const mutant of mutants) {
+      if (mutant?.test !== undefined && options.random !== true) {
+        onOutcome(mutant, await runTest(mutant, mutant.test));
+        continue;
       }
+      if (child === null || child.killed) child = startChild();
+      onOutcome(mutant, await runInChild(child, { ...options, name: mutant?.name ?? null }));
     }
-  };
-  await Promise.all(Array.from({ length: options.children }, worker));
+  } finally {
+    child?.kill('SIGKILL');
+  }
 }
 
 function startChild(): ChildProcess {
@@ -62,64 +36,34 @@ function startChild(): ChildProcess {
   });
 }
 
-type Tested = Mutant & { readonly test: string };
-
-function hasTest(mutant: Mutant | null): mutant is Tested {
-  return mutant?.test !== undefined;
+async function runTest(mutant: Mutant, test: string): Promise<Outcome> {
+  const detail = await noticedByTest(mutant, test, RUN_TIMEOUT_MS);
+  const finding = detail === null ? null : { where: 'its test', invariant: test, detail };
+  return { finding, runs: 1, hits: finding === null ? 0 : 1, cpuMs: 0 };
 }
 
-async function runTest(mutant: Tested, timeoutMs: number): Promise<Outcome['finding']> {
-  const detail = await noticedByTest(mutant, mutant.test, timeoutMs);
-  return detail === null ? null : { seed: null, invariant: mutant.test, detail };
-}
-
-function runInChild(child: ChildProcess, { mutant, seeds }: Hunt, seedTimeoutMs: number): Promise<Outcome['finding']> {
-  return new Promise((resolve, reject) => {
-    const plan = mutant?.plan === undefined ? null : join(projectRoot(), mutant.plan);
-    let seed = plan === null ? (seeds[0] ?? 0) : null;
-    const end = (act: () => void): void => {
-      clearTimeout(timer);
-      child.removeAllListeners();
-      act();
-    };
-    const timer = setTimeout(() => {
+function runInChild(child: ChildProcess, task: Task): Promise<Outcome> {
+  let timer: NodeJS.Timeout;
+  return new Promise<Outcome>((resolve, reject) => {
+    let where = 'its start';
+    let runs = 0;
+    const fail = (detail: string): void => reject(new Error(`${task.name ?? 'the unchanged program'}: ${detail}`));
+    timer = setTimeout(() => {
       child.kill('SIGKILL');
-      end(() => resolve({ seed, invariant: 'progress', detail: `nothing more happened within ${seedTimeoutMs} ms` }));
-    }, seedTimeoutMs);
-    child.on('exit', (code, signal) => {
-      end(() =>
-        reject(new Error(`${mutant?.name}: the child ended with ${code ?? signal} in ${triedAs(seed, mutant)}`)),
-      );
-    });
+      const finding = { where, invariant: 'progress', detail: `the run did not end within ${RUN_TIMEOUT_MS} ms` };
+      resolve({ finding, runs, hits: 1, cpuMs: 0 });
+    }, RUN_TIMEOUT_MS);
+    child.on('exit', (code, signal) => fail(`the child ended with ${code ?? signal} in ${where}`));
     child.on('message', (message: ChildMessage) => {
-      if (message.type === 'seed') {
-        seed = message.seed;
-        timer.refresh();
-      } else if (message.type === 'failed') {
-        end(() => reject(new Error(`${mutant?.name ?? 'the program as it is'}: ${message.detail}`)));
-      } else {
-        const found = message.type === 'found' ? message : null;
-        end(() =>
-          resolve(found === null ? null : { seed: found.seed, invariant: found.invariant, detail: found.detail }),
-        );
-      }
+      if (message.type === 'failed') return fail(message.detail);
+      if (message.type === 'done') return resolve(message.outcome);
+      where = message.where;
+      runs++;
+      timer.refresh();
     });
-    const files = mutant === null ? [] : filesOf(mutant);
-    const shows = mutant?.shows ?? [];
-    const vague = mutant === null ? [] : VAGUE.filter((invariant) => !shows.includes(invariant));
-    const { engine, expiry, faults = FAULT_CLASSES, idle, mixed, placed, splits, transactions } = mutant ?? {};
-    const draw = { engine, expiry, faults, idle, mixed, placed, splits, transactions };
-    const task: Task = { mutant: mutant?.name ?? null, files, draw, plan, vague, seeds };
     child.send(task);
+  }).finally(() => {
+    clearTimeout(timer);
+    child.removeAllListeners();
   });
-}
-
-/** What a finding was found with. */
-export function triedAs(seed: number | null, mutant: Mutant | null): string {
-  if (seed !== null) return `seed ${seed}`;
-  return hasTest(mutant) ? 'its test' : 'its plan';
-}
-
-export function seedsFrom(first: number, count: number): number[] {
-  return Array.from({ length: count }, (_, at) => first + at);
 }

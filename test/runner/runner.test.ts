@@ -11,7 +11,7 @@ t.test('each test file runs once in CI, or in the long tier', async (t) => {
   const long = processesOf('long');
   t.same([...new Set([...run, ...long])].sort(), all.sort());
   t.ok(long.includes('sim/raft.test.js') && run.includes('sim/raft.test.js'), 'a sweep runs in both');
-  t.ok(long.includes('mutants/semisync.test.js') && !run.includes('mutants/semisync.test.js'));
+  t.ok(long.includes('mutants/search-1.test.js') && !run.includes('mutants/search-1.test.js'));
 });
 
 t.test('assertions are counted, and those that failed are shown with their details', async (t) => {

@@ -120,7 +120,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     name: 'pre-vote-moves-the-term',
     title: 'a pre-vote request changes the term of its receiver',
     rule: 'E1',
-    shows: ['liveness'],
+    by: ['liveness'],
     edits: [
       {
         file: 'src/engines/raft/receive.js',

@@ -149,7 +149,7 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     title: 'a full segment is left before it is synced',
     rule: 'W4',
     faults: ['power', 'crash'],
-    shows: ['sound-disk-refused'],
+    by: ['sound-disk-refused'],
     edits: [
       {
         file: 'src/storage/wal/segmented-log.js',

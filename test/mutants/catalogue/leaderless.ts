@@ -74,7 +74,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     title: 'batches are accepted although earlier ones of their origin are missing',
     rule: 'G3',
     engine: 'lww',
-    shows: ['simulator'],
+    by: ['simulator'],
     edits: [
       {
         file: 'src/engines/leaderless/delivery.js',
@@ -170,7 +170,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
         replace: '            continue;\n',
       },
     ],
-    shows: ['liveness', 'convergence'],
+    by: ['liveness', 'convergence'],
   },
   {
     name: 'incarnation-kept-after-rollback',
@@ -204,7 +204,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     title: 'a session that lacks nothing is refused because of something else that is missing',
     rule: 'D3',
     engine: 'causal',
-    shows: ['liveness'],
+    by: ['liveness'],
     edits: [
       {
         file: 'src/replica/groups/leaderless/sessions.js',
@@ -244,7 +244,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     title: 'a write that loses does not advance the vector',
     rule: 'G9',
     engine: 'lww',
-    shows: ['convergence', 'liveness'],
+    by: ['convergence', 'liveness'],
     edits: [
       {
         file: 'src/kv/dotted/machine.js',

@@ -150,7 +150,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     name: 'bootstrap-in-one-phase',
     title: 'a replica takes part as soon as it has prepared',
     rule: 'M4',
-    shows: ['liveness'],
+    by: ['liveness'],
     edits: [
       {
         file: 'src/replica/control/bootstrap.js',

@@ -7,7 +7,7 @@ export const RUN_STORE_MUTANTS: readonly Mutant[] = [
     title: 'a manifest names a table that is not fsynced',
     rule: 'S3',
     faults: ['power', 'crash', 'checkpoint'],
-    shows: ['sound-disk-refused'],
+    by: ['sound-disk-refused'],
     edits: [{ file: 'src/storage/runs/table-builder.js', find: 'await this.#sync(1);', replace: '' }],
   },
   {
@@ -15,7 +15,7 @@ export const RUN_STORE_MUTANTS: readonly Mutant[] = [
     title: 'a checkpoint counts as durable before the rename of its manifest is',
     rule: 'W4',
     faults: ['power', 'crash', 'checkpoint'],
-    shows: ['sound-disk-refused'],
+    by: ['sound-disk-refused'],
     edits: [
       {
         file: 'src/storage/runs/directory.js',
@@ -30,7 +30,7 @@ export const RUN_STORE_MUTANTS: readonly Mutant[] = [
     title: 'a snapshot is installed before its last table is fsynced',
     rule: 'S3',
     faults: ['power', 'crash', 'partition', 'checkpoint'],
-    shows: ['sound-disk-refused'],
+    by: ['sound-disk-refused'],
     edits: [
       {
         file: 'src/storage/runs/snapshot.js',

@@ -1,0 +1,4 @@
+import type { Mutant } from '../mutant.js';
+
+/** Bugs in rolling upgrades between protocol versions and feature levels. */
+export const UPGRADE_MUTANTS: readonly Mutant[] = [];

@@ -1,0 +1,3 @@
+import { testNoticed } from './notice.js';
+
+testNoticed(3, 4);

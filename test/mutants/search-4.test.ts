@@ -1,0 +1,3 @@
+import { testNoticed } from './notice.js';
+
+testNoticed(4, 4);
