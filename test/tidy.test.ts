@@ -54,6 +54,11 @@ t.test('forbidden calls stay where they belong', async (t) => {
     ['src/host/replica-thread.ts'],
     'only the command line and the thread entry end anything',
   );
+  t.same(
+    offenders(/\.versionOf\(/, (path) => inSrc(path) && !path.startsWith('src/transport/')),
+    ['src/base/releases.ts'],
+    'one module decides what a peer supports',
+  );
   t.same(offenders(/\bMath\.random\(/, inSrc), [], 'randomness is injected');
   t.same(offenders(/\bDate\.now\(/, inSrc), ['src/base/clock.ts'], 'the wall clock is read in one place');
   t.same(offenders(/\bas any\b|: any\b|@ts-ignore|@ts-nocheck|@ts-expect-error/, inSrc), [], 'no way around the types');

@@ -1,7 +1,7 @@
 import { assert } from './assert.js';
 
 declare const brand: unique symbol;
-type Brand<T, Name extends string> = T & { readonly [brand]: Name };
+export type Brand<T, Name extends string> = T & { readonly [brand]: Name };
 
 /** Position of an entry in one group's log. The first entry is 1; 0 means "before the first". A safe integer. */
 export type LogIndex = Brand<number, 'LogIndex'>;

@@ -2,13 +2,13 @@ import { AccessControl } from '../access/access-control.js';
 import type { User } from '../access/users.js';
 import { systemClock } from '../base/clock.js';
 import type { KvorumError } from '../base/errors/error.js';
+import { CAPABILITY, peerLacks } from '../base/releases.js';
 import type { Topology } from '../config/topology.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { Keyspace } from '../replica/router.js';
 import type { SystemControl } from '../replica/system-control.js';
 import { readUsers, revisionOfUsers } from '../replica/control/system/user-records.js';
 import type { Transport } from '../transport/transport.js';
-import { FORWARDING_VERSION } from '../wire/protocol.js';
 
 /** Pause between attempts to read the latest users. */
 const READ_AGAIN_MS = 20;
@@ -67,9 +67,7 @@ export class ReplicaAccess {
    */
   #hasOldPeer(): boolean {
     const { transport } = this.#options;
-    return transport
-      .status()
-      .some(({ connected, peer }) => connected && transport.versionOf(peer) < FORWARDING_VERSION);
+    return transport.status().some(({ peer }) => peerLacks(transport, peer, CAPABILITY.systemGroup));
   }
 
   /** Reloads the users after the system group has changed. */

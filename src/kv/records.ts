@@ -1,6 +1,7 @@
 import { assert } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
+import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3 } from '../base/releases.js';
 import { ByteReader } from './byte-reader.js';
 import { ByteWriter } from './byte-writer.js';
 import { DecodeError } from './decode-error.js';
@@ -59,9 +60,9 @@ export interface KvMeta {
   readonly level?: number;
 }
 
-const FORMAT = 1;
-const FORMAT_WITH_TIME = 2;
-const FORMAT_WITH_LEVEL = 3;
+const FORMAT = RELEASE_0_1.formats.checkpoint;
+const FORMAT_WITH_TIME = RELEASE_0_2.formats.checkpoint;
+const FORMAT_WITH_LEVEL = RELEASE_0_3.formats.checkpoint;
 
 /** Encodes the checkpoint record of a key, as a view of `writer`'s buffer. */
 export function encodeItem(item: Item, writer = new ByteWriter()): Uint8Array {

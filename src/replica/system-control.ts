@@ -1,6 +1,7 @@
 import type { Grant } from '../access/grants.js';
 import type { KnownUsers, Token, User } from '../access/users.js';
 import type { ReplicaId } from '../base/brand.js';
+import type { Capability } from '../base/releases.js';
 import type { Move, Violation } from '../cluster/planner/types.js';
 import type { Json } from '../config/option.js';
 import type { Script } from '../lua/index.js';
@@ -34,8 +35,8 @@ export interface SystemControl {
   readonly splits: readonly SplitProgress[];
   /** The system group as a keyspace. It decides the cluster's membership if no keyspace is on all replicas. */
   readonly group: Keyspace;
-  /** Members that are down, or do not speak this version of the peer protocol. */
-  lacking(version: number): readonly ReplicaId[];
+  /** Members that are down, or lack the capability. */
+  lacking(capability: Capability): readonly ReplicaId[];
   /** Whether the keyspace was created at run time. */
   isCreated(name: string): boolean;
   readonly placement: PlacementControl;

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { assert } from '../base/assert.js';
 import { replicaId } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
+import { RELEASE_0_3 } from '../base/releases.js';
 import { VERSION } from '../version.js';
 import { readFileSync, replaceFileSync, type FileSystem } from './file-system.js';
 import { readLayouts, type StoredKeyspace } from './layouts.js';
@@ -13,7 +14,7 @@ export const IDENTITY_FILE = 'IDENTITY';
  * The format of a data directory that may hold runs and use feature level 1, which versions before 0.3 refuse. A new
  * directory has it from the start; one of an older version gets it with feature level 1, and can go back until then.
  */
-const RUNS_FORMAT_VERSION = 3;
+const RUNS_FORMAT_VERSION = RELEASE_0_3.formats.identity;
 
 export interface IdentityFile {
   readonly formatVersion: number;

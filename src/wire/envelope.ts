@@ -1,16 +1,9 @@
 import type { GroupId } from '../base/brand.js';
+import { CAPABILITY, RELEASE_0_2, versionSupports } from '../base/releases.js';
 import type { Entry, EntryKind } from '../engines/entry.js';
 import { isReadRoundMessage, isRelayed, type EngineMessage } from '../engines/messages.js';
 import type { ForwardProposalResponse } from '../engines/raft/messages.js';
 import { enumNames, messageType } from './protobuf.js';
-import {
-  COMPRESSION_VERSION,
-  DISK_REPORTS_VERSION,
-  FORWARDING_VERSION,
-  LEADERLESS_VERSION,
-  READ_ROUNDS_VERSION,
-  SEMISYNC_VERSION,
-} from './protocol.js';
 import { hasCompressed } from './uncompressed.js';
 
 /** A message and its group. Duplicates the transport's Envelope, which this lower layer cannot import. */
@@ -72,36 +65,24 @@ export function isFrequent(message: EngineMessage): message is FrequentMessage {
   return frequent.has(message.type);
 }
 
-const LEADERLESS_FIELD_FIRST = 15;
-const SEMISYNC_FIELD_FIRST = 27;
+/** The first field of Envelope.message that release 0.1 does not know. */
 const FORWARDING_FIELD_FIRST = 34;
 
 /** True when a peer that speaks `version` understands the message: an unknown one would cost the connection. */
 export function isSupportedIn(version: number, { message }: WireEnvelope): boolean {
-  if (version < DISK_REPORTS_VERSION && message.type === 'diskReport') return false;
-  if (version < READ_ROUNDS_VERSION && isReadRoundMessage(message)) return false;
-  return version >= COMPRESSION_VERSION || (isKnownIn(version, message) && !hasCompressed(message));
+  if (!versionSupports(version, CAPABILITY.diskReports) && message.type === 'diskReport') return false;
+  if (!versionSupports(version, CAPABILITY.readRounds) && isReadRoundMessage(message)) return false;
+  return version >= RELEASE_0_2.protocol || isKnownToFirstRelease(message);
 }
 
-function isKnownIn(version: number, message: EngineMessage): boolean {
-  if (version >= FORWARDING_VERSION) return true;
-  if (isRelayed(message)) return false;
-  const field = MESSAGE_FIELDS[message.type];
-  if (field >= FORWARDING_FIELD_FIRST) return false;
-  const entries = message.type === 'appendRequest' ? message.entries : [];
-  if (version >= SEMISYNC_VERSION) return !entries.some(changesMembers);
-  if (field >= LEADERLESS_FIELD_FIRST) return field < SEMISYNC_FIELD_FIRST && version >= LEADERLESS_VERSION;
-  return !entries.some(isQuorum);
+function isKnownToFirstRelease(message: EngineMessage): boolean {
+  if (MESSAGE_FIELDS[message.type] >= FORWARDING_FIELD_FIRST || isRelayed(message)) return false;
+  return !(message.type === 'appendRequest' && message.entries.some(changesMembers)) && !hasCompressed(message);
 }
 
-/** Whether a quorum entry also changes the members. Versions before 4 only know the one-byte write quorum. */
-function changesMembers(entry: Entry): boolean {
-  return isQuorum(entry) && entry.payload.length > 1;
-}
-
-/** An entry of a kind that versions 1 and 2 do not know. */
-function isQuorum({ kind }: Entry): boolean {
-  return kind === 'quorum';
+/** Whether a quorum entry also changes the members. Release 0.1 only knows the one-byte write quorum. */
+function changesMembers({ kind, payload }: Entry): boolean {
+  return kind === 'quorum' && payload.length > 1;
 }
 
 /** EntryKind of peer.proto; 0 is never sent. */

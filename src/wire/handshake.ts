@@ -2,10 +2,11 @@ import { keyHash } from '../../native-like/key-hash/index.js';
 import { assert } from '../base/assert.js';
 import type { ReplicaId } from '../base/brand.js';
 import { describeLayout, isSameLayout, type KeyspaceLayout } from '../base/layout.js';
+import type { VersionRange } from '../base/releases.js';
 import { decodeChecked } from './checked.js';
 import { frameOf } from './encode.js';
 import { enumNames, messageType, type Messages } from './protobuf.js';
-import { HELLO_MAGIC, NONCE_BYTES, type VersionRange } from './protocol.js';
+import { HELLO_MAGIC, NONCE_BYTES } from './protocol.js';
 import { WireError } from './wire-error.js';
 
 /** The feature level at which a replica writes, and the highest one that its build supports. */

@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap';
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../src/base/brand.js';
+import { PROTOCOL_VERSIONS } from '../../src/base/releases.js';
 import type { RaftMessage } from '../../src/engines/raft/messages.js';
 import type { Envelope, PeerAddress, Transport } from '../../src/transport/transport.js';
-import { PROTOCOL_VERSIONS } from '../../src/wire/protocol.js';
 import { Recorder } from './recorder.js';
 
 /** What the suite needs to run an implementation. */

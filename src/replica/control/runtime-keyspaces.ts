@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { ReplicaId } from '../../base/brand.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { CAPABILITY, type Capability } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { keyspaceFrom } from '../../config/keyspace.js';
 import type { Json } from '../../config/option.js';
@@ -9,7 +10,6 @@ import { KEYSPACES_MAX, PARTITIONS_MAX } from '../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Command, CommandResult, Operation } from '../../kv/types.js';
 import { scriptCache } from '../../lua/index.js';
-import { HASH_SEED_VERSION, SPLIT_ROLLBACK_VERSION } from '../../wire/protocol.js';
 import type { ClusterLevelView, Keyspace } from '../router.js';
 import type { SplitProgress, SystemControl } from '../system-control.js';
 import type { ClusterMembers } from './cluster-members.js';
@@ -57,8 +57,8 @@ export interface RuntimeKeyspacesOptions {
   /** Generates a unique client session id; random by default. */
   readonly mintClientId?: () => string;
   keyspace(name: string): Keyspace | undefined;
-  /** Whether the replica is connected and supports runtime keyspaces, or, if given, peer protocol `version`. */
-  isCurrent(replica: ReplicaId, version?: number): boolean;
+  /** Whether the replica is connected and supports runtime keyspaces, or, if given, the capability. */
+  isCurrent(replica: ReplicaId, capability?: Capability): boolean;
 }
 
 /** Creates, drops and splits keyspaces at run time, by changing their records in the system group. */
@@ -108,7 +108,7 @@ export class RuntimeKeyspaces implements SystemControl {
   async create(name: string, options: Readonly<Record<string, Json>>): Promise<Keyspace> {
     if (this.#options.keyspace(name) !== undefined) throw exists(name);
     const config = keyspaceFrom(this.#options.topology, name, options);
-    if (config.hashSeed !== undefined) this.#requireAll(HASH_SEED_VERSION); // Older replicas would ignore the seed.
+    if (config.hashSeed !== undefined) this.#requireAll(CAPABILITY.hashSeed); // Older replicas would ignore the seed.
     await this.#record(config, null);
     const created = await this.#ready(name);
     await this.#options.awaitPropagation();
@@ -224,7 +224,7 @@ export class RuntimeKeyspaces implements SystemControl {
 
   #beginning(config: KeyspaceConfig, record: PlacedRecord | undefined): readonly Operation[] {
     this.#refuseSplit(config, record);
-    const mayRollBack = this.#absent(SPLIT_ROLLBACK_VERSION).length === 0;
+    const mayRollBack = this.#absent(CAPABILITY.splitRollback).length === 0;
     return record === undefined
       ? this.#adoption(config, mayRollBack)
       : replacement(record, splitBegun(record, mayRollBack));
@@ -288,15 +288,15 @@ export class RuntimeKeyspaces implements SystemControl {
     if (record?.target !== undefined || (record?.moves?.length ?? 0) > 0) {
       throw new KvorumError('busy', `Partitions of ${name} are being moved: kvorum rebalance --status`);
     }
-    this.#requireAll(record !== undefined && attemptOf(record) > 0 ? SPLIT_ROLLBACK_VERSION : undefined);
+    this.#requireAll(record !== undefined && attemptOf(record) > 0 ? CAPABILITY.splitRollback : undefined);
   }
 
-  lacking(version: number): readonly ReplicaId[] {
-    return this.#absent(version);
+  lacking(capability: Capability): readonly ReplicaId[] {
+    return this.#absent(capability);
   }
 
-  #requireAll(version?: number): void {
-    const absent = this.#absent(version);
+  #requireAll(capability?: Capability): void {
+    const absent = this.#absent(capability);
     if (absent.length === 0) return;
     throw new KvorumError(
       'not_enough_replicas',
@@ -305,9 +305,9 @@ export class RuntimeKeyspaces implements SystemControl {
   }
 
   /** The members that are down, or whose peer protocol is too old. */
-  #absent(version?: number): readonly ReplicaId[] {
+  #absent(capability?: Capability): readonly ReplicaId[] {
     const { replica } = this.#options;
-    return replica.cluster.ids.filter((id) => id !== replica.self && !this.#options.isCurrent(id, version));
+    return replica.cluster.ids.filter((id) => id !== replica.self && !this.#options.isCurrent(id, capability));
   }
 
   /** Creates the first record of a topology keyspace that every replica holds, with a split begun. */

@@ -1,8 +1,8 @@
 import { groupId, type ReplicaId } from '../../base/brand.js';
+import { CAPABILITY, peerSupports } from '../../base/releases.js';
 import { AMPLE_ROOM } from '../../storage/disk-space.js';
 import type { Envelope, Transport, TransportHandlers } from '../../transport/transport.js';
 import { WrappedTransport } from '../../transport/wrapped.js';
-import { DISK_REPORTS_VERSION } from '../../wire/protocol.js';
 import type { DiskRooms, DiskState } from './disk-rooms.js';
 
 const GROUP = groupId('~disk', 0);
@@ -44,7 +44,7 @@ export class DiskReportTransport extends WrappedTransport {
       },
       onPeerUp: (peer) => {
         this.#rooms.onPeerUp(peer);
-        if (this.inner.versionOf(peer) >= DISK_REPORTS_VERSION) this.#sent.set(peer, UNREPORTED);
+        if (peerSupports(this.inner, peer, CAPABILITY.diskReports)) this.#sent.set(peer, UNREPORTED);
         this.report();
         handlers.onPeerUp(peer);
       },

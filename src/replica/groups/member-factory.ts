@@ -1,6 +1,7 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
 import type { KvorumError } from '../../base/errors/error.js';
+import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, LeaderlessKeyspaceConfig, SemisyncKeyspaceConfig } from '../../config/topology.js';
 import type { EngineStatus } from '../../engines/engine.js';
@@ -10,7 +11,6 @@ import type { EngineMessage } from '../../engines/messages.js';
 import type { Membership } from '../../engines/raft/membership.js';
 import type { Entry } from '../../engines/raft/messages.js';
 import type { Discarded } from '../../engines/semisync/events.js';
-import { LEADERLESS_QUIESCENCE_VERSION, TRANSACTIONS_VERSION } from '../../wire/protocol.js';
 import type { AnyMember } from './any-member.js';
 import type { AgreedTime } from './common/agreed-time.js';
 import { BatchPacer, PACE, REGIONS_PACE } from './common/batch-pacer.js';
@@ -30,12 +30,6 @@ import { RaftMember } from './raft/member.js';
 import { raftOptions } from './raft/options.js';
 import type { SharedReadRounds } from './raft/shared-read-rounds.js';
 import { engineRegions } from './regions.js';
-import {
-  COMPRESSION_VERSION,
-  RUN_SNAPSHOTS_VERSION,
-  MEMBERS_VERSION,
-  SEMISYNC_RELAY_VERSION,
-} from '../../wire/protocol.js';
 import type { ReplicaOptions } from '../replica-options.js';
 import { SemisyncMember } from './semisync/member.js';
 import { semisyncOptions } from './semisync/options.js';
@@ -134,11 +128,11 @@ export class MemberFactory {
       ...(topology.storage.compression !== 'none' && {
         // While any member runs an older version, this replica may still be downgraded with its data directory.
         compresses: (members: readonly ReplicaId[]) =>
-          !members.some((id) => transport.isUp(id) && transport.versionOf(id) < COMPRESSION_VERSION),
+          !members.some((id) => peerLacks(transport, id, CAPABILITY.compression)),
       }),
       ...(config.placement !== undefined && { rateLimiter: this.#rateLimiter }),
       smallestHeapBytes: () => this.#host.smallestHeapBytes(group),
-      knowsRuns: (peer: ReplicaId) => transport.versionOf(peer) >= RUN_SNAPSHOTS_VERSION,
+      knowsRuns: (peer: ReplicaId) => peerSupports(transport, peer, CAPABILITY.runSnapshots),
       wake: this.#host.wakerOf(group),
       dueMs: (nowMs: number) => this.#host.dueMs(nowMs),
       keepAlive: () => this.#host.keepAlive(),
@@ -160,7 +154,7 @@ export class MemberFactory {
     check: () => this.#clusterTime().check(),
     knows: (peer) => this.#clusterTime().knows(peer),
     isDue: (to, hasExpiries) =>
-      this.#options.transport.versionOf(to) >= TRANSACTIONS_VERSION && this.#clusterTime().isDue(to, hasExpiries),
+      peerSupports(this.#options.transport, to, CAPABILITY.transactions) && this.#clusterTime().isDue(to, hasExpiries),
   };
 
   /** True if the group's reads and batches go in rounds with those of other groups. A lone group batches by itself. */
@@ -202,14 +196,14 @@ export class MemberFactory {
       isUnformed,
       isFounder,
       isPlaced: config.placement !== undefined,
-      isOld: (peer) => transport.isUp(peer) && transport.versionOf(peer) < MEMBERS_VERSION,
+      isOld: (peer) => peerLacks(transport, peer, CAPABILITY.semisyncMembers),
       writeQuorum: config.writeQuorum,
       store: storage.checkpoint(group),
       lostWrites: storage.lostWrites,
       tickMs: topology.timing.tickMs,
       semisync: {
         ...semisyncOptions(topology, config, prng.fork(group), engineLimits),
-        regions: engineRegions(topology, transport, SEMISYNC_RELAY_VERSION),
+        regions: engineRegions(topology, transport),
       },
       pacer: this.#shares(config) ? this.#pacer : undefined,
       tickedMs: () => this.#host.ticks.lastMs,
@@ -258,7 +252,7 @@ export class MemberFactory {
       store: storage.checkpoint(group, 'none'),
       time: this.#clusterTime(),
       rounds: (this.#rounds ??= new GossipRounds(topology.timing.gossipMs, prng.fork('gossip'))),
-      quiescesWith: quiesces ? (peer) => transport.versionOf(peer) >= LEADERLESS_QUIESCENCE_VERSION : null,
+      quiescesWith: quiesces ? (peer) => peerSupports(transport, peer, CAPABILITY.leaderlessQuiescence) : null,
       state: stateOptions(config),
       protocol: {
         ...protocolOptions(topology, prng.fork(group), leaderlessLimits),

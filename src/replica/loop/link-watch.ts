@@ -1,7 +1,7 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
+import { CAPABILITY, peerSupports } from '../../base/releases.js';
 import type { Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
-import { BUSY_PING_VERSION } from '../../wire/protocol.js';
 import type { GroupMember } from '../groups/group-member.js';
 import { electionTiming } from '../groups/raft/options.js';
 
@@ -142,7 +142,7 @@ export class LinkWatch {
     for (const { peer } of this.#watched) transport.ping(peer, this.#saysBusy);
     this.#saysBusy = false;
     // An older peer always watches closely, and a disconnected peer may be an older one.
-    if (this.#watched.some(({ peer }) => transport.versionOf(peer) < BUSY_PING_VERSION)) this.onPeerBusy();
+    if (this.#watched.some(({ peer }) => !peerSupports(transport, peer, CAPABILITY.busyPings))) this.onPeerBusy();
   }
 
   #judge(watched: Watched, ticks: number): void {

@@ -2,6 +2,7 @@ import type { GroupId, ReplicaId } from '../../base/brand.js';
 import { assert, assertDefined } from '../../base/assert.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { isKvorumError, KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { CAPABILITY, peerSupports } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { limitsOf } from '../../commands/budget.js';
 import {
@@ -13,7 +14,6 @@ import {
 } from '../../engines/messages.js';
 import type { Membership } from '../../engines/raft/membership.js';
 import type { Envelope } from '../../transport/transport.js';
-import { FORWARDING_VERSION, READ_CALLS_VERSION, READ_ROUNDS_VERSION } from '../../wire/protocol.js';
 import { isLeaderless, MemberMap, type AnyMember } from '../groups/any-member.js';
 import type { ReplicaView } from '../routing/replica-view.js';
 import { DeadlineDelay } from './deadline-delay.js';
@@ -252,7 +252,7 @@ export class Replica implements ReplicaView {
       clock: this.#clock,
       prng,
       timeoutMs: topology.timing.electionTimeoutMs[0] / 2,
-      canAsk: (peer) => transport.isUp(peer) && transport.versionOf(peer) >= READ_ROUNDS_VERSION,
+      canAsk: (peer) => peerSupports(transport, peer, CAPABILITY.readRounds),
       nameFor: (peer, group) => this.#nameFor(peer, group),
       memberNamed: (name, peer) => {
         const member = this.#memberNamed(name, peer);
@@ -327,8 +327,8 @@ export class Replica implements ReplicaView {
       requestTimeoutMs: topology.timing.requestTimeoutMs,
       sessionWaitMs: topology.session.waitMs,
       leaderWaitMs: leaderWaitMsOf(topology.timing),
-      canAsk: (peer) => transport.versionOf(peer) >= FORWARDING_VERSION,
-      runsCalls: (peer) => transport.versionOf(peer) >= READ_CALLS_VERSION,
+      canAsk: (peer) => peerSupports(transport, peer, CAPABILITY.forwarding),
+      runsCalls: (peer) => peerSupports(transport, peer, CAPABILITY.readCalls),
       send: (group, message) => {
         this.#outbox.addNamed(group, message);
         this.#turns.wake();

@@ -1,9 +1,9 @@
 import type { ReplicaId } from '../../base/brand.js';
+import { CAPABILITY, peerLacks } from '../../base/releases.js';
 import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
 import { KEYSPACES_MAX } from '../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
-import { POSITIONS_VERSION } from '../../wire/protocol.js';
 import type { Lineage } from '../router.js';
 import { readIdentity } from '../control/cluster-identity.js';
 import { LineageTracker } from './position/lineage-tracker.js';
@@ -106,7 +106,7 @@ export class Lineages {
     const { replica, transport } = this.#options;
     const peers = replica.cluster.ids.filter((id) => id !== replica.self);
     for (const id of peers.filter((peer) => transport.isUp(peer))) {
-      if (transport.versionOf(id) < POSITIONS_VERSION) this.#older.add(id);
+      if (peerLacks(transport, id, CAPABILITY.positions)) this.#older.add(id);
       else this.#older.delete(id);
     }
     return peers.some((id) => this.#older.has(id));

@@ -2,16 +2,11 @@ import { randomUUID } from 'node:crypto';
 import type { ReplicaId } from '../../base/brand.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import type { Topology } from '../../config/topology.js';
 import type { Storage } from '../../storage/storage.js';
 import type { Transport } from '../../transport/transport.js';
-import {
-  FORWARDING_VERSION,
-  PARTITION_LEADERS_VERSION,
-  READ_CALLS_VERSION,
-  TRANSACTIONS_VERSION,
-} from '../../wire/protocol.js';
 import { cachedAtPeers } from './cached-scripts.js';
 import { MetadataBarrier } from './metadata-barrier.js';
 import { RemotePartition, type Forwarder } from './forwarding/index.js';
@@ -67,7 +62,7 @@ export class ReplicaKeyspaces {
       replica,
       replicas: options.replicas,
       ...(scheduler && { scheduler }),
-      older: (members) => members.find((id) => transport.isUp(id) && transport.versionOf(id) < TRANSACTIONS_VERSION),
+      older: (members) => members.find((id) => peerLacks(transport, id, CAPABILITY.transactions)),
       draining: () => options.draining(),
       joining: () => this.joining,
       admissionError: () => this.admissionError(),
@@ -85,7 +80,7 @@ export class ReplicaKeyspaces {
       groups,
       lineages: this.lineages,
       ...(scheduler && { scheduler }),
-      canAsk: (id) => !transport.isUp(id) || transport.versionOf(id) >= PARTITION_LEADERS_VERSION,
+      canAsk: (id) => !peerLacks(transport, id, CAPABILITY.partitionLeaders),
       remote: (config, group) => {
         const { engine, reads } = config;
         return new RemotePartition({
@@ -108,8 +103,8 @@ export class ReplicaKeyspaces {
 
   #followSystem(group: SystemGroup, store: Keyspace, forwarder: Forwarder): SystemControl {
     const { clock, mintClientId, replica, scheduler, topology, transport } = this.#options;
-    const isCurrent = (id: ReplicaId, version = FORWARDING_VERSION): boolean =>
-      transport.isUp(id) && transport.versionOf(id) >= version;
+    const isCurrent = (id: ReplicaId, capability = CAPABILITY.systemGroup): boolean =>
+      peerSupports(transport, id, capability);
     const barrier = new MetadataBarrier({
       topology,
       replica,
@@ -126,7 +121,7 @@ export class ReplicaKeyspaces {
       store,
       awaitPropagation: () => barrier.wait(),
       cachedAtPeers: (hashes, minRevision) => {
-        const peers = replica.cluster.ids.filter((id) => id !== replica.self && isCurrent(id, READ_CALLS_VERSION));
+        const peers = replica.cluster.ids.filter((id) => id !== replica.self && isCurrent(id, CAPABILITY.readCalls));
         return cachedAtPeers(forwarder, peers, hashes, minRevision);
       },
       keyspace: (name) => this.keyspace(name),

@@ -1,13 +1,14 @@
 import { crc32 } from 'node:zlib';
 import { assert } from '../../base/assert.js';
+import { RELEASE_0_1, RELEASE_0_2 } from '../../base/releases.js';
 
 /**
  * Base version of the log format, specified in src/wire/proto/log.proto and pictured in DESIGN.md. The record header
  * lets recovery tell a torn write from corruption, with no silent loss and no false refusal (rules W1, F2).
  */
-export const FORMAT_VERSION = 1;
+export const FORMAT_VERSION = RELEASE_0_1.formats.log;
 /** Format version of a segment that may hold compressed batches, and of all later ones; older builds refuse it. */
-export const COMPRESSED_FORMAT_VERSION = 2;
+export const COMPRESSED_FORMAT_VERSION = RELEASE_0_2.formats.log;
 
 export const RECORD_HEADER_BYTES = 32;
 /** The record magic "KVR1", read as a little-endian integer. */

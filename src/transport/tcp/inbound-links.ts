@@ -1,5 +1,6 @@
 import { assertDefined } from '../../base/assert.js';
 import type { ReplicaId } from '../../base/brand.js';
+import { CAPABILITY, versionSupports } from '../../base/releases.js';
 import { decodeFrame, encodeBlocked, encodeFrames, encodePong, type DecodedFrame } from '../../wire/codec.js';
 import {
   admissionText,
@@ -11,7 +12,7 @@ import {
   type Hello,
   type HelloAnswer,
 } from '../../wire/handshake.js';
-import { BLOCKED_VERSION, FRAME_BODY_BYTES_MAX, FRAME_HEADER_BYTES } from '../../wire/protocol.js';
+import { FRAME_BODY_BYTES_MAX, FRAME_HEADER_BYTES } from '../../wire/protocol.js';
 import { LinkCounters } from '../link-counters.js';
 import type { BlockNotice, Envelope } from '../transport.js';
 import { Connection } from './connection.js';
@@ -104,7 +105,7 @@ export class InboundLinks {
   reportBlocked(peer: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void {
     const inbound = this.byPeer.get(peer);
     if (inbound === undefined || inbound.connection.stream.queuedBytes > 0) return;
-    if (inbound.version < BLOCKED_VERSION) return void this.pong(inbound);
+    if (!versionSupports(inbound.version, CAPABILITY.blockedNotices)) return void this.pong(inbound);
     const { stream } = inbound.connection;
     // A TLS stream takes no further notice during this block.
     const repeatMs = stream.certificate === undefined ? Math.min(notice.repeatMs, PAUSE_MS_MAX) : notice.repeatMs;

@@ -2,10 +2,10 @@ import { assert } from '../../base/assert.js';
 import type { ReplicaId } from '../../base/brand.js';
 import { systemClock } from '../../base/clock.js';
 import { LIMITS } from '../../base/limits.js';
+import { PROTOCOL_VERSIONS } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { formatAddress } from '../../config/address.js';
 import { identityProblem } from '../../tls/identity.js';
-import { PROTOCOL_VERSIONS } from '../../wire/protocol.js';
 import { LinkCounters } from '../link-counters.js';
 import type {
   AddressConflict,

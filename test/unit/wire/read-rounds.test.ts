@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { GroupId } from '../../../src/base/brand.js';
 import { LIMITS } from '../../../src/base/limits.js';
+import { RELEASE_0_2, RELEASE_0_3 } from '../../../src/base/releases.js';
 import {
   decodeFrame,
   encodeFrames,
@@ -9,7 +10,7 @@ import {
   type WireError,
 } from '../../../src/wire/codec.js';
 import { messageType, type Fields } from '../../../src/wire/protobuf.js';
-import { FRAME_HEADER_BYTES, READ_ROUNDS_VERSION } from '../../../src/wire/protocol.js';
+import { FRAME_HEADER_BYTES } from '../../../src/wire/protocol.js';
 import { heartbeat, ROUTE } from './arbitraries.js';
 
 const PeerFrame = messageType('peer.PeerFrame');
@@ -40,8 +41,8 @@ t.test('a read round is bounded, and each of its positions names a group', async
 
 t.test('older peers get no read rounds', async (t) => {
   for (const envelope of [decoded({ readRoundRequest: { id: 1 } }), decoded({ readRoundResponse: { id: 1 } })]) {
-    t.ok(isSupportedIn(READ_ROUNDS_VERSION, envelope));
-    t.notOk(isSupportedIn(READ_ROUNDS_VERSION - 1, envelope));
+    t.ok(isSupportedIn(RELEASE_0_3.protocol, envelope));
+    t.notOk(isSupportedIn(RELEASE_0_2.protocol, envelope));
   }
 });
 

@@ -163,38 +163,33 @@ const OWN = [
 ] as const;
 const SHARED = ['appendResponse', 'snapshotChunk', 'snapshotChunkResponse'] as const;
 
-function withKind(kind: EntryKind): EngineMessage {
-  const entry = { index: 1, term: 194, kind, payload: new Uint8Array(1) };
+function withKind(kind: EntryKind, bytes = 1): EngineMessage {
+  const entry = { index: 1, term: 194, kind, payload: new Uint8Array(bytes) };
   return semisync({ type: 'appendRequest', prevIndex: 0, prevTerm: 0, commit: 0, entries: [entry] });
 }
 
 t.test('a peer of an older version is sent nothing that it does not know', async (t) => {
   const group = 'feed/0' as GroupId;
-  for (const type of OWN) {
-    t.equal(isSupportedIn(2, { group, message: semisync({ type, entries: [] }) }), false, type);
+  for (const type of [...OWN, ...SHARED]) {
     t.equal(isSupportedIn(3, { group, message: semisync({ type, entries: [] }) }), true, type);
   }
-  for (const type of SHARED) t.equal(isSupportedIn(1, { group, message: semisync({ type }) }), true, type);
-  t.equal(isSupportedIn(2, { group, message: withKind('quorum') }), false, 'an enum value of version 3');
   t.equal(isSupportedIn(3, { group, message: withKind('quorum') }), true);
-  t.equal(isSupportedIn(1, { group, message: withKind('commands') }), true);
+  t.equal(isSupportedIn(3, { group, message: withKind('quorum', 2) }), false, 'a change of members');
+  t.equal(isSupportedIn(3, { group, message: withKind('commands') }), true);
   for (const relayed of [{ leader: 'n1' }, { relayTo: ['n1'] }]) {
     const message = { ...withKind('commands'), ...relayed } as EngineMessage;
     t.same(
-      [3, 4].map((version) => isSupportedIn(version, { group, message })),
+      [3, 6].map((version) => isSupportedIn(version, { group, message })),
       [false, true],
     );
   }
-  t.equal(isSupportedIn(1, heartbeat(1)), true);
+  t.equal(isSupportedIn(3, heartbeat(1)), true);
   for (const type of ['clientRequest', 'clientAnswer', 'published'] as const) {
     const message = { type, ...ROUTE, id: 1, body: new Uint8Array(1) };
     t.equal(isSupportedIn(3, { group, message }), false, type);
-    t.equal(isSupportedIn(4, { group, message }), true, type);
+    t.equal(isSupportedIn(6, { group, message }), true, type);
   }
-  t.same(
-    [1, 2, 3].map((version) => isSupportedIn(version, deltaOf([]))),
-    [false, true, true],
-  );
+  t.equal(isSupportedIn(3, deltaOf([])), true);
 });
 
 t.test('an engine gets only messages of its own protocol', async (t) => {

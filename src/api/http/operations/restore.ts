@@ -2,11 +2,11 @@ import { Buffer } from 'node:buffer';
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { BackupItem, BackupValue } from '../../../backup/items.js';
+import { CAPABILITY } from '../../../base/releases.js';
 import { elementsOf, isWhole, sizeProblemOf } from '../../../kv/collections/chunk.js';
 import type { KeyString } from '../../../kv/types.js';
 import { CollectionLoad, collectionsRefusal, loadOutcomeOf } from '../../../replica/routing/collection-load.js';
 import type { Keyspace, WriteOptions, WriteWaiter } from '../../../replica/router.js';
-import { MIN_REVISION_VERSION } from '../../../wire/protocol.js';
 import { textOfBytes } from '../format/bytes.js';
 import type { Exchange } from '../exchange.js';
 import { failOrForward, forwardedToLeader } from '../peers/forward.js';
@@ -140,7 +140,7 @@ export function raiseRevision(exchange: Exchange, keyspace: Keyspace, revision: 
     throw new KvorumError('unsupported_by_engine', `Keyspace ${keyspace.name} has no leader, and no fencing tokens`);
   }
   // An older replica would stop at the log entry, and the version of a disconnected one is unknown.
-  const lacking = router.system?.lacking(MIN_REVISION_VERSION) ?? [];
+  const lacking = router.system?.lacking(CAPABILITY.minRevision) ?? [];
   if (lacking.length > 0) {
     const detail = `All replicas must run this version. Down or older: ${lacking.join(', ')}`;
     throw new KvorumError('unsupported_operation', detail);

@@ -3,6 +3,7 @@ import type { Revision } from '../../../base/brand.js';
 import { assertDefined } from '../../../base/assert.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
+import { CAPABILITY, versionLacks } from '../../../base/releases.js';
 import { keysOfCommand } from '../../../commands/command-keys.js';
 import { scopedClientId } from '../../../state-machine/client-ids.js';
 import type { Command, CommandResult, KeyString, KvReader, Operation, OperationResult } from '../../../kv/types.js';
@@ -48,9 +49,6 @@ export function submitCommand(
   keyspace.submit(withUser(exchange, command), new WriteResponder(exchange, keyspace, key, answer), 0, options);
 }
 
-/** The first peer protocol version that scopes client ids by user. */
-const SCOPED_CLIENT_IDS_VERSION = 7;
-
 /**
  * Scopes the command's client id by its user. Ids stay unscoped while an older replica is known, since a retry may go
  * there.
@@ -60,7 +58,7 @@ function withUser({ principal, router }: Exchange, command: Command): Command {
   if (session === undefined) return command;
   const clientId = scopedClientId(principal.user, session.clientId, sha256);
   if (clientId === session.clientId) return command;
-  const hasOlder = router.links().some(({ version }) => version !== undefined && version < SCOPED_CLIENT_IDS_VERSION);
+  const hasOlder = router.links().some(({ version }) => versionLacks(version, CAPABILITY.scopedClientIds));
   return hasOlder ? command : { ...command, session: { ...session, clientId } };
 }
 

@@ -1,6 +1,6 @@
 import { groupId, type ReplicaId } from '../../../base/brand.js';
+import { CAPABILITY, peerSupports, versionSupports } from '../../../base/releases.js';
 import type { Transport } from '../../../transport/transport.js';
-import { API_REQUESTS_VERSION } from '../../../wire/protocol.js';
 import type { ApiFailure, ApiHandler, ApiRequest, ApiResponse, PeerApi } from '../../router.js';
 import type { AttemptOutcome } from './attempts.js';
 import type { Forwarder } from './forwarder.js';
@@ -40,11 +40,11 @@ export class PeerLinkApi implements PeerApi {
   isSupportedBy(replica: ReplicaId): boolean {
     if (this.#isConnected(replica)) return true;
     const link = this.#options.transport.status().find(({ peer }) => peer === replica);
-    return (link?.version ?? 0) >= API_REQUESTS_VERSION;
+    return versionSupports(link?.version, CAPABILITY.apiRequests);
   }
 
   #isConnected(replica: ReplicaId): boolean {
-    return replica === this.#options.self || this.#options.transport.versionOf(replica) >= API_REQUESTS_VERSION;
+    return replica === this.#options.self || peerSupports(this.#options.transport, replica, CAPABILITY.apiRequests);
   }
 
   ask(to: ReplicaId, request: ApiRequest, timeoutMs: number, done: (outcome: ApiResponse | ApiFailure) => void): void {

@@ -1,9 +1,9 @@
 import { groupId, type ReplicaId } from '../../../base/brand.js';
+import { CAPABILITY, peerSupports } from '../../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../../base/scheduler.js';
 import { isPubSubMessage, type PubSubMessage, type Subscribed } from '../../../engines/messages.js';
 import type { Envelope, Transport, TransportHandlers } from '../../../transport/transport.js';
 import { WrappedTransport } from '../../../transport/wrapped.js';
-import { FORWARDING_VERSION, SUBSCRIPTION_ACK_VERSION } from '../../../wire/protocol.js';
 import { WireError } from '../../../wire/wire-error.js';
 import { decodeNames, decodePublished, encodeNames, encodePublished, type PublishedBody } from './codec.js';
 import type { PubSub, PubSubPeers } from './pubsub.js';
@@ -93,7 +93,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
         else handlers.onMessages(from, envelopes);
       },
       onPeerUp: (peer) => {
-        if (this.inner.versionOf(peer) >= FORWARDING_VERSION) this.#onPeerUp(peer);
+        if (peerSupports(this.inner, peer, CAPABILITY.pubsub)) this.#onPeerUp(peer);
         handlers.onPeerUp(peer);
       },
       onPeerDown: (peer, reason) => {
@@ -112,7 +112,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#lanes.set(peer, {
       envelopes: [],
       bytes: 0,
-      acknowledges: this.inner.versionOf(peer) >= SUBSCRIPTION_ACK_VERSION,
+      acknowledges: peerSupports(this.inner, peer, CAPABILITY.subscriptionAcks),
       sent: 0,
       acknowledged: 0,
       isLate: false,

@@ -12,6 +12,7 @@ t.test('who is refused, and how both sides know', async (t) => {
   const cases: [string, object, object][] = [
     ['wrong_cluster', { cluster: 'other' }, {}],
     ['wrong_version', { versions: { min: 98, max: 99 } }, {}],
+    ['wrong_version', { versions: { min: 1, max: 2 } }, {}],
     ['unknown_replica', {}, { self: 'n7' as ReplicaId }],
     ['wrong_recipient', {}, { peers: [{ id: 'n8' as ReplicaId, port: 0 }] }],
   ];
@@ -82,15 +83,15 @@ t.test('an answer from another replica is refused', async (t) => {
 });
 
 t.test('a peer of an older version gets only messages that it knows, and keeps its connection', async (t) => {
-  const old = await node(t, N1, { peers: [at(1, N2)], versions: { min: 1, max: 1 } });
+  const old = await node(t, N1, { peers: [at(1, N2)], versions: { min: 1, max: 3 } });
   const a = await node(t, N2, { peers: [at(old.port, N1)] });
   await a.recorder.until(() => a.transport.isUp(N1));
-  const ack = {
+  const request = {
     group: 'likes/0',
-    message: { type: 'gossipAck', from: N2, to: N1, positions: [] },
+    message: { type: 'clientRequest', from: N2, to: N1, id: 1, body: new Uint8Array(1) },
   } as unknown as Envelope;
-  t.equal(a.transport.send(N1, [ack]), false, 'nothing of leaderless groups');
-  t.equal(a.transport.send(N1, [ack, heartbeat(N2, N1, 1), ack]), true);
+  t.equal(a.transport.send(N1, [request]), false, 'no forwarded request');
+  t.equal(a.transport.send(N1, [request, heartbeat(N2, N1, 1), request]), true);
   a.transport.send(N1, [heartbeat(N2, N1, 2)]);
   await old.recorder.until(() => old.recorder.frames.length === 2);
   t.same(
@@ -101,33 +102,13 @@ t.test('a peer of an older version gets only messages that it knows, and keeps i
   const b = await node(t, 'n3' as ReplicaId, { peers: [at(1, N2)] });
   a.transport.setPeers([at(b.port, 'n3' as ReplicaId)]);
   await a.recorder.until(() => a.transport.isUp('n3' as ReplicaId));
-  const newer = { ...ack, message: { ...ack.message, to: 'n3' as ReplicaId } };
+  const newer = { ...request, message: { ...request.message, to: 'n3' as ReplicaId } };
   t.equal(a.transport.send('n3' as ReplicaId, [newer]), true);
   await b.recorder.until(() => b.recorder.frames.length === 1);
 });
 
-t.test('a peer of version 2 gets no messages of leader-follower groups, and keeps its connection', async (t) => {
-  const old = await node(t, N1, { peers: [at(1, N2)], versions: { min: 1, max: 2 } });
-  const a = await node(t, N2, { peers: [at(old.port, N1)] });
-  await a.recorder.until(() => a.transport.isUp(N1));
-  const group = 'feed/0' as Envelope['group'];
-  const base = { from: N2, to: N1, term: 64 as Term };
-  const fenced: Envelope = { group, message: { type: 'fenced', ...base } };
-  const [commit, prevIndex, prevTerm, index] = [0, 0, 0, 1] as [LogIndex, LogIndex, Term, LogIndex];
-  const entries = [{ index, term: base.term, kind: 'quorum', payload: new Uint8Array([1]) }] as const;
-  const append: Envelope = { group, message: { type: 'appendRequest', ...base, commit, prevIndex, prevTerm, entries } };
-  t.equal(a.transport.send(N1, [fenced, append]), false, 'also no entry of a kind that it does not know');
-  t.equal(a.transport.send(N1, [fenced, heartbeat(N2, N1, 1), append]), true);
-  await old.recorder.until(() => old.recorder.frames.length === 1);
-  t.same(
-    old.recorder.frames.map(({ envelopes }) => envelopes.map(({ message }) => message.type)),
-    [['heartbeat']],
-  );
-  t.match(a.transport.status()[0], { closedBy: { too_new: 2 }, connected: true });
-});
-
-t.test('a peer of version 4 gets the batches of a compressing one as they were before', async (t) => {
-  const old = await node(t, N1, { peers: [at(1, N2)], versions: { min: 1, max: 4 } });
+t.test('a peer of release 0.1 gets the batches of a compressing one as they were before', async (t) => {
+  const old = await node(t, N1, { peers: [at(1, N2)], versions: { min: 1, max: 3 } });
   const a = await node(t, N2, { peers: [at(old.port, N1)] });
   await a.recorder.until(() => a.transport.isUp(N1));
   const builder = new BatchBuilder();

@@ -87,7 +87,7 @@ export function at(port: number, id: ReplicaId): { id: ReplicaId; host: string; 
 
 export const NONCE = new Uint8Array(16).fill(1);
 export const HELLO: Hello = {
-  versions: { min: 1, max: 1 },
+  versions: { min: 1, max: 3 },
   cluster: 'demo',
   from: 'n2',
   to: 'n1',
@@ -178,7 +178,7 @@ export async function rawListener(
 
 export const ACCEPTED: HelloAccepted = {
   outcome: 'accepted',
-  version: 1,
+  version: 3,
   cluster: 'demo',
   from: 'n2',
   incarnation: 1,

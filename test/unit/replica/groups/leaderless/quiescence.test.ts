@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
+import { RELEASE_0_2 } from '../../../../../src/base/releases.js';
 import { VERIFY_MS } from '../../../../../src/replica/groups/leaderless/member.js';
-import { LEADERLESS_QUIESCENCE_VERSION } from '../../../../../src/wire/protocol.js';
 import { del, put, read } from '../../../../fixtures/replica/leaderless-caller.js';
 import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
 import { until } from '../../../../fixtures/replica/local-cluster.js';
@@ -80,7 +80,7 @@ t.test('a group keeps gossiping while a peer of an older release is connected', 
   network.transport = (...args) => {
     const transport = create(...args);
     const versionOf = transport.versionOf.bind(transport);
-    transport.versionOf = (peer) => Math.min(versionOf(peer), peer === 'n3' ? LEADERLESS_QUIESCENCE_VERSION - 1 : 99);
+    transport.versionOf = (peer) => Math.min(versionOf(peer), peer === 'n3' ? RELEASE_0_2.protocol : 99);
     return transport;
   };
   for (const id of cluster.ids) await cluster.startReplica(id);

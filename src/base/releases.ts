@@ -1,0 +1,137 @@
+/**
+ * Compatibility between versions of Kvorum: the peer protocol, feature level and file formats of each release, and the
+ * capabilities that a peer has by its protocol version. Protocol versions between two releases were never shipped, and
+ * count as the earlier release.
+ */
+import type { Brand, ReplicaId } from './brand.js';
+
+export interface Release {
+  readonly name: string;
+  /** The commit of the release; null for the version in development. */
+  readonly commit: string | null;
+  /** The highest version of the peer protocol. */
+  readonly protocol: number;
+  /** The highest feature level (kv/feature-level.ts). */
+  readonly level: number;
+  /** The highest format number of each kind of file; 0 if the release has no such file. All lower ones are read too. */
+  readonly formats: Readonly<Record<'backup' | 'checkpoint' | 'identity' | 'log' | 'manifest', number>>;
+}
+
+export const RELEASE_0_1: Release = {
+  name: '0.1',
+  commit: '5daa68d',
+  protocol: 3,
+  level: 0,
+  formats: { identity: 1, log: 1, checkpoint: 1, manifest: 0, backup: 0 },
+};
+export const RELEASE_0_2: Release = {
+  name: '0.2',
+  commit: '4495295b',
+  protocol: 6,
+  level: 0,
+  formats: { identity: 1, log: 2, checkpoint: 2, manifest: 0, backup: 2 },
+};
+export const RELEASE_0_3: Release = {
+  name: '0.3',
+  commit: '01c1362b',
+  protocol: 8,
+  level: 2,
+  formats: { identity: 3, log: 2, checkpoint: 3, manifest: 1, backup: 3 },
+};
+const RELEASE_0_4: Release = { name: '0.4', commit: null, protocol: 9, level: 3, formats: RELEASE_0_3.formats };
+
+/** All versions, oldest first. */
+export const RELEASES: readonly Release[] = [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4];
+/** The oldest release that upgrades directly: this build opens its files, and shares a cluster with it. */
+export const OLDEST_RELEASE = RELEASE_0_1;
+export const CURRENT_RELEASE = RELEASE_0_4;
+
+/** Versions of the peer protocol, both ends included. */
+export interface VersionRange {
+  readonly min: number;
+  readonly max: number;
+}
+export const PROTOCOL_VERSIONS: VersionRange = { min: OLDEST_RELEASE.protocol, max: CURRENT_RELEASE.protocol };
+
+/** An ability of a peer, as the protocol version of the release that introduced it. */
+export type Capability = Brand<number, 'Capability'>;
+
+function since({ protocol }: Release): Capability {
+  return protocol as Capability;
+}
+
+export const CAPABILITY = {
+  /** Serves the requests that a replica forwards for its clients. */
+  forwarding: since(RELEASE_0_2),
+  /** Runs the system group, and with it runtime keyspaces and users. */
+  systemGroup: since(RELEASE_0_2),
+  /** Exchanges subscriptions and published messages. */
+  pubsub: since(RELEASE_0_2),
+  /** Relays messages within its region. */
+  relays: since(RELEASE_0_2),
+  /** Changes the members of semisync groups. */
+  semisyncMembers: since(RELEASE_0_2),
+  /** Applies entries with calls, guards and expiries (command.proto), and accepts clock reports. */
+  transactions: since(RELEASE_0_2),
+  /** Reads compressed batches (command.proto). */
+  compression: since(RELEASE_0_2),
+  /** Honors the `hashSeed` of a keyspace. */
+  hashSeed: since(RELEASE_0_2),
+  /** Sends `busy` in its pings, and pings rarely while idle. */
+  busyPings: since(RELEASE_0_2),
+
+  /** Reads commands with `min_revision` (command.proto). */
+  minRevision: since(RELEASE_0_3),
+  /** Acknowledges announced subscriptions. */
+  subscriptionAcks: since(RELEASE_0_3),
+  /** Accepts watch ids and listing cursors that name a history. */
+  positions: since(RELEASE_0_3),
+  /** Scopes client ids by user. */
+  scopedClientIds: since(RELEASE_0_3),
+  /** Serves forwarded requests for partitions that every replica holds. */
+  partitionLeaders: since(RELEASE_0_3),
+  /** Reopens the groups of a cancelled split (`closes` above 2 in command.proto). */
+  splitRollback: since(RELEASE_0_3),
+  /** Runs read calls for other replicas (`ClientRead.call` in peer.proto). */
+  readCalls: since(RELEASE_0_3),
+  /** Lets its leaderless groups become quiescent, and accepts clock reports in them. */
+  leaderlessQuiescence: since(RELEASE_0_3),
+  /** Serves requests of the HTTP API over the peer link (`ApiRequest` in peer.proto). */
+  apiRequests: since(RELEASE_0_3),
+  /** Installs a snapshot from the files of a run store (storage/checkpoint/snapshot-chunks.ts). */
+  runSnapshots: since(RELEASE_0_3),
+  /** Answers the read rounds that raft groups share (`ReadRoundRequest` in peer.proto). */
+  readRounds: since(RELEASE_0_3),
+  /** Scans in reverse for other replicas (`ClientRange.reverse` in peer.proto). */
+  reverseScans: since(RELEASE_0_3),
+
+  /** Accepts `Blocked` notices (peer.proto). */
+  blockedNotices: since(RELEASE_0_4),
+  /** Reports the room on its disk (`DiskReport` in peer.proto). */
+  diskReports: since(RELEASE_0_4),
+} as const;
+
+/** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */
+export interface PeerVersions {
+  versionOf(peer: ReplicaId): number;
+}
+
+/** Whether protocol `version` includes the capability. False for an unknown version, which is 0 or undefined. */
+export function versionSupports(version: number | undefined, capability: Capability): boolean {
+  return version !== undefined && version >= capability;
+}
+
+/** Whether protocol `version` is known, and predates the capability. */
+export function versionLacks(version: number | undefined, capability: Capability): boolean {
+  return version !== undefined && version > 0 && version < capability;
+}
+
+/** Whether the peer is connected and has the capability. */
+export function peerSupports(peers: PeerVersions, peer: ReplicaId, capability: Capability): boolean {
+  return peers.versionOf(peer) >= capability;
+}
+
+/** Whether the peer is connected and lacks the capability. A disconnected peer neither supports nor lacks one. */
+export function peerLacks(peers: PeerVersions, peer: ReplicaId, capability: Capability): boolean {
+  return versionLacks(peers.versionOf(peer), capability);
+}

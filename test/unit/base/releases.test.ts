@@ -1,0 +1,51 @@
+import t from 'tap';
+import { COLLECTIONS_MAGIC, INCREMENT_MAGIC } from '../../../src/backup/documents.js';
+import { replicaId } from '../../../src/base/brand.js';
+import {
+  CAPABILITY,
+  CURRENT_RELEASE,
+  peerLacks,
+  peerSupports,
+  PROTOCOL_VERSIONS,
+  RELEASE_0_2,
+  RELEASES,
+  versionLacks,
+  versionSupports,
+} from '../../../src/base/releases.js';
+import { SUPPORTED_LEVEL } from '../../../src/state-machine/supported-level.js';
+import { RELEASES as TESTED_COMMITS } from '../../compat/build.js';
+
+t.test('the table ends with this build, and the compatibility tests cover every release in it', async (t) => {
+  t.equal(RELEASES.at(-1), CURRENT_RELEASE);
+  t.equal(CURRENT_RELEASE.level, SUPPORTED_LEVEL);
+  t.same(PROTOCOL_VERSIONS, { min: 3, max: CURRENT_RELEASE.protocol });
+  t.equal(INCREMENT_MAGIC, `KVORUM-BACKUP ${RELEASE_0_2.formats.backup}\n`);
+  t.equal(COLLECTIONS_MAGIC, `KVORUM-BACKUP ${CURRENT_RELEASE.formats.backup}\n`);
+  t.same(
+    RELEASES.flatMap(({ commit }) => commit ?? []),
+    TESTED_COMMITS,
+  );
+});
+
+t.test('no number falls from one release to the next', async (t) => {
+  const rows = RELEASES.map(({ formats, level, protocol }) => ({ ...formats, level, protocol }));
+  for (const column of Object.keys(rows[0] ?? {}) as (keyof (typeof rows)[number])[]) {
+    const numbers = rows.map((row) => row[column]);
+    t.same(
+      numbers,
+      numbers.toSorted((a, b) => a - b),
+      column,
+    );
+  }
+});
+
+t.test('a peer that is down neither supports nor lacks a capability', async (t) => {
+  const answers = (version: number): boolean[] =>
+    [peerSupports, peerLacks].map((ask) => ask({ versionOf: () => version }, replicaId('n2'), CAPABILITY.readCalls));
+  t.same(answers(0), [false, false]);
+  t.same(answers(6), [false, true]);
+  t.same(answers(8), [true, false]);
+  t.same(answers(9), [true, false]);
+  t.notOk(versionSupports(undefined, CAPABILITY.readCalls), 'a peer that was never connected');
+  t.notOk(versionLacks(undefined, CAPABILITY.readCalls));
+});
