@@ -31,6 +31,8 @@ export interface ClusterOptions {
   readonly isDropped: (history: HistoryId) => boolean;
   /** Whether a split is in progress, so that clients can aim requests at it. */
   readonly isSplitting: () => boolean;
+  /** Called when a request reaches a replica. The returned function sees the response as the replica sends it. */
+  readonly onRequest?: (at: SimProcess, request: Request) => (answer: Done | Failed) => void;
   readonly trace: ((client: string, line: string) => void) | undefined;
 }
 
@@ -150,7 +152,14 @@ export class Cluster {
         resolve(answer.type === 'done' ? answer : failureOf(answer));
       };
       const enter = (reply: (answer: Done | Failed) => void): boolean =>
-        this.#enter(to, (front) => front.serve(request, token, this.#checking(to, front, reply)));
+        this.#enter(to, (front) => {
+          const observe = this.#options.onRequest?.(to, request);
+          const observed = (answer: Done | Failed): void => {
+            this.guard(() => observe?.(answer));
+            reply(answer);
+          };
+          front.serve(request, token, this.#checking(to, front, observed));
+        });
       const stop = this.clientNetwork.send(to, enter, end);
       const cancel = this.after(timeoutMs, () => end({ type: 'lost' }));
     });
