@@ -58,12 +58,6 @@ export function sameGrant(one: Grant, other: Grant): boolean {
   return one.role === other.role && one.keyspace === other.keyspace && one.prefix === other.prefix;
 }
 
-/** Formats a grant for people, such as `write on carts, keys user-*`. */
-export function describeGrant({ keyspace, prefix, role }: Grant): string {
-  const where = keyspace === undefined ? '' : ` on ${keyspace}`;
-  return `${role}${where}${prefix === undefined ? '' : `, keys ${prefix}*`}`;
-}
-
 /** True if a grant has the admin role, which always applies to the whole cluster. */
 export function isAdmin(grants: readonly Grant[]): boolean {
   return grants.some(({ role }) => role === 'admin');

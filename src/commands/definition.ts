@@ -85,11 +85,6 @@ export interface Definition extends Omit<Facts, 'arity' | 'keys' | 'group'> {
    * and is accepted by leaderless engines. A write without it needs a leader, and all its keys in one partition.
    */
   readonly toOperations?: ToOperations;
-  /**
-   * The form for groups at feature level 0, which may have a member that cannot decode calls. Only commands that
-   * predate calls have one.
-   */
-  readonly fallback?: ToOperations;
 }
 
 /** A definition with its derived fields. */

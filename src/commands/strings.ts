@@ -2,7 +2,7 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
 import { integerBytes, isInt64, parseInt64 } from '../kv/integer.js';
-import type { Item, KeyString, Operation, OperationResult } from '../kv/types.js';
+import type { Item, KeyString, Operation } from '../kv/types.js';
 import { joined, lengthsOf, matchesOf } from './algorithms/lcs.js';
 import { addLongDoubles, formatLongDouble, parseLongDouble, type ParsedLongDouble } from './algorithms/long-double.js';
 import { clampRange, integerOf, isReversed, LLONG_MIN, stringOf, valueOf, wordOf } from './arguments.js';
@@ -11,7 +11,6 @@ import {
   type Arguments,
   type Definition,
   type OperationContext,
-  type OperationForm,
   type Run,
   type ToOperations,
 } from './definition.js';
@@ -27,7 +26,6 @@ import {
   REDIS_STRING_BYTES,
   TOO_LONG_FOR_REDIS,
   TOO_LONG,
-  WRONG_TYPE,
   wrongArity,
   type ErrorReply,
 } from './replies.js';
@@ -36,10 +34,10 @@ import { block, double, integer, key, multiple, oneOf, optional, VALUE, word } f
 import type { Transaction, Reply } from './types.js';
 import { EVENT, putUnlessExpired, remove, stringEvent, update } from './values.js';
 
-type Put = Extract<Operation, { readonly op: 'put' }>;
+export type Put = Extract<Operation, { readonly op: 'put' }>;
 
 /** The value of an item as a reply: nil for a missing key. */
-function valueOrNil(item: Item | null | undefined): Uint8Array | null {
+export function valueOrNil(item: Item | null | undefined): Uint8Array | null {
   return item === null || item === undefined ? null : valueOf(item);
 }
 
@@ -147,7 +145,7 @@ interface SetOptions {
 }
 
 /** Parses the options of SET or GETEX, which may come in any order. Returns null on a syntax error. */
-function parseSetOptions(args: Arguments, command: 'set' | 'getex'): SetOptions | null {
+export function parseSetOptions(args: Arguments, command: 'set' | 'getex'): SetOptions | null {
   const options: SetOptions = { condition: null, get: false, ttl: null, expiry: null };
   for (let at = command === 'set' ? 2 : 1; at < args.length; at++) {
     const word = wordOf(args[at]);
@@ -205,17 +203,13 @@ const set: Run = (tx, args) => {
 };
 
 const replyOk = (): Reply => OK;
-const replyOldValue = ([result]: readonly OperationResult[]): Reply =>
-  result?.status === 'wrong_type' ? WRONG_TYPE : valueOrNil(result?.previous);
-const replyAllMet = (results: readonly OperationResult[]): Reply =>
-  results.some(({ status }) => status === 'unmet') ? 0 : 1;
 
-function put(name: Uint8Array | undefined, value: Uint8Array | undefined): Put {
+export function put(name: Uint8Array | undefined, value: Uint8Array | undefined): Put {
   return { op: 'put', key: stringOf(name), value: value as Uint8Array };
 }
 
 /** Adds an expiry to a put. A time to live stays relative if there is a leader, whose clock then resolves it. */
-function expiring(
+export function expiring(
   { key: name, value }: Put,
   context: OperationContext,
   { argument, unit }: { readonly argument: Uint8Array | undefined; readonly unit: ExpiryUnit },
@@ -236,28 +230,6 @@ const blindSet: ToOperations = (args, context) => {
   if (condition !== null || get || ttl !== null || (expiry?.unit.relative === false && context.hasLeader)) return null;
   const operation = expiry === null ? put(args[0], args[1]) : expiring(put(args[0], args[1]), context, expiry, 'set');
   return isError(operation) ? operation : { operations: [operation], reply: replyOk };
-};
-
-const conditionalSet: ToOperations = (args, context) => {
-  const options = parseSetOptions(args, 'set');
-  if (options === null) return SYNTAX_ERROR;
-  const { condition, expiry, get, ttl } = options;
-  const plain = expiry === null ? put(args[0], args[1]) : expiring(put(args[0], args[1]), context, expiry, 'set');
-  if (isError(plain)) return plain;
-  const operation: Put = {
-    ...plain,
-    returnPrevious: get,
-    ...(condition !== null && { condition: { kind: condition === 'nx' ? 'absent' : 'present' } }),
-    ...(ttl !== null && { keepsExpiry: true }),
-  };
-  return {
-    operations: [operation],
-    reply: get ? replyOldValue : ([result]) => (result?.status === 'unmet' ? null : OK),
-    ...(ttl !== null && { needsLeader: 'SET with KEEPTTL reads the expiry and writes' }),
-    ...(expiry !== null && {
-      needsLeader: `A write with a condition and an expiry (${expiry.option.toUpperCase()}) reads and writes`,
-    }),
-  };
 };
 
 /** SETEX and PSETEX, which differ in the unit of their time to live. */
@@ -303,57 +275,44 @@ function setPairs(command: 'mset' | 'msetnx'): Run {
   };
 }
 
-function putsOf(args: Arguments): Put[] {
+export function putsOf(args: Arguments): Put[] {
   return Array.from({ length: args.length / 2 }, (_, pair) => put(args[2 * pair], args[2 * pair + 1]));
-}
-
-/** Puts that require their keys to be absent. A repeated key keeps its last value, or its second put would fail. */
-function putsIfAbsent(args: Arguments): OperationForm {
-  const byKey = new Map(putsOf(args).map((operation) => [operation.key, operation]));
-  const operations = Array.from(byKey.values(), (operation): Put => ({ ...operation, condition: { kind: 'absent' } }));
-  return { operations, reply: replyAllMet };
 }
 
 // Counters
 
 export const OVERFLOW: ErrorReply = { error: 'ERR increment or decrement would overflow' };
 
-/** The reply to an `increment` or `append` operation. */
-function replyInteger([result]: readonly OperationResult[]): Reply {
-  if (result?.status === 'wrong_type') return WRONG_TYPE;
-  if (result?.status === 'not_an_integer') return NOT_AN_INTEGER;
-  if (result?.status === 'integer_overflow') return OVERFLOW;
-  return result?.status === 'value_would_be_too_large' ? TOO_LONG : (result?.integer ?? null);
-}
-
-/** INCR, DECR, INCRBY and DECRBY, which differ in how they get their delta. */
-function counter(deltaOf: (args: Arguments) => bigint | ErrorReply): Pick<Definition, 'run' | 'fallback'> {
-  return {
-    run(tx, args) {
-      const delta = deltaOf(args);
-      if (typeof delta !== 'bigint') return delta;
-      const name = stringOf(args[0]);
-      const before = tx.string(name);
-      const value = before === null ? 0n : parseInt64(before.source, before.start, before.end);
-      if (value === null) return NOT_AN_INTEGER;
-      const sum = value + delta;
-      if (!isInt64(sum)) return OVERFLOW;
-      update(tx, name, integerBytes(sum), before, EVENT.incrby);
-      return sum;
-    },
-    fallback(args) {
-      const delta = deltaOf(args);
-      if (typeof delta !== 'bigint') return delta;
-      return { operations: [{ op: 'increment', key: stringOf(args[0]), delta }], reply: replyInteger };
-    },
-  };
-}
-
 function decrementOf(args: Arguments): bigint | ErrorReply {
   const decrement = integerOf(args[1]);
   if (decrement === null) return NOT_AN_INTEGER;
   // The smallest 64-bit integer has no negation.
   return decrement === LLONG_MIN ? { error: 'ERR decrement would overflow' } : -decrement;
+}
+
+export type DeltaOf = (args: Arguments) => bigint | ErrorReply;
+
+/** The counter commands, which differ only in how they get their delta. */
+export const DELTAS = {
+  incr: () => 1n,
+  decr: () => -1n,
+  incrby: (args) => integerOf(args[1]) ?? NOT_AN_INTEGER,
+  decrby: decrementOf,
+} satisfies Record<string, DeltaOf>;
+
+function counter(deltaOf: DeltaOf): Run {
+  return (tx, args) => {
+    const delta = deltaOf(args);
+    if (typeof delta !== 'bigint') return delta;
+    const name = stringOf(args[0]);
+    const before = tx.string(name);
+    const value = before === null ? 0n : parseInt64(before.source, before.start, before.end);
+    if (value === null) return NOT_AN_INTEGER;
+    const sum = value + delta;
+    if (!isInt64(sum)) return OVERFLOW;
+    update(tx, name, integerBytes(sum), before, EVENT.incrby);
+    return sum;
+  };
 }
 
 /** Work units for an ordinary float, and for one whose digits or exponent lead to integers of thousands of bits. */
@@ -450,7 +409,6 @@ export const STRING_COMMANDS = defineCommands('string', [
     isLight: true,
     run: set,
     toOperations: blindSet,
-    fallback: conditionalSet,
   },
   {
     name: 'setex',
@@ -482,7 +440,6 @@ export const STRING_COMMANDS = defineCommands('string', [
       const name = stringOf(args[0]);
       return tx.has(name) ? 0 : store(tx, name, args[1], null, 1);
     },
-    fallback: putsIfAbsent,
   },
   {
     name: 'getset',
@@ -496,10 +453,6 @@ export const STRING_COMMANDS = defineCommands('string', [
       const name = stringOf(args[0]);
       return store(tx, name, args[1], null, valueOrNil(tx.string(name)));
     },
-    fallback: ([name, value]) => ({
-      operations: [{ ...put(name, value), returnPrevious: true }],
-      reply: replyOldValue,
-    }),
   },
   {
     name: 'getdel',
@@ -515,11 +468,6 @@ export const STRING_COMMANDS = defineCommands('string', [
       const value = valueOrNil(tx.string(name));
       if (value !== null) remove(tx, name);
       return value;
-    },
-    fallback(args, { keyBytes }) {
-      const name = stringOf(args[0]);
-      const canExist = name !== '' && name.length <= keyBytes;
-      return { operations: canExist ? [{ op: 'delete', key: name, returnPrevious: true }] : [], reply: replyOldValue };
     },
   },
   {
@@ -549,7 +497,6 @@ export const STRING_COMMANDS = defineCommands('string', [
     flags: ['write', 'denyoom'],
     arguments: [multiple(block('key_value', [key('OW insert'), VALUE]))],
     run: setPairs('msetnx'),
-    fallback: (args) => (args.length % 2 === 1 ? wrongArity('msetnx') : putsIfAbsent(args)),
   },
   {
     name: 'append',
@@ -571,10 +518,6 @@ export const STRING_COMMANDS = defineCommands('string', [
       tx.notify(EVENT.append, name);
       return length;
     },
-    fallback: ([name, value], { valueBytes }) => ({
-      operations: [{ op: 'append', key: stringOf(name), value: value as Uint8Array, maxBytes: valueBytes }],
-      reply: replyInteger,
-    }),
   },
   {
     name: 'setrange',
@@ -608,7 +551,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update')],
     isLight: true,
-    ...counter(() => 1n),
+    run: counter(DELTAS.incr),
   },
   {
     name: 'decr',
@@ -618,7 +561,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update')],
     isLight: true,
-    ...counter(() => -1n),
+    run: counter(DELTAS.decr),
   },
   {
     name: 'incrby',
@@ -628,7 +571,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update'), integer('increment')],
     isLight: true,
-    ...counter((args) => integerOf(args[1]) ?? NOT_AN_INTEGER),
+    run: counter(DELTAS.incrby),
   },
   {
     name: 'decrby',
@@ -638,7 +581,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     flags: ['write', 'denyoom', 'fast'],
     arguments: [key('RW access update'), integer('decrement')],
     isLight: true,
-    ...counter(decrementOf),
+    run: counter(DELTAS.decrby),
   },
   {
     name: 'incrbyfloat',

@@ -66,7 +66,7 @@ export class ChangeHistory {
   /** The runs in revision order. Those before `#oldest` are trimmed. */
   #runs: Run[] = [];
   #oldest = 0;
-  /** The payload of the last run, if that consists of plain puts. */
+  /** The log entry payload that the newest run of plain puts points into; null if the newest run is of another kind. */
   #payload: Uint8Array | null = null;
   /** The payload counted last in `bytes`. Other commands may split an entry's plain puts into several runs. */
   #counted: Uint8Array | null = null;

@@ -191,7 +191,8 @@ function learnCounters(state: LeaderlessState, peer: Peer, digest: GossipDigest)
   peer.row ??= new Map();
   for (const { origin, counter } of digest.watermarks) {
     raise(peer.row, origin, counter);
-    // A former local origin that never wrote is in no vector, yet may be later than the current one after a clock jump.
+    // An earlier incarnation of this replica that never wrote appears only in watermarks. After a clock jump its origin
+    // may sort after the current one, which must then be renewed.
     if (origin !== state.origin) checkOwn(state, { origin, seq: 0 }, 0);
   }
   const here = trackOrigin(state, digest.origin);

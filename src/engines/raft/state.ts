@@ -171,8 +171,9 @@ export interface RaftState {
   toAllUntilTick: number;
   /** True while the driver reports that the replica is saturated. */
   isSaturated: boolean;
-  /** Leader: the last index at the latest tick, and at the tick before, up to which entries should be committed. */
+  /** Leader: the last log index at the latest tick. */
   tickedIndex: LogIndex;
+  /** Leader: the last log index one tick earlier. A saturated leader defers no entries until that is committed. */
   overdueIndex: LogIndex;
   readonly reads: ReadState;
   readonly forwards: ForwardState;

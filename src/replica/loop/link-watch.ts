@@ -10,7 +10,10 @@ import { electionTiming } from '../groups/raft/options.js';
  * campaigns.
  */
 const AHEAD_TICKS = 2;
-/** Election timeouts of cluster-wide inactivity after which close watching stops; frequent pings last twice as long. */
+/**
+ * A replica stops timing the silence of its peers once the whole cluster has been idle for this many election timeouts.
+ * It pings at the heartbeat rate for twice as long, so that no peer still expects those pings when they end.
+ */
 const WATCHED_TIMEOUTS = 3;
 /** An idle replica pings once per IDLE_HEARTBEATS heartbeat intervals, but at least every IDLE_MS_MAX. */
 const IDLE_HEARTBEATS = 10;

@@ -8,6 +8,7 @@ import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { eventsOf } from '../../../src/api/resp/notifications.js';
 import type { Revision } from '../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
+import { FALLBACKS } from '../../../src/commands/fallbacks.js';
 import type { Argument } from '../../../src/commands/syntax.js';
 import { CALLS, sizeError } from '../../../src/commands/table.js';
 import { SUPPORTED_LEVEL } from '../../../src/state-machine/supported-level.js';
@@ -186,7 +187,7 @@ t.test('the fallbacks of feature level 0 give the replies and the state of `run`
         const spec = CALLS.get(command.toLowerCase());
         // A call of level 0 is refused for any long argument, not only for a long value.
         const isShort = args.every(({ length }) => length <= LIMITS.valueBytes);
-        return spec?.level === 0 && (isShort || spec.fallback !== undefined);
+        return spec?.level === 0 && (isShort || FALLBACKS.has(spec.name));
       });
       const expected = await outcomeOf(t, EACH_IN_MULTI, commands);
       const { replies, state } = await outcomeOf(t, { ...PLAIN, level: 0 }, commands);

@@ -12,11 +12,12 @@ import { derivesKeys, keyArguments } from '../../../commands/facts.js';
 import { readCall } from '../../../commands/read.js';
 import { isError, wrongArity } from '../../../commands/replies.js';
 import { encodedSizeOf } from '../../../commands/reply-limit.js';
-import { CALLS, COLLECTIONS_LEVEL, hasArity, keysOf, levelRefusal, sizeError } from '../../../commands/table.js';
+import { CALLS, hasArity, keysOf, sizeError } from '../../../commands/table.js';
 import type { CallRequest, KeyString, KvReader } from '../../../kv/types.js';
 import type { Reply } from '../../../lua/reply.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
+import { admitCall, collectionPartitions } from '../../call-checks.js';
 import type { Exchange } from '../exchange.js';
 import { decodeBase64 } from '../format/bytes.js';
 import { isJsonObject, member, type JsonObject } from '../format/json.js';
@@ -142,14 +143,10 @@ function usedBy({ args, keys, spec }: ParsedCall): Used {
 
 /** Throws unless every replica can apply the calls. Below level 1, some may not even decode one. */
 function checkLevel({ router }: Exchange, list: readonly ParsedCall[]): void {
-  const { current = SUPPORTED_LEVEL, waitsFor } = router.featureLevel ?? {};
-  const late = list.find(({ spec }) => current < Math.max(1, spec.level));
-  if (late === undefined) return;
-  if (router.readiness().some(({ name, ok }) => name === 'formation' && !ok)) {
-    throw new KvorumError('no_leader', 'The cluster has not formed yet');
+  for (const { spec } of list) {
+    const refusal = admitCall(router, spec, Math.max(1, spec.level));
+    if (refusal !== null) throw new KvorumError(refusal.code, refusal.detail);
   }
-  const { error } = levelRefusal({ ...late.spec, level: Math.max(1, late.spec.level) }, current, waitsFor);
-  throw new KvorumError('unsupported_operation', error.slice('ERR '.length));
 }
 
 function keepAliveOf({ router }: Exchange): () => void {
@@ -158,7 +155,7 @@ function keepAliveOf({ router }: Exchange): () => void {
 
 function runRead(exchange: Exchange, keyspace: Keyspace, { args, keys, name, spec }: ParsedCall): void {
   const { partitions } = keyspace;
-  if (spec.level >= COLLECTIONS_LEVEL && new Set(keys.map((key) => partitions?.of(key))).size > 1) {
+  if (collectionPartitions(spec, args, keyspace, keepAliveOf(exchange)) > 1) {
     throw new KvorumError('crosses_partitions', `The keys of ${name} must be in one partition: give them a {tag}`);
   }
   exchange.onlyReads = true;

@@ -1,7 +1,7 @@
 /** The conditions for the commands of collections: a keyspace with a leader, and a cluster at their feature level. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { CallSpec } from '../../../commands/definition.js';
-import { levelRefusal } from '../../../commands/table.js';
+import { admitCall, isBootstrapping } from '../../call-checks.js';
 import { keyspaceOf, levelOf, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
 import { Refusal } from '../replies.js';
@@ -11,31 +11,25 @@ import type { CommandFacts } from './command.js';
 const BOOTSTRAP_WAIT_MS = 5000;
 const POLL_MS = 10;
 
-/** True while the replica cannot know the cluster's level. Other writes wait for a leader at such a time. */
-function isBootstrapping({ server }: Client): boolean {
-  return server.router.readiness().some(({ name, ok }) => name === 'formation' && !ok);
-}
-
 async function bootstrapped(client: Client): Promise<void> {
   const untilMs = performance.now() + BOOTSTRAP_WAIT_MS;
-  while (isBootstrapping(client) && !client.closed && performance.now() < untilMs) await sleep(POLL_MS);
+  while (isBootstrapping(client.server.router) && !client.closed && performance.now() < untilMs) await sleep(POLL_MS);
 }
-
-const NOT_BOOTSTRAPPED = new Refusal('CLUSTERDOWN The cluster has not formed yet', 'no_leader');
 
 /** The hooks of a command above level 0. The dispatcher lets `before` wait until the level has settled. */
 export function availabilityOf(spec: CallSpec): Pick<CommandFacts, 'before' | 'unavailable'> {
   if (spec.level === 0) return {};
   const needsLeader = `${spec.name.toUpperCase()} belongs to a type whose writes read the stored value`;
   return {
-    before: (client) => (levelOf(client) < spec.level && isBootstrapping(client) ? bootstrapped(client) : null),
+    before: (client) =>
+      levelOf(client) < spec.level && isBootstrapping(client.server.router) ? bootstrapped(client) : null,
     unavailable(client) {
       const { router } = client.server;
       const leaderless = spec.toOperations ? null : leaderlessRefusal(keyspaceOf(client), router, needsLeader);
-      if (leaderless !== null || levelOf(client) >= spec.level) return leaderless;
-      if (isBootstrapping(client)) return NOT_BOOTSTRAPPED;
-      const { error } = levelRefusal(spec, levelOf(client), router.featureLevel?.waitsFor);
-      return new Refusal(error, 'unsupported_operation');
+      if (leaderless !== null) return leaderless;
+      const refusal = admitCall(router, spec);
+      if (refusal === null) return null;
+      return new Refusal(`${refusal.code === 'no_leader' ? 'CLUSTERDOWN' : 'ERR'} ${refusal.detail}`, refusal.code);
     },
   };
 }

@@ -8,14 +8,15 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { stringOf, wordOf } from '../../../commands/arguments.js';
 import type { Arguments, CallSpec, OperationContext, OperationForm } from '../../../commands/definition.js';
+import { FALLBACKS } from '../../../commands/fallbacks.js';
 import { readCall } from '../../../commands/read.js';
 import { isError, WRONG_TYPE, type ErrorReply } from '../../../commands/replies.js';
 import { callNamed, COLLECTIONS_LEVEL, keysOf, sizeError, type SizeLimits } from '../../../commands/table.js';
 import type { Reply } from '../../../commands/types.js';
-import { PROGRESS_ARGUMENTS } from '../../../kv/command-fields.js';
-import type { CallRequest, Calls, CommandResult, Item, KeyString, KvReader } from '../../../kv/types.js';
+import type { CallRequest, Calls, CommandResult, Item, KvReader } from '../../../kv/types.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
+import { collectionPartitions, partitionCount } from '../../call-checks.js';
 import { keyspaceOf, type Client } from '../client.js';
 import { Refusal } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
@@ -65,20 +66,10 @@ function operationFormOf(
   level: number,
 ): OperationForm | ErrorReply | null {
   // A leaderless keyspace refuses the fallback, with a message that names the operation.
-  const fallback = keyspace.can.order && level > 0 ? undefined : spec.fallback;
+  const fallback = keyspace.can.order && level > 0 ? undefined : FALLBACKS.get(spec.name);
   if (spec.toOperations === undefined && fallback === undefined) return null;
   const context = new KeyspaceContext(keyspace);
   return spec.toOperations?.(args, context) ?? fallback?.(args, context) ?? null;
-}
-
-/** The number of partitions that hold the keys. */
-function partitionCount({ partitions }: Keyspace, keys: readonly KeyString[], onProgress: () => void): number {
-  const found = new Set<number>();
-  for (let at = 0; at < keys.length; at++) {
-    found.add(partitions?.of(keys[at] as KeyString) ?? 0);
-    if ((at + 1) % PROGRESS_ARGUMENTS === 0) onProgress();
-  }
-  return found.size;
 }
 
 function planWrite(
@@ -130,15 +121,12 @@ export function writeCommandOf(spec: CallSpec): WriteCommand {
   };
 }
 
-/** Refuses a read that needs the elements of collections in several partitions. No replica need hold all of them. */
+/** Refuses a read that needs the elements of collections in several partitions. */
 function crossingRefusal(spec: CallSpec, args: Arguments, client: Client): Refusal | null {
   const keyspace = keyspaceOf(client);
-  const { name, partitions } = keyspace;
-  if (partitions === undefined || spec.level < COLLECTIONS_LEVEL) return null;
-  const { keepAlive } = client.server;
-  const size = partitionCount(keyspace, keysOf(spec, args, keepAlive), keepAlive);
+  const size = collectionPartitions(spec, args, keyspace, client.server.keepAlive);
   if (size <= 1) return null;
-  const detail = `The keys are in ${size} partitions of keyspace ${name}, but ${spec.name.toUpperCase()} must stay in one`;
+  const detail = `The keys are in ${size} partitions of keyspace ${keyspace.name}, but ${spec.name.toUpperCase()} must stay in one`;
   return Refusal.of(new KvorumError('crosses_partitions', `${detail}. Give them the same {tag}`));
 }
 
