@@ -9,10 +9,15 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
   '0.3.0': [
     'Replicas of 0.2 and 0.3 work together. Watch ids name their history, and restores raise revisions, once all replicas run 0.3.',
     'A cluster without users answers on loopback only to its own names: add those of a proxy to api.allowedHosts.',
-    'Make a backup first. A replica can go back to its old version only until the last one has started with 0.3: then the cluster rises to feature level 1, and older versions can neither open its data directories nor connect.',
-    'At feature level 1 each replica copies its checkpoints to a new format, in the background and one partition at a time. That takes free disk space for its largest partition; without it, the partition stays as it is.',
+    'Make a backup first. A replica can go back to its old version only until the last one has started with 0.3: then the cluster rises to feature level 2, and older versions can neither open its data directories nor connect.',
+    'After that rise each replica copies its checkpoints to a new format, in the background and one partition at a time. That takes free disk space for its largest partition; without it, the partition stays as it is.',
     'A replica that 0.3 has started on an empty data directory cannot go back to an older version.',
     'Scripts keep the behaviour of 0.2 until then. A member that is down holds the feature level back: `kvorum status` names it.',
+  ],
+  '0.4.0': [
+    'Replicas of 0.1 to 0.3 work together with 0.4.',
+    'Make a backup first. A replica can go back to 0.3 only until the last one has started with 0.4: then the cluster rises to feature level 3, and 0.3 can neither open its data directories nor connect.',
+    'From feature level 3 the smallest heap among the replicas bounds what one request may write, and a script or transaction that meets a limit changes nothing.',
   ],
 };
 

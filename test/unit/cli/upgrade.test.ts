@@ -1,4 +1,5 @@
 import t from 'tap';
+import { RELEASES } from '../../../src/base/releases.js';
 import type { Status } from '../../../src/client/status.js';
 import { upgradePlan } from '../../../src/cli/upgrade.js';
 
@@ -23,6 +24,15 @@ t.test('leaders are restarted last, and replicas that run the version not at all
 t.test('notes are of the versions that are crossed', async (t) => {
   t.same(upgradePlan([replica('n1', '0.2.0')], '0.2.0'), { steps: [], notes: [] });
   t.same(upgradePlan([replica('n1', '0.2.0')], '0.2.1').notes, []);
-  t.equal(upgradePlan([replica('n1', '0.1.0')], '0.10.0').notes.length, 8);
+  t.equal(upgradePlan([replica('n1', '0.1.0')], '0.10.0').notes.length, 11);
   t.equal(upgradePlan([replica('n1', '0.2.0')], '0.3.0').notes.length, 6);
+});
+
+t.test('the notes of each release name the feature level that it brings', async (t) => {
+  for (const [at, { level, name }] of RELEASES.entries()) {
+    const previous = RELEASES[at - 1];
+    if (previous === undefined || previous.level === level) continue;
+    const { notes } = upgradePlan([replica('n1', `${previous.name}.0`)], `${name}.0`);
+    t.match(notes.join(' '), `rises to feature level ${level},`, name);
+  }
 });
