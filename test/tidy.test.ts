@@ -142,6 +142,37 @@ t.test('what is cited can be opened', async (t) => {
   }
 });
 
+const pages = execFileSync('git', ['ls-files', '*.md'], { cwd: root, encoding: 'utf8' }).trim().split('\n');
+
+/** The text of a Markdown page without its code blocks. */
+function prose(page: string): string {
+  return readFileSync(join(root, page), 'utf8').replaceAll(/^ *```[^]*?^ *```/gm, '');
+}
+
+function anchorsOf(page: string): string[] {
+  const headings = [...prose(page).matchAll(/^#+ (.+)/gm)].map(([, heading = '']) => heading.toLowerCase());
+  return headings.map((heading) => heading.replaceAll(/[^\w -]/g, '').replaceAll(' ', '-'));
+}
+
+t.test('the links of all pages resolve, and the manual lists every design note', async (t) => {
+  for (const page of pages) {
+    const broken = [...prose(page).matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)]+))?\)/g)].filter(([, path, anchor]) => {
+      const target = path ? join(dirname(page), path) : page;
+      return !existsSync(join(root, target)) || (anchor !== undefined && !anchorsOf(target).includes(anchor));
+    });
+    t.same(
+      broken.map(([link]) => link),
+      [],
+      page,
+    );
+  }
+  const index = prose('docs/README.md');
+  t.same(
+    pages.filter((page) => /(DESIGN|FORMAT)\.md$/.test(page) && !index.includes(`(../${page})`)),
+    [],
+  );
+});
+
 t.test('every error of the catalogue is used', async (t) => {
   const uses = sources
     .filter((path) => path.startsWith('src/') && !path.endsWith('catalogue.ts'))
@@ -155,6 +186,7 @@ t.test('the package says the truth about itself', async (t) => {
   t.equal(manifest['version'], VERSION);
   const [, newest] = /^## \[(.+?)\]/m.exec(readFileSync(join(root, 'CHANGELOG.md'), 'utf8')) ?? [];
   t.equal(newest, VERSION);
+  t.match(readFileSync(join(root, 'docs/procedures.md'), 'utf8'), `kvorum-${VERSION}.tgz`);
   const lock = readFileSync(join(root, 'package-lock.json'), 'utf8');
   t.match(JSON.parse(lock), { version: VERSION, packages: { '': { version: VERSION } } });
   t.notMatch(lock, '"resolved"', 'the lock carries no addresses');

@@ -104,7 +104,7 @@ export class AdminClient {
 
   /**
    * Streams one replica's copy of a keyspace, or of one partition (`orders/3`), as a part of a backup file
-   * (docs/storage.md), with backpressure. With the `since` and `history` of an earlier backup, only changed keys are
+   * (src/backup/FORMAT.md), with backpressure. With the `since` and `history` of an earlier backup, only changed keys are
    * sent.
    */
   async openBackup(keyspace: string, options: BackupOptions = {}): Promise<AsyncIterable<Uint8Array>> {

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { COLLECTIONS_MAGIC, INCREMENT_MAGIC } from '../../../src/backup/documents.js';
 import { replicaId } from '../../../src/base/brand.js';
@@ -13,10 +14,12 @@ import {
   versionSupports,
 } from '../../../src/base/releases.js';
 import { SUPPORTED_LEVEL } from '../../../src/state-machine/supported-level.js';
+import { VERSION } from '../../../src/version.js';
 import { RELEASES as TESTED_COMMITS } from '../../compat/build.js';
 
 t.test('the table ends with this build, and the compatibility tests cover every release in it', async (t) => {
   t.equal(RELEASES.at(-1), CURRENT_RELEASE);
+  t.ok(VERSION.startsWith(`${CURRENT_RELEASE.name}.`));
   t.equal(CURRENT_RELEASE.level, SUPPORTED_LEVEL);
   t.same(PROTOCOL_VERSIONS, { min: 3, max: CURRENT_RELEASE.protocol });
   t.equal(INCREMENT_MAGIC, `KVORUM-BACKUP ${RELEASE_0_2.formats.backup}\n`);
@@ -25,6 +28,16 @@ t.test('the table ends with this build, and the compatibility tests cover every 
     RELEASES.flatMap(({ commit }) => commit ?? []),
     TESTED_COMMITS,
   );
+});
+
+t.test('docs/storage.md lists the same releases', async (t) => {
+  const page = readFileSync(new URL('../../../../docs/storage.md', import.meta.url), 'utf8').replaceAll(/ +/g, ' ');
+  for (const { commit, formats, level, name, protocol } of RELEASES) {
+    const { backup, checkpoint, identity, log, manifest } = formats;
+    const numbers = [identity, log, checkpoint, manifest, backup].map((format) => (format === 0 ? 'none' : format));
+    const cells = [name, commit === null ? 'unreleased' : `\`${commit}\``, protocol, level, ...numbers];
+    t.ok(page.includes(`| ${cells.join(' | ')} |`), name);
+  }
 });
 
 t.test('no number falls from one release to the next', async (t) => {

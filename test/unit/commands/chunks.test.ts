@@ -173,36 +173,41 @@ t.test('a large sorted set keeps a negative zero', async (t) => {
   t.ok(group.content()?.equals(joined(chunks)));
 });
 
-t.test('the encoding of elements is that of docs/storage.md, and any other bytes are refused cleanly', async (t) => {
-  const encoded = (element: Element): string => {
-    const builder = new ChunkBuilder();
-    builder.add(element);
-    return Buffer.from(builder.take()).toString('hex');
-  };
-  const [a, b, id] = [Buffer.from('a'), Buffer.from('b'), { ms: 1, seq: 2 }];
-  const [idHex, three] = ['01000000000000000200000000000000', '0300000000000000'];
-  const golden: [Element, string][] = [
-    [{ kind: 'field', field: a, value: b }, '01610162'],
-    [{ kind: 'value', value: a }, '0161'],
-    [{ kind: 'scored', member: a, score: 1 }, '0161000000000000f03f'],
-    [{ kind: 'entry', id, fields: [a, b] }, `00${idHex}0201610162`],
-    [{ kind: 'counters', lastId: id, entriesAdded: 3, maxDeletedId: id }, `01${idHex}${three}${idHex}`],
-    [{ kind: 'group', group: a, lastDeliveredId: id, entriesRead: 3 }, `020161${idHex}01${three}`],
-    [{ kind: 'consumer', group: a, consumer: b, seenMs: 5 }, '030161016205'],
-    [{ kind: 'pending', group: a, consumer: b, id, deliveredMs: 5, deliveries: 3 }, `0401610162${idHex}05${three}`],
-  ];
-  for (const [element, hex] of golden) t.equal(encoded(element), hex, element.kind);
+t.test(
+  'the encoding of elements is that of src/backup/FORMAT.md, and any other bytes are refused cleanly',
+  async (t) => {
+    const encoded = (element: Element): string => {
+      const builder = new ChunkBuilder();
+      builder.add(element);
+      return Buffer.from(builder.take()).toString('hex');
+    };
+    const [a, b, id] = [Buffer.from('a'), Buffer.from('b'), { ms: 1, seq: 2 }];
+    const [idHex, three] = ['01000000000000000200000000000000', '0300000000000000'];
+    const golden: [Element, string][] = [
+      [{ kind: 'field', field: a, value: b }, '01610162'],
+      [{ kind: 'value', value: a }, '0161'],
+      [{ kind: 'scored', member: a, score: 1 }, '0161000000000000f03f'],
+      [{ kind: 'entry', id, fields: [a, b] }, `00${idHex}0201610162`],
+      [{ kind: 'counters', lastId: id, entriesAdded: 3, maxDeletedId: id }, `01${idHex}${three}${idHex}`],
+      [{ kind: 'group', group: a, lastDeliveredId: id, entriesRead: 3 }, `020161${idHex}01${three}`],
+      [{ kind: 'consumer', group: a, consumer: b, seenMs: 5 }, '030161016205'],
+      [{ kind: 'pending', group: a, consumer: b, id, deliveredMs: 5, deliveries: 3 }, `0401610162${idHex}05${three}`],
+    ];
+    for (const [element, hex] of golden) t.equal(encoded(element), hex, element.kind);
 
-  const prng = createPrng(1);
-  for (let round = 0; round < 2000; round++) {
-    const elements = Uint8Array.from({ length: prng.between(1, 60) }, () => prng.between(0, round % 2 === 0 ? 4 : 255));
-    try {
-      elementsOf({ type: COLLECTION_TYPES[round % 5] ?? 'stream', elements });
-    } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
+    const prng = createPrng(1);
+    for (let round = 0; round < 2000; round++) {
+      const elements = Uint8Array.from({ length: prng.between(1, 60) }, () =>
+        prng.between(0, round % 2 === 0 ? 4 : 255),
+      );
+      try {
+        elementsOf({ type: COLLECTION_TYPES[round % 5] ?? 'stream', elements });
+      } catch (error) {
+        if (!(error instanceof DecodeError)) throw error;
+      }
     }
-  }
-});
+  },
+);
 
 t.test('a staging key is short and in the hash slot of its destination', async (t) => {
   for (const hashSeed of [undefined, 7]) {

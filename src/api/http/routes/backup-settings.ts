@@ -79,7 +79,7 @@ export const BACKUP_SETTINGS_ROUTES: readonly RouteSpec[] = [
     summary: 'The settings that a backup holds: keyspace options, users and tokens',
     description: 'The answer has the hashes of passwords and tokens.',
     response: part.responses([400, 503], {
-      200: part.json('As docs/storage.md describes it', {
+      200: part.json('As src/backup/FORMAT.md describes it', {
         keyspaces: { type: 'object' },
         protected: { ...part.FLAG, description: 'Clients need a user' },
         access: { type: 'object' },

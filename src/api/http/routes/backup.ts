@@ -34,7 +34,7 @@ const { body: SINCE_QUERY = {}, read: readSince } = integer('since', {
   minimum: 0,
   maximum: Number.MAX_SAFE_INTEGER,
   description:
-    'Revision of an earlier backup: of keys that have not changed since, only the names are sent. Passed over where it means nothing (docs/storage.md)',
+    'Revision of an earlier backup: of keys that have not changed since, only the names are sent. Passed over where it means nothing (src/backup/FORMAT.md)',
 });
 const SINCE: Field<number | undefined> = { query: SINCE_QUERY, read: readSince };
 const HISTORY = queryText('history', { description: 'The history that the base backup records for that revision' });
@@ -122,7 +122,7 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
     tag: 'admin',
     summary: 'Everything that this replica has of a keyspace, or of one partition, in one moment',
     description:
-      'A part of a backup file, as docs/storage.md describes it. It is whole when it ends with the frame that says so. ' +
+      'A part of a backup file, as src/backup/FORMAT.md describes it. It is whole when it ends with the frame that says so. ' +
       'The backup holds every write acknowledged before the request. Of a leaderless keyspace it holds the local state of this replica.',
     fields: { keyspace: KEYSPACE, since: SINCE, history: HISTORY, collections: COLLECTIONS },
     response: part.responses([400, 404, 503], {
