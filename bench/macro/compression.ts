@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../src/host/cluster.js';
 import { sentPeerBytes } from '../../src/lab/report/cluster.js';
+import { argument } from './engine-load.js';
 import { median, print, type Row } from './output.js';
 import { processorUs } from './processes.js';
 
@@ -17,7 +18,7 @@ import { processorUs } from './processes.js';
  */
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const EXECUTABLE = fileURLToPath(new URL('../../src/cli/kvorum.cjs', import.meta.url));
-const ROUNDS = Number(process.argv[process.argv.indexOf('--rounds') + 1] || 3);
+const ROUNDS = Number(argument('rounds') ?? 3);
 const CONNECTIONS = 8;
 const PIPELINE = 8;
 const WORDS =
