@@ -13,7 +13,7 @@ import { median, print, type Row } from './output.js';
 import { processorUs } from './processes.js';
 
 /**
- * What `storage.compression` saves and costs: three replicas in one process, a keyspace with the engine raft, clients that write new keys
+ * The savings and cost of `storage.compression`: three replicas in one process, a keyspace with the engine raft, clients that write new keys
  * with the Redis protocol. `node dist/bench/macro/compression.js [--rounds 3]`
  */
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));

@@ -9,7 +9,7 @@ import type { Endpoint, WorkloadSettings } from '../../src/lab/workload/settings
 import { argument, CANDIDATES, endpointsOf, settingsOf, SHAPES, topologyOf, type Candidate } from './engine-load.js';
 
 /**
- * What each engine costs: keyspaces of one three-replica cluster, the same load on one after the other, fsync before the
+ * The cost of each engine: keyspaces of one three-replica cluster, the same load on one after the other, fsync before the
  * answer everywhere. Clients are at the keyspace's leader, and where there is none at the first replica.
  * `node dist/bench/macro/engines.js [--seconds 5] [--repeat 3] [--json file]`
  */

@@ -8,7 +8,7 @@ import { argument, CANDIDATES, endpointsOf, settingsOf, SHAPES, topologyOf } fro
 import { processorUs } from './processes.js';
 
 /**
- * What an operation costs in this build and in another one: processor time of all three replicas, which other work on the machine
+ * The cost of an operation in this build and in another one: processor time of all three replicas, which other work on the machine
  * changes less than it changes operations per second. Both clusters run all the time and take each load in turns, so that the two figures
  * of a round are seconds apart. With this build as the other one, the result shows how much of a change is chance.
  * `node dist/bench/macro/pairs.js <folder of the other build> [--rounds 7] [--seconds 1] [--driver http] [--only default,semisync]`

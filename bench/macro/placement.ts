@@ -3,7 +3,7 @@ import type { Candidate, Strategy } from '../../src/cluster/planner/types.js';
 import { replicaId } from '../../src/base/brand.js';
 
 /**
- * What the strategies of the planner move when a replica comes or goes, and how even the loads are: `node dist/bench/macro/placement.js`.
+ * The moves of each planner strategy when a replica joins or leaves, and the resulting balance: `node dist/bench/macro/placement.js`.
  * The figures are the same on every machine, but for the time that a plan takes.
  */
 const PARTITIONS = 1024;

@@ -8,7 +8,7 @@ import { argument } from './engine-load.js';
 import { milliseconds, print, type Row } from './output.js';
 
 /**
- * What a level costs on the cluster of configs/geo.yaml, whose regions are 40 ms apart: one client, one request at a time.
+ * The latency of each consistency level on the cluster of configs/geo.yaml, whose regions are 40 ms apart: one client, one request at a time.
  * `node dist/bench/macro/regions.js [--requests 300]`
  */
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));

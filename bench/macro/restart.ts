@@ -15,7 +15,7 @@ import { print, type Row } from './output.js';
 import { processorUs } from './processes.js';
 
 /**
- * What millions of keys cost: memory while keys of all parts of the keyspace are written, and a restart after kill -9, until every replica
+ * The cost of millions of keys: memory while keys of all parts of the keyspace are written, and a restart after kill -9, until every replica
  * listens and a linearizable read is answered. The keys are put into the checkpoints of stopped replicas.
  * `node dist/bench/macro/restart.js [1000000,5000000] [--replicas 3] [--engine raft] [--value 256] [--seconds 10] [--restarts 3] [--folder DIR]`
  * `--folder`: keeps the data there; a later call with the same last number goes on with it.

@@ -14,7 +14,7 @@ import { median, print, type Row } from './output.js';
 import { processorUs } from './processes.js';
 
 /**
- * What TLS and users cost: processor time of all three replicas for each operation, without them, with TLS, and with TLS, client certificates and
+ * The cost of TLS and users: processor time of all three replicas for each operation, without them, with TLS, and with TLS, client certificates and
  * a user whose rights are limited. The three take turns. `node dist/bench/macro/security.js [--rounds 5] [--seconds 2] [--driver resp]`
  */
 const ROUNDS = Number(argument('rounds') ?? 5);

@@ -24,7 +24,7 @@ function randomItem(prng: Prng): BackupItem {
   return { key, revision: prng.between(1, 1e9), values };
 }
 
-/** What two items have in common when they are the same. */
+/** An item in a form that can be compared by value. */
 function plain({ key, revision, values }: BackupItem): unknown {
   return {
     key,

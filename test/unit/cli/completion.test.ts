@@ -14,7 +14,7 @@ function program(): Command {
     .addCommand(new Command('status').description('Status'));
 }
 
-/** What bash offers behind these words. */
+/** The completions that bash offers after these words. */
 function offered(...words: readonly string[]): readonly string[] {
   const script = `${completionScript(program(), 'bash')}
 COMP_WORDS=(kvorum "$@"); COMP_CWORD=$#; _kvorum; printf '%s\\n' "\${COMPREPLY[@]}"`;

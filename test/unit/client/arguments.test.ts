@@ -4,7 +4,7 @@ import { connect, type KvorumClient } from '../../../src/client/client.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { answer, fakeReplica, WRITTEN } from '../../fixtures/fake-replica.js';
 
-/** What plain JavaScript, or a cast, can do. */
+/** A client without argument types, as plain JavaScript or a cast sees it. */
 type Loose = Record<string, (...args: unknown[]) => Promise<unknown>>;
 
 function loose(client: KvorumClient): Loose {

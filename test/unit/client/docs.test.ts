@@ -15,7 +15,7 @@ const PRELUDE =
 
 interface Example {
   readonly code: string;
-  /** What stands behind the lines that print. */
+  /** The expected output, taken from the comments after the lines that print. */
   readonly prints: readonly string[];
 }
 

@@ -9,7 +9,7 @@ function sum(a: string, b: string): string {
   return result === 'infinite' ? 'infinite' : formatLongDouble(result);
 }
 
-/** What redis-server 7.0 on x86-64 answers to INCRBYFLOAT. */
+/** The replies of redis-server 7.0 on x86-64 to INCRBYFLOAT. */
 const SUMS: readonly (readonly [string, string, string])[] = [
   ['10.50', '0.1', '10.6'],
   ['5.0e3', '2.0e2', '5200'],

@@ -1,4 +1,4 @@
-/** What the comparison with redis-server cannot show: times, limits, budgets, and what blocked calls wait for. */
+/** Stream behavior that the comparison with redis-server cannot show: times, limits, budgets, and the waits of blocked calls. */
 import t from 'tap';
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { LIMITS } from '../../../src/base/limits.js';

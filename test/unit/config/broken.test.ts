@@ -3,7 +3,7 @@ import t from 'tap';
 import { ConfigError } from '../../../src/config/errors.js';
 import { loadTopology } from '../../../src/config/load.js';
 
-/** What a file is expected to be refused for: its `# expect:` lines, `line:column message`. */
+/** The errors expected for a file: its `# expect:` lines, `line:column message`. */
 function expected(file: string): string[] {
   return readFileSync(file, 'utf8')
     .split('\n')

@@ -82,7 +82,7 @@ function generated(given: Command): Fields<'command.Command'> {
   return { ...encoded, session: { clientId: new TextEncoder().encode(session.clientId), seq: session.seq } };
 }
 
-/** What decodes must equal what was encoded, bytes compared as bytes. */
+/** Commands in a form that can be compared by value, including their bytes. */
 function plain(commands: readonly Command[]): unknown {
   return JSON.parse(
     JSON.stringify(commands, (_name, given: unknown) => {
@@ -104,7 +104,7 @@ const dot = fc.record({
 });
 const context = fc.array(dot, { minLength: 1, maxLength: 3 });
 const expiresAtMs = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
-/** What only leaderless keyspaces take. */
+/** Commands that only leaderless keyspaces accept. */
 const leaderless: fc.Arbitrary<Command> = fc
   .oneof(
     fc.record(

@@ -223,7 +223,7 @@ class Checkpoint implements Step {
     real.sinceFreeze = [];
   }
 
-  /** What was only in memory is gone: the log's tail brings it back. */
+  /** Discards the state in memory, and restores it from the log's tail. */
   #restart(real: Real): void {
     real.machine = KvStateMachine.open(real.base, real.meta, BOUNDS);
     real.frozen = null;

@@ -36,7 +36,7 @@ const draft: fc.Arbitrary<Draft> = fc.record({
   payload: bytes,
 });
 
-/** What comes before the entries of a message, and they: terms never decrease from prevTerm to the message's term. */
+/** The entries of a message and the position before them. Terms never decrease from prevTerm to the message's term. */
 const logPart = fc
   .record({
     prevIndex: fc.oneof(fc.nat(300), fc.integer({ min: 2 ** 40, max: 2 ** 52 })),
@@ -62,7 +62,7 @@ const appendRequest: fc.Arbitrary<RaftMessage> = fc
   .map(({ commit, part, relayed }) => ({ type: 'appendRequest', ...ROUTE, ...part, commit, ...relayed }));
 
 type WithTerm = RaftMessage | SemisyncMessage;
-/** Of those that two engines use, with the fields of both. */
+/** Generators for the fields of a message; for a type that two engines use, the fields of both. */
 type Fields<M> = {
   [K in M extends M ? Exclude<keyof M, 'type' | 'from' | 'to' | 'term'> : never]: fc.Arbitrary<unknown>;
 };

@@ -70,7 +70,7 @@ function random(prng: Prng): Buffer {
   return frame;
 }
 
-/** What became of one frame: a name per outcome. Anything but WireError is thrown on. */
+/** The name of the outcome of decoding one frame. Errors other than WireError are rethrown. */
 function attempt(prng: Prng, decoder: FrameDecoder, frame: Buffer): string {
   const cut = prng.between(0, frame.length);
   try {

@@ -139,7 +139,7 @@ function randomRequest(): { method: Method; url: string; options: AskOptions } {
   return { method, url, options: prng.between(0, 4) === 0 ? { headers } : { headers, body: raw } };
 }
 
-/** What every answer must be, whatever was asked. */
+/** The rule for all responses that this one breaks; null if it breaks none. */
 function complaint(answer: Awaited<ReturnType<typeof app.ask>>, method: Method, url: string): string | null {
   if (answer.status < 200 || answer.status > 504) return `status ${answer.status}`;
   if (answer.status === 500) return `500: ${answer.text}`;

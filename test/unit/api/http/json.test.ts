@@ -71,7 +71,7 @@ t.test('the position is found wherever JSON.parse fails, and only there', async 
         JSON.parse(text);
         return offset === text.length;
       } catch {
-        // What comes before the position may still become valid JSON: it lacks nothing but its end.
+        // The text before the error's offset must be a prefix of valid JSON.
         return findJsonError(text.slice(0, offset)).found === 'the end';
       }
     }),

@@ -14,7 +14,7 @@ function call(line: string): Command {
   return { operations: [], calls: { list, keyBytes: 100, valueBytes: 100 } };
 }
 
-/** What redis-server 7.0 publishes for the same commands. */
+/** The events that redis-server 7.0 publishes for the same commands. */
 const OF_CALLS: readonly (readonly [line: string, ...events: string[]])[] = [
   ['set a 1', 'new a', 'set a'],
   ['setex a 100 1', 'set a', 'expire a'],

@@ -13,7 +13,7 @@ function pairs(values: readonly (string | null)[]): number {
   );
 }
 
-/** What a plan is judged by, the most important first; less is better. */
+/** The scores of a plan, the most important first; lower is better. */
 function judge(ids: readonly (readonly Candidate[])[], current: Assignment): number[] {
   const load = new Map<Candidate, number>();
   for (const one of ids.flat()) load.set(one, (load.get(one) ?? 0) + 1);
@@ -119,7 +119,7 @@ function leastCost(candidates: readonly Candidate[], copies: number, current: As
   return flow.cost(source, sink);
 }
 
-/** What an assignment costs in the same money. */
+/** The cost of an assignment, with the weights of the flow network. */
 function costOf(ids: readonly (readonly Candidate[])[], current: Assignment): number {
   const [regions = 0, racks = 0, squares = 0, kept = 0] = judge(ids, current);
   const copies = ids.flat().length;

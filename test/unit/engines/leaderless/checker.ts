@@ -92,7 +92,7 @@ export class Checker {
     }
   }
 
-  /** What was not durable never was. */
+  /** Forgets the origin's batches after the first `known`, which the crash has lost. */
   onCrash(origin: OriginId, known: number): void {
     const list = this.issued.get(origin);
     if (list !== undefined) list.length = Math.min(list.length, known);

@@ -2,7 +2,7 @@ import type { OriginId } from '../../../../src/base/brand.js';
 import type { OriginBatch } from '../../../../src/engines/leaderless/types.js';
 import { ToyMachine, type Snapshot } from './machine.js';
 
-/** What survives a crash. */
+/** The state of a member that survives a crash. */
 export interface Disk {
   incarnation: number;
   boot: number;

@@ -13,7 +13,7 @@ function started(seed: number, options: Partial<NetworkOptions> = {}): Network {
   return net;
 }
 
-/** Who sent batches to whom, sorted. */
+/** The sender and receiver of each batch, sorted. */
 function ways(log: readonly LeaderlessMessage[]): string[] {
   const deltas = log.filter((message): message is GossipDelta => message.type === 'gossipDelta');
   return deltas.flatMap(({ batches, from, to }) => batches.map(() => `${from} ${to}`)).sort();

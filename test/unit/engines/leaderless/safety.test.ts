@@ -66,7 +66,7 @@ const NAMES = ['a', 'b', 'c', 'd', 'e'];
 /** The first letter is the region. */
 const IN_REGIONS = ['a', 'b1', 'b2', 'a2', 'b3'];
 
-/** What happened in all runs together: a test that exercises nothing proves nothing. */
+/** Event counts over all runs, to check that the runs exercise the protocol. */
 const stats: Record<string, number> = {};
 
 function seqOnDisk({ logs, checkpoint }: Disk, origin: OriginId): number {
@@ -164,7 +164,7 @@ class Run {
   }
 
   /**
-   * What others have of it is durable there: positions that are still being written are not reported, so a rollback in that time
+   * Restarts a member from an old disk. The others persist its batches first: they report only durable positions, so an earlier rollback
    * cannot be detected.
    */
   #rollBack(id: string, old: Disk): void {

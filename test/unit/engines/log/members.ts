@@ -44,7 +44,7 @@ class Member {
     });
   }
 
-  /** What leaves in this tick. */
+  /** The messages that the member sends in this tick. */
   tick(now: number): RaftMessage[] {
     const leaving: RaftMessage[] = [];
     if (this.#syncing.length > 0 && now >= this.#doneTick) {

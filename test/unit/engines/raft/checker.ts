@@ -45,11 +45,11 @@ export class Checker {
   readonly #written = new Map<string, Written>();
   /** Every membership that anybody ever wrote, by index, then term. */
   readonly #memberships: WrittenMembership[] = [];
-  /** What was in force on each member after its last drain, in which its next commits are decided. */
+  /** The membership of each member after its last drain, which decides its next commits. */
   readonly #inForce = new Map<ReplicaId, Membership>();
   /** The one order that all members must follow; index i at position i - 1. */
   readonly committed: Entry[] = [];
-  /** What it has brought. */
+  /** The memberships in the committed log. */
   readonly memberships: Membership[] = [];
   readonly #votes = new Map<string, ReplicaId>();
 

@@ -3,7 +3,7 @@ import type { HardState, RaftOptions } from '../../../../src/engines/raft/events
 import type { MembershipPair, PlacedMembership } from '../../../../src/engines/raft/membership.js';
 import type { Entry } from '../../../../src/engines/raft/messages.js';
 
-/** What survives a crash of one member: the log's records and the last checkpoint. */
+/** The state of a member that survives a crash: the log's records and the last checkpoint. */
 export class FakeDisk {
   hardState: HardState | null = null;
   memberships: MembershipPair | null = null;

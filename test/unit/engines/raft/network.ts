@@ -33,7 +33,7 @@ export class Network {
   readonly #voters: readonly ReplicaId[];
   #nextId = 1;
   #nextStream = 1;
-  /** What is in force at the snapshot of each stream: a real one carries it. */
+  /** The membership at the snapshot of each stream, which a real snapshot carries itself. */
   readonly #streamed = new Map<number, PlacedMembership>();
 
   constructor(

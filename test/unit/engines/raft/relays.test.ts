@@ -16,7 +16,7 @@ function led(seed: number, old: readonly string[] = []): Network {
   return net;
 }
 
-/** Who sent entries to whom. */
+/** The sender and receiver of each append request with entries. */
 function ways(log: readonly RaftMessage[]): string[] {
   const requests = log.filter((message): message is AppendRequest => message.type === 'appendRequest');
   return requests.filter(({ entries }) => entries.length > 0).map(({ from, to }) => `${from} ${to}`);

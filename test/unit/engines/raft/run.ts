@@ -10,7 +10,7 @@ const VOTERS_MAX = 5;
 const REGIONS = { of: (id: string) => String(((id.charCodeAt(0) + 1) / 3) | 0), relays: () => true };
 const LEARNERS_MAX = 2;
 
-/** What goes wrong in one run: drawn per seed, because the shape of the faults finds more than their number (rule T6). */
+/** The faults of one run. They are drawn per seed, because varied mixes find more bugs than higher rates (rule T6). */
 interface Swarm {
   readonly size: 1 | 3 | 5;
   readonly lossPercent: number;

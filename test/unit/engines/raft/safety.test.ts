@@ -6,7 +6,7 @@ const SEEDS = Number(process.env['RAFT_SEEDS'] ?? effort(120, 600));
 const FIRST_SEED = Number(process.env['RAFT_FIRST_SEED'] ?? 1);
 const STEPS = Number(process.env['RAFT_STEPS'] ?? 1500);
 
-/** What the checker found; null when every promise was kept. */
+/** The violation that the checker found, or null. */
 function failureOf(run: Run, seed: number): Error | null {
   try {
     for (let at = 0; at < STEPS; at++) run.step();

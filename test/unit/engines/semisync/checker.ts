@@ -21,7 +21,7 @@ export class Checker {
   readonly #disks: ReadonlyMap<ReplicaId, FakeDisk>;
   readonly #formed: readonly ReplicaId[];
   readonly #formedWith: number;
-  /** What was known of entries on disks that were deleted on purpose. */
+  /** The keys of the entries on disks that were deleted on purpose. */
   readonly #deleted = new Set<string>();
   readonly #written = new Map<string, { readonly prevTerm: Term | null; readonly payload: Uint8Array }>();
   readonly #entries = new Map<string, SemisyncEntry>();
@@ -37,7 +37,7 @@ export class Checker {
   chosen = 0;
   /** Epoch of the last promotion that an operator forced with too few promises; nothing older counts any more. */
   world = 0 as Term;
-  /** What was committed and is not any more: only by force. */
+  /** The committed entries that a forced promotion has lost. */
   readonly lost = new Set<string>();
   discarded = 0;
 
@@ -121,7 +121,7 @@ export class Checker {
       : { ids: idsOf(members), settled: members.changing.length === 0 };
   }
 
-  /** Of the group, by everything that is committed. */
+  /** The group's members according to the committed log. */
   get members(): ReturnType<Checker['membersAt']> {
     return this.membersAt(
       this.committed.map(({ key }) => key),
@@ -163,7 +163,7 @@ export class Checker {
     }
   }
 
-  /** What force had given up is committed again, by one who had it and found promises enough. */
+  /** Commits again the entries that a forced promotion lost, after a member that held them has won an epoch. */
   #resurrect(history: readonly string[], before: number, epoch: Term): void {
     for (const key of history.slice(this.committed.length, before - 1)) {
       if (!this.lost.has(key)) return;

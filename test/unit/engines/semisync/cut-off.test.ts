@@ -15,7 +15,7 @@ t.test('a leader that sends but receives nothing steps down, and another member 
   const network = group('abc');
   network.propose('a');
   network.run(2);
-  network.lost = ({ to }) => to === 'a'; // What it says arrives.
+  network.lost = ({ to }) => to === 'a'; // The leader's own messages still arrive.
   network.run(60);
   t.equal(network.leader?.id, 'a', 'not at once');
   network.run(PATIENCE_TICKS);

@@ -16,7 +16,7 @@ export function keyOf({ index, term }: { readonly index: number; readonly term: 
   return `${index}@${term}`;
 }
 
-/** What survives a crash of one member. */
+/** The state of a member that survives a crash. */
 export class FakeDisk {
   hardState: HardState | null = null;
   baseIndex = 0 as LogIndex;

@@ -84,7 +84,7 @@ class Group {
     }
   }
 
-  /** Of one write, with nothing else under way. */
+  /** The latency of one write in an otherwise idle group. */
   writeMs(id: number): number {
     const beganMs = this.nowMs;
     this.#leader.step({ type: 'propose', id, payload: new Uint8Array(1) });

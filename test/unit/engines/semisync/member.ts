@@ -36,7 +36,7 @@ export class TestMember {
   /** How much was committed when this process' n-th tick began. */
   committedAtTick: number[] = [];
 
-  /** What it is started with. */
+  /** The initial members that the engine is started with. */
   readonly formed: readonly ReplicaId[];
 
   constructor(id: ReplicaId, disk: FakeDisk, engine: Semisync, formed: readonly ReplicaId[]) {

@@ -64,7 +64,7 @@ for (const focus of [null, 'promotions', 'quorums', 'moves'] as const) {
   });
 }
 
-/** What was changed last, instead of everything that may be in force. */
+/** A faulty rule: only the newest configuration, instead of all that may be in force. */
 function newest(tails: Iterable<Tail>): readonly Configuration[] {
   let best = { index: -1, members: null, writeQuorum: 0 } as PlacedQuorum & Configuration;
   for (const { commit, members = null, quorums, writeQuorum } of tails) {
@@ -77,7 +77,7 @@ function newest(tails: Iterable<Tail>): readonly Configuration[] {
   return [best];
 }
 
-/** Of the members that were changed last only; write quorums as they should be. */
+/** A faulty rule: the correct write quorums, but only with the newest members. */
 function newestMembers(tails: Iterable<Tail>): readonly Configuration[] {
   const all = [...tails];
   return QUORUM_RULES.possibleConfigurations(all).map((each) => ({

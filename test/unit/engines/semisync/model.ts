@@ -172,7 +172,7 @@ export class Run {
     if (prng.between(0, 1) === 0) network.heal();
   }
 
-  /** Of those who helped, all but one are cut off in their turn; the rest find promises enough by what they know. */
+  /** Isolates the leader with one of the followers that helped it, and promotes another follower. */
   #restOf(leader: string, others: readonly string[], gone: ReadonlySet<string>): void {
     const { network } = this;
     const helped = others.filter((id) => !gone.has(id));

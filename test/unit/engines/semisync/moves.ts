@@ -2,7 +2,7 @@ import type { Prng } from '../../../../src/base/prng.js';
 import type { ReplicaId, Term } from '../../../../src/base/brand.js';
 import type { Network } from './network.js';
 
-/** What goes wrong with replicas that come and go, for the negative controls. */
+/** Deliberate faults in adding and removing members, for the negative controls. */
 export interface MoveFaults {
   /** One that comes back is invited by the leader of the first epoch, which may be long over. */
   readonly oldLeader?: boolean;
@@ -17,7 +17,7 @@ export class Moves {
   /** All replicas of the cluster. */
   readonly #replicas: readonly ReplicaId[];
   readonly #faults: MoveFaults;
-  /** Those that are to become members. */
+  /** The replicas that are to become members. */
   readonly #joining = new Set<ReplicaId>();
 
   constructor(network: Network, prng: Prng, replicas: readonly string[], faults: MoveFaults = {}) {
@@ -113,7 +113,7 @@ export class Moves {
       for (const other of this.#network.members.keys()) if (isOpen()) this.#network.persist(other);
     }
     this.forget();
-    this.#network.isolate(id); // What it sends next is lost with it.
+    this.#network.isolate(id); // The leader's next messages are lost with it.
     if (this.#network.members.has(id as ReplicaId)) this.#network.crash(id);
   }
 
@@ -139,7 +139,7 @@ export class Moves {
     if (gone !== undefined) this.#network.changeMembers(leader, { op: 'remove', replica: gone });
   }
 
-  /** Those that were taken out, when that is done. */
+  /** Drops the removed members from the network, once the membership change has settled. */
   forget(): void {
     const { checker, members } = this.#network;
     const { ids, settled } = checker.members;

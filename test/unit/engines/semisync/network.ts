@@ -98,7 +98,7 @@ export class Network {
     return this.member(id).engine;
   }
 
-  /** Of the highest epoch. */
+  /** The leader of the highest epoch. */
   get leader(): TestMember | undefined {
     let best: TestMember | undefined;
     for (const member of this.members.values()) {

@@ -19,7 +19,7 @@ function led(writeQuorum: number, old: readonly string[] = []): { net: Network; 
   return { net, log };
 }
 
-/** Who sent entries to whom. */
+/** The sender and receiver of each append request with entries. */
 function ways(log: readonly SemisyncMessage[]): string[] {
   const requests = log.filter((message): message is AppendRequest => message.type === 'appendRequest');
   return requests.filter(({ entries }) => entries.length > 0).map(({ from, to }) => `${from} ${to}`);

@@ -1,6 +1,6 @@
 import type { Prng } from '../../../../src/base/prng.js';
 
-/** What goes wrong in one run: drawn per seed, because the shape of the faults finds more than their number. */
+/** The faults of one run. They are drawn per seed, because varied mixes find more bugs than higher rates. */
 export interface Swarm {
   readonly size: number;
   readonly writeQuorum: number;

@@ -5,7 +5,7 @@ import { FRAME_HEADER_BYTES } from '../../../../src/wire/protocol.js';
 
 const GROUP = groupId('feed', 0);
 
-/** Those of which the protocol refuses what cannot be true of any log. */
+/** The message types whose decoder refuses a description of an impossible log. */
 const CHECKED: ReadonlySet<SemisyncMessage['type']> = new Set(['promiseResponse', 'fetchResponse']);
 
 /** Throws where a message that members say would cost them their connection. */

@@ -7,7 +7,7 @@ import type { Operation } from '../../../../src/state-machine/index.js';
 import { MapBase, textOf } from '../support.js';
 import { batch, origin, pour } from './support.js';
 
-/** What the model knows of one command. */
+/** The model's record of one command. */
 export interface Written extends Dot {
   readonly key: string;
   /** Null: a delete. */
@@ -65,7 +65,7 @@ export class Member {
     this.#frozen = null;
   }
 
-  /** What was only in memory is gone; the log brings it back. */
+  /** Discards the state in memory, and restores it from the log. */
   crash(): void {
     this.#frozen = null;
     const { nowMs } = this.kv.reader;
@@ -186,7 +186,7 @@ export class World {
     return this.member(at).kv.collect(this.stable(), this.nowMs, limit);
   }
 
-  /** What a state at `vector` holds by the rules alone, newest first. */
+  /** The writes of the key that a state at `vector` must hold, newest first. */
   expected(vector: Vector, key: string): readonly Written[] {
     const applied = this.#written.filter((one) => one.key === key && covers(vector, one));
     applied.sort((x, y) => y.counter - x.counter || (x.origin < y.origin ? 1 : -1));

@@ -12,7 +12,7 @@ export interface FakeLeader {
   together: number;
   writes: number;
   readonly data: Map<string, string>;
-  /** What follower2 has instead of the leader's data. */
+  /** The data of follower2, if it differs from the leader's. */
   lag: Record<string, string> | null;
   /** Answers to writes; 200 by default. */
   status: number;

@@ -6,7 +6,7 @@ export interface FakeServer {
   readonly time: VirtualTime;
   /** When the answer to a request that is sent at `sentMs` comes; Infinity: never. */
   answerAtMs(sentMs: number): number;
-  /** What is answered to a request; null: success. */
+  /** The failure of a request that is sent at `sentMs`; null for success. */
   failureAt?(sentMs: number): Failure | null;
   /** Not reachable. */
   readonly refused?: boolean;

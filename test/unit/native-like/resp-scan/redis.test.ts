@@ -55,7 +55,7 @@ async function ask(path: string, stream: string): Promise<string> {
 /** Redis allows as many arguments as an int holds; our default is tighter (native-like/README.md). */
 const REDIS_LIMITS = { ...RESP_LIMITS, argumentsMax: 2 ** 31 - 1 };
 
-/** What is expected of a stream whose requests are all `EVAL "return ARGV" 0 …`; undefined when one is not. */
+/** The expected replies to a stream whose requests are all `EVAL "return ARGV" 0 …`; undefined when one is not. */
 function expectedAnswer(stream: string): string | undefined {
   let answer = '';
   for (let at = 0; ;) {

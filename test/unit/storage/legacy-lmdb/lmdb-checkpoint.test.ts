@@ -48,7 +48,7 @@ t.test('long values are compressed where that pays, and are read whether or not 
   const store = open('compressed');
   await store.write(markAt(1), [...documents(1), random]);
   t.ok(store.bytes < plain.bytes / 3, `${store.bytes} bytes in place of ${plain.bytes}`);
-  await plain.write(markAt(2), documents(2).slice(0, 100)); // Of both kinds.
+  await plain.write(markAt(2), documents(2).slice(0, 100)); // The second store then holds compressed and plain values.
   isOn = false;
   await store.write(markAt(2), documents(2).slice(0, 100));
   for (const each of [plain, store]) {

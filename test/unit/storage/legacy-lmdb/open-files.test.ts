@@ -138,7 +138,7 @@ async function written(t: Test, count: number, values: number): Promise<LmdbChec
   return stores;
 }
 
-/** Of files in the directory of the test: other tests of this process open and close theirs meanwhile. */
+/** The open descriptors of files in the test's directory only: other tests of this process open and close theirs meanwhile. */
 function descriptors(t: Test): number {
   const isOwn = (fd: string): boolean => {
     try {

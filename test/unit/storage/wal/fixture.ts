@@ -42,7 +42,7 @@ export function hardState(atTerm: number, vote: string | null = 'n2', group: Gro
   };
 }
 
-/** Of a leader-follower group: its members are fixed. */
+/** The hard state of a semisync group, which carries no memberships. */
 export function fixedHardState(atTerm: number, vote: string | null, group: GroupId = GROUP): LogRecord {
   return { ...hardState(atTerm, vote, group), memberships: null } as LogRecord;
 }

@@ -14,7 +14,7 @@ function large(index: number, atTerm: number): LogRecord {
   return { kind: 'entry', group: GROUP, entry: entry(index, filler(4000, index + atTerm), atTerm) };
 }
 
-/** What a process would find that started now. */
+/** The log that recovery would find after a crash at this moment. */
 function found(fs: SimulatedFileSystem): { base: number; terms: string } {
   const recovered = openOn(fs.crash({ survives: () => false })).recovered.get(GROUP);
   const terms = recovered?.entries.map((each) => `${each.index}@${each.term}`) ?? [];

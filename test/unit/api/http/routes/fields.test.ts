@@ -1,7 +1,7 @@
 import t from 'tap';
 import { createHttpApp, type HttpApp, type Method } from '../../../../fixtures/http-app.js';
 
-/** What a JSON body may name may stand in the query as well, and means the same there. */
+/** A field of a JSON body is also accepted as a query parameter, with the same meaning. */
 let app: HttpApp;
 t.beforeEach(async () => void (app = await createHttpApp({ feed: true })));
 t.afterEach(() => app.close());

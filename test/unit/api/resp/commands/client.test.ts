@@ -109,7 +109,7 @@ t.test('CLIENT PAUSE lets commands wait, all or those that write, until CLIENT U
   // All commands wait until the time is over, also that which would end it.
   t.equal(await client.ask('CLIENT', 'PAUSE', '20'), '+OK\r\n');
   t.same(await Promise.all([client.ask('CLIENT', 'UNPAUSE'), other.ask('PING')]), ['+OK\r\n', '+PONG\r\n']);
-  // Who leaves does not count any more.
+  // A killed client no longer counts as blocked.
   await client.ask('CLIENT', 'PAUSE', '100000', 'WRITE');
   other.send('SET a b\r\n');
   await blocked(1);

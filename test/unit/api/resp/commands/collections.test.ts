@@ -1,4 +1,4 @@
-/** What surrounds the commands of collections: engines, feature levels, rights, settings and introspection. */
+/** The context of the collection commands: engines, feature levels, rights, settings and introspection. */
 import t from 'tap';
 import { writes } from '../../../../../src/api/resp/metadata.js';
 import { callNamed, CALLS, COLLECTIONS_LEVEL } from '../../../../../src/commands/table.js';

@@ -78,7 +78,7 @@ t.test('a subscriber that does not read is cut off', async (t) => {
   await subscriber.ask('SUBSCRIBE', 'a');
   subscriber.socket.pause();
   const request = encodeRequest('PUBLISH', 'a', 'x'.repeat(50_000));
-  // What the kernel takes is not counted.
+  // Bytes in the kernel's socket buffer do not count, so publish until the subscriber is dropped.
   let receivers = ':1\r\n';
   while (receivers === ':1\r\n') {
     publisher.send(request);

@@ -177,7 +177,7 @@ t.test('nothing runs between a refused MULTI and EXEC or DISCARD, where a keyspa
   }
 });
 
-/** What redis-py sends for `pipeline().incr('n').getrange('n', 0, 0).execute()`: a transaction, in one piece. */
+/** The bytes that redis-py sends for `pipeline().incr('n').getrange('n', 0, 0).execute()`: a transaction, in one piece. */
 const REDIS_PY = Buffer.concat([
   encodeRequest('MULTI'),
   encodeRequest('INCR', 'n'),

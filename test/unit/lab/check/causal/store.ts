@@ -3,7 +3,7 @@ import { compareVersions } from '../../../../../src/lab/check/causal/versions.js
 import type { SessionOperation } from '../../../../../src/lab/check/index.js';
 import type { Operation, Version } from '../../../../../src/lab/check/operation.js';
 
-/** What is wrong with the store; null: nothing. */
+/** The bug that the store has; null for a correct store. */
 export type Fault =
   /** Reads do not wait for what the session has seen. */
   | 'no-token'
