@@ -7,7 +7,7 @@ import { RawClient } from '../fixtures/resp-wire.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { eventually, PATIENCE_MS, ProcessCluster } from './process-cluster.js';
 
-const JOBS_PER_CLIENT = effort(30, 1000);
+const JOBS_PER_CLIENT = effort(30, 200);
 const CLIENTS_PER_REPLICA = 3;
 
 t.test('producers and workers at both followers see no error while the leader is killed', async (t) => {

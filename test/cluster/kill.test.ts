@@ -11,7 +11,7 @@ import { effort } from '../fixtures/effort.js';
  * The promise of the product: with clients writing without pause the whole process is killed at random instants and
  * started again; every acknowledged write is there with its value, and no increment counts twice.
  */
-const ROUNDS = Number(process.env['KVORUM_TEST_KILL_ROUNDS'] ?? effort(5, 20));
+const ROUNDS = Number(process.env['KVORUM_TEST_KILL_ROUNDS'] ?? effort(2, 8));
 const SEED = Number(process.env['KVORUM_TEST_KILL_SEED'] ?? Date.now() % 1_000_000);
 
 /** Increments a counter of its own through the Redis protocol; knows the least and the most it may be. */

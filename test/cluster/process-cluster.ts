@@ -102,14 +102,15 @@ export async function eventually<T>(
 ): Promise<T> {
   const end = performance.now() + timeoutMs;
   let last: unknown;
-  while (performance.now() < end) {
+  // The pauses grow, because each attempt takes processor time from the server that it waits for.
+  for (let pauseMs = 2; performance.now() < end; pauseMs = Math.min(1.5 * pauseMs, 100)) {
     try {
       const result = await attempt();
       if (result !== undefined) return result;
     } catch (error) {
       last = error;
     }
-    await new Promise((resolve) => setTimeout(resolve, 2));
+    await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
   throw new Error(`${what} did not happen within ${timeoutMs} ms: ${String(last)}`);
 }

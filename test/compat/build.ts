@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { assertDefined } from '../../src/base/assert.js';
@@ -32,6 +32,10 @@ export function buildReleased(release: Release): string | null {
   mkdirSync(building, { recursive: true });
   execFileSync('tar', ['x', '-C', building], { input: archive });
   symlinkSync(join(ROOT, 'node_modules'), join(building, 'node_modules'));
+  // The types of a release have been checked, and checking takes most of the time of a build.
+  renameSync(join(building, 'tsconfig.json'), join(building, 'checked.json'));
+  const unchecked = { extends: './checked.json', compilerOptions: { noCheck: true, declaration: false } };
+  writeFileSync(join(building, 'tsconfig.json'), JSON.stringify(unchecked));
   // The build of the first release needs protobufjs-cli, which nothing else uses.
   // Without the hooks that the test runner gives to every process of Node.js: the compiler does not start with them.
   const build = ['-u', 'NODE_OPTIONS', process.execPath, 'scripts/build.mjs'];

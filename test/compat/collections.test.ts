@@ -1,4 +1,5 @@
 /** A cluster of release 01c1362b is upgraded replica by replica while clients change collections. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
 import { eventually } from '../cluster/process-cluster.js';
@@ -68,6 +69,7 @@ async function runLoad(keyspace: string, acknowledged: string[]): Promise<void> 
       ['EVAL', SCRIPT, '0', id, job],
     );
     if (reply === ':1\r\n') acknowledged.push(id);
+    else await sleep(100); // A replica is starting, and needs the processor.
   }
 }
 

@@ -3,7 +3,8 @@ import { KEYSPACES, PATIENCE_MS, type Hosts } from './hosts.js';
 
 /** A client gives up on one replica and asks the next one. */
 const REQUEST_MS = 10_000;
-const PAUSE_MS = 5;
+/** The pause between two writes while the test waits for writes, and while it waits for replicas, which need the processor. */
+const PAUSE_MS = { awaited: 2, background: 100 };
 
 /** Writes new keys to every keyspace, at one replica after another, and remembers which were acknowledged. */
 export class Load {
@@ -12,6 +13,7 @@ export class Load {
   readonly #hosts: Hosts;
   readonly #stopping = new AbortController();
   readonly #done: Promise<unknown>;
+  #wanted = 0;
 
   constructor(hosts: Hosts) {
     this.#hosts = hosts;
@@ -24,7 +26,7 @@ export class Load {
       const id = this.#hosts.ids[count % this.#hosts.ids.length] ?? '';
       const [key, value] = [`${id}-${count}`, `${keyspace} ${count} ${'x'.repeat(count % 3 === 0 ? 3000 : 200)}`];
       if (await this.#put(id, keyspace, key, value)) this.acknowledged.get(keyspace)?.set(key, value);
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+      await new Promise((resolve) => setTimeout(resolve, this.least < this.#wanted ? PAUSE_MS.awaited : PAUSE_MS.background));
     }
   }
 
@@ -50,6 +52,7 @@ export class Load {
 
   /** Resolves when every keyspace has acknowledged so many writes. */
   async until(writes: number): Promise<void> {
+    this.#wanted = writes;
     await eventually(`${writes} writes in every keyspace`, PATIENCE_MS, async () => {
       if (this.least >= writes) return true;
       throw new Error([...this.acknowledged].map(([keyspace, { size }]) => `${keyspace} ${size}`).join(', '));

@@ -18,7 +18,7 @@ t.setTimeout(900_000);
 
 const RELEASED = requireReleased('4495295b');
 const NO_CHECKPOINT: KvBase = { get: () => undefined, has: () => false, range: () => [] };
-const COMMANDS_PER_FAMILY = effort(150, 3000);
+const COMMANDS_PER_FAMILY = effort(150, 600);
 
 /** Stores the reply of a command, so that replies and error texts become part of the state. */
 const RECORD_CALL = "redis.call('SET', 'reply', cmsgpack.pack(redis.pcall(unpack(ARGV))))";

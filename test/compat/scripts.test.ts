@@ -15,7 +15,7 @@ const FIRST = ['n1', 'n2', 'n3'];
 const KEYSPACES = ['default', 'feed'];
 /** Acknowledged scripts of each keyspace between two steps of the upgrade. */
 const SCRIPTS_PER_STEP = 20;
-const PAUSE_MS = 5;
+const PAUSE_MS = 40;
 
 /** The stored time differs between the feature levels, so replicas that disagreed on the level would diverge. */
 const SCRIPT = `

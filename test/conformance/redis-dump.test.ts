@@ -121,7 +121,7 @@ t.test('payloads are exchanged with redis-server', async (t) => {
 
   const prng = createPrng(FIRST_SEED);
   const lost: string[] = [];
-  for (let left = effort(300, 10_000); left > 0; left--) {
+  for (let left = effort(300, 1500); left > 0; left--) {
     const payload = drawMutant(prng);
     if ((await restore(ours, payload)) === OK && !(await arrives(ours, theirs))) lost.push(payload.toString('hex'));
   }

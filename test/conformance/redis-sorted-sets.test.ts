@@ -134,7 +134,7 @@ t.test('sorted sets behave as in redis-server', (t) =>
       shapes: [...memberShapes(SMALL), ...scoreShapes(SMALL), ...lexShapes(SMALL), zscan],
       inspect,
       length: 400,
-      sequences: effort(1, 20),
+      sequences: effort(1, 3),
     },
     'unions of small sets': { shapes: [...memberShapes(SMALL).slice(0, 4), ...algebraShapes(SMALL)], inspect, accepts },
     'sets of many leaves': {

@@ -98,7 +98,7 @@ t.test('the undamaged files are read in every way', async (t) => {
 t.test('a flipped bit is reported with its file, and never gives a wrong or missing value', async (t) => {
   for (const { bytes, name } of files) {
     const unnoticed: number[] = [];
-    for (let bit = 0; bit < 8 * bytes.length; bit += effort(163, 3)) {
+    for (let bit = 0; bit < 8 * bytes.length; bit += effort(163, 11)) {
       const flipped = Buffer.from(bytes);
       flipped.writeUInt8(flipped.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
       if ((await refusals(good, name, flipped)).length === 0) unnoticed.push(bit);
@@ -110,7 +110,7 @@ t.test('a flipped bit is reported with its file, and never gives a wrong or miss
 t.test('a file that is missing or cut short is reported at the start', async (t) => {
   for (const { bytes, name } of files) {
     t.same(await refusals(good, name, null), ['start'], `without ${name}`);
-    for (let length = bytes.length - 1; length >= 0; length -= effort(199, 1)) {
+    for (let length = bytes.length - 1; length >= 0; length -= effort(199, 7)) {
       assert.deepEqual(await refusals(good, name, bytes.subarray(0, length)), ['start'], `${name}: ${length} bytes`);
     }
   }

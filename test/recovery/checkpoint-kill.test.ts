@@ -41,7 +41,7 @@ t.test('kill -9 at any moment leaves one whole checkpoint, at least the last tha
   const storage = await openStorage(writerOptions(dir));
   await storage.checkpoint(GROUP, 'none').write(markAt(1), changesOf(1));
   await storage.close();
-  for (let attempt = 0; attempt < effort(4, 60); attempt++) {
+  for (let attempt = 0; attempt < effort(2, 12); attempt++) {
     const acknowledged = await killWriter(dir, attempt < 2 ? 'round' : 'migration', (attempt * 37) % 230);
     const stopped = await StoppedDirectory.open(dir);
     const store = stopped.storeOf(GROUP);

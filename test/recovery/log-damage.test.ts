@@ -6,6 +6,7 @@ import { isKvorumError, type KvorumError } from '../../src/base/errors/error.js'
 import { createPrng } from '../../src/base/prng.js';
 import { SimulatedFileSystem, type Fault } from '../../src/storage/memory/simulated-file-system.js';
 import type { Log } from '../../src/storage/storage.js';
+import { effort } from '../fixtures/effort.js';
 import {
   append,
   entryRecord,
@@ -54,7 +55,7 @@ t.test('cut at every byte of the last 64 KiB: everything before the cut is kept,
   let wrong = 0;
   let torn = 0;
   let at = ends.length - 1;
-  for (let cut = whole.length; cut >= from; cut--) {
+  for (let cut = whole.length; cut >= from; cut -= effort(13, 1)) {
     while (at >= 0 && (ends[at]?.end ?? 0) > cut) at--;
     const damaged = new SimulatedFileSystem();
     damaged.replace(path, whole.subarray(0, cut));

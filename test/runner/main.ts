@@ -1,6 +1,8 @@
+import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { processesOf, TIERS, type Tier } from './files.js';
-import { endAll, run, type Finished } from './run.js';
+import { isSimulated, processesOf, TIERS, type TestProcess, type Tier } from './files.js';
+import { missingPrograms } from './programs.js';
+import { endAll, OUTPUT, run, type Finished } from './run.js';
 
 /**
  * `node dist/test/runner/main.js parts|system|long [prefix …]`: runs the test files of a tier, or those whose paths begin with a
@@ -11,12 +13,11 @@ if (!TIERS.includes(tier)) throw new Error(`Which tests: ${TIERS.join(', ')}?`);
 
 /** Fixed, so that the load beside a test is the same in each run. Tests of clusters wait for processes and elections half of the time. */
 const concurrency = tier === 'system' ? 2 * availableParallelism() : availableParallelism() + 1;
-const SLOWEST = 10;
+const SLOWEST = 15;
 
-const waiting = processesOf(tier).filter(
-  (name) => prefixes.length === 0 || prefixes.some((prefix) => name.startsWith(prefix)),
-);
+const waiting = processesOf(tier, prefixes.length > 0 ? prefixes : undefined);
 if (waiting.length === 0) throw new Error(`No test of ${tier} begins with ${prefixes.join(' or ')}`);
+if (tier === 'long') process.stdout.write(missingPrograms());
 const finished: Finished[] = [];
 const beganMs = performance.now();
 
@@ -27,8 +28,11 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   });
 }
 
-async function work(): Promise<void> {
-  for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
+/** The first lane begins with the simulated tests, which use the processor time that the others leave. */
+async function work(lane: number): Promise<void> {
+  while (waiting.length > 0) {
+    const at = lane === 0 ? waiting.findIndex(({ name }) => isSimulated(name)) : 0;
+    const [next] = waiting.splice(Math.max(at, 0), 1) as [TestProcess];
     const result = await run(next, tier === 'long');
     finished.push(result);
     if (result.fail > 0) process.stdout.write(`\nFAILED ${result.name}\n${result.failures}\n`);
@@ -36,14 +40,19 @@ async function work(): Promise<void> {
   }
 }
 
-await Promise.all(Array.from({ length: concurrency }, work));
+await Promise.all(Array.from({ length: concurrency }, (_, lane) => work(lane)));
 
 const sum = (count: (result: Finished) => number): number =>
   finished.reduce((total, result) => total + count(result), 0);
 const [pass, fail] = [sum((result) => result.pass), sum((result) => result.fail)];
-const slowest = [...finished].sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST);
-const lines = slowest.map(({ name, seconds }) => `# ${seconds.toFixed(1).padStart(6)} s  ${name}\n`);
+const times = finished.flatMap((result) => result.times).sort((a, b) => b.seconds - a.seconds);
+const column = (seconds: number): string => `${seconds.toFixed(1).padStart(7)} s`;
+const lines = times.map(({ cpuSeconds, file, seconds }) => `# ${column(seconds)} ${column(cpuSeconds)} CPU  ${file}\n`);
+const list = `${OUTPUT}/${tier}-times.txt`;
+writeFileSync(list, lines.join(''));
 const took = ((performance.now() - beganMs) / 1000).toFixed(0);
-process.stdout.write(`# the slowest of ${finished.length} processes, in ${took} s:\n${lines.join('')}`);
+const cpu = times.reduce((total, { cpuSeconds }) => total + cpuSeconds, 0).toFixed(0);
+process.stdout.write(`# ${times.length} files in ${took} s and ${cpu} s of CPU; the slowest (all are in ${list}):\n`);
+process.stdout.write(lines.slice(0, SLOWEST).join(''));
 process.stdout.write(`# { total: ${pass + fail}, pass: ${pass}${fail === 0 ? '' : `, fail: ${fail}`} }\n`);
 process.exitCode = fail === 0 ? 0 : 1;

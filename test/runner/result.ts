@@ -30,3 +30,23 @@ export function resultOf(output: string, reason: string | null, isStrict = false
   const end = output.trimEnd().split('\n').slice(-LAST_LINES).join('\n');
   return failure(`${end}\n${reason ?? 'it printed no result'}`);
 }
+
+export interface Time {
+  readonly file: string;
+  readonly seconds: number;
+  readonly cpuSeconds: number;
+}
+
+/** The comment of together.ts after each file. */
+const FILE_TIME = /^# file (\S+) took ([\d.]+) s, ([\d.]+) s of CPU$/gm;
+/** The last line of the shell's `times`: the user and system time of its children. */
+const CHILD_TIME = /(\d+)m([\d.]+)s (\d+)m([\d.]+)s\n$/;
+
+/** The time of each file of a process that was named `name` and ran for `seconds`. */
+export function timesOf(output: string, name: string, seconds: number): Time[] {
+  const shared = [...output.matchAll(FILE_TIME)];
+  if (shared.length > 0) return shared.map(([, file = '', s, cpu]) => ({ file, seconds: Number(s), cpuSeconds: Number(cpu) }));
+  const parts = CHILD_TIME.exec(output)?.slice(1) ?? [];
+  const cpuSeconds = parts.reduce((sum, part, at) => sum + Number(part) * (at % 2 === 0 ? 60 : 1), 0);
+  return [{ file: name, seconds, cpuSeconds }];
+}

@@ -1,18 +1,19 @@
 import { spawn } from 'node:child_process';
-import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { setPriority } from 'node:os';
 import { dirname } from 'node:path';
 import { IS_CI } from '../fixtures/ci.js';
-import { TESTS } from './files.js';
-import { resultOf, type Result } from './result.js';
+import { isSimulated, TESTS, type TestProcess } from './files.js';
+import { resultOf, timesOf, type Result, type Time } from './result.js';
 
 /** Bounds what hangs, also on a machine several times slower than a developer's. */
-const TIMEOUT_S = { quick: 1200, long: 3600 };
-/** What each process printed. */
-const OUTPUT = '.out/tests';
+const TIMEOUT_S = { quick: 600, long: 3600 };
+/** The output of each process. */
+export const OUTPUT = '.out/tests';
 
 export interface Finished extends Result {
   readonly name: string;
-  readonly seconds: number;
+  readonly times: readonly Time[];
 }
 
 const running = new Set<number>();
@@ -30,15 +31,28 @@ function endGroup(pid: number): void {
   }
 }
 
-/** Runs a test file, or those of a directory that run together, in a process of its own. */
-export async function run(name: string, isLong: boolean): Promise<Finished> {
+const LOW_PRIORITY = 10;
+
+function lowerPriority(pid: number): void {
+  try {
+    setPriority(pid, LOW_PRIORITY);
+    // Linux may share the processors among sessions first, by the priority of each session's autogroup.
+    writeFileSync(`/proc/${pid}/autogroup`, String(LOW_PRIORITY));
+  } catch {
+    // This system has no autogroups.
+  }
+}
+
+/** Runs test files in a process of their own. */
+export async function run({ files, name }: TestProcess, isLong: boolean): Promise<Finished> {
   const timeoutS = isLong ? TIMEOUT_S.long : TIMEOUT_S.quick;
   const path = `${OUTPUT}/${name.replace(/\.test\.js$/, '')}.tap`;
   mkdirSync(dirname(path), { recursive: true });
   const output = openSync(path, 'w');
-  const entry = name.endsWith('.js') ? [`${TESTS}${name}`] : [`${TESTS}runner/together.js`, name];
+  const entry = name.endsWith('.js') ? [`${TESTS}${name}`] : [`${TESTS}runner/together.js`, ...files];
   const beganMs = performance.now();
-  const child = spawn(process.execPath, ['--enable-source-maps', ...entry], {
+  // Without source maps, which cost each process half a second. The shell reports the CPU time of the process and its children.
+  const child = spawn('sh', ['-c', '"$@"; code=$?; times; exit $code', 'sh', process.execPath, ...entry], {
     detached: true, // A group, which can be ended as a whole.
     // No test connects to another host, and with extra authorities each process of Node.js takes three times as long to start.
     env: {
@@ -52,6 +66,7 @@ export async function run(name: string, isLong: boolean): Promise<Finished> {
   closeSync(output);
   const { pid } = child;
   if (pid !== undefined) running.add(pid);
+  if (pid !== undefined && isLong && isSimulated(name)) lowerPriority(pid);
   let isLate = false;
   const timer = setTimeout(
     () => {
@@ -69,9 +84,7 @@ export async function run(name: string, isLong: boolean): Promise<Finished> {
   });
   clearTimeout(timer);
   if (pid !== undefined) running.delete(pid);
-  return {
-    name,
-    seconds: (performance.now() - beganMs) / 1000,
-    ...resultOf(readFileSync(path, 'utf8'), reason, IS_CI),
-  };
+  const text = readFileSync(path, 'utf8');
+  const times = timesOf(text, name, (performance.now() - beganMs) / 1000);
+  return { name, times, ...resultOf(text, reason, IS_CI) };
 }

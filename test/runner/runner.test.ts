@@ -1,15 +1,17 @@
 import { readdirSync } from 'node:fs';
 import t from 'tap';
-import { filesTogether, processesOf, TESTS } from './files.js';
-import { resultOf } from './result.js';
+import { RELEASES } from '../compat/build.js';
+import { processesOf, TESTS, type Tier } from './files.js';
+import { resultOf, timesOf } from './result.js';
 
 t.test('each test file runs once in CI, or in the long tier', async (t) => {
   const all = readdirSync(TESTS, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.test.js'));
-  const processes = [...processesOf('parts'), ...processesOf('system')];
-  const run = processes.flatMap((name) => (name.endsWith('.js') ? [name] : filesTogether(name)));
+  const filesOf = (tier: Tier): string[] => processesOf(tier).flatMap(({ files }) => files);
+  const run = [...filesOf('parts'), ...filesOf('system')];
   t.equal(new Set(run).size, run.length);
-  const long = processesOf('long');
+  const long = filesOf('long');
   t.same([...new Set([...run, ...long])].sort(), all.sort());
+  for (const release of RELEASES) t.ok(all.includes(`compat/released-${release}.test.js`), release);
   t.ok(long.includes('sim/raft.test.js') && run.includes('sim/raft.test.js'), 'a sweep runs in both');
   t.ok(long.includes('mutants/search-1.test.js') && !run.includes('mutants/search-1.test.js'));
 });
@@ -37,4 +39,13 @@ t.test('a skipped test is listed, and fails in CI', async (t) => {
     t.same(resultOf(output, null), { pass: 1, fail: 0, failures: '', skipped: [line] });
     t.has(resultOf(output, null, true), { fail: 1, failures: `No test may be skipped in CI:\n${line}` });
   }
+});
+
+t.test('each file has its time, also where files share a process', async (t) => {
+  const shell = '0m0.000000s 0m0.000000s\n1m2.500000s 0m1.000000s\n';
+  t.same(timesOf(`ok 1 - a\n${shell}`, 'a.test.js', 70), [{ file: 'a.test.js', seconds: 70, cpuSeconds: 63.5 }]);
+  t.same(timesOf(`# file d/a.js took 2.0 s, 1.5 s of CPU\n# file d/b.js took 3.0 s, 0.5 s of CPU\n${shell}`, 'd', 70), [
+    { file: 'd/a.js', seconds: 2, cpuSeconds: 1.5 },
+    { file: 'd/b.js', seconds: 3, cpuSeconds: 0.5 },
+  ]);
 });

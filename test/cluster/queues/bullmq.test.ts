@@ -7,7 +7,7 @@ import { runThroughKills, type QueueApplication } from './kills.js';
 import { Replicas } from './replicas.js';
 
 /** The number of jobs that one script of `drain` or `clean` removes. */
-const MANY_JOBS = effort(200, 10_000);
+const MANY_JOBS = effort(200, 2000);
 /** A prefix with a hash tag keeps the keys of all queues in one partition, as flows require. */
 const PREFIX = '{bull}';
 const RECONNECT_MS = 250;

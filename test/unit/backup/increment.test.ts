@@ -10,6 +10,7 @@ import { ItemWriter, type BackupItem } from '../../../src/backup/items.js';
 import { checksumOf, KeyWriter } from '../../../src/backup/key-digest.js';
 import { itemsOf, readChain } from '../../../src/cli/transfer/backup-chain.js';
 import { readEarlier } from '../../../src/cli/transfer/earlier-backup.js';
+import { effort } from '../../fixtures/effort.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 interface Value {
@@ -104,7 +105,7 @@ async function restored(paths: readonly string[]): Promise<(readonly [string, st
 
 t.test('a full backup with its increments holds what was there at the last one, deletions included', async (t) => {
   const folder = testDirectory(t);
-  for (let seed = 1; seed <= 16; seed++) {
+  for (let seed = 1; seed <= effort(4, 16); seed++) {
     const prng = createPrng(seed);
     const keys = prng.between(0, 1) === 0 ? 20 : 3000;
     const model = new Model();

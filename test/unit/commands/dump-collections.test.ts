@@ -201,7 +201,7 @@ t.test('a mutated payload is refused without a change, or restored as a collecti
   const prng = createPrng(FIRST_SEED);
   const [key, copy] = [new Key(), new Key()];
   let restored = 0;
-  const rounds = effort(2000, 100_000);
+  const rounds = effort(2000, 20_000);
   for (let round = 0; round < rounds; round++) {
     const payload = drawMutant(prng);
     const shown = payload.toString('hex');

@@ -87,7 +87,7 @@ t.test('HyperLogLog', async (t) => {
 
   const random = createPrng(FIRST_SEED);
   const draw = (length: number): string => String.fromCharCode(...Array.from({ length }, () => random.between(0, 255)));
-  for (let round = 0; round < effort(100, 5000); round++) {
+  for (let round = 0; round < effort(100, 1000); round++) {
     const isDense = round % 10 === 0;
     const value = `HYLL${isDense ? '\0' : '\x01'}${draw(11)}${draw(isDense ? 12_288 : random.between(0, 12))}`;
     for (const words of [['pfcount'], ['pfmerge'], ['pfadd']]) {

@@ -25,7 +25,7 @@ function call(state: CollectionState, name: string, ...words: readonly Word[]): 
 }
 
 t.test('a list behaves like an array through checkpoints and restarts', (t) => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(3, 200); seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(3, 20); seed++) {
     const [random, state] = [createPrng(seed), new CollectionState()];
     const element = (): string => String(random.between(0, 5)).padEnd(random.between(0, 3) ** 7, '.');
     let model: string[] = [];

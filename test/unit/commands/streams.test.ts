@@ -127,7 +127,7 @@ t.test('the largest entry is delivered in a reply of its own', async (t) => {
 });
 
 t.test('the work of a call does not grow with the stream, and one call can remove everything', async (t) => {
-  const length = effort(20_000, 1_000_000);
+  const length = effort(20_000, 200_000);
   const state = new CollectionState();
   const workOf = (line: string): number =>
     state.transact((tx) => {

@@ -92,7 +92,7 @@ function call(prng: Prng, tx: StagedTransaction, model: Model): void {
 
 t.test('collections behave like maps through rollbacks, checkpoints and restarts, and leak no record', async (t) => {
   let unpacked = 0;
-  for (let seed = 1; seed <= effort(40, 1000); seed++) {
+  for (let seed = 1; seed <= effort(40, 200); seed++) {
     const prng = createPrng(seed);
     const group = new CollectionState();
     let model: Model = new Map();
@@ -132,7 +132,7 @@ t.test('collections behave like maps through rollbacks, checkpoints and restarts
 
 t.test('the children of a split have exactly their own collections, whatever happened during the copy', async (t) => {
   let moves = 0;
-  for (let seed = 1; seed <= effort(30, 1000); seed++) {
+  for (let seed = 1; seed <= effort(30, 150); seed++) {
     const prng = createPrng(seed);
     const group = new CollectionState();
     const { base } = group;

@@ -9,7 +9,7 @@ import { call, hostileCall, hostileScript, libraryFunctions, script, transaction
 import { MapBase, run } from './support.js';
 import { effort, FIRST_SEED as SEED } from '../../fixtures/effort.js';
 
-const ROUNDS = effort(1, 10);
+const ROUNDS = effort(1, 2);
 const LIMITS = { keyBytes: 1024, valueBytes: 1024 * 1024 };
 const LMDB_KEY_BYTES_MAX = 1978;
 

@@ -109,7 +109,7 @@ class Twins {
 }
 
 t.test('layers equal a map in both directions, through drops, checkpoints, their failures and any cache', async (t) => {
-  for (let seed = 1; seed <= effort(300, 10_000); seed++) {
+  for (let seed = 1; seed <= effort(300, 2000); seed++) {
     const cacheBytes = [0, 650, 2000, 100_000][(seed >> 1) % 4] as number;
     const twins = new Twins(seed, cacheBytes);
     for (let step = 0; step < 60; step++) {

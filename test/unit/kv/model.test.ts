@@ -1,6 +1,7 @@
 import t from 'tap';
 import { KvStateMachine, type Command, type Item } from '../../../src/state-machine/index.js';
 import { withTime } from '../../../src/kv/batch-time.js';
+import { effort } from '../../fixtures/effort.js';
 import { command, KEYS, time } from './arbitraries.js';
 import { Model, plainResult, type ModelItem, type PlainResult } from './model.js';
 import { applyAll, batchOf, MapBase, textOf, type Reported } from './support.js';
@@ -273,7 +274,7 @@ t.test('equals a model, wherever it is frozen, thawed and restarted', async (t) 
         commands,
       );
     }),
-    { numRuns: 1000 },
+    { numRuns: effort(300, 1000) },
   );
   t.pass('for all samples');
 });

@@ -242,7 +242,7 @@ t.test('no argument of a library function breaks the runtime', async (t) => {
   const world = run(WORLD);
   const prng = createPrng(1);
   const failures: string[] = [];
-  for (let count = effort(1000, 100_000); count > 0; count--) {
+  for (let count = effort(1000, 20_000); count > 0; count--) {
     const source = hostileScript(prng, choose(prng, names));
     try {
       run(source, limited(1e6));

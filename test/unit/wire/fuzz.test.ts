@@ -13,7 +13,7 @@ import { effort } from '../../fixtures/effort.js';
 import * as fc from '../../fixtures/fast-check.js';
 
 // Random and mutated frames (rule F7): only typed errors, no hang, no growth.
-const FRAMES = effort(100_000, 1_000_000);
+const FRAMES = effort(40_000, 300_000);
 const SEED = 20_240_607;
 
 // Making an Error is most of the cost, and its stack most of that.

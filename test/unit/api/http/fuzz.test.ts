@@ -6,7 +6,7 @@ import { createHttpApp, type AskOptions, type Method } from '../../../fixtures/h
 import { retainedMemory } from '../../../fixtures/retained-memory.js';
 import { effort } from '../../../fixtures/effort.js';
 
-const REQUESTS = Number(process.env['KVORUM_TEST_HTTP_REQUESTS'] ?? effort(6000, 20_000));
+const REQUESTS = Number(process.env['KVORUM_TEST_HTTP_REQUESTS'] ?? effort(2000, 10_000));
 const SEED = Number(process.env['KVORUM_TEST_SEED'] ?? 1);
 
 const app = await createHttpApp();

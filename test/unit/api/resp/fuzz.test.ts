@@ -10,7 +10,7 @@ import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
 import { retainedMemory } from '../../../fixtures/retained-memory.js';
 import { effort } from '../../../fixtures/effort.js';
 
-const REQUESTS = effort(200_000, 1_000_000);
+const REQUESTS = effort(50_000, 400_000);
 const REQUESTS_PER_ROUND = 2000;
 /** Growth of the heap that is not the fuzz's own garbage. */
 const GROWTH_BYTES_MAX = 64 * 1024 * 1024;

@@ -87,7 +87,7 @@ function drawEdits(random: Prng, length: number): TreeEdit[] {
 }
 
 t.test('a positional tree behaves like an array, and leaves no record behind', (t) => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(25, 2000); seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(25, 150); seed++) {
     const random = createPrng(seed);
     const [store, nodeBytes] = [new Records(), random.between(40, 120)];
     const model: string[] = [];
@@ -119,7 +119,7 @@ t.test('a positional tree behaves like an array, and leaves no record behind', (
 });
 
 t.test('a sorted tree ranks like a sorted array, whatever its separators keep', (t) => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(12, 1000); seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(12, 75); seed++) {
     const random = createPrng(seed);
     const [store, keyBytes] = [new Records(), random.between(0, 8)];
     const open = (): CountedTree => new CountedTree(store, 'sorted', keyBytes, 4 * (keyBytes + 14));

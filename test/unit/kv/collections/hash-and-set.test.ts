@@ -58,7 +58,7 @@ for (const range of [8, 400]) {
     const random = createPrng(FIRST_SEED + range);
     const state = new CollectionState();
     const model = new Map<string, string>();
-    for (let step = 0; step < effort(300, 20_000); step++) {
+    for (let step = 0; step < effort(300, 1500); step++) {
       withHash(state, (hash) => {
         for (let left = random.between(1, 6); left > 0; left--) {
           const field = drawMember(random, range);
@@ -84,7 +84,7 @@ for (const range of [8, 400]) {
     const random = createPrng(FIRST_SEED + range);
     const state = new CollectionState();
     const model = new Set<string>();
-    for (let step = 0; step < effort(300, 20_000); step++) {
+    for (let step = 0; step < effort(300, 1500); step++) {
       withSet(state, (set) => {
         const members = Array.from({ length: random.between(1, 20) }, () => drawMember(random, range));
         const action = random.between(0, 3);

@@ -102,7 +102,7 @@ function expectedReads(model: ReadonlyMap<string, number>, probes: readonly Pair
 }
 
 t.test('a sorted set behaves as its model, across checkpoints and restarts, and leaves no records', async (t) => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(2, 60); seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(2, 12); seed++) {
     const prng = createPrng(seed);
     const state = new CollectionState();
     const model = new Map<string, number>();

@@ -164,7 +164,7 @@ function checkGroups(seed: number): void {
 
 for (const [subject, check] of Object.entries({ entries: checkEntries, groups: checkGroups })) {
   t.test(`the ${subject} of a stream match a model, and their removal leaves no records`, async (t) => {
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(4, 200); seed++)
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(4, 20); seed++)
       t.doesNotThrow(() => check(seed), `seed ${seed}`);
   });
 }

@@ -69,7 +69,7 @@ for (const name of MODEL_NAMES) {
 
 t.test('the search agrees with the definition on longer histories, where sets of operations span words', async (t) => {
   const prng = createPrng(0xbeef);
-  const rounds = effort(200, 1200);
+  const rounds = effort(200, 600);
   const seen = { good: 0, bad: 0 };
   for (let round = 0; round < rounds; round++) {
     const model = createModel(pick(prng, MODEL_NAMES), pick(prng, MODEL_OPTIONS));

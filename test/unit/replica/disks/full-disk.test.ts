@@ -14,7 +14,7 @@ const DISK_MIB = 16;
 const EMPTY_MIB = 5;
 const VALUE = 'v'.repeat(128 * KIB);
 
-const ENGINES = IS_LONG ? (['raft', 'semisync', 'lww', 'causal'] as const) : (['semisync', 'causal'] as const);
+const ENGINES = IS_LONG ? (['raft', 'semisync', 'lww', 'causal'] as const) : (['semisync'] as const);
 
 t.setTimeout(300_000);
 

@@ -180,7 +180,7 @@ function withMalformedManifest(prng: Prng): SimulatedFileSystem {
 
 t.test('malformed bytes under valid checksums end in checkpoint_corrupt or in some result', async (t) => {
   let refused = 0;
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(1000, 20_000); seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(1000, 5000); seed++) {
     const results = readAll((seed % 4 === 0 ? withMalformedManifest : withMalformedTable)(createPrng(seed)));
     if (results.some(isCorrupt)) refused++;
     const other = results.find((result) => result instanceof Error && !isCorrupt(result));

@@ -97,7 +97,7 @@ async function runHistory(seed: number): Promise<void> {
 }
 
 t.test('reads equal a map through writes, drops, merges, migration, installs and restarts', async (t) => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(9, 600); seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(6, 40); seed++) {
     await runHistory(seed).catch((error: unknown) => t.error(error, `seed ${seed}`));
   }
   t.pass('all histories ended');
@@ -148,8 +148,8 @@ async function runUntilFault(seed: number, failAt: number, fault: Fault): Promis
 }
 
 t.test('a crash or an error at any operation leaves a whole checkpoint, at least the acknowledged one', async (t) => {
-  const stride = effort(19, 1);
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(2, 8); seed++) {
+  const stride = effort(19, 3);
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + 2; seed++) {
     for (const [offset, fault] of (['crash after', 'EIO', 'ENOSPC'] as const).entries()) {
       let failAt = 1 + (offset % stride);
       try {

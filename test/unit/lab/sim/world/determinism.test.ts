@@ -1,6 +1,7 @@
 import t from 'tap';
 import { createPrng } from '../../../../../src/base/prng.js';
 import type { CrashLoss, SimProcess, World } from '../../../../../src/lab/sim/world/types.js';
+import { effort } from '../../../../fixtures/effort.js';
 import { CALM, KNOBS, worldOf } from './fixture.js';
 
 const LOSSES: readonly CrashLoss[] = ['nothing', 'unsynced', 'sectors', 'bytes'];
@@ -82,7 +83,7 @@ async function outcomeOf(seed: number): Promise<readonly number[]> {
 
 t.test('two runs of a seed agree in every event (rule T1)', async (t) => {
   const hashes = new Set<number | undefined>();
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= effort(6, 20); seed++) {
     const outcome = await outcomeOf(seed);
     t.same(await outcomeOf(seed), outcome, `seed ${seed}`);
     hashes.add(outcome[1]);

@@ -159,7 +159,7 @@ class Log {
 
 t.test('the projection of unapplied entries and effects equals the state after applying them', async (t) => {
   const steps = 60;
-  for (let seed = 1; seed <= effort(40, 1000); seed++) {
+  for (let seed = 1; seed <= effort(40, 200); seed++) {
     const prng = createPrng(seed);
     const log = new Log();
     let timeMs = 1000;

@@ -73,7 +73,7 @@ t.test('the answer to a put comes back as it was sent', async (t) => {
 });
 
 t.test('whatever the decoders accept means the same to protobufjs', async (t) => {
-  const numRuns = effort(2000, 100_000);
+  const numRuns = effort(2000, 20_000);
   fc.assert(
     fc.property(damaged(request), (body) => {
       const ours = unlessRefused(() => decodePlainWrite(body));

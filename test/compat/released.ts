@@ -14,18 +14,19 @@ import { buildReleased, CURRENT_CLI, RELEASES, type Release, releasedCli } from 
 import { Hosts, KEYSPACES, PATIENCE_MS } from './hosts.js';
 import { everything, Load } from './load.js';
 
-t.setTimeout(1_200_000);
-
 interface Released {
   readonly release: Release;
   readonly folder: string;
   readonly cli: string;
 }
 
-/** Runs a test against each release. */
-function testReleases(name: string, test: (t: Test, from: Released) => Promise<void>): void {
-  for (const release of RELEASES) {
-    t.test(`${release}: ${name}`, async (t) => {
+const TESTS = new Map<string, (t: Test, from: Released) => Promise<void>>();
+
+/** Runs the tests of this file against a release. */
+export function testRelease(release: Release): void {
+  t.setTimeout(600_000);
+  for (const [name, test] of TESTS) {
+    t.test(name, async (t) => {
       const folder = buildReleased(release);
       if (folder === null) return t.plan(0, `the history of this repository does not hold ${release}`);
       await test(t, { release, folder, cli: releasedCli(folder) });
@@ -37,11 +38,11 @@ async function load(from: Released, module: string): Promise<Record<string, unkn
   return (await import(join(from.folder, 'dist/src', module))) as Record<string, unknown>;
 }
 
-testReleases('what programs import is still exported', async (t, from) => {
+TESTS.set('what programs import is still exported', async (t, from) => {
   for (const name of Object.keys(await load(from, 'index.js'))) t.ok(name in kvorum, name);
 });
 
-testReleases('error codes mean what they meant', async (t, from) => {
+TESTS.set('error codes mean what they meant', async (t, from) => {
   const { ERRORS } = (await load(from, 'index.js')) as Pick<typeof kvorum, 'ERRORS'>;
   for (const [code, before] of Object.entries(ERRORS)) {
     const now = kvorum.ERRORS[code as kvorum.ErrorCode];
@@ -50,7 +51,7 @@ testReleases('error codes mean what they meant', async (t, from) => {
   }
 });
 
-testReleases('metrics keep their names, types and labels', async (t, from) => {
+TESTS.set('metrics keep their names, types and labels', async (t, from) => {
   const before = (await load(from, 'observe/catalogue.js'))['METRICS'] as typeof METRICS;
   for (const [name, { labels, type }] of Object.entries(before)) {
     t.match(METRICS[name as keyof typeof METRICS], { type, labels }, name);
@@ -60,7 +61,7 @@ testReleases('metrics keep their names, types and labels', async (t, from) => {
 /** The defaults of limits that have risen, which refuses nothing that a release accepted. */
 const RAISED: Readonly<Record<string, number>> = { 'limits.valueBytes': LIMITS.valueBytes };
 
-testReleases('options keep their names, units and defaults', async (t, from) => {
+TESTS.set('options keep their names, units and defaults', async (t, from) => {
   const before = (await load(from, 'config/options.js'))['OPTIONS'] as typeof OPTIONS;
   for (const option of before) {
     const now = OPTIONS.find(({ path, scope }) => path === option.path && scope === option.scope);
@@ -73,7 +74,7 @@ testReleases('options keep their names, units and defaults', async (t, from) => 
   }
 });
 
-testReleases('topology files are read as before', async (t, from) => {
+TESTS.set('topology files are read as before', async (t, from) => {
   const before = (await load(from, 'index.js')) as Pick<typeof kvorum, 'loadTopology'>;
   const configs = join(from.folder, 'configs');
   const files = ['.', 'hosts'].flatMap((dir) =>
@@ -94,7 +95,7 @@ function flagsOf(cli: string): ReadonlyMap<string, readonly string[]> {
   return new Map(JSON.parse(flags) as [string, string[]][]);
 }
 
-testReleases('commands keep their flags', async (t, from) => {
+TESTS.set('commands keep their flags', async (t, from) => {
   const now = flagsOf(CURRENT_CLI);
   const before = flagsOf(from.cli);
   t.ok(before.size > 20, `${before.size} commands`);
@@ -164,7 +165,7 @@ async function startReleased(t: Test, from: Released): Promise<{ hosts: Hosts; l
   return { hosts, load };
 }
 
-testReleases('data directories of the released version open whole, after kill -9', async (t, from) => {
+TESTS.set('data directories of the released version open whole, after kill -9', async (t, from) => {
   const { hosts, load } = await startReleased(t, from);
   const paths = await pathsOf(hosts.url('n1'));
   await hosts.stopAll('SIGKILL');
@@ -242,7 +243,7 @@ async function goesBack(t: Test, from: Released, hosts: Hosts, load: Load): Prom
   );
 }
 
-testReleases('a cluster is upgraded replica by replica while it takes writes', async (t, from) => {
+TESTS.set('a cluster is upgraded replica by replica while it takes writes', async (t, from) => {
   const { hosts, load } = await startReleased(t, from);
   const sessions = await sessionsAt(hosts.url('n1'));
   if (from.release !== RELEASES[0]) await goesBack(t, from, hosts, load);

@@ -1,0 +1,3 @@
+import { testRelease } from './released.js';
+
+testRelease('4495295b');
