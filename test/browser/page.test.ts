@@ -2,6 +2,7 @@
 import type { Locator, Page } from 'playwright-core';
 import t, { type Test } from 'tap';
 import { accessibilityProblems, launchBrowser, NARROW, openPage, overflows, WIDE } from '../fixtures/browser.js';
+import { IS_LONG } from '../fixtures/effort.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { LARGE, startMockReplica, viewOf } from './mock-replica.js';
 import { IDS, startPageCluster } from './page-cluster.js';
@@ -54,55 +55,55 @@ async function audit(t: Test, page: Page, what: string): Promise<void> {
   t.notOk(await overflows(page), `${what} fits a phone`);
   await page.setViewportSize(WIDE);
   await page.emulateMedia({ colorScheme: 'light' });
+
+  t.test('the overview, the keyspaces and the API reference, fed by one stream', async (t) => {
+    const page = await open(t, '');
+    const diagram = card(page, 'Replicas and links');
+    await diagram.getByRole('button', { name: /^n\d Leader/ }).waitFor();
+    const requests: string[] = [];
+    page.on('request', (request) => requests.push(request.url()));
+    await sees(card(page, 'Recent events'), 'became leader of default');
+    await page.getByLabel('Roles in').selectOption('likes');
+    await diagram.getByRole('button', { name: /^n2 Member.*in us-east/ }).click();
+    await sees(page.getByRole('group', { name: 'Replica n2' }), cluster.urlOf('n2'));
+    const charted = sees(card(page, 'Latency'), /p99 [\d.]+ m?s/).then(() => true);
+    do await cluster.ask('GET', '/kv/absent');
+    while (!(await Promise.race([charted, page.waitForTimeout(100)])));
+    t.same(
+      requests.filter((url) => !/\/(admin\/live|ui\/icon\.svg)$/.test(url)),
+      [],
+      'the page does not poll',
+    );
+    await audit(t, page, 'the overview');
+
+    await click(page, 'Keyspaces', 'link');
+    await click(page, 'orders', 'link');
+    const partitions = card(page, 'Partitions of orders');
+    await partitions.locator('.members .leader').nth(3).waitFor();
+    await audit(t, page, 'the keyspaces');
+    await page.getByLabel('Only unhealthy').check();
+    await sees(partitions, 'All partitions are healthy');
+    await click(page, 'Browse keys', 'link');
+    await sees(card(page, 'Keys of orders'), 'This keyspace is empty');
+
+    await page.getByRole('link', { name: 'API' }).press('Enter');
+    await page.getByLabel('Filter routes').fill('no such route');
+    await sees(page, 'No route matches');
+    await page.getByLabel('Filter routes').fill('put /kv/{key}');
+    await page.locator('summary').first().press('Enter');
+    await sees(page, `curl -X PUT '${cluster.urlOf('n1')}/kv/KEY'`);
+    await sees(page, 'If-None-Match');
+    await audit(t, page, 'the API reference');
+
+    await click(page, 'Dark theme');
+    await page.reload();
+    await page.getByRole('button', { name: 'Light theme' }).waitFor();
+    await sees(page, 'Keys and values');
+    await page.keyboard.press('Tab');
+    await page.keyboard.press('Enter');
+    t.equal(await page.evaluate('document.activeElement.tagName'), 'MAIN', 'the first control skips the navigation');
+  });
 }
-
-t.test('the overview, the keyspaces and the API reference, fed by one stream', async (t) => {
-  const page = await open(t, '');
-  const diagram = card(page, 'Replicas and links');
-  await diagram.getByRole('button', { name: /^n\d Leader/ }).waitFor();
-  const requests: string[] = [];
-  page.on('request', (request) => requests.push(request.url()));
-  await sees(card(page, 'Recent events'), 'became leader of default');
-  await page.getByLabel('Roles in').selectOption('likes');
-  await diagram.getByRole('button', { name: /^n2 Member.*in us-east/ }).click();
-  await sees(page.getByRole('group', { name: 'Replica n2' }), cluster.urlOf('n2'));
-  const charted = sees(card(page, 'Latency'), /p99 [\d.]+ m?s/).then(() => true);
-  do await cluster.ask('GET', '/kv/absent');
-  while (!(await Promise.race([charted, page.waitForTimeout(100)])));
-  t.same(
-    requests.filter((url) => !/\/(admin\/live|ui\/icon\.svg)$/.test(url)),
-    [],
-    'the page does not poll',
-  );
-  await audit(t, page, 'the overview');
-
-  await click(page, 'Keyspaces', 'link');
-  await click(page, 'orders', 'link');
-  const partitions = card(page, 'Partitions of orders');
-  await partitions.locator('.members .leader').nth(3).waitFor();
-  await audit(t, page, 'the keyspaces');
-  await page.getByLabel('Only unhealthy').check();
-  await sees(partitions, 'All partitions are healthy');
-  await click(page, 'Browse keys', 'link');
-  await sees(card(page, 'Keys of orders'), 'This keyspace is empty');
-
-  await page.getByRole('link', { name: 'API' }).press('Enter');
-  await page.getByLabel('Filter routes').fill('no such route');
-  await sees(page, 'No route matches');
-  await page.getByLabel('Filter routes').fill('put /kv/{key}');
-  await page.locator('summary').first().press('Enter');
-  await sees(page, `curl -X PUT '${cluster.urlOf('n1')}/kv/KEY'`);
-  await sees(page, 'If-None-Match');
-  await audit(t, page, 'the API reference');
-
-  await click(page, 'Dark theme');
-  await page.reload();
-  await page.getByRole('button', { name: 'Light theme' }).waitFor();
-  await sees(page, 'Keys and values');
-  await page.keyboard.press('Tab');
-  await page.keyboard.press('Enter');
-  t.equal(await page.evaluate('document.activeElement.tagName'), 'MAIN', 'the first control skips the navigation');
-});
 
 t.test('keys are listed by prefix and in pages, edited with a revision check, and followed', async (t) => {
   const entries = Array.from({ length: 60 }, (_, at) => ({ key: `user:${100 + at}`, value: `v${at}` }));
@@ -200,115 +201,119 @@ t.test('markup and odd bytes stay text, and survive an edit', async (t) => {
   t.match(await stored('/keyspaces/feed/kv?prefix=..'), { items: [{ key: '..', value: 'edited' }] });
 });
 
-t.test('collections are listed with type and length, shown in pages as text, and deleted', async (t) => {
-  const markup = '<img src=x onerror=alert(1)>';
-  const commands = [
-    ['HSET', 'queue:job', markup, { base64: '/wA=' }, 'data', 'x'.repeat(500)],
-    ['RPUSH', 'queue:wait', ...Array.from({ length: 60 }, (_, at) => `job-${at}`)],
-  ];
-  await cluster.ask('POST', '/commands', { commands });
-  const page = await open(t, 'keys?keyspace=default&prefix=queue:');
-  await sees(page, '60 elements');
-  await click(page, 'queue:job', 'link');
-  const elements = page.getByRole('table', { name: 'Elements' });
-  await sees(elements, markup);
-  await sees(elements, '\\xff\\x00');
-  t.equal(await page.locator('main img').count(), 0);
-  await audit(t, page, 'a hash');
-  await click(page, 'queue:wait', 'link');
-  await sees(elements, 'job-49');
-  await click(card(page, 'Key'), 'Next page');
-  await sees(elements, 'job-59');
-  await click(page, 'Delete');
-  await click(page, 'Delete for good');
-  await sees(page, 'Deleted queue:wait');
-  t.match(await stored('/kv/queue:wait'), { code: 'key_not_found' });
-});
-
-t.test('siblings are merged, and a leaderless keyspace is followed', async (t) => {
-  for (const value of ['bread', 'milk']) await cluster.ask('PUT', '/keyspaces/carts/kv/cart', { value });
-  const page = await open(t, 'keys?keyspace=carts&key=cart');
-  await sees(page, '2 concurrent values');
-  await page.getByRole('listitem').filter({ hasText: 'bread' }).getByRole('button').click();
-  await save(page);
-  const { siblings = [{}], value } = await stored('/keyspaces/carts/kv/cart');
-  t.same([value, (siblings as unknown[]).length], ['bread', 1]);
-
-  await page.getByLabel('Keyspace').selectOption('likes');
-  await sees(page, 'This keyspace is empty');
-  await cluster.ask('PUT', '/keyspaces/likes/kv/post', { value: '1' });
-  await click(page, 'Refresh');
-  await click(page, 'post', 'link');
-  await valueField(page).fill('mine');
-  await click(page, 'Follow changes');
-  await cluster.ask('PUT', '/keyspaces/likes/kv/post', { value: '2' });
-  await sees(card(page, 'Changes'), 'put post 2');
-  await click(page, 'Save');
-  await sees(page, 'The key was changed meanwhile');
-  await page.getByLabel('Reads').selectOption({ label: 'local copy, may be stale' });
-  await sees(card(page, 'Keys of likes'), '1 key');
-});
-
-t.test('a dead leader and its successor are shown, and the page outlives its own replica', async (t) => {
-  const victim = await cluster.ready();
-  const own = IDS.findLast((id) => id !== victim) ?? '';
-  const page = await open(t, 'overview', own);
-  const diagram = card(page, 'Replicas and links');
-  await diagram.getByRole('button', { name: /^n\d Leader/ }).waitFor();
-  await cluster.stop(victim);
-  await diagram.getByRole('button', { name: `${victim} Down` }).waitFor();
-  await diagram.getByRole('button', { name: /^n\d Leader/ }).waitFor();
-  await sees(card(page, 'Findings'), `${victim} no_answer`);
-  await sees(card(page, 'Recent events'), `lost the link to ${victim}`);
-  await cluster.stop(own);
-  await sees(page, `The connection to ${own} is lost`);
-  t.same(await accessibilityProblems(page), []);
-  await Promise.all([cluster.start(own), cluster.start(victim)]);
-  await sees(page, 'All ready');
-  await sees(page, `Live from ${own}`);
-  await page.getByText(`The connection to ${own} is lost`).waitFor({ state: 'detached' });
-});
-
-t.test('broken links, splits, moves and a large cluster', async (t) => {
-  const mock = await startMockReplica();
-  t.teardown(() => mock.close());
-  const page = await openPage(t, browser, mock.url);
-  await sees(page, 'Connecting to the cluster');
-  mock.show(viewOf({ regions: ['eu', 'us', 'ap'], replicasPerRegion: 2, partitions: { default: 1 }, isolated: 'ap' }));
-  await sees(page, 'No link from n5, n6 to n1, n2, n3, n4');
-  t.equal(await page.locator('.ring .link.broken').count(), 8);
-
-  const large = viewOf({ ...LARGE, down: ['n3'], isolated: 'ap-south' });
-  const changing = {
-    split: { holds_writes: true, waits_for: ['n3'] },
-    moves: [{ partition: 4, from: 'n2', to: 'n9', arrived: false }],
-    moves_left: 12,
-  };
-  mock.show({
-    ...large,
-    keyspaces: large.keyspaces.map((keyspace, at) => (at === 0 ? { ...keyspace, ...changing } : keyspace)),
+if (IS_LONG) {
+  t.test('collections are listed with type and length, shown in pages as text, and deleted', async (t) => {
+    const markup = '<img src=x onerror=alert(1)>';
+    const commands = [
+      ['HSET', 'queue:job', markup, { base64: '/wA=' }, 'data', 'x'.repeat(500)],
+      ['RPUSH', 'queue:wait', ...Array.from({ length: 60 }, (_, at) => `job-${at}`)],
+    ];
+    await cluster.ask('POST', '/commands', { commands });
+    const page = await open(t, 'keys?keyspace=default&prefix=queue:');
+    await sees(page, '60 elements');
+    await click(page, 'queue:job', 'link');
+    const elements = page.getByRole('table', { name: 'Elements' });
+    await sees(elements, markup);
+    await sees(elements, '\\xff\\x00');
+    t.equal(await page.locator('main img').count(), 0);
+    await audit(t, page, 'a hash');
+    await click(page, 'queue:wait', 'link');
+    await sees(elements, 'job-49');
+    await click(card(page, 'Key'), 'Next page');
+    await sees(elements, 'job-59');
+    await click(page, 'Delete');
+    await click(page, 'Delete for good');
+    await sees(page, 'Deleted queue:wait');
+    t.match(await stored('/kv/queue:wait'), { code: 'key_not_found' });
   });
-  await sees(page, 'No link from ap-south to eu-west, us-east, us-west');
-  t.equal(await page.locator('.tile').count(), 100);
-  t.same(await accessibilityProblems(page), []);
-  await click(page, 'Next page');
-  await sees(page, '13–24 of 100');
-  await click(page, 'Keyspaces', 'link');
-  await sees(page, 'Splitting 256 partitions into 512');
-  await sees(page, 'Partition 4 from n2 to n9: copying');
-  await page.setViewportSize(NARROW);
-  t.notOk(await overflows(page));
-  await click(page, 'Keys', 'link');
-  await sees(page, 'There is no leader');
-  await click(page, 'Try again');
-  await sees(page, 'the local copy can still be read');
-  await page.goto(`${mock.url}#/keys?keyspace=dropped`);
-  await sees(page, 'There is no keyspace dropped');
-  await click(page, 'Sign in');
-  await click(page, 'Cancel');
-  await click(page, 'Show all keyspaces', 'link');
-  await sees(page, '500 replication groups');
-});
+
+  t.test('siblings are merged, and a leaderless keyspace is followed', async (t) => {
+    for (const value of ['bread', 'milk']) await cluster.ask('PUT', '/keyspaces/carts/kv/cart', { value });
+    const page = await open(t, 'keys?keyspace=carts&key=cart');
+    await sees(page, '2 concurrent values');
+    await page.getByRole('listitem').filter({ hasText: 'bread' }).getByRole('button').click();
+    await save(page);
+    const { siblings = [{}], value } = await stored('/keyspaces/carts/kv/cart');
+    t.same([value, (siblings as unknown[]).length], ['bread', 1]);
+
+    await page.getByLabel('Keyspace').selectOption('likes');
+    await sees(page, 'This keyspace is empty');
+    await cluster.ask('PUT', '/keyspaces/likes/kv/post', { value: '1' });
+    await click(page, 'Refresh');
+    await click(page, 'post', 'link');
+    await valueField(page).fill('mine');
+    await click(page, 'Follow changes');
+    await cluster.ask('PUT', '/keyspaces/likes/kv/post', { value: '2' });
+    await sees(card(page, 'Changes'), 'put post 2');
+    await click(page, 'Save');
+    await sees(page, 'The key was changed meanwhile');
+    await page.getByLabel('Reads').selectOption({ label: 'local copy, may be stale' });
+    await sees(card(page, 'Keys of likes'), '1 key');
+  });
+
+  t.test('a dead leader and its successor are shown, and the page outlives its own replica', async (t) => {
+    const victim = await cluster.ready();
+    const own = IDS.findLast((id) => id !== victim) ?? '';
+    const page = await open(t, 'overview', own);
+    const diagram = card(page, 'Replicas and links');
+    await diagram.getByRole('button', { name: /^n\d Leader/ }).waitFor();
+    await cluster.stop(victim);
+    await diagram.getByRole('button', { name: `${victim} Down` }).waitFor();
+    await diagram.getByRole('button', { name: /^n\d Leader/ }).waitFor();
+    await sees(card(page, 'Findings'), `${victim} no_answer`);
+    await sees(card(page, 'Recent events'), `lost the link to ${victim}`);
+    await cluster.stop(own);
+    await sees(page, `The connection to ${own} is lost`);
+    t.same(await accessibilityProblems(page), []);
+    await Promise.all([cluster.start(own), cluster.start(victim)]);
+    await sees(page, 'All ready');
+    await sees(page, `Live from ${own}`);
+    await page.getByText(`The connection to ${own} is lost`).waitFor({ state: 'detached' });
+  });
+
+  t.test('broken links, splits, moves and a large cluster', async (t) => {
+    const mock = await startMockReplica();
+    t.teardown(() => mock.close());
+    const page = await openPage(t, browser, mock.url);
+    await sees(page, 'Connecting to the cluster');
+    mock.show(
+      viewOf({ regions: ['eu', 'us', 'ap'], replicasPerRegion: 2, partitions: { default: 1 }, isolated: 'ap' }),
+    );
+    await sees(page, 'No link from n5, n6 to n1, n2, n3, n4');
+    t.equal(await page.locator('.ring .link.broken').count(), 8);
+
+    const large = viewOf({ ...LARGE, down: ['n3'], isolated: 'ap-south' });
+    const changing = {
+      split: { holds_writes: true, waits_for: ['n3'] },
+      moves: [{ partition: 4, from: 'n2', to: 'n9', arrived: false }],
+      moves_left: 12,
+    };
+    mock.show({
+      ...large,
+      keyspaces: large.keyspaces.map((keyspace, at) => (at === 0 ? { ...keyspace, ...changing } : keyspace)),
+    });
+    await sees(page, 'No link from ap-south to eu-west, us-east, us-west');
+    t.equal(await page.locator('.tile').count(), 100);
+    t.same(await accessibilityProblems(page), []);
+    await click(page, 'Next page');
+    await sees(page, '13–24 of 100');
+    await click(page, 'Keyspaces', 'link');
+    await sees(page, 'Splitting 256 partitions into 512');
+    await sees(page, 'Partition 4 from n2 to n9: copying');
+    await page.setViewportSize(NARROW);
+    t.notOk(await overflows(page));
+    await click(page, 'Keys', 'link');
+    await sees(page, 'There is no leader');
+    await click(page, 'Try again');
+    await sees(page, 'the local copy can still be read');
+    await page.goto(`${mock.url}#/keys?keyspace=dropped`);
+    await sees(page, 'There is no keyspace dropped');
+    await click(page, 'Sign in');
+    await click(page, 'Cancel');
+    await click(page, 'Show all keyspaces', 'link');
+    await sees(page, '500 replication groups');
+  });
+}
 
 t.test('the page acts with the rights of the user who signs in', async (t) => {
   await cluster.ready();

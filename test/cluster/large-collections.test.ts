@@ -4,15 +4,14 @@ import { silentLogger } from '../../src/base/logger.js';
 import { connect } from '../../src/client/client.js';
 import { startNode, type ReplicaNode } from '../../src/host/node.js';
 import { run } from '../cli/program.js';
-import { effort, IS_LONG } from '../fixtures/effort.js';
 import type { RawClient } from '../fixtures/resp-wire.js';
 import { filling, leavesOf, runAll, scanned } from '../fixtures/sample-collections.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { eventually } from './process-cluster.js';
 import { calmRedisTopology, redisClientOf } from './redis-replicas.js';
 
-const ELEMENTS = effort(3000, 1_000_000);
-const PATIENCE_MS = effort(60_000, 900_000);
+const ELEMENTS = 50_000;
+const PATIENCE_MS = 300_000;
 const PAGE = 2000;
 
 const valueOf = (at: number): string => `value ${at * 31}`;
@@ -114,7 +113,6 @@ t.test('a large hash and sorted set survive restart, snapshot, split, backup and
   t.match(await run(['restore', file, '--into', 'copy', '--node', node]), { exit: 0, stdout: /^2 keys restored/ });
   t.equal(await differenceAt(await served(0, 'copy')), null, 'after a restore');
 
-  if (IS_LONG) return; // The output of an export is held in memory here.
   await stop(0, 1, 2);
   const sources = [[join(folder, 'n1'), '--keyspace', 'copy'], [file]];
   const [stopped, saved] = await Promise.all(sources.map((source) => run(['export', ...source])));

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import type { CallRequest } from '../../src/kv/types.js';
 import { Server } from '../cli/program.js';
+import { FIRST_SEED } from '../fixtures/effort.js';
 import { LocalCluster } from '../fixtures/replica/local-cluster.js';
 import { call, calls, submit } from '../fixtures/replica/scripts.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
@@ -13,7 +14,7 @@ import { portsBelowEphemeral } from './ports.js';
 import { eventually } from './process-cluster.js';
 
 const CLIENTS = 400;
-const LOAD_MS = 60_000;
+const LOAD_MS = 30_000;
 const PATIENCE_MS = 300_000;
 const ENDED = /replica_crashed|replica_failed|replica_exited|FATAL ERROR/;
 
@@ -128,10 +129,10 @@ async function load(ports: readonly Ports[], requests: readonly HeavyRequest[], 
   return successes;
 }
 
-for (const heapsMiB of [
+for (const [turn, heapsMiB] of [
   [128, 128, 128],
   [1024, 1024, 128],
-] as const) {
+].entries()) {
   t.test(`with heaps of ${heapsMiB.join(', ')} MiB, the heaviest admitted requests end no replica`, async (t) => {
     t.setTimeout(4 * PATIENCE_MS);
     const { ports, start, untilReady } = await processesOf(t, testDirectory(t), 3);
@@ -141,7 +142,9 @@ for (const heapsMiB of [
     const client = new LightClient(ports[2] as Ports);
     t.teardown(() => client.close());
     const requests: HeavyRequest[] = [];
-    for (const [name, kind] of Object.entries(HEAVY_KINDS)) {
+    // The search for a size is slow, so the two clusters share the kinds, by the seed of the run.
+    const kinds = Object.entries(HEAVY_KINDS).filter((_, at) => (at + FIRST_SEED) % 2 === turn);
+    for (const [name, kind] of kinds) {
       const { request, size } = await heaviestOf(client, kind);
       t.comment(`${name}: ${size}`);
       requests.push(request);

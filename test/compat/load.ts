@@ -26,7 +26,9 @@ export class Load {
       const id = this.#hosts.ids[count % this.#hosts.ids.length] ?? '';
       const [key, value] = [`${id}-${count}`, `${keyspace} ${count} ${'x'.repeat(count % 3 === 0 ? 3000 : 200)}`];
       if (await this.#put(id, keyspace, key, value)) this.acknowledged.get(keyspace)?.set(key, value);
-      await new Promise((resolve) => setTimeout(resolve, this.least < this.#wanted ? PAUSE_MS.awaited : PAUSE_MS.background));
+      await new Promise((resolve) =>
+        setTimeout(resolve, this.least < this.#wanted ? PAUSE_MS.awaited : PAUSE_MS.background),
+      );
     }
   }
 

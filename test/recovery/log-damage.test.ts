@@ -54,8 +54,9 @@ t.test('cut at every byte of the last 64 KiB: everything before the cut is kept,
   const from = Math.max(ends[0]?.end ?? 0, whole.length - 65_536);
   let wrong = 0;
   let torn = 0;
+  const stride = effort(13, 1);
   let at = ends.length - 1;
-  for (let cut = whole.length; cut >= from; cut -= effort(13, 1)) {
+  for (let cut = whole.length; cut >= from; cut -= stride) {
     while (at >= 0 && (ends[at]?.end ?? 0) > cut) at--;
     const damaged = new SimulatedFileSystem();
     damaged.replace(path, whole.subarray(0, cut));
@@ -64,7 +65,7 @@ t.test('cut at every byte of the last 64 KiB: everything before the cut is kept,
     else if (after.report.tornTail !== null) torn++;
   }
   t.equal(wrong, 0);
-  t.ok(torn > 60_000, `${torn} torn tails were reported`);
+  t.ok(torn > 60_000 / stride, `${torn} torn tails were reported`);
 });
 
 /** Payloads hold no zero, so the data ends at the last byte that is not zero (a crc may end in zeros: not here). */

@@ -63,6 +63,7 @@ const LONG_ONLY: readonly string[] = [
   'unit/host/region-loss',
   'unit/host/split',
   'unit/kv/hostile-input',
+  'unit/lab/check/causal/brute-force',
   'unit/lab/check/parallel',
   'unit/lab/report/quorum',
   'unit/lab/sim/world/regions',
@@ -103,6 +104,11 @@ function filesOf(tier: Tier): string[] {
 /** These tests run on virtual time, so they can yield the processor to those that run on real time. */
 export function isSimulated(name: string): boolean {
   return /^(sim|mutants)\b/.test(name);
+}
+
+/** These tests fail on an overloaded machine, as `kvorum doctor` or an election should: only simulated tests run beside them. */
+export function needsIdleMachine(name: string): boolean {
+  return /^cluster\/(procedures|long-commands)/.test(name);
 }
 
 export interface TestProcess {

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { isSimulated, processesOf, TIERS, type TestProcess, type Tier } from './files.js';
+import { isSimulated, needsIdleMachine, processesOf, TIERS, type TestProcess, type Tier } from './files.js';
 import { missingPrograms } from './programs.js';
 import { endAll, OUTPUT, run, type Finished } from './run.js';
 
@@ -15,8 +15,8 @@ if (!TIERS.includes(tier)) throw new Error(`Which tests: ${TIERS.join(', ')}?`);
 const concurrency = tier === 'system' ? 2 * availableParallelism() : availableParallelism() + 1;
 const SLOWEST = 15;
 
-const waiting = processesOf(tier, prefixes.length > 0 ? prefixes : undefined);
-if (waiting.length === 0) throw new Error(`No test of ${tier} begins with ${prefixes.join(' or ')}`);
+const processes = processesOf(tier, prefixes.length > 0 ? prefixes : undefined);
+if (processes.length === 0) throw new Error(`No test of ${tier} begins with ${prefixes.join(' or ')}`);
 if (tier === 'long') process.stdout.write(missingPrograms());
 const finished: Finished[] = [];
 const beganMs = performance.now();
@@ -28,16 +28,25 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   });
 }
 
-/** The first lane begins with the simulated tests, which use the processor time that the others leave. */
-async function work(lane: number): Promise<void> {
-  while (waiting.length > 0) {
-    const at = lane === 0 ? waiting.findIndex(({ name }) => isSimulated(name)) : 0;
-    const [next] = waiting.splice(Math.max(at, 0), 1) as [TestProcess];
+async function runInTurn(...some: readonly TestProcess[]): Promise<void> {
+  for (const next of some) {
     const result = await run(next, tier === 'long');
     finished.push(result);
     if (result.fail > 0) process.stdout.write(`\nFAILED ${result.name}\n${result.failures}\n`);
     else for (const line of result.skipped) process.stdout.write(`SKIPPED ${result.name}: ${line}\n`);
   }
+}
+
+const idlePhase = runInTurn(...processes.filter(({ name }) => needsIdleMachine(name)));
+const waiting = processes.filter(({ name }) => !needsIdleMachine(name));
+
+/** The first lane begins with the simulated tests, which use the processor time that the others leave. */
+async function work(lane: number): Promise<void> {
+  do {
+    const at = lane === 0 ? waiting.findIndex(({ name }) => isSimulated(name)) : -1;
+    if (at === -1) await idlePhase;
+    await runInTurn(...waiting.splice(Math.max(at, 0), 1));
+  } while (waiting.length > 0);
 }
 
 await Promise.all(Array.from({ length: concurrency }, (_, lane) => work(lane)));

@@ -45,7 +45,8 @@ const CHILD_TIME = /(\d+)m([\d.]+)s (\d+)m([\d.]+)s\n$/;
 /** The time of each file of a process that was named `name` and ran for `seconds`. */
 export function timesOf(output: string, name: string, seconds: number): Time[] {
   const shared = [...output.matchAll(FILE_TIME)];
-  if (shared.length > 0) return shared.map(([, file = '', s, cpu]) => ({ file, seconds: Number(s), cpuSeconds: Number(cpu) }));
+  if (shared.length > 0)
+    return shared.map(([, file = '', s, cpu]) => ({ file, seconds: Number(s), cpuSeconds: Number(cpu) }));
   const parts = CHILD_TIME.exec(output)?.slice(1) ?? [];
   const cpuSeconds = parts.reduce((sum, part, at) => sum + Number(part) * (at % 2 === 0 ? 60 : 1), 0);
   return [{ file: name, seconds, cpuSeconds }];

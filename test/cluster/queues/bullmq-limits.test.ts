@@ -5,8 +5,8 @@ import t from 'tap';
 import { effort } from '../../fixtures/effort.js';
 import { Replicas } from './replicas.js';
 
-const COMPLETED_JOBS = effort(5000, 20_000);
-const CHILDREN = effort(500, 5000);
+const COMPLETED_JOBS = effort(5000, 200_000);
+const CHILDREN = effort(500, 20_000);
 const JOBS_PER_SCRIPT = 5000;
 
 t.setTimeout(900_000);

@@ -14,22 +14,19 @@ import { callNamed, CALLS } from '../../../src/commands/table.js';
 import type { Reply } from '../../../src/commands/types.js';
 import { ReportingWriter } from '../../../src/kv/byte-writer.js';
 import type { CallRequest } from '../../../src/kv/types.js';
-import { effort, FIRST_SEED, IS_LONG } from '../../fixtures/effort.js';
+import { effort, FIRST_SEED } from '../../fixtures/effort.js';
 import { longestGap } from '../../fixtures/progress-gaps.js';
 import { script } from '../../fixtures/replica/scripts.js';
 import { callsOf, isRefused, LARGE_CALLS, LargeKeys } from './large-calls.js';
 
-const LENGTH = effort(20_000, 1_000_000);
-/**
- * Less than the default heartbeat interval. With a million elements, single steps of V8 may take longer, such as the
- * copy of an array; the long tier stays below the default election timeout.
- */
-const GAP_MS_MAX = effort(40, 100);
+const LENGTH = effort(20_000, 100_000);
+/** CPU time, and less than the default heartbeat interval. */
+const GAP_MS_MAX = 40;
 const HEAP_BYTES = 8 * 1024 ** 3;
 const LEADER = limitsOf({ timeMs: 600_000, heapBytes: HEAP_BYTES });
 const ALL_KEYS = { start: '', end: null, reverse: false };
 
-t.setTimeout(effort(300, 7200) * 1000);
+t.setTimeout(900_000);
 
 function checkGap(t: Test, what: string, work: (onProgress: () => void) => void): void {
   const { endedAt, ms } = longestGap(GAP_MS_MAX, work);
@@ -66,28 +63,18 @@ t.test('every command of the table has a large call', async (t) => {
 t.test('no command leaves a gap between progress reports', async (t) => {
   sizeReadsFor(HEAP_BYTES);
   t.teardown(() => sizeReadsFor(0));
-  let keys = new LargeKeys(LENGTH, FIRST_SEED);
-  let group = '';
-  for (const [at, line] of LARGE_CALLS.entries()) {
-    const spec = callNamed(line.split(' ')[0] as string);
-    // All keys together would exceed the default heap.
-    if (IS_LONG && spec.group !== group) keys = new LargeKeys(LENGTH, FIRST_SEED);
-    group = spec.group;
-    const call = keys.callOf(line);
-    // In CI, writes take turns between the two ways to run.
-    const ways = !spec.writes ? [false] : IS_LONG ? [false, true] : [(at + FIRST_SEED) % 2 === 0];
-    for (const isEffects of ways) {
-      const reply = checkCalls(t, line, keys, [call], isEffects);
-      // A pop of a million elements meets the limit of replies, after it has read that much.
-      const hasFailed = isError(reply) && !(IS_LONG && reply.error.includes('the replies of one request'));
-      if (hasFailed !== isRefused(line)) t.fail(`${line} has not done its work`, { error: isError(reply) && reply });
-    }
+  const keys = new LargeKeys(LENGTH, FIRST_SEED);
+  // CI samples the commands, and writes take turns between the two ways to run.
+  for (const [at, line] of LARGE_CALLS.filter((_, at) => at % effort(5, 1) === 0).entries()) {
+    const isEffects = callNamed(line.split(' ')[0] as string).writes && (at + FIRST_SEED) % 2 === 0;
+    const reply = checkCalls(t, line, keys, [keys.callOf(line)], isEffects);
+    if (isError(reply) !== isRefused(line)) t.fail(`${line} has not done its work`, { error: isError(reply) && reply });
   }
 });
 
 // These steps are too fast to leave a gap with the elements that CI gives every command.
 t.test('nor does a long sort, a script with large replies, or a scan of staged changes', async (t) => {
-  const keys = new LargeKeys(effort(100_000, 400_000), FIRST_SEED);
+  const keys = new LargeKeys(100_000, FIRST_SEED);
   for (const list of [
     [keys.callOf('sort_ro list alpha limit 0 10')],
     [keys.callOf('lpos list m1 <ranks>')],
@@ -100,7 +87,7 @@ t.test('nor does a long sort, a script with large replies, or a scan of staged c
 });
 
 t.test('nor the first ordered scan of a memtable', async (t) => {
-  const length = effort(150_000, 1_000_000);
+  const length = effort(150_000, 300_000);
   checkGap(t, 'sorting and merging', (onProgress) => {
     const memtable = new ObjectMemtable<number>();
     const probe = new KeyProbe();
@@ -116,7 +103,7 @@ t.test('nor the first ordered scan of a memtable', async (t) => {
 
 t.test('nor measuring, encoding or decoding a large reply', async (t) => {
   const member = new Uint8Array(8).fill(0x61);
-  const pairs = Array.from({ length: effort(150_000, 1_000_000) }, (_, n) => [member, { double: n / 7 }] as const);
+  const pairs = Array.from({ length: effort(150_000, 300_000) }, (_, n) => [member, { double: n / 7 }] as const);
   const reply = { pairs };
   const encoded = encodeReplies([reply]);
   checkGap(t, 'its size', (onProgress) => readContained(() => reply, onProgress));

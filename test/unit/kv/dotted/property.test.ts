@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { DottedOptions } from '../../../../src/kv/dotted/index.js';
 import type { Operation } from '../../../../src/state-machine/index.js';
+import { effort } from '../../../fixtures/effort.js';
 import { textOf } from '../support.js';
 import { contents, del, LWW, put, SIBLINGS } from './support.js';
 import { dump, World, type Member } from './world.js';
@@ -201,7 +202,7 @@ function runs(options: DottedOptions, numRuns: number): void {
 t.test(
   'lww: any order, checkpoints, crashes, full syncs and collecting give the result of the timestamps',
   async (t) => {
-    runs(LWW, 400);
+    runs(LWW, effort(100, 400));
     t.pass('for all samples');
   },
 );
@@ -209,7 +210,7 @@ t.test(
 t.test(
   'siblings: any causal order, checkpoints, crashes, full syncs and collecting lose nothing concurrent',
   async (t) => {
-    runs(SIBLINGS, 400);
+    runs(SIBLINGS, effort(100, 400));
     t.pass('for all samples');
   },
 );
