@@ -55,7 +55,9 @@ async function audit(t: Test, page: Page, what: string): Promise<void> {
   t.notOk(await overflows(page), `${what} fits a phone`);
   await page.setViewportSize(WIDE);
   await page.emulateMedia({ colorScheme: 'light' });
+}
 
+if (IS_LONG) {
   t.test('the overview, the keyspaces and the API reference, fed by one stream', async (t) => {
     const page = await open(t, '');
     const diagram = card(page, 'Replicas and links');
