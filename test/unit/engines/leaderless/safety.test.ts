@@ -1,7 +1,6 @@
 import t from 'tap';
 import type { OriginId } from '../../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../../src/base/prng.js';
-import { effort } from '../../../fixtures/effort.js';
 import { ToyMachine } from './machine.js';
 import { copyDisk, type Disk } from './disk.js';
 import { Network } from './network.js';
@@ -230,7 +229,7 @@ class Run {
   }
 }
 
-const runs = Number(process.env['LEADERLESS_SEEDS'] ?? effort(20, 60));
+const runs = Number(process.env['LEADERLESS_SEEDS'] ?? 60);
 const seed = Number(process.env['LEADERLESS_FIRST_SEED'] ?? 1);
 const only = process.env['LEADERLESS_SEED'];
 const steps = Number(process.env['LEADERLESS_STEPS'] ?? 600);
