@@ -52,8 +52,6 @@ const LONG_ONLY: readonly string[] = [
   'recovery/failing-entries',
   'recovery/legacy-lmdb-',
   'sim/order-statistic',
-  'sim/placed',
-  'sim/splits',
   'sim/sweeps',
   'unit/host/layouts',
   'unit/host/levels',

@@ -258,7 +258,9 @@ t.test('also when the checkpoint was opened for itself before, as half of a grou
   const half = after.checkpoint(GROUP, 'none');
   t.equal(after.checkpoint(GROUP), half);
   const entry = { index: logIndex(2), term: term(1), kind: 'noop', payload: Buffer.alloc(0) } as const;
-  await new Promise<void>((resolve) => after.log.append([{ kind: 'entry', group: GROUP, entry }], true, resolve));
+  await t.resolves(
+    new Promise<void>((resolve) => after.log.append([{ kind: 'entry', group: GROUP, entry }], true, resolve)),
+  );
   t.equal(after.checkpoint(GROUP), half);
   await after.close();
   const again = await openStorage(wanted);

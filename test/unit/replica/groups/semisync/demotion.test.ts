@@ -87,7 +87,7 @@ t.test('also where deadlines pass between the message and its drain, and its log
   members.deliver('n1');
   t.equal(leader.core?.role, 'follower');
   t.ok((leader.core?.lastIndex ?? 0) < appended, 'entries of n2 took their place');
-  members.tick('n1', 0, LATE_MS);
+  t.doesNotThrow(() => members.tick('n1', 0, LATE_MS));
   t.same(recorded.answers, UNKNOWN);
   t.match([...recorded.details], [/stopped leading/], 'not with acknowledgements of entries that are gone');
   members.turn('n1');
