@@ -9,7 +9,7 @@ import { httpUrl } from '../config/address.js';
 import type { HostPort, KeyspaceConfig, Topology } from '../config/topology.js';
 import type { Metrics } from '../observe/metrics.js';
 import { membershipsOf } from '../replica/routing/keyspace-admin.js';
-import { ReplicaKeyspaces } from '../replica/routing/replica-keyspaces.js';
+import { ReplicaKeyspaces, type ReplicaKeyspacesOptions } from '../replica/routing/replica-keyspaces.js';
 import { knownReplicas } from '../replica/groups/raft/membership-replicas.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { HealthCheck, Keyspace, PeerApi, ReplicaInfo, Router, Warning } from '../replica/router.js';
@@ -25,12 +25,12 @@ import { ReplicaAccess } from './replica-access.js';
 /** Duration of a stalled WAL fsync beyond which the liveness check fails. */
 const STALL_MS_MAX = 10_000;
 
-export interface NodeRouterOptions {
+export interface NodeRouterOptions extends Pick<ReplicaKeyspacesOptions, 'clock' | 'scheduler' | 'mintClientId'> {
   readonly topology: Topology;
   readonly replica: Replica;
   readonly storage: Storage;
   readonly transport: Transport;
-  readonly metrics: Metrics;
+  readonly metrics: Pick<Metrics, 'countRefused' | 'json' | 'observeRequest' | 'onScrape' | 'text'>;
   /** The replica's TLS certificates; null without TLS. */
   readonly certificates?: Certificates | null;
   /** The administrator configured in the topology, if any. */
@@ -91,10 +91,7 @@ export class NodeRouter implements Router {
     });
     replica.onBootstrapped = () => this.#access.onBootstrapped();
     this.#keyspaces = new ReplicaKeyspaces({
-      topology,
-      replica,
-      storage: options.storage,
-      transport: options.transport,
+      ...options,
       replicas: this.#topologyReplicas,
       knowsUsers: () => this.#access.knowsUsers(),
       onSystemChanged: () => this.#access.follow(),

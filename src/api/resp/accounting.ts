@@ -1,3 +1,4 @@
+import type { Clock } from '../../base/clock.js';
 import type { Router } from '../../replica/router.js';
 import type { CommandOutcome, CommandUsage } from './command-usage.js';
 
@@ -25,9 +26,11 @@ interface Run {
 export class Accounting {
   readonly #router: Router;
   readonly #usage: CommandUsage;
+  readonly #clock: Clock;
   #runs: Run[] = [];
 
-  constructor(router: Router, usage: CommandUsage) {
+  constructor(router: Router, usage: CommandUsage, clock: Clock) {
+    this.#clock = clock;
     this.#router = router;
     this.#usage = usage;
   }
@@ -40,7 +43,7 @@ export class Accounting {
       return 0;
     }
     this.#runs.push({ command, outcome, startedMs, count: 1 });
-    return performance.now() - startedMs;
+    return this.#clock.monotonicMs() - startedMs;
   }
 
   /** Records the latency of all counted commands, whose replies are being sent. */

@@ -1,4 +1,3 @@
-import { systemScheduler } from '../../base/scheduler.js';
 import type { Client } from './client.js';
 import type { Answer, WaitCommand, Waiting } from './commands/command.js';
 import type { ReplyQueue } from './reply-queue.js';
@@ -26,9 +25,10 @@ export class Blocked {
     this.#waiting = waiting;
     this.#token = connection.replies.open(command, null, startedMs);
     connection.server.stats.blockedClients++;
-    this.#stop = systemScheduler.every(POLL_MS, () => {
+    const { clock, scheduler } = connection.server;
+    this.#stop = scheduler.every(POLL_MS, () => {
       if (connection.closed) this.#end(null);
-      else this.#settle(waiting.poll(performance.now() - startedMs >= waiting.timeoutMs));
+      else this.#settle(waiting.poll(clock.monotonicMs() - startedMs >= waiting.timeoutMs));
     });
   }
 

@@ -78,7 +78,7 @@ export class BlockingCall {
     const { replies, server } = connection;
     if (this.isBlocked) server.stats.blockedClients--;
     // As in Redis, the wait is no part of the command's latency.
-    if (this.isBlocked && !connection.closed) replies.slots.restart(this.#token, performance.now());
+    if (this.isBlocked && !connection.closed) replies.slots.restart(this.#token, server.clock.monotonicMs());
     this.isBlocked = false;
     this.hasEnded = true;
     if (connection.closed) return;

@@ -1,6 +1,8 @@
 import type { AccessControl } from '../../access/access-control.js';
 import type { Principal } from '../../access/principal.js';
 import type { Quota } from '../../access/quota.js';
+import type { Clock } from '../../base/clock.js';
+import type { Scheduler } from '../../base/scheduler.js';
 import type { Semaphore } from '../../base/semaphore.js';
 import type { Shares } from '../../base/shares.js';
 import type { Keyspace, Router } from '../../replica/router.js';
@@ -53,6 +55,8 @@ export interface Traffic {
 /** The server state that command handlers use. */
 export interface ServerView {
   readonly router: Router;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
   readonly pubsub: PubSub;
   readonly blockedCalls: BlockedCalls;
   readonly settings: Settings;

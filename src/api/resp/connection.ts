@@ -1,5 +1,4 @@
 import type { Buffer } from 'node:buffer';
-import type { Socket } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import { protocolErrorText, RespStatus, type RespLimits as ScanLimits } from '../../../native-like/resp-scan/index.js';
 import type { Grant } from '../../access/grants.js';
@@ -32,6 +31,7 @@ import { PHASE } from './slots.js';
 import { ClientSubscriber } from './subscriber.js';
 import type { SubscriptionBudget } from './subscription-budget.js';
 import { Watches, type Transaction } from './transaction.js';
+import type { ClientSocket } from './types.js';
 
 /**
  * The unsent bytes above which pushed messages are charged to the buffer pool immediately, not at the end of the turn.
@@ -70,8 +70,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   readonly server: ConnectionHost;
   readonly address: string;
   readonly localAddress: string;
-  readonly connectedAtMs = performance.now();
-  lastActiveMs = performance.now();
+  readonly connectedAtMs: number;
+  lastActiveMs: number;
   lastCommand = 'NULL';
   name = '';
   libName = '';
@@ -90,7 +90,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   readonly subscriber: ClientSubscriber;
   readonly replies: ReplyQueue;
   readonly request: Request;
-  readonly #socket: Socket;
+  readonly #socket: ClientSocket;
   readonly #query = new QueryBuffer();
   readonly #scanner: RequestScanner;
   readonly #dispatcher: Dispatcher;
@@ -121,9 +121,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #closed = false;
   readonly #flush = (): void => this.flush();
 
-  constructor(server: ConnectionHost, socket: Socket, id: number) {
+  constructor(server: ConnectionHost, socket: ClientSocket, id: number) {
     this.server = server;
     this.id = id;
+    this.connectedAtMs = this.lastActiveMs = server.clock.monotonicMs();
     this.#socket = socket;
     this.address = addressText(socket.remoteAddress, socket.remotePort);
     this.localAddress = addressText(socket.localAddress, socket.localPort);
@@ -136,7 +137,6 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#dispatcher = new Dispatcher(this);
     this.subscriber = new ClientSubscriber(server.pubsub, server.subscriptionBudget, this);
     this.#pushLimit = new PushLimit(server.limits);
-    socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('drain', () => this.scheduleFlush());
     // A client that half-closes its connection still gets its replies.
@@ -225,7 +225,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     }
     this.#query.append(chunk, this.replies.slots.size > 0);
     if (this.server.quota !== null) this.#countBytes(chunk.length);
-    this.lastActiveMs = performance.now();
+    this.lastActiveMs = this.server.clock.monotonicMs();
     if (!this.#stalled) this.#process(this.lastActiveMs);
     this.#countHeap();
     if (this.#query.length === 0) return;
@@ -273,7 +273,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   get isUploading(): boolean {
     if (this.#uploadBytes < UPLOAD_BYTES_MIN || this.#mustLogIn) return false;
-    return this.#stalled || performance.now() - this.lastActiveMs < UPLOAD_IDLE_MS;
+    return this.#stalled || this.server.clock.monotonicMs() - this.lastActiveMs < UPLOAD_IDLE_MS;
   }
 
   evict(limitBytes: number): void {
@@ -344,7 +344,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
         }
         // GET and SET are always fast, so they skip the clock reading.
         if (this.lastCommand !== 'get' && this.lastCommand !== 'set') {
-          this.#busyMs = busyBeforeMs + performance.now() - nowMs;
+          this.#busyMs = busyBeforeMs + this.server.clock.monotonicMs() - nowMs;
         }
       } else if (status !== RespStatus.EMPTY) {
         this.#protocolError(protocolErrorText(status, scanner.scan.unexpectedByte) ?? 'ERR Protocol error', nowMs);
@@ -379,7 +379,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   #countBytes(bytes: number): void {
     const name = this.quotaName;
-    if (name !== null) this.server.quota?.transferred(name, bytes, performance.now());
+    if (name !== null) this.server.quota?.transferred(name, bytes, this.server.clock.monotonicMs());
   }
 
   get closed(): boolean {
@@ -413,9 +413,9 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       return this.scheduleFlush();
     }
     const { work } = command;
-    const startMs = work === undefined ? 0 : performance.now();
+    const startMs = work === undefined ? 0 : this.server.clock.monotonicMs();
     this.replies.settle(token, PHASE.found, reply === undefined ? command.look(shown, slots.state(token)) : reply);
-    if (work !== undefined) this.#dispatcher.heavy.onRead(work, performance.now() - startMs);
+    if (work !== undefined) this.#dispatcher.heavy.onRead(work, this.server.clock.monotonicMs() - startMs);
     this.scheduleFlush();
   }
 
@@ -467,7 +467,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
    */
   flush(): void {
     if (this.#closed) return;
-    const nowMs = performance.now();
+    const nowMs = this.server.clock.monotonicMs();
     this.replies.socketBytes = this.#socket.writableLength;
     this.#busyMs = 0;
     if (this.#stalled || this.#scanner.refusal !== null) this.#process(nowMs);
@@ -513,7 +513,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const exceeded =
       replies.socketBytes > outputBytes ||
       ((this.subscriber.active || this.monitoring) &&
-        this.#pushLimit.isExceeded(replies.socketBytes, performance.now()));
+        this.#pushLimit.isExceeded(replies.socketBytes, this.server.clock.monotonicMs()));
     if (exceeded) this.#cutOff(replies.socketBytes);
   }
 
@@ -548,7 +548,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   #end(): void {
-    if (this.closing) lingeringClose(this.#socket);
+    if (this.closing) lingeringClose(this.#socket, this.server.scheduler);
     else this.#socket.destroySoon();
     this.#forget();
   }

@@ -24,7 +24,7 @@ const SCRATCH_BYTES_MAX = 64 * 1024;
 
 /** The connection that owns a reply queue. */
 interface Owner {
-  readonly server: Pick<ServerView, 'argumentHeap' | 'router' | 'stats' | 'times' | 'limits'>;
+  readonly server: Pick<ServerView, 'argumentHeap' | 'clock' | 'router' | 'stats' | 'times' | 'limits'>;
   readonly address: string;
   readonly name: string;
   /** The full name of the running command. */
@@ -80,7 +80,7 @@ export class ReplyQueue {
     this.out = new ReplyWriter(keepAlive);
     this.#scratch = new ReplyWriter(keepAlive);
     this.#pauseBytes = owner.server.limits.outputPauseBytes;
-    this.accounting = new Accounting(owner.server.router, owner.server.times.usage);
+    this.accounting = new Accounting(owner.server.router, owner.server.times.usage, owner.server.clock);
   }
 
   get blocked(): boolean {

@@ -1,4 +1,7 @@
+import type { Buffer } from 'node:buffer';
+import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
+import type { Scheduler } from '../../base/scheduler.js';
 import type { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import type { Credentials } from '../../tls/credentials.js';
@@ -10,6 +13,9 @@ export interface RespServerOptions {
   /** The port to listen on; 0 picks a free one, which `address` reports. */
   readonly port: number;
   readonly logger?: Logger;
+  /** The time source and the timers of connections; those of the system by default. */
+  readonly clock?: Clock;
+  readonly scheduler?: Scheduler;
   /** The TLS credentials. Without them connections are not encrypted. */
   readonly tls?: Credentials | null;
   /** The limit for open connections (option api.connectionsMax). */
@@ -38,4 +44,25 @@ export interface RespServer {
   drain(): Promise<void>;
   /** Closes all connections immediately, without pending replies. Resolves when the port is free. */
   close(): Promise<void>;
+}
+
+/** The part of `net.Socket` that a connection uses. */
+export interface ClientSocket {
+  readonly remoteAddress?: string | undefined;
+  readonly remotePort?: number | undefined;
+  readonly localAddress?: string | undefined;
+  readonly localPort?: number | undefined;
+  readonly bytesRead: number;
+  readonly bytesWritten: number;
+  readonly readableLength: number;
+  readonly writableLength: number;
+  on(event: 'data', listener: (chunk: Buffer) => void): unknown;
+  on(event: 'drain' | 'end' | 'error' | 'close', listener: () => void): unknown;
+  once(event: 'close', listener: () => void): unknown;
+  write(data: Uint8Array | string): unknown;
+  pause(): unknown;
+  resume(): unknown;
+  end(): unknown;
+  destroySoon(): unknown;
+  destroy(): unknown;
 }

@@ -1,0 +1,278 @@
+import { AccessControl } from '../../access/access-control.js';
+import type { Quota } from '../../access/quota.js';
+import { assert } from '../../base/assert.js';
+import { systemClock, type Clock } from '../../base/clock.js';
+import { silentLogger, type Logger } from '../../base/logger.js';
+import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
+import { Semaphore } from '../../base/semaphore.js';
+import { Shares } from '../../base/shares.js';
+import { limitRepeats } from '../../observe/rate-limit.js';
+import { PARKED_MS_MAX } from '../../replica/groups/common/parked.js';
+import type { Keyspace, Router } from '../../replica/router.js';
+import { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
+import { PubSub } from '../../replica/streams/pubsub/pubsub.js';
+import { failedLogins, type FailedLogin } from '../logins.js';
+import { ArgumentHeap } from './argument-heap.js';
+import { BufferPool } from './buffer-pool.js';
+import type { Client, ServerStats, Traffic } from './client.js';
+import { lingeringClose } from './lingering-close.js';
+import { CommandTimes } from './command-times.js';
+import { Connection, type ConnectionHost } from './connection.js';
+import { Denials } from './denials.js';
+import { describeClient } from './describe-client.js';
+import { countExpired, ExpiringKeys } from './expiring-keys.js';
+import { AccessTimes } from './access-times.js';
+import {
+  LARGE_LISTINGS_MAX,
+  PROTOCOL_LIMITS,
+  RESP_LIMITS,
+  type RespLimits,
+} from './limits.js';
+import { Lookups } from './lookups.js';
+import { MemoryCap } from './memory.js';
+import { Monitors } from './monitors.js';
+import { Notifications } from './notifications.js';
+import { Pause } from './pause.js';
+import { Rate } from './rate.js';
+import { maySubscribe } from './rights.js';
+import { ScanCursors } from './scan-cursors.js';
+import { SentinelMonitor } from './sentinel-monitor.js';
+import { Settings } from './settings.js';
+import { SubscriptionBudget } from './subscription-budget.js';
+import type { ClientSocket, RespServerOptions } from './types.js';
+import { WatchedKeys } from './watched-keys.js';
+
+/** The minimum interval between warnings about browsers and port scanners. */
+const CROSS_PROTOCOL_WARNING_MS = 60_000;
+/** The minimum interval between warnings about closed connections, because a client can open any number. */
+const WARNING_MS = 1000;
+
+/** Serves the Redis protocol on the sockets that it is given, and holds the state that their connections share. */
+export class RespService implements ConnectionHost {
+  readonly router: Router;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly pubsub: PubSub;
+  readonly blockedCalls: BlockedCalls;
+  readonly limits: RespLimits;
+  readonly scanLimits: ConnectionHost['scanLimits'];
+  readonly loginScanLimits: ConnectionHost['scanLimits'];
+  readonly buffers: BufferPool;
+  readonly loginBuffers: BufferPool;
+  readonly commandHeap: BufferPool;
+  readonly argumentHeap: ArgumentHeap;
+  readonly keepAlive = (): void => this.router.keepAlive?.();
+  readonly subscriptionBudget: SubscriptionBudget;
+  readonly transactionMemory: Shares;
+  readonly #databases: readonly Keyspace[];
+  readonly stats: ServerStats = {
+    connectionsAccepted: 0,
+    connectionsRejected: 0,
+    commandsProcessed: 0,
+    errorReplies: 0,
+    keyspaceHits: 0,
+    keyspaceMisses: 0,
+    expiredBefore: 0,
+    blockedClients: 0,
+    commandRate: new Rate(),
+  };
+  readonly accessTimes: AccessTimes;
+  readonly lookups = new Lookups(this);
+  readonly #options: RespServerOptions;
+  readonly #logger: Logger;
+  readonly #warnings: Logger;
+  readonly #connections = new Set<Connection>();
+  readonly #sockets = new Set<ClientSocket>();
+  readonly host: string;
+  /** The port that clients are told. The listener replaces 0 by the port that it has bound. */
+  port: number;
+  readonly largeListings = new Semaphore(LARGE_LISTINGS_MAX);
+  readonly scans = new ScanCursors();
+  readonly settings = new Settings();
+  readonly memoryCap = new MemoryCap(this.settings);
+  readonly times = new CommandTimes(this.settings);
+  readonly monitors = new Monitors();
+  readonly notifications = new Notifications(this);
+  readonly sentinel: SentinelMonitor;
+  readonly pause = new Pause((isPaused) => this.blockedCalls.setPaused(isPaused));
+  readonly watched = new WatchedKeys();
+  readonly expiring = new ExpiringKeys();
+  readonly access: AccessControl;
+  readonly quota: Quota | null;
+  readonly denials = new Denials(describeClient);
+  readonly failedLogin: FailedLogin;
+  readonly #stopWatching: () => void;
+  /** The traffic of connections that have been closed. */
+  #receivedBytes = 0;
+  #sentBytes = 0;
+  #nextClientId = 1;
+  #warnedCrossProtocolMs = Number.NEGATIVE_INFINITY;
+
+  constructor(router: Router, options: RespServerOptions) {
+    const { clock = systemClock, scheduler = systemScheduler } = options;
+    this.router = router;
+    this.clock = clock;
+    this.scheduler = scheduler;
+    this.accessTimes = new AccessTimes(clock.monotonicMs());
+    this.pubsub = options.pubsub ?? new PubSub();
+    this.blockedCalls = options.blockedCalls ?? new BlockedCalls({ clock, scheduler });
+    this.#options = options;
+    this.#logger = options.logger ?? silentLogger;
+    this.#warnings = limitRepeats(this.#logger, { intervalMs: WARNING_MS, clock });
+    this.access = router.access ?? new AccessControl({ anonymous: null, first: null });
+    const { leaderWaitMs: downAfterMs = PARKED_MS_MAX } = options;
+    this.sentinel = new SentinelMonitor(this, { clock, scheduler, downAfterMs });
+    this.quota = router.quota ?? null;
+    this.failedLogin = failedLogins(this.#logger, 'redis');
+    this.#stopWatching = this.access.watch(() => this.#onRightsChanged());
+    const connections = options.connectionsMax ?? RESP_LIMITS.connections;
+    this.limits = { ...RESP_LIMITS, connections, ...options.limits };
+    this.scanLimits = { ...PROTOCOL_LIMITS, lineBytesMax: this.limits.inlineBytes, authenticated: true };
+    this.loginScanLimits = { ...this.scanLimits, authenticated: false };
+    this.buffers = new BufferPool(this.limits.bufferBytes);
+    this.loginBuffers = new BufferPool(this.limits.loginBufferBytes);
+    this.commandHeap = new BufferPool(this.limits.commandHeapBytes);
+    this.argumentHeap = new ArgumentHeap(this.limits.argumentHeapBytes);
+    this.subscriptionBudget = new SubscriptionBudget(this.limits);
+    this.transactionMemory = new Shares(this.limits.transactionBytes);
+    const { defaultKeyspace } = router;
+    this.#databases = [defaultKeyspace, ...router.keyspaces.filter((keyspace) => keyspace !== defaultKeyspace)];
+    this.host = options.host;
+    this.port = options.port;
+  }
+
+  onMiss(key: string, database: number): void {
+    this.notifications.missed(key, database);
+  }
+
+  get redirects(): boolean {
+    return this.#options.redirects === true || this.isCluster;
+  }
+
+  get isCluster(): boolean {
+    return this.#options.isCluster === true;
+  }
+
+  get databases(): readonly (Keyspace | undefined)[] {
+    return this.router.databases ?? this.#databases;
+  }
+
+  /** CONFIG RESETSTAT resets the counters. As in Redis, gauges keep their values. */
+  resetStats(): void {
+    const { stats } = this;
+    stats.connectionsAccepted = 0;
+    stats.connectionsRejected = 0;
+    stats.commandsProcessed = 0;
+    stats.errorReplies = 0;
+    stats.keyspaceHits = 0;
+    stats.keyspaceMisses = 0;
+    stats.expiredBefore = countExpired(this) ?? 0;
+    this.times.usage.reset();
+    const { receivedBytes, sentBytes } = this.traffic();
+    this.#receivedBytes -= receivedBytes;
+    this.#sentBytes -= sentBytes;
+  }
+
+  traffic(): Traffic {
+    let receivedBytes = this.#receivedBytes;
+    let sentBytes = this.#sentBytes;
+    for (const { bytesRead, bytesWritten } of this.#sockets) {
+      receivedBytes += bytesRead;
+      sentBytes += bytesWritten;
+    }
+    return { receivedBytes, sentBytes };
+  }
+
+  accept(socket: ClientSocket): void {
+    this.#sockets.add(socket);
+    socket.once('close', () => {
+      this.#sockets.delete(socket);
+      this.#receivedBytes += socket.bytesRead;
+      this.#sentBytes += socket.bytesWritten;
+    });
+    if (this.#connections.size >= this.limits.connections) {
+      this.stats.connectionsRejected++;
+      socket.on('error', () => socket.destroy());
+      socket.write('-ERR max number of clients reached\r\n');
+      socket.destroySoon();
+      return;
+    }
+    const { remoteAddress = '' } = socket;
+    if (this.quota?.connected(remoteAddress) === false) {
+      this.refuse(socket, 'BUSY Too many connections from this address');
+      return;
+    }
+    if (this.quota !== null) socket.once('close', () => this.quota?.disconnected(remoteAddress));
+    this.stats.connectionsAccepted++;
+    this.sentinel.onConnection();
+    this.#connections.add(new Connection(this, socket, this.#nextClientId++));
+  }
+
+  /** Refuses a new connection. `why` is a Redis error line with its prefix. */
+  refuse(socket: ClientSocket, why: string): void {
+    this.stats.connectionsRejected++;
+    this.router.countRefused('resp', 'connection_refused');
+    socket.on('error', () => socket.destroy());
+    socket.write(`-${why}\r\n`);
+    lingeringClose(socket, this.scheduler);
+  }
+
+  onClosed(connection: Connection): void {
+    this.#connections.delete(connection);
+  }
+
+  clients(): Iterable<Connection> {
+    return this.#connections;
+  }
+
+  get clientCount(): number {
+    return this.#connections.size;
+  }
+
+  warn(event: string, fields: Readonly<Record<string, unknown>>): void {
+    this.#warnings.warn(event, fields);
+  }
+
+  warnCrossProtocol(client: Client): void {
+    const nowMs = this.clock.monotonicMs();
+    if (nowMs - this.#warnedCrossProtocolMs < CROSS_PROTOCOL_WARNING_MS) return;
+    this.#warnedCrossProtocolMs = nowMs;
+    this.#logger.warn('cross_protocol_request', { client: client.address, detail: 'HTTP was sent to the Redis port' });
+  }
+
+  audit(client: Client, action: string, details: Readonly<Record<string, unknown>>, result: string): void {
+    const { token, user } = client.principal;
+    const who = { user, ...(token !== null && { token }), from: client.address };
+    this.#logger.warn('audit', { action, ...who, details, result });
+  }
+
+  /** Disconnects monitors and subscribers that have lost the right to their messages, as Redis does. */
+  #onRightsChanged(): void {
+    for (const connection of this.#connections) {
+      connection.onRightsChanged();
+      const monitors = this.monitors.has(connection) && !connection.principal.unlimited;
+      if (monitors || (connection.subscriber.active && !maySubscribe(connection))) connection.destroy();
+    }
+  }
+
+  /** Closes each connection once its commands in progress are answered. */
+  drain(): void {
+    this.#stop();
+    for (const connection of this.#connections) connection.finish();
+  }
+
+  close(): void {
+    this.#stop();
+    for (const connection of this.#connections) connection.destroy();
+    for (const socket of this.#sockets) socket.destroy();
+    assert(this.#connections.size === 0, 'every connection was closed');
+  }
+
+  #stop(): void {
+    this.#stopWatching();
+    this.notifications.stop();
+    this.sentinel.stop();
+    this.blockedCalls.close();
+    this.pause.end();
+  }
+}
