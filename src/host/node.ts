@@ -19,7 +19,7 @@ import type { ReplicaConfig, Topology } from '../config/topology.js';
 import { Journal } from '../observe/journal.js';
 import { createMetrics, type Metrics } from '../observe/metrics.js';
 import { adminOf, statusOf } from '../replica/routing/keyspace-admin.js';
-import { BlockedCalls } from '../replica/streams/blocking/blocked-calls.js';
+import { BlockedCalls, cutOffMsOf } from '../replica/streams/blocking/blocked-calls.js';
 import { PubSub } from '../replica/streams/pubsub/pubsub.js';
 import { leaderWaitMsOf } from '../replica/groups/common/parked.js';
 import { Replica } from '../replica/loop/replica.js';
@@ -281,7 +281,7 @@ async function startHttp(
 }
 
 function createBlockedCalls({ timing }: Topology, { keepAlive }: Replica, metrics: Metrics): BlockedCalls {
-  const cutOffMs = 2 * Math.max(timing.requestTimeoutMs, leaderWaitMsOf(timing));
+  const cutOffMs = cutOffMsOf(timing);
   const calls = new BlockedCalls({ clock: systemClock, scheduler: systemScheduler, cutOffMs, onProgress: keepAlive });
   metrics.onScrape((sink) => sink.set('kvorum_blocking_commands', calls.size));
   return calls;

@@ -22,12 +22,7 @@ import { Denials } from './denials.js';
 import { describeClient } from './describe-client.js';
 import { countExpired, ExpiringKeys } from './expiring-keys.js';
 import { AccessTimes } from './access-times.js';
-import {
-  LARGE_LISTINGS_MAX,
-  PROTOCOL_LIMITS,
-  RESP_LIMITS,
-  type RespLimits,
-} from './limits.js';
+import { LARGE_LISTINGS_MAX, PROTOCOL_LIMITS, RESP_LIMITS, type RespLimits } from './limits.js';
 import { Lookups } from './lookups.js';
 import { MemoryCap } from './memory.js';
 import { Monitors } from './monitors.js';

@@ -7,6 +7,10 @@ export const MIXED_CLIENT_KINDS = [
   'producer',
   'consumer',
   'collections',
+  'pipeline',
+  'multi',
+  'pubsub',
+  'flush',
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 

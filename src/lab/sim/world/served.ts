@@ -1,26 +1,44 @@
-import { assertDefined } from '../../../base/assert.js';
+import { RespService } from '../../../api/resp/service.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { Topology } from '../../../config/topology.js';
+import { NodeRouter } from '../../../host/node-router.js';
 import type { Replica } from '../../../replica/loop/replica.js';
 import type { Keyspace, ReplicaInfo } from '../../../replica/router.js';
-import { ReplicaKeyspaces } from '../../../replica/routing/replica-keyspaces.js';
-import { BlockedCalls } from '../../../replica/streams/blocking/blocked-calls.js';
+import { BlockedCalls, cutOffMsOf } from '../../../replica/streams/blocking/blocked-calls.js';
+import { PubSub } from '../../../replica/streams/pubsub/pubsub.js';
+import { PubSubTransport } from '../../../replica/streams/pubsub/transport.js';
 import type { Storage } from '../../../storage/storage.js';
 import type { Transport } from '../../../transport/transport.js';
 import type { ProcessRun, ProcessRunOptions } from './process-run.js';
 
-/** The parts of a running replica that a client protocol uses. */
+/** The parts of a running replica that clients reach. */
 export interface Served {
   readonly scheduler: Scheduler;
   readonly time: Replica['time'];
   readonly level: Replica['level'];
-  readonly blockedCalls: BlockedCalls;
+  readonly router: NodeRouter;
+  readonly redis: RespService;
   keyspace(name: string): Keyspace | undefined;
   /** The system group revision that created the keyspace, as known to this replica; null if it has no record. */
   createdAt(name: string): number | null;
 }
 
-/** Assembles the keyspaces of a replica that has a system group, as src/host does. */
+const ignore = (): undefined => undefined;
+/** Simulated replicas keep no metrics, because the registry samples the real process. */
+const NO_METRICS = {
+  onScrape: ignore,
+  countRefused: ignore,
+  observeRequest: ignore,
+  text: () => Promise.resolve(''),
+  json: () => Promise.resolve([]),
+};
+
+/** Wraps the peer links so that they also carry pub/sub, as src/host does. */
+export function withPubSub({ machine, runId, self }: ProcessRunOptions, transport: Transport): Transport {
+  return new PubSubTransport(transport, { self, pubsub: new PubSub(), scheduler: machine.schedulerOf(runId) });
+}
+
+/** Assembles the router and the Redis port of a replica that has a system group. */
 export function placedKeyspaces(
   { machine, runId, self, topology }: ProcessRunOptions,
   replica: Replica,
@@ -28,28 +46,34 @@ export function placedKeyspaces(
   transport: Transport,
 ): Pick<ProcessRun, 'keyspace' | 'system' | 'served'> {
   let sessions = 0;
-  const keyspaces = new ReplicaKeyspaces({
+  const timers = { clock: machine.clock, scheduler: machine.schedulerOf(runId) };
+  const router = new NodeRouter({
     topology,
     replica,
     storage,
     transport,
-    replicas: replicasOf(topology),
-    clock: machine.clock,
-    scheduler: machine.schedulerOf(runId),
+    ...timers,
     mintClientId: () => `${self} ${runId} ${++sessions}`,
-    draining: () => false,
-    full: () => null,
+    metrics: NO_METRICS,
+    warnings: { all: [] },
   });
-  const keyspace = assertDefined(keyspaces.keyspace(topology.defaultKeyspace), 'the topology has the keyspace');
+  const redis = new RespService(router, {
+    host: `${self}.sim`,
+    port: 6379,
+    ...timers,
+    blockedCalls: new BlockedCalls({ ...timers, cutOffMs: cutOffMsOf(topology.timing) }),
+    ...(transport instanceof PubSubTransport && { pubsub: transport.pubsub }),
+  });
   const served: Served = {
-    scheduler: machine.schedulerOf(runId),
+    scheduler: timers.scheduler,
     time: replica.time,
     level: replica.level,
-    blockedCalls: new BlockedCalls({ clock: machine.clock, scheduler: machine.schedulerOf(runId) }),
-    keyspace: (name) => keyspaces.keyspace(name),
+    router,
+    redis,
+    keyspace: (name) => router.keyspace(name),
     createdAt: (name) => replica.system?.records.find(({ config }) => config.name === name)?.created ?? null,
   };
-  return { keyspace, system: keyspaces.system ?? null, served };
+  return { keyspace: router.defaultKeyspace, system: router.system ?? null, served };
 }
 
 export function replicasOf({ replicas }: Topology): readonly ReplicaInfo[] {

@@ -1,3 +1,5 @@
+import type { Topology } from '../../../config/topology.js';
+import { leaderWaitMsOf } from '../../groups/common/parked.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { KeyString } from '../../../kv/types.js';
 import type { Keyspace } from '../../router.js';
@@ -121,4 +123,9 @@ function bytesOf({ args, wait }: BlockingRequest): number {
   for (const { length } of args) bytes += ARGUMENT_BYTES + length;
   for (const { key, queue } of wait.sources) bytes += SOURCE_BYTES + key.length + queue.length;
   return bytes;
+}
+
+/** The time without a leader after which blocked calls end, which outlasts a request and an election. */
+export function cutOffMsOf(timing: Topology['timing']): number {
+  return 2 * Math.max(timing.requestTimeoutMs, leaderWaitMsOf(timing));
 }

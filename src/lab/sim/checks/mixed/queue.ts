@@ -37,6 +37,8 @@ export class QueueCheck {
   readonly isReliable: boolean;
   readonly #pushes = new Map<string, Push>();
   readonly #pops = new Map<string, Exit & { readonly history: HistoryId }>();
+  /** The pops that have found the queue empty. */
+  readonly #misses: (Span & { readonly history: HistoryId })[] = [];
   /** The number of jobs that pops with an unknown outcome may have taken. */
   #unseenMax = 0;
 
@@ -62,6 +64,10 @@ export class QueueCheck {
     }
   }
 
+  foundEmpty(history: HistoryId, span: Span): void {
+    this.#misses.push({ ...span, history });
+  }
+
   /** Records a pop of up to `count` jobs whose outcome is unknown. */
   mayHavePopped(count: number): void {
     if (!this.isReliable) this.#unseenMax += count;
@@ -83,6 +89,19 @@ export class QueueCheck {
     }
     for (const job of lost) exits.set(job, UNSEEN);
     this.#checkOrder(exits);
+    this.#checkMisses(history, queued);
+  }
+
+  /** Checks that no pop found the queue empty while a job was in it from the pop's start to its end. */
+  #checkMisses(history: HistoryId, queued: readonly string[]): void {
+    for (const [job, push] of this.#pushes) {
+      const leftMs = queued.includes(job) ? Infinity : (this.#pops.get(job)?.calledMs ?? -Infinity);
+      const miss = this.#misses.find(
+        (each) => each.history === history && push.returnedMs < each.calledMs && each.returnedMs < leftMs,
+      );
+      if (miss !== undefined && push.history === history)
+        throw this.#broken('queue-wakes', `a pop at ${miss.calledMs} ms has missed ${job}`);
+    }
   }
 
   #exitsOf(history: HistoryId, queued: readonly string[], moved: readonly string[]): Map<string, Exit> {

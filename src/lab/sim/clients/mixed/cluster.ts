@@ -92,6 +92,11 @@ export class Cluster {
     return calledMs <= this.#upgradedAtMs;
   }
 
+  /** The keyspace's history on a replica; null if the replica does not know the keyspace. */
+  historyAt(served: Served): HistoryId | null {
+    return this.#options.mixed.isCreated ? served.createdAt(MIXED_KEYSPACE) : 0;
+  }
+
   /** How many partitions each creation of the keyspace begins with. */
   get firstPartitions(): number {
     return this.#options.mixed.partitions;

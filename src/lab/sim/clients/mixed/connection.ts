@@ -10,7 +10,6 @@ import type { Words } from '../collection-calls.js';
 import { callsOf } from '../transactions/requests.js';
 import type { Cluster } from './cluster.js';
 import type { Done, Failed, ReadLevel, Request, WriteTraits } from './messages.js';
-import { MIXED_KEYSPACE } from '../../world/options.js';
 
 const PAUSE_MS = 20;
 const PAUSE_MS_MAX = 200;
@@ -83,9 +82,9 @@ export class Connection {
         this.#cluster.ledger.mayVanish(each.key);
     }
     const session = this.#cluster.isOrdered && command.calls === undefined ? this.#nextSession() : null;
-    const { blocks, changes } = options;
+    const { changes } = options;
     const done = await this.#call(
-      { type: 'write', command: session === null ? command : { ...command, session }, blocks, changes },
+      { type: 'write', command: session === null ? command : { ...command, session }, changes },
       options,
     );
     if (session !== null) this.#idle.push(session);
@@ -165,16 +164,11 @@ export class Connection {
     const past = this.#check.before(keys);
     const isStrong = request.type === 'read' && request.level === 'strong' && cluster.isOrdered;
     const checkStrong = isStrong ? cluster.ledger.beforeStrongRead(keys) : null;
-    // A blocking call carries no position: it waits in the history that its replica serves.
-    const isBlocking = request.type === 'write' && request.blocks === true;
-    const history = isBlocking ? (to.served?.createdAt(MIXED_KEYSPACE) ?? past.history) : past.history;
     const answer = await cluster.send(to, request, sent.length === 0 ? null : sent.join(','), timeoutMs);
     cluster.trace?.(this.name, `${to.id}: ${request.type} ${keys.join(' ')}: ${describe(answer)}`);
     cluster.guard(() => {
-      if (answer.type === 'failed') return this.#onFailed({ ...past, history }, keys, answer.error);
+      if (answer.type === 'failed') return this.#onFailed(past, keys, answer.error);
       this.#last = to;
-      // The Redis protocol has no session tokens, so any history may serve a blocking call.
-      if (isBlocking) return;
       this.#check.served(past, answer.history);
       this.#takeToken(sent, answer);
       if (request.type === 'write') return this.#onWritten(past, request, answer, calledMs);

@@ -1,5 +1,3 @@
-import { createHash } from 'node:crypto';
-import { assert, assertDefined } from '../../../../base/assert.js';
 import type { ReplicaId, Revision } from '../../../../base/brand.js';
 import type { Dot } from '../../../../base/dot.js';
 import { KvorumError, toKvorumError } from '../../../../base/errors/error.js';
@@ -15,8 +13,6 @@ import type { CallRequest, Command, CommandResult, Item, KvReader, ScanOptions }
 import type { Consistency, Keyspace, RequestOptions } from '../../../../replica/router.js';
 import { runReadCall } from '../../../../replica/routing/read-call.js';
 import { SessionScope } from '../../../../replica/routing/session/scope.js';
-import { createSessionTokens } from '../../../../replica/routing/session/token.js';
-import { currentConsistency } from '../../../../replica/routing/supply.js';
 import { openWatch, type KeyspaceWatch, type WatchSink } from '../../../../replica/streams/watch/keyspace-watch.js';
 import type { HistoryId, Shown } from '../../checks/mixed/ledger.js';
 import type { WatchedChange } from '../../checks/mixed/watch.js';
@@ -24,15 +20,8 @@ import { MIXED_KEYSPACE } from '../../world/options.js';
 import type { Served } from '../../world/served.js';
 import type { Done, Failed, ReadLevel, Request, WatchMessage, WatchRequest } from './messages.js';
 
-const TOKENS = createSessionTokens({
-  cluster: 'sim',
-  keys: [{ id: 0, secret: createHash('sha256').update('sim').digest() }],
-});
-
 /** Interval of watch progress messages; shorter than in production because runs are short. */
 const PROGRESS_MS = 500;
-
-const NO_CHANGE: CommandResult = { revision: 0 as Revision, operations: [], error: null, duplicate: false };
 
 /** The error replies to a command above the feature level of its entry. */
 export const LACKS_COMMAND = /needs feature level|unknown (Redis )?command/i;
@@ -51,7 +40,7 @@ type Outcome = Pick<Done, 'items' | 'result' | 'reply'>;
 
 /**
  * Stands in for the HTTP routes of one replica. It only translates requests for the keyspace, using the production
- * session tokens, watches and blocked calls.
+ * session tokens and watches.
  */
 export class ApiFrontend {
   readonly #options: ApiFrontendOptions;
@@ -74,11 +63,10 @@ export class ApiFrontend {
     const { current } = this.#options.served.level;
     const late = callsIn(request).find(({ name }) => (CALLS.get(name)?.level ?? 0) > current);
     if (late !== undefined) return fail(tooNew(levelRefusal(callNamed(late.name), current).error));
-    const session = new SessionScope(TOKENS, token);
+    const session = new SessionScope(this.#options.served.router.sessions, token);
     const done = (outcome: Outcome): void => reply({ type: 'done', history, token: session.header(), ...outcome });
     const call = { keyspace, session, options: session.optionsFor(keyspace) ?? {}, done, fail };
-    if (request.type === 'write' && request.blocks === true) block(call, request.command, this.#options.served);
-    else if (request.type === 'write') write(call, request.command);
+    if (request.type === 'write') write(call, request.command);
     else if (request.type === 'query') query(call, request.call);
     else read(call, request);
   }
@@ -172,26 +160,6 @@ function write({ done, fail, keyspace, options, session }: Call, command: Comman
     0,
     options,
   );
-}
-
-/** Runs a blocking call as the Redis protocol server does. It does not report a revision. */
-function block({ done, fail, keyspace }: Call, { calls }: Command, { blockedCalls }: Served): void {
-  const { args, name } = assertDefined(calls?.list[0], 'a blocking command is one call');
-  const spec = callNamed(name);
-  const wait = spec.blocks?.(args) ?? null;
-  assert(wait !== null && !isError(wait), 'a client sends valid blocking calls');
-  blockedCalls.begin({
-    keyspace,
-    spec,
-    args,
-    wait,
-    consistency: currentConsistency(keyspace),
-    onBlocked: () => undefined,
-    onEnd(outcome) {
-      if (outcome.kind === 'reply') done({ items: new Map(), result: { ...NO_CHANGE, replies: [outcome.reply] } });
-      else if (outcome.kind !== 'abandoned') fail(outcome.error);
-    },
-  });
 }
 
 /** Converts TTLs to absolute times for a leaderless keyspace, as the receiving replica does. */

@@ -8,7 +8,11 @@ import type { Cluster } from './cluster.js';
 import { CollectionsClient } from './collections.js';
 import { Connection } from './connection.js';
 import { ExpiryClient } from './expiry.js';
+import { flushClient } from './flush.js';
 import { LockClient } from './lock.js';
+import { multiClient } from './multi.js';
+import { pipelineClient } from './pipeline.js';
+import { pubSubClient } from './pubsub.js';
 import { consumer, Producer } from './queue.js';
 import { sessionClient } from './session.js';
 import { WatchClient } from './watch.js';
@@ -22,6 +26,10 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   producer: (parts) => new Producer(parts),
   consumer,
   collections: (parts) => new CollectionsClient(parts),
+  pipeline: pipelineClient,
+  multi: multiClient,
+  pubsub: pubSubClient,
+  flush: flushClient,
 };
 
 /** Runs the clients of a plan: their rounds while faults last, then their last checks. */

@@ -9,8 +9,6 @@ import type { WatchedChange } from '../../checks/mixed/watch.js';
 export type ReadLevel = 'local' | 'strong';
 
 export interface WriteTraits {
-  /** True if the command is one blocking call, which waits at the replica that receives it. */
-  readonly blocks?: boolean | undefined;
   /** The keys that the command's calls are known to have changed; by default all of their keys. */
   readonly changes?: ((result: CommandResult, history: HistoryId) => readonly string[]) | undefined;
 }

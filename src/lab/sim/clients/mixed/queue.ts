@@ -1,15 +1,23 @@
-import { isKvorumError } from '../../../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../../../base/errors/error.js';
 import type { Reply } from '../../../../commands/index.js';
+import { isError } from '../../../../commands/replies.js';
 import type { CommandResult } from '../../../../kv/types.js';
+import type { HistoryId } from '../../checks/mixed/ledger.js';
 import type { QueueCheck } from '../../checks/mixed/queue.js';
 import { chance, pick } from '../../plan/random.js';
+import { Violation } from '../../world/types.js';
 import { checkSucceeded, elementsIn, nameOf, padded, partsOf, textOf, type Words } from '../collection-calls.js';
-import { commandOf, type ClientParts, type MixedClient } from './client.js';
+import { commandOf, TAGS, type ClientParts, type MixedClient } from './client.js';
+import { isUnknown, LOST, reconnecting, RedisConnection, shown } from './redis.js';
 
 /** Job sizes in bytes. A few of the large ones unpack a list, and each takes a leaf. */
 const JOB_BYTES = [0, 0, 0, 100, 900];
-/** The timeout of a blocking pop. It ends before the connection's first attempt does. */
 const BLOCK_SECONDS = '0.2';
+/** The times after which a client leaves a blocking pop, mostly beyond its timeout. */
+const PATIENCE_MS = [100, 1000, 1000, 1000, 1000, 1000];
+/** The time in which a healed replica receives a command, and that in which it serves a blocked one. */
+const SETTLE_MS = 100;
+const WAKE_UP_MS = 3000;
 const POP_COUNT = 3;
 
 /** The second list of a reliable queue. */
@@ -94,28 +102,60 @@ function isNil(reply: Reply): boolean {
   return reply === null || (typeof reply === 'object' && 'nullArray' in reply);
 }
 
-/** Pops jobs from the shared queues: plainly, from a script, or with a blocking command. */
-export function consumer({ cluster, connection, prng }: ClientParts): MixedClient {
+/** Pops jobs from the shared queues: plainly, from a script, or with a blocking command on the Redis port. */
+export function consumer(parts: ClientParts): MixedClient {
+  const { cluster, connection, prng } = parts;
+  const connect = reconnecting(parts);
+  const pop = async (queue: QueueCheck, { blocks, words }: Pop): Promise<readonly [HistoryId, Reply]> => {
+    if (blocks) {
+      const redis = await connect();
+      const [reply = null] = await redis.send([words], pick(prng, PATIENCE_MS));
+      if (isError(reply)) throw new KvorumError(isUnknown(reply) ? 'outcome_unknown' : 'busy');
+      return [redis.history, reply];
+    }
+    const keys = queue.isReliable ? [queue.key, movedKeyOf(queue)] : [queue.key];
+    const changes = ({ replies }: CommandResult): Words => (isNil(replies?.[0] ?? null) ? [] : keys);
+    const { history, result } = await connection.write(commandOf([words]), { changes });
+    checkSucceeded(result.replies);
+    return [history, result.replies?.[0] ?? null];
+  };
   return {
     async round() {
       const queue = pick(prng, cluster.queues);
-      const { blocks, count = 1, elementsOf = (reply: Reply) => [reply], words } = pick(prng, popsOf(queue));
-      const keys = queue.isReliable ? [queue.key, movedKeyOf(queue)] : [queue.key];
-      const changes = ({ replies }: CommandResult): Words => (isNil(replies?.[0] ?? null) ? [] : keys);
+      const drawn = pick(prng, popsOf(queue));
+      const { blocks, count = 1, elementsOf = (reply: Reply) => [reply] } = drawn;
       const calledMs = cluster.nowMs;
       try {
-        const { history, result } = await connection.write(commandOf([words]), { blocks, changes });
-        checkSucceeded(result.replies);
-        const reply = result.replies?.[0] ?? null;
-        if (isNil(reply)) return;
+        const [history, reply] = await pop(queue, drawn);
+        const span = { calledMs, returnedMs: cluster.nowMs };
+        if (isNil(reply)) return queue.foundEmpty(history, span);
         const jobs = elementsOf(reply).map(textOf).map(nameOf);
-        queue.popped(history, jobs, { calledMs, returnedMs: cluster.nowMs });
+        queue.popped(history, jobs, span);
         cluster.statistics.mixed[blocks ? 'jobsPoppedBlocking' : 'jobsPopped'] += jobs.length;
       } catch (error) {
         if (isKvorumError(error) && error.code === 'outcome_unknown') queue.mayHavePopped(count);
         throw error;
       }
     },
-    finish: () => Promise.resolve(),
+    finish: () => connection.retryUntilDone(() => checkWakeUp(parts)),
   };
+}
+
+/** Blocks two clients of a healed replica on a new list. After the first has left, a push must wake the second. */
+async function checkWakeUp(parts: ClientParts): Promise<void> {
+  const { cluster, connection, prng } = parts;
+  const [at, key] = [pick(prng, cluster.replicas), `${pick(prng, TAGS)}wake:${prng.uint32()}`];
+  const [leaving, staying] = [await RedisConnection.open(parts, at), await RedisConnection.open(parts, at)];
+  const pops = Promise.all([leaving, staying].map((redis) => redis.send([['brpop', key, '0']], WAKE_UP_MS)));
+  await cluster.sleep(SETTLE_MS);
+  const isBlocked = leaving.error === null && staying.error === null;
+  leaving.close();
+  await cluster.sleep(SETTLE_MS);
+  cluster.ledger.mayVanish(key);
+  if (isBlocked) await connection.write(commandOf([['lpush', key, 'job']]));
+  const reply = (await pops)[1]?.[0];
+  staying.close();
+  if (!isBlocked || (isError(reply) && reply !== LOST)) throw new KvorumError('busy');
+  if (shown(reply) !== `${key} job`)
+    throw new Violation('queue-wakes', `BRPOP ${key} at ${at.id} gets ${shown(reply)}`);
 }

@@ -24,6 +24,12 @@ export interface MixedStatistics {
   collectionsRenamed: number;
   /** The number of reads of a whole collection that were compared with its model. */
   collectionsCompared: number;
+  /** On the Redis port: pipelines without an error, EXECs that took effect, and EXECs that WATCH aborted. */
+  pipelines: number;
+  transactions: number;
+  watchConflicts: number;
+  messagesDelivered: number;
+  flushes: number;
 }
 
 export function createMixedStatistics(): MixedStatistics {
@@ -45,5 +51,10 @@ export function createMixedStatistics(): MixedStatistics {
     jobsPoppedBlocking: 0,
     collectionsRenamed: 0,
     collectionsCompared: 0,
+    pipelines: 0,
+    transactions: 0,
+    watchConflicts: 0,
+    messagesDelivered: 0,
+    flushes: 0,
   };
 }

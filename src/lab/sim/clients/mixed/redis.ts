@@ -1,0 +1,190 @@
+import { KvorumError } from '../../../../base/errors/error.js';
+import type { Reply } from '../../../../commands/index.js';
+import { isError } from '../../../../commands/replies.js';
+import type { HistoryId } from '../../checks/mixed/ledger.js';
+import { chance, pick } from '../../plan/random.js';
+import { MIXED_KEYSPACE } from '../../world/options.js';
+import type { Served } from '../../world/served.js';
+import { Violation, type SimProcess } from '../../world/types.js';
+import type { Words } from '../collection-calls.js';
+import type { ClientParts } from './client.js';
+import { LACKS_COMMAND } from './front.js';
+import { pipe, SimSocket } from './redis-socket.js';
+
+const CONNECT_MS = 300;
+/** The chance of moving to another replica between two rounds. */
+const MOVE_CHANCE = 0.05;
+/** The reply to a command whose connection ended first. */
+export const LOST: Reply = { error: 'UNKNOWN The connection is closed' };
+/** The errors that promise that nothing happened (docs/redis.md, "Errors"). */
+const REFUSAL = /^(BUSY|CLUSTERDOWN|TRYAGAIN|OOM|MISCONF|LOADING|NOREPLICAS|READONLY|NOTLEADER|EXECABORT) /;
+
+export function isUnknown(reply: Reply | undefined): boolean {
+  return isError(reply) && reply.error.startsWith('UNKNOWN ');
+}
+
+/** Decodes the RESP2 reply at the start of `text`, and returns it with the rest. Null if it is incomplete. */
+function decode(text: string): readonly [Reply, string] | null {
+  const end = text.indexOf('\r\n');
+  if (end < 0) return null;
+  const [kind, line] = [text[0], text.slice(1, end)];
+  const size = Number(line);
+  let rest = text.slice(end + 2);
+  if (kind === '+' || kind === '-') return [kind === '+' ? { status: line } : { error: line }, rest];
+  if (!/^[:$*]-?\d+$/.test(kind + line)) throw new Violation('reply-framing', `a reply is ${text.slice(0, 80)}`);
+  if (kind === ':' || size < 0) return [kind === ':' ? size : null, rest];
+  if (kind === '$')
+    return rest.length < size + 2 ? null : [Buffer.from(rest.slice(0, size), 'latin1'), rest.slice(size + 2)];
+  const parts: Reply[] = [];
+  while (parts.length < size) {
+    const part = decode(rest);
+    if (part === null) return null;
+    parts.push(part[0]);
+    rest = part[1];
+  }
+  return [parts, rest];
+}
+
+/** A reply as text, for comparisons and traces. */
+export function shown(reply: Reply | undefined): string {
+  if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
+  if (Array.isArray(reply)) return (reply as readonly Reply[]).map(shown).join(' ');
+  return typeof reply === 'object' && reply !== null ? Object.values(reply).join('') : String(reply);
+}
+
+/** A RESP2 connection to the Redis port of one replica. Any error that a valid command must not get is a Violation. */
+export class RedisConnection {
+  readonly at: SimProcess;
+  /** The run of the replica that accepted the connection. */
+  served: Served | null = null;
+  /** The creation of the mixed keyspace that the replica knew when it ran SELECT. */
+  history: HistoryId = 0;
+  isOpen = true;
+  /** The error of the last pipeline; null if it had none. */
+  error: string | null = null;
+  /** Receives the published messages. */
+  onMessage: (channel: string, text: string) => void = () => undefined;
+  readonly #parts: ClientParts;
+  readonly #send: (bytes: Buffer | null) => void;
+  readonly #waiting: ((reply: Reply) => void)[] = [];
+  readonly #stop: () => void;
+  #socket: SimSocket | null = null;
+  #received = '';
+
+  /** Connects and selects the keyspace. Rejects with `cannot_connect`. */
+  static async open(parts: ClientParts, at: SimProcess, keyspace = MIXED_KEYSPACE): Promise<RedisConnection> {
+    const connection = new RedisConnection(parts, at);
+    const [reply] = await connection.#exchange([['select', keyspace]], CONNECT_MS);
+    if (!isError(reply)) return connection;
+    connection.close();
+    throw new KvorumError('cannot_connect', reply.error);
+  }
+
+  private constructor(parts: ClientParts, at: SimProcess) {
+    const { cluster, prng } = parts;
+    this.at = at;
+    this.#parts = parts;
+    const early: (Buffer | null)[] = [];
+    const there = pipe(cluster, prng, (chunk) => this.#onServer((socket) => this.#deliver(socket, chunk)));
+    this.#send = (bytes) => (this.#socket === null ? void early.push(bytes) : there(bytes));
+    const accept = (): boolean => {
+      this.served = at.served;
+      if (this.served === null) return false;
+      this.#socket = new SimSocket(pipe(cluster, prng, (chunk) => cluster.guard(() => this.#onChunk(chunk))));
+      this.#onServer((socket) => this.served?.redis.accept(socket));
+      early.forEach(there);
+      return true;
+    };
+    this.#stop = cluster.clientNetwork.send(at, accept, () => this.close());
+  }
+
+  /** Sends a pipeline. After the timeout the client leaves, and the missing replies are `UNKNOWN`. */
+  async send(commands: readonly Words[], timeoutMs = this.#parts.cluster.attemptMs): Promise<readonly Reply[]> {
+    const { cluster, connection } = this.#parts;
+    const calledMs = cluster.nowMs;
+    const replies = await this.#exchange(commands, timeoutMs);
+    this.error = replies.find(isError)?.error ?? null;
+    for (const [at, reply] of replies.entries()) {
+      const outcome = isError(reply) ? (isUnknown(reply) ? 'unknown' : 'failed') : 'ok';
+      cluster.statistics.clients[outcome]++;
+      if (!isError(reply) || outcome === 'unknown' || REFUSAL.test(reply.error)) continue;
+      if (LACKS_COMMAND.test(reply.error) && cluster.mayBeOldAt(calledMs)) continue;
+      if (/^ERR .*keyspace/i.test(reply.error) && cluster.isDropped(this.history)) continue;
+      throw new Violation('true-refusal', `${commands[at]?.[0]} of ${connection.name} is answered ${reply.error}`);
+    }
+    return replies;
+  }
+
+  /** Sends a pipeline that has to succeed. Otherwise it closes the connection and rejects with `outcome_unknown`. */
+  async call(...commands: readonly Words[]): Promise<readonly Reply[]> {
+    const replies = await this.send(commands);
+    if (!replies.some(isError)) return replies;
+    this.close();
+    throw new KvorumError('outcome_unknown');
+  }
+
+  close(): void {
+    if (!this.isOpen) return;
+    this.isOpen = false;
+    this.#stop();
+    this.#send(null);
+    // The promises are resolved in an event after which their continuations run.
+    this.#parts.cluster.after(0, () => this.#waiting.splice(0).forEach((resolve) => resolve(LOST)));
+  }
+
+  async #exchange(commands: readonly Words[], timeoutMs: number): Promise<readonly Reply[]> {
+    const { cluster, connection } = this.#parts;
+    if (!this.isOpen || commands.length === 0) return commands.map(() => LOST);
+    const trace = (line: string): void =>
+      cluster.trace?.(connection.name, `${this.at.id}: redis ${line.slice(0, 400)}`);
+    const encode = (words: Words): string =>
+      `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+    if (cluster.trace) trace(`> ${commands.map((words) => words.join(' ')).join('; ')}`);
+    this.#send(Buffer.from(commands.map(encode).join(''), 'latin1'));
+    const cancel = cluster.after(timeoutMs, () => this.close());
+    const replies = await Promise.all(commands.map(() => new Promise<Reply>((resolve) => this.#waiting.push(resolve))));
+    cancel();
+    if (cluster.trace) trace(`< ${replies.map(shown).join('; ')}`);
+    return replies;
+  }
+
+  /** Runs `task` in the replica. A replica that has restarted resets the connection. */
+  #onServer(task: (socket: SimSocket) => void): void {
+    const socket = this.#socket;
+    if (socket !== null && this.at.served === this.served) this.at.request(() => task(socket));
+    else if (this.at.served !== null) this.close();
+  }
+
+  #deliver(socket: SimSocket, chunk: Buffer | null): void {
+    if (socket.bytesWritten === 0 && this.served !== null)
+      this.history = this.#parts.cluster.historyAt(this.served) ?? 0;
+    socket.receive(chunk);
+  }
+
+  #onChunk(chunk: Buffer | null): void {
+    if (chunk === null || !this.isOpen) return this.close();
+    this.#received += chunk.toString('latin1');
+    for (let next = decode(this.#received); next !== null; next = decode(this.#received)) {
+      const [reply] = next;
+      this.#received = next[1];
+      const parts = Array.isArray(reply) ? (reply as readonly Reply[]).map(shown) : [];
+      if (parts[0] === 'message' || parts[0] === 'pmessage') this.onMessage(parts[1] ?? '', parts.at(-1) ?? '');
+      else if (this.#waiting.length > 0) this.#waiting.shift()?.(reply);
+      else throw new Violation('reply-framing', `${this.at.id} sends ${shown(reply)}, which answers no command`);
+    }
+  }
+}
+
+/** Returns the source of a client's connection, which it replaces after an error, and sometimes without one. */
+export function reconnecting(parts: ClientParts, keyspace?: string) {
+  const { cluster, prng } = parts;
+  let last: RedisConnection | null = null;
+  return async (): Promise<RedisConnection> => {
+    if (last?.isOpen === true && last.error === null && !chance(prng, MOVE_CHANCE)) return last;
+    last?.close();
+    // A semisync follower names its leader.
+    const leader = cluster.replicas.find(({ id }) => last?.error?.includes(`The leader is ${id}`));
+    last = null;
+    return (last = await RedisConnection.open(parts, leader ?? pick(prng, cluster.replicas), keyspace));
+  };
+}
