@@ -1,10 +1,9 @@
 import { drawPlan, type DrawOptions } from './plan/draw/index.js';
 import type { Plan, SimulatedEngine } from './plan/plan.js';
+import { GroupsRun } from './runner/groups/run.js';
 import { LeaderlessRun } from './runner/leaderless/run.js';
-import { MixedRun } from './runner/mixed/run.js';
 import type { RunOptions } from './runner/options.js';
 import type { EngineRun } from './runner/phases.js';
-import { PlacedRun } from './runner/placed/run.js';
 import { RaftRun } from './runner/raft/run.js';
 import { SemisyncRun } from './runner/semisync/run.js';
 import { acknowledged, POOR_RUN_OPERATIONS, type Statistics } from './runner/statistics.js';
@@ -46,14 +45,10 @@ export function runSeed(seed: number, draw?: DrawOptions, options?: RunOptions):
  * serve, and the final checks of the whole history.
  */
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunResult> {
-  const run = runOf(plan, options);
+  const hasGroups = plan.mixed !== undefined || plan.placed !== undefined;
+  const run = new (hasGroups ? GroupsRun : RUNS[plan.engine])(plan, options);
   const violation = await execute(run);
   return { violation, hash: run.world.time.hash, statistics: run.statistics };
-}
-
-function runOf(plan: Plan, options: RunOptions): EngineRun {
-  if (plan.mixed !== undefined) return new MixedRun(plan, options);
-  return new (plan.placed === undefined ? RUNS[plan.engine] : PlacedRun)(plan, options);
 }
 
 /** Runs all phases and returns the first violation, or null. */

@@ -146,7 +146,8 @@ export class ClientWire {
   }
 }
 
-function isServedHere({ can, partitions }: Keyspace, key: string): boolean {
+/** True if the replica serves the key from its own member, without forwarding. */
+export function isServedHere({ can, partitions }: Keyspace, key: string): boolean {
   if (partitions === undefined) return true;
   const partition = partitions.of(key);
   if (!partitions.isHere(partition)) return false;

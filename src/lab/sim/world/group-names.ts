@@ -1,6 +1,4 @@
-import { parseOriginLog, type GroupId } from '../../../base/brand.js';
-import type { KeyspaceConfig } from '../../../config/topology.js';
-import { groupsOfRecord, type PlacedRecord } from '../../../replica/control/system/records.js';
+import { groupId, parseOriginLog, type GroupId } from '../../../base/brand.js';
 
 /** Matches the move number in a moved partition's log name (groupBetween in replica/control/system/records.ts). */
 const STAY = /(~\d+(?:x\d+)?)\.(\d+)(?=\/)/;
@@ -25,28 +23,38 @@ export function stayOfLog(log: GroupId): number {
   return Number(STAY.exec(log)?.[2] ?? 0);
 }
 
-/** One partition's group, in a keyspace with `partitions` partitions. */
-export interface PartitionGroup {
-  readonly group: GroupId;
-  readonly partition: number;
+/** The settings of a keyspace that determine the names of its groups. */
+export interface KeyspaceShape {
+  readonly name: string;
+  /** True if an operator creates the keyspace at run time; false if the topology lists it. */
+  readonly isCreated: boolean;
+  /** The number of partitions before any split. */
   readonly partitions: number;
-  /** The parent partition; null for an initial partition. */
-  readonly parent: PartitionGroup | null;
+  /** The number of replicas of each partition. If absent, every replica holds all partitions. */
+  readonly copies?: number;
 }
 
-/** The groups of the keyspace after 0 to `splits` splits. */
-export function groupsOfSplits(first: number, splits: number): readonly (readonly PartitionGroup[])[] {
-  const all: (readonly PartitionGroup[])[] = [];
-  for (let done = 0; done <= splits; done++) {
-    const partitions = first * 2 ** done;
-    const config = { name: 'default', partitions } as KeyspaceConfig;
-    const record = { config, created: 0, database: 0, ...(done > 0 && { isSplit: true }) } as unknown as PlacedRecord;
-    const before = all.at(-1);
-    all.push(
-      groupsOfRecord(record).map((group, partition) => {
-        return { group, partition, partitions, parent: before?.[Math.floor(partition / 2)] ?? null };
-      }),
-    );
-  }
-  return all;
+/** The name of a partition's group, as `groupsOfRecord` derives it. `created` is 0 for a keyspace of the topology. */
+export function groupOf(shape: KeyspaceShape, created: number, partitions: number, partition: number): GroupId {
+  const { copies, isCreated, name } = shape;
+  if (partitions > shape.partitions) return groupId(`${name}~${created}x${partitions}`, partition);
+  return groupId(isCreated || copies !== undefined ? `${name}~${created}` : name, partition);
+}
+
+/** One partition of a keyspace with `partitions` partitions. */
+export interface Partition {
+  readonly partition: number;
+  readonly partitions: number;
+  /** The group that was split into this partition and its sibling; null for an initial partition. */
+  readonly parent: GroupId | null;
+}
+
+/** The partition that a group holds; null if the group does not belong to the keyspace. */
+export function partitionNamed(shape: KeyspaceShape, group: GroupId): Partition | null {
+  const [, name, created, count, number] = /^(\w+)(?:~(\d+)(?:x(\d+))?)?\/(\d+)$/.exec(group) ?? [];
+  if (name !== shape.name) return null;
+  const partition = Number(number);
+  if (count === undefined) return { partition, partitions: shape.partitions, parent: null };
+  const partitions = Number(count);
+  return { partition, partitions, parent: groupOf(shape, Number(created), partitions / 2, Math.floor(partition / 2)) };
 }

@@ -5,11 +5,11 @@ import { decodeMeta } from '../../../../kv/records.js';
 import type { KvReader } from '../../../../kv/types.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 import type { SimulatedEngine } from '../../plan/plan.js';
-import type { PartitionGroup } from '../../world/group-names.js';
+import type { Partition } from '../../world/group-names.js';
 import { forwardTo } from '../../world/forward.js';
 import { Violation, type Observer, type World } from '../../world/types.js';
-import { createLeaderlessChecks, type LeaderlessChecks } from '../leaderless/index.js';
-import type { GroundTruth } from '../leaderless/truth.js';
+import { createLeaderlessChecks } from '../leaderless/index.js';
+import type { GroundTruth, KnownBatch } from '../leaderless/truth.js';
 import { createRaftChecks } from '../raft/index.js';
 import { createSemisyncChecks } from '../semisync/index.js';
 import { Scope } from './scope.js';
@@ -17,34 +17,35 @@ import { Scope } from './scope.js';
 export interface GroupChecksOptions {
   readonly group: GroupId;
   readonly engine: SimulatedEngine;
-  /** The partition that the group holds; null for the system group. */
-  readonly partition: PartitionGroup | null;
+  /** The partition that the group holds; null for a group outside the keyspace. */
+  readonly partition: Partition | null;
   /** The checks of the parent partition; null for a group that existed from the start. */
   readonly parent: GroupChecks | null;
   /** The replication factor. */
   readonly copies: number;
   readonly nowMs: () => number;
-  /** The logical clock of the clients' history. */
-  readonly tick: () => number;
   /** The replicas that hold the group according to the newest cluster metadata. */
   readonly holders: () => readonly ReplicaId[];
   /** The replica to which the group is being moved, if any. */
   readonly coming: () => ReplicaId | null;
+  /** Further observers of the group. */
+  readonly observers: readonly Observer[];
 }
 
 /** The engine's invariant checkers, scoped to one of several groups. */
 export interface GroupChecks {
   readonly group: GroupId;
   readonly observer: Observer;
-  /** The checks and acknowledged dots of a leaderless group; null for other engines. */
-  readonly leaderless: AcknowledgedBatches | null;
+  /** The writes of a leaderless group, including those of its ancestors; null for other engines. */
+  readonly leaderless: Batches | null;
   /** Runs the final checks. Throws Violation. */
   readonly atEnd: (world: World) => void;
 }
 
-interface AcknowledgedBatches {
-  readonly checks: LeaderlessChecks;
-  readonly acknowledged: readonly Dot[];
+interface Batches {
+  /** Calls the listener with every batch, past and future. */
+  readonly each: (listener: (batch: KnownBatch) => void) => void;
+  readonly acknowledged: () => readonly Dot[];
 }
 
 export function createGroupChecks(options: GroupChecksOptions): GroupChecks {
@@ -54,17 +55,17 @@ export function createGroupChecks(options: GroupChecksOptions): GroupChecks {
   return {
     group,
     leaderless,
-    observer: scope.observe(forwardTo(checks.observers)),
+    observer: scope.observe(forwardTo([...checks.observers, ...options.observers])),
     atEnd: (world) => {
       checks.atEnd(scope.worldOf(world));
-      if (partition !== null) checkKeys(world, partition, options.holders());
+      if (partition !== null) checkKeys(world, group, partition, options.holders());
     },
   };
 }
 
 type EngineChecks = {
   readonly observers: readonly Observer[];
-  readonly leaderless?: AcknowledgedBatches;
+  readonly leaderless?: Batches;
   atEnd(world: Pick<World, 'processes'>): void;
 };
 
@@ -74,12 +75,12 @@ function checksOf(options: GroupChecksOptions): EngineChecks {
   return engine === 'semisync' ? semisyncChecksOf(options) : leaderlessChecksOf(engine, options);
 }
 
-function semisyncChecksOf({ copies, nowMs, parent, tick }: GroupChecksOptions): EngineChecks {
+function semisyncChecksOf({ copies, nowMs, parent }: GroupChecksOptions): EngineChecks {
   const checks = createSemisyncChecks({
     followers: copies - 1,
     formedWith: 1,
     nowMs,
-    tick,
+    tick: () => 0, // Only forced promotions need the clients' logical clock.
     isDamaged: () => false,
     clockStretch: 1,
     slackMs: 0,
@@ -106,22 +107,28 @@ function leaderlessChecksOf(engine: 'lww' | 'causal', options: GroupChecksOption
     belongs: (key) => partition === null || isIn(partition, key),
   });
   const { truth } = checks.facts;
-  const acknowledged: Dot[] = [];
+  const own: Dot[] = [];
   const noted: Observer = {
     onAcknowledged: (_process, _revision, dot) => {
-      if (dot !== undefined) acknowledged.push(dot);
+      if (dot !== undefined) own.push(dot);
     },
   };
-  const before = parent?.leaderless ?? null;
-  before?.checks.facts.onNew((batch) => truth.inherit(batch));
+  const batches: KnownBatch[] = [];
+  checks.facts.onNew((batch) => batches.push(batch));
+  const each = (listener: (batch: KnownBatch) => void): void => {
+    for (const batch of batches) listener(batch);
+    checks.facts.onNew(listener);
+  };
+  parent?.leaderless?.each((batch) => truth.inherit(batch));
+  const acknowledged = (): readonly Dot[] => [...(parent?.leaderless?.acknowledged() ?? []), ...own];
   return {
     observers: [...checks.observers, noted],
-    leaderless: { checks, acknowledged },
-    atEnd: (world) => checkAgreement(world, holders(), [...(before?.acknowledged ?? []), ...acknowledged], truth),
+    leaderless: { each, acknowledged },
+    atEnd: (world) => checkAgreement(world, holders(), acknowledged(), truth),
   };
 }
 
-function isIn({ partition, partitions }: PartitionGroup, key: string): boolean {
+function isIn({ partition, partitions }: Partition, key: string): boolean {
   return partitionOf(key, partitions) === partition;
 }
 
@@ -142,8 +149,9 @@ function checkAgreement(
       throw new Violation('acknowledged-present', `${id} lacks ${lost.origin}:${lost.seq}, which was acknowledged`);
     }
     for (const key of truth.keys) {
-      const { value = null } = truth.winner(key, kv.vector) ?? {};
+      const { expiresAtMs = null, value = null } = truth.winner(key, kv.vector) ?? {};
       const item = reader.get(key);
+      if (item === undefined && expiresAtMs !== null && expiresAtMs <= reader.nowMs) continue;
       const shown =
         item === undefined ? null : Buffer.from(item.source.subarray(item.start, item.end)).toString('latin1');
       if (shown !== value) throw new Violation('last-write-wins', `${id} has ${shown} as ${key}, not ${value}`);
@@ -156,12 +164,12 @@ function checkAgreement(
 const KEYS_PER_PAGE = 1000;
 
 /** Checks that a partition holds only keys that hash to it. */
-function checkKeys({ processes }: World, partition: PartitionGroup, holders: readonly ReplicaId[]): void {
+function checkKeys({ processes }: World, group: GroupId, partition: Partition, holders: readonly ReplicaId[]): void {
   for (const id of holders) {
-    const reader = processes.get(id)?.memberOf(partition.group)?.reader;
+    const reader = processes.get(id)?.memberOf(group)?.reader;
     const stray = reader === undefined ? undefined : keysOf(reader).find((key) => !isIn(partition, key));
     if (stray === undefined) continue;
-    throw new Violation('one-partition', `${id} has ${stray} in ${partition.group}, to which it does not belong`);
+    throw new Violation('one-partition', `${id} has ${stray} in ${group}, to which it does not belong`);
   }
 }
 

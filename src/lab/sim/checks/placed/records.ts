@@ -18,8 +18,8 @@ export class RecordChecks implements Observer {
   #revision = 0;
   /** The serialised records at each revision of the system group, which must be the same on all replicas. */
   readonly #known = new Map<number, string>();
-  /** Called with the first replica that applies each step of a split. */
-  onSplitting: (process: SimProcess) => void = () => undefined;
+  /** Called with the first replica that applies each revision, and with the records before it. */
+  onChanged: (process: SimProcess, before: readonly PlacedRecord[]) => void = () => undefined;
   readonly #last = new Map<ReplicaId, Applied>();
   /** The membership in the last snapshot installed, by replica and log. */
   readonly #installed = new Map<string, Membership>();
@@ -47,8 +47,9 @@ export class RecordChecks implements Observer {
     }
     if (revision <= this.#revision) return;
     this.#revision = revision;
+    const before = this.records;
     this.records = records;
-    if (this.splitting) this.onSplitting(process);
+    this.onChanged(process, before);
   }
 
   /** True while partition moves are running or planned. */

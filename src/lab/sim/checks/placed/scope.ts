@@ -4,6 +4,46 @@ import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { partitionOfGroup, stayOfLog } from '../../world/group-names.js';
 import type { Observer, SimProcess, World } from '../../world/types.js';
 
+/** The properties of a process that checkers read, with its member of one group. */
+class Scoped implements Pick<SimProcess, 'failure' | 'id' | 'leaderless' | 'member' | 'memberOf' | 'semisync' | 'state'> {
+  readonly id: ReplicaId;
+  readonly #process: SimProcess;
+  readonly #group: GroupId;
+
+  constructor(process: SimProcess, group: GroupId) {
+    this.id = process.id;
+    this.#process = process;
+    this.#group = group;
+  }
+
+  get state() {
+    return this.#process.state;
+  }
+
+  get failure() {
+    return this.#process.failure;
+  }
+
+  get member() {
+    const member = this.memberOf(this.#group);
+    return member?.engine === 'raft' ? member : null;
+  }
+
+  get semisync() {
+    const member = this.memberOf(this.#group);
+    return member?.engine === 'semisync' ? member : null;
+  }
+
+  get leaderless() {
+    const member = this.memberOf(this.#group);
+    return member !== null && isLeaderless(member) ? member : null;
+  }
+
+  memberOf(group: GroupId) {
+    return this.#process.memberOf(group);
+  }
+}
+
 /** Presents one group of a multi-group world to observers that were written for a single group. */
 export class Scope {
   readonly #group: GroupId;
@@ -19,22 +59,7 @@ export class Scope {
   /** A view of the process whose member is the one of this group. */
   of(process: SimProcess): SimProcess {
     let seen = this.#seen.get(process);
-    if (seen === undefined) {
-      const group = this.#group;
-      seen = new Proxy(process, {
-        get(target, name) {
-          if (name !== 'member' && name !== 'semisync' && name !== 'leaderless') {
-            const value: unknown = Reflect.get(target, name);
-            return typeof value === 'function' ? (value.bind(target) as unknown) : value;
-          }
-          const member = target.memberOf(group);
-          if (member === null) return null;
-          const kind = isLeaderless(member) ? 'leaderless' : member.engine === 'raft' ? 'member' : 'semisync';
-          return kind === name ? member : null;
-        },
-      });
-      this.#seen.set(process, seen);
-    }
+    if (seen === undefined) this.#seen.set(process, (seen = new Scoped(process, this.#group) as unknown as SimProcess));
     return seen;
   }
 

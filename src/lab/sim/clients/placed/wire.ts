@@ -1,23 +1,22 @@
-import { assert, assertDefined } from '../../../../base/assert.js';
-import type { GroupId, ReplicaId } from '../../../../base/brand.js';
+import { assertDefined } from '../../../../base/assert.js';
+import type { ReplicaId } from '../../../../base/brand.js';
 import { partitionOf } from '../../../../base/hash-slot.js';
 import type { Consistency } from '../../../../replica/router.js';
+import type { ClusterChecks } from '../../checks/placed/cluster-checks.js';
+import type { RecordChecks } from '../../checks/placed/records.js';
 import type { SimulatedEngine } from '../../plan/plan.js';
-import type { PartitionGroup } from '../../world/group-names.js';
 import type { Observer, SimProcess, World } from '../../world/types.js';
 import type { Answer } from '../answer.js';
 import type { History } from '../history.js';
 import { ClientWire, keyOf, type ClientWireOptions, type Request, type Sender } from '../wire.js';
 
-export interface PlacedWireOptions extends Omit<ClientWireOptions, 'history' | 'observers'> {
+export interface PlacedWireOptions extends ClientWireOptions {
   readonly engine: SimulatedEngine;
   readonly history: History;
-  /** The partitions after all splits of the plan. */
-  readonly partitions: readonly PartitionGroup[];
-  /** The observers of a group. */
-  readonly observersOf: (group: GroupId) => readonly Observer[];
-  /** Called when a replica serves a read from its local state. */
-  readonly onServed: (process: SimProcess, group: GroupId) => void;
+  /** The number of partitions after all splits of the plan. */
+  readonly partitions: number;
+  readonly checks: ClusterChecks;
+  readonly records: RecordChecks;
 }
 
 /** Maps the consistency levels of Raft clients to those of the other engines. */
@@ -37,23 +36,23 @@ export class PlacedWire implements Sender {
   readonly #world: World;
   readonly #wires: readonly ClientWire[];
 
-  constructor({ engine, history, observersOf, onServed, partitions, ...options }: PlacedWireOptions) {
+  constructor({ checks, engine, history, partitions, records, ...options }: PlacedWireOptions) {
     this.#engine = engine;
     this.#world = options.world;
-    this.#wires = partitions.map((partition) => {
-      const served = (by: SimProcess): void => onServed(by, groupAt(by, partition));
+    this.#wires = Array.from({ length: partitions }, (_, partition) => {
+      const checksAt = ({ keyspace }: SimProcess) => {
+        const count = assertDefined(keyspace, 'a replica that responds runs').partitions?.groups.length ?? 1;
+        return checks.ofPartition(0, count, Math.floor((partition * count) / partitions));
+      };
+      const served = (by: SimProcess): void => records.onServed(by, checksAt(by).group);
       const serving: Observer = {
-        onAcknowledged: (by, ...write) => {
-          for (const each of observersOf(groupAt(by, partition))) each.onAcknowledged?.(by, ...write);
-        },
-        onRead: (by, ...read) => {
-          for (const each of observersOf(groupAt(by, partition))) each.onRead?.(by, ...read);
-        },
+        onAcknowledged: (by, ...write) => checksAt(by).observer.onAcknowledged?.(by, ...write),
+        onRead: (by, ...read) => checksAt(by).observer.onRead?.(by, ...read),
       };
       return new ClientWire({
         ...options,
-        observers: [serving, { onRead: served }],
-        prng: options.prng.fork(partition.group),
+        observers: [serving, ...options.observers, { onRead: served }],
+        prng: options.prng.fork(`${partition}`),
         history: {
           sighted: (...sight) => {
             if (engine === 'raft' || engine === 'semisync') history.sighted(...sight);
@@ -90,13 +89,4 @@ export class PlacedWire implements Sender {
     });
     return () => stop();
   }
-}
-
-/** The group that the replica currently uses for the partition's keys. */
-function groupAt({ id, keyspace }: SimProcess, partition: PartitionGroup): GroupId {
-  const count = keyspace?.partitions?.groups.length ?? partition.partitions;
-  let at = partition;
-  while (at.partitions > count && at.parent !== null) at = at.parent;
-  assert(at.partitions === count, `${id} has as many partitions as splits have made`);
-  return at.group;
 }

@@ -7,7 +7,6 @@ import { withMixedWorkload } from './mixed.js';
 import { withPlacement } from './placed.js';
 import { drawRaftPlan } from './raft.js';
 import { drawSemisyncPlan } from './semisync.js';
-import { withSplits } from './splits.js';
 import { createPrng } from '../../../../base/prng.js';
 
 export type { DrawOptions } from './options.js';
@@ -33,8 +32,7 @@ function drawWorld(seed: number, options: DrawOptions): Plan {
   const expiring = options.expiry === true ? withExpiry(drawn, seed) : drawn;
   const plan = options.transactions === true ? withTransactions(expiring, seed) : expiring;
   const { placed, regions, splits } = options;
-  if (splits === true) return withSplits(plan, seed, options);
-  if (placed === true) return withPlacement(plan, seed, options);
+  if (placed === true || splits === true) return withPlacement(plan, seed, options);
   return regions === undefined ? plan : { ...plan, knobs: { ...plan.knobs, regions } };
 }
 

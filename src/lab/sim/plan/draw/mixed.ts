@@ -1,13 +1,12 @@
-import { assertDefined } from '../../../../base/assert.js';
 import { createPrng, type Prng } from '../../../../base/prng.js';
 import { RIGHT_MS } from '../../checks/mixed/clocks.js';
 import { chance, pick } from '../random.js';
 import type { FaultClass } from '../faults.js';
-import { NEMESES } from '../nemesis/index.js';
 import { HOUR_MS, WRONG_CLOCKS_MS } from '../nemesis/mixed.js';
-import type { MixedPlan, NemesisAction, Plan, Scalar } from '../plan.js';
+import type { MixedPlan, Plan } from '../plan.js';
+import { drawSplits, INHERITED, Script, WEIGHTS, withGroups } from './groups.js';
 import { drawMixedClients } from './mixed-clients.js';
-import { drawAction, drawNemeses, type BurstSchedule, type Weights } from './nemeses.js';
+import { drawNemeses, type BurstSchedule } from './nemeses.js';
 import type { DrawOptions } from './options.js';
 
 /** The chance of each fault class. None destroys data. `region` and `membership` together move partitions. */
@@ -21,34 +20,6 @@ const FAULTS: Readonly<Partial<Record<FaultClass, number>>> = {
   membership: 1,
   region: 1,
 };
-
-/** Fault classes kept from the engine's plan, whose timeouts were drawn to fit them. */
-const INHERITED: readonly FaultClass[] = ['network', 'disk', 'clients'];
-
-const WEIGHTS: Weights = {
-  isolate: 8,
-  'random-partition': 3,
-  bridge: 2,
-  storm: 2,
-  reset: 2,
-  'crash-leader': 5,
-  crash: 5,
-  'power-leader': 3,
-  power: 3,
-  'slow-disk': 2,
-  pause: 6,
-  'stall-then-lead': 8,
-  checkpoint: 3,
-};
-
-const IN_SPLIT = [
-  'isolate-in-split',
-  'crash-in-split',
-  'crash-driver-in-split',
-  'pause-in-split',
-  'lose-in-split',
-  'cancel-split',
-];
 
 /** Calm periods are long enough for a lock to expire and be acquired again. */
 const BURST_SCHEDULE: BurstSchedule = { bursts: [2, 3], calmMs: 800, calms: [1, 2, 3] };
@@ -65,53 +36,26 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   const replicas = Math.max(REPLICAS_MIN, options.replicas ?? pick(prng, [3, 3, 3, 4, 5]));
   const faults = drawClasses(prng.fork('faults'), plan, options);
   const keyspace = drawKeyspace(prng.fork('keyspace'), replicas);
-  const { nemeses, safetyMs } = drawNemeses(prng.fork('nemeses'), WEIGHTS, faults, BURST_SCHEDULE);
-  const script = new Script(faults, safetyMs);
-  drawOperator(prng.fork('operator'), script, keyspace);
+  const regions = pick(createPrng(seed).fork('regions'), [0, 0, 0, 2, 3]);
+  const weights = regions === 0 ? WEIGHTS : { ...WEIGHTS, 'lose-region': 8, 'cut-region': 8 };
+  const script = new Script(faults, drawNemeses(prng.fork('nemeses'), weights, faults, BURST_SCHEDULE));
+  drawOperator(prng.fork('operator'), script, keyspace, regions > 0);
   const { clocksAheadMs, timeFromMs } = drawClocks(prng.fork('clocks'), script, replicas);
   const step = prng.fork('step');
   // Step only synchronised clocks, because a step on top of their skew would make them count as wrong.
   const areInStep = clocksAheadMs.every((aheadMs) => aheadMs === 0 || Math.abs(aheadMs) > RIGHT_MS);
   if (areInStep && chance(step, 0.4)) script.add(step, 'step-clocks', timeFromMs + step.between(200, 1500));
-  const { leaderless, semisync } = plan;
   const heap = prng.fork('heap');
   return {
-    ...plan,
-    ...(chance(heap, 1 / 3) && { knobs: { ...plan.knobs, heapBytes: pick(heap, SMALL_HEAPS_BYTES) } }),
-    replicas,
-    expected: 0,
-    faults,
-    // These clients send no contexts, which siblings would need.
-    ...(leaderless !== undefined && { leaderless: { ...leaderless, conflicts: 'lww' } }),
-    // These worlds have no operator to promote a leader.
-    ...(semisync !== undefined && { semisync: { ...semisync, promotion: 'auto', allowAsync: false, writeQuorum: 1 } }),
+    ...withGroups(plan, replicas, script, AFTERMATH_MS),
+    knobs: {
+      ...plan.knobs,
+      ...(chance(heap, 1 / 3) && { heapBytes: pick(heap, SMALL_HEAPS_BYTES) }),
+      ...(regions > 0 && { regions }),
+    },
     clients: [],
     mixed: { ...keyspace, clocksAheadMs, clients: drawMixedClients(prng.fork('clients'), plan, timeFromMs) },
-    nemeses: [...nemeses, ...script.actions].sort((one, other) => one.atMs - other.atMs),
-    settled: true,
-    safetyMs: safetyMs + AFTERMATH_MS,
-    healAll: true,
   };
-}
-
-/** Scripted actions that are added to the random bursts of faults. */
-class Script {
-  readonly actions: NemesisAction[] = [];
-  readonly faults: readonly FaultClass[];
-  readonly untilMs: number;
-
-  constructor(faults: readonly FaultClass[], untilMs: number) {
-    this.faults = faults;
-    this.untilMs = untilMs;
-  }
-
-  /** Adds an action unless the world lacks one of its fault classes. `fixed` overrides drawn options. */
-  add(prng: Prng, name: string, atMs: number, fixed: Readonly<Record<string, Scalar>> = {}): void {
-    const nemesis = assertDefined(NEMESES.get(name), 'every weighted nemesis is defined');
-    const action = drawAction(prng, nemesis, atMs);
-    if (!nemesis.faults.every((each) => this.faults.includes(each))) return;
-    this.actions.push({ ...action, options: { ...action.options, ...fixed } });
-  }
 }
 
 function drawClasses(prng: Prng, plan: Plan, { faults: allowed }: DrawOptions): FaultClass[] {
@@ -128,18 +72,9 @@ function drawKeyspace(prng: Prng, replicas: number): MixedKeyspace {
   return isPlaced ? { ...keyspace, copies: Math.min(3, replicas - 1) } : keyspace;
 }
 
-function drawOperator(prng: Prng, script: Script, { copies, isCreated }: MixedKeyspace): void {
+function drawOperator(prng: Prng, script: Script, { copies, isCreated }: MixedKeyspace, hasRegions: boolean): void {
   const anyTime = (): number => prng.between(0, script.untilMs);
-  // Schedule splits early, because one starts only while all replicas are up.
-  const early = (): number => Math.floor(anyTime() * 0.7);
-  for (let splits = pick(prng, [1, 1, 2]); splits > 0; splits--) {
-    const atMs = early();
-    const isMissed = chance(prng, 0.35);
-    if (isMissed) script.add(prng, 'miss-split', atMs);
-    for (let faults = isMissed ? 0 : pick(prng, [0, 1, 1, 2]); faults > 0; faults--)
-      script.add(prng, pick(prng, IN_SPLIT), atMs);
-    script.add(prng, 'split', atMs);
-  }
+  drawSplits(prng, script, hasRegions);
   if (copies !== undefined) script.add(prng, 'drain', anyTime());
   for (let drops = isCreated ? pick(prng, [0, 1, 1, 2]) : 0; drops > 0; drops--) {
     const atMs = anyTime();

@@ -3,7 +3,9 @@ import { isLeaderless, type AnyMember } from '../../../../replica/groups/any-mem
 import { stateOf as stateOfLeaderless } from '../../checks/leaderless/convergence.js';
 import { groupsOfRecord, SYSTEM_GROUP, type PlacedRecord } from '../../../../replica/control/system/records.js';
 import type { RecordChecks } from '../../checks/placed/records.js';
+import { groupOf, type KeyspaceShape } from '../../world/group-names.js';
 import type { SimProcess, World } from '../../world/types.js';
+import type { Statistics } from '../statistics.js';
 
 /** The protocol core of a leader-based member; null if the member is leaderless, missing or not initialised. */
 export function coreOf(member: AnyMember | null) {
@@ -12,18 +14,21 @@ export function coreOf(member: AnyMember | null) {
 }
 
 /** An omniscient view of a keyspace's partitions across all processes. */
-export class PlacedView {
+export class KeyspaceView {
   readonly #world: World;
   /** The name of the keyspace that clients use. */
   readonly keyspace: string;
-  /** The keyspace's groups before it has a record. */
+  /** The keyspace's groups while it has no record. */
   readonly #first: readonly GroupId[];
+  readonly #isPlaced: boolean;
   readonly #records: RecordChecks;
 
-  constructor(world: World, keyspace: string, first: readonly GroupId[], records: RecordChecks) {
-    this.keyspace = keyspace;
+  constructor(world: World, shape: KeyspaceShape, records: RecordChecks) {
+    const { copies, isCreated, name, partitions } = shape;
+    this.keyspace = name;
     this.#world = world;
-    this.#first = first;
+    this.#first = Array.from({ length: isCreated ? 0 : partitions }, (_, at) => groupOf(shape, 0, partitions, at));
+    this.#isPlaced = copies !== undefined;
     this.#records = records;
   }
 
@@ -62,11 +67,6 @@ export class PlacedView {
     return this.#records.holders(group).flatMap((id) => this.#world.processes.get(id) ?? []);
   }
 
-  get #isPlaced(): boolean {
-    const config = this.record?.config ?? this.#world.topology.keyspaces.find(({ name }) => name === this.keyspace);
-    return config?.placement !== undefined;
-  }
-
   leader(group: GroupId): SimProcess | null {
     const termOf = (process: SimProcess): number => coreOf(process.memberOf(group))?.term ?? 0;
     const leaders = this.holders(group).filter(
@@ -78,11 +78,24 @@ export class PlacedView {
     );
   }
 
-  /** True if all members of the group exist and it can take requests. */
-  serves(group: GroupId): boolean {
-    const members = this.#members(group);
-    const isReady = members.every((member) => !isLeaderless(member) || member.core.ready);
-    return members.length > 0 && isReady && this.#isLed(group, members);
+  /** True if all members of all partitions exist and can take requests. */
+  get isServing(): boolean {
+    const serves = (group: GroupId): boolean => {
+      const members = this.#members(group);
+      const isReady = members.every((member) => !isLeaderless(member) || member.core.ready);
+      return members.length > 0 && isReady && this.#isLed(group, members);
+    };
+    return this.groups.length > 0 && this.groups.every(serves);
+  }
+
+  /** Counts the drops, splits and moves since the given records. */
+  count(statistics: Statistics, records: readonly PlacedRecord[]): void {
+    const before = records.find(({ config }) => config.name === this.keyspace);
+    const after = this.record;
+    if (before === undefined) return;
+    if (after?.created !== before.created) return void statistics.mixed.drops++;
+    statistics.splits += Math.log2(after.config.partitions / before.config.partitions);
+    statistics.mixed.moves += (after.lastMove ?? 0) - (before.lastMove ?? 0);
   }
 
   /** True if all holders have applied the same entries and none is pending. */

@@ -1,0 +1,80 @@
+import type { GroupId } from '../../../../base/brand.js';
+import type { SimulatedEngine } from '../../plan/plan.js';
+import { forwardTo } from '../../world/forward.js';
+import { groupOf, partitionNamed, partitionOfGroup, type KeyspaceShape } from '../../world/group-names.js';
+import type { Observer, SimProcess, World } from '../../world/types.js';
+import { createGroupChecks, type GroupChecks } from './group-checks.js';
+import type { RecordChecks } from './records.js';
+
+export interface ClusterChecksOptions {
+  readonly world: World;
+  readonly engine: SimulatedEngine;
+  readonly shape: KeyspaceShape;
+  readonly records: RecordChecks;
+  /** Creates a further observer for a group of the keyspace. */
+  readonly observerOf: (group: GroupId) => Observer;
+}
+
+/**
+ * Runs the invariants of each group's engine. Splits and creations make groups at any time, so a group's checks begin
+ * with its first event. Groups outside the keyspace, such as the system group, use Raft.
+ */
+export class ClusterChecks {
+  readonly observer: Observer;
+  readonly #options: ClusterChecksOptions;
+  readonly #groups = new Map<GroupId, GroupChecks>();
+  readonly #observers: Observer[] = [];
+  readonly #started = new Set<SimProcess>();
+
+  constructor(options: ClusterChecksOptions) {
+    this.#options = options;
+    const all = forwardTo(this.#observers);
+    const of = (log: GroupId): Observer => this.of(partitionOfGroup(log)).observer;
+    this.observer = {
+      ...all,
+      onStarted: (process, recovered) => {
+        for (const log of recovered.keys()) of(log);
+        this.#started.add(process);
+        all.onStarted?.(process, recovered);
+      },
+      onDurable: (process, records) => {
+        for (const each of new Set(records.map(({ group }) => of(group)))) each.onDurable?.(process, records);
+      },
+      onMessage: (process, log, message) => of(log).onMessage?.(process, log, message),
+      onApplied: (process, log, entry) => of(log).onApplied?.(process, log, entry),
+      onDelivered: (process, log, batch) => of(log).onDelivered?.(process, log, batch),
+      onCheckpoint: (process, log, ...rest) => of(log).onCheckpoint?.(process, log, ...rest),
+      onCheckpointFound: (process, log, mark) => of(log).onCheckpointFound?.(process, log, mark),
+    };
+  }
+
+  of(group: GroupId): GroupChecks {
+    return this.#groups.get(group) ?? this.#add(group);
+  }
+
+  /** The checks of a partition of the keyspace that revision `created` made, while it has `partitions` partitions. */
+  ofPartition(created: number, partitions: number, partition: number): GroupChecks {
+    return this.of(groupOf(this.#options.shape, created, partitions, partition));
+  }
+
+  #add(group: GroupId): GroupChecks {
+    const { engine, observerOf, records, shape, world } = this.#options;
+    const partition = partitionNamed(shape, group);
+    const everyone = [...world.processes.keys()];
+    const checks = createGroupChecks({
+      group,
+      partition,
+      engine: partition === null ? 'raft' : engine,
+      parent: partition?.parent ? this.of(partition.parent) : null,
+      copies: shape.copies ?? everyone.length,
+      nowMs: () => world.time.nowMs,
+      holders: () => (shape.copies === undefined ? everyone : records.holders(group)),
+      coming: () => records.coming(group),
+      observers: partition === null ? [] : [observerOf(group)],
+    });
+    this.#groups.set(group, checks);
+    this.#observers.push(checks.observer);
+    for (const process of this.#started) checks.observer.onStarted?.(process, new Map());
+    return checks;
+  }
+}

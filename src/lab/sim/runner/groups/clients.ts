@@ -1,0 +1,31 @@
+import type { Prng } from '../../../../base/prng.js';
+import type { ClusterChecks } from '../../checks/placed/cluster-checks.js';
+import type { RecordChecks } from '../../checks/placed/records.js';
+import type { Plan } from '../../plan/plan.js';
+import type { Observer } from '../../world/types.js';
+import type { RunOptions } from '../options.js';
+import type { LivenessWait } from '../phases.js';
+import type { Statistics } from '../statistics.js';
+import type { KeyspaceView } from './view.js';
+
+/** The workload of a world with several groups. */
+export interface Clients {
+  readonly observers: readonly Observer[];
+  start(): void;
+  /** Heals the clients' links, and lets them start no new operations. */
+  heal(): void;
+  /** Checks that the healed cluster serves, and that it has kept the clients' guarantees. Throws Violation. */
+  finish(): Promise<void>;
+}
+
+export interface ClientsOptions extends LivenessWait {
+  readonly plan: Plan;
+  readonly view: KeyspaceView;
+  readonly checks: ClusterChecks;
+  readonly records: RecordChecks;
+  readonly statistics: Statistics;
+  readonly options: RunOptions;
+  readonly prng: Prng;
+  /** Waits until moves and splits have finished and each group's replicas agree. Throws Violation. */
+  readonly converge: () => Promise<void>;
+}

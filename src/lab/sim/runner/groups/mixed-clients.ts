@@ -1,0 +1,96 @@
+import type { Prng } from '../../../../base/prng.js';
+import { keysOfCommand } from '../../../../commands/command-keys.js';
+import { Cluster } from '../../clients/mixed/cluster.js';
+import { Connection } from '../../clients/mixed/connection.js';
+import { MixedWorkload } from '../../clients/mixed/index.js';
+import type { Done, Failed, Request } from '../../clients/mixed/messages.js';
+import { hasChanged, isServedHere } from '../../clients/wire.js';
+import { HEALED_CLIENT_LINKS } from '../../plan/healed.js';
+import type { MixedPlan } from '../../plan/plan.js';
+import { MIXED_KEYSPACE } from '../../world/options.js';
+import { Violation, type SimProcess, type World } from '../../world/types.js';
+import type { Clients, ClientsOptions } from './clients.js';
+
+/** Keys per final read, below the limit of a quorum read. */
+const KEYS_PER_READ = 16;
+
+/** The clients of the mixed workload, each of which checks the guarantees that it relies on. */
+export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
+  const { converge, options, plan, prng, run, statistics, view, world } = parts;
+  setClocks(world, mixed.clocksAheadMs);
+  const cluster = new Cluster({
+    plan,
+    mixed,
+    world,
+    statistics,
+    isDropped: (history) => mixed.isCreated && history !== view.record?.created,
+    isSplitting: () => view.splitting,
+    onRequest: (at, request) => acknowledging(parts, at, request),
+    trace: options.onClient,
+    prng: prng.fork('clients'),
+  });
+  const workload = new MixedWorkload(cluster, mixed.clients);
+  // Clients begin when the keyspace serves, so that their times count like those of the nemeses.
+  const start = (): void => (view.isServing ? workload.start() : void cluster.after(5, start));
+  const mustEnd = async (what: string): Promise<void> => {
+    await run(world.time.nowMs + plan.livenessMs, () => workload.ended);
+    if (workload.ended) return;
+    throw new Violation('liveness', `after healing, ${workload.busy.join(', ')} do not ${what} within ${plan.livenessMs} ms`);
+  };
+  return {
+    observers: [cluster.observer],
+    start,
+    heal() {
+      cluster.clientNetwork.links = HEALED_CLIENT_LINKS;
+      workload.drain();
+    },
+    async finish() {
+      await mustEnd('finish');
+      await converge();
+      const history = mixed.isCreated ? (view.record?.created ?? 0) : 0;
+      workload.track('last', readBack(cluster, history, prng.fork('last reads')));
+      await mustEnd('complete their final reads');
+      workload.finish();
+      await mustEnd('get their last answers');
+    },
+  };
+}
+
+/** Returns a listener for the response, which reports an acknowledged write to the checks of its group. */
+function acknowledging({ checks }: ClientsOptions, at: SimProcess, request: Request): (answer: Done | Failed) => void {
+  const keyspace = at.served?.keyspace(MIXED_KEYSPACE);
+  // A blocking call reports no revision.
+  if (request.type !== 'write' || request.blocks === true || keyspace === undefined) return () => undefined;
+  const [key = ''] = keysOfCommand(request.command);
+  const wasHere = isServedHere(keyspace, key);
+  return (answer) => {
+    if (answer.type !== 'done' || answer.result === null || !hasChanged(answer.result)) return;
+    const { dot, revision } = answer.result;
+    if (dot === undefined && !(wasHere && isServedHere(keyspace, key))) return;
+    const { partitions } = keyspace;
+    const { observer } = checks.ofPartition(answer.history, partitions?.groups.length ?? 1, partitions?.of(key) ?? 0);
+    observer.onAcknowledged?.(at, revision, dot);
+  };
+}
+
+/** Checks that, after convergence, local reads on every replica return every acknowledged write. */
+async function readBack(cluster: Cluster, history: number, prng: Prng): Promise<void> {
+  const { ledger, replicas } = cluster;
+  const keys = [...ledger.of(history).newest.keys()];
+  const check = ledger.beforeStrongRead(keys);
+  for (const at of replicas) {
+    const connection = new Connection('last', cluster, prng);
+    for (let first = 0; first < keys.length; first += KEYS_PER_READ) {
+      const some = keys.slice(first, first + KEYS_PER_READ);
+      const { items } = await connection.retryUntilDone(() => connection.read('local', some, { at }));
+      for (const key of some) check(history, key, items.get(key) ?? null);
+    }
+  }
+}
+
+/** Sets the wall clock offsets, overriding the world's default skew. */
+function setClocks({ processes }: World, aheadMs: readonly number[]): void {
+  const all = [...processes.values()];
+  const startMs = all[0]?.wallMs ?? 0;
+  for (const [at, process] of all.entries()) process.setClock(1, startMs + (aheadMs[at] ?? 0) - process.wallMs);
+}

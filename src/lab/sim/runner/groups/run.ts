@@ -1,0 +1,131 @@
+import { assertDefined } from '../../../../base/assert.js';
+import { createPrng, type Prng } from '../../../../base/prng.js';
+import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
+import { ClusterChecks } from '../../checks/placed/cluster-checks.js';
+import { RecordChecks } from '../../checks/placed/records.js';
+import type { Plan } from '../../plan/plan.js';
+import { forwardTo } from '../../world/forward.js';
+import type { KeyspaceShape } from '../../world/group-names.js';
+import { createWorld } from '../../world/index.js';
+import { MIXED_KEYSPACE, type MixedKeyspace } from '../../world/options.js';
+import { Violation, type Observer, type World } from '../../world/types.js';
+import type { RunOptions } from '../options.js';
+import { healOrdered, SETTLED_WITHIN_MS } from '../ordered.js';
+import { OrderedTriggers } from '../ordered-triggers.js';
+import { runUntilOf, safetyPhase, type EngineRun, type RunUntil } from '../phases.js';
+import { createStatistics, type Statistics } from '../statistics.js';
+import { Triggers } from '../triggers.js';
+import type { Clients } from './clients.js';
+import { mixedClients } from './mixed-clients.js';
+import { registerClients } from './register-clients.js';
+import { GroupsStage } from './stage.js';
+import { coreOf, KeyspaceView } from './view.js';
+
+/** Assembles and drives one run of a world with a system group and a keyspace of several partitions. */
+export class GroupsRun implements EngineRun {
+  readonly statistics: Statistics = createStatistics();
+  readonly world: World;
+  readonly #plan: Plan;
+  readonly #options: RunOptions;
+  readonly #run: RunUntil;
+  readonly #checks: ClusterChecks;
+  readonly #view: KeyspaceView;
+  readonly #stage: GroupsStage;
+  readonly #clients: Clients;
+
+  constructor(plan: Plan, options: RunOptions) {
+    this.#plan = plan;
+    this.#options = options;
+    const { statistics } = this;
+    const prng = createPrng(plan.seed);
+    const shape = shapeOf(plan);
+    const keyspace = keyspaceOf(plan);
+    const records = new RecordChecks();
+    const late: Observer[] = [];
+    const observers = [records, forwardTo(late), ...(options.observers ?? [])];
+    const world = (this.world = worldOf(plan, keyspace, prng.fork('world'), observers));
+    const run = (this.#run = runUntilOf(world, options));
+    const triggers = new Triggers(world.time);
+    const view = (this.#view = new KeyspaceView(world, shape, records));
+    records.onChanged = (process, before) => {
+      if (records.splitting) triggers.fire('splitting', process);
+      view.count(statistics, before);
+    };
+    const checks = (this.#checks = new ClusterChecks({
+      world,
+      shape,
+      records,
+      engine: plan.engine,
+      observerOf: (group) => new OrderedTriggers(triggers, statistics, (at) => coreOf(at.memberOf(group))).observer,
+    }));
+    this.#stage = new GroupsStage({ plan, world, view, keyspace, statistics, triggers, prng: prng.fork('stage') });
+    const converge = (): Promise<void> => this.#converge();
+    const parts = { plan, world, view, checks, records, statistics, options, run, prng, converge };
+    this.#clients = plan.mixed === undefined ? registerClients(parts) : mixedClients(parts, plan.mixed);
+    late.push(checks.observer, ...this.#clients.observers);
+    options.onWorld?.(world);
+  }
+
+  async phases(): Promise<void> {
+    const { world } = this;
+    const [plan, run, stage, view, workload] = [this.#plan, this.#run, this.#stage, this.#view, this.#clients];
+    const phase = { plan, world, stage, workload, run, options: this.#options, settledWithinMs: SETTLED_WITHIN_MS };
+    await safetyPhase({ ...phase, isSettled: () => view.isServing });
+    stage.end();
+    healOrdered({ plan, world, stage, core: stage.members() }, () => 'dead');
+    workload.heal();
+    await run(world.time.nowMs + plan.livenessMs, () => stage.pending === null);
+    if (stage.pending !== null) throw new Violation('liveness', `${stage.pending} within ${plan.livenessMs} ms`);
+    await workload.finish();
+    await this.#converge(); // Removing a key that expired meanwhile takes another entry.
+    // Only current groups are checked, because splits and drops have retired the others.
+    for (const group of [SYSTEM_GROUP, ...view.groups]) this.#checks.of(group).atEnd(world);
+  }
+
+  end(): void {}
+
+  /** Waits until moves and splits have finished and each group's replicas agree. Throws Violation. */
+  async #converge(): Promise<void> {
+    const view = this.#view;
+    const apart = (): readonly string[] => [SYSTEM_GROUP, ...view.groups].filter((group) => !view.agrees(group));
+    const isDone = (): boolean => !view.moving && apart().length === 0;
+    await this.#run(this.world.time.nowMs + this.#plan.livenessMs, isDone);
+    if (isDone()) return;
+    if (view.moving) throw new Violation('moves-end', `moves or splits are still running: ${view.describeMoves()}`);
+    throw new Violation('convergence', `the replicas of ${apart().join(', ')} do not converge`);
+  }
+}
+
+function shapeOf({ mixed, placed }: Plan): KeyspaceShape {
+  if (mixed !== undefined) return { name: MIXED_KEYSPACE, ...mixed };
+  const { copies, partitions, perRegion, regions } = assertDefined(placed, 'the plan is mixed or placed');
+  return { name: 'default', isCreated: false, partitions, copies: perRegion ? copies * regions : copies };
+}
+
+function keyspaceOf({ engine, mixed, semisync }: Plan): MixedKeyspace | undefined {
+  if (mixed === undefined) return undefined;
+  const { copies, isCreated, partitions } = mixed;
+  const options = {
+    engine,
+    partitions,
+    ...(copies !== undefined && { replicationFactor: copies }),
+    ...(semisync !== undefined && { writeQuorum: semisync.writeQuorum, promotion: semisync.promotion }),
+  };
+  return { options, isCreated };
+}
+
+function worldOf(plan: Plan, mixed: MixedKeyspace | undefined, prng: Prng, observers: readonly Observer[]): World {
+  const { disk, engine, knobs, leaderless, network, placed, replicas, semisync } = plan;
+  return createWorld({
+    prng,
+    replicas,
+    observers,
+    network,
+    disk,
+    knobs,
+    ...(mixed !== undefined && { mixed }),
+    ...(mixed === undefined && placed !== undefined && { placed }),
+    ...(semisync !== undefined && { semisync }),
+    ...(leaderless !== undefined && { leaderless: { ...leaderless, engine: engine === 'lww' ? 'lww' : 'causal' } }),
+  });
+}
