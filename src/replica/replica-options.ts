@@ -47,6 +47,8 @@ export interface ReplicaOptions {
    * a slow pace, so that a few clients reach these paths.
    */
   readonly sharedPace?: { readonly batchMs: number; readonly writesMin: number } | undefined;
+  /** The highest feature level to offer, which is lower in a replica that stands for an older release. Default: this build's. */
+  readonly supportedLevel?: number;
   /** The old-space limit of the replica's heap, which bounds its memtables and its groups' requests. Default: none. */
   readonly heapBytes?: number | undefined;
   /** Called every few milliseconds while a group replays a long entry. An exception stops the replica. */

@@ -28,6 +28,7 @@ export function printSummary(statistics: Statistics, sweep: SweepResult | null):
     ['snapshots installed', statistics.snapshotsInstalled],
     ['membership changes', statistics.membershipChanges],
     ['splits done', statistics.splits],
+    ['replicas upgraded', statistics.upgrades],
     ['leadership transfers', statistics.transfers],
     ['crashes', statistics.crashes],
     ['power losses', statistics.powerLosses],

@@ -182,7 +182,7 @@ export class Replica implements ReplicaView {
   #createLevel(options: ReplicaOptions): ClusterLevel {
     return new ClusterLevel({
       ...options,
-      supported: SUPPORTED_LEVEL,
+      supported: options.supportedLevel ?? SUPPORTED_LEVEL,
       clock: this.#clock,
       members: () => this.cluster.ids,
       role: () => this.cluster.caughtUpRole(this.self),

@@ -67,6 +67,8 @@ export interface MixedPlan {
   readonly copies?: number;
   /** Each replica's initial wall clock offset. At most one clock is wrong, that is, off by more than 2 s. */
   readonly clocksAheadMs: readonly number[];
+  /** The release with which each replica begins, by name. By default, all run the current one. */
+  readonly releases?: readonly string[];
   readonly clients: readonly MixedClientPlan[];
 }
 

@@ -1,5 +1,6 @@
 import { Ajv, type ValidateFunction } from 'ajv';
 import { KvorumError } from '../../../base/errors/error.js';
+import { RELEASE_0_2, RELEASES } from '../../../base/releases.js';
 import { FAULT_CLASSES } from './faults.js';
 import { NEMESES } from './nemesis/index.js';
 import { MIXED_CLIENT_KINDS } from './mixed-clients.js';
@@ -147,6 +148,9 @@ const TRANSACTING = exact(
   { collections: { type: 'boolean' } },
 );
 
+/** The releases that have a system group. */
+const RELEASE: Schema = { enum: RELEASES.slice(RELEASES.indexOf(RELEASE_0_2)).map(({ name }) => name) };
+
 const MIXED = exact(
   {
     isCreated: { type: 'boolean' },
@@ -158,7 +162,7 @@ const MIXED = exact(
       maxItems: 64,
     },
   },
-  { copies: { type: 'integer', minimum: 1, maximum: 7 } },
+  { copies: { type: 'integer', minimum: 1, maximum: 7 }, releases: { type: 'array', items: RELEASE, maxItems: 9 } },
 );
 
 const NEMESIS = exact({

@@ -16,13 +16,13 @@ interface LastSeen {
 
 /** Fires the triggers of a leader-based group, and counts its elections, messages and checkpoints. */
 export class OrderedTriggers {
-  readonly #triggers: Triggers;
+  readonly #triggers: Pick<Triggers, 'fire'>;
   readonly #statistics: Statistics;
   readonly #coreOf: (process: SimProcess) => LeadingCore | null;
   readonly #last = new Map<ReplicaId, LastSeen>();
   #leader: ReplicaId | null = null;
 
-  constructor(triggers: Triggers, statistics: Statistics, coreOf: (process: SimProcess) => LeadingCore | null) {
+  constructor(triggers: Pick<Triggers, 'fire'>, statistics: Statistics, coreOf: (process: SimProcess) => LeadingCore | null) {
     this.#triggers = triggers;
     this.#statistics = statistics;
     this.#coreOf = coreOf;

@@ -18,6 +18,8 @@ export interface Statistics {
   membershipChanges: number;
   /** The number of keyspace splits, each of which doubles the partitions. */
   splits: number;
+  /** The number of replicas that began with an older release. */
+  upgrades: number;
   transfers: number;
   crashes: number;
   powerLosses: number;
@@ -123,6 +125,7 @@ export function createStatistics(): Statistics {
     snapshotsInstalled: 0,
     membershipChanges: 0,
     splits: 0,
+    upgrades: 0,
     transfers: 0,
     crashes: 0,
     powerLosses: 0,

@@ -24,6 +24,9 @@ export function forwardTo(observers: readonly Observer[]): Observer {
     onMessage: (process, group, message) => {
       for (const each of observers) each.onMessage?.(process, group, message);
     },
+    onReceived: (process, group, message) => {
+      for (const each of observers) each.onReceived?.(process, group, message);
+    },
     onApplied: (process, group, entry) => {
       for (const each of observers) each.onApplied?.(process, group, entry);
     },

@@ -33,6 +33,7 @@ export class ObserverDispatcher implements Required<Omit<Observer, 'onAcknowledg
   onRolledBack: Observer['onRolledBack'] & {} = (...event) => this.#notify((each) => each.onRolledBack?.(...event));
   onDurable: Observer['onDurable'] & {} = (...event) => this.#notify((each) => each.onDurable?.(...event));
   onCheckpoint: Observer['onCheckpoint'] & {} = (...event) => this.#notify((each) => each.onCheckpoint?.(...event));
+  onReceived: Observer['onReceived'] & {} = (...event) => this.#notify((each) => each.onReceived?.(...event));
   onDiscarded: Observer['onDiscarded'] & {} = (...event) => this.#notify((each) => each.onDiscarded?.(...event));
   onCheckpointFound: Observer['onCheckpointFound'] & {} = (...event) =>
     this.#notify((each) => each.onCheckpointFound?.(...event));

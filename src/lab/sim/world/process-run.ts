@@ -2,6 +2,7 @@ import { groupId, type GroupId } from '../../../base/brand.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { silentLogger } from '../../../base/logger.js';
 import { createPrng, type Prng } from '../../../base/prng.js';
+import type { Release } from '../../../base/releases.js';
 import { delaysOf } from '../../../config/region-delays.js';
 import type { Topology } from '../../../config/topology.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
@@ -55,9 +56,12 @@ export interface ProcessRunOptions extends DirectoryOptions {
   readonly leaderless?: LeaderlessOptions;
   readonly semisync: boolean;
   readonly network: Network;
+  /** The release whose peer protocol and highest feature level the replica offers. */
+  readonly release: Release;
   onRecovered(recovered: ReadonlyMap<GroupId, RecoveredGroup>): void;
   onFailed(error: KvorumError): void;
   onMessage(group: GroupId, message: EngineMessage): void;
+  onReceived(group: GroupId, message: EngineMessage): void;
   onApplied(group: GroupId, entry: Entry): void;
   onDiscarded(group: GroupId, discarded: Discarded): void;
   onDelivered(group: GroupId, batch: OriginBatch): void;
@@ -91,7 +95,9 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     runId,
     prng: prng.fork('links'),
     folder,
+    protocol: options.release.protocol,
     onMessage: (group, message) => options.onMessage(group, message),
+    onReceived: (group, message) => options.onReceived(group, message),
   });
   const scheduler = machine.schedulerOf(runId);
   const replica = new Replica({
@@ -106,6 +112,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     engineLimits: options.knobs.engineLimits,
     quiesces: options.knobs.quiesces === true || isPlaced(topology),
     sharedPace: options.knobs.paced === true ? SLOW_PACE : undefined,
+    supportedLevel: options.release.level,
     heapBytes: options.knobs.heapBytes,
     hasSystemGroup: options.knobs.hasSystemGroup === true || isPlaced(topology),
     ...(leaderless === undefined ? {} : { leaderlessLimits: leaderless.limits }),

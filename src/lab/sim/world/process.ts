@@ -2,6 +2,7 @@ import { assert } from '../../../base/assert.js';
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import { toKvorumError, type KvorumError } from '../../../base/errors/error.js';
 import type { Prng } from '../../../base/prng.js';
+import { CURRENT_RELEASE, type Release } from '../../../base/releases.js';
 import type { Topology } from '../../../config/topology.js';
 import { isLeaderless, type AnyMember } from '../../../replica/groups/any-member.js';
 import type { LeaderlessMember } from '../../../replica/groups/leaderless/member.js';
@@ -61,11 +62,13 @@ export class Process implements SimProcess {
   readonly disk: Disk;
   state: ProcessState = 'new';
   failure: Failure | null = null;
+  release = CURRENT_RELEASE;
   /** True if the process ran in the current event; maintained by the world. */
   ran = false;
   readonly #options: ProcessOptions;
   readonly #dir: string;
   #topology: Topology;
+  #installed = CURRENT_RELEASE;
   #run: ProcessRun | null = null;
   /** The replica while it is still starting and replaying its log. */
   #starting: Replica | null = null;
@@ -139,9 +142,15 @@ export class Process implements SimProcess {
     this.#topology = ids.reduce(withLater, this.#topology);
   }
 
+  install(release: Release): void {
+    this.#installed = release;
+    if (this.state === 'new') this.release = release;
+  }
+
   start(): void {
     assert(['new', 'down', 'refused'].includes(this.state), `${this.id} is ${this.state}: it cannot be started`);
     this.state = 'starting';
+    this.release = this.#installed;
     this.failure = null;
     const runId = this.machine.begin();
     const delayMs = START_MIN_MS + START_JITTER_MS * this.#options.prng.float();
@@ -172,6 +181,7 @@ export class Process implements SimProcess {
       ...(leaderless === undefined ? {} : { leaderless }),
       semisync,
       network,
+      release: this.release,
       onRecovered: (recovered) => {
         const wrong = this.disk.opened(recovered);
         if (wrong !== null) this.#violate('durable-log-lost', wrong);
@@ -181,6 +191,7 @@ export class Process implements SimProcess {
         if (alive()) this.#stopped(error, false);
       },
       onMessage: (group, message) => dispatcher.onMessage(this, group, message),
+      onReceived: (group, message) => dispatcher.onReceived(this, group, message),
       onApplied: (group, entry) => dispatcher.onApplied(this, group, entry),
       onDiscarded: (group, discarded) => dispatcher.onDiscarded(this, group, discarded),
       onDelivered: (group, batch) => dispatcher.onDelivered(this, group, batch),

@@ -1,6 +1,7 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import type { Prng } from '../../../base/prng.js';
+import type { Release } from '../../../base/releases.js';
 import type { Topology } from '../../../config/topology.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
@@ -136,6 +137,10 @@ export interface SimProcess {
   readonly listed: readonly ReplicaId[];
   /** Adds replicas to the process's topology file, with effect from its next start. */
   inform(ids: readonly ReplicaId[]): void;
+  /** The release with which the process last started, or will first start. */
+  readonly release: Release;
+  /** Installs a release, with effect from the process's next start. */
+  install(release: Release): void;
   /** Starts the process, which recovers from its disk. */
   start(): void;
   /** Kills the process. With `loss` 'nothing' the page cache survives (kill -9); other values are a power loss. */
@@ -205,6 +210,8 @@ export interface Observer {
   onDurableLate?(process: SimProcess, records: readonly StoredRecord[]): void;
   /** A process sends a message; reported before any network fault applies. */
   onMessage?(process: SimProcess, group: GroupId, message: EngineMessage): void;
+  /** A process has decoded a message from a peer. */
+  onReceived?(process: SimProcess, group: GroupId, message: EngineMessage): void;
   /** An entry was applied to the state machine of a member. */
   onApplied?(process: SimProcess, group: GroupId, entry: Entry): void;
   /** A semisync member is removing entries from its log, and has saved them in its lost-writes file. */

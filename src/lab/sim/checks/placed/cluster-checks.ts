@@ -40,6 +40,7 @@ export class ClusterChecks {
       onDurable: (process, records) => {
         for (const each of new Set(records.map(({ group }) => of(group)))) each.onDurable?.(process, records);
       },
+      onReceived: () => undefined, // Engine checks see a message when it is sent.
       onMessage: (process, log, message) => of(log).onMessage?.(process, log, message),
       onApplied: (process, log, entry) => of(log).onApplied?.(process, log, entry),
       onDelivered: (process, log, batch) => of(log).onDelivered?.(process, log, batch),

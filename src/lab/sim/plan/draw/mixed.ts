@@ -1,8 +1,10 @@
 import { createPrng, type Prng } from '../../../../base/prng.js';
+import { RELEASE_0_2, RELEASE_0_3 } from '../../../../base/releases.js';
 import { RIGHT_MS } from '../../checks/mixed/clocks.js';
 import { chance, pick } from '../random.js';
 import type { FaultClass } from '../faults.js';
 import { HOUR_MS, WRONG_CLOCKS_MS } from '../nemesis/mixed.js';
+import { shuffled } from '../nemesis/stage.js';
 import type { MixedPlan, Plan } from '../plan.js';
 import { drawSplits, INHERITED, Script, WEIGHTS, withGroups } from './groups.js';
 import { drawMixedClients } from './mixed-clients.js';
@@ -46,6 +48,7 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   const areInStep = clocksAheadMs.every((aheadMs) => aheadMs === 0 || Math.abs(aheadMs) > RIGHT_MS);
   if (areInStep && chance(step, 0.4)) script.add(step, 'step-clocks', timeFromMs + step.between(200, 1500));
   const heap = prng.fork('heap');
+  const upgrades = drawUpgrades(createPrng(seed).fork('upgrades'), script, replicas);
   return {
     ...withGroups(plan, replicas, script, AFTERMATH_MS),
     knobs: {
@@ -54,7 +57,7 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
       ...(regions > 0 && { regions }),
     },
     clients: [],
-    mixed: { ...keyspace, clocksAheadMs, clients: drawMixedClients(prng.fork('clients'), plan, timeFromMs) },
+    mixed: { ...keyspace, ...upgrades, clocksAheadMs, clients: drawMixedClients(prng.fork('clients'), plan, timeFromMs) },
   };
 }
 
@@ -82,6 +85,21 @@ function drawOperator(prng: Prng, script: Script, { copies, isCreated }: MixedKe
     if (chance(prng, 0.4)) script.add(prng, 'isolate', atMs, { target: 'any', direction: 'both' });
     script.add(prng, 'recreate', atMs);
   }
+}
+
+/** Lets a third of the worlds begin with older releases, and upgrades their replicas one by one. */
+function drawUpgrades(prng: Prng, script: Script, replicas: number): Pick<MixedPlan, 'releases'> {
+  if (!chance(prng, 1 / 3)) return {};
+  const older = [RELEASE_0_2.name, RELEASE_0_3.name];
+  const names = chance(prng, 0.8) ? [pick(prng, older)] : older;
+  const releases = Array.from({ length: replicas }, () => pick(prng, names));
+  // Most upgrades end within the fault phase, so that faults also meet the rise of the feature level.
+  const stepMs = Math.floor((1.5 * script.untilMs) / replicas);
+  let atMs = 0;
+  for (const replica of shuffled(prng, [...releases.keys()])) {
+    script.add(prng, 'upgrade', (atMs += prng.between(0, stepMs)), { replica });
+  }
+  return { releases };
 }
 
 /** Draws the clock offsets; correct clocks differ by up to 2 s. `timeFromMs` is when the first TTL key is written. */

@@ -10,6 +10,10 @@ export const WRONG_CLOCKS_MS = [-HOUR_MS, HOUR_MS, -8000, 8000, -4500, 4500] as 
 /** The nemeses of the mixed workload. The plan fixes their option `replica`, to keep wrong clocks a minority. */
 export const MIXED_NEMESES: readonly Nemesis[] = [
   nemesis('recreate', [], { absentMs: [0, 0, 100, 600] }, (stage, { absentMs }) => stage.recreate?.(absentMs)),
+  nemesis('upgrade', [], { replica: [0], restartMs: [20, 100, 400] }, (stage, { replica, restartMs }) => {
+    const process = stage.members()[replica];
+    if (process !== undefined) stage.upgrade?.(process, restartMs);
+  }),
   nemesis('wrong-clock', ['clock'], { replica: [0], jumpMs: WRONG_CLOCKS_MS }, (stage, { jumpMs, replica }) =>
     stage.members()[replica]?.setClock(1, jumpMs),
   ),

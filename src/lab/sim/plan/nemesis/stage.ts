@@ -56,6 +56,8 @@ export interface Stage {
   readonly placements?: PlacementOperator;
   /** Drops the keyspace, and creates it again after `absentMs`. Only in the mixed workload. */
   recreate?(absentMs: number): void;
+  /** Restarts a replica with the current release, unless it has that already. Only in the mixed workload. */
+  upgrade?(process: SimProcess, restartMs: number): void;
 }
 
 /** Limits disk damage to a minority of every membership, so that intact copies survive (rule T1). */

@@ -1,8 +1,10 @@
 import { assertDefined } from '../../../../base/assert.js';
 import { createPrng, type Prng } from '../../../../base/prng.js';
+import { CURRENT_RELEASE, RELEASES } from '../../../../base/releases.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 import { ClusterChecks } from '../../checks/placed/cluster-checks.js';
 import { RecordChecks } from '../../checks/placed/records.js';
+import { VersionChecks } from '../../checks/placed/versions.js';
 import type { Plan } from '../../plan/plan.js';
 import { forwardTo } from '../../world/forward.js';
 import type { KeyspaceShape } from '../../world/group-names.js';
@@ -51,18 +53,25 @@ export class GroupsRun implements EngineRun {
       if (records.splitting) triggers.fire('splitting', process);
       view.count(statistics, before);
     };
+    // A group's observers see a process only as its member of that group, and nemeses need the whole process.
+    const fire: Triggers['fire'] = (trigger, { id }) => triggers.fire(trigger, assertDefined(world.processes.get(id), 'the process exists'));
     const checks = (this.#checks = new ClusterChecks({
       world,
       shape,
       records,
       engine: plan.engine,
-      observerOf: (group) => new OrderedTriggers(triggers, statistics, (at) => coreOf(at.memberOf(group))).observer,
+      observerOf: (group) => new OrderedTriggers({ fire }, statistics, (at) => coreOf(at.memberOf(group))).observer,
     }));
     this.#stage = new GroupsStage({ plan, world, view, keyspace, statistics, triggers, prng: prng.fork('stage') });
     const converge = (): Promise<void> => this.#converge();
     const parts = { plan, world, view, checks, records, statistics, options, run, prng, converge };
     this.#clients = plan.mixed === undefined ? registerClients(parts) : mixedClients(parts, plan.mixed);
-    late.push(checks.observer, ...this.#clients.observers);
+    const processes = this.#stage.members();
+    for (const [at, process] of processes.entries()) {
+      process.install(RELEASES.find(({ name }) => name === plan.mixed?.releases?.[at]) ?? CURRENT_RELEASE);
+    }
+    statistics.upgrades = processes.filter(({ release }) => release !== CURRENT_RELEASE).length;
+    late.push(checks.observer, new VersionChecks(processes), ...this.#clients.observers);
     options.onWorld?.(world);
   }
 
@@ -72,6 +81,7 @@ export class GroupsRun implements EngineRun {
     const phase = { plan, world, stage, workload, run, options: this.#options, settledWithinMs: SETTLED_WITHIN_MS };
     await safetyPhase({ ...phase, isSettled: () => view.isServing });
     stage.end();
+    for (const process of stage.members()) stage.upgrade(process, 0);
     healOrdered({ plan, world, stage, core: stage.members() }, () => 'dead');
     workload.heal();
     await run(world.time.nowMs + plan.livenessMs, () => stage.pending === null);

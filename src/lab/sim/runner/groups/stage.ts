@@ -1,4 +1,5 @@
 import type { Prng } from '../../../../base/prng.js';
+import { CURRENT_RELEASE } from '../../../../base/releases.js';
 import type { SystemControl } from '../../../../replica/system-control.js';
 import type { Operator, PlacementOperator, Stage, Target } from '../../plan/nemesis/stage.js';
 import { pick } from '../../plan/random.js';
@@ -28,7 +29,7 @@ export interface GroupsStageOptions extends FaultStageOptions {
 }
 
 /**
- * The stage of worlds with several groups, whose operator creates, splits, moves and drops the keyspace. The target
+ * The stage of worlds with several groups, whose operator creates, splits, moves and drops the keyspace, and upgrades replicas. The target
  * "leader" is that of a random partition, and no disk is destroyed.
  */
 export class GroupsStage extends FaultStage implements Stage {
@@ -65,7 +66,10 @@ export class GroupsStage extends FaultStage implements Stage {
   get pending(): string | null {
     const { keyspace, view } = this.#options;
     const exists = view.record !== undefined && this.#historyToDrop === null && this.#underWay.length === 0;
-    return keyspace?.isCreated === true && !exists ? 'the keyspace is not created again' : null;
+    if (keyspace?.isCreated === true && !exists) return 'the keyspace is not created again';
+    const { level } = CURRENT_RELEASE;
+    const below = this.members().find(({ served }) => served?.level.current !== level);
+    return below === undefined ? null : `${below.id} does not reach feature level ${level}`;
   }
 
   get #underWay(): readonly Asked[] {
@@ -90,6 +94,12 @@ export class GroupsStage extends FaultStage implements Stage {
   }
 
   forge(): void {}
+
+  upgrade(process: SimProcess, restartMs: number): void {
+    if (process.release === CURRENT_RELEASE) return;
+    process.install(CURRENT_RELEASE);
+    this.crash(process, 'nothing', restartMs);
+  }
 
   recreate(absentMs: number): void {
     const { keyspace, view } = this.#options;

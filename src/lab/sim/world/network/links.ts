@@ -2,6 +2,7 @@ import { assertDefined } from '../../../../base/assert.js';
 import type { GroupId, ReplicaId } from '../../../../base/brand.js';
 import { silentLogger } from '../../../../base/logger.js';
 import type { Prng } from '../../../../base/prng.js';
+import { PROTOCOL_VERSIONS } from '../../../../base/releases.js';
 import type { Topology } from '../../../../config/topology.js';
 import type { EngineMessage } from '../../../../engines/messages.js';
 import { createTcpTransport, type LinkTimings } from '../../../../transport/tcp/index.js';
@@ -20,8 +21,12 @@ export interface LinkOptions {
   readonly prng: Prng;
   /** The identity of the data directory. */
   readonly folder: string | null;
+  /** The highest protocol version to offer. */
+  readonly protocol: number;
   /** Called for each outgoing message. */
   onMessage(group: GroupId, message: EngineMessage): void;
+  /** Called for each incoming message. */
+  onReceived(group: GroupId, message: EngineMessage): void;
 }
 
 /** Creates the production peer links (src/transport/tcp) for one run of a simulated process. */
@@ -45,23 +50,30 @@ export function createLinks(options: LinkOptions): Transport {
     timings: timingsFor(topology),
     queueBytesMax: network.faults.capacityBytes,
     network: host,
+    versions: { ...PROTOCOL_VERSIONS, max: options.protocol },
   });
-  return new ObservedLinks(links, host, (group, message) => options.onMessage(group, message));
+  return new ObservedLinks(links, host, options);
 }
 
-/** A transport wrapper that reports every message before it is sent. */
+/** A transport wrapper that reports every message before it is sent, and before it is handled. */
 class ObservedLinks extends WrappedTransport {
   readonly #host: Host;
-  readonly #onMessage: LinkOptions['onMessage'];
+  readonly #options: LinkOptions;
 
-  constructor(links: Transport, host: Host, onMessage: LinkOptions['onMessage']) {
+  constructor(links: Transport, host: Host, options: LinkOptions) {
     super(links);
     this.#host = host;
-    this.#onMessage = onMessage;
+    this.#options = options;
   }
 
   start(handlers: TransportHandlers): Promise<void> {
-    return this.inner.start(handlers);
+    return this.inner.start({
+      ...handlers,
+      onMessages: (from, envelopes) => {
+        for (const { group, message } of envelopes) this.#options.onReceived(group, message);
+        handlers.onMessages(from, envelopes);
+      },
+    });
   }
 
   override ping(to: ReplicaId, busy?: boolean): void {
@@ -70,7 +82,7 @@ class ObservedLinks extends WrappedTransport {
 
   override send(to: ReplicaId, envelopes: readonly Envelope[]): boolean {
     if (!this.#host.isAlive || !this.isUp(to)) return false;
-    for (const { group, message } of envelopes) this.#onMessage(group, message);
+    for (const { group, message } of envelopes) this.#options.onMessage(group, message);
     // A duplicated forwarded write would be appended twice, so links must never duplicate one (transport.ts).
     this.#host.mayCopy = envelopes.every(
       ({ message: { type } }) => type !== 'forwardProposal' && type !== 'clientRequest',
