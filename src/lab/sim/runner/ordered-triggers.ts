@@ -22,7 +22,11 @@ export class OrderedTriggers {
   readonly #last = new Map<ReplicaId, LastSeen>();
   #leader: ReplicaId | null = null;
 
-  constructor(triggers: Pick<Triggers, 'fire'>, statistics: Statistics, coreOf: (process: SimProcess) => LeadingCore | null) {
+  constructor(
+    triggers: Pick<Triggers, 'fire'>,
+    statistics: Statistics,
+    coreOf: (process: SimProcess) => LeadingCore | null,
+  ) {
     this.#triggers = triggers;
     this.#statistics = statistics;
     this.#coreOf = coreOf;

@@ -9,7 +9,7 @@ import { Process } from './process.js';
 import { infoOf, makeTopology, withLater } from './topology.js';
 import type { World } from './types.js';
 import { WorldTime } from './virtual-time.js';
-import { ObserverDispatcher } from './observer-dispatcher.js';
+import { createDispatcher, type ObserverDispatcher } from './observer-dispatcher.js';
 
 /** The implementation of World: it owns the processes and calls `onTurn` after each event in which one ran. */
 export class SimulatedWorld implements World {
@@ -27,7 +27,7 @@ export class SimulatedWorld implements World {
     this.#options = options;
     const { knobs, leaderless, mixed, observers, placed, prng, semisync } = options;
     this.#prng = prng.fork('processes');
-    this.#dispatcher = new ObserverDispatcher(this.time, observers);
+    this.#dispatcher = createDispatcher(this.time, observers);
     const ids = Array.from({ length: options.replicas }, (_, at) => replicaId(`n${at + 1}`));
     const first = makeTopology(ids, knobs, { leaderless, semisync, placed, mixed });
     this.topology = (options.later ?? []).reduce(withLater, first);

@@ -35,7 +35,7 @@ export class ClusterChecks {
       onStarted: (process, recovered) => {
         for (const log of recovered.keys()) of(log);
         this.#started.add(process);
-        all.onStarted?.(process, recovered);
+        all.onStarted(process, recovered);
       },
       onDurable: (process, records) => {
         for (const each of new Set(records.map(({ group }) => of(group)))) each.onDurable?.(process, records);

@@ -5,7 +5,10 @@ import { partitionOfGroup, stayOfLog } from '../../world/group-names.js';
 import type { Observer, SimProcess, World } from '../../world/types.js';
 
 /** The properties of a process that checkers read, with its member of one group. */
-class Scoped implements Pick<SimProcess, 'failure' | 'id' | 'leaderless' | 'member' | 'memberOf' | 'semisync' | 'state'> {
+class Scoped implements Pick<
+  SimProcess,
+  'failure' | 'id' | 'leaderless' | 'member' | 'memberOf' | 'semisync' | 'state'
+> {
   readonly id: ReplicaId;
   readonly #process: SimProcess;
   readonly #group: GroupId;

@@ -50,7 +50,10 @@ export class VersionChecks implements Observer {
   onReceived({ id, release }: SimProcess, group: GroupId, message: EngineMessage): void {
     const unknown = release === CURRENT_RELEASE ? null : unknownIn(message, release);
     if (unknown === null) return;
-    throw new Violation('readable-by-release', `${message.from} sends ${id}, of release ${release.name}, ${unknown} in ${group}`);
+    throw new Violation(
+      'readable-by-release',
+      `${message.from} sends ${id}, of release ${release.name}, ${unknown} in ${group}`,
+    );
   }
 }
 
@@ -58,7 +61,8 @@ export class VersionChecks implements Observer {
 function unknownIn(message: EngineMessage, release: Release): string | null {
   if (release.protocol < (MESSAGES_SINCE[message.type] ?? 0)) return `a ${message.type}`;
   const isBefore03 = release.protocol < RELEASE_0_3.protocol;
-  if (message.type === 'snapshotChunk') return isBefore03 && (message.data[CHUNK_KIND_AT] ?? 0) > CHUNK_KIND_MAX_IN_0_2 ? 'a snapshot of runs' : null;
+  if (message.type === 'snapshotChunk')
+    return isBefore03 && (message.data[CHUNK_KIND_AT] ?? 0) > CHUNK_KIND_MAX_IN_0_2 ? 'a snapshot of runs' : null;
   if (message.type === 'clientRequest') {
     const request = decodeRequest(message.body);
     if (request.kind === 'write') return unknownInBatch(request.batch, release);
@@ -71,7 +75,10 @@ function unknownIn(message: EngineMessage, release: Release): string | null {
 }
 
 function unknownInBatch(payload: Uint8Array, { level, protocol }: Release): string | null {
-  for (const batch = new BatchReader(isCompressed(payload) ? uncompressBatch(payload) : payload); batch.next() !== 'end'; ) {
+  for (
+    const batch = new BatchReader(isCompressed(payload) ? uncompressBatch(payload) : payload);
+    batch.next() !== 'end';
+  ) {
     const command = batch.decode();
     if (levelOf(command) > level) return `a command of feature level ${levelOf(command)}`;
     if (protocol >= RELEASE_0_3.protocol) continue;

@@ -57,7 +57,12 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
       ...(regions > 0 && { regions }),
     },
     clients: [],
-    mixed: { ...keyspace, ...upgrades, clocksAheadMs, clients: drawMixedClients(prng.fork('clients'), plan, timeFromMs) },
+    mixed: {
+      ...keyspace,
+      ...upgrades,
+      clocksAheadMs,
+      clients: drawMixedClients(prng.fork('clients'), plan, timeFromMs),
+    },
   };
 }
 

@@ -11,7 +11,16 @@ import type { DrawOptions } from './options.js';
 import { electionSchedule } from './ordered.js';
 
 /** The fault classes of placed worlds; `membership` moves partitions. Disk loss is tested in single-group worlds. */
-const FAULTS: readonly FaultClass[] = [...INHERITED, 'partition', 'crash', 'power', 'pause', 'checkpoint', 'region', 'membership'];
+const FAULTS: readonly FaultClass[] = [
+  ...INHERITED,
+  'partition',
+  'crash',
+  'power',
+  'pause',
+  'checkpoint',
+  'region',
+  'membership',
+];
 
 const REPLICAS_MIN = 4;
 const REPLICAS_MAX = 7;

@@ -35,7 +35,10 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
   const mustEnd = async (what: string): Promise<void> => {
     await run(world.time.nowMs + plan.livenessMs, () => workload.ended);
     if (workload.ended) return;
-    throw new Violation('liveness', `after healing, ${workload.busy.join(', ')} do not ${what} within ${plan.livenessMs} ms`);
+    throw new Violation(
+      'liveness',
+      `after healing, ${workload.busy.join(', ')} do not ${what} within ${plan.livenessMs} ms`,
+    );
   };
   return {
     observers: [cluster.observer],

@@ -4,7 +4,13 @@ import { History } from '../../clients/history.js';
 import { commandOf, keysOf } from '../../clients/intent.js';
 import { PlacedWire } from '../../clients/placed/wire.js';
 import type { Request } from '../../clients/wire.js';
-import { clientsOf, expiringClientsOf, transactingClientsOf, watchingClientsOf, Workload } from '../../clients/workload.js';
+import {
+  clientsOf,
+  expiringClientsOf,
+  transactingClientsOf,
+  watchingClientsOf,
+  Workload,
+} from '../../clients/workload.js';
 import { HEALED_CLIENT_LINKS } from '../../plan/healed.js';
 import { pick } from '../../plan/random.js';
 import type { SimProcess } from '../../world/types.js';

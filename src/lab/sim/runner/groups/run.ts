@@ -54,7 +54,8 @@ export class GroupsRun implements EngineRun {
       view.count(statistics, before);
     };
     // A group's observers see a process only as its member of that group, and nemeses need the whole process.
-    const fire: Triggers['fire'] = (trigger, { id }) => triggers.fire(trigger, assertDefined(world.processes.get(id), 'the process exists'));
+    const fire: Triggers['fire'] = (trigger, { id }) =>
+      triggers.fire(trigger, assertDefined(world.processes.get(id), 'the process exists'));
     const checks = (this.#checks = new ClusterChecks({
       world,
       shape,
