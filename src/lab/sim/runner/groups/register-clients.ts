@@ -100,8 +100,17 @@ async function readBack(
     keys: [...registers, ...counters],
     consistency: 'linearizable',
     onRead: (key, { value }, call) => {
-      if (counters.includes(key)) return void finals.set(key, Number(value ?? '0'));
-      history.operations.push({ client: 'last', kind: 'get', key, value, call, return: history.tick(), outcome: 'ok' });
+      if (counters.includes(key)) finals.set(key, Number(value ?? '0'));
+      else
+        history.operations.push({
+          client: 'last',
+          kind: 'get',
+          key,
+          value,
+          call,
+          return: history.tick(),
+          outcome: 'ok',
+        });
     },
   });
   return finals;
