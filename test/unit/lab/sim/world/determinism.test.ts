@@ -88,7 +88,7 @@ t.test('two runs of a seed agree in every event (rule T1)', async (t) => {
     t.same(await outcomeOf(seed), outcome, `seed ${seed}`);
     hashes.add(outcome[1]);
   }
-  t.equal(hashes.size, 20, 'and two seeds do not');
+  t.equal(hashes.size, effort(6, 20), 'and two seeds do not');
 });
 
 t.test('nothing in a world asks the machine that it runs on (rule T1)', async (t) => {
