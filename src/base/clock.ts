@@ -13,6 +13,19 @@ export interface Clock {
   asleepMs?(): number;
 }
 
+/** The cluster time (0 without an agreement) and its floor, in milliseconds since 1970. */
+export interface RememberedTime {
+  readonly agreedMs: number;
+  readonly floorMs: number;
+}
+
+/** Keeps the cluster time across restarts of the process, by the monotonic clock of the machine. */
+export interface ClockMemory {
+  /** The saved times, advanced to the present; null if none were saved since the machine booted. */
+  load(): RememberedTime | null;
+  save(time: RememberedTime): void;
+}
+
 /** A jump of the wall clock against the monotonic clock that suggests a suspend. */
 const JUMP_MS = 50;
 /** Interval for rereading the uptime anyway, in case a backward step of the wall clock masked a suspend. */

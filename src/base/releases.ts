@@ -38,7 +38,13 @@ export const RELEASE_0_3: Release = {
   level: 2,
   formats: { identity: 3, log: 2, checkpoint: 3, manifest: 1, backup: 3 },
 };
-const RELEASE_0_4: Release = { name: '0.4', commit: null, protocol: 9, level: 3, formats: RELEASE_0_3.formats };
+export const RELEASE_0_4: Release = {
+  name: '0.4',
+  commit: null,
+  protocol: 9,
+  level: 3,
+  formats: { ...RELEASE_0_3.formats, checkpoint: 4 },
+};
 
 /** All versions, oldest first. */
 export const RELEASES: readonly Release[] = [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4];

@@ -34,6 +34,7 @@ import { createLinks, type LinksOptions } from './links.js';
 import { FullDisk } from './full-disk.js';
 import type { Memtables, FullHeap } from './full-heap.js';
 import { oldSpaceBytes } from './heap.js';
+import { ClockFile } from './clock-file.js';
 import { collectReplicaMetrics } from './collect-metrics.js';
 import { checkpointFilesMax, openFilesLimit } from './open-files.js';
 import { AdminReset, userOfTopology } from './first-user.js';
@@ -105,7 +106,10 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const pubsub = new PubSub();
   const links = createLinks({ ...options, config, storage, certificates, pubsub, prng: prng.fork('transport') });
   const transport = space?.reportOver(links) ?? links;
-  const replica = createReplica(options, { config, storage, transport, space, pubsub, prng: prng.fork('replica') });
+  const clockFile = topology.memory ? undefined : new ClockFile(dir, options.clock ?? systemClock);
+  closers.push(async () => clockFile?.close());
+  const replicaParts = { config, storage, transport, space, pubsub, clockFile };
+  const replica = createReplica(options, { ...replicaParts, prng: prng.fork('replica') });
   closers.push(() => {
     space?.close(); // The disk monitor must not reclaim from a storage that is closing.
     return replica.close();
@@ -151,6 +155,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
     resp,
     recovered,
     topology,
+    clockFile,
     watches: [warnings, space, heap, metrics, certificates, router, reset],
   });
 }
@@ -196,11 +201,12 @@ interface ReplicaParts {
   readonly space: FullDisk | null;
   readonly prng: ReturnType<typeof createPrng>;
   readonly pubsub: PubSub;
+  readonly clockFile: ClockFile | undefined;
 }
 
 function createReplica(
   options: NodeOptions,
-  { config, prng, pubsub, space, storage, transport }: ReplicaParts,
+  { clockFile, config, prng, pubsub, space, storage, transport }: ReplicaParts,
 ): Replica {
   const { logger, topology } = options;
   const heapBytes = getHeapStatistics().heap_size_limit;
@@ -212,6 +218,7 @@ function createReplica(
     storage,
     transport,
     disks: space?.rooms,
+    clockMemory: clockFile,
     hasSystemGroup: votes(topology),
     heapBytes: oldSpaceBytes(),
     onReplayProgress: () => options.heap?.checkReplay(),
@@ -303,6 +310,7 @@ async function startResp(
 }
 
 interface Parts {
+  readonly clockFile: ClockFile | undefined;
   readonly config: ReplicaConfig;
   readonly router: NodeRouter;
   readonly replica: Replica;
@@ -352,14 +360,14 @@ class RunningNode implements ReplicaNode {
   }
 
   async #close(): Promise<void> {
-    const { http, resp, replica, watches } = this.#parts;
+    const { clockFile, http, resp, replica, watches } = this.#parts;
     this.router.leaving = true;
     this.router.draining = true;
     for (const watch of watches) watch?.close();
     for (const member of replica.members.values()) member.cancelMaintenance();
     const stopped = replica.close(); // Closing fails all pending requests at once.
     await nextTurn(); // Let the error replies be written before their connections close.
-    const closed = await Promise.allSettled([http?.close(), resp?.close(), stopped]);
+    const closed = await Promise.allSettled([http?.close(), resp?.close(), clockFile?.close(), stopped]);
     for (const outcome of closed) if (outcome.status === 'rejected') throw outcome.reason;
   }
 }

@@ -5,6 +5,24 @@ import { BATCH } from './command-fields.js';
 /** The size of the timestamp field at the start of a batch: a tag and 8 bytes. */
 export const TIME_BYTES = 9;
 const UINT32 = 0x1_0000_0000;
+/** The lag is coded on a logarithmic scale, with this many steps for each doubling. The last code is unbounded. */
+const LAG_STEPS = 1024;
+const LAG_MAX = 0xffff;
+
+/** A leader's timestamp in milliseconds since 1970, and the code of its lag behind the cluster time (command.proto). */
+export interface Stamp {
+  readonly timeMs: number;
+  readonly lag: number;
+}
+
+/** The code of a lag, rounded up. */
+export function lagCodeOf(lagMs: number): number {
+  return lagMs < 1 ? 0 : Math.min(LAG_MAX, Math.ceil(LAG_STEPS * Math.log2(1 + lagMs)));
+}
+
+export function lagMsOf(code: number): number {
+  return code === 0 ? 0 : 2 ** (code / LAG_STEPS) - 1;
+}
 
 /** True if the batch has a timestamp field, whether or not the leader has filled it in. */
 export function hasTime(payload: Uint8Array): boolean {
@@ -15,37 +33,42 @@ export function hasTime(payload: Uint8Array): boolean {
 export function timeOf(payload: Uint8Array): number {
   if (!hasTime(payload)) return 0;
   const view = new DataView(payload.buffer, payload.byteOffset, TIME_BYTES);
-  const time = view.getUint32(5, true) * UINT32 + view.getUint32(1, true);
-  return Number.isSafeInteger(time) ? time : 0;
+  return view.getUint16(5, true) * UINT32 + view.getUint32(1, true);
+}
+
+/** The code of the timestamp's lag; 0 if the batch has no timestamp. */
+export function lagOf(payload: Uint8Array): number {
+  return hasTime(payload) ? (payload[7] as number) | ((payload[8] as number) << 8) : 0;
 }
 
 /** Sets the timestamp of a batch: in place if it has the field, otherwise in a copy. */
-export function withTime(payload: Uint8Array, timeMs: number): Uint8Array {
-  assert(Number.isSafeInteger(timeMs) && timeMs > 0, 'a time is after 1970');
+export function withTime(payload: Uint8Array, timeMs: number, lag = 0): Uint8Array {
+  assert(Number.isInteger(timeMs) && timeMs > 0 && timeMs < 2 ** 48, 'a time is after 1970, and fits 48 bits');
   const hasPlace = hasTime(payload);
   const timed = hasPlace ? payload : new Uint8Array(TIME_BYTES + payload.length);
   if (!hasPlace) timed.set(payload, TIME_BYTES);
-  writeTime(timed, timeMs);
+  writeTime(timed, timeMs, lag);
   return timed;
 }
 
 /** Takes the writer's bytes as a batch with an empty timestamp field. */
 export function takeTimed(writer: ByteWriter): Uint8Array {
   const payload = writer.take(TIME_BYTES);
-  writeTime(payload, 0);
+  writeTime(payload, 0, 0);
   return payload;
 }
 
-export function writeTime(target: Uint8Array, timeMs: number): void {
+function writeTime(target: Uint8Array, timeMs: number, lag: number): void {
   const view = new DataView(target.buffer, target.byteOffset, TIME_BYTES);
   target[0] = BATCH.timeMs;
   view.setUint32(1, timeMs >>> 0, true);
-  view.setUint32(5, Math.floor(timeMs / UINT32), true);
+  view.setUint16(5, Math.floor(timeMs / UINT32), true);
+  view.setUint16(7, lag, true);
 }
 
 /** A batch with a timestamp and no commands, which lets keys expire. */
-export function timeBatch(timeMs: number): Uint8Array {
-  return withTime(new Uint8Array(0), timeMs);
+export function timeBatch(timeMs: number, lag = 0): Uint8Array {
+  return withTime(new Uint8Array(0), timeMs, lag);
 }
 
 export function isTimeBatch(payload: Uint8Array): boolean {

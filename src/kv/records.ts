@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
-import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3 } from '../base/releases.js';
+import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4 } from '../base/releases.js';
 import { ByteReader } from './byte-reader.js';
 import { ByteWriter } from './byte-writer.js';
 import { DecodeError } from './decode-error.js';
@@ -22,7 +22,7 @@ import { COLLECTION_TYPES, type Item, type KeyString } from './types.js';
  *
  *     format | revision | keys | session clock | sessions evicted so far |
  *     2 x closing level (closing.ts), plus 1 if an evicted id was dropped |
- *     from format 2: the state's time | in format 3: feature level
+ *     from format 2: the state's time | from format 3: feature level | in format 4: the time's lag
  *
  * The lowest format that fits is written, so that older versions can read it.
  */
@@ -56,6 +56,8 @@ export interface KvMeta {
   readonly closed: number;
   /** The highest entry time that was applied, in milliseconds since 1970; 0 until a command has needed the time. */
   readonly timeMs: number;
+  /** The code of that time's lag behind the cluster time (batch-time.ts); 0 if absent. */
+  readonly lag?: number;
   /** The group's feature level; 0 if absent. */
   readonly level?: number;
 }
@@ -63,6 +65,7 @@ export interface KvMeta {
 const FORMAT = RELEASE_0_1.formats.checkpoint;
 const FORMAT_WITH_TIME = RELEASE_0_2.formats.checkpoint;
 const FORMAT_WITH_LEVEL = RELEASE_0_3.formats.checkpoint;
+const FORMAT_WITH_LAG = RELEASE_0_4.formats.checkpoint;
 
 /** Encodes the checkpoint record of a key, as a view of `writer`'s buffer. */
 export function encodeItem(item: Item, writer = new ByteWriter()): Uint8Array {
@@ -111,8 +114,8 @@ function readCollectionItem(reader: ByteReader): Item {
 
 export function encodeMeta(meta: KvMeta): Uint8Array {
   const writer = new ByteWriter();
-  const { level = 0, timeMs } = meta;
-  const format = level > 0 ? FORMAT_WITH_LEVEL : timeMs > 0 ? FORMAT_WITH_TIME : FORMAT;
+  const { lag = 0, level = 0, timeMs } = meta;
+  const format = lag > 0 ? FORMAT_WITH_LAG : level > 0 ? FORMAT_WITH_LEVEL : timeMs > 0 ? FORMAT_WITH_TIME : FORMAT;
   writer.varint(format);
   writer.varint(meta.revision);
   writer.varint(meta.size);
@@ -121,14 +124,15 @@ export function encodeMeta(meta: KvMeta): Uint8Array {
   writer.varint((meta.hasForgotten ? 1 : 0) + 2 * meta.closed);
   if (format >= FORMAT_WITH_TIME) writer.varint(timeMs);
   if (format >= FORMAT_WITH_LEVEL) writer.varint(level);
+  if (format >= FORMAT_WITH_LAG) writer.varint(lag);
   return writer.take();
 }
 
 export function decodeMeta(bytes: Uint8Array): KvMeta {
   return decodeRecord('meta', bytes, (reader) => {
     const format = reader.varint();
-    if (format < FORMAT || format > FORMAT_WITH_LEVEL) {
-      throw new DecodeError(`format ${format}, this version reads ${FORMAT} to ${FORMAT_WITH_LEVEL}`);
+    if (format < FORMAT || format > FORMAT_WITH_LAG) {
+      throw new DecodeError(`format ${format}, this version reads ${FORMAT} to ${FORMAT_WITH_LAG}`);
     }
     const meta = {
       revision: reader.varint() as Revision,
@@ -138,8 +142,9 @@ export function decodeMeta(bytes: Uint8Array): KvMeta {
     };
     const flags = reader.varint();
     const timeMs = format === FORMAT ? 0 : reader.varint();
-    const level = format === FORMAT_WITH_LEVEL ? reader.varint() : 0;
-    return { ...meta, hasForgotten: (flags & 1) === 1, closed: flags >> 1, timeMs, ...(level > 0 && { level }) };
+    const level = format >= FORMAT_WITH_LEVEL ? reader.varint() : 0;
+    const optional = { ...(level > 0 && { level }), ...(format >= FORMAT_WITH_LAG && { lag: reader.varint() }) };
+    return { ...meta, hasForgotten: (flags & 1) === 1, closed: flags >> 1, timeMs, ...optional };
   });
 }
 

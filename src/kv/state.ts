@@ -111,14 +111,16 @@ export class KvState implements KvReader {
   #atFreeze = { largeValueBytes: 0, hasDeletes: false };
   #revision: Revision;
   #timeMs: number;
-  /** The time of the entry being applied; 0 if it has none. */
+  #lag: number;
+  /** The time of the entry being applied and its lag; 0 if it has none. */
   #entryMs = 0;
+  #entryLag = 0;
   /** The time by which readers judge expiry: `#timeMs`, or later after `hideUntil`. */
   #shownMs: number;
 
   constructor(
     base: KvBase,
-    { closed = 0, level = 0, revision, size, timeMs = 0 }: Pick<KvMeta, 'revision' | 'size'> & Partial<KvMeta>,
+    { closed = 0, lag = 0, level = 0, revision, size, timeMs = 0 }: Pick<KvMeta, 'revision' | 'size'> & Partial<KvMeta>,
     cacheBudget?: CacheBudget,
   ) {
     assert(Number.isSafeInteger(size) && size >= 0, 'a state has a number of keys');
@@ -130,6 +132,7 @@ export class KvState implements KvReader {
     this.#keys = size;
     this.#revision = revision;
     this.#timeMs = this.#shownMs = timeMs;
+    this.#lag = lag;
     this.closingLevel = closed;
     this.level = level;
   }
@@ -190,6 +193,11 @@ export class KvState implements KvReader {
     return this.#timeMs;
   }
 
+  /** The code of that time's lag behind the cluster time (batch-time.ts). */
+  get lag(): number {
+    return this.#lag;
+  }
+
   get nowMs(): number | null {
     const clockMs = this.clock?.() ?? null;
     return this.#timeMs === 0 ? clockMs : Math.max(this.#shownMs, clockMs ?? 0);
@@ -210,10 +218,14 @@ export class KvState implements KvReader {
   }
 
   /** Starts an entry. Time stands still in a closed group, because its members copy it at different log positions. */
-  begin(timeMs: number): void {
+  begin(timeMs: number, lag = 0): void {
     renewSlabs();
     this.#entryMs = timeMs;
-    if (this.#timeMs > 0 && timeMs > this.#timeMs && this.closed === 0) this.#timeMs = timeMs;
+    this.#entryLag = lag;
+    if (this.#timeMs > 0 && timeMs >= this.#timeMs && this.closed === 0) {
+      this.#timeMs = timeMs;
+      this.#lag = lag;
+    }
     this.#shownMs = this.#timeMs;
   }
 
@@ -225,7 +237,10 @@ export class KvState implements KvReader {
 
   /** Returns the time to a command that depends on it. From then on the time is part of the replicated state. */
   useTime(): number {
-    if (this.#timeMs === 0) this.#timeMs = this.#shownMs = Math.max(1, this.#entryMs);
+    if (this.#timeMs === 0) {
+      this.#timeMs = this.#shownMs = Math.max(1, this.#entryMs);
+      this.#lag = this.#entryLag;
+    }
     return this.#timeMs;
   }
 

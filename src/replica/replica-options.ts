@@ -1,6 +1,6 @@
 import type { ScriptMessage } from '../kv/types.js';
 import type { GroupId, ReplicaId } from '../base/brand.js';
-import type { Clock } from '../base/clock.js';
+import type { Clock, ClockMemory } from '../base/clock.js';
 import type { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
 import type { Prng } from '../base/prng.js';
@@ -26,6 +26,8 @@ export interface ReplicaOptions {
   readonly prng: Prng;
   readonly logger: Logger;
   readonly clock?: Clock;
+  /** Absent if the replica has no data directory. */
+  readonly clockMemory?: ClockMemory | undefined;
   readonly scheduler?: Scheduler;
   /** Whether the replica takes part in the system group, which stores the cluster metadata. */
   readonly hasSystemGroup?: boolean;

@@ -14,6 +14,7 @@ import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
 import { BatchReader } from '../kv/batch-reader.js';
+import { lagOf } from '../kv/batch-time.js';
 import { PROGRESS_WORK } from '../commands/budget.js';
 import { stageCalls } from '../commands/execute.js';
 import { EVENTS_MAX, type StagedTransaction } from '../commands/transaction.js';
@@ -106,7 +107,7 @@ export class KvStateMachine {
     const state = this.#state;
     try {
       const reader = new BatchReader(payload);
-      state.begin(reader.timeMs);
+      state.begin(reader.timeMs, lagOf(payload));
       for (let position = 0; ; position++) {
         const start = reader.at;
         const form = reader.next();
@@ -258,12 +259,12 @@ export class KvStateMachine {
    * written. Either `thaw` or `abandonFreeze` must follow before the next freeze.
    */
   freeze(): FrozenState {
-    const { closingLevel: closed, level, revision, size, timeMs } = this.#state;
+    const { closingLevel: closed, lag, level, revision, size, timeMs } = this.#state;
     const data = this.#state.freeze();
     const sessions = { dropped: [], changes: this.#sessions.freeze() };
     return {
       ...allOf([data, sessions]),
-      meta: encodeMeta({ revision, size, closed, timeMs, level, ...this.#sessions.meta }),
+      meta: encodeMeta({ revision, size, closed, timeMs, lag, level, ...this.#sessions.meta }),
       revision,
     };
   }
@@ -372,6 +373,11 @@ export class KvStateMachine {
   /** The time up to which keys have expired, in milliseconds since 1970; 0 until a command has needed the time. */
   get timeMs(): number {
     return this.#state.timeMs;
+  }
+
+  /** The code of that time's lag behind the cluster time (kv/batch-time.ts). */
+  get lag(): number {
+    return this.#state.lag;
   }
 
   /** The current time for readers, which may be later than the last entry's. */

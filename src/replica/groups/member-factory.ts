@@ -64,6 +64,8 @@ export class MemberFactory {
   readonly #host: MemberHost;
   /** The cluster time; null until a group needs it. */
   #time: ClusterTime | null = null;
+  /** True if the replica has started on an empty data directory. */
+  readonly #isNew: boolean;
   /** The gossip schedule; null until a leaderless group needs it. */
   #rounds: GossipRounds | null = null;
   readonly #cacheBudget: CacheBudget;
@@ -83,6 +85,7 @@ export class MemberFactory {
     this.#cacheBudget = new CacheBudget(options.topology.storage.cacheBytes);
     this.#options = options;
     this.#host = host;
+    this.#isNew = options.storage.formation === null && options.storage.log.recovered.size === 0;
     const pace = new Set(options.topology.replicas.map(({ region }) => region)).size > 1 ? REGIONS_PACE : PACE;
     this.#pacer = new BatchPacer(host.clock, host.scheduler, options.sharedPace ?? pace);
     this.#rateLimiter = new RateLimiter(options.topology.network.moveRateBytes, () => host.clock.monotonicMs());
@@ -150,7 +153,7 @@ export class MemberFactory {
     agreedMs: () => this.#clusterTime().agreedMs(),
     observe: (...report) => this.#clusterTime().observe(...report),
     floorMs: () => this.#clusterTime().floorMs(),
-    disputedMs: () => this.#clusterTime().disputedMs(),
+    latestMs: () => this.#clusterTime().latestMs(),
     check: () => this.#clusterTime().check(),
     knows: (peer) => this.#clusterTime().knows(peer),
     isDue: (to, hasExpiries) =>
@@ -215,14 +218,14 @@ export class MemberFactory {
 
   #clusterTime(): ClusterTime {
     if (this.#time !== null) return this.#time;
-    const { logger, self } = this.#options;
-    this.#time = new ClusterTime({ self, clock: this.#host.clock, logger });
+    const { clockMemory: memory, logger, self } = this.#options;
+    this.#time = new ClusterTime({ self, clock: this.#host.clock, logger, memory, isNew: this.#isNew });
     this.#time.onMembers(this.#host.clusterMembers());
     return this.#time;
   }
 
   /** The cluster's time, as far as this replica knows it. */
-  get time(): Pick<ClusterTime, 'ahead' | 'disputedMs' | 'expiryMs' | 'nowMs'> {
+  get time(): Pick<ClusterTime, 'agreedMs' | 'ahead' | 'disputedMs' | 'expiryMs' | 'nowMs'> {
     return this.#clusterTime();
   }
 

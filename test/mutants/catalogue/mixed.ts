@@ -3,17 +3,19 @@ import type { Mutant } from '../mutant.js';
 /** Mistakes that show only where features meet: in the mixed workload. */
 export const MIXED_MUTANTS: readonly Mutant[] = [
   {
-    name: 'time-begins-on-slow-clock',
-    title: 'clocks are exchanged only once a key has an expiry; a group begins on a slow one, and jumps later',
+    name: 'lag-not-logged',
+    title: 'a rebooted leader takes the lag of a group that began on a slow clock for downtime',
+    rule: 'none',
+    mixed: true,
+    edits: [{ file: 'src/replica/groups/ordered/time-entries.js', find: 'lagCodeOf(lagMs)', replace: '0' }],
+  },
+  {
+    name: 'step-counts-as-downtime',
+    title: 'rebooted replicas trust that their clocks were not stepped during the outage',
     rule: 'none',
     mixed: true,
     edits: [
-      {
-        file: 'src/replica/groups/ordered/time-entries.js',
-        find: 'if (atMs >= this.#exchangeAtMs)',
-        replace: 'if (this.hasExpiries && atMs >= this.#exchangeAtMs)',
-      },
-      { file: 'src/replica/groups/ordered/group-time.js', find: 'if (!this.#mayLag)', replace: 'if (true)' },
+      { file: 'src/replica/groups/leaderless/cluster-time.js', find: 'target - this.#doubtMs', replace: 'target' },
     ],
   },
   {
@@ -22,11 +24,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     mixed: true,
     edits: [
-      {
-        file: 'src/replica/groups/ordered/group-time.js',
-        find: 'return this.#mayJump() ?',
-        replace: 'return this.#mayJump() && agreed.floorMs() > slewedMs + 5000 ?',
-      },
+      { file: 'src/replica/groups/ordered/group-time.js', find: 'targetMs - doubtMs - this.#lagMs', replace: '0' },
     ],
   },
   {

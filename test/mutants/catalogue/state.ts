@@ -48,8 +48,9 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/state.js',
-        find: '    begin(timeMs) {',
-        replace: '    begin(entryMs) { const timeMs = entryMs > 0 && this.clock !== null ? this.clock() : entryMs;',
+        find: '    begin(timeMs, lag = 0) {',
+        replace:
+          '    begin(entryMs, lag = 0) { const timeMs = entryMs > 0 && this.clock !== null ? this.clock() : entryMs;',
       },
     ],
   },

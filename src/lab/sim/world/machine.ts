@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.js';
-import type { Clock } from '../../../base/clock.js';
+import type { Clock, ClockMemory, RememberedTime } from '../../../base/clock.js';
 import type { Prng } from '../../../base/prng.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import { EVENT, type EventKind } from './event-kinds.js';
@@ -27,6 +27,7 @@ interface Waiting {
  */
 export class Machine {
   readonly ordinal: number;
+  readonly clockMemory: MachineClockMemory;
   /** The id of the current run of the process; 0 while it is down. */
   runId = 0;
   /** Called with the error that a task threw, which kills the process. */
@@ -47,6 +48,7 @@ export class Machine {
     this.ordinal = ordinal;
     this.#prng = prng;
     this.#clock = new MachineClock(time, ordinal);
+    this.clockMemory = new MachineClockMemory(this.#clock);
   }
 
   get clock(): Clock {
@@ -172,6 +174,31 @@ export class Machine {
     const lateUs = this.#prng.between(1, TIMER_LATE_MAX_US);
     const atUs = this.#time.nowUs + Math.ceil((delayMs * 1000) / this.#clock.rate) + lateUs;
     this.#time.scheduleAt(atUs, this.ordinal, EVENT.timer, () => this.deliver(runId, run));
+  }
+}
+
+/** The clock file of a simulated machine (host/clock-file.ts), which a reboot invalidates. */
+class MachineClockMemory implements ClockMemory {
+  readonly #clock: Clock;
+  #saved: (RememberedTime & { readonly atMs: number }) | null = null;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  load(): RememberedTime | null {
+    if (this.#saved === null) return null;
+    const { agreedMs, atMs, floorMs } = this.#saved;
+    const passedMs = this.#clock.monotonicMs() - atMs;
+    return { agreedMs: agreedMs === 0 ? 0 : agreedMs + passedMs, floorMs: floorMs + passedMs };
+  }
+
+  save(time: RememberedTime): void {
+    this.#saved = { ...time, atMs: this.#clock.monotonicMs() };
+  }
+
+  clear(): void {
+    this.#saved = null;
   }
 }
 

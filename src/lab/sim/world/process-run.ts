@@ -108,6 +108,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     prng: prng.fork('replica'),
     logger: silentLogger,
     clock: machine.clock,
+    clockMemory: machine.clockMemory,
     scheduler,
     engineLimits: options.knobs.engineLimits,
     quiesces: options.knobs.quiesces === true || isPlaced(topology),

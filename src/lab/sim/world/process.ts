@@ -59,6 +59,7 @@ export interface ProcessOptions {
 export class Process implements SimProcess {
   readonly id: ReplicaId;
   readonly machine: Machine;
+  reboots = 0;
   readonly disk: Disk;
   state: ProcessState = 'new';
   failure: Failure | null = null;
@@ -276,6 +277,7 @@ export class Process implements SimProcess {
   wipe(): void {
     assert(this.machine.runId === 0, 'a disk is replaced while its machine is down');
     this.disk.wipe();
+    this.machine.clockMemory.clear();
     this.#options.dispatcher.onWiped(this);
   }
 
@@ -330,6 +332,9 @@ export class Process implements SimProcess {
     if (loss === 'nothing') network.leave(this.id);
     else network.vanish(this.id);
     this.disk.crash(loss);
+    if (loss === 'nothing') return;
+    this.reboots++;
+    this.machine.clockMemory.clear();
   }
 
   #violate(invariant: string, detail: string): void {

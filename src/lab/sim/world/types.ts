@@ -152,6 +152,8 @@ export interface SimProcess {
   slow(turnMs: number): void;
   /** The machine's wall clock, in milliseconds since 1970. */
   readonly wallMs: number;
+  /** The number of times that the machine has lost power. */
+  readonly reboots: number;
   /** Sets the clock's rate (1 is correct) and steps the wall clock by `jumpMs`. */
   setClock(rate: number, jumpMs: number): void;
   /** Runs recovery on a stopped process without starting it, and passes any refusal to `done`. */

@@ -2,16 +2,19 @@ import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import type { ClockMessage } from '../../../engines/messages.js';
 
+/** Maximum offset between clocks that count as agreeing: a delayed report makes its sender's clock look this late. */
+export const AGREE_MS = 2000;
+
 /** The cluster's time (leaderless/cluster-time.ts), as groups with a leader use it. All times are milliseconds since 1970. */
 export interface AgreedTime {
   /** The median of the known clocks; of two middle clocks that differ, the earlier one. */
   nowMs(): number;
   /** The cluster time if most clocks are known and agree, otherwise 0. */
   agreedMs(): number;
-  /** A time that every earlier leader has reached by now, so that a group may jump to it without shortening a time to live. */
+  /** The cluster time less all clock steps that may be recent, so that its advance proves elapsed time (TIME.md). */
   floorMs(): number;
-  /** The later of the two clocks in the middle while they differ and nothing was agreed, otherwise 0. */
-  disputedMs(): number;
+  /** The cluster time, or the later of two middle clocks that differ; 0 while only the local clock is known. */
+  latestMs(): number;
   /** Records a peer's clock report: its wall clock, its `agreedMs` and its `floorMs`. */
   observe(from: ReplicaId, wallMs: number, agreedMs: number, floorMs?: number): void;
   /** Detects a jump of this replica's clock. Called at each tick. */
@@ -46,7 +49,7 @@ export function ownTime(clock: Clock): AgreedTime {
     nowMs,
     agreedMs: nowMs,
     floorMs: nowMs,
-    disputedMs: () => 0,
+    latestMs: nowMs,
     observe: () => undefined,
     check: () => undefined,
     knows: () => true,

@@ -70,7 +70,7 @@ export interface ExecutorOptions {
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
   readonly applied: Pick<AppliedState, 'index' | 'kv' | 'term'>;
-  readonly time: Pick<TimeEntries, 'onAppended' | 'stamp' | 'take'>;
+  readonly time: Pick<TimeEntries, 'canStamp' | 'onAppended' | 'stamp' | 'take'>;
   readonly compressor: Pick<BatchCompressor, 'pack'>;
   /** The engine; null until the replica belongs to the group. */
   log(): LeaderLog | null;
@@ -157,7 +157,7 @@ export class Executor {
   propose(proposal: Proposal): void {
     const { payload } = proposal;
     const leads = this.checkLeadership();
-    if (!leads || (this.isIdle && !isRequest(payload) && this.#options.isStalled?.() !== true)) {
+    if (!leads || (this.isIdle && !isRequest(payload) && !this.#mustWait(payload))) {
       this.#submitPlain(proposal);
     } else if (this.#queuedBytes + payload.length > QUEUED_BYTES) proposal.decline('busy');
     else {
@@ -167,6 +167,10 @@ export class Executor {
       this.#queuedBytes += payload.length;
       this.#options.wake();
     }
+  }
+
+  #mustWait(payload: Uint8Array): boolean {
+    return this.#options.isStalled?.() === true || !this.#options.time.canStamp(payload);
   }
 
   #submitPlain(proposal: Proposal): void {
@@ -213,8 +217,8 @@ export class Executor {
 
   /** Appends the first job's next entry. Returns false if the job has to wait. */
   #advance(job: Job, log: LeaderLog, endMs: number): boolean {
-    if (this.#output === null && this.#options.isStalled?.() === true) return false;
     const { proposal } = job;
+    if (this.#output === null && this.#mustWait(proposal.payload)) return false;
     const isPlain = !isRequest(proposal.payload);
     if (!isPlain) job.request ??= this.#decode(proposal.payload);
     if (job.request === null) {
@@ -267,7 +271,7 @@ export class Executor {
     if (projection === null) return null;
     const { clock, compressor, keepAlive, limits, self, time } = this.#options;
     const writer = this.#writer;
-    const timeMs = time.take();
+    const { lag, timeMs } = time.take();
     const bytesMax = projection.bytes + SLICE_BYTES;
     projection.begin(timeMs);
     const slice = new Slice(projection, writer, limits(), this.#admitter(projection, job.proposal.from));
@@ -286,7 +290,7 @@ export class Executor {
     const batches = job.proposal.from === self ? [takeTimed(writer)] : withReceipt(receipt, writer.take(), writer);
     const payloads = batches.map((batch) => {
       keepAlive();
-      return withTime(compressor.pack(batch, answers.length), timeMs);
+      return withTime(compressor.pack(batch, answers.length), timeMs, lag);
     });
     return { receipt, payloads, timeMs, isPredicted, after: log.lastIndex };
   }

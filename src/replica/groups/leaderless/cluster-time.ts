@@ -1,11 +1,9 @@
 import type { ReplicaId } from '../../../base/brand.js';
-import type { Clock } from '../../../base/clock.js';
+import type { Clock, ClockMemory } from '../../../base/clock.js';
 import { TIME_DRIFT_MAX } from '../../../base/time-drift.js';
 import type { Logger } from '../../../base/logger.js';
-import type { AgreedTime } from '../common/agreed-time.js';
+import { AGREE_MS, type AgreedTime } from '../common/agreed-time.js';
 
-/** Maximum offset between clocks that count as agreeing: a delayed digest makes its sender's clock look this late. */
-const AGREE_MS = 2000;
 /**
  * Largest backward correction that the time absorbs by pausing. For a larger one it goes back: most clocks were wrong.
  */
@@ -25,6 +23,8 @@ const EVALUATE_MS = 100;
 const REPORT_MS = 1000;
 /** Step of the local clock that triggers new reports even if no keys expire. */
 const MOVED_MS = 250;
+/** Change of the times or of the local clock after which they are saved again. */
+const SAVE_MS = 100;
 /** Longest pause between clock reports, during which two monotonic clocks drift apart by less than a second. */
 const REFRESH_MS = 30 * 60_000;
 
@@ -41,6 +41,9 @@ export interface ClusterTimeOptions {
   readonly self: ReplicaId;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** True on a new data directory, which may belong to a cluster that has no timestamps yet. */
+  readonly isNew?: boolean;
+  readonly memory?: ClockMemory | undefined;
 }
 
 /**
@@ -72,9 +75,14 @@ export class ClusterTime implements AgreedTime {
   #latest: number;
   /** The time floor (`floorMs`), as an offset from the monotonic clock. */
   #floor: number;
-  readonly #floorsHeard = new Set<ReplicaId>();
+  /** The earliest correct clock, which the floor approaches. */
+  #floorMax: number;
+  /** The clock step that may have gone unnoticed before this replica first knew the cluster time. */
+  #doubtMs: number;
+  /** The offsets of the local clock, the agreed time and the floor when they were saved. */
+  #saved: readonly number[] = [];
   #shownMs = 0;
-  #evaluatedMs = Number.NEGATIVE_INFINITY;
+  #evaluatedMs: number;
   /** The minimum of `#earliest` in the current window; `#lowestBefore` is that of the previous one. */
   #lowest = Number.POSITIVE_INFINITY;
   #lowestBefore = Number.POSITIVE_INFINITY;
@@ -84,8 +92,13 @@ export class ClusterTime implements AgreedTime {
   constructor(options: ClusterTimeOptions) {
     this.#options = options;
     this.#members = [options.self];
-    this.#startedMs = this.#windowMs = options.clock.monotonicMs();
-    this.#earliest = this.#latest = this.#floor = this.#own();
+    this.#startedMs = this.#evaluatedMs = this.#windowMs = options.clock.monotonicMs();
+    const remembered = options.memory?.load() ?? null;
+    const agreedMs = remembered?.agreedMs ?? 0;
+    this.#agreed = agreedMs === 0 ? null : agreedMs - this.#startedMs;
+    this.#doubtMs = options.isNew === true || remembered !== null ? 0 : AGREE_MS;
+    this.#earliest = this.#latest = this.#floorMax = this.#agreed ?? this.#own();
+    this.#floor = remembered === null ? this.#floorMax - this.#doubtMs : remembered.floorMs - this.#startedMs;
   }
 
   /** The cluster time as Unix time in milliseconds; values that expire up to it are hidden. */
@@ -139,6 +152,11 @@ export class ClusterTime implements AgreedTime {
     return Math.floor(this.#options.clock.monotonicMs() + this.#floor);
   }
 
+  latestMs(): number {
+    return this.#agreed === null && this.#samples.size === 0 ? 0 : this.expiryMs(0);
+  }
+
+  /** The later of the two middle clocks while they differ and nothing was agreed, otherwise 0. */
   disputedMs(): number {
     return this.#latest - this.#earliest > AGREE_MS ? Math.floor(this.#options.clock.monotonicMs() + this.#latest) : 0;
   }
@@ -155,13 +173,13 @@ export class ClusterTime implements AgreedTime {
   /** Records a member's wall clock, with its `agreedMs` and `floorMs`. */
   observe(from: ReplicaId, wallMs: number, agreedMs = 0, floorMs = 0): void {
     if (!this.#members.includes(from) || from === this.#options.self || wallMs <= 0) return;
+    if (this.#agreed === null && agreedMs > 0) this.#doubtMs = AGREE_MS;
     this.#observeClock(from, wallMs, agreedMs);
-    if (floorMs === 0 || this.#floorsHeard.has(from)) return;
-    // A replica that has just started cannot tell a clock step from elapsed time, but a running peer can. Only its
-    // first report counts: a delayed one would lower the floor needlessly.
-    this.#floorsHeard.add(from);
+    if (floorMs === 0) return;
+    // Every replica's floor is sound, and a delay only lowers it, so the highest one is the best.
     const theirs = floorMs - this.#options.clock.monotonicMs();
-    if (this.#floor - theirs <= PAUSE_MS) this.#floor = Math.min(this.#floor, theirs);
+    this.#floor = Math.max(this.#floor, Math.min(theirs, this.#floorMax));
+    this.#save();
   }
 
   #observeClock(from: ReplicaId, wallMs: number, agreedMs: number): void {
@@ -239,24 +257,36 @@ export class ClusterTime implements AgreedTime {
     if (!wasAgreed && this.#earliest - (this.#agreed ?? low) > AGREE_MS) this.#shownMs = 0;
     this.#earliest = this.#agreed ?? low;
     this.#latest = this.#agreed ?? high;
-    this.#moveFloor(sorted, wasAgreed ? passedMs * TIME_DRIFT_MAX : Number.POSITIVE_INFINITY);
+    this.#moveFloor(sorted, wasAgreed, passedMs);
     this.#lowest = Math.min(this.#lowest, this.#earliest);
     if (nowMs - this.#windowMs >= DELETE_AFTER_MS) {
       this.#lowestBefore = this.#lowest;
       this.#lowest = this.#earliest;
       this.#windowMs = nowMs;
     }
+    this.#save();
     this.#report();
   }
 
   /**
    * Moves the floor to the earliest correct clock, because a leader may have followed any of them. After a small clock
-   * step it rises no faster than a group's time does; after a large correction it jumps, and the groups with it.
+   * step it rises no faster than a group's time may; after a large correction it jumps, and the groups with it.
    */
-  #moveFloor(sorted: readonly number[], riseMsMax: number): void {
+  #moveFloor(sorted: readonly number[], wasAgreed: boolean, passedMs: number): void {
     const right = sorted.find((offset) => offset >= this.#earliest - AGREE_MS) ?? this.#earliest;
-    const target = Math.min(right, this.#earliest);
-    this.#floor = target - this.#floor > PAUSE_MS ? target : Math.min(target, this.#floor + riseMsMax);
+    const target = (this.#floorMax = Math.min(right, this.#earliest));
+    if (!wasAgreed) this.#floor = target - this.#doubtMs;
+    else if (target - this.#floor > PAUSE_MS) this.#floor = target;
+    else this.#floor = Math.min(target, this.#floor + passedMs * TIME_DRIFT_MAX);
+  }
+
+  #save(): void {
+    // A memory without an agreed time stands for a replica that has been free of doubt since it was new.
+    if (this.#agreed === null && this.#doubtMs > 0) return;
+    const offsets = [this.#own(), this.#agreed ?? 0, this.#floor];
+    if (offsets.every((offset, at) => Math.abs(offset - (this.#saved[at] ?? Number.NaN)) < SAVE_MS)) return;
+    this.#saved = offsets;
+    this.#options.memory?.save({ agreedMs: this.agreedMs(), floorMs: this.floorMs() });
   }
 
   #report(): void {

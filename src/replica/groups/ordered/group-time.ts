@@ -1,52 +1,74 @@
 import type { Clock } from '../../../base/clock.js';
 import { TIME_DRIFT_MAX } from '../../../base/time-drift.js';
-import type { AgreedTime } from '../common/agreed-time.js';
+import { lagMsOf } from '../../../kv/batch-time.js';
+import { AGREE_MS, type AgreedTime } from '../common/agreed-time.js';
 import type { AppliedState } from './applied-state.js';
 
-/**
- * A clock that is further behind the log's time is wrong, because the log never gets this far ahead of all correct
- * clocks.
- */
-const BEHIND_LOG_MS_MAX = 2000;
-/** How long after its start a replica waits for the clock reports of its peers. */
-const AGREEMENT_MS_MAX = 5000;
+/** How long after its start a replica waits for a peer's clock before it trusts its own. */
+const ALONE_MS_MAX = 5000;
+/** From this interval on, an unnoticed clock step of AGREE_MS is within the permitted drift. */
+const STEP_ABSORBED_MS = AGREE_MS + AGREE_MS / TIME_DRIFT_MAX;
 
 export interface GroupTimeOptions {
   readonly clock: Clock;
   readonly agreed: AgreedTime;
-  readonly state: Pick<AppliedState, 'kv'>;
+  readonly state: Pick<AppliedState, 'index' | 'kv'>;
+  /** The last index of the log. */
+  lastIndex(): number;
+  /** True if timestamps carry their lag, which they do from feature level 3 on. */
+  logsLag(): boolean;
 }
 
 /**
- * The time by which keys expire in a leader-based group, as its leader would stamp it now. Time advances only through
- * log entries, so keys expire at the same index on every member, and an expired key never returns after a failover.
+ * The time by which keys expire in a leader-based group, as its leader would stamp it now (common/TIME.md).
  *
- * Invariant: a time to live is never shortened by more than TIME_DRIFT_MAX. Each member extrapolates the log's time
- * with its monotonic clock and slews towards the cluster time, never backwards. It jumps only up to the floor, which
- * every earlier leader has reached, so a leader that applied the log late (after a pause or a restart) catches up at
- * once.
+ * Invariant: while a key has an expiry, the time advances by at most TIME_DRIFT_MAX more than real time does. Each
+ * member extrapolates the last timestamp with its monotonic clock and slews towards the cluster time. It jumps only by
+ * time that has provably passed since that timestamp, as after a pause or a restart.
  */
 export class GroupTime {
   readonly #options: GroupTimeOptions;
   readonly #startedMs: number;
-  /** The highest timestamp known to be in the log, and the monotonic time at which it was noted. */
+  /** The last timestamp, the monotonic time at which it was taken or applied, and its lag. */
   #lastMs = 0;
   #lastAtMs = 0;
-  /**
-   * Set when keys may have been given their expiry by a slow clock, before the cluster's time was known. A jump would expire them
-   * early, so the time only slews until it has caught up or no key has an expiry.
-   */
-  #mayLag = false;
+  #lagMs = 0;
+  /** The timestamp of the applied state when it was last noted. */
+  #appliedMs = 0;
+  /** True if this member has taken a timestamp in its current tenure, which supersedes those applied later. */
+  #hasTaken = false;
 
   constructor(options: GroupTimeOptions) {
     this.#options = options;
     this.#startedMs = options.clock.monotonicMs();
   }
 
+  /** An upper bound on how far the last timestamp was behind the cluster time. */
+  get lagMs(): number {
+    return this.#lagMs;
+  }
+
   /** Notes the timestamp of the applied state after an entry was applied. */
   note(): void {
-    const { timeMs } = this.#options.state.kv;
-    if (timeMs > this.#lastMs) this.#record(timeMs);
+    const { state } = this.#options;
+    const { timeMs } = state.kv;
+    if (timeMs === this.#appliedMs) return;
+    this.#appliedMs = timeMs;
+    if (this.#hasTaken && timeMs <= this.#lastMs) return;
+    const seenMs = this.#options.logsLag() ? 0 : this.#seenLagMs(timeMs);
+    this.#record(timeMs, Math.max(lagMsOf(state.kv.lag), seenMs));
+  }
+
+  /** Stands in for a logged lag: a member keeps a large one that it has seen itself. */
+  #seenLagMs(timeMs: number): number {
+    const { agreed } = this.#options;
+    const latestMs = agreed.latestMs();
+    return this.#lagMs > AGREE_MS || latestMs > agreed.nowMs() + AGREE_MS ? latestMs - timeMs : 0;
+  }
+
+  /** Ends a tenure: the timestamps of other leaders replace those that this member has taken. */
+  forget(): void {
+    this.#hasTaken = false;
   }
 
   /** The group's time in milliseconds since 1970. */
@@ -54,44 +76,56 @@ export class GroupTime {
     return Math.floor(this.#exactMs());
   }
 
+  /** The lag that a timestamp would have now. */
+  currentLagMs(): number {
+    return this.#lagOf(this.#exactMs());
+  }
+
   /** Returns the timestamp for an entry that is appended now, and records it. */
   take(): number {
     const timeMs = this.#exactMs();
-    this.#mayLag ||= this.#lastMs === 0 && this.#options.agreed.agreedMs() === 0;
-    this.#record(timeMs);
+    this.#record(timeMs, this.#lagOf(timeMs));
+    this.#hasTaken = true;
     return Math.floor(timeMs);
   }
 
-  #record(timeMs: number): void {
-    const { agreed, clock } = this.#options;
+  #lagOf(timeMs: number): number {
+    const latestMs = this.#options.agreed.latestMs();
+    if (latestMs > 0) return Math.max(0, latestMs - timeMs);
+    // A group that begins on one unconfirmed clock may be behind by any amount.
+    return this.#lastMs === 0 ? Number.POSITIVE_INFINITY : this.#lagMs;
+  }
+
+  #record(timeMs: number, lagMs: number): void {
     this.#lastMs = timeMs;
-    this.#lastAtMs = clock.monotonicMs();
-    if (agreed.disputedMs() > timeMs + BEHIND_LOG_MS_MAX) this.#mayLag = true;
-    else if (this.#mayLag && agreed.agreedMs() > 0 && timeMs >= agreed.floorMs()) this.#mayLag = false;
+    this.#lastAtMs = this.#options.clock.monotonicMs();
+    this.#lagMs = lagMs;
   }
 
   #exactMs(): number {
     this.note();
     const { agreed, clock } = this.#options;
-    if (this.#lastMs === 0) return agreed.nowMs();
+    const clusterMs = agreed.nowMs();
+    if (this.#lastMs === 0) return clusterMs;
     const atMs = clock.monotonicMs();
     const passedMs = atMs - this.#lastAtMs;
     const goneOnMs = this.#lastMs + passedMs;
-    const disputedMs = agreed.disputedMs();
-    if (disputedMs === 0 && agreed.agreedMs() === 0 && atMs - this.#startedMs < AGREEMENT_MS_MAX) return goneOnMs;
+    const latestMs = agreed.latestMs();
+    if (latestMs === 0 && atMs - this.#startedMs < ALONE_MS_MAX) return goneOnMs;
     // Of two clocks that differ, the log refutes the earlier one if it is behind the log.
-    const isRefuted = disputedMs > 0 && agreed.nowMs() < this.#lastMs - BEHIND_LOG_MS_MAX;
-    const targetMs = isRefuted ? disputedMs : agreed.nowMs();
+    const targetMs = latestMs > 0 && clusterMs < this.#lastMs - AGREE_MS ? latestMs : clusterMs;
     const slewMs = passedMs * TIME_DRIFT_MAX;
     const slewedMs = goneOnMs + Math.max(-slewMs, Math.min(targetMs - goneOnMs, slewMs));
-    if (disputedMs > 0) return Math.max(slewedMs, targetMs);
-    return this.#mayJump() ? Math.max(slewedMs, agreed.floorMs()) : slewedMs;
+    if (targetMs <= slewedMs) return slewedMs;
+    if (this.#hasNoExpiries()) return targetMs;
+    const isLongAgo = targetMs - this.#lagMs - this.#lastMs >= STEP_ABSORBED_MS;
+    const doubtMs = isLongAgo ? 0 : Math.max(0, clusterMs - agreed.floorMs());
+    return Math.max(slewedMs, targetMs - doubtMs - this.#lagMs);
   }
 
-  #mayJump(): boolean {
-    if (!this.#mayLag) return true;
-    const { nextExpiryMs, timeMs } = this.#options.state.kv;
-    // Entries that are appended and not yet applied may hold expiries, too.
-    return nextExpiryMs === null && timeMs >= Math.floor(this.#lastMs);
+  #hasNoExpiries(): boolean {
+    const { index, kv } = this.#options.state;
+    // Entries that are stamped and not yet applied may hold expiries, too.
+    return index >= this.#options.lastIndex() && kv.timeMs >= Math.floor(this.#lastMs) && kv.nextExpiryMs === null;
   }
 }

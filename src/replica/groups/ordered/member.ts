@@ -11,6 +11,7 @@ import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { MembershipPair } from '../../../engines/raft/membership.js';
+import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import { appliedBytes, BatchCompressor } from '../../../kv/compressed-batch.js';
 import type { Command, KvReader } from '../../../kv/types.js';
 import type { KvStateMachine } from '../../../state-machine/index.js';
@@ -205,13 +206,19 @@ export abstract class OrderedMember<
     return new GroupLevel({
       cluster: clusterLevel,
       reader: () => this.reader,
-      leads: () => this.core?.role === 'leader' && this.applied.term === this.core.termOf(this.core.lastIndex),
+      leads: () => this.#leadsAppliedLog(),
       append: (payload) => {
         const before = this.core?.lastIndex;
         this.step({ type: 'propose', id: OWN_PROPOSAL, payload });
         return this.core?.lastIndex !== before;
       },
     });
+  }
+
+  /** True for a leader that has applied all entries of its predecessors. */
+  #leadsAppliedLog(): boolean {
+    const { core } = this;
+    return core?.role === 'leader' && this.applied.term === core.termOf(core.lastIndex);
   }
 
   #createTime(options: OrderedMemberOptions): TimeEntries {
@@ -225,6 +232,8 @@ export abstract class OrderedMember<
       append: (payload) => {
         if (!this.executor.holdsEffects) this.step({ type: 'propose', id: OWN_PROPOSAL, payload });
       },
+      hasAppliedLog: () => this.#leadsAppliedLog(),
+      logsLag: () => this.groupLevel.current >= ADMISSION_LEVEL,
       lastIndex: () => this.core?.lastIndex ?? 0,
       peers: () => this.memberships.latest.membership.voters,
       send: (message) => options.send(message),

@@ -1,7 +1,7 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { ClockMessage } from '../../../engines/messages.js';
-import { hasTime, timeBatch, withTime } from '../../../kv/batch-time.js';
-import { clockReport } from '../common/agreed-time.js';
+import { hasTime, lagCodeOf, lagMsOf, timeBatch, withTime, type Stamp } from '../../../kv/batch-time.js';
+import { AGREE_MS, clockReport } from '../common/agreed-time.js';
 import { GroupTime, type GroupTimeOptions } from './group-time.js';
 
 /** The minimum interval between timestamp-only entries for expired keys that no client reads. */
@@ -16,14 +16,16 @@ const ASK_AGAIN_MS = 100;
 const LEADER_ASKS_MS_MAX = 5000;
 /** The interval at which a group checks whether a peer is due a clock report. */
 const EXCHANGE_MS = 100;
+/** A check that is this late follows a pause, during which the reports of peers may have grown stale in the sockets. */
+const PAUSED_MS = 500;
 
 export interface TimeEntriesOptions extends GroupTimeOptions {
   readonly self: ReplicaId;
   leads(): boolean;
   /** Appends an entry at the leader, unless the engine refuses it now. */
   append(payload: Uint8Array): void;
-  /** The last index of the log. */
-  lastIndex(): number;
+  /** True for a leader that has applied all entries of its predecessors. */
+  hasAppliedLog(): boolean;
   /** The voters of the group, which may include this member. */
   peers(): readonly ReplicaId[];
   send(message: ClockMessage): void;
@@ -92,18 +94,28 @@ export class TimeEntries {
     return this.#options.peers().filter((peer) => peer !== this.#options.self);
   }
 
+  /**
+   * False while a new leader must hold the batch back: an entry that it has not applied yet may have a timestamp whose
+   * lag forbids a jump.
+   */
+  canStamp(payload: Uint8Array): boolean {
+    return (!this.isUsed && !hasTime(payload)) || this.#options.hasAppliedLog();
+  }
+
   /** Passes the batch to `propose`, with a timestamp if this member leads and the group needs one. */
   stamp(payload: Uint8Array, propose: (stamped: Uint8Array) => void): void {
     if ((!hasTime(payload) && !this.isUsed) || !this.#options.leads()) propose(payload);
-    else this.#stamp((timeMs) => propose(withTime(payload, timeMs)));
+    else this.#stamp(({ lag, timeMs }) => propose(withTime(payload, timeMs, lag)));
   }
 
   /**
    * Returns the timestamp for an entry whose commands the leader executes before appending it. `onAppended` must follow
    * the append.
    */
-  take(): number {
-    return this.#time.take();
+  take(): Stamp {
+    const timeMs = this.#time.take();
+    const { lagMs } = this.#time;
+    return { timeMs, lag: lagMs >= 1 && this.#options.logsLag() ? lagCodeOf(lagMs) : 0 };
   }
 
   onAppended(timeMs: number): void {
@@ -113,17 +125,18 @@ export class TimeEntries {
   /**
    * Calls `append` with a new timestamp. Returns false if the engine refused the entry, so that no read waits for it.
    */
-  #stamp(append: (timeMs: number) => void): boolean {
-    const timeMs = this.#time.take();
+  #stamp(append: (stamp: Stamp) => void): boolean {
+    const stamp = this.take();
     const before = this.#options.lastIndex();
-    append(timeMs);
+    append(stamp);
     if (this.#options.lastIndex() === before) return false;
-    this.#stampedMs = timeMs;
+    this.#stampedMs = stamp.timeMs;
     return true;
   }
 
   #stampAlone(): boolean {
-    return this.#stamp((timeMs) => this.#options.append(timeBatch(timeMs)));
+    const options = this.#options;
+    return options.hasAppliedLog() && this.#stamp(({ lag, timeMs }) => options.append(timeBatch(timeMs, lag)));
   }
 
   /**
@@ -160,12 +173,14 @@ export class TimeEntries {
   tick(atMs: number): void {
     if (atMs >= this.#exchangeAtMs) this.#exchangeClocks(atMs);
     if (!this.hasExpiries) return;
-    const { hasExpired, nextExpiryMs, timeMs } = this.#options.state.kv;
+    const { hasExpired, lag, nextExpiryMs, timeMs } = this.#options.state.kv;
     this.#askAsLeader(atMs);
     // Only one timestamp entry is in flight at a time.
     if (!this.#options.leads() || timeMs < this.#stampedMs) return;
     const isDue = atMs >= this.#stampAtMs && nextExpiryMs !== null && nextExpiryMs <= this.#time.nowMs();
-    if (!hasExpired && !isDue) return;
+    // A lag that the log overstates would be deducted from the next downtime.
+    const isOverstated = lagMsOf(lag) > AGREE_MS && lagMsOf(lag) > 2 * this.#time.currentLagMs() + AGREE_MS;
+    if (!hasExpired && !isDue && !isOverstated) return;
     this.#stampAtMs = atMs + STAMP_MS;
     this.#stampAlone();
   }
@@ -176,9 +191,12 @@ export class TimeEntries {
    */
   #exchangeClocks(atMs: number): void {
     const { agreed } = this.#options;
+    const wasPaused = this.#exchangeAtMs > 0 && atMs - this.#exchangeAtMs > PAUSED_MS;
     this.#exchangeAtMs = atMs + EXCHANGE_MS;
     agreed.check();
-    for (const to of this.#others) if (agreed.isDue(to, this.hasExpiries)) this.#report(to, !agreed.knows(to));
+    for (const to of this.#others) {
+      if (agreed.isDue(to, this.hasExpiries)) this.#report(to, wasPaused || !agreed.knows(to));
+    }
   }
 
   #report(to: ReplicaId, asks: boolean): void {
@@ -203,6 +221,7 @@ export class TimeEntries {
    */
   forget(): void {
     this.#stampedMs = 0;
+    this.#time.forget();
     const nowMs = this.#options.clock.monotonicMs();
     this.#askUntilMs = nowMs + LEADER_ASKS_MS_MAX;
     this.#askAsLeader(nowMs);

@@ -1,4 +1,5 @@
 import { Violation } from '../../world/types.js';
+import type { ClockError, ClockLimits } from './clocks.js';
 
 /** The documented bound on how much a leader-based keyspace's time may run fast or slow; deliberately not imported. */
 const DRIFT = 0.1;
@@ -13,36 +14,37 @@ export interface ExpiryRules {
   readonly skewMs: number;
   /** The message delay, which bounds the error in a replica's estimate of other clocks. */
   readonly delayMs: number;
+  readonly clocks: Pick<ClockLimits, 'errorSince' | 'hasSlewed'>;
 }
 
 /** Checks the expiry of one key with a TTL against true time. */
 export class ExpiryCheck {
   readonly key: string;
-  /** The time until which the key must exist. */
-  readonly earliestMs: number;
   /** The time from which the key must be gone, once faults have ended. */
   readonly latestMs: number;
   readonly #ttlMs: number;
   readonly #calledMs: number;
-  readonly #isOrdered: boolean;
+  readonly #rules: ExpiryRules;
+  /** The error of the clock that gave the key its expiry. */
+  readonly #error: ClockError;
   #isGone = false;
 
   /** The write was sent at `calledMs`, and acknowledged at `acknowledgedMs`. */
-  constructor(
-    key: string,
-    ttlMs: number,
-    calledMs: number,
-    acknowledgedMs: number,
-    { delayMs, isOrdered, skewMs }: ExpiryRules,
-  ) {
+  constructor(key: string, ttlMs: number, calledMs: number, acknowledgedMs: number, rules: ExpiryRules) {
     this.key = key;
     this.#ttlMs = ttlMs;
     this.#calledMs = calledMs;
-    this.#isOrdered = isOrdered;
+    this.#rules = rules;
+    this.#error = rules.isOrdered ? { earlyMs: 0, lateMs: 0 } : rules.clocks.errorSince(calledMs);
+    this.latestMs = acknowledgedMs + ttlMs / (1 - DRIFT) + rules.skewMs + LAG_MS + this.#error.lateMs;
+  }
+
+  /** The time by which the key may expire early for a read that was sent at `calledMs`. */
+  #earlyMs(calledMs: number): number {
+    const { clocks, delayMs, isOrdered, skewMs } = this.#rules;
+    if (isOrdered) return Math.min(clocks.hasSlewed ? Infinity : skewMs + delayMs, this.#ttlMs * DRIFT);
     // Without a leader each replica hides keys by its own estimate of the median clock.
-    const earlyMs = Math.min(skewMs + delayMs, isOrdered ? ttlMs * DRIFT : Infinity);
-    this.earliestMs = calledMs + ttlMs - earlyMs - ROUNDING_MS;
-    this.latestMs = acknowledgedMs + ttlMs / (1 - DRIFT) + skewMs + LAG_MS;
+    return skewMs + delayMs + this.#error.earlyMs + clocks.errorSince(calledMs).earlyMs;
   }
 
   get isGone(): boolean {
@@ -50,9 +52,9 @@ export class ExpiryCheck {
   }
 
   /** Records that a read which had to see the write found no key. Throws Violation if that is too early. */
-  absent(answeredMs: number): void {
+  absent(calledMs: number, answeredMs: number): void {
     this.#isGone = true;
-    if (answeredMs >= this.earliestMs) return;
+    if (answeredMs >= this.#calledMs + this.#ttlMs - this.#earlyMs(calledMs) - ROUNDING_MS) return;
     const livedMs = Math.round(answeredMs - this.#calledMs);
     throw new Violation(
       'expires-not-early',
@@ -62,13 +64,14 @@ export class ExpiryCheck {
 
   /** Records that a read of the same session found the key. Throws Violation if it had already expired. */
   present(): void {
-    if (!this.#isGone || !this.#isOrdered) return;
+    if (!this.#isGone || !this.#rules.isOrdered) return;
     throw new Violation('expired-stays-gone', `${this.key} reappeared after it had expired`);
   }
 
   /** Throws Violation if a strong read, sent to the healed cluster at `calledMs`, found the key after its deadline. */
   presentAfterHealing(calledMs: number): void {
-    if (calledMs <= this.latestMs) return;
+    const { clocks, isOrdered } = this.#rules;
+    if (calledMs <= this.latestMs + (isOrdered ? 0 : clocks.errorSince(calledMs).lateMs)) return;
     const livedMs = Math.round(calledMs - this.#calledMs);
     throw new Violation('expires', `${this.key} has a TTL of ${this.#ttlMs} ms, but still exists after ${livedMs} ms`);
   }

@@ -54,9 +54,7 @@ export class Cluster {
   isDraining = false;
   readonly #options: ClusterOptions;
   readonly #clocks: ClockLimits;
-  readonly #isStepped: boolean;
   #upgradedAtMs = Number.POSITIVE_INFINITY;
-  #timeUnknownAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ClusterOptions) {
     const { mixed, plan, prng, world } = options;
@@ -64,11 +62,10 @@ export class Cluster {
     this.isOrdered = plan.leaderless === undefined;
     this.ledger = new Ledger(this.isOrdered);
     const delayMs = plan.faults.includes('network') ? BAD_LINK_DELAY_MS : LINK_DELAY_MS;
-    this.expiryRules = { isOrdered: this.isOrdered, skewMs: skewOf(plan, mixed), delayMs };
     this.clientNetwork = new ClientNetwork(world, plan.clientLinks, prng.fork('courier'));
     this.replicas = [...world.processes.values()];
     this.#clocks = new ClockLimits(this.replicas);
-    this.#isStepped = plan.nemeses.some(({ nemesis }) => nemesis === 'step-clocks');
+    this.expiryRules = { isOrdered: this.isOrdered, skewMs: skewOf(plan, mixed), delayMs, clocks: this.#clocks };
     this.statistics = options.statistics;
     this.isDropped = options.isDropped;
     this.isSplitting = options.isSplitting;
@@ -76,15 +73,11 @@ export class Cluster {
   }
 
   get observer(): Observer {
-    return forwardTo([this.clientNetwork.observer, this.#clocks, { onTurn: () => this.#noteClocks() }]);
-  }
-
-  /**
-   * Whether the expiry guarantees hold for a request sent at `calledMs`. With a leader, a time once taken from a
-   * disputed clock stays in the log for good.
-   */
-  isTimeKnownSince(calledMs: number): boolean {
-    return this.#timeUnknownAtMs < (this.isOrdered ? 0 : calledMs);
+    return forwardTo([
+      this.clientNetwork.observer,
+      this.#clocks,
+      { onTurn: () => this.#clocks.note(this.nowMs, leads) },
+    ]);
   }
 
   /** Whether a replica may have lacked a feature at `calledMs`: the level had not yet risen on all of them. */
@@ -198,14 +191,6 @@ export class Cluster {
     };
   }
 
-  #noteClocks(): void {
-    const clocks = this.#clocks;
-    const isUnknown = this.isOrdered
-      ? clocks.isDisputed(leads) || (this.#isStepped && clocks.isSetAfterRestartOfSeveral(leads))
-      : clocks.isDisputed(() => true) || clocks.isWrongClockAlone;
-    if (isUnknown) this.#timeUnknownAtMs = this.nowMs;
-  }
-
   #enter(process: SimProcess, use: (front: ApiFrontend) => void): boolean {
     if (
       this.nowMs < this.#upgradedAtMs &&
@@ -238,7 +223,7 @@ export class Cluster {
 /** The maximum offset between correct clocks, plus all their steps. */
 function skewOf({ nemeses }: Plan, { clocksAheadMs }: MixedPlan): number {
   const right = clocksAheadMs.filter((aheadMs) => Math.abs(aheadMs) <= RIGHT_MS);
-  const steps = nemeses.filter(({ nemesis }) => nemesis === 'step-clocks');
+  const steps = nemeses.filter(({ nemesis }) => nemesis.startsWith('step-'));
   return steps.reduce(
     (sum, { options }) => sum + Number(options['jumpMs']),
     Math.max(0, ...right) - Math.min(0, ...right),

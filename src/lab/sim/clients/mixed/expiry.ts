@@ -12,12 +12,13 @@ const TTL_MS = [50, 400, 1500, 3000, LONG_MS] as const;
 /** The number of newest keys that most reads choose from. */
 const READ_KEYS = 6;
 const POLL_MS = 250;
+/** The final reads wait this long at most for a key to expire. */
+const WAIT_MS_MAX = 30_000;
 /** With a leader, every third key gets its time to live from a renewal. */
 const RENEWED_EVERY = 3;
 
 interface Life {
   readonly history: HistoryId;
-  readonly isLong: boolean;
   readonly check: ExpiryCheck;
 }
 
@@ -52,7 +53,7 @@ export class ExpiryClient implements MixedClient {
       for (;;) {
         const calledMs = cluster.nowMs;
         await connection.retryUntilDone(() => this.#read(life, 'strong'));
-        if (life.check.isGone || life.isLong || !cluster.isTimeKnownSince(calledMs)) break;
+        if (life.check.isGone || life.check.latestMs > calledMs + WAIT_MS_MAX) break;
         life.check.presentAfterHealing(calledMs);
         await cluster.sleep(POLL_MS);
       }
@@ -68,9 +69,9 @@ export class ExpiryClient implements MixedClient {
     if (isRenewed) await connection.write(put(LONG_MS));
     const calledMs = cluster.nowMs;
     const { history, result } = await connection.write(isRenewed ? renewal(key, ttlMs) : put(ttlMs));
-    if (result.held === false || !cluster.isTimeKnownSince(calledMs)) return;
+    if (result.held === false) return;
     const check = new ExpiryCheck(key, ttlMs, calledMs, cluster.nowMs, cluster.expiryRules);
-    this.#lives.push({ history, isLong: ttlMs === LONG_MS, check });
+    this.#lives.push({ history, check });
   }
 
   async #read({ check, history }: Life, level: ReadLevel): Promise<void> {
@@ -78,11 +79,11 @@ export class ExpiryClient implements MixedClient {
     const calledMs = cluster.nowMs;
     const done = await connection.read(level, [check.key]);
     if (cluster.isDropped(history)) this.#lives = this.#lives.filter((life) => life.history !== history);
-    if (done.history !== history || cluster.isDropped(history) || !cluster.isTimeKnownSince(calledMs)) return;
+    if (done.history !== history || cluster.isDropped(history)) return;
     // A semisync leader that cannot commit hides expired keys, which its followers still show.
     const mayLag = level === 'local' && cluster.engine === 'semisync';
     if (done.items.has(check.key)) return mayLag ? undefined : check.present();
     if (!check.isGone) cluster.statistics.mixed.keysExpired++;
-    check.absent(cluster.nowMs);
+    check.absent(calledMs, cluster.nowMs);
   }
 }

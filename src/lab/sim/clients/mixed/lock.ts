@@ -73,7 +73,7 @@ export class LockClient implements MixedClient {
     const holder = { client: connection.name, token: lock.token, lost: lock.lost };
     cluster.trace?.(connection.name, `holds the lock with token ${lock.token}`);
     const history = this.#store.histories.get(lock.key) ?? 0;
-    if (cluster.isTimeKnownSince(cluster.nowMs)) cluster.locks.acquired(history, NAME, holder);
+    cluster.locks.acquired(history, NAME, holder);
     cluster.statistics.mixed.locksHeld++;
     await work();
     if (lock.lost.aborted) cluster.statistics.mixed.locksLost++;

@@ -42,13 +42,15 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   const weights = regions === 0 ? WEIGHTS : { ...WEIGHTS, 'lose-region': 8, 'cut-region': 8 };
   const script = new Script(faults, drawNemeses(prng.fork('nemeses'), weights, faults, BURST_SCHEDULE));
   drawOperator(prng.fork('operator'), script, keyspace, regions > 0);
-  const { clocksAheadMs, timeFromMs } = drawClocks(prng.fork('clocks'), script, replicas);
+  const upgrades = drawUpgrades(createPrng(seed).fork('upgrades'), script, replicas);
+  // Surviving a tie between two clocks takes feature level 3.
+  const { clocksAheadMs, timeFromMs } = drawClocks(prng.fork('clocks'), script, replicas, !upgrades.releases);
   const step = prng.fork('step');
   // Step only synchronised clocks, because a step on top of their skew would make them count as wrong.
   const areInStep = clocksAheadMs.every((aheadMs) => aheadMs === 0 || Math.abs(aheadMs) > RIGHT_MS);
-  if (areInStep && chance(step, 0.4)) script.add(step, 'step-clocks', timeFromMs + step.between(200, 1500));
+  const stepped = pick(step, ['step-clocks', 'step-in-outage']);
+  if (areInStep && chance(step, 0.5)) script.add(step, stepped, timeFromMs + step.between(200, 1500));
   const heap = prng.fork('heap');
-  const upgrades = drawUpgrades(createPrng(seed).fork('upgrades'), script, replicas);
   return {
     ...withGroups(plan, replicas, script, AFTERMATH_MS),
     knobs: {
@@ -112,10 +114,11 @@ function drawClocks(
   prng: Prng,
   script: Script,
   replicas: number,
+  mayBeWrong: boolean,
 ): Pick<MixedPlan, 'clocksAheadMs'> & { readonly timeFromMs: number } {
   const skewMs = pick(prng, [0, 0, 200, 1500]);
   const clocksAheadMs = Array.from({ length: replicas }, () => prng.between(0, skewMs));
-  if (!script.faults.includes('clock')) return { clocksAheadMs, timeFromMs: 0 };
+  if (!mayBeWrong || !script.faults.includes('clock')) return { clocksAheadMs, timeFromMs: 0 };
   const wrong = prng.between(0, replicas - 1);
   if (chance(prng, 0.55)) {
     if (chance(prng, 0.6)) clocksAheadMs[wrong] = pick(prng, WRONG_CLOCKS_MS);
@@ -126,5 +129,7 @@ function drawClocks(
   clocksAheadMs[wrong] = pick(prng, [-HOUR_MS, -HOUR_MS, -8000, HOUR_MS]);
   const atMs = prng.between(0, Math.floor(script.untilMs / 4));
   script.add(prng, 'lose-right-clock', atMs, { replica: (wrong + prng.between(1, replicas - 1)) % replicas });
+  // The remaining replicas restart, and forget that one of their two clocks gave keys their expiry.
+  if (chance(prng, 0.4)) script.add(prng, 'power', atMs + prng.between(500, 2000), { target: 'all' });
   return { clocksAheadMs, timeFromMs: atMs + 1 };
 }

@@ -31,6 +31,18 @@ export const MIXED_NEMESES: readonly Nemesis[] = [
       if (process !== undefined) stage.crash(process, 'nothing', restartMs);
     },
   ),
+  // All machines fail around a step of the clocks, so that no replica has measured the step and the downtime.
+  nemesis(
+    'step-in-outage',
+    ['clock', 'power'],
+    { jumpMs: [1500], afterMs: [0, 0, 300], loss: ['nothing', 'unsynced'], restartMs: [100, 400] },
+    (stage, { afterMs, jumpMs, loss, restartMs }) => {
+      for (const process of stage.members()) process.setClock(1, jumpMs);
+      stage.after(afterMs, () => {
+        for (const process of stage.members()) stage.crash(process, loss, restartMs);
+      });
+    },
+  ),
   // The split proceeds without one replica if the engine allows, and sessions then bring it tokens of the new layout.
   nemesis('miss-split', ['partition'], { steps: [1, 2, 3], durationMs: [2000, 3500] }, (stage, drawn, prng) =>
     afterSteps(stage, drawn.steps, (driver) => {

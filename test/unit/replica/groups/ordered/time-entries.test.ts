@@ -1,9 +1,10 @@
 import t from 'tap';
-import { replicaId } from '../../../../../src/base/brand.js';
+import { replicaId, type LogIndex } from '../../../../../src/base/brand.js';
 import { silentLogger } from '../../../../../src/base/logger.js';
 import type { ClockMessage } from '../../../../../src/engines/messages.js';
 import { timeOf } from '../../../../../src/kv/batch-time.js';
 import { BatchBuilder, KvStateMachine, type Operation } from '../../../../../src/state-machine/index.js';
+import type { RememberedTime } from '../../../../../src/base/clock.js';
 import { ClusterTime } from '../../../../../src/replica/groups/leaderless/cluster-time.js';
 import { TimeEntries } from '../../../../../src/replica/groups/ordered/time-entries.js';
 import { batchOf, bytes, MapBase } from '../../../kv/support.js';
@@ -26,10 +27,16 @@ class Bench {
   time: TimeEntries;
   agreed: ClusterTime;
 
-  constructor(kv = KvStateMachine.open(new MapBase(), null)) {
-    this.kv = kv;
+  hasAppliedLog = true;
+  logsLag = true;
+  saved: RememberedTime | null = null;
+
+  /** With `kv`, the replica has restarted: on the same boot of its machine with `remembered`, otherwise after a reboot. */
+  constructor(kv?: KvStateMachine, remembered: RememberedTime | null = null) {
+    this.kv = kv ?? KvStateMachine.open(new MapBase(), null);
     const clock = { monotonicMs: () => this.monotonicMs, wallMs: () => this.wallMs };
-    this.agreed = new ClusterTime({ self: SELF, clock, logger: silentLogger });
+    const memory = { load: () => remembered, save: (time: RememberedTime) => void (this.saved = time) };
+    this.agreed = new ClusterTime({ self: SELF, clock, logger: silentLogger, isNew: kv === undefined, memory });
     this.agreed.onMembers(IDS);
     this.time = new TimeEntries({
       self: SELF,
@@ -38,10 +45,16 @@ class Bench {
       state: this,
       leads: () => this.leads,
       append: (payload) => this.append(payload),
+      hasAppliedLog: () => this.hasAppliedLog,
+      logsLag: () => this.logsLag,
       lastIndex: () => this.appended,
       peers: () => IDS,
       send: (message) => this.sent.push(message),
     });
+  }
+
+  get index(): LogIndex {
+    return (this.appended - this.log.length) as LogIndex;
   }
 
   append(payload: Uint8Array): void {
@@ -181,6 +194,7 @@ t.test('one wrong clock expires nothing', async (t) => {
 /** A state with a key that lives for another two hours, and one for another minute, as a replica finds it when it starts. */
 function stopped(): KvStateMachine {
   const bench = new Bench();
+  bench.hear(0, 0);
   bench.write({ ...short, ttlMs: 60_000 }, { ...short, key: 'b', ttlMs: 2 * HOUR_MS });
   bench.apply();
   return bench.kv;
@@ -402,4 +416,108 @@ t.test('a leader that has restarted after a step of the clocks slews on as its p
   t.equal(bench.time.nowMs(), START_MS);
   bench.run(1000);
   t.equal(bench.time.nowMs(), START_MS + 1100);
+});
+
+t.test('a clock step during an outage does not count as downtime', async (t) => {
+  const remembered = { agreedMs: START_MS, floorMs: START_MS };
+  for (const [name, memory] of Object.entries({ restart: remembered, reboot: null })) {
+    const bench = new Bench(stopped(), memory);
+    bench.time.onApplied();
+    bench.wallMs += 1500;
+    bench.pass(300);
+    bench.hear(0);
+    const passedMs = bench.time.nowMs() - START_MS;
+    t.ok(passedMs >= 300 && passedMs <= 330, `${name}: ${passedMs} ms of 300 have passed`);
+  }
+});
+
+t.test(
+  'downtime counts exactly after a restart, and less the largest unnoticed step after a quick reboot',
+  async (t) => {
+    const after = (downMs: number, isRestart: boolean) => {
+      const nowMs = START_MS + downMs;
+      const bench = new Bench(stopped(), isRestart ? { agreedMs: nowMs, floorMs: nowMs } : null);
+      bench.wallMs = nowMs;
+      bench.hear(0);
+      return bench.time.nowMs() - START_MS;
+    };
+    t.same([after(5000, true), after(5000, false), after(22_000, false)], [5000, 3000, 22_000]);
+  },
+);
+
+t.test('a replica saves the times when they change, and not otherwise', async (t) => {
+  const bench = new Bench();
+  bench.hear(0, 0);
+  t.same(bench.saved, { agreedMs: START_MS, floorMs: START_MS });
+  bench.saved = null;
+  bench.run(10_000);
+  t.equal(bench.saved, null);
+});
+
+t.test('the log tells a rebooted leader that its keys got their expiry from a slow clock', async (t) => {
+  const before = new Bench();
+  before.hear(-HOUR_MS);
+  before.write({ ...short, ttlMs: 600_000 });
+  before.apply();
+  const frozen = before.kv.freeze();
+  t.equal(KvStateMachine.open(new MapBase(), frozen.meta).lag, before.kv.lag, 'a checkpoint keeps the lag');
+  const bench = new Bench(before.kv);
+  bench.wallMs += 100_000;
+  bench.hear(0, 0);
+  const passedMs = bench.time.nowMs() - (START_MS - HOUR_MS);
+  t.ok(passedMs > 95_000 && passedMs <= 100_000, `${passedMs} ms of the downtime count, and not the hour`);
+});
+
+t.test('below feature level 3 a timestamp has no lag, which older replicas could not read', async (t) => {
+  const bench = new Bench();
+  bench.logsLag = false;
+  bench.hear(-HOUR_MS);
+  bench.write(short);
+  bench.apply();
+  t.equal(bench.kv.lag, 0);
+  const follower = new Bench(bench.kv, { agreedMs: 0, floorMs: START_MS });
+  follower.logsLag = false;
+  follower.hear(-HOUR_MS);
+  follower.time.onApplied();
+  follower.hear(-HOUR_MS, 0);
+  t.equal(follower.time.nowMs(), START_MS - HOUR_MS, 'a member that has seen the slow clock does not jump');
+});
+
+t.test('a leader corrects a lag that the log overstates', async (t) => {
+  const bench = new Bench();
+  bench.write({ ...short, ttlMs: HOUR_MS });
+  bench.apply();
+  t.ok(bench.kv.lag > 0, 'one clock alone may be wrong');
+  bench.hear(0, 0);
+  bench.run(1000);
+  t.equal(bench.apply().length, 1);
+  t.equal(bench.kv.lag, 0);
+});
+
+t.test('a new leader takes no timestamp before it has applied those of its predecessors', async (t) => {
+  const bench = new Bench(stopped());
+  bench.wallMs += HOUR_MS;
+  bench.hear(0, 0);
+  bench.hasAppliedLog = false;
+  t.notOk(bench.time.canStamp(batchOf({ operations: [short] })));
+  t.equal(bench.time.isBehind(), null);
+  bench.run(1000);
+  t.same(bench.log, []);
+});
+
+t.test('reports that grew stale during a pause are not taken for a clock step', async (t) => {
+  const bench = new Bench();
+  bench.run(10);
+  bench.pass(4000);
+  bench.hear(-4000, -4000);
+  bench.sent.length = 0;
+  bench.run(10);
+  t.same(
+    bench.sent.map(({ asks }) => asks),
+    [true, true],
+    'the replica asks for new ones',
+  );
+  const report = { wallMs: bench.wallMs, agreedMs: bench.wallMs, floorMs: bench.wallMs, asks: false };
+  for (const from of IDS.slice(1)) bench.time.onReport({ type: 'clockReport', from, to: SELF, ...report });
+  t.same([bench.agreed.nowMs(), bench.agreed.floorMs()], [bench.wallMs, bench.wallMs]);
 });

@@ -131,30 +131,45 @@ t.test('a lock has one holder, and fencing tokens rise', async (t) => {
 });
 
 t.test('a key lives for its time, and then stays gone', async (t) => {
-  const life = (isOrdered: boolean, skewMs: number, ttlMs = 10_000) =>
-    new ExpiryCheck('k', ttlMs, 0, 10, { isOrdered, skewMs, delayMs: 250 });
-  t.doesNotThrow(() => life(true, 0).absent(9800), 'early by the delay of a message');
-  breaks(t, 'expires-not-early', () => life(true, 0).absent(9500), 'earlier, with clocks in step');
-  t.doesNotThrow(() => life(true, 1500).absent(9000), 'early by a tenth where right clocks differ');
-  breaks(t, 'expires-not-early', () => life(true, 1500).absent(8900), 'by more than a tenth');
-  t.doesNotThrow(() => life(false, 1500).absent(8500), 'without a leader: by the difference of right clocks');
-  breaks(t, 'expires-not-early', () => life(false, 1500).absent(8000), 'by more than that');
+  const life = (isOrdered: boolean, skewMs: number, hasSlewed = false, errorMs = 0) => {
+    const clocks = { hasSlewed, errorSince: (atMs: number) => ({ earlyMs: atMs * errorMs, lateMs: 0 }) };
+    return new ExpiryCheck('k', 10_000, 0, 10, { isOrdered, skewMs, delayMs: 250, clocks });
+  };
+  t.doesNotThrow(
+    () => life(true, 0, true).absent(1, 9000),
+    'early by a tenth after an outage that no replica measured',
+  );
+  breaks(t, 'expires-not-early', () => life(true, 0, true, 4500).absent(1, 8900), 'never by more with a leader');
+  t.doesNotThrow(() => life(false, 0, false, 4500).absent(1, 5500), 'by the error of a clock that is alone');
+  breaks(t, 'expires-not-early', () => life(false, 0, false, 4500).absent(1, 5000), 'by more than that error');
+  t.doesNotThrow(() => life(true, 0).absent(1, 9800), 'early by the delay of a message');
+  breaks(t, 'expires-not-early', () => life(true, 0).absent(1, 9500), 'earlier, with clocks in step');
+  t.doesNotThrow(() => life(true, 1500).absent(1, 9000), 'early by a tenth where right clocks differ');
+  breaks(t, 'expires-not-early', () => life(true, 1500).absent(1, 8900), 'by more than a tenth');
+  t.doesNotThrow(() => life(false, 1500).absent(1, 8500), 'without a leader: by the difference of right clocks');
+  breaks(t, 'expires-not-early', () => life(false, 1500).absent(1, 8000), 'by more than that');
   t.doesNotThrow(() => life(true, 0).presentAfterHealing(12_000));
   breaks(t, 'expires', () => life(true, 0).presentAfterHealing(20_000), 'it does not expire');
   const gone = life(true, 0);
-  gone.absent(10_000);
+  gone.absent(1, 10_000);
   breaks(t, 'expired-stays-gone', () => gone.present(), 'it comes back');
 });
 
-t.test('only a replica that has restarted is excused for not knowing the time', async (t) => {
-  const served = { time: { disputedMs: () => 1, ahead: () => new Map([['n1', 0]]) } } as unknown as Served;
-  const machines = [9000, 0, 0].map((wallMs, number) => ({ id: replicaId(`n${number + 1}`), wallMs, served }));
+t.test('only a replica that has restarted widens the bounds of expiry', async (t) => {
+  const time = { agreedMs: () => 0, disputedMs: () => 9000, nowMs: () => 0, ahead: () => new Map([['n1', 0]]) };
+  const served = { time } as unknown as Served;
+  const machines = [9000, 0, 0].map((wallMs, at) => ({ id: replicaId(`n${at + 1}`), wallMs, served, reboots: 0 }));
   const limits = new ClockLimits(machines);
-  t.same([limits.isDisputed(() => true), limits.isWrongClockAlone], [false, false]);
+  const bounds = () => {
+    limits.note(5, () => true);
+    return [limits.hasSlewed, limits.errorSince(5)];
+  };
+  t.same(bounds(), [false, { earlyMs: 0, lateMs: 0 }]);
   limits.onCrashed({ id: replicaId('n2') });
-  t.same([limits.isDisputed(() => true), limits.isWrongClockAlone], [true, false]);
+  t.same(bounds(), [true, { earlyMs: 0, lateMs: 9000 }]);
   limits.onCrashed({ id: replicaId('n1') });
-  t.same([limits.isDisputed(() => true), limits.isWrongClockAlone], [true, true]);
+  t.same(bounds(), [true, { earlyMs: 9000, lateMs: 9000 }]);
+  t.same(limits.errorSince(6), { earlyMs: 0, lateMs: 0 }, 'and only for the requests of that time');
 });
 
 t.test('a transfer happens as a whole, and once', async (t) => {

@@ -1,0 +1,70 @@
+import { readFileSync } from 'node:fs';
+import { rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Clock, ClockMemory, RememberedTime } from '../base/clock.js';
+
+const CLOCK_FILE = 'CLOCK';
+/** A reboot moves the wall clock's offset from the boot clock by the former uptime, which is longer than this. */
+const SAME_BOOT_MS = 5000;
+
+/** Each time as an offset from the boot clock; `agreed` is null if there was no agreement. */
+interface Offsets {
+  readonly wall: number;
+  readonly agreed: number | null;
+  readonly floor: number;
+}
+
+/** The machine's monotonic clock, which keeps running while the process is down. */
+function bootMs(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
+}
+
+/**
+ * Keeps the cluster time across restarts of the process, in a file of the data directory. A reboot invalidates the
+ * content, so it needs no fsync, and a replica that cannot read or write the file behaves as after a reboot.
+ */
+export class ClockFile implements ClockMemory {
+  readonly #path: string;
+  readonly #clock: Clock;
+  #pending: Offsets | null = null;
+  #writing = Promise.resolve();
+  #isClosed = false;
+
+  constructor(dir: string, clock: Clock) {
+    this.#path = join(dir, CLOCK_FILE);
+    this.#clock = clock;
+  }
+
+  load(): RememberedTime | null {
+    try {
+      const { agreed, floor, wall } = JSON.parse(readFileSync(this.#path, 'utf8')) as Offsets;
+      const nowMs = bootMs();
+      const isValid = [agreed ?? 0, floor, wall].every((each) => Number.isFinite(each));
+      if (!isValid || Math.abs(this.#clock.wallMs() - nowMs - wall) > SAME_BOOT_MS) return null;
+      return { agreedMs: agreed === null ? 0 : nowMs + agreed, floorMs: nowMs + floor };
+    } catch {
+      return null;
+    }
+  }
+
+  save({ agreedMs, floorMs }: RememberedTime): void {
+    if (this.#isClosed) return;
+    const nowMs = bootMs();
+    if (this.#pending === null) this.#writing = this.#writing.then(() => this.#write()).catch(() => undefined);
+    const agreed = agreedMs === 0 ? null : agreedMs - nowMs;
+    this.#pending = { wall: this.#clock.wallMs() - nowMs, agreed, floor: floorMs - nowMs };
+  }
+
+  /** Waits for the last write, so that nothing touches the data directory after the replica has closed. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#writing;
+  }
+
+  async #write(): Promise<void> {
+    const text = `${JSON.stringify(this.#pending)}\n`;
+    this.#pending = null;
+    await writeFile(`${this.#path}.new`, text, { mode: 0o600 });
+    await rename(`${this.#path}.new`, this.#path);
+  }
+}

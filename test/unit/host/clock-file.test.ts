@@ -1,0 +1,35 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { systemClock } from '../../../src/base/clock.js';
+import { ClockFile } from '../../../src/host/clock-file.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
+
+const aheadBy = (aheadMs: number) => ({ ...systemClock, wallMs: () => Date.now() + aheadMs });
+
+t.test('the saved time runs on by the boot clock, whatever the wall clock does', async (t) => {
+  const dir = testDirectory(t);
+  const file = new ClockFile(dir, systemClock);
+  t.equal(file.load(), null);
+  const beganMs = performance.now();
+  file.save({ agreedMs: 1, floorMs: 1 });
+  file.save({ agreedMs: 9000, floorMs: 8000 });
+  await file.close();
+  const { agreedMs = 0, floorMs = 0 } = new ClockFile(dir, aheadBy(1500)).load() ?? {};
+  t.ok(agreedMs >= 9000 && agreedMs <= 9001 + performance.now() - beganMs, `${agreedMs}`);
+  t.equal(Math.round(agreedMs - floorMs), 1000);
+  t.equal(new ClockFile(dir, aheadBy(60_000)).load(), null, 'another offset of the boot clock means a reboot');
+});
+
+t.test('a file that is damaged or cannot be written counts as a reboot', async (t) => {
+  const dir = testDirectory(t);
+  for (const text of ['', '{"wall":', 'null', '{}', '{"wall":"1","agreed":1,"floor":1}']) {
+    writeFileSync(join(dir, 'CLOCK'), text);
+    t.equal(new ClockFile(dir, systemClock).load(), null, text);
+  }
+  mkdirSync(join(dir, 'CLOCK.new'));
+  const file = new ClockFile(dir, systemClock);
+  file.save({ agreedMs: 1, floorMs: 1 });
+  await file.close();
+  t.equal(file.load(), null);
+});
