@@ -62,8 +62,7 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
 /** Returns a listener for the response, which reports an acknowledged write to the checks of its group. */
 function acknowledging({ checks }: ClientsOptions, at: SimProcess, request: Request): (answer: Done | Failed) => void {
   const keyspace = at.served?.keyspace(MIXED_KEYSPACE);
-  // A blocking call reports no revision.
-  if (request.type !== 'write' || request.blocks === true || keyspace === undefined) return () => undefined;
+  if (request.type !== 'write' || keyspace === undefined) return () => undefined;
   const [key = ''] = keysOfCommand(request.command);
   const wasHere = isServedHere(keyspace, key);
   return (answer) => {
