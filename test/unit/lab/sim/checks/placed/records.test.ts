@@ -33,3 +33,18 @@ t.test('a read is answered by a voter: by what the engine knows, or the snapshot
   isRefused(processWith(LATER_STAY, 'unknown'), 'the snapshot was of an earlier stay');
   t.end();
 });
+
+t.test('the turn that removes a raft member may complete its reads, and no later turn may', async (t) => {
+  const member = { engine: 'raft', group: GROUP, membershipStatus: 'voter' };
+  const process = { id: 'n3', member: null, memberOf: () => member } as unknown as SimProcess;
+  const checks = new RecordChecks();
+  const sendAndEndTurn = (): void => {
+    checks.onMessage(process, GROUP, { type: 'appendResponse' } as never);
+    checks.onTurn(process);
+  };
+  sendAndEndTurn();
+  member.membershipStatus = 'removed';
+  t.doesNotThrow(() => checks.onServed(process, GROUP));
+  sendAndEndTurn();
+  t.throws(() => checks.onServed(process, GROUP), /read-by-member/);
+});

@@ -127,13 +127,12 @@ export class Stage {
     return this;
   }
 
+  checkpointFound(id: string, index: number, term: number): this {
+    return this.#each(id, (observer, process) => observer.onCheckpointFound?.(process, GROUP, markOf(index, term)));
+  }
+
   checkpoint(id: string, index: number, term: number, installed = false, digest?: number): this {
-    const mark = {
-      index: index as LogIndex,
-      term: term as Term,
-      membership: formedBy('n1', 'n2', 'n3'),
-      meta: new Uint8Array(0),
-    };
+    const mark = markOf(index, term);
     return this.#each(id, (observer, process) => observer.onCheckpoint?.(process, GROUP, mark, installed, digest));
   }
 
@@ -201,6 +200,11 @@ export class Stage {
       throw error;
     }
   }
+}
+
+function markOf(index: number, term: number) {
+  const membership = formedBy('n1', 'n2', 'n3');
+  return { index: index as LogIndex, term: term as Term, membership, meta: new Uint8Array(0) };
 }
 
 const encoder = new TextEncoder();
