@@ -3,16 +3,19 @@ import { join } from 'node:path';
 import t from 'tap';
 import { loadPlanFile } from '../../src/lab/sim/plan/file.js';
 import { runPlan } from '../../src/lab/sim/run.js';
-import { runTwice } from '../../src/lab/sim/runner/determinism.js';
 import { projectRoot } from '../fixtures/project-root.js';
-import { IS_LONG } from '../fixtures/effort.js';
+import { MUTANTS } from '../mutants/catalogue.js';
 
-/** Plans that failed once, reduced (rule T4). What they are about stands in each file. */
-const folder = join(projectRoot(), 'test/regressions');
+/** Plans of bugs that the simulator found (rule T4). The search for mutants shows that each fails without its fix. */
+const FOLDER = 'test/regressions';
 
-for (const name of readdirSync(folder).filter((each) => each.endsWith('.json'))) {
-  const { about, plan } = loadPlanFile(join(folder, name));
+for (const name of readdirSync(join(projectRoot(), FOLDER))) {
+  const { about, plan } = loadPlanFile(join(projectRoot(), FOLDER, name));
   t.test(`${name}: ${about}`, async (t) => {
-    t.same((await (IS_LONG ? runTwice(plan) : runPlan(plan))).violation, null);
+    t.ok(
+      MUTANTS.some((mutant) => mutant.plan === `${FOLDER}/${name}`),
+      'a mutant reverts its fix',
+    );
+    t.same((await runPlan(plan)).violation, null);
   });
 }

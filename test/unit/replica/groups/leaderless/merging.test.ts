@@ -1,0 +1,43 @@
+import t from 'tap';
+import { replicaId } from '../../../../../src/base/brand.js';
+import type { DottedKv } from '../../../../../src/kv/dotted/machine.js';
+import { put, read } from '../../../../fixtures/replica/leaderless-caller.js';
+import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
+import { until } from '../../../../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../../../../fixtures/test-directory.js';
+
+t.test('a full sync that is merged while the disk is busy with a batch that it contains (rules G5, R9)', async (t) => {
+  const storage = { checkpointBytes: 256 * 1024, retainBytes: 0 };
+  const cluster = await LeaderlessCluster.start({ replicas: 2, dir: testDirectory(t), storage });
+  t.teardown(() => cluster.close());
+  const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
+  const { log } = n2.storage;
+  const append = log.append.bind(log);
+  const held: (() => void)[] = [];
+  let hasBatch = false;
+  log.append = (records, sync, done) => {
+    hasBatch ||= records.some(({ kind }) => kind === 'entry');
+    append(records, sync, hasBatch ? () => held.push(done) : done);
+  };
+  await put(n1.keyspace, 'first', '1');
+  await until('that n2 writes the batch', () => held[0]);
+
+  cluster.isolate('n2');
+  // The log is compacted in steps of many bytes. Without the second batch, n2 needs a full sync.
+  for (let at = 0; at < 20; at++) await put(n1.keyspace, 'second', `${at}`.padEnd(50_000));
+  await n1.member.checkpointNow();
+  cluster.isolate('n2', false);
+  await until('the merge', () => (n2.member.reader.size === 2 ? true : undefined));
+
+  const request = { type: 'fullSyncRequest', from: replicaId('n1'), to: n2.id, id: 1, have: [] } as const;
+  const kv = n2.member.kv as DottedKv;
+  const opened = t.capture(kv, 'openItems', kv.openItems.bind(kv));
+  n2.member.onMessage(request);
+  t.equal(opened.calls.length, 0, 'the merged state is not passed on before it is durable');
+
+  log.append = append;
+  for (const done of held) done();
+  await until('its end', () => n2.failure ?? (n2.member.stats.fullSyncsReceived === 1 ? true : undefined));
+  t.equal(n2.failure, null, 'the batch is not applied a second time');
+  t.match(await read(n2.keyspace, 'first'), { value: '1' });
+});
