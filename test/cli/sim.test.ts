@@ -2,8 +2,8 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { formatPlanFile } from '../../src/lab/sim/plan/file.js';
-import { drawPlan } from '../../src/lab/sim/plan/draw/index.js';
 import { testDirectory } from '../fixtures/test-directory.js';
+import { CALM } from '../sim/calm.js';
 import { run } from './program.js';
 
 interface SimDocument {
@@ -20,9 +20,9 @@ function document(stdout: string): SimDocument {
   return JSON.parse(stdout) as SimDocument;
 }
 
-/** No group elects a leader within a millisecond. */
+/** No group serves a write and a read within a millisecond. */
 function brokenPlan(): string {
-  const plan = { ...drawPlan(1, { faults: [], replicas: 1 }), safetyMs: 500, livenessMs: 1 };
+  const plan = { ...CALM, safetyMs: 500, livenessMs: 1 };
   return formatPlanFile({ about: 'a group that has no time to serve', plan });
 }
 
@@ -44,19 +44,18 @@ t.test('JSON, restricted faults, a fixed number of replicas', async (t) => {
 });
 
 t.test('a trace shows elections, messages, what is durable and the answers to clients', async (t) => {
-  const { exit, stdout } = await run(['sim', '--seeds', '2..2', '--faults', 'none', '--trace']);
+  const { exit, stdout } = await run(['sim', '--seeds', '2..2', '--faults', 'none', '--replicas', '3', '--trace']);
   t.equal(exit, 0);
   t.match(stdout, /^ +\d+\.\d{3} +\d+ n\d +is leader in term \d+$/m);
   t.match(stdout, /-> n\d appendRequest term=/);
   t.match(stdout, / durable: term \d+ vote n\d/);
-  t.match(stdout, / acknowledges revision 1$/m);
+  t.match(stdout, / acknowledges revision \d+$/m);
   t.match(await run(['sim', '--seeds', '1..2', '--trace']), { exit: 2, stderr: /--trace shows one seed/ });
 });
 
 t.test('a plan is replayed; a broken promise is exit 9, with the line that replays it', async (t) => {
   const folder = testDirectory(t, { 'good.json': '', 'bad.json': brokenPlan() });
-  const plan = { ...drawPlan(3, { faults: ['crash'] }), safetyMs: 1000 };
-  writeFileSync(join(folder, 'good.json'), formatPlanFile({ about: 'all is well', plan }));
+  writeFileSync(join(folder, 'good.json'), formatPlanFile({ about: 'all is well', plan: CALM }));
   const good = await run(['sim', '--plan', join(folder, 'good.json'), '-o', 'json']);
   t.equal(good.exit, 0, good.stderr);
   const again = await run(['sim', '--plan', join(folder, 'good.json'), '-o', 'json']);

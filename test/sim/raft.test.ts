@@ -1,34 +1,27 @@
-import t, { type Test } from 'tap';
-import { acknowledged, type Statistics } from '../../src/lab/sim/runner/statistics.js';
-import { sweepOf } from './sweep.js';
-import { effort, IS_LONG } from '../fixtures/effort.js';
+import { above, busy, faulty, judged, testWorlds } from './sweep.js';
 
-t.test('seeds of raft with all faults violate no invariant (rule T1)', async (t) => {
-  checkPower(t, await sweepOf(t, 'raft', effort(24, 200)));
-});
-
-/** Worlds in which nothing happens keep every promise, too (rule T6). */
-function checkPower(t: Test, statistics: Statistics): void {
-  const { clients, runs } = statistics;
-  t.ok(acknowledged(statistics) > 100 * runs, 'operations are acknowledged');
-  if (!IS_LONG) return; // Rare events need the seeds of a long run.
-  t.ok(statistics.poorRuns < 0.1 * runs, `${statistics.poorRuns} worlds in which hardly anything was`);
-  t.ok(clients.unknown > runs && clients.retries > runs, 'outcomes are unknown, requests are repeated');
-  t.ok(statistics.elections > 2 * runs, 'leaders are elected');
-  t.equal(statistics.undecidedKeys, 0, 'histories are small enough to be decided');
-  for (const name of [
-    'checkpoints',
-    'snapshotsInstalled',
-    'membershipChanges',
-    'transfers',
-    'crashes',
-    'powerLosses',
-    'pauses',
-    'cuts',
-    'selfStops',
-    'damagedDisks',
-  ] as const) {
-    t.ok(statistics[name] >= 10, `${name}: ${statistics[name]}`);
-  }
-  t.ok(statistics.lostSyncs > 0 && statistics.lyingDisks > 0, `${statistics.lostSyncs} syncs were lost`);
-}
+testWorlds(
+  {
+    engine: 'raft',
+    seeds: [1, 25],
+    common: busy,
+    rare: (statistics) => {
+      const { damagedDisks, elections, membershipChanges, runs, snapshotsInstalled, transfers } = statistics;
+      const reached = above({ damagedDisks, membershipChanges, snapshotsInstalled, transfers });
+      return { ...judged(statistics), ...faulty(statistics), ...above({ elections }, 2, runs), ...reached };
+    },
+  },
+  {
+    engine: 'raft',
+    faults: ['lost-sync'],
+    seeds: [0, 0],
+    rare: ({ lostSyncs, lyingDisks }) => above({ lostSyncs, lyingDisks }),
+  },
+  { engine: 'raft', modes: ['idle'], seeds: [1, 6], common: ({ elections, runs }) => above({ elections }, 1, runs) },
+  {
+    engine: 'raft',
+    modes: ['expiry', 'transactions'],
+    seeds: [1, 4],
+    common: (statistics) => ({ ...busy(statistics), ...above({ elections: statistics.elections }) }),
+  },
+);

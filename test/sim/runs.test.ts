@@ -1,36 +1,12 @@
 import t from 'tap';
-import { drawPlan } from '../../src/lab/sim/plan/draw/index.js';
-import type { NemesisAction, Plan, Scalar } from '../../src/lab/sim/plan/plan.js';
+import type { NemesisAction, Scalar } from '../../src/lab/sim/plan/plan.js';
 import { checkPlan } from '../../src/lab/sim/plan/schema.js';
 import { runPlan, type RunResult } from '../../src/lab/sim/run.js';
 import { runTwice } from '../../src/lab/sim/runner/determinism.js';
 import { acknowledged } from '../../src/lab/sim/runner/statistics.js';
 import { runCaught, shrinkPlan } from '../../src/lab/sim/job.js';
 import { Violation, type Observer, type World } from '../../src/lab/sim/world/types.js';
-
-/** Three replicas without faults; the actions of the test are all that happens. */
-const DRAWN = drawPlan(4, { faults: [], replicas: 3 });
-const CALM: Plan = {
-  ...DRAWN,
-  clients: DRAWN.clients.slice(0, 3).map((client) => ({ ...client, operations: 80, thinkMeanMs: 20, keys: 3 })),
-  safetyMs: 2000,
-  healAll: true,
-  settled: true,
-  expected: 12,
-  knobs: {
-    ...DRAWN.knobs,
-    tickMs: 10,
-    heartbeatMs: 20,
-    electionTimeoutMs: [100, 200],
-    diskStallMs: 500,
-    requestTimeoutMs: 1000,
-    leaseReads: true,
-    checkpointBytes: 4096,
-    segmentBytes: 4096,
-    retainBytes: 0,
-    engineLimits: {},
-  },
-};
+import { CALM } from './calm.js';
 
 function action(atMs: number, nemesis: string, options: Readonly<Record<string, Scalar>>): NemesisAction {
   return { atMs, nemesis, seed: atMs + 1, options };
@@ -251,13 +227,13 @@ t.test('partitions and crashes in the middle of a change of membership', async (
 
 t.test('in the liveness phase a quorum serves although the others stay dead (rule T1)', async (t) => {
   for (let seed = 0; seed < 4; seed++) {
-    const { violation } = await runPlan({ ...CALM, seed, nemeses: [], safetyMs: 1000, healAll: false });
+    const { violation } = await runPlan({ ...CALM, seed, safetyMs: 1000, healAll: false });
     t.equal(violation, null);
   }
 });
 
 t.test('the same plan gives the same run, with and without observers (rule T1)', async (t) => {
-  const plan = drawPlan(11);
+  const plan = { ...CALM, nemeses: [action(500, 'power', { target: 'all', loss: 'bytes', restartMs: 20 })] };
   const first = await runPlan(plan);
   const second = await runPlan(plan, { observers: [new Diary()] });
   t.same(second, first);
@@ -271,7 +247,7 @@ t.test('a run that depends on more than its plan is found out', async (t) => {
     runs++;
     if (runs === 2) time.after(700, () => time.fold(1));
   };
-  const { violation } = await runTwice({ ...CALM, nemeses: [], safetyMs: 1000 }, { onWorld });
+  const { violation } = await runTwice({ ...CALM, safetyMs: 1000 }, { onWorld });
   t.match(violation, { invariant: 'determinism', detail: /^event \d+ at 700 ms has hash/, atMs: 700 });
 });
 
@@ -281,7 +257,7 @@ t.test('a violation ends the run, and says when', async (t) => {
       if (revision >= 20) throw new Violation('twenty', `there is a revision ${revision}`);
     },
   };
-  const { violation } = await runPlan({ ...CALM, nemeses: [] }, { observers: [observer] });
+  const { violation } = await runPlan(CALM, { observers: [observer] });
   t.match(violation, { invariant: 'twenty', detail: 'there is a revision 20' });
   t.ok((violation?.atMs ?? 0) > 0 && (violation?.event ?? 0) > 0);
 });

@@ -9,9 +9,9 @@ import type { MembershipRequest } from '../../src/replica/router.js';
 import { SYSTEM_GROUP } from '../../src/replica/control/system/records.js';
 import { get, put } from '../fixtures/replica/semisync-caller.js';
 import { CALM, KNOBS, started } from '../unit/lab/sim/world/fixture.js';
-import { effort } from '../fixtures/effort.js';
+import { effort, FIRST_SEED, SEED_FACTOR } from '../fixtures/effort.js';
 
-const SEEDS = Number(process.env['SIM_SEEDS'] ?? effort(4, 20));
+const SEEDS = effort(1, 10 * SEED_FACTOR);
 const ROUNDS = 5;
 const MEMBERS_MAX = 5;
 const WRITE_MS = 7;
@@ -23,7 +23,7 @@ const LOSSY = { ...CALM, loss: 0.01, duplicate: 0.01, reorder: 0.01, slowTail: 0
 
 /** A keyspace with a write quorum that every replica holds, while replicas are added and removed, lose their disks and crash. */
 class ChangingCluster {
-  readonly acknowledged: string[] = [];
+  readonly #acknowledged: string[] = [];
   readonly #world: World;
   readonly #prng: Prng;
   #voters: readonly ReplicaId[] = ['n1', 'n2', 'n3'].map(replicaId);
@@ -60,7 +60,7 @@ class ChangingCluster {
   #write(): void {
     const key = `k${this.#written++}`;
     this.#leader?.request((keyspace) => {
-      void put(keyspace, key, key).then(({ ok }) => ok && this.acknowledged.push(key));
+      void put(keyspace, key, key).then(({ ok }) => ok && this.#acknowledged.push(key));
     });
     this.#world.time.after(WRITE_MS, () => this.#write());
   }
@@ -89,11 +89,11 @@ class ChangingCluster {
     if (!isDone()) throw new Error(`${what} does not happen; members are to be ${this.#voters.join(' ')}`);
   }
 
-  /** The system group has made the change, and the keyspace has followed. */
-  async #changed(request: MembershipRequest): Promise<void> {
+  /** Repeats the request until it is done: by default, until the keyspace has followed the system group. */
+  async #changed(request: MembershipRequest, isDone = (): boolean => this.#follows()): Promise<void> {
     let askedMs = Number.NEGATIVE_INFINITY;
     await this.#until(request.op, () => {
-      if (this.#follows()) return true;
+      if (isDone()) return true;
       const { nowMs } = this.#world.time;
       if (nowMs - askedMs < ASK_MS) return false;
       askedMs = nowMs;
@@ -125,21 +125,7 @@ class ChangingCluster {
     const system = (): readonly ReplicaId[] =>
       this.#running.flatMap((each) => this.#systemOf(each)?.memberships.committed.membership.learners ?? []);
     const member = this.#world.infoOf(id);
-    let askedMs = Number.NEGATIVE_INFINITY;
-    await this.#until('a learner', () => {
-      if (system().includes(id)) return true;
-      const { nowMs } = this.#world.time;
-      if (nowMs - askedMs < ASK_MS) return false;
-      askedMs = nowMs;
-      const leading = this.#running.find((each) => this.#systemOf(each)?.raft.role === 'leader');
-      leading?.request(
-        () =>
-          void this.#systemOf(leading)
-            ?.changeMembership({ op: 'add', member }, 1000)
-            .catch(() => undefined),
-      );
-      return false;
-    });
+    await this.#changed({ op: 'add', member }, () => system().includes(id));
     await this.#changed({ op: 'promote', replica: id, untilCaughtUp: true });
   }
 
@@ -166,6 +152,7 @@ class ChangingCluster {
 
   /** Faults end; returns acknowledged writes that are missing. */
   async missing(): Promise<readonly string[]> {
+    await this.#until('fifty writes', () => this.#acknowledged.length > 50);
     this.#isCalm = true;
     this.#world.network.healAll();
     await this.#until('a calm cluster', () => {
@@ -175,7 +162,7 @@ class ChangingCluster {
       }
       return this.#running.length === this.#voters.length && this.#follows();
     });
-    const keys = [...this.acknowledged];
+    const keys = [...this.#acknowledged];
     const found = new Set<string>();
     let asked = 0;
     const ask = (key: string): void => {
@@ -193,10 +180,9 @@ class ChangingCluster {
 }
 
 t.test('the members of a keyspace follow those of the cluster, and no acknowledged write is lost', async (t) => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     const cluster = new ChangingCluster(seed);
     for (let round = 0; round < ROUNDS; round++) await cluster.change();
     t.same(await cluster.missing(), [], `seed ${seed}`);
-    t.ok(cluster.acknowledged.length > 50, `seed ${seed}: ${cluster.acknowledged.length} writes`);
   }
 });

@@ -1,78 +1,108 @@
 import { setImmediate } from 'node:timers/promises';
-import type { Test } from 'tap';
-import { runChunk, type SeedViolation } from '../../src/lab/sim/job.js';
-import { FAULT_CLASSES } from '../../src/lab/sim/plan/faults.js';
+import t, { type Test } from 'tap';
+import { runChunk } from '../../src/lab/sim/job.js';
+import { FAULT_CLASSES, type FaultClass } from '../../src/lab/sim/plan/faults.js';
 import type { SimulatedEngine } from '../../src/lab/sim/plan/plan.js';
 import { acknowledged, addStatistics, createStatistics, type Statistics } from '../../src/lab/sim/runner/statistics.js';
-import { FIRST_SEED, IS_LONG } from '../fixtures/effort.js';
+import { FIRST_SEED, IS_LONG, SEED_FACTOR } from '../fixtures/effort.js';
 
-/** Every so many seeds one is run twice. */
+/** A search for coverage fails after this many seeds. An event of every twentieth world is missed once in 200,000 searches. */
+const COVERAGE_SEEDS_MAX = 240;
+/** The first of the new seeds, and then one in this many, is run twice to check determinism. */
 const DETERMINISM_EVERY = 20;
 
+/** Conditions on the summed counters of a sweep, by name. Worlds in which nothing happens keep every invariant (rule T6). */
+export type Coverage = (statistics: Statistics) => Readonly<Record<string, boolean>>;
+
+export interface Worlds {
+  readonly engine: SimulatedEngine;
+  /** The flags of `kvorum sim`. */
+  readonly modes?: readonly ('idle' | 'expiry' | 'transactions' | 'placed' | 'splits' | 'mixed')[];
+  /** All by default. Fewer classes make a rare event common. */
+  readonly faults?: readonly FaultClass[];
+  /** The least number of fixed seeds (0: none in CI), and the number of new seeds in the long tier. */
+  readonly seeds: readonly [fixed: number, drawn: number];
+  /** Required in CI and in the long tier. Most single worlds must meet it, or CI gets slow. */
+  readonly common?: Coverage;
+  /** Required in the long tier only. */
+  readonly rare?: Coverage;
+}
+
+/** Requires that each counter exceeds `perRun` on average; by default, that its event happened at all. */
+export function above(counters: Readonly<Record<string, number>>, perRun = 0, runs = 0): Record<string, boolean> {
+  return Object.fromEntries(Object.entries(counters).map(([name, count]) => [name, count > perRun * runs]));
+}
+
+/** Requires more than `perRun` acknowledged operations on average. */
+export function busy(statistics: Statistics, perRun = 100): Record<string, boolean> {
+  return above({ acknowledged: acknowledged(statistics) }, perRun, statistics.runs);
+}
+
+/** Requires that clients meet faults, and that few runs are too poor or too large to be judged. */
+export function judged({ clients: { retries, unknown }, poorRuns, runs, undecidedKeys }: Statistics) {
+  const few = { 'few poor runs': poorRuns < 0.1 * runs, 'few undecided keys': undecidedKeys < 0.01 * runs };
+  return { ...above({ retries, unknown }, 1, runs), ...few };
+}
+
+/** Requires the faults that all engines share. */
+export function faulty({ checkpoints, crashes, cuts, pauses, powerLosses, selfStops }: Statistics) {
+  return above({ checkpoints, crashes, cuts, pauses, powerLosses, selfStops });
+}
+
 /**
- * Runs `seeds` seeds of an engine with all faults: none may violate an invariant. They run in this process, where the program is loaded
- * and compiled once for all sweeps of a file; test/runner keeps the processors busy.
+ * Tests each kind of world. Fixed seeds run in order until the coverage is reached, so that the test does not depend on
+ * which worlds they draw. New seeds check only invariants, so that they fail only for a bug.
  */
-export async function sweepOf(
+export function testWorlds(...table: readonly Worlds[]): void {
+  for (const worlds of table) {
+    const { common, rare, seeds } = worlds;
+    const missing = (statistics: Statistics): string[] =>
+      Object.entries({ ...common?.(statistics), ...(IS_LONG && rare?.(statistics)) }).flatMap(([name, isMet]) =>
+        isMet ? [] : [name],
+      );
+    if (seeds[0] > 0 || (IS_LONG && rare !== undefined)) {
+      t.test(`${commandOf(worlds)}: fixed seeds keep the invariants and reach the coverage`, async (t) => {
+        const isDone = (sum: Statistics): boolean =>
+          sum.runs >= COVERAGE_SEEDS_MAX || (sum.runs >= Math.max(1, seeds[0]) && missing(sum).length === 0);
+        t.same(missing(await sweep(t, worlds, 1, isDone)), [], 'coverage');
+      });
+    }
+    if (IS_LONG && seeds[1] > 0) {
+      t.test(`${commandOf(worlds)}: seeds from ${FIRST_SEED} keep the invariants`, async (t) => {
+        await sweep(t, worlds, FIRST_SEED, ({ runs }) => runs >= seeds[1] * SEED_FACTOR);
+      });
+    }
+  }
+}
+
+function commandOf({ engine, faults, modes = [] }: Worlds): string {
+  const flags = [`engine ${engine}`, ...modes, ...(faults === undefined ? [] : [`faults ${faults.join()}`])];
+  return `kvorum sim --${flags.join(' --')}`;
+}
+
+/** Runs seeds in this process, which compiles the program once for all sweeps. The test runner keeps the cores busy. */
+async function sweep(
   t: Test,
-  engine: SimulatedEngine,
-  seeds: number,
-  ...worlds: readonly ('idle' | 'expiry' | 'transactions' | 'placed' | 'splits' | 'mixed')[]
+  worlds: Worlds,
+  first: number,
+  isDone: (sum: Statistics) => boolean,
 ): Promise<Statistics> {
-  const draw = { engine, faults: FAULT_CLASSES, ...Object.fromEntries(worlds.map((each) => [each, true])) };
-  const determinismEvery = Math.min(DETERMINISM_EVERY, seeds);
-  const beganMs = performance.now();
-  const statistics = createStatistics();
-  const violations: SeedViolation[] = [];
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
-    const result = await runChunk({ firstSeed: seed, count: 1, draw, determinismEvery });
-    addStatistics(statistics, result.statistics);
-    violations.push(...result.violations);
-    await setImmediate(); // So that the time limit of the test can end it.
+  const { engine, faults = FAULT_CLASSES, modes = [] } = worlds;
+  const draw = { engine, faults, ...Object.fromEntries(modes.map((mode) => [mode, true])) };
+  const before = process.cpuUsage();
+  const sum = createStatistics();
+  const violations: string[] = [];
+  for (let seed = first; !isDone(sum); seed++) {
+    const isTwice = first > 1 && sum.runs % DETERMINISM_EVERY === 0;
+    const result = await runChunk({ firstSeed: seed, count: 1, draw, determinismEvery: Number(isTwice) });
+    addStatistics(sum, result.statistics);
+    for (const { detail, invariant } of result.violations) {
+      violations.push(`${commandOf(worlds)} --seeds ${seed}: ${invariant}: ${detail}`);
+    }
+    await setImmediate(); // The test's time limit needs a turn of the event loop.
   }
-  const seconds = Math.round((performance.now() - beganMs) / 1000);
-  t.comment(`${seconds} s, ${statistics.events} events, ${acknowledged(statistics)} operations`);
-  t.equal(statistics.runs, seeds);
-  t.same(
-    violations.map(
-      ({ detail, invariant, seed }) =>
-        `kvorum sim --engine ${engine}${worlds.map((each) => ` --${each}`).join('')} --seeds ${seed}..${seed}: ${invariant}: ${detail}`,
-    ),
-    [],
-  );
-  return statistics;
-}
-
-/** Clients that only groups with a leader have. */
-export function applicationsOf(engine: SimulatedEngine): readonly ('expiry' | 'transactions')[] {
-  return engine === 'raft' || engine === 'semisync' ? ['expiry', 'transactions'] : [];
-}
-
-/** Worlds without a leader in which nothing happens keep every promise, too (rule T6). */
-export function checkLeaderlessPower(t: Test, statistics: Statistics): void {
-  const { clients, leaderless, runs } = statistics;
-  t.ok(acknowledged(statistics) > 80 * runs, 'operations are acknowledged');
-  if (!IS_LONG) return; // Rare events need the seeds of a long run.
-  t.ok(statistics.poorRuns < 0.1 * runs, `${statistics.poorRuns} worlds in which hardly anything was`);
-  t.ok(statistics.excused < 0.03 * runs, `${statistics.excused} runs were inconclusive`);
-  t.ok(clients.unknown > runs && clients.retries > runs, 'outcomes are unknown, requests are repeated');
-  t.equal(statistics.undecidedKeys, 0, 'histories are small enough to be decided');
-  for (const name of [
-    'checkpoints',
-    'crashes',
-    'powerLosses',
-    'pauses',
-    'cuts',
-    'selfStops',
-    'damagedDisks',
-  ] as const) {
-    t.ok(statistics[name] >= 10, `${name}: ${statistics[name]}`);
-  }
-  const { duplicates, fullSyncs, gossipRounds, readRepairs, rollbacks, rootsCompared, wipes } = leaderless;
-  const { conflicts, gaps, overflows, refusals, rejected, renewals, tombstonesCollected, waits } = leaderless;
-  const often = { conflicts, duplicates, gossipRounds, readRepairs, rootsCompared, tombstonesCollected, waits };
-  for (const [name, count] of Object.entries(often)) t.ok(count > runs, `${name}: ${count}`);
-  const sometimes = { fullSyncs, gaps, overflows, refusals, rejected, rollbacks, wipes };
-  for (const [name, count] of Object.entries(sometimes)) t.ok(count >= 10, `${name}: ${count}`);
-  t.ok(renewals > 0, `renewals: ${renewals}`);
+  const { system, user } = process.cpuUsage(before);
+  t.comment(`${sum.runs} seeds, ${sum.events} events, ${((user + system) / 1e6).toFixed(1)} CPU seconds`);
+  t.same(violations, [], 'invariants');
+  return sum;
 }

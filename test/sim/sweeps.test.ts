@@ -1,7 +1,7 @@
 import t from 'tap';
-import { drawPlan } from '../../src/lab/sim/plan/draw/index.js';
 import type { Plan } from '../../src/lab/sim/plan/plan.js';
 import { Sweep, type SweepOptions } from '../../src/lab/sim/sweep.js';
+import { CALM } from './calm.js';
 
 const OPTIONS: SweepOptions = {
   firstSeed: 1,
@@ -33,7 +33,8 @@ t.test('it ends when its time is over, or when it is stopped', async (t) => {
 
 t.test('a failing plan is reduced in a worker', async (t) => {
   const sweep = new Sweep({ ...OPTIONS, jobs: 1 });
-  const plan: Plan = { ...drawPlan(8, { faults: ['crash', 'power'] }), livenessMs: 1, healAll: false };
+  const crash = { atMs: 500, nemesis: 'crash', seed: 1, options: { target: 'any', restartMs: 20 } };
+  const plan: Plan = { ...CALM, faults: ['crash', 'power'], nemeses: [crash], livenessMs: 1, healAll: false };
   const shrunk = await sweep.shrink({ plan, invariant: 'liveness', runsMax: 150, timeMaxMs: 15_000 });
   t.equal(shrunk.violation?.invariant, 'liveness');
   t.match(shrunk.plan, { nemeses: [], clients: [], replicas: 1, faults: [] });

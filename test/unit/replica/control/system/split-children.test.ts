@@ -23,11 +23,18 @@ function holding(t: Test) {
     raft: { role: 'follower' },
     reader: {
       get: () => undefined,
-      scan: ({ start }: { start: string }) => ({ items: [...items].filter(([key]) => key.startsWith(start)), next: null }),
+      scan: ({ start }: { start: string }) => ({
+        items: [...items].filter(([key]) => key.startsWith(start)),
+        next: null,
+      }),
     },
   };
   const withCheckpoint = () => new Promise<void>((resolve) => copies.push(resolve));
-  const closing = { cancelMaintenance: () => undefined, stop: () => undefined, close: () => new Promise(() => undefined) };
+  const closing = {
+    cancelMaintenance: () => undefined,
+    stop: () => undefined,
+    close: () => new Promise(() => undefined),
+  };
   const group = new SystemGroup({
     system,
     self: 'n1',

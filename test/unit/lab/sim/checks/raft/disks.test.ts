@@ -108,7 +108,10 @@ t.test('rule R1: an entry is on disk before it is acknowledged', (t) => {
     'S3: a snapshot holds it',
   );
   const killed = new Stage().durable('n2', hardState(1, null)).checkpointFound('n2', 2, 1);
-  t.doesNotThrow(() => killed.message('n2', 1, 'appendResponse', accepted), 'a snapshot that only the next start found');
+  t.doesNotThrow(
+    () => killed.message('n2', 1, 'appendResponse', accepted),
+    'a snapshot that only the next start found',
+  );
   t.end();
 });
 

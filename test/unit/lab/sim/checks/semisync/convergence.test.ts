@@ -10,7 +10,9 @@ t.test('a member that lags at the end is a violation, unless it was removed', as
   stage.epoch('n1', ['n2'], 1, 1);
   for (const id of ['n1', 'n2']) Object.assign(stage.actor(id), { applied: 1, log: [1] });
   const endWith = (voters: typeof ids): void => {
-    Object.assign(stage.process('n1').semisync ?? {}, { memberships: { committed: { membership: votersOnly(voters) } } });
+    Object.assign(stage.process('n1').semisync ?? {}, {
+      memberships: { committed: { membership: votersOnly(voters) } },
+    });
     checkConvergence({ processes: new Map(ids.map((id) => [id, stage.process(id)])) }, stage.checks.facts, 0);
   };
   violates(t, 'convergence', () => endWith(ids));

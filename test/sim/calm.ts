@@ -1,0 +1,47 @@
+import { HEALED_CLIENT_LINKS, HEALED_DISK, HEALED_LINKS } from '../../src/lab/sim/plan/healed.js';
+import type { Plan } from '../../src/lab/sim/plan/plan.js';
+
+/** Three Raft replicas without faults. The plan is written out, so that no test depends on what a seed draws. */
+export const CALM: Plan = {
+  version: 1,
+  seed: 1,
+  engine: 'raft',
+  replicas: 3,
+  expected: 12,
+  faults: [],
+  knobs: {
+    tickMs: 10,
+    heartbeatMs: 20,
+    electionTimeoutMs: [100, 200],
+    diskStallMs: 500,
+    requestTimeoutMs: 1000,
+    leaseReads: true,
+    checkpointBytes: 4096,
+    segmentBytes: 4096,
+    retainBytes: 0,
+    engineLimits: {},
+  },
+  network: HEALED_LINKS,
+  disk: HEALED_DISK,
+  clientLinks: HEALED_CLIENT_LINKS,
+  clients: [1, 2].map((seed) => ({
+    id: `c${seed}`,
+    seed,
+    operations: 70,
+    keys: 3,
+    mix: { put: 6, get: 2, append: 0, cas: 0, delete: 0, increment: 0 },
+    reads: { linearizable: 1, lease: 0, stale: 0 },
+    session: true,
+    retry: 0.7,
+    hedge: 0,
+    thinkMeanMs: 20,
+    timeoutMs: 600,
+    loyalty: 0.9,
+    paddingBytes: 100,
+  })),
+  nemeses: [],
+  settled: true,
+  safetyMs: 2000,
+  livenessMs: 20_000,
+  healAll: true,
+};
