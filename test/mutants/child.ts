@@ -23,8 +23,8 @@ async function simulatorOf(mutant: Mutant): Promise<typeof original> {
 }
 
 function* plansOf(mutant: Mutant | null, { random, seeds, skip = 0 }: Task): Iterable<readonly [string, Plan]> {
-  const file = random === true ? undefined : mutant?.plan;
-  const plan = file === undefined ? null : loadPlanFile(join(projectRoot(), file)).plan;
+  const given = random === true ? null : (mutant?.plan ?? null);
+  const plan = typeof given === 'string' ? loadPlanFile(join(projectRoot(), given)).plan : given;
   const end = skip + (seeds ?? (plan === null ? RANDOM_SEEDS : WORLD_SEEDS));
   for (let at = skip; at < end; at++) {
     if (plan === null) yield [`seed ${at + 1}`, drawPlan(at + 1, { ...DEFAULT_DRAW, ...mutant })];

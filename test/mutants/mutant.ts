@@ -1,4 +1,5 @@
 import type { DrawOptions } from '../../src/lab/sim/plan/draw/index.js';
+import type { Plan } from '../../src/lab/sim/plan/plan.js';
 
 /**
  * One bug, put into the compiled program when it is loaded. Production code knows nothing of it. The draw options select
@@ -11,8 +12,8 @@ export interface Mutant extends Partial<DrawOptions> {
   /** The rule that it breaks, as the comments cite it. */
   readonly rule: string;
   readonly edits: readonly Edit[];
-  /** The file of a directed plan, in test/mutants/plans or test/regressions, which is run in place of random seeds. */
-  readonly plan?: string;
+  /** A directed plan (directed.ts) or the file of a regression plan, which is run in place of random seeds. */
+  readonly plan?: Plan | string;
   /** The unit test that is run in place of the simulator, if simulated clients cannot observe the bug. */
   readonly test?: string;
   /** The invariants whose violation counts. By default, all but the VAGUE ones count. */

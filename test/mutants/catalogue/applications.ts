@@ -1,3 +1,4 @@
+import { directed, repeated } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 const EXECUTOR = 'src/replica/groups/execution/executor.js';
@@ -90,8 +91,11 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     name: 'effects-of-deposed-leader',
     title: 'a deposed leader proposes the effects of a script again, not the script',
     rule: 'X8',
-    faults: ['network', 'partition'],
-    transactions: true,
+    plan: directed(repeated(3, ['isolate', { target: 'leader', direction: 'both', durationMs: 300, silent: true }]), {
+      everyMs: 600,
+      clients: 0,
+      transacting: { clients: 4, rounds: 100, tags: 1, keys: 2, watchers: 1, seed: 1 },
+    }),
     edits: [
       {
         file: EXECUTOR,

@@ -1,3 +1,4 @@
+import { directed } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** Elections, replication and commits. */
@@ -30,7 +31,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     name: 'longer-log-wins',
     title: 'votes compare the length of logs before their terms',
     rule: 'Raft paper §5.4.1',
-    faults: ['partition', 'crash'],
+    plan: directed([['longest-log-returns', { entries: 8 }]], { everyMs: 1500 }),
     edits: [
       {
         file: 'src/engines/raft/election.js',

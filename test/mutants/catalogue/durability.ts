@@ -1,3 +1,4 @@
+import { directed } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** What is said before it is on disk, and what disks lose. */
@@ -111,6 +112,7 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     name: 'checkpoint-ahead-of-log',
     title: 'a checkpoint does not wait for the log',
     rule: 'S7',
+    plan: directed(['checkpoint-before-sync']),
     edits: [
       {
         file: 'src/replica/groups/common/checkpointer.js',
@@ -123,6 +125,10 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     name: 'sync-error-ignored',
     title: 'a failed sync counts as done',
     rule: 'F1',
+    plan: directed(
+      [1, 2, 3].map((count) => ['disk-error', { target: 'follower', fault: 'EIO', count }]),
+      { everyMs: 400 },
+    ),
     edits: [
       {
         file: 'src/storage/wal/segmented-log.js',
@@ -162,7 +168,7 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     name: 'recovered-not-synced',
     title: 'what recovery read from the page cache counts as durable',
     rule: 'W8',
-    faults: ['crash', 'power'],
+    plan: directed(['kill-then-power']),
     edits: [
       {
         file: 'src/storage/wal/open-segments.js',
@@ -236,7 +242,7 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     name: 'lying-disk-kept',
     title: 'a disk that has lost power while it lied stays in its machine',
     rule: 'R1',
-    faults: ['lost-sync', 'crash', 'partition'],
+    plan: directed(['lie-in-quorum']),
     edits: [
       {
         file: 'src/lab/sim/runner/atlas.js',

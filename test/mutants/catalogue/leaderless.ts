@@ -74,7 +74,6 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     title: 'batches are accepted although earlier ones of their origin are missing',
     rule: 'G3',
     engine: 'lww',
-    by: ['simulator'],
     edits: [
       {
         file: 'src/engines/leaderless/delivery.js',
@@ -170,7 +169,6 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
         replace: '            continue;\n',
       },
     ],
-    by: ['liveness', 'convergence'],
   },
   {
     name: 'incarnation-kept-after-rollback',
@@ -204,7 +202,6 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     title: 'a session that lacks nothing is refused because of something else that is missing',
     rule: 'D3',
     engine: 'causal',
-    by: ['liveness'],
     edits: [
       {
         file: 'src/replica/groups/leaderless/sessions.js',
@@ -244,7 +241,6 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     title: 'a write that loses does not advance the vector',
     rule: 'G9',
     engine: 'lww',
-    by: ['convergence', 'liveness'],
     edits: [
       {
         file: 'src/kv/dotted/machine.js',

@@ -1,3 +1,4 @@
+import { directed } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** Who belongs to the group, and who counts. */
@@ -18,7 +19,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     name: 'joint-election-by-new-voters',
     title: 'while a change is under way, only the new voters count in elections',
     rule: 'C5',
-    faults: ['membership', 'partition', 'crash'],
+    plan: directed(['split-joint'], { everyMs: 2000 }),
     edits: [
       {
         file: 'src/engines/raft/quorum.js',
@@ -81,7 +82,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     name: 'membership-not-undone',
     title: 'a truncated membership stays in force',
     rule: 'M2',
-    faults: ['membership', 'partition', 'crash'],
+    plan: directed(['overwritten-change']),
     edits: [
       {
         file: 'src/engines/raft/follower.js',
@@ -107,7 +108,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     name: 'removed-id-reused',
     title: 'a removed id may be added again',
     rule: 'M3',
-    faults: ['membership'],
+    plan: directed(['remove-and-add']),
     edits: [
       {
         file: 'src/engines/raft/membership-rules.js',
@@ -137,7 +138,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     name: 'wiped-replica-admitted',
     title: 'a replica with another data directory is admitted again',
     rule: 'M4',
-    plan: 'test/mutants/plans/wiped-replica-admitted.json',
+    plan: directed([['grow', { times: 1 }], 'wipe-joined-voter'], { replicas: 2, everyMs: 3000, clients: 1 }),
     edits: [
       {
         file: 'src/replica/control/peers.js',

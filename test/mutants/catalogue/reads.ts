@@ -1,3 +1,4 @@
+import { directed, repeated } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** Reads and leases. */
@@ -37,7 +38,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     name: 'old-answer-confirms-new-read',
     title: 'any heartbeat response confirms the newest round',
     rule: 'L2',
-    faults: ['partition', 'network'],
+    plan: directed(repeated(2, 'stale-answers')),
     edits: [
       {
         file: 'src/engines/raft/read-index.js',
@@ -74,7 +75,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     name: 'lease-survives-transfer',
     title: 'the lease goes on while leadership is handed over',
     rule: 'L5',
-    faults: ['transfer', 'network'],
+    plan: directed(['unnoticed-transfer']),
     edits: [
       {
         file: 'src/engines/raft/read-index.js',
@@ -98,7 +99,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     name: 'lease-survives-pause',
     title: 'the lease is as good after a pause as before it',
     rule: 'L6',
-    faults: ['pause', 'partition'],
+    plan: directed(['overslept-election']),
     edits: [
       {
         file: 'src/engines/raft/read-index.js',
@@ -117,7 +118,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     name: 'lease-from-answer',
     title: 'the lease runs from the answer of a round instead of its start',
     rule: 'L4',
-    faults: ['partition', 'network'],
+    plan: directed(repeated(2, 'stale-answers')),
     edits: [
       {
         file: 'src/engines/raft/read-index.js',
@@ -130,7 +131,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     name: 'lease-too-long',
     title: 'the lease is as long as the longest election timeout',
     rule: 'L4',
-    faults: ['partition'],
+    plan: directed(repeated(2, 'stale-answers')),
     edits: [
       {
         file: 'src/engines/raft/read-index.js',
@@ -156,7 +157,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     name: 'votes-right-after-restart',
     title: 'a restarted replica votes at once, although it may have confirmed a lease',
     rule: 'E9',
-    plan: 'test/mutants/plans/votes-right-after-restart.json',
+    plan: directed(['restart-in-lease'], { clients: 0, knobs: { electionTimeoutMs: [200, 250] } }),
     edits: [
       {
         file: 'src/engines/raft/election.js',

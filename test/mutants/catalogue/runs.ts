@@ -1,3 +1,4 @@
+import { directed } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** The order of fsyncs in the run store. A replica that loses a checkpoint refuses to start, whatever it has lost. */
@@ -29,8 +30,8 @@ export const RUN_STORE_MUTANTS: readonly Mutant[] = [
     name: 'received-table-not-synced',
     title: 'a snapshot is installed before its last table is fsynced',
     rule: 'S3',
-    faults: ['power', 'crash', 'partition', 'checkpoint'],
     by: ['sound-disk-refused'],
+    plan: directed([['power-after-install', { target: 'follower', loss: 'unsynced' }]]),
     edits: [
       {
         file: 'src/storage/runs/snapshot.js',

@@ -1,3 +1,4 @@
+import { directed, repeated, semisyncReading } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 const ENGINE = 'src/engines/semisync';
@@ -221,7 +222,7 @@ export const SEMISYNC_MUTANTS: readonly Mutant[] = [
     name: 'strong-read-unconfirmed',
     title: 'a strong read does not ask whether its leader still leads',
     rule: 'Q6',
-    engine: 'semisync',
+    plan: directed(repeated(2, 'stale-answers'), semisyncReading('strong')),
     edits: [
       {
         file: `${ENGINE}/reads.js`,
@@ -248,7 +249,10 @@ export const SEMISYNC_MUTANTS: readonly Mutant[] = [
     name: 'bounded-read-not-held',
     title: 'a bounded read that has to wait for newer data is answered before it is there',
     rule: 'Q6',
-    engine: 'semisync',
+    plan: directed([['isolate', { target: 'follower', direction: 'in', durationMs: 600, silent: true }]], {
+      ...semisyncReading('bounded'),
+      knobs: { electionTimeoutMs: [500, 1000] },
+    }),
     edits: [
       {
         file: 'src/replica/groups/semisync/read-path.js',

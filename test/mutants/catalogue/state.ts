@@ -1,3 +1,4 @@
+import { directed } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** The state machine, snapshots and answers to clients. */
@@ -75,6 +76,12 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     name: 'timeout-answered-as-refusal',
     title: 'a write that was not confirmed in time is answered as certainly not done',
     rule: 'X7',
+    plan: directed([['isolate', { target: 'leader', direction: 'in', durationMs: 300, silent: true }]], {
+      knobs: { requestTimeoutMs: 50, electionTimeoutMs: [400, 800] },
+      clients: 4,
+      client: { session: false, mix: { put: 0, get: 1, append: 3, cas: 0, delete: 0, increment: 0 } },
+      everyMs: 600,
+    }),
     edits: [
       {
         file: 'src/replica/groups/raft/write-path.js',

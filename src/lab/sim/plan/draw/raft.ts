@@ -32,8 +32,9 @@ function withLostSyncs(plan: Plan, seed: number, allowed: readonly FaultClass[])
   const prng = createPrng(seed).fork('lies');
   const share = allowed.length === FAULT_CLASSES.length ? LOST_SYNC_SHARE : LOST_SYNC_SHARE_IF_RESTRICTED;
   if (!chance(prng, share) || !allowed.includes(LOST_SYNC)) return plan;
-  const nemesis = assertDefined(NEMESES.get(LOST_SYNC), 'the nemesis has the name of its class');
+  const names = plan.faults.includes('partition') ? [LOST_SYNC, 'lie-in-quorum'] : [LOST_SYNC];
   const actions = Array.from({ length: prng.between(1, LOST_SYNC_ACTIONS_MAX) }, (): NemesisAction => {
+    const nemesis = assertDefined(NEMESES.get(pick(prng, names)), 'the nemesis is defined');
     return drawAction(prng, nemesis, prng.between(0, plan.safetyMs - 1));
   });
   const nemeses = [...plan.nemeses, ...actions].toSorted((a, b) => a.atMs - b.atMs);
@@ -84,6 +85,18 @@ const WEIGHTS: Weights = {
   'add-again': 2,
   'cut-change': 5,
   'crash-change': 4,
+  'longest-log-returns': 14,
+  'stale-answers': 5,
+  'unnoticed-transfer': 3,
+  'overslept-election': 3,
+  'restart-in-lease': 3,
+  'split-joint': 4,
+  'overwritten-change': 4,
+  'remove-and-add': 2,
+  'wipe-joined-voter': 4,
+  'checkpoint-before-sync': 4,
+  'kill-then-power': 4,
+  'power-after-install': 5,
 };
 
 /** Draws the Raft plan of a seed, sometimes with lying disks. */

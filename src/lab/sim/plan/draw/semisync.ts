@@ -51,6 +51,12 @@ const WEIGHTS: Weights = {
   upheaval: 7,
   force: 4,
   'force-apart': 8,
+  'longest-log-returns': 4,
+  'stale-answers': 5,
+  'overslept-election': 3,
+  'checkpoint-before-sync': 3,
+  'kill-then-power': 3,
+  'power-after-install': 4,
 };
 
 /** Draws the semisync plan of a seed, from a PRNG fork of that engine. */

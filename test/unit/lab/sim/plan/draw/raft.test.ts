@@ -7,7 +7,6 @@ import {
   PLACED_FAULTS,
   SEMISYNC_FAULTS,
 } from '../../../../../../src/lab/sim/plan/faults.js';
-import { DIRECTED_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/directed.js';
 import { NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/index.js';
 import { LEADERLESS_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/leaderless.js';
 import { MIXED_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/mixed.js';
@@ -60,14 +59,7 @@ t.test('the swarm is varied: every class, every nemesis and every size of group 
       );
     else t.ok(share(({ faults }) => faults.includes(each)) > (each === 'lost-sync' ? 0.03 : 0.3), each);
   }
-  const never = [
-    ...DIRECTED_NEMESES,
-    ...LEADERLESS_NEMESES,
-    ...SEMISYNC_NEMESES,
-    ...REGION_NEMESES,
-    ...SPLIT_NEMESES,
-    ...MIXED_NEMESES,
-  ];
+  const never = [...LEADERLESS_NEMESES, ...SEMISYNC_NEMESES, ...REGION_NEMESES, ...SPLIT_NEMESES, ...MIXED_NEMESES];
   for (const each of NEMESES.values()) {
     const drawn = share(({ nemeses }) => nemeses.some(({ nemesis }) => nemesis === each.name));
     t.ok(never.includes(each) ? drawn === 0 : drawn > 0.02, each.name);
@@ -98,7 +90,7 @@ t.test('disks that lie come on top: everything else in a plan is as without them
   const others = FAULT_CLASSES.filter((each) => each !== 'lost-sync');
   let lying = 0;
   for (const [seed, plan] of plans.entries()) {
-    const nemeses = plan.nemeses.filter(({ nemesis }) => nemesis !== 'lost-sync');
+    const nemeses = plan.nemeses.filter(({ nemesis }) => !NEMESES.get(nemesis)?.faults.includes('lost-sync'));
     const faults = plan.faults.filter((each) => each !== 'lost-sync');
     if (nemeses.length < plan.nemeses.length) lying++;
     t.equal(faults.length < plan.faults.length, nemeses.length < plan.nemeses.length);

@@ -1,0 +1,88 @@
+import { FAULT_CLASSES } from '../../src/lab/sim/plan/faults.js';
+import { HEALED_CLIENT_LINKS, HEALED_DISK, HEALED_LINKS } from '../../src/lab/sim/plan/healed.js';
+import { PLAN_VERSION, type ClientPlan, type Plan, type Scalar } from '../../src/lab/sim/plan/plan.js';
+
+/** A nemesis by name, with its options. */
+export type Action = string | readonly [nemesis: string, options: Readonly<Record<string, Scalar>>];
+
+export interface Setting extends Partial<Omit<Plan, 'knobs' | 'clients'>> {
+  readonly knobs?: Partial<Plan['knobs']>;
+  /** The behaviour of every client. */
+  readonly client?: Partial<ClientPlan>;
+  readonly clients?: number;
+  /** The time from each action to the next, or to the end of the faults. */
+  readonly everyMs?: number;
+}
+
+/** Builds a small, calm world of three Raft replicas in which only `actions` happen, one after the other. */
+export function directed(actions: readonly Action[], setting: Setting = {}): Plan {
+  const { client, clients = 2, everyMs = 1000, knobs, ...rest } = setting;
+  return {
+    version: PLAN_VERSION,
+    seed: 1,
+    engine: 'raft',
+    replicas: 3,
+    expected: 8,
+    faults: FAULT_CLASSES.filter((each) => each !== 'clock' && each !== 'force'),
+    knobs: {
+      tickMs: 10,
+      heartbeatMs: 20,
+      electionTimeoutMs: [100, 200],
+      diskStallMs: 1000,
+      requestTimeoutMs: 1000,
+      leaseReads: true,
+      segmentBytes: 65_536,
+      checkpointBytes: 1_048_576,
+      retainBytes: 0,
+      engineLimits: {},
+      ...knobs,
+    },
+    network: HEALED_LINKS,
+    disk: HEALED_DISK,
+    clientLinks: HEALED_CLIENT_LINKS,
+    clients: Array.from({ length: clients }, (_, at) => ({
+      id: `c${at}`,
+      seed: at,
+      operations: 1000,
+      keys: 1,
+      mix: { put: 1, get: 2, append: 1, cas: 0, delete: 0, increment: 0 },
+      reads: { linearizable: 1, lease: 1, stale: 0 },
+      session: true,
+      retry: 0.7,
+      hedge: 0,
+      thinkMeanMs: 40,
+      timeoutMs: 400,
+      loyalty: 0.5,
+      paddingBytes: 0,
+      ...client,
+    })),
+    nemeses: actions.map((action, at) => {
+      const [nemesis, options] = typeof action === 'string' ? [action, {}] : action;
+      return { atMs: 100 + at * everyMs, nemesis, seed: at, options };
+    }),
+    settled: true,
+    safetyMs: 100 + actions.length * everyMs,
+    livenessMs: 20_000,
+    healAll: true,
+    ...rest,
+  };
+}
+
+export function repeated(times: number, action: Action): Action[] {
+  return Array.from({ length: times }, () => action);
+}
+
+/** Few writes, so that some clients stay with a deposed leader. */
+const READ_MOSTLY = { put: 1, get: 8, append: 0, cas: 0, delete: 0, increment: 0 };
+
+/** The setting of a semisync group whose clients use one read level. */
+export function semisyncReading(level: 'strong' | 'bounded'): Setting {
+  const reads = { leader: 0, strong: 0, follower: 0, bounded: 0, [level]: 1 };
+  return {
+    engine: 'semisync',
+    expected: 0,
+    semisync: { writeQuorum: 1, promotion: 'auto', allowAsync: false, maxLagMs: 1000, sessionWaitMs: 200 },
+    clients: 6,
+    client: { mix: READ_MOSTLY, thinkMeanMs: 30, timeoutMs: 30, semisync: { reads, boundMs: 40, tokens: false } },
+  };
+}
