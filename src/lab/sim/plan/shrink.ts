@@ -147,5 +147,7 @@ class Shrinker {
     await this.#try({ ...this.plan, clientLinks: HEALED_CLIENT_LINKS });
     await this.#try({ ...this.plan, knobs: { ...this.plan.knobs, engineLimits: {} } });
     await this.#try({ ...this.plan, healAll: true });
+    const { mixed } = this.plan;
+    if (mixed?.releases !== undefined) await this.#try({ ...this.plan, mixed: { ...mixed, releases: [] } });
   }
 }

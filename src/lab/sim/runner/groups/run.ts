@@ -1,4 +1,5 @@
 import { assertDefined } from '../../../../base/assert.js';
+import type { GroupId } from '../../../../base/brand.js';
 import { createPrng, type Prng } from '../../../../base/prng.js';
 import { CURRENT_RELEASE, RELEASES } from '../../../../base/releases.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
@@ -95,14 +96,17 @@ export class GroupsRun implements EngineRun {
 
   end(): void {}
 
-  /** Waits until moves and splits have finished and each group's replicas agree. Throws Violation. */
+  /** Waits until moves and splits have finished and each group's replicas agree, at the newest level. Throws Violation. */
   async #converge(): Promise<void> {
     const view = this.#view;
-    const apart = (): readonly string[] => [SYSTEM_GROUP, ...view.groups].filter((group) => !view.agrees(group));
+    const apart = (): readonly GroupId[] =>
+      [SYSTEM_GROUP, ...view.groups].filter((group) => !view.agrees(group) || view.lagsInLevel(group));
     const isDone = (): boolean => !view.moving && apart().length === 0;
     await this.#run(this.world.time.nowMs + this.#plan.livenessMs, isDone);
     if (isDone()) return;
     if (view.moving) throw new Violation('moves-end', `moves or splits are still running: ${view.describeMoves()}`);
+    const low = apart().find((group) => view.agrees(group));
+    if (low !== undefined) throw new Violation('level-reached', `${low} stays below the newest feature level`);
     throw new Violation('convergence', `the replicas of ${apart().join(', ')} do not converge`);
   }
 }

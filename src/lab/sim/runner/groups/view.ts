@@ -1,4 +1,5 @@
 import type { GroupId } from '../../../../base/brand.js';
+import { CURRENT_RELEASE } from '../../../../base/releases.js';
 import { isLeaderless, type AnyMember } from '../../../../replica/groups/any-member.js';
 import { stateOf as stateOfLeaderless } from '../../checks/leaderless/convergence.js';
 import { groupsOfRecord, SYSTEM_GROUP, type PlacedRecord } from '../../../../replica/control/system/records.js';
@@ -102,6 +103,11 @@ export class KeyspaceView {
   agrees(group: GroupId): boolean {
     const members = this.#members(group);
     return new Set(members.map(stateOf)).size === 1 && this.#isLed(group, members);
+  }
+
+  /** True if a member of a leader-based group has not applied the raise to the newest feature level. */
+  lagsInLevel(group: GroupId): boolean {
+    return this.#members(group).some((member) => !isLeaderless(member) && member.reader.level !== CURRENT_RELEASE.level);
   }
 
   /** The members on all holders of the group; empty if one is missing. */

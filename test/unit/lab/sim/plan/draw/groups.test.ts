@@ -1,7 +1,7 @@
 import t from 'tap';
 import { drawPlan } from '../../../../../../src/lab/sim/plan/draw/index.js';
 import { FAULT_CLASSES } from '../../../../../../src/lab/sim/plan/faults.js';
-import { SIMULATED_ENGINES } from '../../../../../../src/lab/sim/plan/plan.js';
+import { SIMULATED_ENGINES, type Plan } from '../../../../../../src/lab/sim/plan/plan.js';
 import { checkPlan } from '../../../../../../src/lab/sim/plan/schema.js';
 
 t.test('partitions are placed on four to seven replicas, in regions that fail', async (t) => {
@@ -36,4 +36,16 @@ t.test('an operator splits the partitions once or twice, with faults in the midd
     const during = plans.filter(({ nemeses }) => nemeses.some(({ nemesis: name }) => name.endsWith('-in-split')));
     t.ok(during.length > 20, `${engine}: faults in the splits of ${during.length} plans`);
   }
+});
+
+t.test('a third of the mixed worlds upgrade each replica once, and some lose whole regions', async (t) => {
+  const plans = Array.from({ length: 150 }, (_, seed) => checkPlan(drawPlan(seed, { faults: FAULT_CLASSES, mixed: true })));
+  const older = plans.filter(({ mixed }) => mixed?.releases !== undefined);
+  t.ok(older.length > 30 && older.length < 70, `${older.length} plans begin with older releases`);
+  const isUpgraded = ({ nemeses, replicas }: Plan): boolean =>
+    new Set(nemeses.filter(({ nemesis }) => nemesis === 'upgrade').map(({ options }) => options['replica'])).size === replicas;
+  t.ok(older.every(isUpgraded));
+  const failing = plans.filter(({ nemeses }) => nemeses.some(({ nemesis }) => nemesis.includes('-region')));
+  t.ok(failing.length > 15, `regions fail in ${failing.length} plans`);
+  t.ok(failing.every(({ knobs }) => knobs.regions !== undefined));
 });

@@ -1,0 +1,45 @@
+import t from 'tap';
+import type { GroupId } from '../../../../../../src/base/brand.js';
+import { CURRENT_RELEASE, RELEASE_0_2, RELEASE_0_3, type Release } from '../../../../../../src/base/releases.js';
+import type { EngineMessage } from '../../../../../../src/engines/messages.js';
+import { BatchBuilder } from '../../../../../../src/kv/batch-builder.js';
+import type { Command } from '../../../../../../src/kv/types.js';
+import { VersionChecks } from '../../../../../../src/lab/sim/checks/placed/versions.js';
+import type { SimProcess } from '../../../../../../src/lab/sim/world/types.js';
+
+const processOf = (release: Release, current = 0): SimProcess =>
+  ({ id: 'n1', state: 'down', release, served: { level: { current } } }) as unknown as SimProcess;
+
+function appendOf(command: Command): object {
+  const builder = new BatchBuilder();
+  builder.addCommand(command);
+  return { type: 'appendRequest', entries: [{ kind: 'commands', payload: builder.take() }] };
+}
+
+t.test('the feature level neither passes the release of a stopped replica nor falls', async (t) => {
+  const checks = new VersionChecks([processOf(RELEASE_0_3)]);
+  checks.onTurn(processOf(CURRENT_RELEASE, 2));
+  t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 1)), /level-never-falls/);
+  t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 3)), /level-supported/);
+});
+
+t.test('a message is unreadable for the releases before the one that introduced its content', async (t) => {
+  const releases = [RELEASE_0_2, RELEASE_0_3, CURRENT_RELEASE];
+  const closing = (closes: number): object => appendOf({ operations: [{ op: 'delete', key: 'k' }], closes });
+  const firstReaders: readonly (readonly [object, Release])[] = [
+    [closing(2), RELEASE_0_2],
+    [closing(3), RELEASE_0_3],
+    [{ type: 'readRoundRequest' }, RELEASE_0_3],
+    [appendOf({ operations: [], level: 2 }), RELEASE_0_3],
+    [appendOf({ operations: [], level: 3 }), CURRENT_RELEASE],
+    [{ type: 'diskReport' }, CURRENT_RELEASE],
+  ];
+  for (const [message, first] of firstReaders) {
+    for (const release of releases) {
+      const receive = (): void =>
+        new VersionChecks([]).onReceived(processOf(release), 'app/0' as GroupId, message as EngineMessage);
+      if (release.protocol < first.protocol) t.throws(receive, /readable-by-release/);
+      else t.doesNotThrow(receive);
+    }
+  }
+});
