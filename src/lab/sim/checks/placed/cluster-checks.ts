@@ -9,15 +9,16 @@ import type { RecordChecks } from './records.js';
 export interface ClusterChecksOptions {
   readonly world: World;
   readonly engine: SimulatedEngine;
-  readonly shape: KeyspaceShape;
+  /** The keyspaces that use `engine`, beginning with that of the clients. */
+  readonly shapes: readonly [KeyspaceShape, ...KeyspaceShape[]];
   readonly records: RecordChecks;
-  /** Creates a further observer for a group of the keyspace. */
+  /** Creates a further observer for a group of these keyspaces. */
   readonly observerOf: (group: GroupId) => Observer;
 }
 
 /**
  * Runs the invariants of each group's engine. Splits and creations make groups at any time, so a group's checks begin
- * with its first event. Groups outside the keyspace, such as the system group, use Raft.
+ * with its first event. All other groups, such as the system group, use Raft.
  */
 export class ClusterChecks {
   readonly observer: Observer;
@@ -55,11 +56,12 @@ export class ClusterChecks {
 
   /** The checks of a partition of the keyspace that revision `created` made, while it has `partitions` partitions. */
   ofPartition(created: number, partitions: number, partition: number): GroupChecks {
-    return this.of(groupOf(this.#options.shape, created, partitions, partition));
+    return this.of(groupOf(this.#options.shapes[0], created, partitions, partition));
   }
 
   #add(group: GroupId): GroupChecks {
-    const { engine, observerOf, records, shape, world } = this.#options;
+    const { engine, observerOf, records, shapes, world } = this.#options;
+    const shape = shapes.find((each) => partitionNamed(each, group) !== null) ?? shapes[0];
     const partition = partitionNamed(shape, group);
     const everyone = [...world.processes.keys()];
     const checks = createGroupChecks({

@@ -3,7 +3,7 @@ import { RELEASE_0_3, CURRENT_RELEASE, type Release } from '../../../../base/rel
 import type { Entry } from '../../../../engines/entry.js';
 import type { EngineMessage } from '../../../../engines/messages.js';
 import { BatchReader } from '../../../../kv/batch-reader.js';
-import { isCompressed, uncompressBatch } from '../../../../kv/compressed-batch.js';
+import { uncompressBatch } from '../../../../kv/compressed-batch.js';
 import { levelOf } from '../../../../kv/feature-level.js';
 import { decodeRequest } from '../../../../replica/routing/forwarding/request.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
@@ -76,7 +76,7 @@ function unknownIn(message: EngineMessage, release: Release): string | null {
 
 function unknownInBatch(payload: Uint8Array, { level, protocol }: Release): string | null {
   for (
-    const batch = new BatchReader(isCompressed(payload) ? uncompressBatch(payload) : payload);
+    const batch = new BatchReader(uncompressBatch(payload));
     batch.next() !== 'end';
   ) {
     const command = batch.decode();

@@ -59,7 +59,7 @@ export class GroupsRun implements EngineRun {
       triggers.fire(trigger, assertDefined(world.processes.get(id), 'the process exists'));
     const checks = (this.#checks = new ClusterChecks({
       world,
-      shape,
+      shapes: [shape, flushedShapeOf(shape)],
       records,
       engine: plan.engine,
       observerOf: (group) => new OrderedTriggers({ fire }, statistics, (at) => coreOf(at.memberOf(group))).observer,
@@ -115,6 +115,11 @@ function shapeOf({ mixed, placed }: Plan): KeyspaceShape {
   if (mixed !== undefined) return { name: MIXED_KEYSPACE, ...mixed };
   const { copies, partitions, perRegion, regions } = assertDefined(placed, 'the plan is mixed or placed');
   return { name: 'default', isCreated: false, partitions, copies: perRegion ? copies * regions : copies };
+}
+
+/** The keyspace that the `flush` client creates (clients/mixed/flush.ts). */
+function flushedShapeOf({ copies }: KeyspaceShape): KeyspaceShape {
+  return { name: 'flushed', isCreated: true, partitions: 2, ...(copies !== undefined && { copies: 2 }) };
 }
 
 function keyspaceOf({ engine, mixed, semisync }: Plan): MixedKeyspace | undefined {
