@@ -29,7 +29,7 @@ import { createLinks } from './network/links.js';
 import type { Network } from './network/network.js';
 import { ObservedCheckpoint } from './observed-checkpoint.js';
 import type { Knobs, LeaderlessOptions } from './options.js';
-import { placedKeyspaces, replicasOf, type Served } from './served.js';
+import { placedKeyspaces, replicasOf, withPubSub, type Served } from './served.js';
 
 /** The only group of a world without placed partitions. */
 const GROUP = groupId('default', 0);
@@ -100,11 +100,13 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     onReceived: (group, message) => options.onReceived(group, message),
   });
   const scheduler = machine.schedulerOf(runId);
+  const delayed = withDelay(options, transport);
+  const links = isPlaced(topology) ? withPubSub(options, delayed) : delayed;
   const replica = new Replica({
     topology,
     self,
     storage,
-    transport: withDelay(options, transport),
+    transport: links,
     prng: prng.fork('replica'),
     logger: silentLogger,
     clock: machine.clock,
@@ -125,7 +127,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
   });
   options.onReplica(replica);
   const keyspaces = isPlaced(topology)
-    ? placedKeyspaces(options, replica, storage, transport)
+    ? placedKeyspaces(options, replica, storage, links)
     : { keyspace: keyspaceOf(options, replica, storage), system: null, served: null };
   await replica.start();
   return { replica, transport, member: replica.member(groupShown(topology)), ...keyspaces };

@@ -75,10 +75,7 @@ function unknownIn(message: EngineMessage, release: Release): string | null {
 }
 
 function unknownInBatch(payload: Uint8Array, { level, protocol }: Release): string | null {
-  for (
-    const batch = new BatchReader(uncompressBatch(payload));
-    batch.next() !== 'end';
-  ) {
+  for (const batch = new BatchReader(uncompressBatch(payload)); batch.next() !== 'end';) {
     const command = batch.decode();
     if (levelOf(command) > level) return `a command of feature level ${levelOf(command)}`;
     if (protocol >= RELEASE_0_3.protocol) continue;

@@ -23,7 +23,7 @@ const CLIENT_TEMPLATES: Readonly<Record<MixedClientKind, ClientTemplate>> = {
   collections: { count: [1, 1], thinkMeanMs: [20, 60], needsOrder: true, usesTime: false },
   pipeline: { count: [1, 2], thinkMeanMs: [60, 150], needsOrder: false, usesTime: false },
   multi: { count: [2, 2], thinkMeanMs: [100, 250], needsOrder: true, usesTime: false },
-  pubsub: { count: [0, 0], thinkMeanMs: [100, 300], needsOrder: false, usesTime: false },
+  pubsub: { count: [1, 1], thinkMeanMs: [100, 300], needsOrder: false, usesTime: false },
   flush: { count: [0, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: false },
 };
 

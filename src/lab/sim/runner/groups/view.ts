@@ -107,7 +107,9 @@ export class KeyspaceView {
 
   /** True if a member of a leader-based group has not applied the raise to the newest feature level. */
   lagsInLevel(group: GroupId): boolean {
-    return this.#members(group).some((member) => !isLeaderless(member) && member.reader.level !== CURRENT_RELEASE.level);
+    return this.#members(group).some(
+      (member) => !isLeaderless(member) && member.reader.level !== CURRENT_RELEASE.level,
+    );
   }
 
   /** The members on all holders of the group; empty if one is missing. */

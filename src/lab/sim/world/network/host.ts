@@ -12,6 +12,8 @@ export class Host implements StreamNetwork {
   readonly streams = new Set<SimStream>();
   /** False while sending messages that the transport contract forbids duplicating (transport.ts). */
   mayCopy = true;
+  /** False while sending pub/sub messages, which rely on the order of the link. */
+  mayReorder = true;
   readonly #machine: Machine;
   readonly #runId: number;
   #listener: ListenerHandlers | null = null;

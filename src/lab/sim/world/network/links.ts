@@ -4,7 +4,7 @@ import { silentLogger } from '../../../../base/logger.js';
 import type { Prng } from '../../../../base/prng.js';
 import { PROTOCOL_VERSIONS } from '../../../../base/releases.js';
 import type { Topology } from '../../../../config/topology.js';
-import type { EngineMessage } from '../../../../engines/messages.js';
+import { isPubSubMessage, type EngineMessage } from '../../../../engines/messages.js';
 import { createTcpTransport, type LinkTimings } from '../../../../transport/tcp/index.js';
 import type { Envelope, Transport, TransportHandlers } from '../../../../transport/transport.js';
 import { WrappedTransport } from '../../../../transport/wrapped.js';
@@ -83,12 +83,13 @@ class ObservedLinks extends WrappedTransport {
   override send(to: ReplicaId, envelopes: readonly Envelope[]): boolean {
     if (!this.#host.isAlive || !this.isUp(to)) return false;
     for (const { group, message } of envelopes) this.#options.onMessage(group, message);
+    this.#host.mayReorder = !envelopes.some(({ message }) => isPubSubMessage(message));
     // A duplicated forwarded write would be appended twice, so links must never duplicate one (transport.ts).
-    this.#host.mayCopy = envelopes.every(
-      ({ message: { type } }) => type !== 'forwardProposal' && type !== 'clientRequest',
-    );
+    this.#host.mayCopy =
+      this.#host.mayReorder &&
+      envelopes.every(({ message: { type } }) => type !== 'forwardProposal' && type !== 'clientRequest');
     const sent = super.send(to, envelopes);
-    this.#host.mayCopy = true;
+    this.#host.mayCopy = this.#host.mayReorder = true;
     return sent;
   }
 }

@@ -76,7 +76,7 @@ export class SimStream implements ByteStream {
     const corrupted = happens(prng, faults.corrupt);
     if (corrupted) stats.corrupted++;
     const sent = { chunk: corrupted ? withFlippedByte(chunk, prng) : chunk, corrupted };
-    this.#send(sent, !isHandshake && happens(prng, faults.reorder));
+    this.#send(sent, !isHandshake && happens(prng, faults.reorder) && this.#host.mayReorder);
     if (isHandshake || !this.#host.mayCopy || !happens(prng, faults.duplicate)) return;
     stats.copied++;
     this.#send({ chunk, corrupted: false }, true);

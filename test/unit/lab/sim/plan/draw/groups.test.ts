@@ -39,11 +39,14 @@ t.test('an operator splits the partitions once or twice, with faults in the midd
 });
 
 t.test('a third of the mixed worlds upgrade each replica once, and some lose whole regions', async (t) => {
-  const plans = Array.from({ length: 150 }, (_, seed) => checkPlan(drawPlan(seed, { faults: FAULT_CLASSES, mixed: true })));
+  const plans = Array.from({ length: 150 }, (_, seed) =>
+    checkPlan(drawPlan(seed, { faults: FAULT_CLASSES, mixed: true })),
+  );
   const older = plans.filter(({ mixed }) => mixed?.releases !== undefined);
   t.ok(older.length > 30 && older.length < 70, `${older.length} plans begin with older releases`);
   const isUpgraded = ({ nemeses, replicas }: Plan): boolean =>
-    new Set(nemeses.filter(({ nemesis }) => nemesis === 'upgrade').map(({ options }) => options['replica'])).size === replicas;
+    new Set(nemeses.filter(({ nemesis }) => nemesis === 'upgrade').map(({ options }) => options['replica'])).size ===
+    replicas;
   t.ok(older.every(isUpgraded));
   const failing = plans.filter(({ nemeses }) => nemeses.some(({ nemesis }) => nemesis.includes('-region')));
   t.ok(failing.length > 15, `regions fail in ${failing.length} plans`);
