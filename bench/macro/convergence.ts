@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { createPrng } from '../../src/base/prng.js';
 import { describeMachine } from '../../src/lab/workload/machine.js';
-import { HostProcess } from '../../test/cluster/faults/host-process.js';
-import { ProxyNetwork, type Place } from '../../test/cluster/faults/network.js';
+import { HostProcess } from '../../test/cluster/host-process.js';
+import { ProxyNetwork, type Place } from '../../test/cluster/network.js';
 
 /**
  * Two sides of a leaderless cluster write while they are cut off from each other. When the cut heals: how long until all

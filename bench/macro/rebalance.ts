@@ -1,7 +1,6 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '../../src/host/cluster.js';
 import { percentilesOf } from '../../src/lab/workload/latency.js';
 import { growAndShrink, type Phase } from '../../test/cluster/moves/run.js';
 import { argument } from './engine-load.js';
@@ -37,7 +36,7 @@ const settings = {
 };
 const load = { clients: 12, keys: Number(argument('keys') ?? 5000), rate: Number(argument('rate') ?? 120) };
 try {
-  const cluster = { ...settings, fsync: true, folder, ports: await freePorts(16) };
+  const cluster = { ...settings, fsync: true, folder };
   const report = await growAndShrink(cluster, load, Number(argument('seconds') ?? 5));
   const { failed, lost, outdatedReads, writes } = report;
   print(report.phases.map(rowOf), { ...settings, ...load, writes, failed, outdatedReads, lost: lost.length });

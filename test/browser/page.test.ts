@@ -1,21 +1,24 @@
 // The web page in Chromium. All tests share one browser and one cluster, and run in order: the last one creates users.
 import type { Locator, Page } from 'playwright-core';
 import t, { type Test } from 'tap';
+import type { Answer } from '../cluster/status.js';
 import { accessibilityProblems, launchBrowser, NARROW, openPage, overflows, WIDE } from '../fixtures/browser.js';
 import { IS_LONG } from '../fixtures/effort.js';
-import { testDirectory } from '../fixtures/test-directory.js';
 import { LARGE, startMockReplica, viewOf } from './mock-replica.js';
-import { IDS, startPageCluster } from './page-cluster.js';
+import { startPageCluster, unrefused } from './page-cluster.js';
 
 const browser = await launchBrowser();
-const cluster = await startPageCluster(testDirectory(t));
-t.teardown(() => Promise.all([browser.close(), cluster.close()]));
-await cluster.ready();
+const cluster = await startPageCluster(t);
+t.teardown(() => browser.close());
 
 const PASSWORD = 'correct hörse';
 
 function open(t: Test, fragment: string, replica = 'n1'): Promise<Page> {
-  return openPage(t, browser, `${cluster.urlOf(replica)}/#/${fragment}`);
+  return openPage(t, browser, `${cluster.url(replica)}/#/${fragment}`);
+}
+
+function ask(method: string, path: string, body?: unknown, headers?: object): Promise<Answer> {
+  return unrefused(() => cluster.ask('n1', method, path, body, headers));
 }
 
 function card(page: Page, name: string): Locator {
@@ -41,7 +44,7 @@ async function save(page: Page): Promise<void> {
 }
 
 async function stored(path: string): Promise<Readonly<Record<string, unknown>>> {
-  return (await cluster.ask('GET', path)).json;
+  return (await ask('GET', path)).body;
 }
 
 /** Checks the page as it is now with axe-core: wide and light, then narrow and dark. */
@@ -67,9 +70,9 @@ if (IS_LONG) {
     await sees(card(page, 'Recent events'), 'became leader of default');
     await page.getByLabel('Roles in').selectOption('likes');
     await diagram.getByRole('button', { name: /^n2 Member.*in us-east/ }).click();
-    await sees(page.getByRole('group', { name: 'Replica n2' }), cluster.urlOf('n2'));
+    await sees(page.getByRole('group', { name: 'Replica n2' }), cluster.url('n2'));
     const charted = sees(card(page, 'Latency'), /p99 [\d.]+ m?s/).then(() => true);
-    do await cluster.ask('GET', '/kv/absent');
+    do await ask('GET', '/kv/absent');
     while (!(await Promise.race([charted, page.waitForTimeout(100)])));
     t.same(
       requests.filter((url) => !/\/(admin\/live|ui\/icon\.svg)$/.test(url)),
@@ -93,7 +96,7 @@ if (IS_LONG) {
     await sees(page, 'No route matches');
     await page.getByLabel('Filter routes').fill('put /kv/{key}');
     await page.locator('summary').first().press('Enter');
-    await sees(page, `curl -X PUT '${cluster.urlOf('n1')}/kv/KEY'`);
+    await sees(page, `curl -X PUT '${cluster.url('n1')}/kv/KEY'`);
     await sees(page, 'If-None-Match');
     await audit(t, page, 'the API reference');
 
@@ -109,7 +112,7 @@ if (IS_LONG) {
 
 t.test('keys are listed by prefix and in pages, edited with a revision check, and followed', async (t) => {
   const entries = Array.from({ length: 60 }, (_, at) => ({ key: `user:${100 + at}`, value: `v${at}` }));
-  await cluster.ask('POST', '/kv/mput', { entries });
+  await ask('POST', '/kv/mput', { entries });
   const page = await open(t, 'keys');
   await click(page, 'user:', 'link');
   await page.waitForURL(/prefix=user/);
@@ -133,7 +136,7 @@ t.test('keys are listed by prefix and in pages, edited with a revision check, an
   await sees(card(page, 'Keys of default'), /^(1 h 5\d min|2 h)/);
 
   await valueField(page).fill('mine');
-  await cluster.ask('PUT', '/kv/note%2F1', { value: 'theirs', ttl_ms: 7_200_000 });
+  await ask('PUT', '/kv/note%2F1', { value: 'theirs', ttl_ms: 7_200_000 });
   await click(page, 'Save');
   await sees(page, 'Now: theirs');
   t.match(await stored('/kv/note%2F1'), { value: 'theirs' }, 'a conflict writes nothing');
@@ -142,7 +145,7 @@ t.test('keys are listed by prefix and in pages, edited with a revision check, an
   await save(page);
   t.match(await stored('/kv/note%2F1'), { value: 'mine', expires_at_ms: Number }, 'the time to live is kept');
   await page.getByLabel('Remove the time to live').check();
-  await cluster.ask('PUT', '/kv/note%2F1', { value: 'theirs again', ttl_ms: 7_200_000 });
+  await ask('PUT', '/kv/note%2F1', { value: 'theirs again', ttl_ms: 7_200_000 });
   await click(page, 'Save');
   await click(page, 'Keep my edits');
   await save(page);
@@ -150,7 +153,7 @@ t.test('keys are listed by prefix and in pages, edited with a revision check, an
   t.same([value, expiresAtMs], ['theirs again', undefined], 'an edit of the time to live leaves the value alone');
 
   await valueField(page).fill('unwanted');
-  await cluster.ask('PUT', '/kv/note%2F1', { value: 'newest' });
+  await ask('PUT', '/kv/note%2F1', { value: 'newest' });
   await click(page, 'Delete');
   await click(page, 'Delete for good');
   await click(page, 'Discard my edits');
@@ -162,10 +165,10 @@ t.test('keys are listed by prefix and in pages, edited with a revision check, an
 
   await click(page, 'Follow changes');
   await sees(card(page, 'Changes'), 'Following');
-  await cluster.ask('PUT', '/kv/note%2F2', { value: 'followed' });
+  await ask('PUT', '/kv/note%2F2', { value: 'followed' });
   await sees(card(page, 'Changes'), 'put note/2 followed');
   await sees(card(page, 'Keys of default'), 'followed');
-  await cluster.ask('PUT', '/kv/note%2F2', { value: 'brief', ttl_ms: 1 });
+  await ask('PUT', '/kv/note%2F2', { value: 'brief', ttl_ms: 1 });
   await sees(card(page, 'Changes'), 'expire note/2');
 });
 
@@ -177,7 +180,7 @@ t.test('markup and odd bytes stay text, and survive an edit', async (t) => {
     { key_base64: '/wAvJSM/', value_base64: odd },
     { key: '..', value: 'dots' },
   ];
-  await cluster.ask('POST', '/keyspaces/feed/kv/mput', { entries });
+  await ask('POST', '/keyspaces/feed/kv/mput', { entries });
   const page = await open(t, 'keys?keyspace=feed');
   await click(page, markup, 'link');
   t.equal(await valueField(page).inputValue(), markup);
@@ -210,7 +213,7 @@ if (IS_LONG) {
       ['HSET', 'queue:job', markup, { base64: '/wA=' }, 'data', 'x'.repeat(500)],
       ['RPUSH', 'queue:wait', ...Array.from({ length: 60 }, (_, at) => `job-${at}`)],
     ];
-    await cluster.ask('POST', '/commands', { commands });
+    await ask('POST', '/commands', { commands });
     const page = await open(t, 'keys?keyspace=default&prefix=queue:');
     await sees(page, '60 elements');
     await click(page, 'queue:job', 'link');
@@ -230,7 +233,7 @@ if (IS_LONG) {
   });
 
   t.test('siblings are merged, and a leaderless keyspace is followed', async (t) => {
-    for (const value of ['bread', 'milk']) await cluster.ask('PUT', '/keyspaces/carts/kv/cart', { value });
+    for (const value of ['bread', 'milk']) await ask('PUT', '/keyspaces/carts/kv/cart', { value });
     const page = await open(t, 'keys?keyspace=carts&key=cart');
     await sees(page, '2 concurrent values');
     await page.getByRole('listitem').filter({ hasText: 'bread' }).getByRole('button').click();
@@ -240,12 +243,12 @@ if (IS_LONG) {
 
     await page.getByLabel('Keyspace').selectOption('likes');
     await sees(page, 'This keyspace is empty');
-    await cluster.ask('PUT', '/keyspaces/likes/kv/post', { value: '1' });
+    await ask('PUT', '/keyspaces/likes/kv/post', { value: '1' });
     await click(page, 'Refresh');
     await click(page, 'post', 'link');
     await valueField(page).fill('mine');
     await click(page, 'Follow changes');
-    await cluster.ask('PUT', '/keyspaces/likes/kv/post', { value: '2' });
+    await ask('PUT', '/keyspaces/likes/kv/post', { value: '2' });
     await sees(card(page, 'Changes'), 'put post 2');
     await click(page, 'Save');
     await sees(page, 'The key was changed meanwhile');
@@ -254,17 +257,17 @@ if (IS_LONG) {
   });
 
   t.test('a dead leader and its successor are shown, and the page outlives its own replica', async (t) => {
-    const victim = await cluster.ready();
-    const own = IDS.findLast((id) => id !== victim) ?? '';
+    const victim = await cluster.agreedLeader();
+    const own = cluster.ids.findLast((id) => id !== victim) ?? '';
     const page = await open(t, 'overview', own);
     const diagram = card(page, 'Replicas and links');
     await diagram.getByRole('button', { name: /^n\d Leader/ }).waitFor();
-    await cluster.stop(victim);
+    await cluster.kill(victim);
     await diagram.getByRole('button', { name: `${victim} Down` }).waitFor();
     await diagram.getByRole('button', { name: /^n\d Leader/ }).waitFor();
     await sees(card(page, 'Findings'), `${victim} no_answer`);
     await sees(card(page, 'Recent events'), `lost the link to ${victim}`);
-    await cluster.stop(own);
+    await cluster.kill(own);
     await sees(page, `The connection to ${own} is lost`);
     t.same(await accessibilityProblems(page), []);
     await Promise.all([cluster.start(own), cluster.start(victim)]);
@@ -322,10 +325,10 @@ t.test('the page acts with the rights of the user who signs in', async (t) => {
   const page = await open(t, 'keys?keyspace=default');
   await sees(page, 'user:100');
   const root = { authorization: `Basic ${Buffer.from(`root:${PASSWORD}`).toString('base64')}` };
-  await cluster.ask('POST', '/admin/users', { name: 'root', password: PASSWORD });
+  await ask('POST', '/admin/users', { name: 'root', password: PASSWORD });
   await sees(page, 'Sign in to Kvorum');
   t.equal(await page.getByText('user:100').count(), 0, 'the first user ends the anonymous view');
-  await cluster.ask(
+  await ask(
     'POST',
     '/admin/users',
     { name: 'ann', password: PASSWORD, role: 'read', keyspace: 'default', prefix: 'user:11' },
@@ -353,9 +356,9 @@ t.test('the page acts with the rights of the user who signs in', async (t) => {
   await sees(page, 'Sign in to Kvorum');
   t.equal(await page.evaluate('sessionStorage.length'), 0);
 
-  const { id, token } = (await cluster.ask('POST', '/admin/tokens', { user: 'ann' }, root)).json;
+  const { id, token } = (await ask('POST', '/admin/tokens', { user: 'ann' }, root)).body;
   await signIn('', String(token));
   await sees(page, 'Sign out ann');
-  await cluster.ask('DELETE', `/admin/tokens/${String(id)}`, undefined, root);
+  await ask('DELETE', `/admin/tokens/${String(id)}`, undefined, root);
   await sees(page, 'Your login is no longer valid');
 });

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
-import { PATIENCE_MS, eventually } from '../cluster/process-cluster.js';
+import { PATIENCE_MS, eventually } from '../cluster/eventually.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { CALM, run, Server, type Outcome } from './program.js';
 

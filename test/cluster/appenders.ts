@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer';
 import { LIMITS } from '../../src/base/limits.js';
 import type { ReplicaNode } from '../../src/host/node.js';
 import { Caller } from '../fixtures/replica/caller.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
 
 /** Keeps keys small: an append copies the value. */
 const WORDS_PER_KEY = 500;
@@ -48,18 +49,17 @@ export class Appenders {
 
   /** Also when it is stopped: whether the last one is there must be known. */
   async #append(clientId: string, key: string, word: string, seq: number): Promise<void> {
-    for (let attempt = seq; ; attempt++) {
+    const operation = { op: 'append', key, value: Buffer.from(word), maxBytes: LIMITS.valueBytes } as const;
+    let attempt = seq;
+    const outcome = await eventually(`the append of ${word} to ${key}`, PATIENCE_MS, async () => {
       const nodes = this.#nodes();
-      const node = nodes[attempt % nodes.length];
-      if (node !== undefined) {
-        const operation = { op: 'append', key, value: Buffer.from(word), maxBytes: LIMITS.valueBytes } as const;
-        const outcome = await this.caller.submit(node.router.defaultKeyspace, operation, { clientId, seq });
-        if (outcome.ok) return;
-        if (!RETRIED.includes(outcome.code)) throw new Error(`append ${word} to ${key}: ${outcome.code}`);
-        this.retries++;
-      }
-      await new Promise((resolve) => setTimeout(resolve, 2));
-    }
+      const node = nodes[attempt++ % nodes.length];
+      const answer = node && (await this.caller.submit(node.router.defaultKeyspace, operation, { clientId, seq }));
+      if (answer === undefined || answer.ok || !RETRIED.includes(answer.code)) return answer;
+      this.retries++;
+      return undefined;
+    });
+    if (!outcome.ok) throw new Error(`append ${word} to ${key}: ${outcome.code}`);
   }
 
   /** Resolves when every request has its answer; rejects when one had an answer that none may have. */

@@ -6,7 +6,7 @@ import type { Cluster } from '../../src/host/cluster.js';
 import { run } from '../cli/program.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { startCalmCluster } from './calm-cluster.js';
-import { PATIENCE_MS } from './process-cluster.js';
+import { PATIENCE_MS } from './eventually.js';
 
 function urlOf({ nodes }: Cluster, at = 0): string {
   return nodes[at]?.endpoints.http ?? '';

@@ -1,22 +1,15 @@
 import t from 'tap';
-import { silentLogger } from '../../src/base/logger.js';
-import { loadTopology } from '../../src/config/load.js';
-import { Launcher } from '../../src/host/launcher.js';
 import { effort } from '../fixtures/effort.js';
 import { RawClient } from '../fixtures/resp-wire.js';
-import { testDirectory } from '../fixtures/test-directory.js';
-import { eventually, PATIENCE_MS, ProcessCluster } from './process-cluster.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
+import { launch } from './supervised.js';
 
 const JOBS_PER_CLIENT = effort(30, 200);
 const CLIENTS_PER_REPLICA = 3;
 
 t.test('producers and workers at both followers see no error while the leader is killed', async (t) => {
   // The long waits keep a busy machine from failing requests that wait for the election.
-  const cluster = await ProcessCluster.create(testDirectory(t), 'timing: { requestTimeoutMs: 30000 }');
-  const { topology } = loadTopology({ file: cluster.topology, env: {}, flags: {} });
-  const launcher = new Launcher({ topology, logger: silentLogger });
-  t.teardown(() => launcher.stop());
-  await launcher.start();
+  const { cluster, launcher } = await launch(t, { requestTimeoutMs: 30_000 });
   await launcher.waitForLeaders();
   const leader = await eventually('a leader', PATIENCE_MS, async () =>
     [...launcher.replicas.values()].find(({ roles }) =>

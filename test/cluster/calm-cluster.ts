@@ -1,19 +1,27 @@
+import type { Test } from 'tap';
 import { loadTopology } from '../../src/config/load.js';
 import { createCluster, type Cluster } from '../../src/host/cluster.js';
-import { portsBelowEphemeral } from './ports.js';
+import type { ReplicaNode } from '../../src/host/node.js';
+import { RawClient } from '../fixtures/resp-wire.js';
+import { addressesOf, directNetwork, replicaIds } from './network.js';
+import { CALM } from './test-cluster.js';
 
-/** Three replicas in this process; nobody is elected anew because the machine is busy. Without `dataDir` in memory. */
+/** The product's embedded cluster of three replicas, with a leader. Without `dataDir` it runs in memory. */
 export async function startCalmCluster(keyspaces: object, dataDir?: string): Promise<Cluster> {
-  const ports = await portsBelowEphemeral(6);
-  const replicas = [0, 1, 2].map((at) => ({
-    id: `n${at + 1}`,
-    peer: `127.0.0.1:${ports[2 * at]}`,
-    http: `127.0.0.1:${ports[2 * at + 1]}`,
-  }));
-  const timing = { electionTimeoutMs: [1500, 3000] };
+  const replicas = (await directNetwork(replicaIds(3).map((id) => ({ id })))).places.map(addressesOf);
   const place = dataDir === undefined ? { memory: true } : { dataDir };
+  const timing = { ...CALM, requestTimeoutMs: 30_000 };
   const text = JSON.stringify({ cluster: 'c', ...place, replicas, keyspaces, timing });
   const cluster = await createCluster({ topology: loadTopology({ text }).topology });
   await cluster.leader();
   return cluster;
+}
+
+/** Connects to the Redis port of a replica until the test ends, and selects a keyspace. */
+export async function redisClientOf(t: Test, node: ReplicaNode | undefined, keyspace = 'default'): Promise<RawClient> {
+  const client = await RawClient.open(Number(node?.endpoints.redis?.split(':').at(-1)));
+  t.teardown(() => client.close());
+  const reply = await client.ask('SELECT', keyspace);
+  if (reply !== '+OK\r\n') throw new Error(reply);
+  return client;
 }

@@ -1,26 +1,14 @@
-import { join } from 'node:path';
 import t from 'tap';
-import { silentLogger } from '../../src/base/logger.js';
 import { connect } from '../../src/client/client.js';
-import { loadTopology } from '../../src/config/load.js';
-import { Launcher } from '../../src/host/launcher.js';
 import type { SupervisedReplica } from '../../src/host/supervisor.js';
-import { testDirectory } from '../fixtures/test-directory.js';
-import { PATIENCE_MS, ProcessCluster, eventually } from './process-cluster.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
+import { launch } from './supervised.js';
 
 /** The leader's thread is killed under a supervisor: another replica leads, and the thread comes back. */
 const KILLS = 5;
 
 t.test('the leader’s thread dies', async (t) => {
-  const cluster = await ProcessCluster.create(testDirectory(t));
-  const { topology } = loadTopology({
-    file: cluster.topology,
-    env: {},
-    flags: { dataDir: join(cluster.dataDir, 'x') },
-  });
-  const launcher = new Launcher({ topology, logger: silentLogger });
-  t.teardown(() => launcher.stop());
-  await launcher.start();
+  const { launcher } = await launch(t);
   t.ok(await launcher.waitForLeaders(), 'a leader is elected within the launcher’s patience');
   const gapsMs: number[] = [];
   for (let kill = 0; kill < KILLS; kill++) {
@@ -46,11 +34,7 @@ t.test('the leader’s thread dies', async (t) => {
 
 t.test('draining the leader hands leadership over before the thread ends', async (t) => {
   // A busy machine elects no other leader before.
-  const cluster = await ProcessCluster.create(testDirectory(t), 'timing: { electionTimeoutMs: [1500, 3000] }');
-  const { topology } = loadTopology({ file: cluster.topology, env: {}, flags: {} });
-  const launcher = new Launcher({ topology, logger: silentLogger });
-  t.teardown(() => launcher.stop());
-  await launcher.start();
+  const { launcher } = await launch(t, { electionTimeoutMs: [1500, 3000] });
   await launcher.waitForLeaders();
   const leads = ({ roles }: SupervisedReplica): boolean => [...roles.values()].some(({ role }) => role === 'leader');
   const replicas = [...launcher.replicas.values()];

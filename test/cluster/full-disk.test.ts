@@ -2,8 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { PATIENCE_MS, ProcessCluster, eventually, type ClusterReplica } from './process-cluster.js';
 import { SmallDisk } from '../fixtures/small-disk.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
+import { TestCluster, type Replica } from './test-cluster.js';
 
 const DISK_MIB = 128;
 const VALUE = 'v'.repeat(64 * 1024);
@@ -11,7 +12,7 @@ const VALUE = 'v'.repeat(64 * 1024);
 const skip = SmallDisk.missing() ?? false;
 
 /** `ok`, or the code of the error. */
-async function put({ http }: ClusterReplica, key: string, value: string): Promise<string> {
+async function put({ http }: Replica, key: string, value: string): Promise<string> {
   const answer = await fetch(`${http}/kv/${key}`, {
     method: 'PUT',
     body: value,
@@ -21,13 +22,13 @@ async function put({ http }: ClusterReplica, key: string, value: string): Promis
   return code;
 }
 
-async function get({ http }: ClusterReplica, key: string): Promise<string | undefined> {
+async function get({ http }: Replica, key: string): Promise<string | undefined> {
   const answer = await fetch(`${http}/kv/${key}`, { headers: { accept: 'application/octet-stream' } });
   const text = await answer.text();
   return answer.ok ? text : undefined;
 }
 
-async function readyz({ http }: ClusterReplica): Promise<string> {
+async function readyz({ http }: Replica): Promise<string> {
   return (await fetch(`${http}/readyz`)).text();
 }
 
@@ -36,7 +37,7 @@ class Writes {
   readonly #acknowledged = new Map<string, string>();
 
   /** Writes to `replica` until it answers with `code`. */
-  async until(code: string, replica: ClusterReplica): Promise<void> {
+  async until(code: string, replica: Replica): Promise<void> {
     await eventually(`a write is answered with ${code}`, PATIENCE_MS, async () => {
       const key = `k${this.#acknowledged.size}`;
       const value = `${key} ${VALUE}`;
@@ -46,7 +47,7 @@ class Writes {
     });
   }
 
-  async checkAt(t: Test, replica: ClusterReplica): Promise<void> {
+  async checkAt(t: Test, replica: Replica): Promise<void> {
     const wrong: string[] = [];
     for (const [key, value] of this.#acknowledged) {
       const found = await eventually(`a read of ${key} at ${replica.id}`, PATIENCE_MS, () => get(replica, key));
@@ -58,19 +59,19 @@ class Writes {
 
 async function start(
   t: Test,
-  mountAt: (cluster: ProcessCluster) => string,
-  options = 'storage: { compression: none }', // The values repeat one letter.
-): Promise<{ cluster: ProcessCluster; disk: SmallDisk }> {
+  mountAt: (cluster: TestCluster) => string,
+  settings: object = { storage: { compression: 'none' } }, // The values repeat one letter.
+): Promise<{ cluster: TestCluster; disk: SmallDisk }> {
   const folder = mkdtempSync(join(tmpdir(), 'kvorum-')); // A killed test leaves no mount in the repository.
-  const cluster = await ProcessCluster.create(folder, options);
+  const cluster = await TestCluster.create(folder, { hosts: 'one process', settings });
   const disk = new SmallDisk(mountAt(cluster), DISK_MIB);
   t.teardown(async () => {
-    await cluster.kill();
+    await cluster.close();
     disk.unmount();
     rmSync(folder, { recursive: true });
-    if (!t.passing()) t.comment(cluster.stderr.slice(-8000));
+    if (!t.passing()) t.comment(cluster.stderr);
   });
-  await cluster.start();
+  await cluster.startAll();
   return { cluster, disk };
 }
 
@@ -89,7 +90,7 @@ t.test('three replicas of one process on a disk that is full', { skip }, async (
   disk.makeRoom();
   for (const replica of cluster.replicas) await writes.until('ok', replica);
   for (const replica of cluster.replicas) await writes.checkAt(t, replica);
-  t.equal(await cluster.drain(), 0);
+  t.equal(await cluster.process('n1').drain(), 0);
 });
 
 t.test('one replica with a full disk beside two that have room', { skip }, async (t) => {
@@ -111,12 +112,14 @@ t.test('one replica with a full disk beside two that have room', { skip }, async
   await writes.until('ok', last);
   t.notMatch(await readyz(last), /writes failed/);
   await writes.checkAt(t, last);
-  t.equal(await cluster.drain(), 0);
+  t.equal(await cluster.process('n1').drain(), 0);
 });
 
 /** Fewer crashes than the test waits for: what the machine refuses does not count as one. */
-const OPTIONS =
-  'storage: { segmentBytes: 65536, compression: none }\nsupervisor: { backoffMaxMs: 500, crashLoopCount: 2 }';
+const OPTIONS = {
+  storage: { segmentBytes: 65_536, compression: 'none' },
+  supervisor: { backoffMaxMs: 500, crashLoopCount: 2 },
+};
 
 t.test('a replica whose disk became read-only is started until it may write', { skip }, async (t) => {
   const { cluster, disk } = await start(t, ({ dataDir }) => join(dataDir, 'n3'), OPTIONS);
@@ -125,10 +128,10 @@ t.test('a replica whose disk became read-only is started until it may write', { 
   if (first === undefined || last === undefined) return;
   await writes.until('ok', last);
   const allowWrites = disk.refuseWrites();
-  const exits = (): number => cluster.stderr.split('"reason":"data_dir_not_writable"').length - 1;
+  const exits = (): number => cluster.process('n1').stderr.split('"reason":"data_dir_not_writable"').length - 1;
   while (exits() < 4) await writes.until('ok', first); // It ends when its log needs another file.
   allowWrites();
   await writes.until('ok', last);
   for (const replica of cluster.replicas) await writes.checkAt(t, replica);
-  t.equal(await cluster.drain(), 0);
+  t.equal(await cluster.process('n1').drain(), 0);
 });

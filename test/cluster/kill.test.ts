@@ -2,8 +2,8 @@ import { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
 import { connect } from '../../src/client/client.js';
 import { createPrng } from '../../src/base/prng.js';
-import { testDirectory } from '../fixtures/test-directory.js';
-import { PATIENCE_MS, ProcessCluster, eventually } from './process-cluster.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
+import { TestCluster } from './test-cluster.js';
 import { Writer } from './writers.js';
 import { effort } from '../fixtures/effort.js';
 
@@ -64,12 +64,7 @@ class Counter {
 t.test(`kill -9 of everything, ${ROUNDS} times`, async (t) => {
   t.comment(`seed ${SEED}`);
   const prng = createPrng(SEED);
-  const cluster = await ProcessCluster.create(testDirectory(t));
-  t.teardown(async () => {
-    await cluster.kill();
-    if (!t.passing()) t.comment(cluster.stderr.slice(-8000));
-  });
-  await cluster.start();
+  const cluster = await TestCluster.start(t, { hosts: 'one process', settings: { timing: {} } });
   const nodes = cluster.replicas.map(({ http }) => http);
   const writers = Array.from({ length: 16 }, (_, at) => new Writer(`w${at}`, nodes));
   const counters = Array.from({ length: 4 }, (_, at) => new Counter(`counter:${at}`));
@@ -78,10 +73,10 @@ t.test(`kill -9 of everything, ${ROUNDS} times`, async (t) => {
     for (const writer of writers) writer.start();
     for (const [at, counter] of counters.entries()) counter.start(cluster.replicas[at % 3]?.redisPort ?? 0);
     await new Promise((resolve) => setTimeout(resolve, prng.between(20, 300))); // The random instant.
-    await cluster.kill();
+    await cluster.kill('n1');
     await Promise.all(counters.map((counter) => counter.stop()));
     const startMs = performance.now();
-    await cluster.start();
+    await cluster.startAll();
     readyMs.push(Math.round(performance.now() - startMs));
     await Promise.all(writers.map((writer) => writer.stop()));
     await verify(t, cluster, writers, counters, round);
@@ -90,12 +85,12 @@ t.test(`kill -9 of everything, ${ROUNDS} times`, async (t) => {
   const writes = writers.reduce((sum, { count }) => sum + count, 0);
   t.comment(`acknowledged ${writes} puts, ${acknowledged} increments; milliseconds to start: ${readyMs.join(', ')}`);
   for (const writer of writers) writer.close();
-  t.equal(await cluster.drain(), 0, 'SIGTERM drains and ends with 0');
+  t.equal(await cluster.process('n1').drain(), 0, 'SIGTERM drains and ends with 0');
 });
 
 async function verify(
   t: Test,
-  cluster: ProcessCluster,
+  cluster: TestCluster,
   writers: readonly Writer[],
   counters: readonly Counter[],
   round: number,

@@ -1,14 +1,11 @@
 import { join } from 'node:path';
 import t from 'tap';
-import { silentLogger } from '../../src/base/logger.js';
-import { connect } from '../../src/client/client.js';
-import { startNode, type ReplicaNode } from '../../src/host/node.js';
 import { run } from '../cli/program.js';
 import type { RawClient } from '../fixtures/resp-wire.js';
 import { filling, leavesOf, runAll, scanned } from '../fixtures/sample-collections.js';
-import { testDirectory } from '../fixtures/test-directory.js';
-import { eventually } from './process-cluster.js';
-import { calmRedisTopology, redisClientOf } from './redis-replicas.js';
+import { redisClientOf } from './calm-cluster.js';
+import { eventually } from './eventually.js';
+import { CALM, TestCluster } from './test-cluster.js';
 
 const ELEMENTS = 50_000;
 const PATIENCE_MS = 300_000;
@@ -43,40 +40,24 @@ async function differenceAt(client: RawClient): Promise<string | null> {
 }
 
 t.test('a large hash and sorted set survive restart, snapshot, split, backup and restore', async (t) => {
-  const folder = testDirectory(t);
-  const topology = await calmRedisTopology({
-    dataDir: folder,
-    keyspaces: { default: { engine: 'raft', partitions: 2 } },
-    storage: { retainBytes: 0 },
-  });
-  const nodes: ReplicaNode[] = [];
-  let incarnation = Date.now();
-  const start = async (...places: readonly number[]): Promise<void> => {
-    for (const [at, replica] of topology.local.entries()) {
-      if (places.includes(at))
-        nodes[at] = await startNode({ topology, replica, incarnation: ++incarnation, logger: silentLogger });
-    }
-  };
-  const stop = (...places: readonly number[]): Promise<unknown> =>
-    Promise.all(places.map(async (at) => nodes[at]?.close()));
-  const served = async (at: number, keyspace = 'default'): Promise<RawClient> => {
-    const client = await redisClientOf(t, nodes[at], keyspace);
+  const keyspaces = { default: { engine: 'raft', partitions: 2 } };
+  const settings = { keyspaces, storage: { retainBytes: 0 }, timing: { ...CALM, requestTimeoutMs: 30_000 } };
+  const cluster = await TestCluster.start(t, { hosts: 'this thread', settings });
+  const served = async (id: string, keyspace = 'default'): Promise<RawClient> => {
+    const client = await redisClientOf(t, cluster.node(id), keyspace);
     await eventually('both keys are served', PATIENCE_MS, async () =>
       (await client.ask('EXISTS', 'hash', 'zset')).startsWith(':') ? true : undefined,
     );
     return client;
   };
-  t.teardown(() => stop(0, 1, 2));
-  await start(0, 1, 2);
-  const node = nodes[0]?.endpoints.http ?? '';
-  const admin = connect({ node, timeoutMs: PATIENCE_MS });
-  t.teardown(() => admin.close());
+  const node = cluster.url('n1');
+  const admin = cluster.client('n1', { timeoutMs: PATIENCE_MS });
   await eventually('every replica is at the level of collections', PATIENCE_MS, async () =>
-    nodes.every(({ router }) => (router.featureLevel?.current ?? 0) >= 2) ? true : undefined,
+    cluster.ids.every((id) => (cluster.node(id).router.featureLevel?.current ?? 0) >= 2) ? true : undefined,
   );
 
-  await nodes[2]?.drain();
-  const writer = await served(0);
+  await cluster.drain('n3');
+  const writer = await served('n1');
   await runAll(
     writer,
     filling('HSET', 'hash', ELEMENTS, (at) => [`f${at}`, valueOf(at)]),
@@ -85,36 +66,35 @@ t.test('a large hash and sorted set survive restart, snapshot, split, backup and
     writer,
     filling('ZADD', 'zset', ELEMENTS, (at) => [String(rankOf(at) / 3), `m${at}`]),
   );
-  for (const at of [0, 1]) await nodes[at]?.drain();
-  await start(0, 1);
-  t.equal(await differenceAt(await served(1)), null, 'after a restart');
+  for (const step of ['drain', 'start'] as const) for (const id of ['n1', 'n2']) await cluster[step](id);
+  t.equal(await differenceAt(await served('n2')), null, 'after a restart');
 
   // A copy writes a checkpoint, after which the log no longer reaches back to the lagging replica.
-  for (const { router } of nodes.slice(0, 2)) {
+  for (const { router } of [cluster.node('n1'), cluster.node('n2')]) {
     for (const group of router.defaultKeyspace.partitions?.groups ?? []) (await group.admin?.copy?.())?.close();
   }
-  await start(2);
-  const lagging = await served(2);
+  await cluster.start('n3');
+  const lagging = await served('n3');
   await eventually('the lagging replica has both keys', PATIENCE_MS, async () =>
     (await lagging.ask('EXISTS', 'hash', 'zset')) === ':2\r\n' ? true : undefined,
   );
   t.match(
-    (await nodes[2]?.router.metricsText())?.match(/^kvorum_snapshots_total.*/gm)?.join('\n'),
+    (await cluster.node('n3').router.metricsText()).match(/^kvorum_snapshots_total.*/gm)?.join('\n'),
     /^kvorum_snapshots_total\{.*keyspace="default.*event="received".*\} [1-9]/m,
   );
   t.equal(await differenceAt(lagging), null, 'after a snapshot');
 
   await admin.splitKeyspace('default', { timeoutMs: PATIENCE_MS });
-  t.equal(await differenceAt(await served(2)), null, 'after a split');
+  t.equal(await differenceAt(await served('n3')), null, 'after a split');
 
-  const file = join(folder, 'all.backup');
+  const file = join(cluster.folder, 'all.backup');
   t.match(await run(['backup', file, '--node', node]), { exit: 0, stdout: /default\/3.*\n2 keys/s });
   await admin.createKeyspace('copy');
   t.match(await run(['restore', file, '--into', 'copy', '--node', node]), { exit: 0, stdout: /^2 keys restored/ });
-  t.equal(await differenceAt(await served(0, 'copy')), null, 'after a restore');
+  t.equal(await differenceAt(await served('n1', 'copy')), null, 'after a restore');
 
-  await stop(0, 1, 2);
-  const sources = [[join(folder, 'n1'), '--keyspace', 'copy'], [file]];
+  await cluster.stopAll('kill');
+  const sources = [[join(cluster.dataDir, 'n1'), '--keyspace', 'copy'], [file]];
   const [stopped, saved] = await Promise.all(sources.map((source) => run(['export', ...source])));
   const elementsIn = (text = ''): string[] => (text.match(/"key":.*\]\]/g) ?? []).sort();
   t.ok(elementsIn(saved?.stdout).length > 2);

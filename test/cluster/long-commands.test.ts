@@ -4,7 +4,8 @@ import t from 'tap';
 import { TestAuthority } from '../fixtures/certificates.js';
 import { effort, IS_LONG } from '../fixtures/effort.js';
 import { testDirectory } from '../fixtures/test-directory.js';
-import { Replicas } from './queues/replicas.js';
+import { termsOf } from './queues/replicas.js';
+import { TestCluster } from './test-cluster.js';
 
 /** In the long tier, the block also outlasts the silence timeout of the peer links. */
 const COMMAND_TIME_MS = effort(4000, 8000);
@@ -22,20 +23,22 @@ for (const [engine, keyspace] of Object.entries(ENGINES)) {
   for (const isEncrypted of [false, true]) {
     t.test(`${engine}, ${isEncrypted ? 'TLS' : 'plain'} links: no term rises and no request fails`, async (t) => {
       const tlsOf = (id: string): object => (isEncrypted ? { tls: { peer: authority.files(id) } } : {});
-      const replicas = await Replicas.start(t, keyspace, (id) => ({ ...SETTINGS, ...tlsOf(id) }));
+      const cluster = await TestCluster.of(t, { settings: { ...SETTINGS, keyspaces: { default: keyspace } } });
+      await Promise.all(cluster.ids.map((id) => cluster.start(id, { settings: tlsOf(id) })));
+      await cluster.ready();
       const connect = (port: number): Redis => {
         const client = new Redis({ host: '127.0.0.1', port });
         t.teardown(() => client.disconnect());
         return client;
       };
-      const leader = await replicas.leader();
+      const leader = await cluster.leader();
       const runaway = connect(leader.redisPort);
       await runaway.set('k', 'before');
-      const terms = await replicas.terms();
+      const terms = await termsOf(cluster);
 
       const ended = new AbortController();
       // The followers of a semisync keyspace refuse Redis writes.
-      const others = (engine === 'raft' ? replicas.all : [leader]).flatMap(({ redisPort }) =>
+      const others = (engine === 'raft' ? cluster.members : [leader]).flatMap(({ redisPort }) =>
         [
           ['set', 'other', '1'],
           ['incr', 'n'],
@@ -48,7 +51,7 @@ for (const [engine, keyspace] of Object.entries(ENGINES)) {
       const refused = runaway.eval("redis.call('SET', 'k', 'after') while true do end", 0).finally(() => ended.abort());
       await Promise.all([t.rejects(refused, /limits\.commandTimeMs/), t.resolves(Promise.all(others))]);
       t.equal(await runaway.get('k'), 'before');
-      t.same(await replicas.terms(), terms);
+      t.same(await termsOf(cluster), terms);
     });
   }
 }

@@ -5,10 +5,10 @@ import { raftStatus } from '../../src/engines/engine.js';
 import type { MembersChanged } from '../../src/client/members.js';
 import type { ReplicaNode } from '../../src/host/node.js';
 import { Caller } from '../fixtures/replica/caller.js';
-import { testDirectory } from '../fixtures/test-directory.js';
 import { Appenders } from './appenders.js';
-import { GrowingCluster } from './growing-cluster.js';
-import { PATIENCE_MS, eventually } from './process-cluster.js';
+import { PATIENCE_MS, eventually } from './eventually.js';
+import { addressesOf } from './network.js';
+import { TestCluster } from './test-cluster.js';
 
 const WRITERS = 4;
 
@@ -21,12 +21,33 @@ async function changed(what: string, change: () => Promise<MembersChanged>): Pro
   return results;
 }
 
+/** No replica runs yet. */
+function growingCluster(t: Test, replicas: number, electionTimeoutMs = [300, 600]): Promise<TestCluster> {
+  const timing = { tickMs: 5, heartbeatMs: 20, electionTimeoutMs, requestTimeoutMs: 2500 };
+  return TestCluster.of(t, { hosts: 'this thread', replicas, settings: { timing, storage: { fsync: false } } });
+}
+
+/** Starts a replica whose topology names only `others`. If there are any, it waits to be added. */
+async function start(cluster: TestCluster, id: string, others: readonly string[]): Promise<ReplicaNode> {
+  const joining = others.length > 0;
+  const replicas = [...others, id].map((it) => ({
+    ...addressesOf(cluster.replica(it)),
+    joining: joining && it === id,
+  }));
+  await cluster.start(id, { settings: { replicas } });
+  return cluster.node(id);
+}
+
+function nodesOf(cluster: TestCluster): ReplicaNode[] {
+  return cluster.running.map(({ id }) => cluster.node(id));
+}
+
 function leads(node: ReplicaNode): boolean {
   return node.router.defaultKeyspace.leader()?.isSelf === true;
 }
 
-async function leaderOf(cluster: GrowingCluster): Promise<ReplicaNode> {
-  return eventually('a leader', PATIENCE_MS, async () => cluster.running.find(leads));
+async function leaderOf(cluster: TestCluster): Promise<ReplicaNode> {
+  return eventually('a leader', PATIENCE_MS, async () => nodesOf(cluster).find(leads));
 }
 
 function votersOf(node: ReplicaNode): string[] {
@@ -34,9 +55,9 @@ function votersOf(node: ReplicaNode): string[] {
 }
 
 /** Resolves when every running replica knows, as committed, that these vote. */
-async function agreed(cluster: GrowingCluster, ...voters: readonly string[]): Promise<void> {
+async function agreed(cluster: TestCluster, ...voters: readonly string[]): Promise<void> {
   await eventually(`voters ${voters.join(' ')} everywhere`, PATIENCE_MS, async () =>
-    cluster.running.every((node) => votersOf(node).join() === voters.join()) ? true : undefined,
+    nodesOf(cluster).every((node) => votersOf(node).join() === voters.join()) ? true : undefined,
   );
 }
 
@@ -53,11 +74,10 @@ async function promised(t: Test, { router }: ReplicaNode, { expected }: Appender
 }
 
 t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async (t) => {
-  const cluster = await GrowingCluster.create(testDirectory(t), 5);
-  t.teardown(() => cluster.close());
-  await cluster.start('n1', [], false);
+  const cluster = await growingCluster(t, 5);
+  await start(cluster, 'n1', []);
   await leaderOf(cluster);
-  const writers = new Appenders(WRITERS, () => cluster.running);
+  const writers = new Appenders(WRITERS, () => nodesOf(cluster));
   const progress = async (): Promise<void> => {
     const enough = writers.acknowledged + 200;
     await eventually('writes go on', PATIENCE_MS, async () => writers.acknowledged >= enough || undefined);
@@ -65,12 +85,12 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
   await progress();
 
   const grow = async (id: string, others: readonly string[], asked: string): Promise<void> => {
-    const node = await cluster.start(id, others, true);
+    const node = await start(cluster, id, others);
     t.notOk(
       node.router.readiness().every(({ ok }) => ok),
       `${id} is not ready before it is added`,
     );
-    const { peer, http } = cluster.place(id);
+    const { peer, http } = addressesOf(cluster.replica(id));
     const client = cluster.client(asked);
     const results = await changed(`${id} joins`, () => client.addMember({ id, peer, http }, { promote: true }));
     t.match(results, [{ keyspace: 'default', ok: true }], `${id}, asked of ${asked}`);
@@ -86,7 +106,7 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
   await agreed(cluster, 'n1', 'n2', 'n3');
   await cluster.kill('n3');
   await grow('n4', ['n1', 'n2', 'n3'], 'n1');
-  await cluster.start('n3', ['n1', 'n2', 'n4'], true);
+  await start(cluster, 'n3', ['n1', 'n2', 'n4']);
   await grow('n5', ['n1', 'n2', 'n3', 'n4'], 'n3');
   await agreed(cluster, 'n1', 'n2', 'n3', 'n4', 'n5');
 
@@ -126,30 +146,31 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
   const client = cluster.client(last.id);
   await t.rejects(client.removeMember(last.id), { code: 'last_voter' });
   const back = last.id === 'n5' ? 'n4' : 'n5';
-  await t.rejects(client.addMember({ id: back, peer: cluster.place(back).peer }), { code: 'id_removed' });
+  await t.rejects(client.addMember({ id: back, peer: addressesOf(cluster.replica(back)).peer }), {
+    code: 'id_removed',
+  });
   t.comment(`${writers.acknowledged} appends, ${writers.retries} repeated`);
 });
 
 t.test('a dead voter is replaced, whichever replica dies meanwhile', async (t) => {
-  const cluster = await GrowingCluster.create(testDirectory(t), 5);
-  t.teardown(() => cluster.close());
-  await cluster.start('n1', [], false);
+  const cluster = await growingCluster(t, 5);
+  await start(cluster, 'n1', []);
   for (const [id, others] of [
     ['n2', ['n1']],
     ['n3', ['n1', 'n2']],
   ] as const) {
-    await cluster.start(id, others, true);
+    await start(cluster, id, others);
     await changed(`${id} joins`, () =>
-      cluster.client('n1').addMember({ id, peer: cluster.place(id).peer }, { promote: true }),
+      cluster.client('n1').addMember({ id, peer: addressesOf(cluster.replica(id)).peer }, { promote: true }),
     );
   }
-  const writers = new Appenders(WRITERS, () => cluster.running);
+  const writers = new Appenders(WRITERS, () => nodesOf(cluster));
   await agreed(cluster, 'n1', 'n2', 'n3');
 
   const first = await leaderOf(cluster);
   const [asked = '', other = ''] = ['n1', 'n2', 'n3'].filter((id) => id !== first.id);
-  await cluster.start('n4', ['n1', 'n2', 'n3'], true);
-  const n4 = { id: 'n4', peer: cluster.place('n4').peer };
+  await start(cluster, 'n4', ['n1', 'n2', 'n3']);
+  const n4 = { id: 'n4', peer: addressesOf(cluster.replica('n4')).peer };
   const interrupted = cluster.client(asked).addMember(n4, { promote: true });
   interrupted.catch(() => undefined); // It may be done, refused, or not known to be done.
   await eventually('n4 is a member, at least one that learns', PATIENCE_MS, async () => {
@@ -184,14 +205,13 @@ t.test('a dead voter is replaced, whichever replica dies meanwhile', async (t) =
 });
 
 t.test('a replica that was away follows a leader that it does not know', async (t) => {
-  const cluster = await GrowingCluster.create(testDirectory(t), 4, [1000, 2000]);
-  t.teardown(() => cluster.close());
+  const cluster = await growingCluster(t, 4, [1000, 2000]);
   const grow = async (id: string, others: readonly string[]): Promise<void> => {
-    await cluster.start(id, others, true);
-    const { peer, http } = cluster.place(id);
+    await start(cluster, id, others);
+    const { peer, http } = addressesOf(cluster.replica(id));
     await changed(`${id} joins`, () => cluster.client('n1').addMember({ id, peer, http }, { promote: true }));
   };
-  await cluster.start('n1', [], false);
+  await start(cluster, 'n1', []);
   await leaderOf(cluster);
   await grow('n2', ['n1']);
   await grow('n3', ['n1', 'n2']);
@@ -208,7 +228,7 @@ t.test('a replica that was away follows a leader that it does not know', async (
   const { term } = raftStatus(leader.status().engine);
 
   // Its topology, and its log, are of the time before n4: n1 and n2, which are no leaders, introduce n4.
-  const n3 = await cluster.start('n3', ['n1', 'n2'], true);
+  const n3 = await start(cluster, 'n3', ['n1', 'n2']);
   await eventually(
     'n3 knows its leader',
     PATIENCE_MS,

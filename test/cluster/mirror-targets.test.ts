@@ -10,7 +10,7 @@ import { startPostgres } from '../fixtures/postgres-server.js';
 import { startRedisCluster } from '../fixtures/redis-cluster.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
-import { eventually, PATIENCE_MS } from './process-cluster.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
 
 const CHANGED = { code: 'mirror_target_changed' };
 const said: string[] = [];

@@ -10,7 +10,7 @@ import { run } from '../cli/program.js';
 import { startPostgres } from '../fixtures/postgres-server.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
-import { eventually, PATIENCE_MS } from './process-cluster.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
 
 const KVORUM = fileURLToPath(new URL('../../src/cli/kvorum.cjs', import.meta.url));
 

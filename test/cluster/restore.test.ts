@@ -10,7 +10,7 @@ import { run } from '../cli/program.js';
 import { CURRENT_CLI } from '../compat/build.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { startCalmCluster } from './calm-cluster.js';
-import { PATIENCE_MS } from './process-cluster.js';
+import { PATIENCE_MS } from './eventually.js';
 
 t.setTimeout(300_000);
 

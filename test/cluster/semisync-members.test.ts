@@ -1,7 +1,10 @@
 import t from 'tap';
 import { assertDefined } from '../../src/base/assert.js';
-import { JoiningProcesses, KeyWriter } from './joining-processes.js';
-import { eventually, PATIENCE_MS } from './process-cluster.js';
+import type { KvorumClient } from '../../src/client/client.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
+import { KeyWriter } from './key-writer.js';
+import { addressesOf } from './network.js';
+import { TestCluster } from './test-cluster.js';
 
 /** Who decides about the members of the cluster: a raft keyspace, or the group that all clusters have. */
 const KEYSPACES = {
@@ -11,20 +14,24 @@ const KEYSPACES = {
 
 for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
   t.test(`replicas are added, removed and replaced under load, ${name}`, async (t) => {
-    const cluster = await JoiningProcesses.start(t, 6, keyspaces);
+    const cluster = await TestCluster.of(t, { replicas: 5, settings: { keyspaces } });
+    // The topologies of the first replicas do not name those that join.
+    const first = cluster.members.slice(0, 3).map(addressesOf);
+    await Promise.all(first.map(({ id }) => cluster.start(id, { settings: { replicas: first } })));
+    const client = (id: string): KvorumClient => cluster.client(id, { timeoutMs: 70_000 });
     const members = async (asked: string): Promise<readonly string[] | undefined> => {
-      const { keyspaces: views } = await cluster.client(asked).members();
+      const { keyspaces: views } = await client(asked).members();
       return views.find(({ keyspace }) => keyspace === 'default')?.voters.toSorted();
     };
     const leader = (asked: string): Promise<string> =>
       eventually('a leader', PATIENCE_MS, async () => {
-        const { keyspaces: views } = await cluster.client(asked).members();
+        const { keyspaces: views } = await client(asked).members();
         return views.find(({ keyspace }) => keyspace === 'default')?.leader ?? undefined;
       });
     const add = async (id: string, asked: string): Promise<void> => {
-      await cluster.run(id);
-      const { peer, http } = cluster.place(id);
-      const added = await cluster.client(asked).addMember({ id, peer, http }, { promote: true });
+      const member = addressesOf(cluster.replica(id));
+      await cluster.start(id, { settings: { replicas: [...first, { ...member, joining: true }] } });
+      const added = await client(asked).addMember(member, { promote: true });
       t.ok(
         added.results.some(({ done, keyspace }) => keyspace === 'default' && done.includes('added')),
         `${id} is in`,
@@ -45,8 +52,9 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
     t.same(await members('n1'), ['n1', 'n2', 'n3', 'n4']);
     await progress();
 
-    await cluster.lose('n3');
-    await cluster.client('n2').removeMember('n3');
+    await cluster.kill('n3');
+    cluster.wipe('n3');
+    await client('n2').removeMember('n3');
     await add('n5', 'n4');
     t.same(await members('n2'), ['n1', 'n2', 'n4', 'n5']);
     await progress();
@@ -54,7 +62,7 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
     const led = await leader('n4');
     const others = ['n1', 'n2', 'n4', 'n5'].filter((id) => id !== led);
     const asked = assertDefined(others[0], 'others stay');
-    await cluster.client(asked).removeMember(led);
+    await client(asked).removeMember(led);
     await cluster.process(led).kill();
     t.same(await members(asked), others, 'a leader hands over before it leaves');
     await progress();
@@ -69,7 +77,7 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
     );
     for (const { acknowledged } of writers) {
       const values = await eventually('a read of everything', PATIENCE_MS, async () =>
-        cluster.client(await leader(left)).mget(acknowledged, { consistency: 'strong' }),
+        client(await leader(left)).mget(acknowledged, { consistency: 'strong' }),
       );
       t.same(
         acknowledged.filter((key, at) => String(values[at]?.value) !== key),

@@ -1,21 +1,13 @@
 import { Redis } from 'ioredis';
 import { createSentinel } from 'redis';
 import t, { type Test } from 'tap';
-import { assertDefined } from '../../src/base/assert.js';
-import { systemClock } from '../../src/base/clock.js';
-import { silentLogger } from '../../src/base/logger.js';
 import { createPrng } from '../../src/base/prng.js';
-import { systemScheduler } from '../../src/base/scheduler.js';
-import { loadTopology } from '../../src/config/load.js';
-import { startNode } from '../../src/host/node.js';
-import { FaultyNetwork, HEALTHY_LINK } from '../../src/lab/live/network.js';
-import { sockets } from '../../src/transport/tcp/sockets.js';
 import { effort } from '../fixtures/effort.js';
 import { RawClient } from '../fixtures/resp-wire.js';
-import { portsBelowEphemeral } from './ports.js';
-import { eventually, PATIENCE_MS } from './process-cluster.js';
-
-const HOST = '127.0.0.1';
+import { eventually, PATIENCE_MS } from './eventually.js';
+import { isolate } from './faults/partitions.js';
+import { ProxyNetwork } from './network.js';
+import { TestCluster } from './test-cluster.js';
 
 interface CuttableCluster {
   /** The Redis addresses of the three replicas. */
@@ -27,37 +19,14 @@ interface CuttableCluster {
 }
 
 async function startCluster(t: Test, keyspace: object): Promise<CuttableCluster> {
-  const ports = await portsBelowEphemeral(6);
-  const [peerPorts, redisPorts] = [ports.slice(0, 3), ports.slice(3)];
-  const replicas = peerPorts.map((port, at) => ({
-    id: `n${at + 1}`,
-    peer: `${HOST}:${port}`,
-    redis: `${HOST}:${redisPorts[at]}`,
-  }));
-  const text = JSON.stringify({ cluster: 'c', memory: true, replicas, keyspaces: { default: keyspace } });
-  const { topology } = loadTopology({ text });
-  const faulty = { clock: systemClock, scheduler: systemScheduler, prng: createPrng(1) };
-  const networks = replicas.map(() => new FaultyNetwork({ ...faulty, inner: sockets }));
-  const nodes = await Promise.all(
-    topology.local.map((replica, at) => {
-      const network = assertDefined(networks[at], 'each replica has a network');
-      return startNode({ topology, replica, incarnation: 1, logger: silentLogger, network });
-    }),
-  );
-  t.teardown(() => Promise.all(nodes.map((node) => node.close())));
-  await eventually('readiness', PATIENCE_MS, async () =>
-    nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)) ? true : undefined,
-  );
+  const network = await ProxyNetwork.create(3, createPrng(1));
+  const settings = { timing: {}, storage: { fsync: false }, keyspaces: { default: keyspace } };
+  const cluster = await TestCluster.start(t, { hosts: 'this thread', network, settings });
+  const idAt = (port: number): string => cluster.members.find(({ redisPort }) => redisPort === port)?.id ?? '';
   return {
-    sentinels: redisPorts.map((port) => ({ host: HOST, port })),
-    stop: async (port) => nodes[redisPorts.indexOf(port)]?.close(),
-    cutOff: (port) => {
-      const lost = redisPorts.indexOf(port);
-      for (const [from, network] of networks.entries()) {
-        const cut = peerPorts.filter((_, to) => from === lost || to === lost);
-        network.setFaults(new Map(cut.map((peer) => [peer, { ...HEALTHY_LINK, cut: true }])));
-      }
-    },
+    sentinels: cluster.members.map(({ host, redisPort }) => ({ host, port: redisPort })),
+    stop: (port) => cluster.kill(idAt(port)),
+    cutOff: (port) => isolate(network, idAt(port), 'both'),
   };
 }
 

@@ -1,55 +1,26 @@
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
+import { assertDefined } from '../../src/base/assert.js';
 import type { CallRequest } from '../../src/kv/types.js';
-import { Server } from '../cli/program.js';
 import { FIRST_SEED } from '../fixtures/effort.js';
 import { LocalCluster } from '../fixtures/replica/local-cluster.js';
 import { call, calls, submit } from '../fixtures/replica/scripts.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
-import { testDirectory } from '../fixtures/test-directory.js';
 import { HEAVY_KINDS, heaviestOf, LightClient, type HeavyRequest, type Ports } from './heavy-requests.js';
-import { portsBelowEphemeral } from './ports.js';
-import { eventually } from './process-cluster.js';
+import { TestCluster, type StartOptions } from './test-cluster.js';
 
 const CLIENTS = 400;
 const LOAD_MS = 30_000;
 const PATIENCE_MS = 300_000;
 const ENDED = /replica_crashed|replica_failed|replica_exited|FATAL ERROR/;
 
-interface Processes {
-  readonly ports: readonly Ports[];
-  /** Starts a replica in a process of its own. */
-  readonly start: (at: number, heapMiB: number) => Server;
-  readonly untilReady: (at: number) => Promise<unknown>;
+function clusterOf(t: Test, replicas: number): Promise<TestCluster> {
+  const timing = { heartbeatMs: 200, electionTimeoutMs: [3000, 6000], diskStallMs: 20_000 };
+  return TestCluster.of(t, { replicas, settings: { cluster: 'local', timing } });
 }
 
-async function processesOf(t: Test, dataDir: string, count: number): Promise<Processes> {
-  const free = await portsBelowEphemeral(3 * count);
-  const replicas = Array.from({ length: count }, (_, at) => {
-    const [peer, http, redis] = free.slice(3 * at).map((port) => `127.0.0.1:${port}`);
-    return { id: `n${at + 1}`, peer, http, redis };
-  });
-  const file = join(dataDir, 'topology.yaml');
-  const timing = { heartbeatMs: 200, electionTimeoutMs: [3000, 6000], diskStallMs: 20_000 };
-  const keyspaces = { default: { engine: 'raft' } };
-  writeFileSync(file, JSON.stringify({ cluster: 'local', dataDir, replicas, keyspaces, timing }));
-  const ports = replicas.map(({ http }, at) => ({ http: `http://${http}`, redis: free[3 * at + 2] as number }));
-  return {
-    ports,
-    start(at, heapMiB) {
-      const server = new Server([file, '--replica', `n${at + 1}`], { NODE_OPTIONS: `--max-old-space-size=${heapMiB}` });
-      t.teardown(() => server.kill());
-      return server;
-    },
-    untilReady: (at) =>
-      eventually(`n${at + 1} is ready`, PATIENCE_MS, async () => {
-        const answer = await fetch(`${ports[at]?.http}/readyz`).catch(() => null);
-        await answer?.text();
-        return answer?.ok === true || undefined;
-      }),
-  };
+function heap(mib: number): StartOptions {
+  return { env: { NODE_OPTIONS: `--max-old-space-size=${mib}` } };
 }
 
 /** Leaves a data directory whose log holds `entries` at feature level 2, which admitted them whatever the heap. */
@@ -77,36 +48,34 @@ async function logUnflushed(dir: string, entries: readonly (readonly CallRequest
 const copies = (count: number): CallRequest[] =>
   Array.from({ length: count }, (_, at) => call('copy', 'set', `copy${at}`));
 
-async function sizeOf(ports: Ports | undefined, key: string): Promise<string> {
-  const client = await RawClient.open(ports?.redis ?? 0);
+async function sizeOf(cluster: TestCluster, key: string): Promise<string> {
+  await cluster.ready(['n1'], PATIENCE_MS);
+  const client = await RawClient.open(cluster.replica('n1').redisPort);
   return client.ask('SCARD', key).finally(() => client.close());
 }
 
 t.test('a heap of 128 MiB replays a log whose entries together change 800,000 records', async (t) => {
   t.setTimeout(PATIENCE_MS);
-  const dir = testDirectory(t);
+  const cluster = await clusterOf(t, 1);
   await logUnflushed(
-    dir,
+    cluster.dataDir,
     copies(40).map((copy) => [copy]),
   );
-  const { ports, start, untilReady } = await processesOf(t, dir, 1);
-  const server = start(0, 128);
-  await untilReady(0);
-  t.equal(await sizeOf(ports[0], 'copy39'), ':20000\r\n');
-  t.notMatch(server.stderr, ENDED);
+  await cluster.start('n1', heap(128));
+  t.equal(await sizeOf(cluster, 'copy39'), ':20000\r\n');
+  t.notMatch(cluster.process('n1').stderr, ENDED);
 });
 
 t.test('a replica that cannot replay an entry names a heap with which it can', async (t) => {
   t.setTimeout(PATIENCE_MS);
-  const dir = testDirectory(t);
-  await logUnflushed(dir, [copies(50)]);
-  const { ports, start, untilReady } = await processesOf(t, dir, 1);
-  const small = start(0, 128);
-  t.equal(await small.ended(), 5);
+  const cluster = await clusterOf(t, 1);
+  await logUnflushed(cluster.dataDir, [copies(50)]);
+  await cluster.start('n1', heap(128)).catch(() => undefined); // The process may end before it listens.
+  const small = assertDefined(await cluster.process('n1').ended, 'n1 was started');
+  t.equal(small.exit, 5);
   t.equal(small.stderr.match(/replica_exited/g)?.length, 1, 'it does not try again');
-  start(0, Number(/--max-old-space-size=(\d+)/.exec(small.stderr)?.[1]));
-  await untilReady(0);
-  t.equal(await sizeOf(ports[0], 'copy49'), ':20000\r\n');
+  await cluster.start('n1', heap(Number(/--max-old-space-size=(\d+)/.exec(small.stderr)?.[1])));
+  t.equal(await sizeOf(cluster, 'copy49'), ':20000\r\n');
 });
 
 /** Lets CLIENTS clients repeat each request in turn, spread over the replicas. Returns the number of successes. */
@@ -135,10 +104,12 @@ for (const [turn, heapsMiB] of [
 ].entries()) {
   t.test(`with heaps of ${heapsMiB.join(', ')} MiB, the heaviest admitted requests end no replica`, async (t) => {
     t.setTimeout(4 * PATIENCE_MS);
-    const { ports, start, untilReady } = await processesOf(t, testDirectory(t), 3);
-    const servers = heapsMiB.map((heapMiB, at) => start(at, heapMiB));
-    const untilAllReady = (): Promise<unknown> => Promise.all(heapsMiB.map((_, at) => untilReady(at)));
-    await untilAllReady();
+    const cluster = await clusterOf(t, 3);
+    const ports = cluster.members.map(({ http, redisPort }) => ({ http, redis: redisPort }));
+    const start = (): Promise<unknown> =>
+      Promise.all(heapsMiB.map((mib, at) => cluster.start(`n${at + 1}`, heap(mib))));
+    await start();
+    await cluster.ready();
     const client = new LightClient(ports[2] as Ports);
     t.teardown(() => client.close());
     const requests: HeavyRequest[] = [];
@@ -152,14 +123,14 @@ for (const [turn, heapsMiB] of [
 
     const loaded = load(ports, requests, LOAD_MS);
     await sleep(LOAD_MS / 2);
-    await Promise.all(servers.map((server) => server.kill()));
-    servers.push(...heapsMiB.map((heapMiB, at) => start(at, heapMiB)));
+    await cluster.stopAll('kill');
+    await start();
     t.ok((await loaded) > 0, 'requests succeed');
-    await untilAllReady();
+    await cluster.ready(cluster.ids, PATIENCE_MS);
     t.equal(await client.insist((each) => each.send(encodeRequest('SET', 'after', '1'))), 'ok');
-    for (const { stderr } of servers)
+    for (const { process } of cluster.members)
       t.same(
-        stderr.split('\n').filter((line) => ENDED.test(line)),
+        process.stderr.split('\n').filter((line) => ENDED.test(line)),
         [],
       );
   });

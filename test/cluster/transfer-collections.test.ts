@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { createCluster } from '../../src/host/cluster.js';
 import { run, type Outcome, type RunOptions } from '../cli/program.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
@@ -16,7 +15,7 @@ import {
   withoutTimes,
 } from '../fixtures/sample-collections.js';
 import { testDirectory } from '../fixtures/test-directory.js';
-import { calmRedisTopology, redisClientOf } from './redis-replicas.js';
+import { redisClientOf, startCalmCluster } from './calm-cluster.js';
 
 const KEYSPACES = {
   default: { engine: 'raft' },
@@ -26,7 +25,7 @@ const KEYSPACES = {
 };
 
 t.test('collections leave and enter a cluster whole', async (t) => {
-  const cluster = await createCluster({ topology: await calmRedisTopology({ memory: true, keyspaces: KEYSPACES }) });
+  const cluster = await startCalmCluster(KEYSPACES);
   t.teardown(() => cluster.close());
   const leader = await cluster.leader();
   const client = cluster.client(leader);

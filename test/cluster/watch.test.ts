@@ -1,10 +1,7 @@
 import t from 'tap';
-import { silentLogger } from '../../src/base/logger.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
-import { loadTopology } from '../../src/config/load.js';
-import { Launcher } from '../../src/host/launcher.js';
-import { testDirectory } from '../fixtures/test-directory.js';
-import { PATIENCE_MS, ProcessCluster, eventually } from './process-cluster.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
+import { launch } from './supervised.js';
 
 const KILLS = 2;
 const WRITES_PER_KILL = 20;
@@ -29,11 +26,7 @@ async function contend(client: KvorumClient, tokens: number[], signal: AbortSign
 }
 
 t.test('leaders are killed while clients watch and lock', async (t) => {
-  const cluster = await ProcessCluster.create(testDirectory(t));
-  const { topology } = loadTopology({ file: cluster.topology, env: {}, flags: {} });
-  const launcher = new Launcher({ topology, logger: silentLogger });
-  t.teardown(() => launcher.stop());
-  await launcher.start();
+  const { cluster, launcher } = await launch(t);
   await launcher.waitForLeaders();
   const urls = cluster.replicas.map(({ http }) => http);
   // Each of them begins with another replica.

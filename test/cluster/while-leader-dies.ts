@@ -3,11 +3,8 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { Test } from 'tap';
 import { assertDefined } from '../../src/base/assert.js';
-import { silentLogger } from '../../src/base/logger.js';
-import { loadTopology } from '../../src/config/load.js';
-import { Launcher } from '../../src/host/launcher.js';
-import { testDirectory } from '../fixtures/test-directory.js';
-import { eventually, PATIENCE_MS, ProcessCluster } from './process-cluster.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
+import { launch } from './supervised.js';
 
 /**
  * Runs a program that uses a follower of three replicas, with the port of its Redis protocol and `rounds` as last arguments. It prints a line
@@ -18,11 +15,7 @@ export async function runWhileLeaderDies(
   [command, ...args]: readonly string[],
   rounds: number,
 ): Promise<void> {
-  const cluster = await ProcessCluster.create(testDirectory(t));
-  const { topology } = loadTopology({ file: cluster.topology, env: {}, flags: {} });
-  const launcher = new Launcher({ topology, logger: silentLogger });
-  t.teardown(() => launcher.stop());
-  await launcher.start();
+  const { cluster, launcher } = await launch(t);
   await launcher.waitForLeaders();
   // It may be replaced at any time, so there is none for a moment.
   const leader = await eventually('a leader', PATIENCE_MS, async () =>

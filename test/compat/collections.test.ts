@@ -2,12 +2,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
-import { eventually } from '../cluster/process-cluster.js';
+import { eventually } from '../cluster/eventually.js';
+import { TestCluster } from '../cluster/test-cluster.js';
 import { RawClient } from '../fixtures/resp-wire.js';
-import { testDirectory } from '../fixtures/test-directory.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 import { digestsOf } from './digests.js';
-import { Hosts, PATIENCE_MS } from './hosts.js';
+import { PATIENCE_MS, restart, SETTINGS } from './hosts.js';
 
 t.setTimeout(900_000);
 
@@ -25,19 +25,11 @@ const SCRIPT = `
   redis.call('DEL', 'absent', 'scratch')
   return redis.call('HINCRBY', 'runs', ARGV[1], 1)`;
 
-const hosts = await Hosts.create(testDirectory(t), {
-  lines: [
-    'keyspaces:',
-    '  default: { engine: raft }',
-    '  feed: { engine: semisync, leader: n1, writeQuorum: 1, promotion: auto }',
-    'storage: { checkpointBytes: 65536, segmentBytes: 131072, retainBytes: 65536 }',
-  ],
-});
-t.teardown(() => hosts.stopAll('SIGKILL'));
+const cluster = await TestCluster.of(t, { settings: SETTINGS });
 
 /** Sends commands on a connection of their own, and returns the last reply; empty if the replica is down. */
 async function ask(id: string, keyspace: string, ...commands: readonly (readonly string[])[]): Promise<string> {
-  const client = await RawClient.open(hosts.redisPort(id)).catch(() => null);
+  const client = await RawClient.open(cluster.replica(id).redisPort).catch(() => null);
   try {
     let reply = '';
     for (const words of [['SELECT', keyspace], ...commands]) reply = (await client?.ask(...words)) ?? '';
@@ -57,7 +49,7 @@ async function runLoad(keyspace: string, acknowledged: string[]): Promise<void> 
   for (let round = 0; !stopping.signal.aborted; round++) {
     const [id, job] = [String(round), `${round}${PADDING}`];
     const reply = await ask(
-      hosts.ids[round % hosts.ids.length] ?? '',
+      cluster.ids[round % cluster.ids.length] ?? '',
       keyspace,
       ['LPUSH', 'wait', job, job],
       ['MULTI'],
@@ -73,8 +65,7 @@ async function runLoad(keyspace: string, acknowledged: string[]): Promise<void> 
   }
 }
 
-for (const id of hosts.ids) hosts.start(id, RELEASED_CLI);
-await hosts.ready();
+await cluster.startAll({ cli: RELEASED_CLI });
 const acknowledged = KEYSPACES.map((): string[] => []);
 const loads = KEYSPACES.map((keyspace, at) => runLoad(keyspace, acknowledged[at] ?? []));
 
@@ -96,13 +87,11 @@ t.test('the level rises with the last replica, and an upgraded one can go back u
     ['n1', CURRENT_CLI],
   ] as const) {
     await moreRounds();
-    t.match(await hosts.status('n2'), { feature_level: { current: 2 } });
-    await hosts.stop(id);
-    hosts.start(id, cli);
-    await hosts.ready([id]);
+    t.match(await cluster.status('n2'), { feature_level: { current: 2 } });
+    await restart(cluster, id, cli);
   }
   await eventually('the raised groups', PATIENCE_MS, async () => {
-    const { keyspaces } = await hosts.status('n2');
+    const { keyspaces } = await cluster.status('n2');
     return keyspaces.every((keyspace) => keyspace['feature_level'] === SUPPORTED_LEVEL) || undefined;
   });
   await moreRounds();
@@ -113,7 +102,7 @@ t.test('each acknowledged script has run once', async (t) => {
   await Promise.all(loads);
   for (const [at, keyspace] of KEYSPACES.entries()) {
     const ids = acknowledged[at] ?? [];
-    const leader = (await hosts.status('n1')).keyspaces.find((each) => each.keyspace === keyspace)?.leader ?? '';
+    const leader = (await cluster.status('n1')).keyspaces.find((each) => each.keyspace === keyspace)?.leader ?? '';
     t.equal(
       await ask(leader, keyspace, ['HMGET', 'runs', ...ids]),
       `*${ids.length}\r\n${'$1\r\n1\r\n'.repeat(ids.length)}`,
@@ -122,6 +111,6 @@ t.test('each acknowledged script has run once', async (t) => {
 });
 
 t.test('the replicas end with equal digests', async (t) => {
-  await hosts.stopAll();
-  for (const [group, digests] of await digestsOf(hosts)) t.equal(digests.size, 1, group);
+  await cluster.stopAll('drain');
+  for (const [group, digests] of await digestsOf(cluster)) t.equal(digests.size, 1, group);
 });

@@ -1,12 +1,15 @@
 import { loadTopology } from '../../src/config/load.js';
 import { createCluster } from '../../src/host/cluster.js';
 import { isLeaderless } from '../../src/replica/groups/any-member.js';
+import type { TestCluster } from '../cluster/test-cluster.js';
 import { until } from '../fixtures/replica/local-cluster.js';
-import type { Hosts } from './hosts.js';
 
-/** Opens the data directories of stopped hosts in this process, and returns the distinct digests of each group. */
-export async function digestsOf(hosts: Hosts): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
-  await using cluster = await createCluster({ topology: loadTopology({ file: hosts.topology }).topology });
+/** Opens the data directories of stopped replicas in this process, and returns the distinct digests of each group. */
+export async function digestsOf(stopped: TestCluster): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
+  const { topology } = loadTopology({ file: stopped.file('n1') });
+  await using cluster = await createCluster({
+    topology: { ...topology, local: topology.replicas.map(({ id }) => id) },
+  });
   await until(
     'readiness',
     () => cluster.nodes.every(({ router }) => router.readiness().every(({ ok }) => ok)) || undefined,

@@ -1,5 +1,6 @@
-import { eventually } from '../cluster/process-cluster.js';
-import { KEYSPACES, PATIENCE_MS, type Hosts } from './hosts.js';
+import { eventually } from '../cluster/eventually.js';
+import type { TestCluster } from '../cluster/test-cluster.js';
+import { KEYSPACES, PATIENCE_MS } from './hosts.js';
 
 /** A client gives up on one replica and asks the next one. */
 const REQUEST_MS = 10_000;
@@ -10,20 +11,20 @@ const PAUSE_MS = { awaited: 2, background: 100 };
 export class Load {
   /** By keyspace: key and value. */
   readonly acknowledged = new Map<string, Map<string, string>>(KEYSPACES.map((keyspace) => [keyspace, new Map()]));
-  readonly #hosts: Hosts;
+  readonly #cluster: TestCluster;
   readonly #stopping = new AbortController();
   readonly #done: Promise<unknown>;
   #wanted = 0;
 
-  constructor(hosts: Hosts) {
-    this.#hosts = hosts;
+  constructor(cluster: TestCluster) {
+    this.#cluster = cluster;
     this.#done = Promise.all(KEYSPACES.map((keyspace) => this.#write(keyspace)));
   }
 
   /** Some values are long enough to be compressed. */
   async #write(keyspace: string): Promise<void> {
     for (let count = 0; !this.#stopping.signal.aborted; count++) {
-      const id = this.#hosts.ids[count % this.#hosts.ids.length] ?? '';
+      const id = this.#cluster.ids[count % this.#cluster.ids.length] ?? '';
       const [key, value] = [`${id}-${count}`, `${keyspace} ${count} ${'x'.repeat(count % 3 === 0 ? 3000 : 200)}`];
       if (await this.#put(id, keyspace, key, value)) this.acknowledged.get(keyspace)?.set(key, value);
       await new Promise((resolve) =>
@@ -34,7 +35,7 @@ export class Load {
 
   async #put(id: string, keyspace: string, key: string, value: string): Promise<boolean> {
     try {
-      const answer = await fetch(`${this.#hosts.url(id)}/keyspaces/${keyspace}/kv/${key}`, {
+      const answer = await fetch(`${this.#cluster.url(id)}/keyspaces/${keyspace}/kv/${key}`, {
         method: 'PUT',
         body: value,
         headers: { 'Content-Type': 'text/plain' },

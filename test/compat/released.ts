@@ -8,10 +8,10 @@ import { LIMITS } from '../../src/base/limits.js';
 import { OPTIONS } from '../../src/config/options.js';
 import * as kvorum from '../../src/index.js';
 import { METRICS } from '../../src/observe/catalogue.js';
-import { eventually } from '../cluster/process-cluster.js';
-import { testDirectory } from '../fixtures/test-directory.js';
+import { eventually } from '../cluster/eventually.js';
+import { TestCluster } from '../cluster/test-cluster.js';
 import { buildReleased, CURRENT_CLI, RELEASES, type Release, releasedCli } from './build.js';
-import { Hosts, KEYSPACES, PATIENCE_MS } from './hosts.js';
+import { checkpointFiles, EVERY_ENGINE, KEYSPACES, PATIENCE_MS, restart, SETTINGS } from './hosts.js';
 import { everything, Load } from './load.js';
 
 interface Released {
@@ -113,12 +113,12 @@ async function pathsOf(url: string): Promise<Paths> {
 }
 
 /** Everything that was acknowledged is on every replica. */
-async function holdsAll(t: Test, hosts: Hosts, { acknowledged }: Load): Promise<void> {
+async function holdsAll(t: Test, cluster: TestCluster, { acknowledged }: Load): Promise<void> {
   for (const keyspace of KEYSPACES) {
     const expected = [...assertDefined(acknowledged.get(keyspace), 'every keyspace was written to')];
-    for (const id of hosts.ids) {
+    for (const id of cluster.ids) {
       const missing = await eventually(`${id} has all of ${keyspace}`, PATIENCE_MS, async () => {
-        const found = await everything(hosts.url(id), keyspace);
+        const found = await everything(cluster.url(id), keyspace);
         const absent = expected.filter(([key, value]) => found.get(key) !== value);
         if (absent.length > 0) throw new Error(`${absent.length} missing, ${absent[0]?.[0]} the first`);
         return absent;
@@ -129,19 +129,21 @@ async function holdsAll(t: Test, hosts: Hosts, { acknowledged }: Load): Promise<
 }
 
 /** Waits until the checkpoint of each keyspace at each replica has a file whose name starts with `prefix`. */
-async function untilCheckpoints(hosts: Hosts, prefix: string): Promise<void> {
-  for (const id of hosts.ids) {
+async function untilCheckpoints(cluster: TestCluster, prefix: string): Promise<void> {
+  for (const id of cluster.ids) {
     await eventually(`${id} has a file ${prefix} for each keyspace`, PATIENCE_MS, async () => {
-      const files = hosts.checkpointFiles(id);
+      const files = checkpointFiles(cluster, id);
       return KEYSPACES.every((name) => files.some((file) => file.startsWith(`${name}%2F0/${prefix}`))) || undefined;
     });
   }
 }
 
-async function isMigrated(t: Test, hosts: Hosts): Promise<void> {
-  await untilCheckpoints(hosts, 'MANIFEST');
+async function isMigrated(t: Test, cluster: TestCluster): Promise<void> {
+  await untilCheckpoints(cluster, 'MANIFEST');
   await eventually('the removal of all LMDB files', PATIENCE_MS, async () => {
-    return hosts.ids.every((id) => hosts.checkpointFiles(id).every((file) => !file.includes('/gen-'))) || undefined;
+    return (
+      cluster.ids.every((id) => checkpointFiles(cluster, id).every((file) => !file.includes('/gen-'))) || undefined
+    );
   });
   t.pass('all checkpoints are migrated');
 }
@@ -154,27 +156,24 @@ function hasLmdb({ release }: Released): boolean {
 /** Enough for a checkpoint of each keyspace. */
 const WRITES = 100;
 
-async function startReleased(t: Test, from: Released): Promise<{ hosts: Hosts; load: Load }> {
-  const hosts = await Hosts.create(testDirectory(t));
-  t.teardown(() => hosts.stopAll('SIGKILL'));
-  for (const id of hosts.ids) hosts.start(id, from.cli);
-  await hosts.ready();
-  const load = new Load(hosts);
+async function startReleased(t: Test, from: Released): Promise<{ cluster: TestCluster; load: Load }> {
+  const cluster = await TestCluster.of(t, { settings: { ...SETTINGS, keyspaces: EVERY_ENGINE } });
+  await cluster.startAll({ cli: from.cli });
+  const load = new Load(cluster);
   await load.until(WRITES);
-  await untilCheckpoints(hosts, hasLmdb(from) ? 'gen-' : 'MANIFEST');
-  return { hosts, load };
+  await untilCheckpoints(cluster, hasLmdb(from) ? 'gen-' : 'MANIFEST');
+  return { cluster, load };
 }
 
 TESTS.set('data directories of the released version open whole, after kill -9', async (t, from) => {
-  const { hosts, load } = await startReleased(t, from);
-  const paths = await pathsOf(hosts.url('n1'));
-  await hosts.stopAll('SIGKILL');
+  const { cluster, load } = await startReleased(t, from);
+  const paths = await pathsOf(cluster.url('n1'));
+  await cluster.stopAll('kill');
   await load.stop();
-  for (const id of hosts.ids) hosts.start(id, CURRENT_CLI);
-  await hosts.ready();
-  await isMigrated(t, hosts);
-  await holdsAll(t, hosts, load);
-  const now = await pathsOf(hosts.url('n1'));
+  await cluster.startAll();
+  await isMigrated(t, cluster);
+  await holdsAll(t, cluster, load);
+  const now = await pathsOf(cluster.url('n1'));
   for (const [path, methods] of Object.entries(paths)) {
     t.same(
       Object.keys(methods).filter((method) => !(method in (now[path] ?? {}))),
@@ -183,10 +182,12 @@ TESTS.set('data directories of the released version open whole, after kill -9', 
     );
   }
   if (!hasLmdb(from)) return;
-  await hosts.stop('n1');
-  hosts.start('n1', from.cli);
-  t.not(await hosts.ended('n1'), 0);
-  t.match(hosts.stderr('n1'), /has format 3/, 'the released version refuses a migrated directory');
+  await cluster.drain('n1');
+  await t.rejects(
+    cluster.start('n1', { cli: from.cli }),
+    /^ended with [1-9].*has format 3/s,
+    'the released version refuses a migrated directory',
+  );
 });
 
 async function createUser(url: string): Promise<{ readonly status: number; readonly code?: string }> {
@@ -212,11 +213,11 @@ async function sessionsAt(url: string): Promise<ReadonlyMap<string, string>> {
 }
 
 /** Every replica takes the tokens, whichever version gave them out. 503 only says that it is behind. */
-async function honoursSessions(t: Test, hosts: Hosts, tokens: ReadonlyMap<string, string>): Promise<void> {
-  for (const id of hosts.ids) {
+async function honoursSessions(t: Test, cluster: TestCluster, tokens: ReadonlyMap<string, string>): Promise<void> {
+  for (const id of cluster.ids) {
     for (const [keyspace, token] of tokens) {
       const status = await eventually(`${id} has the session`, PATIENCE_MS, async () => {
-        const answer = await fetch(`${hosts.url(id)}/keyspaces/${keyspace}/kv/session`, {
+        const answer = await fetch(`${cluster.url(id)}/keyspaces/${keyspace}/kv/session`, {
           headers: { 'x-kvorum-session': token },
         });
         await answer.arrayBuffer();
@@ -228,44 +229,42 @@ async function honoursSessions(t: Test, hosts: Hosts, tokens: ReadonlyMap<string
 }
 
 /** Upgrades n1, lets it write checkpoints, and starts it with the released version again. */
-async function goesBack(t: Test, from: Released, hosts: Hosts, load: Load): Promise<void> {
+async function goesBack(t: Test, from: Released, cluster: TestCluster, load: Load): Promise<void> {
   for (const cli of [CURRENT_CLI, from.cli]) {
-    await hosts.stop('n1');
-    hosts.start('n1', cli);
-    await hosts.ready();
+    await restart(cluster, 'n1', cli);
+    await cluster.ready();
     if (cli === CURRENT_CLI) await load.until(load.least + WRITES);
   }
   if (!hasLmdb(from)) return;
   t.same(
-    hosts.checkpointFiles('n1').filter((file) => !file.includes('/gen-')),
+    checkpointFiles(cluster, 'n1').filter((file) => !file.includes('/gen-')),
     [],
     'an upgraded replica keeps LMDB files while it may go back',
   );
 }
 
 TESTS.set('a cluster is upgraded replica by replica while it takes writes', async (t, from) => {
-  const { hosts, load } = await startReleased(t, from);
-  const sessions = await sessionsAt(hosts.url('n1'));
-  if (from.release !== RELEASES[0]) await goesBack(t, from, hosts, load);
-  for (const id of hosts.ids) {
-    await hosts.stop(id);
-    hosts.start(id, CURRENT_CLI);
-    await hosts.ready();
+  const { cluster, load } = await startReleased(t, from);
+  const sessions = await sessionsAt(cluster.url('n1'));
+  if (from.release !== RELEASES[0]) await goesBack(t, from, cluster, load);
+  for (const id of cluster.ids) {
+    await restart(cluster, id, CURRENT_CLI);
+    await cluster.ready();
     await load.until(load.least + WRITES / 10);
-    await honoursSessions(t, hosts, sessions);
-    await honoursSessions(t, hosts, await sessionsAt(hosts.url(id)));
-    if (id === hosts.ids.at(-1) || from.release !== RELEASES[0]) continue;
-    const early = await createUser(hosts.url(id));
+    await honoursSessions(t, cluster, sessions);
+    await honoursSessions(t, cluster, await sessionsAt(cluster.url(id)));
+    if (id === cluster.ids.at(-1) || from.release !== RELEASES[0]) continue;
+    const early = await createUser(cluster.url(id));
     t.match(early, { status: 503, code: 'not_enough_replicas' }, 'replicas of the first release would ask for no user');
-    t.equal((await fetch(`${hosts.url(id)}/kv/n1-0`)).status, 200, 'and nothing has changed');
+    t.equal((await fetch(`${cluster.url(id)}/kv/n1-0`)).status, 200, 'and nothing has changed');
   }
-  await isMigrated(t, hosts);
+  await isMigrated(t, cluster);
   await load.stop();
-  await holdsAll(t, hosts, load);
-  t.match(await createUser(hosts.url('n1')), { status: 201 });
-  for (const id of hosts.ids) {
+  await holdsAll(t, cluster, load);
+  t.match(await createUser(cluster.url('n1')), { status: 201 });
+  for (const id of cluster.ids) {
     await eventually(`${id} asks for a user`, PATIENCE_MS, async () =>
-      (await fetch(`${hosts.url(id)}/kv/n1-0`)).status === 401 ? true : undefined,
+      (await fetch(`${cluster.url(id)}/kv/n1-0`)).status === 401 ? true : undefined,
     );
   }
 });

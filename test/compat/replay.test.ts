@@ -7,12 +7,11 @@ import { createPrng } from '../../src/base/prng.js';
 import { commandsOf, commandText } from '../../src/cli/commands/stored-text.js';
 import { KvStateMachine, type KvBase } from '../../src/state-machine/index.js';
 import { openStorage } from '../../src/storage/index.js';
+import { TestCluster } from '../cluster/test-cluster.js';
 import { drawCommands, FAMILIES, type Words } from '../fixtures/call-commands.js';
 import { effort, FIRST_SEED } from '../fixtures/effort.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
-import { testDirectory } from '../fixtures/test-directory.js';
-import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
-import { Hosts } from './hosts.js';
+import { releasedCli, requireReleased } from './build.js';
 
 t.setTimeout(900_000);
 
@@ -139,19 +138,16 @@ async function loggedPayloads(dir: string): Promise<readonly Uint8Array[]> {
   return entries.filter(({ kind }) => kind === 'commands').map(({ payload }) => payload);
 }
 
-const folder = testDirectory(t);
-const lines = ['keyspaces: { default: { engine: raft } }', 'storage: { fsync: false, retainBytes: 1073741824 }'];
-const hosts = await Hosts.create(folder, { ids: ['n1'], lines });
-t.teardown(() => hosts.stopAll('SIGKILL'));
-hosts.start('n1', releasedCli(RELEASED));
-await hosts.ready();
-const writer = await RawClient.open(hosts.redisPort('n1'));
+const storage = { fsync: false, retainBytes: 1024 ** 3 };
+const cluster = await TestCluster.of(t, { replicas: 1, settings: { storage } });
+await cluster.startAll({ cli: releasedCli(RELEASED) });
+const writer = await RawClient.open(cluster.replica('n1').redisPort);
 await writeCommands(writer);
 await writeScripts(writer);
 writer.close();
-const statuses = await writeOperations(hosts.url('n1'));
-const before = await listing(hosts.url('n1'));
-await hosts.stopAll('SIGKILL');
+const statuses = await writeOperations(cluster.url('n1'));
+const before = await listing(cluster.url('n1'));
+await cluster.stopAll('kill');
 
 t.test('both state machines have the same digest after every entry', async (t) => {
   t.same(
@@ -163,7 +159,7 @@ t.test('both state machines have the same digest after every entry', async (t) =
   const { CALLS } = (await import(join(RELEASED, 'dist/src/kv/calls/table.js'))) as { CALLS: Map<string, unknown> };
   const unused = new Set(CALLS.keys());
   const [released, current] = [kv.KvStateMachine.open(NO_CHECKPOINT, null), KvStateMachine.open(NO_CHECKPOINT, null)];
-  for (const payload of await loggedPayloads(join(folder, 'data/n1'))) {
+  for (const payload of await loggedPayloads(join(cluster.dataDir, 'n1'))) {
     const commands = commandsOf(payload, false) ?? [];
     for (const { name } of commands.flatMap(({ calls }) => calls?.list ?? [])) unused.delete(name);
     released.applyBatch(payload, null);
@@ -176,20 +172,20 @@ t.test('both state machines have the same digest after every entry', async (t) =
 });
 
 t.test('this version opens the directory, and runs new scripts at the new feature level', async (t) => {
-  hosts.start('n1', CURRENT_CLI);
-  await hosts.ready();
-  t.same(await listing(hosts.url('n1')), before);
-  const client = await RawClient.open(hosts.redisPort('n1'));
+  await cluster.startAll();
+  t.same(await listing(cluster.url('n1')), before);
+  const client = await RawClient.open(cluster.replica('n1').redisPort);
   t.teardown(() => client.close());
   t.match(await client.ask('GET', 'caught-0'), '-2147483648', 'the wrong result of the release is kept');
   t.equal(await client.ask('EVAL', "return string.format('%d', 1735689600000)", '0'), '$13\r\n1735689600000\r\n');
 });
 
 t.test('both releases refuse the directory from then on', async (t) => {
-  await hosts.stopAll();
+  await cluster.stopAll('drain');
   for (const release of [RELEASED, requireReleased('5daa68d')]) {
-    hosts.start('n1', releasedCli(release));
-    t.equal(await hosts.ended('n1'), 3);
-    t.match(hosts.stderr('n1'), /has format 3, written by Kvorum/);
+    await t.rejects(
+      cluster.start('n1', { cli: releasedCli(release) }),
+      /^ended with 3:.*has format 3, written by Kvorum/s,
+    );
   }
 });

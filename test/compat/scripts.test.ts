@@ -1,12 +1,12 @@
 /** A cluster of release 4495295b is upgraded replica by replica while clients run scripts. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { eventually } from '../cluster/process-cluster.js';
+import { eventually } from '../cluster/eventually.js';
+import { TestCluster } from '../cluster/test-cluster.js';
 import { RawClient } from '../fixtures/resp-wire.js';
-import { testDirectory } from '../fixtures/test-directory.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 import { digestsOf } from './digests.js';
-import { Hosts, PATIENCE_MS } from './hosts.js';
+import { PATIENCE_MS, restart, SETTINGS } from './hosts.js';
 
 t.setTimeout(900_000);
 
@@ -24,21 +24,14 @@ const SCRIPT = `
   return { redis.call('INCR', 'count'), redis.call('GET', 'time:' .. ARGV[1]) }`;
 const [WRONG_TIME, RIGHT_TIME] = ['-2147483648', '1735689600000'];
 
-const hosts = await Hosts.create(testDirectory(t), {
-  ids: [...FIRST, 'n4'],
-  joining: 'n4',
-  lines: [
-    'keyspaces:',
-    '  default: { engine: raft }',
-    '  feed: { engine: semisync, leader: n1, writeQuorum: 1, promotion: auto }',
-    'storage: { checkpointBytes: 262144, segmentBytes: 131072, retainBytes: 65536 }',
-  ],
+const cluster = await TestCluster.of(t, {
+  replicas: [...FIRST, 'n4'].map((id) => ({ id, joining: id === 'n4' })),
+  settings: { ...SETTINGS, storage: { ...SETTINGS.storage, checkpointBytes: 262_144 } },
 });
-t.teardown(() => hosts.stopAll('SIGKILL'));
 
 /** Sends one command on a connection of its own. A replica that is down answers with an empty reply. */
 async function ask(id: string, keyspace: string, ...words: readonly string[]): Promise<string> {
-  const client = await RawClient.open(hosts.redisPort(id)).catch(() => null);
+  const client = await RawClient.open(cluster.replica(id).redisPort).catch(() => null);
   try {
     await client?.ask('SELECT', keyspace);
     return (await client?.ask(...words)) ?? '';
@@ -96,12 +89,6 @@ class ScriptLoad {
   }
 }
 
-async function restart(id: string, cli: string): Promise<void> {
-  await hosts.stop(id);
-  hosts.start(id, cli);
-  await hosts.ready([id]);
-}
-
 async function nextTimes(): Promise<readonly string[]> {
   return [...new Set((await Promise.all(loads.map((load) => load.nextTimes()))).flat())];
 }
@@ -109,15 +96,14 @@ async function nextTimes(): Promise<readonly string[]> {
 async function allRaised(ids: readonly string[]): Promise<void> {
   for (const id of ids) {
     await eventually(`the groups of ${id} are raised`, PATIENCE_MS, async () => {
-      const { feature_level: level, keyspaces } = await hosts.status(id);
+      const { feature_level: level, keyspaces } = await cluster.status(id);
       const isRaised = (current: unknown): boolean => current !== 0 && current === level?.supported;
       return [level?.current, ...keyspaces.map((keyspace) => keyspace['feature_level'])].every(isRaised) || undefined;
     });
   }
 }
 
-for (const id of FIRST) hosts.start(id, RELEASED_CLI);
-await hosts.ready(FIRST);
+await cluster.startAll({ cli: RELEASED_CLI });
 const loads = KEYSPACES.map((keyspace) => new ScriptLoad(keyspace));
 t.teardown(() => Promise.all(loads.map((load) => load.stop())));
 
@@ -129,19 +115,19 @@ t.test('the level stays 0 while one replica is old or down, and an upgraded repl
     ['n1', CURRENT_CLI],
     ['n2', CURRENT_CLI],
   ] as const) {
-    await restart(id, cli);
+    await restart(cluster, id, cli);
     t.same(await nextTimes(), [WRONG_TIME], `after a restart of ${id}`);
   }
-  await hosts.stop('n3');
+  await cluster.drain('n3');
   t.same(await nextTimes(), [WRONG_TIME], 'without n3');
   const keyspaces = KEYSPACES.map((keyspace) => ({ keyspace, feature_level: 0 }));
   for (const id of ['n1', 'n2'])
-    t.match(await hosts.status(id), { feature_level: { current: 0, waits_for: ['n3'] }, keyspaces });
+    t.match(await cluster.status(id), { feature_level: { current: 0, waits_for: ['n3'] }, keyspaces });
   t.match(await ask('n1', 'default', 'LPUSH', 'list', 'x'), /^-ERR LPUSH needs feature level 2.* \(waiting for n3\)/);
 });
 
 t.test('the level rises with the last replica', async (t) => {
-  await restart('n3', CURRENT_CLI);
+  await restart(cluster, 'n3', CURRENT_CLI);
   await allRaised(FIRST);
   t.same(await nextTimes(), [RIGHT_TIME]);
   t.equal(await ask('n3', 'default', 'LPUSH', 'list', 'x'), ':1\r\n');
@@ -151,7 +137,7 @@ t.test('no acknowledged script is lost, and none has run twice', async (t) => {
   for (const load of loads) {
     await load.stop();
     const { acknowledged, keyspace, sent } = load;
-    const leader = (await hosts.status('n1')).keyspaces.find((each) => each.keyspace === keyspace)?.leader ?? '';
+    const leader = (await cluster.status('n1')).keyspaces.find((each) => each.keyspace === keyspace)?.leader ?? '';
     const reply = await ask(leader, keyspace, 'MGET', 'count', ...Array.from({ length: sent }, (_, id) => `run:${id}`));
     const [count, ...runs] = [...reply.matchAll(/\$(?:-1|\d+\r\n(\d+))/g)].map(([, value]) => Number(value ?? 0));
     t.same(
@@ -166,26 +152,26 @@ t.test('no acknowledged script is lost, and none has run twice', async (t) => {
 
 t.test('a replica of the release is not added, but one of this version is', async (t) => {
   const add = (): Promise<Response> =>
-    fetch(`${hosts.url('n1')}/admin/members`, {
+    fetch(`${cluster.url('n1')}/admin/members`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ id: 'n4', promote: true }),
     });
   const reason = /replica n1 is at feature level \d+, and the Kvorum version of replica n4 supports levels up to 0/;
-  hosts.start('n4', RELEASED_CLI);
+  await cluster.start('n4', { cli: RELEASED_CLI });
   await eventually(
     'n4 reports the refusal',
     PATIENCE_MS,
-    async () => reason.test(JSON.stringify(await hosts.status('n4'))) || undefined,
+    async () => reason.test(JSON.stringify(await cluster.status('n4'))) || undefined,
   );
   t.match(await (await add()).json(), { code: 'unsupported_operation', detail: reason });
-  await hosts.stop('n4');
-  hosts.start('n4', CURRENT_CLI);
+  await cluster.drain('n4');
+  await cluster.start('n4');
   await eventually('n4 is added', PATIENCE_MS, async () => (await add()).ok || undefined);
   await allRaised(['n4']);
 });
 
 t.test('the replicas end with equal digests', async (t) => {
-  await hosts.stopAll();
-  for (const [group, digests] of await digestsOf(hosts)) t.equal(digests.size, 1, group);
+  await cluster.stopAll('drain');
+  for (const [group, digests] of await digestsOf(cluster)) t.equal(digests.size, 1, group);
 });

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { Server } from '../cli/program.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
-import { eventually } from '../cluster/process-cluster.js';
+import { eventually } from '../cluster/eventually.js';
 import { projectRoot } from '../fixtures/project-root.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 

@@ -5,7 +5,7 @@ import { assertDefined } from '../../src/base/assert.js';
 import { loadTopology } from '../../src/config/load.js';
 import { createCluster } from '../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
-import { eventually, PATIENCE_MS } from '../cluster/process-cluster.js';
+import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 

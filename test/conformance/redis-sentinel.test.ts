@@ -8,7 +8,7 @@ import { assertDefined } from '../../src/base/assert.js';
 import { replicaId } from '../../src/base/brand.js';
 import type { PeerLinkStatus } from '../../src/transport/transport.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
-import { eventually, PATIENCE_MS } from '../cluster/process-cluster.js';
+import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';

@@ -5,12 +5,13 @@ import { inspect, parseArgs } from 'node:util';
 import { assert } from '../../src/base/assert.js';
 import { createPrng } from '../../src/base/prng.js';
 import { Counters } from '../cluster/faults/counters.js';
-import { FaultCluster } from '../cluster/faults/fault-cluster.js';
+import { checkLinks, FAULT_SETTINGS } from '../cluster/faults/fault-cluster.js';
 import { Nemesis } from '../cluster/faults/nemesis.js';
-import { ProxyNetwork } from '../cluster/faults/network.js';
+import { ProxyNetwork } from '../cluster/network.js';
 import { faultPlan } from '../cluster/faults/plan.js';
 import { checkIncrements } from '../cluster/faults/verify.js';
 import { Workload } from '../cluster/faults/workload.js';
+import { TestCluster } from '../cluster/test-cluster.js';
 import { EpochChecker } from './checker.js';
 
 const USAGE = `Runs a cluster of host processes under faults, and checks what its clients saw.
@@ -55,11 +56,11 @@ class IncrementEpochs {
   count = 0;
   /** What was wrong with a counter, if anything was. */
   readonly wrong: string[] = [];
-  readonly #cluster: FaultCluster;
+  readonly #cluster: TestCluster;
   #counters: Counters | null = null;
   #epoch = 0;
 
-  constructor(cluster: FaultCluster) {
+  constructor(cluster: TestCluster) {
     this.#cluster = cluster;
   }
 
@@ -80,7 +81,7 @@ class IncrementEpochs {
 }
 
 interface Run {
-  readonly cluster: FaultCluster;
+  readonly cluster: TestCluster;
   readonly workload: Workload;
   readonly nemesis: Nemesis;
   readonly checker: EpochChecker;
@@ -129,7 +130,7 @@ async function main(): Promise<number> {
   const prng = createPrng(seed);
   const sizes = [Number(values.replicas), Math.max(Number(values.replicas), Number(values['replicas-max']))] as const;
   const network = await ProxyNetwork.create(sizes[0], prng.fork('network'), values.steady ? 0 : SPARE);
-  const cluster = FaultCluster.create(folder, network);
+  const cluster = await TestCluster.create(folder, { network, settings: FAULT_SETTINGS });
   const { keyspace } = values;
   const options = {
     keyspace,
@@ -146,13 +147,14 @@ async function main(): Promise<number> {
   const ticker = setInterval(() => progress(run), PROGRESS_MS);
   let recovered = true;
   try {
-    await cluster.start();
+    await cluster.startAll();
+    await checkLinks(cluster);
     workload.start();
     await run.increments.next();
     await faultsUntilEnd(run, seed);
   } catch (error) {
     recovered = false;
-    process.stderr.write(`${inspect(error)}\n`);
+    process.stderr.write(`${inspect(error)}\n${cluster.stderr}\n`);
   }
   await checker.submit((await workload.stop()).operations);
   await run.increments.stop();

@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ENGINES, KilledCluster, type Victim } from './kills.js';
+import { TestCluster } from '../test-cluster.js';
+import { ENGINES, runKills, settingsOf, type Victim } from './kills.js';
 
 /**
  * What a client notices when replicas are killed: `node dist/test/cluster/client/main.js [kills] [engine…]`. For each engine and each
@@ -12,11 +13,12 @@ const folder = mkdtempSync(join(tmpdir(), 'kvorum-kills-'));
 let failed = false;
 try {
   for (const engine of ENGINES.filter((name) => engines.length === 0 || engines.includes(name))) {
-    const cluster = await KilledCluster.start(folder, engine);
+    const cluster = await TestCluster.create(join(folder, engine), { settings: settingsOf(engine) });
+    await cluster.startAll();
     const victims: readonly Victim[] =
       engine === 'raft' || engine === 'semisync' ? ['leader', 'own', 'other'] : ['own', 'other'];
     for (const victim of victims) {
-      const { calls, errors, pausesMs } = await cluster.run(victim, Number(kills));
+      const { calls, errors, pausesMs } = await runKills(cluster, engine, victim, Number(kills));
       const sorted = pausesMs.toSorted((one, other) => one - other);
       const median = sorted[Math.floor(sorted.length / 2)] ?? 0;
       const pauses = `longest call: median ${median} ms, worst ${sorted.at(-1) ?? 0} ms`;

@@ -1,16 +1,16 @@
-import type { FaultCluster, FaultReplica } from './fault-cluster.js';
+import type { Replica, TestCluster } from '../test-cluster.js';
 import type { PipeFaults } from './fault-pipe.js';
-import type { ProxyNetwork } from './network.js';
+import type { ProxyNetwork } from '../network.js';
 import { isolate, majoritiesRing, partPair, split } from './partitions.js';
 
 /** What a fault works on. Replicas are picked by the plan; who leads is found out when the fault begins. */
 export interface Scene {
-  readonly cluster: FaultCluster;
+  readonly cluster: TestCluster;
   readonly network: ProxyNetwork;
   /** The replicas in an order that the plan has drawn. */
   readonly order: readonly string[];
   /** The leader, or the first of the order while there is none. */
-  readonly leader: FaultReplica;
+  readonly leader: Replica;
 }
 
 export type Act = (scene: Scene) => void | Promise<void>;
@@ -27,7 +27,7 @@ function someLinks({ network, order }: Scene, faults: Partial<PipeFaults>): void
 }
 
 /** Which replicas make up a majority: the first ones of the order. */
-function majority({ cluster, order }: Scene): FaultReplica[] {
+function majority({ cluster, order }: Scene): Replica[] {
   return order.slice(0, Math.floor(order.length / 2) + 1).map((id) => cluster.replica(id));
 }
 

@@ -1,4 +1,6 @@
 import t from 'tap';
+import { eventually } from '../eventually.js';
+import { heal } from './fault-cluster.js';
 import { linkCounters, runningCluster } from './fixture.js';
 import { assertLinearizable } from './verify.js';
 import { Workload } from './workload.js';
@@ -22,8 +24,8 @@ t.test('bytes one by one, gathered, delayed, throttled: slower, and the same', a
   for (const [name, faults] of Object.entries(shapes)) {
     for (const link of network.links) link.setBoth(faults);
     const before = workload.count('ok');
-    await cluster.until(`requests, ${name}`, 30_000, async () => workload.count('ok') > before + 40 || undefined);
-    await cluster.heal();
+    await eventually(`requests, ${name}`, 30_000, async () => workload.count('ok') > before + 40 || undefined);
+    await heal(cluster);
     assertLinearizable(t, await workload.nextEpoch(), name);
   }
   assertLinearizable(t, await workload.stop(), 'afterwards');
@@ -37,15 +39,15 @@ t.test('damaged bytes close the connection, never reach a log, and are counted',
   const flipped = (): number =>
     network.links.reduce((sum, link) => sum + link.counters('forward').flipped + link.counters('backward').flipped, 0);
   for (const link of network.links) link.setBoth({ corruptEveryBytes: 8000 });
-  await cluster.until('damage', 30_000, async () => flipped() >= 12 || undefined);
-  await cluster.until('checksums notice it', 30_000, async () => {
+  await eventually('damage', 30_000, async () => flipped() >= 12 || undefined);
+  await eventually('checksums notice it', 30_000, async () => {
     const { closed } = await linkCounters(cluster);
     return (closed['bad_crc'] ?? 0) + (closed['bad_header'] ?? 0) > 0 || undefined;
   });
   const during = workload.count('ok');
-  await cluster.until('work goes on', 30_000, async () => workload.count('ok') > during + 100 || undefined);
-  await cluster.heal();
-  await cluster.until('connections are made again', 30_000, async () => {
+  await eventually('work goes on', 30_000, async () => workload.count('ok') > during + 100 || undefined);
+  await heal(cluster);
+  await eventually('connections are made again', 30_000, async () => {
     return (await linkCounters(cluster)).reconnects > 0 || undefined;
   });
   const { closed, reconnects } = await linkCounters(cluster);

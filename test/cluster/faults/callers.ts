@@ -1,7 +1,7 @@
 import { assert } from '../../../src/base/assert.js';
 import { isKvorumError } from '../../../src/base/errors/error.js';
 import { KvorumClient, type Session } from '../../../src/client/client.js';
-import type { FaultReplica } from './fault-cluster.js';
+import type { Replica } from '../test-cluster.js';
 import type { Ending, Intent } from './history.js';
 import { RedisCaller } from './redis-caller.js';
 
@@ -17,7 +17,7 @@ export interface Caller {
 export class HttpCaller implements Caller {
   readonly #client: KvorumClient;
 
-  constructor({ http }: Pick<FaultReplica, 'http'>, keyspace: string, timeoutMs: number) {
+  constructor({ http }: Pick<Replica, 'http'>, keyspace: string, timeoutMs: number) {
     this.#client = new KvorumClient({ node: http, keyspace, timeoutMs });
   }
 
@@ -57,7 +57,7 @@ export class HttpCaller implements Caller {
   }
 }
 
-export function callerFor(protocol: Protocol, replica: FaultReplica, keyspace: string, timeoutMs: number): Caller {
+export function callerFor(protocol: Protocol, replica: Replica, keyspace: string, timeoutMs: number): Caller {
   const Kind = protocol === 'http' ? HttpCaller : RedisCaller;
   return new Kind(replica, keyspace, timeoutMs);
 }

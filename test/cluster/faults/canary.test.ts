@@ -1,7 +1,9 @@
 import t from 'tap';
 import type { Operation } from '../../../src/lab/check/index.js';
 import { assertDefined } from '../../../src/base/assert.js';
+import { eventually } from '../eventually.js';
 import { callerFor, type Caller } from './callers.js';
+import { heal } from './fault-cluster.js';
 import { runningCluster } from './fixture.js';
 import { History, type Intent } from './history.js';
 import { isolate } from './partitions.js';
@@ -15,7 +17,7 @@ const { cluster, network, prng } = await runningCluster(t, 3);
 t.test('a recorded history is good, and bad when one read of it is altered', async (t) => {
   const workload = new Workload({ cluster, prng, clients: 6 });
   workload.start();
-  await cluster.until('requests', 60_000, async () => workload.count('ok') > 300 || undefined);
+  await eventually('requests', 60_000, async () => workload.count('ok') > 300 || undefined);
   const { operations } = await workload.stop();
   t.equal(check(operations).verdict, 'ok');
   t.equal(check(alteredRead(operations)).verdict, 'violation', 'a read from the past is found');
@@ -51,7 +53,7 @@ t.test('a stale read of a cut-off replica is found to be stale', async (t) => {
   // On a busy machine it may come while a leader is elected: then it is sent again, with another value.
   let sent = 0;
   const put = (what: string): Promise<string> =>
-    cluster.until(what, 30_000, async () => {
+    eventually(what, 30_000, async () => {
       const value = `${what} ${++sent}`;
       const intent: Intent = { kind: 'put', key, value };
       const end = history.begin(sent, intent);
@@ -60,7 +62,7 @@ t.test('a stale read of a cut-off replica is found to be stale', async (t) => {
       return ending.outcome === 'ok' ? value : undefined;
     });
   const before = await put('before');
-  await cluster.until('the follower has it', 30_000, async () => {
+  await eventually('the follower has it', 30_000, async () => {
     const { value } = await reader.call(get, null);
     return value === before || undefined;
   });
@@ -69,7 +71,7 @@ t.test('a stale read of a cut-off replica is found to be stale', async (t) => {
   const end = history.begin(0, get);
   const ending = await reader.call(get, null);
   end(ending);
-  await cluster.heal();
+  await heal(cluster);
   t.match(ending, { outcome: 'ok', value: before }, 'what it has, however old');
   const { verdict, violation } = check(history.operations);
   t.equal(verdict, 'violation', 'reads: stale is not linearizable, and the whole pipeline says so');

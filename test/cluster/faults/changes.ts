@@ -1,5 +1,5 @@
 import { unreachable } from '../../../src/base/assert.js';
-import type { FaultCluster, FaultReplica } from './fault-cluster.js';
+import type { Replica, TestCluster } from '../test-cluster.js';
 import type { Operator } from './operator.js';
 import type { MemberKind } from './plan.js';
 
@@ -11,18 +11,18 @@ type Rest = () => Promise<void>;
 
 /** Changes of members as faults: begun while others go on, and ended without them. */
 export class Changes {
-  readonly #cluster: FaultCluster;
+  readonly #cluster: TestCluster;
   readonly #operator: Operator;
   readonly #sizes: Sizes;
 
-  constructor(cluster: FaultCluster, operator: Operator, sizes: Sizes) {
+  constructor(cluster: TestCluster, operator: Operator, sizes: Sizes) {
     this.#cluster = cluster;
     this.#operator = operator;
     this.#sizes = sizes;
   }
 
   /** Resolves when the change is under way. What comes back resolves when it is done, for when there are no faults. */
-  async begin(kind: MemberKind, order: readonly string[], leader: FaultReplica): Promise<Rest> {
+  async begin(kind: MemberKind, order: readonly string[], leader: Replica): Promise<Rest> {
     const first = this.#cluster.replica(order[0] ?? '');
     switch (kind) {
       case 'addMember':
@@ -42,7 +42,7 @@ export class Changes {
   }
 
   /** Where there are as many as there may be, one goes first. */
-  async #add(joining: FaultReplica, other: FaultReplica): Promise<Rest> {
+  async #add(joining: Replica, other: Replica): Promise<Rest> {
     const full = this.#cluster.members.length >= this.#sizes[1];
     const rest = full ? await this.#remove(other, null) : async () => undefined;
     await this.#operator.add(joining);
@@ -50,18 +50,18 @@ export class Changes {
   }
 
   /** Where there are as few as there may be, another one comes before one goes. */
-  async #another(): Promise<FaultReplica | null> {
+  async #another(): Promise<Replica | null> {
     return this.#cluster.members.length <= this.#sizes[0] ? this.#operator.launch() : null;
   }
 
-  async #remove(leaving: FaultReplica, joining: FaultReplica | null): Promise<Rest> {
+  async #remove(leaving: Replica, joining: Replica | null): Promise<Rest> {
     if (joining !== null) await this.#operator.add(joining);
     await this.#operator.remove(leaving);
     return () => this.#operator.retire(leaving);
   }
 
   /** A removed replica runs through the other faults. Where none was removed yet, one is. */
-  async #comeBack(other: FaultReplica): Promise<Rest> {
+  async #comeBack(other: Replica): Promise<Rest> {
     const removed = this.#cluster.inStage('removed').at(-1);
     if (removed === undefined) {
       const begun = afterwards(this.#remove(other, await this.#another()));

@@ -1,4 +1,4 @@
-import type { FaultCluster } from './fault-cluster.js';
+import type { TestCluster } from '../test-cluster.js';
 import { RedisCaller } from './redis-caller.js';
 
 /** One INCR: null where there was no answer, so that it may count or not. */
@@ -15,13 +15,13 @@ const BACKOFF_MS = 25;
 export class Counters {
   readonly key: string;
   readonly increments: Increment[] = [];
-  readonly #cluster: FaultCluster;
+  readonly #cluster: TestCluster;
   readonly #restMs: number;
   #running = true;
   #done: Promise<unknown> = Promise.resolve();
 
   /** Each client rests for `restMs` after an increment: all increments are kept until the end. */
-  constructor(key: string, cluster: FaultCluster, restMs = 0) {
+  constructor(key: string, cluster: TestCluster, restMs = 0) {
     this.key = key;
     this.#cluster = cluster;
     this.#restMs = restMs;

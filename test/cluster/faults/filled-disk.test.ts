@@ -3,13 +3,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { CURRENT_CLI } from '../../compat/build.js';
-import { Hosts, PATIENCE_MS } from '../../compat/hosts.js';
+import { PATIENCE_MS } from '../../compat/hosts.js';
 import { SmallDisk } from '../../fixtures/small-disk.js';
-import { eventually } from '../process-cluster.js';
+import { eventually } from '../eventually.js';
+import { TestCluster } from '../test-cluster.js';
 
 const VALUE = randomBytes(64 * 1024).toString('hex');
-const LINES = ['storage: { checkpointBytes: 4194304, segmentBytes: 1048576, retainBytes: 0 }'];
+const storage = { checkpointBytes: 4_194_304, segmentBytes: 1_048_576, retainBytes: 0 };
 
 const skip = SmallDisk.missing() ?? false;
 
@@ -26,19 +26,18 @@ function isKept(number: number): boolean {
 
 t.test('deletes get a replica out of a disk that its own data has filled', { skip, timeout: 300_000 }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'kvorum-')); // A killed test leaves no mount in the repository.
-  const hosts = await Hosts.create(folder, { ids: ['n1'], lines: LINES });
+  const cluster = await TestCluster.create(folder, { replicas: 1, settings: { storage } });
   const disk = new SmallDisk(join(folder, 'data'), 128);
   t.teardown(async () => {
-    await hosts.stopAll('SIGKILL');
+    await cluster.stopAll('kill');
     disk.unmount();
     rmSync(folder, { recursive: true });
-    if (!t.passing()) t.comment(hosts.stderr('n1').slice(-8000));
+    if (!t.passing()) t.comment(cluster.stderr);
   });
-  hosts.start('n1', CURRENT_CLI);
-  await hosts.ready();
+  await cluster.startAll();
   const request = async (method: string, key: string): Promise<{ readonly ok: boolean; readonly text: string }> => {
     const headers = { accept: method === 'GET' ? 'application/octet-stream' : 'application/json' };
-    const answer = await fetch(`${hosts.url('n1')}/kv/${key}`, {
+    const answer = await fetch(`${cluster.url('n1')}/kv/${key}`, {
       method,
       headers,
       body: method === 'PUT' ? VALUE : null,

@@ -1,29 +1,25 @@
 import type { Test } from 'tap';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
-import { testDirectory } from '../../fixtures/test-directory.js';
-import { FaultCluster } from './fault-cluster.js';
-import { ProxyNetwork } from './network.js';
+import { ProxyNetwork } from '../network.js';
+import { TestCluster } from '../test-cluster.js';
+import { checkLinks, FAULT_SETTINGS } from './fault-cluster.js';
 
 /** The seed of the faults' choices; print it, and set the variable to make the same choices again. */
 const SEED = Number(process.env['KVORUM_TEST_FAULT_SEED'] ?? Date.now() % 1_000_000);
 
 export interface Fixture {
-  readonly cluster: FaultCluster;
+  readonly cluster: TestCluster;
   readonly network: ProxyNetwork;
   readonly prng: Prng;
 }
 
-/** A running cluster behind proxies, with places for `spare` replicas that may join; ended with the test, and its last words are shown when the test has failed. */
+/** A running cluster behind proxies, with places for `spare` replicas that may join. */
 export async function runningCluster(t: Test, replicas: number, spare = 0): Promise<Fixture> {
   t.comment(`seed ${SEED}`);
   const prng = createPrng(SEED);
   const network = await ProxyNetwork.create(replicas, prng.fork('network'), spare);
-  const cluster = FaultCluster.create(testDirectory(t), network);
-  t.teardown(async () => {
-    if (!t.passing()) t.comment(cluster.stderr);
-    await cluster.close();
-  });
-  await cluster.start();
+  const cluster = await TestCluster.start(t, { network, settings: FAULT_SETTINGS });
+  await checkLinks(cluster);
   return { cluster, network, prng };
 }
 
@@ -34,7 +30,7 @@ export function lasting(durationMs: number): Promise<void> {
 
 /** Why connections between replicas were closed, over all replicas; and how often they were made again. */
 export async function linkCounters(
-  cluster: FaultCluster,
+  cluster: TestCluster,
 ): Promise<{ closed: Record<string, number>; reconnects: number }> {
   const closed: Record<string, number> = {};
   let reconnects = 0;

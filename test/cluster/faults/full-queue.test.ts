@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Queue, Worker } from 'bullmq';
 import t from 'tap';
-import { CURRENT_CLI } from '../../compat/build.js';
-import { Hosts, PATIENCE_MS } from '../../compat/hosts.js';
+import { PATIENCE_MS } from '../../compat/hosts.js';
 import { SmallDisk } from '../../fixtures/small-disk.js';
-import { eventually } from '../process-cluster.js';
+import { eventually } from '../eventually.js';
+import { TestCluster } from '../test-cluster.js';
 
 const DISK_MIB = 64;
 const JOB_BYTES = 64 * 1024;
@@ -23,19 +23,18 @@ for (const removeOnComplete of [true, false]) {
   const title = `BullMQ drains a queue that has filled three disks, with removeOnComplete: ${removeOnComplete}`;
   t.test(title, { skip, timeout: TIMEOUT_MS }, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'kvorum-')); // A killed test leaves no mount in the repository.
-    const hosts = await Hosts.create(folder, { lines: [] });
-    const disks = hosts.ids.map((id) => new SmallDisk(join(folder, 'data', id), DISK_MIB));
+    const cluster = await TestCluster.create(folder);
+    const disks = cluster.ids.map((id) => new SmallDisk(join(folder, 'data', id), DISK_MIB));
     const clients: { close(force: boolean): Promise<void> }[] = [];
     t.teardown(async () => {
       for (const client of clients) await client.close(true);
-      await hosts.stopAll('SIGKILL');
+      await cluster.stopAll('kill');
       for (const disk of disks) disk.unmount();
       rmSync(folder, { recursive: true });
-      if (!t.passing()) t.comment(hosts.stderr('n2').slice(-8000));
+      if (!t.passing()) t.comment(cluster.stderr);
     });
-    for (const id of hosts.ids) hosts.start(id, CURRENT_CLI);
-    await hosts.ready();
-    const connection = { host: '127.0.0.1', port: hosts.redisPort('n2') };
+    await cluster.startAll();
+    const connection = { host: '127.0.0.1', port: cluster.replica('n2').redisPort };
     const queue = new Queue('jobs', { connection });
     clients.push(queue);
     const added: string[] = [];
@@ -68,6 +67,6 @@ for (const removeOnComplete of [true, false]) {
     t.same(await queue.getJobCounts('wait', 'active', 'failed', 'completed'), counts);
     if (!removeOnComplete) t.equal((await queue.clean(0, 0, 'completed')).length, added.length);
     await eventually('a job is accepted again', PATIENCE_MS, async () => (await add()) === null || undefined);
-    await hosts.ready();
+    await cluster.ready();
   });
 }

@@ -1,7 +1,9 @@
 import t from 'tap';
 import { KvorumClient } from '../../../src/client/client.js';
+import { eventually } from '../eventually.js';
+import type { Replica, TestCluster } from '../test-cluster.js';
 import { Counters } from './counters.js';
-import type { FaultCluster, FaultReplica } from './fault-cluster.js';
+import { agreed, checkLinks, served } from './fault-cluster.js';
 import { runningCluster } from './fixture.js';
 import { Nemesis } from './nemesis.js';
 import { Operator } from './operator.js';
@@ -16,15 +18,15 @@ import { Workload } from './workload.js';
 
 /** Writes that were acknowledged, one at every stage of a test, and are to be found at every later one. */
 class Marks {
-  readonly #cluster: FaultCluster;
+  readonly #cluster: TestCluster;
   readonly #marks: string[] = [];
 
-  constructor(cluster: FaultCluster) {
+  constructor(cluster: TestCluster) {
     this.#cluster = cluster;
   }
 
   async set(mark: string): Promise<void> {
-    await this.#cluster.served(`mark ${mark}`, async () => {
+    await served(`mark ${mark}`, async () => {
       const { http } = await this.#cluster.leader();
       using client = new KvorumClient({ node: http });
       await client.put(`mark ${mark}`, mark);
@@ -38,7 +40,7 @@ class Marks {
     for (const { http, id } of this.#cluster.members) {
       using client = new KvorumClient({ node: http });
       for (const mark of this.#marks) {
-        const item = await this.#cluster.served(`a read of ${id}`, () => client.get(`mark ${mark}`));
+        const item = await served(`a read of ${id}`, () => client.get(`mark ${mark}`));
         if (item?.value !== mark) missing.push(`${mark} at ${id}`);
       }
     }
@@ -85,8 +87,8 @@ t.test('1 → 3 → 5 → 1 under load, the leader leaving first', async (t) => 
   const marks = new Marks(cluster);
   const served = async (what: string): Promise<void> => {
     const before = workload.count('ok');
-    await cluster.until('clients are served', 30_000, async () => workload.count('ok') > before + 50 || undefined);
-    await cluster.agreed();
+    await eventually('clients are served', 30_000, async () => workload.count('ok') > before + 50 || undefined);
+    await agreed(cluster);
     await marks.set(what);
   };
   workload.start();
@@ -95,11 +97,11 @@ t.test('1 → 3 → 5 → 1 under load, the leader leaving first', async (t) => 
     await operator.add(await operator.launch());
     await served(String(size));
   }
-  await cluster.settled();
-  await cluster.checkLinks();
+  await cluster.ready();
+  await checkLinks(cluster);
   t.same(await marks.missing(), [], '5 have what the one had');
   while (cluster.members.length > 1) {
-    const leaving: FaultReplica = await cluster.leader();
+    const leaving: Replica = await cluster.leader();
     await operator.remove(leaving);
     await operator.retire(leaving);
     await served(`without ${leaving.id}`);

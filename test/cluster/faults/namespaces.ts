@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { assertDefined } from '../../../src/base/assert.js';
-import { replicaIds, type FaultNetwork, type Place } from './network.js';
+import { replicaIds, type FaultNetwork, type Place } from '../network.js';
 
 /** Every host has an interface of this name, and listens on these ports: nothing else runs there. */
 const INTERFACE = 'eth0';

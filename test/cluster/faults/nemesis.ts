@@ -1,7 +1,8 @@
+import type { TestCluster } from '../test-cluster.js';
 import { NETWORK_FAULTS, PROCESS_FAULTS } from './acts.js';
 import { Changes, type Sizes } from './changes.js';
-import type { FaultCluster } from './fault-cluster.js';
-import type { ProxyNetwork } from './network.js';
+import type { ProxyNetwork } from '../network.js';
+import { agreed, checkLinks, heal, restock } from './fault-cluster.js';
 import { Operator } from './operator.js';
 import { isMemberKind, type PlannedFault } from './plan.js';
 
@@ -14,12 +15,12 @@ const RESTOCK = 6;
 export class Nemesis {
   readonly injected: Record<string, number> = {};
   readonly operator: Operator;
-  readonly #cluster: FaultCluster;
+  readonly #cluster: TestCluster;
   readonly #network: ProxyNetwork;
   readonly #changes: Changes;
 
   /** With changes of members only where there are spare replicas to begin with. */
-  constructor(cluster: FaultCluster, network: ProxyNetwork, sizes: Sizes = [3, 5]) {
+  constructor(cluster: TestCluster, network: ProxyNetwork, sizes: Sizes = [3, 5]) {
     this.#cluster = cluster;
     this.#network = network;
     this.operator = new Operator(cluster);
@@ -38,19 +39,19 @@ export class Nemesis {
       this.count(kind);
     }
     await lasting(fault.lastsMs);
-    await cluster.heal();
+    await heal(cluster);
     for (const rest of rests) await rest();
     if (rests.length > 0) {
-      await cluster.settled();
-      await cluster.agreed();
-      await cluster.checkLinks();
+      await cluster.ready();
+      await agreed(cluster);
+      await checkLinks(cluster);
     }
     await lasting(fault.restMs);
   }
 
   async #restock(): Promise<void> {
     if (this.#cluster.inStage('spare').length >= SPARE_PER_CHANGE) return;
-    await this.#cluster.restock(this.#network, RESTOCK);
+    await restock(this.#cluster, this.#network, RESTOCK);
     this.count('rollingRestart');
   }
 

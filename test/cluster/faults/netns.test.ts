@@ -1,7 +1,8 @@
 import t from 'tap';
 import { createPrng } from '../../../src/base/prng.js';
-import { testDirectory } from '../../fixtures/test-directory.js';
-import { FaultCluster } from './fault-cluster.js';
+import { eventually } from '../eventually.js';
+import { TestCluster } from '../test-cluster.js';
+import { checkLinks, FAULT_SETTINGS, heal } from './fault-cluster.js';
 import { NamespaceNetwork } from './namespaces.js';
 import { isolate } from './partitions.js';
 import { assertLinearizable } from './verify.js';
@@ -25,12 +26,8 @@ const skip = typeof network === 'string' ? network : false;
 
 t.test('packets are lost between hosts', { skip }, async (t) => {
   if (typeof network === 'string') return;
-  const cluster = FaultCluster.create(testDirectory(t), network);
-  t.teardown(async () => {
-    if (!t.passing()) t.comment(cluster.stderr);
-    await cluster.close();
-  });
-  await cluster.start();
+  const cluster = await TestCluster.start(t, { network, settings: FAULT_SETTINGS });
+  await checkLinks(cluster);
   const workload = new Workload({ cluster, prng: createPrng(1), clients: 6, restMs: 4 });
   workload.start();
   const faults = {
@@ -45,8 +42,8 @@ t.test('packets are lost between hosts', { skip }, async (t) => {
     const next = await cluster.leader('default', new Set([old.id]));
     t.not(next.id, old.id, `${name}: another replica leads`);
     const before = workload.count('ok');
-    await cluster.until('clients go on', 30_000, async () => workload.count('ok') > before + 60 || undefined);
-    await cluster.heal();
+    await eventually('clients go on', 30_000, async () => workload.count('ok') > before + 60 || undefined);
+    await heal(cluster);
     assertLinearizable(t, await workload.nextEpoch(), name);
   }
   assertLinearizable(t, await workload.stop(), 'afterwards');

@@ -2,9 +2,10 @@ import { assert, assertDefined } from '../../../src/base/assert.js';
 import { isKvorumError } from '../../../src/base/errors/error.js';
 import { KvorumClient } from '../../../src/client/client.js';
 import type { MembersChanged } from '../../../src/client/members.js';
+import { eventually } from '../eventually.js';
+import { addressesOf } from '../network.js';
+import type { Replica, TestCluster } from '../test-cluster.js';
 import { HttpCaller } from './callers.js';
-import type { FaultCluster, FaultReplica } from './fault-cluster.js';
-import { healthChecks, type HealthCheck } from './status.js';
 
 /** For one request; another replica is asked afterwards. */
 const ATTEMPT_MS = 2500;
@@ -14,6 +15,12 @@ const BACKOFF_MS = 50;
 const KNOWS_MS = 30_000;
 /** Longer than a replica takes to refuse: no answer would say nothing. */
 const REFUSAL_MS = 10_000;
+
+interface HealthCheck {
+  readonly name: string;
+  readonly ok: boolean;
+  readonly detail: string;
+}
 
 /** What a replica says of each of its groups when it was removed. */
 const REMOVED = 'removed from the cluster';
@@ -27,15 +34,15 @@ const WIPED = /wiped|another data directory/;
 export class Operator {
   /** Answers that were not success, by code. */
   readonly failures: Record<string, number> = {};
-  readonly #cluster: FaultCluster;
+  readonly #cluster: TestCluster;
   #asked = 0;
 
-  constructor(cluster: FaultCluster) {
+  constructor(cluster: TestCluster) {
     this.#cluster = cluster;
   }
 
   /** A spare replica runs, and waits to be added. */
-  async launch(): Promise<FaultReplica> {
+  async launch(): Promise<Replica> {
     const [joining] = this.#cluster.inStage('spare');
     assert(joining !== undefined, 'there is a spare replica');
     await joining.process.start();
@@ -44,15 +51,16 @@ export class Operator {
   }
 
   /** A replica that was launched becomes a voter. */
-  async add(added: FaultReplica): Promise<void> {
-    const { host, httpPort, id, peerPort, redisPort } = added;
-    const place = { id, peer: `${host}:${peerPort}`, http: `${host}:${httpPort}`, redis: `${host}:${redisPort}` };
-    await this.#untilDone(`add ${id}`, (client) => client.addMember(place, { promote: true, timeoutMs: ATTEMPT_MS }));
+  async add(added: Replica): Promise<void> {
+    const place = addressesOf(added);
+    await this.#untilDone(`add ${added.id}`, (client) =>
+      client.addMember(place, { promote: true, timeoutMs: ATTEMPT_MS }),
+    );
     added.stage = 'member';
   }
 
   /** Any member may be asked, also the one that goes. It is to be retired when there are no faults. */
-  async remove(leaving: FaultReplica): Promise<void> {
+  async remove(leaving: Replica): Promise<void> {
     leaving.stage = 'leaving';
     await this.#untilDone(`remove ${leaving.id}`, (client) =>
       client.removeMember(leaving.id, { timeoutMs: ATTEMPT_MS }),
@@ -60,7 +68,7 @@ export class Operator {
   }
 
   /** The others report that a replica was removed, also when it was down; then it is stopped. Not while there are faults. */
-  async retire(leaving: FaultReplica): Promise<void> {
+  async retire(leaving: Replica): Promise<void> {
     if (!leaving.process.running) await leaving.process.start();
     await this.#saysRemoved(leaving);
     await this.#refusesClients(leaving);
@@ -69,7 +77,7 @@ export class Operator {
   }
 
   /** The disk is empty, and the replica comes back as if nothing had happened. */
-  async wipe(victim: FaultReplica): Promise<void> {
+  async wipe(victim: Replica): Promise<void> {
     victim.stage = 'leaving';
     await victim.process.kill();
     this.#cluster.wipe(victim.id);
@@ -77,7 +85,7 @@ export class Operator {
   }
 
   /** It is refused under its id, and says so; a replica with a new id takes its place. Not while there are faults. */
-  async replaceWiped(victim: FaultReplica): Promise<void> {
+  async replaceWiped(victim: Replica): Promise<void> {
     if (!victim.process.running) await victim.process.start();
     await this.#saysWiped(victim);
     await this.#refusesClients(victim);
@@ -88,7 +96,7 @@ export class Operator {
   }
 
   /** A removed replica, with its old disk, stays out. Not while there are faults; it may have run through some. */
-  async turnAway(removed: FaultReplica): Promise<void> {
+  async turnAway(removed: Replica): Promise<void> {
     assert(removed.stage === 'removed', 'it was removed');
     if (!removed.process.running) await removed.process.start();
     await this.#saysRemoved(removed);
@@ -101,32 +109,28 @@ export class Operator {
     await removed.process.kill();
   }
 
-  async #saysRemoved(replica: FaultReplica): Promise<void> {
+  async #saysRemoved(replica: Replica): Promise<void> {
     await this.#says(replica, 'that it was removed', (checks) => {
       const groups = checks.filter(({ name }) => name.startsWith('group '));
       return groups.length > 0 && groups.every(({ detail, ok }) => !ok && detail === REMOVED);
     });
   }
 
-  async #saysWiped(replica: FaultReplica): Promise<void> {
+  async #saysWiped(replica: Replica): Promise<void> {
     await this.#says(replica, 'that its disk is another one', (checks) =>
       checks.some(({ detail, ok }) => !ok && WIPED.test(detail)),
     );
   }
 
-  async #says(
-    { http, id }: FaultReplica,
-    what: string,
-    said: (checks: readonly HealthCheck[]) => boolean,
-  ): Promise<void> {
-    await this.#cluster.until(`${id} says ${what}`, KNOWS_MS, async () => {
-      const checks = await healthChecks(http).catch(() => []);
-      return said(checks) || undefined;
+  async #says({ id }: Replica, what: string, said: (checks: readonly HealthCheck[]) => boolean): Promise<void> {
+    await eventually(`${id} says ${what}`, KNOWS_MS, async () => {
+      const { body } = await this.#cluster.ask(id, 'GET', '/healthz');
+      return said(body['checks'] as HealthCheck[]) || undefined;
     });
   }
 
   /** Neither a write nor a read, not even one that may be stale, is answered. */
-  async #refusesClients(replica: FaultReplica): Promise<void> {
+  async #refusesClients(replica: Replica): Promise<void> {
     for (const keyspace of ['default', 'loose']) {
       const caller = new HttpCaller(replica, keyspace, REFUSAL_MS);
       for (const kind of ['get', 'put'] as const) {
@@ -157,7 +161,7 @@ export class Operator {
   }
 
   /** One after the other; also those that are down or cut off, as an operator may not know it. */
-  #next(): FaultReplica {
+  #next(): Replica {
     const asked = this.#cluster.replicas.filter(({ stage }) => stage !== 'joining');
     return assertDefined(asked[this.#asked++ % asked.length], 'there are members');
   }

@@ -1,5 +1,7 @@
 import t, { type Test } from 'tap';
 import { KvorumClient } from '../../../src/client/client.js';
+import { eventually } from '../eventually.js';
+import { heal, served } from './fault-cluster.js';
 import { runningCluster, lasting } from './fixture.js';
 import { isolate, partPair, type Side } from './partitions.js';
 import { assertLinearizable } from './verify.js';
@@ -22,14 +24,14 @@ t.test('a leader that is cut off, receives nothing, or reaches no replica', asyn
     const old = await cluster.leader();
     isolate(network, old.id, side);
     const next = await cluster.leader('default', new Set([old.id]));
-    await cluster.until('the old leader steps down', 30_000, async () => {
+    await eventually('the old leader steps down', 30_000, async () => {
       const { keyspaces } = await cluster.status(old.id);
       return keyspaces.every(({ role }) => role !== 'leader') || undefined;
     });
     t.not(next.id, old.id, `isolated ${side}: another replica leads, and the old one knows that it does not`);
     const before = workload.count('ok');
-    await cluster.until('clients go on', 30_000, async () => workload.count('ok') > before + 100 || undefined);
-    await cluster.heal();
+    await eventually('clients go on', 30_000, async () => workload.count('ok') > before + 100 || undefined);
+    await heal(cluster);
     assertLinearizable(t, await workload.nextEpoch(), `isolated ${side} and healed`);
   }
   assertLinearizable(t, await workload.stop(), 'afterwards');
@@ -38,7 +40,7 @@ t.test('a leader that is cut off, receives nothing, or reaches no replica', asyn
 
 t.test('a cut-off replica promises nothing, and a healed one catches up', async (t) => {
   // A busy machine may elect another leader just then: then the write is refused, and it is done again.
-  await cluster.until('a write that only a leader has', 50_000, async () => {
+  await eventually('a write that only a leader has', 50_000, async () => {
     const code = await writeAlone(t);
     return code === 'outcome_unknown' || undefined;
   });
@@ -48,7 +50,7 @@ t.test('a cut-off replica promises nothing, and a healed one catches up', async 
 async function writeAlone(t: Test): Promise<string | undefined> {
   const old = await cluster.leader();
   using alone = new KvorumClient({ node: old.http, timeoutMs: REQUEST_MS });
-  await cluster.served('a write', () => alone.put('x', 'before'));
+  await served('a write', () => alone.put('x', 'before'));
   isolate(network, old.id, 'both');
   const lost = alone.put('x', 'alone').then(
     () => 'acknowledged',
@@ -56,13 +58,13 @@ async function writeAlone(t: Test): Promise<string | undefined> {
   );
   const next = await cluster.leader('default', new Set([old.id]));
   using majority = new KvorumClient({ node: next.http, timeoutMs: REQUEST_MS });
-  await cluster.served('a write of the majority', () => majority.put('x', 'majority'));
+  await served('a write of the majority', () => majority.put('x', 'majority'));
   const code = await lost;
   t.not(code, 'acknowledged', `a write that the cut-off leader alone has is not acknowledged: ${code}`);
   await t.rejects(alone.get('x'), 'a read is not answered from the past');
   t.equal((await alone.get('x', { consistency: 'stale' }))?.value, 'before', 'unless the past is asked for');
-  await cluster.heal();
-  const item = await cluster.served('a read', () => alone.get('x'));
+  await heal(cluster);
+  const item = await served('a read', () => alone.get('x'));
   t.equal(item?.value, 'majority', 'what the majority acknowledged is there');
   return code;
 }
@@ -74,14 +76,14 @@ t.test('a pair without a link between them leaves the leader alone', async (t) =
   workload.start();
   partPair(network, leader.id, other ?? '');
   // A busy machine may cost an election; a replica that stands for one again and again leaves no time without.
-  await cluster.until('a follower on the other side confirms the leader: no elections', 60_000, async () => {
+  await eventually('a follower on the other side confirms the leader: no elections', 60_000, async () => {
     const before = await terms();
     await lasting(LONG_MS);
     return (await terms()) === before || undefined;
   });
   const served = workload.count('ok');
-  await cluster.until('work goes on', 30_000, async () => workload.count('ok') > served + 50 || undefined);
-  await cluster.heal();
+  await eventually('work goes on', 30_000, async () => workload.count('ok') > served + 50 || undefined);
+  await heal(cluster);
   assertLinearizable(t, await workload.stop(), 'a partial partition');
 });
 

@@ -1,4 +1,4 @@
-import type { FaultNetwork } from './network.js';
+import type { FaultNetwork } from '../network.js';
 
 /** Partitions in the forms that break things (rule F3). */
 export type Side = 'both' | 'in' | 'out';

@@ -1,6 +1,8 @@
 import t from 'tap';
 import { isKvorumError } from '../../../src/base/errors/error.js';
 import { KvorumClient } from '../../../src/client/client.js';
+import { eventually } from '../eventually.js';
+import { served } from './fault-cluster.js';
 import { runningCluster } from './fixture.js';
 import { RedisCaller } from './redis-caller.js';
 import { assertLinearizable } from './verify.js';
@@ -25,18 +27,18 @@ t.test('a leader that was paused for longer than an election reads nothing stale
     const old = await cluster.leader();
     using http = new KvorumClient({ node: old.http, timeoutMs: WAIT_MS });
     const redis = Array.from({ length: READERS }, () => new RedisCaller(old, 'default', WAIT_MS));
-    await cluster.served('a write', () => http.put('x', `old ${round}`));
+    await served('a write', () => http.put('x', `old ${round}`));
     await Promise.all(redis.map((caller) => caller.request('GET', 'x'))); // Connected before the pause.
     old.process.pause();
     const next = await cluster.leader('default', new Set([old.id]));
     using other = new KvorumClient({ node: next.http, timeoutMs: WAIT_MS });
-    await cluster.served('a write of the others', () => other.put('x', `new ${round}`));
+    await served('a write of the others', () => other.put('x', `new ${round}`));
     // These wait in the sockets of a process that does not run.
     const overHttp = Array.from({ length: READERS }, async () => (await http.get('x'))?.value ?? 'absent');
     const overRedis = redis.map((caller) => caller.request('GET', 'x'));
     const late = http.cas('x', `old ${round}`, 'from the past');
     late.catch(() => undefined);
-    await cluster.served('a read', () => other.get('x')); // By the time of this answer everything is written.
+    await served('a read', () => other.get('x')); // By the time of this answer everything is written.
     old.process.resume();
     for (const answer of await Promise.allSettled(overHttp)) {
       if (answer.status === 'fulfilled') t.equal(answer.value, `new ${round}`, 'over HTTP');
@@ -48,9 +50,9 @@ t.test('a leader that was paused for longer than an election reads nothing stale
       note(answer.kind === 'reply' ? 'read' : 'refused');
     }
     await t.rejects(late, 'a condition on the past does not hold');
-    t.equal((await cluster.served('a read', () => other.get('x')))?.value, `new ${round}`);
+    t.equal((await served('a read', () => other.get('x')))?.value, `new ${round}`);
     for (const caller of redis) caller.close();
-    await cluster.settled();
+    await cluster.ready();
   }
   assertLinearizable(t, await workload.stop(), 'around the pauses');
   t.comment(`waiting reads: ${JSON.stringify([...answers])}; ${JSON.stringify(workload.tally)}`);
@@ -60,11 +62,11 @@ t.test('all replicas pause at once, and nothing is lost', async (t) => {
   const workload = new Workload({ cluster, prng, clients: 5 });
   workload.start();
   for (let round = 0; round < ROUNDS; round++) {
-    await cluster.until('requests', 30_000, async () => workload.count('ok') > (round + 1) * 100 || undefined);
+    await eventually('requests', 30_000, async () => workload.count('ok') > (round + 1) * 100 || undefined);
     for (const { process } of cluster.replicas) process.pause();
     await new Promise((resolve) => setTimeout(resolve, 400)); // Longer than any election timeout.
     for (const { process } of cluster.replicas) process.resume();
-    await cluster.settled();
+    await cluster.ready();
   }
   assertLinearizable(t, await workload.stop(), 'around the pauses of all');
 });

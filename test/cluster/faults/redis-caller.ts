@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { assert } from '../../../src/base/assert.js';
 import { encodeRequest, replyEnd } from '../../fixtures/resp-wire.js';
-import type { FaultReplica } from './fault-cluster.js';
+import type { Replica } from '../test-cluster.js';
 import type { Ending, Intent } from './history.js';
 
 /** A reply, or why there is none. `lost` with `sent`: the request may have been carried out. */
@@ -15,14 +15,14 @@ const NOTHING_HAPPENED: ReadonlySet<string> = new Set(['CLUSTERDOWN', 'TRYAGAIN'
 
 /** The Redis protocol over a raw socket: no library between the bytes and what is recorded. */
 export class RedisCaller {
-  readonly #target: Pick<FaultReplica, 'host' | 'redisPort'>;
+  readonly #target: Pick<Replica, 'host' | 'redisPort'>;
   readonly #keyspace: string;
   readonly #timeoutMs: number;
   #socket: Socket | null = null;
   #received = Buffer.alloc(0);
   #settle: ((answer: RedisAnswer) => void) | null = null;
 
-  constructor(target: Pick<FaultReplica, 'host' | 'redisPort'>, keyspace: string, timeoutMs: number) {
+  constructor(target: Pick<Replica, 'host' | 'redisPort'>, keyspace: string, timeoutMs: number) {
     this.#target = target;
     this.#keyspace = keyspace;
     this.#timeoutMs = timeoutMs;

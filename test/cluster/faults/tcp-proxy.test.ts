@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import t, { type Test } from 'tap';
 import { createPrng } from '../../../src/base/prng.js';
-import { eventually } from '../process-cluster.js';
+import { eventually } from '../eventually.js';
 import { portsBelowEphemeral } from '../ports.js';
 import { abort } from './abort.js';
 import { TcpProxy } from './tcp-proxy.js';

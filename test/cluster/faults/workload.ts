@@ -1,12 +1,12 @@
 import { assertDefined } from '../../../src/base/assert.js';
 import type { Prng } from '../../../src/base/prng.js';
 import type { Session } from '../../../src/client/client.js';
+import type { TestCluster } from '../test-cluster.js';
 import { callerFor, type Caller, type Protocol } from './callers.js';
-import type { FaultCluster } from './fault-cluster.js';
 import { History, type Ending, type Intent } from './history.js';
 
 export interface WorkloadOptions {
-  readonly cluster: FaultCluster;
+  readonly cluster: TestCluster;
   readonly prng: Prng;
   /** Half of them speak HTTP, half the Redis protocol. */
   readonly clients: number;
@@ -167,11 +167,11 @@ export class Workload {
 
 /** One client's connections, to the replicas that there are. */
 class Callers {
-  readonly #cluster: FaultCluster;
+  readonly #cluster: TestCluster;
   readonly #open: (id: string) => Caller;
   readonly #callers = new Map<string, Caller>();
 
-  constructor(cluster: FaultCluster, protocol: Protocol, keyspace: string) {
+  constructor(cluster: TestCluster, protocol: Protocol, keyspace: string) {
     this.#cluster = cluster;
     this.#open = (id) => callerFor(protocol, cluster.replica(id), keyspace, TIMEOUT_MS);
   }

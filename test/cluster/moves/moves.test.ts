@@ -1,18 +1,10 @@
 import t from 'tap';
 import { testDirectory } from '../../fixtures/test-directory.js';
-import { portsBelowEphemeral } from '../ports.js';
 import { growAndShrink } from './run.js';
 
 for (const engine of ['lww', 'raft']) {
   t.test(`6 replicas become 8 and 6 again while clients use a ${engine} keyspace`, { timeout: 300_000 }, async (t) => {
-    const cluster = {
-      folder: testDirectory(t),
-      ports: await portsBelowEphemeral(16),
-      engine,
-      partitions: 8,
-      delayMs: 0,
-      fsync: false,
-    };
+    const cluster = { folder: testDirectory(t), engine, partitions: 8, delayMs: 0, fsync: false };
     const report = await growAndShrink(cluster, { clients: 6, keys: 60, rate: 50 }, 0);
     for (const { moves, name } of report.phases)
       if (moves !== null) {

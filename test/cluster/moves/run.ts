@@ -1,7 +1,9 @@
 import type { Histogram } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { connect, type KvorumClient } from '../../../src/client/client.js';
+import type { TestCluster } from '../test-cluster.js';
 import { CheckingClients, type Load } from './clients.js';
-import { COMING, GeoCluster, REPLICAS, regionOf, type GeoOptions } from './cluster.js';
+import { add, COMING, geoCluster, holdersOf, REPLICAS, regionOf, type GeoOptions } from './cluster.js';
 import { fewestMoves, movesBetween } from './fewest-moves.js';
 
 /** Between two looks at moves that are under way. */
@@ -26,8 +28,10 @@ export interface MovesReport {
 
 /** 6 replicas become 8 and then 6 again, while clients write and read. `restSeconds`: how long is measured before and after. */
 export async function growAndShrink(options: GeoOptions, load: Load, restSeconds: number): Promise<MovesReport> {
-  const cluster = new GeoCluster(options);
-  const clients = new CheckingClients(cluster.nodes, load);
+  const cluster = await geoCluster(options);
+  const nodes = cluster.members.map(({ http }) => http);
+  using client = connect({ nodes });
+  const clients = new CheckingClients(nodes, load);
   const phases: Phase[] = [];
   const phase = async (name: string, work: () => Promise<Phase['moves']>): Promise<void> => {
     clients.beginPhase();
@@ -37,18 +41,21 @@ export async function growAndShrink(options: GeoOptions, load: Load, restSeconds
   };
   const rest = async (): Promise<null> => sleep(restSeconds * 1000, null);
   try {
-    await cluster.start();
+    await cluster.startAll();
     await clients.start();
     await phase('before', rest);
     await phase('2 join', async () => {
-      for (const id of COMING) await cluster.add(id);
+      for (const id of COMING) await add(cluster, client, id);
       return null;
     });
-    await phase('6 → 8', () => rebalance(cluster, []));
+    await phase('6 → 8', () => rebalance(cluster, client, []));
     await phase('between', rest);
-    await phase('8 → 6', () => rebalance(cluster, COMING));
+    await phase('8 → 6', () => rebalance(cluster, client, COMING));
     await phase('2 are removed', async () => {
-      for (const id of COMING) await cluster.remove(id);
+      for (const id of COMING) {
+        await client.removeMember(id);
+        await cluster.kill(id);
+      }
       return null;
     });
     await phase('after', rest);
@@ -59,7 +66,7 @@ export async function growAndShrink(options: GeoOptions, load: Load, restSeconds
       writes,
       failed: Object.fromEntries(failed),
       outdatedReads,
-      lost: await clients.lost(cluster.nodes),
+      lost: await clients.lost(nodes),
     };
   } finally {
     await clients.stop();
@@ -69,11 +76,15 @@ export async function growAndShrink(options: GeoOptions, load: Load, restSeconds
 }
 
 /** Resolves when all moves are done. */
-async function rebalance(cluster: GeoCluster, drain: readonly string[]): Promise<Phase['moves']> {
-  const before = await cluster.holders();
-  const plan = await cluster.client.rebalance({ drain });
-  while (!(await cluster.client.rebalanceProgress()).done) await sleep(LOOK_MS);
-  const after = await cluster.holders();
+async function rebalance(
+  cluster: TestCluster,
+  client: KvorumClient,
+  drain: readonly string[],
+): Promise<Phase['moves']> {
+  const before = await holdersOf(cluster);
+  const plan = await client.rebalance({ drain });
+  while (!(await client.rebalanceProgress()).done) await sleep(LOOK_MS);
+  const after = await holdersOf(cluster);
   const staying = REPLICAS.filter((id) => !drain.includes(id));
   return {
     planned: plan.moves,

@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { projectRoot } from '../../fixtures/project-root.js';
 import { CURRENT_CLI } from '../../compat/build.js';
-import { eventually } from '../process-cluster.js';
+import { eventually } from '../eventually.js';
 import { commandsOf } from './page.js';
 
 /** What comes at once comes later on a machine with too much to do. */

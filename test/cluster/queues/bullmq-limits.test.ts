@@ -3,7 +3,7 @@ import { FlowProducer, Queue, Worker, type Job } from 'bullmq';
 import { Redis } from 'ioredis';
 import t from 'tap';
 import { effort } from '../../fixtures/effort.js';
-import { Replicas } from './replicas.js';
+import { startReplicas, termsOf } from './replicas.js';
 
 const COMPLETED_JOBS = effort(5000, 200_000);
 const CHILDREN = effort(500, 20_000);
@@ -11,10 +11,10 @@ const JOBS_PER_SCRIPT = 5000;
 
 t.setTimeout(900_000);
 // The time limit is the only setting that differs: this test shares the machine with others.
-const replicas = await Replicas.start(t, { engine: 'raft' }, () => ({ limits: { commandTimeMs: 300_000 } }));
-const leader = await replicas.leader();
-const connection = { host: '127.0.0.1', port: replicas.all.find((replica) => replica !== leader)?.redisPort ?? 0 };
-const terms = await replicas.terms();
+const cluster = await startReplicas(t, { engine: 'raft' }, { limits: { commandTimeMs: 300_000 } });
+const leader = await cluster.leader();
+const connection = { host: '127.0.0.1', port: cluster.members.find((replica) => replica !== leader)?.redisPort ?? 0 };
+const terms = await termsOf(cluster);
 
 /** Resolves when the worker has completed or failed its next job. */
 function nextEnd(worker: Worker): Promise<unknown> {
@@ -60,5 +60,5 @@ t.test('a flow has many children', async (t) => {
 });
 
 t.test('no term has risen', async (t) => {
-  t.same(await replicas.terms(), terms);
+  t.same(await termsOf(cluster), terms);
 });

@@ -3,8 +3,9 @@ import { pathToFileURL } from 'node:url';
 import { FlowProducer, Queue, QueueEvents, Worker, type Job, type JobsOptions, type RedisOptions } from 'bullmq';
 import t, { type Test } from 'tap';
 import { effort, IS_LONG } from '../../fixtures/effort.js';
+import type { TestCluster } from '../test-cluster.js';
 import { runThroughKills, type QueueApplication } from './kills.js';
-import { Replicas } from './replicas.js';
+import { startReplicas, writeDocumentedFile } from './replicas.js';
 
 /** The number of jobs that one script of `drain` or `clean` removes. */
 const MANY_JOBS = effort(200, 2000);
@@ -127,8 +128,8 @@ class BullApplication implements QueueApplication {
   }
 }
 
-async function startApplication(t: Test, replicas: Replicas): Promise<BullApplication> {
-  const file = pathToFileURL(replicas.writeDocumentedFile('connection.mjs'));
+async function startApplication(t: Test, cluster: TestCluster): Promise<BullApplication> {
+  const file = pathToFileURL(writeDocumentedFile(cluster, 'connection.mjs'));
   const { connection } = (await import(file.href)) as { connection: RedisOptions };
   const application = new BullApplication(connection);
   t.teardown(() => application.close());
@@ -139,9 +140,9 @@ const KEYSPACES = [{ engine: 'raft' }, ...(IS_LONG ? [{ engine: 'semisync', writ
 
 for (const keyspace of KEYSPACES) {
   t.test(`BullMQ on ${keyspace.engine} loses no job while the leader and its own replica are killed`, async (t) => {
-    const replicas = await Replicas.start(t, keyspace);
-    const application = await startApplication(t, replicas);
-    await runThroughKills(t, replicas, application);
+    const cluster = await startReplicas(t, keyspace);
+    const application = await startApplication(t, cluster);
+    await runThroughKills(t, cluster, application);
     t.same(await application.removeMany((queue) => queue.drain()), [MANY_JOBS, 0], 'drain');
     t.same(await application.removeMany((queue) => queue.clean(-60_000, 0, 'wait')), [MANY_JOBS, 0], 'clean');
   });
@@ -149,7 +150,7 @@ for (const keyspace of KEYSPACES) {
 
 if (IS_LONG) {
   t.test('BullMQ runs in a keyspace with partitions if its keys have a hash tag', async (t) => {
-    const application = await startApplication(t, await Replicas.start(t, { engine: 'raft', partitions: 4 }));
+    const application = await startApplication(t, await startReplicas(t, { engine: 'raft', partitions: 4 }));
     await t.resolves(application.runExamples());
   });
 }

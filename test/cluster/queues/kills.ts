@@ -1,7 +1,7 @@
 import type { Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
-import { eventually, PATIENCE_MS } from '../process-cluster.js';
-import type { Replica, Replicas } from './replicas.js';
+import { eventually, PATIENCE_MS } from '../eventually.js';
+import type { Replica, TestCluster } from '../test-cluster.js';
 
 /** A producer and workers of one queue library. Jobs are numbered from 0. */
 export interface QueueApplication {
@@ -89,25 +89,30 @@ class Run {
   }
 }
 
+async function transferLeadership(cluster: TestCluster, { id }: Replica): Promise<void> {
+  const client = cluster.client(id);
+  await eventually(`the leadership of ${id}`, PATIENCE_MS, () => client.transferLeader(id));
+}
+
 /**
  * Runs jobs while the leader is killed, with the application's connections at a follower; and then while that follower,
  * now the leader, is killed. No acknowledged job may be lost by the store.
  */
-export async function runThroughKills(t: Test, replicas: Replicas, application: QueueApplication): Promise<void> {
+export async function runThroughKills(t: Test, cluster: TestCluster, application: QueueApplication): Promise<void> {
   const run = new Run(application);
   try {
     await application.runExamples();
-    const own = await replicas.leader();
+    const own = await cluster.leader();
     const other = assertDefined(
-      replicas.all.find((replica) => replica !== own),
+      cluster.members.find((replica) => replica !== own),
       'there are three replicas',
     );
-    await replicas.transferLeadership(other);
+    await transferLeadership(cluster, other);
     await run.kill(other);
-    await replicas.restart();
+    await cluster.startAll();
     await run.drain();
 
-    await replicas.transferLeadership(own);
+    await transferLeadership(cluster, own);
     await run.kill(own);
     await run.drain();
     await application.runExamples();

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import t from 'tap';
 import { runThroughKills, type QueueApplication } from './kills.js';
-import { Replicas } from './replicas.js';
+import { startReplicas, writeDocumentedFile } from './replicas.js';
 
 const FIXTURES = resolve('test/fixtures/queues');
 /** Debian's packages are for its own Python. */
@@ -150,10 +150,10 @@ class ExternalApplication implements QueueApplication {
 
 for (const [name, library] of Object.entries(LIBRARIES)) {
   t.test(`the store loses no job of ${name} while the leader and the client's own replica are killed`, async (t) => {
-    const replicas = await Replicas.start(t);
-    replicas.writeDocumentedFile(library.configuration);
-    const application = new ExternalApplication(library, replicas.folder);
+    const cluster = await startReplicas(t);
+    writeDocumentedFile(cluster, library.configuration);
+    const application = new ExternalApplication(library, cluster.folder);
     t.teardown(() => application.close());
-    await runThroughKills(t, replicas, application);
+    await runThroughKills(t, cluster, application);
   });
 }

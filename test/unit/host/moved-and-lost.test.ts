@@ -5,7 +5,7 @@ import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import type { PlacementControl } from '../../../src/replica/system-control.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { eventually } from '../../cluster/process-cluster.js';
+import { eventually } from '../../cluster/eventually.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const REPLICAS = 5;

@@ -5,7 +5,7 @@ import { partitionOf } from '../../../src/base/hash-slot.js';
 import type { Keyspace } from '../../../src/replica/router.js';
 import { statusOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { projectRoot } from '../../fixtures/project-root.js';
-import { eventually } from '../../cluster/process-cluster.js';
+import { eventually } from '../../cluster/eventually.js';
 import { ENGINES, startRegions, type Engine, type RegionCluster } from '../../fixtures/region-cluster.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
 

@@ -4,7 +4,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { eventually } from '../../cluster/process-cluster.js';
+import { eventually } from '../../cluster/eventually.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const KEYS = Array.from({ length: 100 }, (_, at) => `k${at}`);

@@ -3,7 +3,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { METRICS } from '../../../src/observe/catalogue.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
-import { eventually } from '../../cluster/process-cluster.js';
+import { eventually } from '../../cluster/eventually.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { alerts, shown } from '../../fixtures/monitoring.js';
 import { testDirectory } from '../../fixtures/test-directory.js';

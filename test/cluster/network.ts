@@ -1,8 +1,8 @@
-import { assertDefined } from '../../../src/base/assert.js';
-import type { Prng } from '../../../src/base/prng.js';
-import { giveBackPorts, portsBelowEphemeral } from '../ports.js';
-import type { PipeFaults } from './fault-pipe.js';
-import { TcpProxy } from './tcp-proxy.js';
+import { assert, assertDefined } from '../../src/base/assert.js';
+import type { Prng } from '../../src/base/prng.js';
+import { giveBackPorts, portsBelowEphemeral } from './ports.js';
+import type { PipeFaults } from './faults/fault-pipe.js';
+import { TcpProxy } from './faults/tcp-proxy.js';
 
 /** Where one replica runs and listens. */
 export interface Place {
@@ -29,12 +29,33 @@ export interface FaultNetwork {
   close(): Promise<void>;
 }
 
-/** A network on which places come and go. */
-export interface GrowingNetwork extends FaultNetwork {
-  /** Further places, for replicas that join. */
-  extend(count: number): Promise<void>;
-  /** Places where nobody will ever live again. */
-  abandon(ids: ReadonlySet<string>): Promise<void>;
+/** The addresses of a place, as a topology and `addMember` take them. */
+export function addressesOf({
+  host,
+  httpPort,
+  id,
+  peerPort,
+  redisPort,
+}: Place): Record<'id' | 'peer' | 'http' | 'redis', string> {
+  return { id, peer: `${host}:${peerPort}`, http: `${host}:${httpPort}`, redis: `${host}:${redisPort}` };
+}
+
+async function loopbackPlace(id: string, joining: boolean): Promise<Place> {
+  const [peerPort = 0, httpPort = 0, redisPort = 0] = await portsBelowEphemeral(3);
+  return { id, host: '127.0.0.1', peerPort, httpPort, redisPort, joining, wrapper: [] };
+}
+
+/** The loopback interface, on which replicas dial each other directly. */
+export async function directNetwork(replicas: readonly { id: string; joining?: boolean }[]): Promise<FaultNetwork> {
+  const places: Place[] = [];
+  for (const { id, joining = false } of replicas) places.push(await loopbackPlace(id, joining));
+  return {
+    places,
+    dialled: (_, to) => `127.0.0.1:${places.find(({ id }) => id === to)?.peerPort}`,
+    cut: () => assert(false, 'only a network with proxies or namespaces can cut a link'),
+    heal: async () => undefined,
+    close: async () => undefined,
+  };
 }
 
 /** Names for n replicas. */
@@ -47,7 +68,7 @@ function pairKey(from: string, to: string): string {
 }
 
 /** The loopback interface, with a proxy on each directed link: `a` dials `b` through a proxy that only `a` knows. */
-export class ProxyNetwork implements GrowingNetwork {
+export class ProxyNetwork implements FaultNetwork {
   readonly #proxies = new Map<string, TcpProxy>();
   readonly #prng: Prng;
   #places: readonly Place[] = [];
@@ -69,10 +90,12 @@ export class ProxyNetwork implements GrowingNetwork {
     return this.#places;
   }
 
+  /** Adds places for replicas that join. */
   async extend(count: number): Promise<void> {
     await this.#add(count, true);
   }
 
+  /** Frees places that no replica will use again. */
   async abandon(ids: ReadonlySet<string>): Promise<void> {
     const abandoned = this.#places.filter(({ id }) => ids.has(id));
     this.#places = this.#places.filter(({ id }) => !ids.has(id));
@@ -87,20 +110,16 @@ export class ProxyNetwork implements GrowingNetwork {
   }
 
   async #add(count: number, joining: boolean): Promise<void> {
-    const links = count * (count - 1) + 2 * count * this.#places.length;
-    const ports = await portsBelowEphemeral(count * 3 + links);
-    const next = (): number => assertDefined(ports.pop(), 'enough ports were asked for');
-    const added = replicaIds(count, this.#named + 1).map((id): Place => {
-      return { id, host: '127.0.0.1', peerPort: next(), httpPort: next(), redisPort: next(), joining, wrapper: [] };
-    });
+    for (const id of replicaIds(count, this.#named + 1))
+      this.#places = [...this.#places, await loopbackPlace(id, joining)];
     this.#named += count;
-    this.#places = [...this.#places, ...added];
     for (const from of this.#places) {
       for (const to of this.#places) {
         const key = pairKey(from.id, to.id);
         if (from === to || this.#proxies.has(key)) continue;
         const target = { host: to.host, port: to.peerPort };
-        this.#proxies.set(key, await TcpProxy.listen({ port: next(), target, prng: this.#prng.fork(key) }));
+        const [port = 0] = await portsBelowEphemeral(1);
+        this.#proxies.set(key, await TcpProxy.listen({ port, target, prng: this.#prng.fork(key) }));
       }
     }
   }

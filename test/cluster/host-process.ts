@@ -1,14 +1,13 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
-import { assert, assertDefined } from '../../../src/base/assert.js';
+import { assert, assertDefined } from '../../src/base/assert.js';
+import { CURRENT_CLI } from '../compat/build.js';
 
-const EXECUTABLE = fileURLToPath(new URL('../../../src/cli/kvorum.cjs', import.meta.url));
 /** Between two attempts to reach a process that starts, and how long an attempt may take. */
-const POLL_MS = 30;
+const POLL_MS = 50;
 const ASK_MS = 5000;
-/** What a host process has said last; enough to see why it ended. */
-const STDERR_CHARS_MAX = 20_000;
+/** Bounds the output that a soak test keeps. */
+const STDERR_CHARS_MAX = 1_000_000;
 
 /** Every process that runs: ended with this one, whatever ends it. A stopped process ends by SIGKILL too. */
 const LIVING = new Set<ChildProcess>();
@@ -26,7 +25,13 @@ for (const [signal, number] of [
   process.once(signal, () => process.exit(128 + number));
 }
 
-/** One `kvorum start`, with one replica of the cluster. */
+export interface Launch {
+  /** The `kvorum` of the version to run. Default: this build. */
+  readonly cli?: string;
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+/** A `kvorum start` that can be ended and started again. */
 export class HostProcess {
   readonly #topologyFile: string;
   /** Base of the replica's HTTP addresses. */
@@ -35,7 +40,10 @@ export class HostProcess {
   readonly #wrapper: readonly string[];
   #child: ChildProcess | null = null;
   #paused = false;
+  /** The output of all runs. */
   stderr = '';
+  /** Resolves, when the last run ends, to its exit code or signal, and to its output. */
+  ended: Promise<{ readonly exit: number | string; readonly stderr: string }> | undefined;
 
   constructor(topologyFile: string, http: string, wrapper: readonly string[]) {
     this.#http = http;
@@ -56,22 +64,25 @@ export class HostProcess {
    * Resolves when the replica listens; it prints its endpoints when it has a leader, and a removed one never has.
    * Rejects when the process ends before.
    */
-  async start(): Promise<void> {
+  async start({ cli = CURRENT_CLI, env }: Launch = {}): Promise<void> {
     assert(!this.running, 'a process is started when the one before has ended');
-    const words = [...this.#wrapper, process.execPath, EXECUTABLE, 'start', this.#topologyFile];
-    const child = spawn(assertDefined(words[0], 'a command'), words.slice(1), { stdio: ['ignore', 'ignore', 'pipe'] });
+    const words = [...this.#wrapper, process.execPath, cli, 'start', this.#topologyFile];
+    const child = spawn(assertDefined(words[0], 'a command'), words.slice(1), {
+      stdio: ['ignore', 'ignore', 'pipe'],
+      env: { ...process.env, ...env },
+    });
     this.#child = child;
     this.#paused = false;
     LIVING.add(child);
     child.once('exit', () => LIVING.delete(child));
+    let stderr = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
+      stderr = (stderr + text).slice(-STDERR_CHARS_MAX);
       this.stderr = (this.stderr + text).slice(-STDERR_CHARS_MAX);
     });
-    const ended = new Promise<never>((_, reject) => {
-      child.once('error', reject);
-      child.once('exit', (code, signal) => reject(new Error(`ended with ${code ?? signal}: ${this.stderr}`)));
-    });
-    await Promise.race([this.#listening(child), ended]);
+    this.ended = once(child, 'close').then(([code, signal]) => ({ exit: (code ?? signal) as number | string, stderr }));
+    await this.#listening(child);
+    if (!this.running) throw new Error(`ended with ${(await this.ended).exit}: ${stderr.slice(-4000)}`);
   }
 
   async #listening(child: ChildProcess): Promise<void> {
