@@ -160,6 +160,7 @@ async function startReleased(t: Test, from: Released): Promise<{ cluster: TestCl
   const cluster = await TestCluster.of(t, { settings: { ...SETTINGS, keyspaces: EVERY_ENGINE } });
   await cluster.startAll({ cli: from.cli });
   const load = new Load(cluster);
+  t.teardown(() => load.stop());
   await load.until(WRITES);
   await untilCheckpoints(cluster, hasLmdb(from) ? 'gen-' : 'MANIFEST');
   return { cluster, load };

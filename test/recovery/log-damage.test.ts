@@ -120,20 +120,19 @@ t.test('every bit of a middle segment flipped: refused, or nothing is lost', asy
   let kept = 0;
   let lost = 0;
   const damaged = fs.clone();
-  for (let at = 0; at < bytes.length; at++) {
-    for (let bit = 0; bit < 8; bit++) {
-      const flipped = Buffer.from(bytes);
-      flipped[at] = (flipped[at] ?? 0) ^ (1 << bit);
-      damaged.replace(path, flipped);
-      const after = recover(damaged);
-      if (after instanceof Error) refused++;
-      else if (lastIndex(after) === last && contiguous(after)) kept++;
-      else lost++;
-    }
+  const bits = Array.from({ length: 8 * bytes.length }, (_, bit) => bit).filter((bit) => bit % effort(7, 1) === 0);
+  for (const bit of bits) {
+    const flipped = Buffer.from(bytes);
+    flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit % 8));
+    damaged.replace(path, flipped);
+    const after = recover(damaged);
+    if (after instanceof Error) refused++;
+    else if (lastIndex(after) === last && contiguous(after)) kept++;
+    else lost++;
   }
   t.equal(lost, 0);
-  t.equal(refused + kept, bytes.length * 8);
-  t.ok(refused > 0.99 * bytes.length * 8, `${refused} refused, ${kept} harmless`);
+  t.equal(refused + kept, bits.length);
+  t.ok(refused > 0.99 * bits.length, `${refused} refused, ${kept} harmless`);
 });
 
 t.test('a flip in the last segment: refused when a later record confirms it, else a torn tail', async (t) => {
@@ -334,7 +333,7 @@ t.test('fail or crash at every operation: acknowledged <= recovered <= submitted
   const faults: Fault[] = ['EIO', 'ENOSPC', 'short write', 'crash before', 'crash after'];
   const wrong: string[] = [];
   let runs = 0;
-  for (let failAt = 1; failAt <= clean.operations; failAt++) {
+  for (let failAt = 1; failAt <= clean.operations; failAt += effort(3, 1)) {
     for (const fault of faults) {
       const fs = new SimulatedFileSystem({ failAt, fault });
       const { acknowledged, submitted, cutTo } = await run(fs);

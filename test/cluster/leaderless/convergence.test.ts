@@ -100,7 +100,7 @@ t.test('the causal API of all replicas can be served by one', async (t) => {
   const body = { 'causal-metadata': written.body['causal-metadata'] };
   t.match(await cluster.ask('n2', 'DELETE', '/kvs/x', body), { status: 200, body: { result: 'deleted' } });
   await cluster.kill('n1');
-  const request = { body: { value: '1', ...body } };
+  const request = { value: '1', ...body };
   // The first request may find a connection that has just ended: then its outcome is unknown.
   await until('n3 cannot reach n1', async () => {
     return (await cluster.ask('n3', 'PUT', '/kvs/x', request)).status === 503;
