@@ -130,7 +130,7 @@ async function listing(url: string): Promise<unknown> {
 }
 
 async function loggedPayloads(dir: string): Promise<readonly Uint8Array[]> {
-  const identity = { cluster: 'compat', replica: replicaId('n1') };
+  const identity = { cluster: 'test', replica: replicaId('n1') };
   const storage = await openStorage({ dir, identity, segmentBytes: 64 * 1024 * 1024, fsync: false });
   const { baseIndex, entries } = assertDefined(storage.log.recovered.get(groupId('default', 0)), 'the group has a log');
   await storage.close();
