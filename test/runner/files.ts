@@ -52,6 +52,7 @@ const LONG_ONLY: readonly string[] = [
   'recovery/failing-entries',
   'recovery/legacy-lmdb-',
   'sim/order-statistic',
+  'sim/runs',
   'sim/sweeps',
   'unit/host/layouts',
   'unit/host/levels',
