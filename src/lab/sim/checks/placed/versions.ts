@@ -3,8 +3,9 @@ import { RELEASE_0_3, CURRENT_RELEASE, type Release } from '../../../../base/rel
 import type { Entry } from '../../../../engines/entry.js';
 import type { EngineMessage } from '../../../../engines/messages.js';
 import { BatchReader } from '../../../../kv/batch-reader.js';
-import { uncompressBatch } from '../../../../kv/compressed-batch.js';
 import { levelOf } from '../../../../kv/feature-level.js';
+import { ByteReader } from '../../../../kv/byte-reader.js';
+import { isRequest } from '../../../../replica/groups/execution/request.js';
 import { decodeRequest } from '../../../../replica/routing/forwarding/request.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 
@@ -74,8 +75,15 @@ function unknownIn(message: EngineMessage, release: Release): string | null {
   return found.find((unknown) => unknown !== null) ?? null;
 }
 
-function unknownInBatch(payload: Uint8Array, { level, protocol }: Release): string | null {
-  for (const batch = new BatchReader(uncompressBatch(payload)); batch.next() !== 'end';) {
+function unknownInBatch(payload: Uint8Array, release: Release): string | null {
+  const { level, protocol } = release;
+  if (isRequest(payload)) {
+    if (level === 0) return 'a batch for the leader to execute';
+    const head = new ByteReader(payload, 1);
+    head.take(head.varint());
+    return unknownInBatch(payload.subarray(head.at), release);
+  }
+  for (const batch = new BatchReader(payload); batch.next() !== 'end';) {
     const command = batch.decode();
     if (levelOf(command) > level) return `a command of feature level ${levelOf(command)}`;
     if (protocol >= RELEASE_0_3.protocol) continue;
