@@ -1,4 +1,4 @@
-import type { KvorumError } from '../../../../base/errors/error.js';
+import { KvorumError } from '../../../../base/errors/error.js';
 import { pick } from '../../plan/random.js';
 import type { SimProcess } from '../../world/types.js';
 import type { ClientParts } from './client.js';
@@ -25,6 +25,8 @@ export class Subscription {
   readonly #watched: Omit<WatchRequest, 'lastId'>;
   readonly #subscriber: Subscriber;
   #lastId: string | null = null;
+  /** The history that issued the last id. */
+  #history = 0;
   /** The current connection's opening message, held until the first id arrives, which starts the watch. */
   #opened: Extract<WatchMessage, { type: 'opened' }> | null = null;
   #compacted = 0;
@@ -64,6 +66,9 @@ export class Subscription {
   #onMessage(from: SimProcess, message: WatchMessage): void {
     const { cluster, connection, prng } = this.#parts;
     cluster.trace?.(connection.name, `${from.id}: watch: ${describe(message)}`);
+    // An id issued beside a replica of release 0.2 names no history, so its client must discard it after a drop.
+    const isVoid = this.#lastId?.includes('@') === false && cluster.isDropped(this.#history);
+    if (isVoid && !('id' in message)) return this.#onFailed(new KvorumError('causal_history_lost'));
     if (message.type === 'failed') return this.#onFailed(message.error);
     if (message.type === 'opened') {
       this.#opened = message;
@@ -72,6 +77,7 @@ export class Subscription {
     const opened = this.#opened;
     this.#opened = null;
     this.#lastId = message.id;
+    this.#history = opened?.history ?? this.#history;
     this.#compacted = 0;
     if (opened !== null) this.#subscriber.onOpened(opened);
     if (message.type === 'event') this.#subscriber.onEvent(message);
