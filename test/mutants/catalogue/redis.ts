@@ -1,4 +1,57 @@
 import type { Mutant } from '../mutant.js';
 
+function mutant(name: string, title: string, by: readonly string[], ...[file, find, replace]: readonly [string, string, string]): Mutant {
+  return { name, title, rule: 'none', mixed: true, by, edits: [{ file: `src/${file}.js`, find, replace }] };
+}
+
 /** Bugs in connections to the Redis port. */
-export const REDIS_MUTANTS: readonly Mutant[] = [];
+export const REDIS_MUTANTS: readonly Mutant[] = [
+  mutant(
+    'read-overtakes-pipelined-write',
+    'a read starts although writes of its connection are pending',
+    ['pipeline-order'],
+    'api/resp/dispatcher',
+    'if (pendingWrites > 0)',
+    'if (false)',
+  ),
+  mutant(
+    'exec-ignores-watch',
+    'EXEC trusts what its replica has applied, and logs no guards for the watched keys',
+    ['transaction-atomic'],
+    'api/resp/commands/transactions',
+    '...(guards.length > 0 && { guards }),',
+    '',
+  ),
+  mutant(
+    'pop-for-closed-connection',
+    'a blocked pop stays in its queue after its client has left, and takes an element',
+    ['queue-wakes', 'queue-keeps'],
+    'api/resp/blocking-call',
+    "this.#call?.interrupt({ kind: 'abandoned' });",
+    '',
+  ),
+  mutant(
+    'flush-misses-partition',
+    'FLUSHDB is not sent to the last partition',
+    ['flush-removes'],
+    'replica/routing/partitioned/command-parts',
+    '{ length: partitions }',
+    '{ length: partitions - 1 }',
+  ),
+  mutant(
+    'subscribe-confirmed-early',
+    'SUBSCRIBE is answered before the other replicas know the subscription',
+    ['pubsub-delivery'],
+    'api/resp/connection',
+    'this.#isAnnouncementDue = true;',
+    '',
+  ),
+  mutant(
+    'published-batch-reversed',
+    'the messages of one turn are sent to a peer in reverse order',
+    ['pubsub-order'],
+    'replica/streams/pubsub/transport',
+    'lane.envelopes.push(',
+    'lane.envelopes.unshift(',
+  ),
+];
