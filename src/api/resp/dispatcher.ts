@@ -35,6 +35,7 @@ import { enqueue, isQueued, refusedInTransaction } from './commands/transactions
 import { HeavyWindow } from './heavy-window.js';
 import { leaderlessRefusal } from './leaderless.js';
 import { subcommandNamed } from './metadata.js';
+import { PlacedSession, type SessionRequest } from './placed-session.js';
 import { redisAddress } from './redis-address.js';
 import { Refusal, wrongArity } from './replies.js';
 import type { ReplyQueue } from './reply-queue.js';
@@ -74,6 +75,7 @@ export interface DispatchedConnection extends Client, ReadWaiter, WriteWaiter {
   readonly hasInputEnded: boolean;
   lastCommand: string;
   scheduleFlush(): void;
+  dismiss(): void;
 }
 
 /**
@@ -106,6 +108,8 @@ export class Dispatcher {
   #awaitsHeap = false;
   /** The keyspace of all pending writes, or null if they go to several. */
   #writesTo: Keyspace | null = null;
+  /** The sessions in leaderless keyspaces with placed partitions. */
+  #sessions: WeakMap<Keyspace, PlacedSession> | null = null;
 
   constructor(connection: DispatchedConnection) {
     this.#connection = connection;
@@ -394,6 +398,15 @@ export class Dispatcher {
     return true;
   }
 
+  /** The connection's session in a keyspace; null if a leader or the local state keeps its commands in order. */
+  #sessionIn(keyspace: Keyspace): PlacedSession | null {
+    if (keyspace.can.order || keyspace.partitions?.arePlaced !== true) return null;
+    const sessions = (this.#sessions ??= new WeakMap());
+    let session = sessions.get(keyspace);
+    if (session === undefined) sessions.set(keyspace, (session = new PlacedSession(this.#connection, keyspace)));
+    return session;
+  }
+
   #runLocal(command: LocalCommand, nowMs: number): void {
     const connection = this.#connection;
     connection.matchSteps = 0;
@@ -434,7 +447,9 @@ export class Dispatcher {
     value.end = request.end(valueAt);
     value.ttlMs = ttlMs;
     connection.server.accessTimes.useBytes(connection.database, key.source, key.start, key.end);
-    keyspace.put(key, value, connection, replies.open(command, null, nowMs), optionsOf(keyspace));
+    const joined = this.#sessionIn(keyspace)?.request([request.byteString(1)]);
+    const token = replies.open(command, null, nowMs);
+    keyspace.put(key, value, joined?.waiter ?? connection, token, inSession(optionsOf(keyspace), joined));
   }
 
   #read(command: AnyReadCommand, nowMs: number): void {
@@ -452,7 +467,7 @@ export class Dispatcher {
       return;
     }
     const token = connection.replies.open(command, state, nowMs);
-    readKeys(connection, consistency, command, state, token);
+    readKeys(connection, consistency, command, state, token, this.#sessionIn(connection.keyspace));
   }
 
   /** Orders a read after the connection's pending writes. Returns false if the keyspace cannot do that now. */
@@ -460,7 +475,7 @@ export class Dispatcher {
     const connection = this.#connection;
     const { keyspace, replies, request } = connection;
     const consistency = readAs(connection);
-    if (consistency instanceof Refusal) return false;
+    if (consistency instanceof Refusal || this.#sessionIn(keyspace)?.hasForwarded === true) return false;
     const state = command.prepare(request, connection);
     if (state instanceof Refusal) {
       this.#refuse(command, state, nowMs);
@@ -544,8 +559,9 @@ export class Dispatcher {
     const token = replies.open(command, kept, nowMs);
     const given = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);
     const options = replies.admittedBytes === 0 ? given : { ...given, onProgress: keepAlive };
+    const joined = this.#sessionIn(keyspace)?.request(keys);
     try {
-      keyspace.submit(submitted, connection, token, options);
+      keyspace.submit(submitted, joined?.waiter ?? connection, token, inSession(options, joined));
     } catch (error) {
       // The command could not be encoded, so the keyspace has not accepted it.
       replies.fail(token, toKvorumError(error));
@@ -611,6 +627,10 @@ function optionsOf({ leaderless }: Keyspace): WriteOptions | undefined {
   return leaderless?.conflicts === 'siblings' ? REPLACES_ALL : undefined;
 }
 
+function inSession<Options>(options: Options, joined: SessionRequest | undefined): Options {
+  return joined?.options === undefined ? options : { ...options, ...joined.options };
+}
+
 /** The error of Redis for an unknown command, with up to 128 bytes each of its name and its arguments. */
 function unknownCommand(request: Request): Refusal {
   let shown = '';
@@ -644,6 +664,7 @@ function readKeys(
   command: AnyReadCommand,
   state: unknown,
   token: number,
+  session: PlacedSession | null,
 ): void {
   const { keyspace, request } = connection;
   const { can, isRemote, partitions } = keyspace;
@@ -656,7 +677,9 @@ function readKeys(
   const call = isHere ? undefined : command.call?.(state);
   if (keys !== undefined) {
     const progress = keys.length >= PROGRESS_ARGUMENTS && { onProgress: request.onProgress };
-    return keyspace.read(consistency, connection, token, { keys, ...(call && { call }), ...progress });
+    const joined = session?.request(keys);
+    const options = { keys, ...(call && { call }), ...progress };
+    return keyspace.read(consistency, joined?.waiter ?? connection, token, inSession(options, joined));
   }
   const range = command.range?.(state);
   const shard = command.coversShard === true ? ownPartitions(connection.server, keyspace) : undefined;
