@@ -54,4 +54,12 @@ export const REDIS_MUTANTS: readonly Mutant[] = [
     'lane.envelopes.push(',
     'lane.envelopes.unshift(',
   ),
+  {
+    name: 'forwarded-without-position',
+    title: "a connection's requests for a leaderless partition go to any holder, without what the connection has seen",
+    rule: 'none',
+    plan: 'test/regressions/forwarded-without-position.json',
+    by: ['pipeline-order'],
+    edits: [{ file: 'src/api/resp/placed-session.js', find: 'this.hasForwarded && marks.size > 0', replace: 'false' }],
+  },
 ];
