@@ -32,6 +32,18 @@ function* plansOf(mutant: Mutant | null, { random, seeds, skip = 0 }: Task): Ite
   }
 }
 
+/** The plans that the unchanged program has passed, as JSON. Many mutants are noticed in the same first seeds. */
+const passed = new Set<string>();
+
+/** A violation that the unchanged program shares is a bug of its own, and proves nothing about a mutant. */
+async function mustPass(plan: Plan, where: string): Promise<void> {
+  const json = JSON.stringify(plan);
+  if (passed.has(json)) return;
+  const { violation } = await original.runCaught(plan, false);
+  if (violation !== null) throw new Error(`the unchanged program fails in ${where}: ${JSON.stringify(violation)}`);
+  passed.add(json);
+}
+
 async function work(task: Task): Promise<Outcome> {
   const before = process.cpuUsage();
   const mutant = task.name === null ? null : mutantOf(task.name);
@@ -46,9 +58,7 @@ async function work(task: Task): Promise<Outcome> {
     const { detail, invariant } = violation;
     if (mutant !== null) {
       if (!(mutant.by?.includes(invariant) ?? !VAGUE.includes(invariant))) continue;
-      // A violation that the unchanged program shares is a bug of its own, and proves nothing about the mutant.
-      const shared = (await original.runCaught(plan, false)).violation;
-      if (shared !== null) throw new Error(`the unchanged program fails in ${where}: ${JSON.stringify(shared)}`);
+      await mustPass(plan, where);
     }
     findings.push({ where, invariant, detail });
     if (task.rate !== true) break;

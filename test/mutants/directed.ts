@@ -72,8 +72,32 @@ export function repeated(times: number, action: Action): Action[] {
   return Array.from({ length: times }, () => action);
 }
 
-/** Few writes, so that some clients stay with a deposed leader. */
-const READ_MOSTLY = { put: 1, get: 8, append: 0, cas: 0, delete: 0, increment: 0 };
+/** Impatient clients that rarely write, so that some stay with a deposed leader while others find the new one. */
+export const READERS: Setting = {
+  clients: 6,
+  client: { mix: { put: 1, get: 8, append: 0, cas: 0, delete: 0, increment: 0 }, thinkMeanMs: 30, timeoutMs: 30 },
+};
+
+/** Slow fsyncs, which keep entries uncommitted for long. */
+export const SLOW_DISKS: Setting = { disk: { syncMeanMs: 20, slowTail: 0 } };
+
+/** A last-writer-wins group whose clients use the level `one`. */
+export const LEADERLESS: Setting = {
+  engine: 'lww',
+  expected: 0,
+  leaderless: { conflicts: 'lww', gossipMs: 50, sessionWaitMs: 200, limits: {} },
+  client: {
+    mix: { put: 1, get: 1, append: 0, cas: 0, delete: 0, increment: 0 },
+    session: false,
+    leaderless: { reads: { one: 1, quorum: 0, all: 0 }, writes: { one: 1, quorum: 0, all: 0 }, expiry: 0, blind: 0 },
+  },
+};
+
+/** Clients that run transactions and scripts on shared keys, and watch them. */
+export const TRANSACTIONS: Setting = {
+  clients: 0,
+  transacting: { clients: 4, rounds: 100, tags: 1, keys: 2, watchers: 4, seed: 1 },
+};
 
 /** The setting of a semisync group whose clients use one read level. */
 export function semisyncReading(level: 'strong' | 'bounded'): Setting {
@@ -82,7 +106,7 @@ export function semisyncReading(level: 'strong' | 'bounded'): Setting {
     engine: 'semisync',
     expected: 0,
     semisync: { writeQuorum: 1, promotion: 'auto', allowAsync: false, maxLagMs: 1000, sessionWaitMs: 200 },
-    clients: 6,
-    client: { mix: READ_MOSTLY, thinkMeanMs: 30, timeoutMs: 30, semisync: { reads, boundMs: 40, tokens: false } },
+    ...READERS,
+    client: { ...READERS.client, semisync: { reads, boundMs: 40, tokens: false } },
   };
 }

@@ -13,13 +13,19 @@ interface Run {
   readonly loaded: readonly string[];
 }
 
+/** The test files that the unchanged program has passed. */
+const passing = new Set<string>();
+
 /**
  * Runs `file`, a unit test, as the mutant. Returns the first assertion that fails then and holds for the program as it is;
  * null: the test passes. What a test throws is no assertion: a mutant that is merely broken would throw, too.
  */
 export async function noticedByTest(mutant: Mutant, file: string, timeoutMs: number): Promise<string | null> {
-  const original = await run(file, null, timeoutMs);
-  if (!original.passed) throw new Error(`${file} fails also for the program as it is:\n${original.output}`);
+  if (!passing.has(file)) {
+    const original = await run(file, null, timeoutMs);
+    if (!original.passed) throw new Error(`${file} fails also for the program as it is:\n${original.output}`);
+    passing.add(file);
+  }
   const { loaded, output, passed } = await run(file, mutant.name, timeoutMs);
   const unused = filesOf(mutant).find((each) => !loaded.includes(`${mutant.name} ${each}`));
   if (unused !== undefined)

@@ -1,4 +1,4 @@
-import { directed, repeated } from '../directed.js';
+import { directed, repeated, TRANSACTIONS } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 const EXECUTOR = 'src/replica/groups/execution/executor.js';
@@ -92,9 +92,8 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     title: 'a deposed leader proposes the effects of a script again, not the script',
     rule: 'X8',
     plan: directed(repeated(3, ['isolate', { target: 'leader', direction: 'both', durationMs: 300, silent: true }]), {
+      ...TRANSACTIONS,
       everyMs: 600,
-      clients: 0,
-      transacting: { clients: 4, rounds: 100, tags: 1, keys: 2, watchers: 1, seed: 1 },
     }),
     edits: [
       {

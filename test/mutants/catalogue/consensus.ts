@@ -1,4 +1,4 @@
-import { directed } from '../directed.js';
+import { directed, repeated, SLOW_DISKS } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** Elections, replication and commits. */
@@ -96,7 +96,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     name: 'truncation-without-conflict',
     title: 'a follower truncates what it holds already',
     rule: 'A1',
-    faults: ['network', 'partition'],
+    plan: directed([['storm', { kind: 'duplicates', durationMs: 1000 }]], { ...SLOW_DISKS, clients: 8 }),
     edits: [
       {
         file: 'src/engines/raft/follower.js',
@@ -109,6 +109,12 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     name: 'old-term-committed-by-counting',
     title: 'entries of older terms are committed by counting',
     rule: 'C1',
+    plan: directed(repeated(3, ['crash-leader', { when: 'committed', delayMs: 0, restartMs: 20 }]), {
+      ...SLOW_DISKS,
+      clients: 6,
+      everyMs: 500,
+      knobs: { engineLimits: { appendEntries: 1, inflightMessages: 1 } },
+    }),
     edits: [
       {
         file: 'src/engines/raft/commit.js',

@@ -1,4 +1,4 @@
-import { directed } from '../directed.js';
+import { directed, repeated } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** What is said before it is on disk, and what disks lose. */
@@ -97,7 +97,7 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     name: 'late-completion-counts',
     title: 'a finished write counts for entries that were overwritten meanwhile',
     rule: 'R5',
-    faults: ['disk', 'partition', 'network', 'pause'],
+    plan: directed(repeated(2, 'overwritten-in-sync')),
     edits: [
       {
         file: 'src/engines/log/persistence.js',

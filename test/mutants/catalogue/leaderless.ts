@@ -1,3 +1,4 @@
+import { directed, LEADERLESS } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** Faults of groups without a leader: in the core that lww and causal share, and in the member that drives it. */
@@ -59,8 +60,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     name: 'clock-absorbed-unchecked',
     title: 'the clock of a member is taken in, whatever it says',
     rule: 'G2',
-    engine: 'lww',
-    faults: ['hostile', 'checkpoint'],
+    plan: directed([['hostile', { what: 'digest', power: 44, target: 'all' }]], LEADERLESS),
     edits: [
       {
         file: 'src/engines/leaderless/clock.js',
@@ -174,8 +174,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     name: 'incarnation-kept-after-rollback',
     title: 'a data directory that was rolled back keeps its old incarnation',
     rule: 'G1',
-    engine: 'lww',
-    faults: ['rollback', 'checkpoint', 'crash'],
+    plan: directed([['roll-back', { target: 'any', ageMs: 400, loss: 'nothing', restartMs: 20 }]], LEADERLESS),
     edits: [
       {
         file: 'src/engines/leaderless/incarnation.js',

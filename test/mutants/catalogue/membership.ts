@@ -1,4 +1,4 @@
-import { directed } from '../directed.js';
+import { directed, repeated, SLOW_DISKS } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** Who belongs to the group, and who counts. */
@@ -7,6 +7,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     name: 'joint-commit-by-new-voters',
     title: 'while a change is under way, only the new voters count for commits',
     rule: 'C5',
+    plan: directed([['replace', { target: 'follower' }]], { ...SLOW_DISKS, replicas: 2, everyMs: 2000 }),
     edits: [
       {
         file: 'src/engines/raft/quorum.js',
@@ -44,6 +45,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     name: 'change-before-own-term',
     title: 'a new leader changes the membership before it has committed anything',
     rule: 'M1',
+    plan: directed(['change-at-election']),
     edits: [
       {
         file: 'src/engines/raft/change.js',
@@ -56,6 +58,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     name: 'two-changes-at-once',
     title: 'a change is begun while another is not committed',
     rule: 'M1',
+    plan: directed([['grow', { times: 2 }]], SLOW_DISKS),
     edits: [
       {
         file: 'src/engines/raft/change.js',
@@ -95,6 +98,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     name: 'learner-counts',
     title: 'acknowledgements of learners count for commits',
     rule: 'M6',
+    plan: directed([['grow', { times: 2 }]], SLOW_DISKS),
     edits: [
       {
         file: 'src/engines/raft/quorum.js',
@@ -164,6 +168,14 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     name: 'snapshot-without-membership',
     title: 'an installed snapshot leaves the membership as it was',
     rule: 'M9',
+    plan: directed(
+      [
+        ['isolate', { target: 'follower', direction: 'both', durationMs: 1000, silent: true }],
+        ['grow', { times: 1 }],
+        ...repeated(3, ['checkpoint', { target: 'all' }]),
+      ],
+      { everyMs: 300 },
+    ),
     edits: [
       {
         file: 'src/engines/raft/snapshot.js',
@@ -176,6 +188,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     name: 'stays-leader-after-removal',
     title: 'a removed leader never hands over',
     rule: 'M7',
+    plan: directed([['remove', { target: 'leader' }]]),
     edits: [
       {
         file: 'src/engines/raft/change.js',

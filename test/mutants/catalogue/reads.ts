@@ -1,4 +1,4 @@
-import { directed, repeated } from '../directed.js';
+import { directed, READERS, repeated, SLOW_DISKS } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** Reads and leases. */
@@ -7,6 +7,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     name: 'local-reads',
     title: 'the leader answers reads without asking anybody',
     rule: 'L1',
+    plan: directed(repeated(2, 'stale-answers'), READERS),
     edits: [
       {
         file: 'src/engines/raft/read-index.js',
@@ -21,6 +22,12 @@ export const READ_MUTANTS: readonly Mutant[] = [
     name: 'read-before-own-term',
     title: 'a new leader answers reads before it has committed anything',
     rule: 'L1',
+    plan: directed(repeated(4, ['crash-leader', { when: 'committed', delayMs: 0, restartMs: 20 }]), {
+      ...SLOW_DISKS,
+      clients: 12,
+      client: { timeoutMs: 100 },
+      everyMs: 500,
+    }),
     edits: [
       {
         file: 'src/engines/raft/read-index.js',

@@ -1,4 +1,4 @@
-import { directed } from '../directed.js';
+import { directed, repeated } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 /** The order of fsyncs in the run store. A replica that loses a checkpoint refuses to start, whatever it has lost. */
@@ -15,8 +15,8 @@ export const RUN_STORE_MUTANTS: readonly Mutant[] = [
     name: 'manifest-rename-not-synced',
     title: 'a checkpoint counts as durable before the rename of its manifest is',
     rule: 'W4',
-    faults: ['power', 'crash', 'checkpoint'],
     by: ['sound-disk-refused'],
+    plan: directed(repeated(2, ['power-in-checkpoints', { rounds: 8, everyMs: 60, target: 'any', loss: 'unsynced' }])),
     edits: [
       {
         file: 'src/storage/runs/directory.js',

@@ -1,4 +1,4 @@
-import { directed, repeated, semisyncReading } from '../directed.js';
+import { directed, repeated, semisyncReading, SLOW_DISKS } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 const ENGINE = 'src/engines/semisync';
@@ -168,7 +168,10 @@ export const SEMISYNC_MUTANTS: readonly Mutant[] = [
     name: 'quorum-change-at-once',
     title: 'a change of the write quorum is in force for its own entry',
     rule: 'Q3',
-    engine: 'semisync',
+    plan: directed([['set-quorum', { share: 1, times: 8, everyMs: 100 }]], {
+      ...semisyncReading('strong'),
+      ...SLOW_DISKS,
+    }),
     edits: [
       {
         file: `${ENGINE}/commit.js`,
@@ -186,8 +189,11 @@ export const SEMISYNC_MUTANTS: readonly Mutant[] = [
     name: 'forced-loss-not-reported',
     title: 'a promotion by force with too few promises says nothing of it',
     rule: 'Q5',
-    engine: 'semisync',
-    faults: ['partition', 'crash', 'force', 'promotion', 'quorum', 'checkpoint'],
+    plan: directed([['force-apart', { side: 'one', waitMs: 100, durationMs: 1000, silent: true }]], {
+      ...semisyncReading('strong'),
+      faults: ['force', 'partition'],
+      everyMs: 1500,
+    }),
     edits: [{ file: `${ENGINE}/candidacy.js`, find: 'candidacy.lossPossible = !enough;', replace: '' }],
   },
   {

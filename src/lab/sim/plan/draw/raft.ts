@@ -92,9 +92,11 @@ const WEIGHTS: Weights = {
   'restart-in-lease': 3,
   'split-joint': 4,
   'overwritten-change': 4,
+  'change-at-election': 4,
   'remove-and-add': 2,
   'wipe-joined-voter': 4,
   'checkpoint-before-sync': 4,
+  'overwritten-in-sync': 4,
   'kill-then-power': 4,
   'power-after-install': 5,
 };

@@ -20,6 +20,14 @@ function* append(scene: Scene, leader = scene.leader, bytes?: number): Generator
   return index;
 }
 
+/** Lengthens the leader's log by up to `entries`, one in each turn. */
+function* lengthen(scene: Scene, entries: number): Steps {
+  for (let count = 0; count < entries && leads(scene.leader); count++) {
+    scene.write(scene.leader);
+    yield scene.elapsed(1);
+  }
+}
+
 /** Waits until another leader has committed an entry of its own term, and returns that leader. */
 function* succession(scene: Scene): Generator<() => boolean, SimProcess, void> {
   yield () => scene.successor() !== null;
@@ -55,10 +63,7 @@ export const DIRECTED_NEMESES: readonly Nemesis[] = [
   scripted('longest-log-returns', ['partition'], { entries: [8, 24] }, function* (scene, { entries }) {
     const { leader, others } = scene;
     scene.separate([leader]);
-    for (let count = 0; count < entries && leads(leader); count++) {
-      scene.write(leader);
-      yield scene.elapsed(1);
-    }
+    yield* lengthen(scene, entries);
     const successor = yield* succession(scene);
     scene.heal();
     scene.separate([successor]);
@@ -131,6 +136,16 @@ export const DIRECTED_NEMESES: readonly Nemesis[] = [
     stage.operator.remove(others[0]);
     yield* succession(scene);
   }),
+  // The operator asks a new leader for a change before its first entry is committed (rule M1).
+  scripted('change-at-election', ['membership', 'partition', 'disk'], {}, function* (scene) {
+    const { leader, others, stage } = scene;
+    const { heartbeatMs } = stage.world.topology.timing;
+    scene.separate([leader]);
+    yield () => scene.successor() !== null;
+    for (const each of others) stage.slowDisk(each, { syncMeanMs: SLOW_SYNC_MS, slowTail: 0 }, heartbeatMs);
+    yield scene.elapsed(2 * heartbeatMs);
+    stage.operator.remove(leader);
+  }),
   // The operator adds a replica again as soon as its removal is committed (rule M3).
   scripted('remove-and-add', ['membership'], {}, function* ({ others: [victim], stage }, _options, prng) {
     if (stage.members().length > 2) stage.operator.remove(victim);
@@ -174,6 +189,13 @@ export const DIRECTED_NEMESES: readonly Nemesis[] = [
     yield* slowSync(scene, leader);
     yield () => (engineOf(leader)?.appliedIndex ?? 0) > persistedOf(leader);
     leader.checkpoint();
+  }),
+  // A partitioned leader's entries are overwritten while their fsync is in flight (rule R5).
+  scripted('overwritten-in-sync', ['disk', 'partition'], {}, function* (scene) {
+    scene.separate([scene.leader]);
+    yield* slowSync(scene, scene.leader);
+    yield* lengthen(scene, 16);
+    yield* succession(scene);
   }),
   // A process is killed with an entry in the page cache only, recovers it, and then loses power (rule W8).
   scripted('kill-then-power', ['crash', 'power'], {}, function* (scene) {
