@@ -4,7 +4,7 @@ import { createPrng, type Prng } from '../../../../src/base/prng.js';
 import { SimulatedFileSystem, type Fault } from '../../../../src/storage/memory/simulated-file-system.js';
 import { RunStore, TINY_TUNING } from '../../../../src/storage/runs/index.js';
 import { markAt } from '../../../contract/storage-fixture.js';
-import { effort, FIRST_SEED } from '../../../fixtures/effort.js';
+import { effort, FIRST_SEED, IS_LONG } from '../../../fixtures/effort.js';
 import {
   bottomWith,
   contentOf,
@@ -157,7 +157,8 @@ t.test('a crash or an error at any operation leaves a whole checkpoint, at least
       } catch (error) {
         t.error(error, `seed ${seed}, ${fault} at operation ${failAt}`);
       }
-      t.ok(failAt > 50, `seed ${seed}, ${fault}: ${failAt} operations`);
+      // Only fixed seeds assert coverage: a new one may draw few writes.
+      if (!IS_LONG) t.ok(failAt > 50, `seed ${seed}, ${fault}: ${failAt} operations`);
     }
   }
 });
