@@ -194,6 +194,7 @@ export class SimulatedFileSystem implements FileSystem {
   crash(options: CrashOptions): SimulatedFileSystem {
     const next = new SimulatedFileSystem(this.#hooksOnly());
     next.#names = this.#names.afterCrash(options.survives, options.sectorBytes ?? 512);
+    next.capacityBytes = this.capacityBytes;
     return next;
   }
 

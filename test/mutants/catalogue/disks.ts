@@ -1,4 +1,23 @@
 import type { Mutant } from '../mutant.js';
 
 /** Bugs in the handling of full disks and write stalls. */
-export const DISK_MUTANTS: readonly Mutant[] = [];
+export const DISK_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'log-fails-on-full-disk',
+    title: 'a full disk stops the replica, instead of releasing the reserve file to the write-ahead log',
+    rule: 'none',
+    plan: 'test/mutants/plans/log-fails-on-full-disk.json',
+    by: ['full-disk-survived'],
+    edits: [{ file: 'src/storage/wal/segmented-log.js', find: 'if (!isOutOfSpace(error))', replace: 'if (true)' }],
+  },
+  {
+    name: 'stall-starts-no-flush',
+    title: 'a write stall waits for a flush that only the next applied entry would start',
+    rule: 'none',
+    plan: 'test/mutants/plans/stall-starts-no-flush.json',
+    by: ['liveness', 'convergence'],
+    edits: [
+      { file: 'src/replica/groups/common/checkpointer.js', find: 'const isNeeded = (', replace: 'const isNeeded = false && (' },
+    ],
+  },
+];

@@ -6,14 +6,14 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     name: 'lag-not-logged',
     title: 'a rebooted leader takes the lag of a group that began on a slow clock for downtime',
     rule: 'none',
-    mixed: true,
+    plan: 'test/mutants/plans/lag-not-logged.json',
     edits: [{ file: 'src/replica/groups/ordered/time-entries.js', find: 'lagCodeOf(lagMs)', replace: '0' }],
   },
   {
     name: 'step-counts-as-downtime',
     title: 'rebooted replicas trust that their clocks were not stepped during the outage',
     rule: 'none',
-    mixed: true,
+    plan: 'test/mutants/plans/step-counts-as-downtime.json',
     edits: [
       { file: 'src/replica/groups/leaderless/cluster-time.js', find: 'target - this.#doubtMs', replace: 'target' },
     ],
@@ -22,7 +22,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     name: 'time-runs-fast-after-failover',
     title: 'a leader that applied the log late catches up by running a tenth fast over new keys',
     rule: 'none',
-    mixed: true,
+    plan: 'test/mutants/plans/time-runs-fast-after-failover.json',
     edits: [
       { file: 'src/replica/groups/ordered/group-time.js', find: 'targetMs - doubtMs - this.#lagMs', replace: '0' },
     ],

@@ -63,6 +63,7 @@ const KNOBS = exact(
     quiesces: { type: 'boolean' },
     thrifty: { type: 'boolean' },
     paced: { type: 'boolean' },
+    smallDisks: { type: 'boolean' },
     heapBytes: { type: 'integer', minimum: 1 },
     regions: { type: 'integer', minimum: 1, maximum: 9 },
   },

@@ -52,6 +52,7 @@ export function restoreMachine(process: SimProcess): void {
   process.slow(0);
   process.setClock(1, 0);
   process.disk.faults = HEALED_DISK;
+  process.disk.fill(Number.POSITIVE_INFINITY);
 }
 
 export function startSoon({ time }: World, process: SimProcess): void {

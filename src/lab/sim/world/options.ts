@@ -93,6 +93,8 @@ export interface Knobs {
   readonly paced?: boolean;
   /** The heap limit of each replica, which bounds memtables and requests; none by default. */
   readonly heapBytes?: number;
+  /** Whether the disks are small, and the replicas monitor them. */
+  readonly smallDisks?: boolean;
   /** The number of regions, to which replicas are assigned round-robin; none if absent. */
   readonly regions?: number;
 }

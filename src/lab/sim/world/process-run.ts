@@ -17,6 +17,7 @@ import { Replica } from '../../../replica/loop/replica.js';
 import type { Keyspace } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system-control.js';
 import { SYSTEM_GROUP } from '../../../replica/control/system/records.js';
+import type { SpaceLeft } from '../../../storage/disk-limits.js';
 import { openStorage } from '../../../storage/disk-storage.js';
 import type { FileSystem } from '../../../storage/file-system.js';
 import { TINY_TUNING } from '../../../storage/runs/index.js';
@@ -24,6 +25,7 @@ import type { CheckpointMark, RecoveredGroup, Storage } from '../../../storage/s
 import { incarnationAt } from '../../../storage/writer-identity.js';
 import { createDelayedTransport } from '../../../transport/delayed.js';
 import type { Transport } from '../../../transport/transport.js';
+import { monitorOf, watchDisk } from './disk/monitor.js';
 import type { Machine } from './machine.js';
 import { createLinks } from './network/links.js';
 import type { Network } from './network/network.js';
@@ -46,6 +48,8 @@ export interface DirectoryOptions {
   readonly prng: Prng;
   readonly fs: FileSystem;
   readonly dir: string;
+  /** Measures a small disk. */
+  readonly measure?: () => SpaceLeft;
   readonly self: Replica['self'];
   onCheckpoint(group: GroupId, mark: CheckpointMark, installed: boolean, digest: number): void;
   onCheckpointFound(group: GroupId, mark: CheckpointMark): void;
@@ -100,13 +104,15 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     onReceived: (group, message) => options.onReceived(group, message),
   });
   const scheduler = machine.schedulerOf(runId);
-  const delayed = withDelay(options, transport);
+  const space = monitorOf(options, storage);
+  const delayed = withDelay(options, space?.reportOver(transport) ?? transport);
   const links = isPlaced(topology) ? withPubSub(options, delayed) : delayed;
   const replica = new Replica({
     topology,
     self,
     storage,
     transport: links,
+    disks: space?.rooms,
     prng: prng.fork('replica'),
     logger: silentLogger,
     clock: machine.clock,
@@ -120,15 +126,16 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     hasSystemGroup: options.knobs.hasSystemGroup === true || isPlaced(topology),
     ...(leaderless === undefined ? {} : { leaderlessLimits: leaderless.limits }),
     onFailed: (error) => options.onFailed(error),
-    onChanged: () => undefined,
+    onChanged: (_, status) => 'role' in status && status.role === 'leader' && space?.onLeading(),
     onApplied: (group, entry) => options.onApplied(group, entry),
     onDiscarded: (group, discarded) => options.onDiscarded(group, discarded),
     onDelivered: (group, batch) => options.onDelivered(group, batch),
   });
   options.onReplica(replica);
   const keyspaces = isPlaced(topology)
-    ? placedKeyspaces(options, replica, storage, links)
+    ? placedKeyspaces(options, replica, storage, links, space)
     : { keyspace: keyspaceOf(options, replica, storage), system: null, served: null };
+  if (space !== null) watchDisk(space, replica, () => keyspaces.served?.router.groups ?? []);
   await replica.start();
   return { replica, transport, member: replica.member(groupShown(topology)), ...keyspaces };
 }
@@ -212,6 +219,7 @@ export function openDirectory(options: DirectoryOptions): Promise<Storage> {
     segmentBytes: topology.storage.segmentBytes,
     fsync: topology.storage.fsync,
     fs,
+    ...(options.measure !== undefined && { measure: options.measure }),
     clock: machine.clock,
     scheduler,
     preallocateBytes: PREALLOCATE_BYTES,

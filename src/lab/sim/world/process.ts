@@ -203,12 +203,13 @@ export class Process implements SimProcess {
   }
 
   #directory(runId: number): DirectoryOptions {
-    const { id, prng, dispatcher } = this.#options;
+    const { id, knobs, prng, dispatcher } = this.#options;
     return {
+      ...(knobs.smallDisks === true && { measure: () => this.disk.measure() }),
       topology: this.#topology,
       machine: this.machine,
       runId,
-      prng: prng.fork(`life ${runId}`), // Recorded seeds depend on this label.
+      prng: prng.fork(`life ${runId}`),
       fs: this.disk.beginOpen(),
       dir: this.#dir,
       self: id,
@@ -315,6 +316,8 @@ export class Process implements SimProcess {
 
   #failureOf(error: KvorumError): Failure {
     if (error.code === 'internal') this.#violate('internal-error', stackOf(error.cause ?? error));
+    const isFull = this.#options.knobs.smallDisks === true && ['disk_full', 'storage_failed'].includes(error.code);
+    if (isFull && this.disk.faultsInjected === 0) this.#violate('full-disk-survived', error.message);
     return { code: error.code, detail: error.message };
   }
 

@@ -1,6 +1,7 @@
 import { RespService } from '../../../api/resp/service.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { Topology } from '../../../config/topology.js';
+import type { FullDisk } from '../../../host/full-disk.js';
 import { NodeRouter } from '../../../host/node-router.js';
 import type { Replica } from '../../../replica/loop/replica.js';
 import type { Keyspace, ReplicaInfo } from '../../../replica/router.js';
@@ -44,6 +45,7 @@ export function placedKeyspaces(
   replica: Replica,
   storage: Storage,
   transport: Transport,
+  space: FullDisk | null,
 ): Pick<ProcessRun, 'keyspace' | 'system' | 'served'> {
   let sessions = 0;
   const timers = { clock: machine.clock, scheduler: machine.schedulerOf(runId) };
@@ -52,6 +54,7 @@ export function placedKeyspaces(
     replica,
     storage,
     transport,
+    space,
     ...timers,
     mintClientId: () => `${self} ${runId} ${++sessions}`,
     metrics: NO_METRICS,

@@ -175,6 +175,8 @@ export interface SimDisk {
   faults: DiskFaults;
   /** Fails the `count`-th mutating operation from now. The replica must stop without losing data. */
   failNext(count: number, fault: 'EIO' | 'ENOSPC' | 'short write'): void;
+  /** Lets another program take all but `freeBytes` of a small disk; Infinity removes its files. */
+  fill(freeBytes: number): void;
   /** The kind of operation that `failNext` last failed, such as `write` or `sync`; null if none has failed. */
   readonly failedOperation: string | null;
   /**

@@ -39,12 +39,14 @@ export class ExpiryCheck {
     this.latestMs = acknowledgedMs + ttlMs / (1 - DRIFT) + rules.skewMs + LAG_MS + this.#error.lateMs;
   }
 
-  /** The time by which the key may expire early for a read that was sent at `calledMs`. */
-  #earlyMs(calledMs: number): number {
+  /** The time until which the key must exist, for a read that was sent at `calledMs`. */
+  earliestMs(calledMs: number): number {
     const { clocks, delayMs, isOrdered, skewMs } = this.#rules;
-    if (isOrdered) return Math.min(clocks.hasSlewed ? Infinity : skewMs + delayMs, this.#ttlMs * DRIFT);
     // Without a leader each replica hides keys by its own estimate of the median clock.
-    return skewMs + delayMs + this.#error.earlyMs + clocks.errorSince(calledMs).earlyMs;
+    const earlyMs = isOrdered
+      ? Math.min(clocks.hasSlewed ? Infinity : skewMs + delayMs, this.#ttlMs * DRIFT)
+      : skewMs + delayMs + this.#error.earlyMs + clocks.errorSince(calledMs).earlyMs;
+    return this.#calledMs + this.#ttlMs - earlyMs - ROUNDING_MS;
   }
 
   get isGone(): boolean {
@@ -54,7 +56,7 @@ export class ExpiryCheck {
   /** Records that a read which had to see the write found no key. Throws Violation if that is too early. */
   absent(calledMs: number, answeredMs: number): void {
     this.#isGone = true;
-    if (answeredMs >= this.#calledMs + this.#ttlMs - this.#earlyMs(calledMs) - ROUNDING_MS) return;
+    if (answeredMs >= this.earliestMs(calledMs)) return;
     const livedMs = Math.round(answeredMs - this.#calledMs);
     throw new Violation(
       'expires-not-early',

@@ -11,6 +11,8 @@ const LONG_MS = 600_000;
 const TTL_MS = [50, 400, 1500, 3000, LONG_MS] as const;
 /** The number of newest keys that most reads choose from. */
 const READ_KEYS = 6;
+/** A key is read first if it may expire within this time, where an early expiry shows best. */
+const DUE_MS = 120;
 const POLL_MS = 250;
 /** The final reads wait this long at most for a key to expire. */
 const WAIT_MS_MAX = 30_000;
@@ -41,7 +43,10 @@ export class ExpiryClient implements MixedClient {
   }
 
   async round(): Promise<void> {
-    const { prng } = this.#parts;
+    const { cluster, prng } = this.#parts;
+    const { nowMs } = cluster;
+    const due = this.#lives.find(({ check }) => Math.abs(check.earliestMs(nowMs) - nowMs - DUE_MS / 2) < DUE_MS / 2);
+    if (due !== undefined && chance(prng, 0.7)) return this.#read(due, 'strong');
     if (this.#lives.length === 0 || chance(prng, 0.3)) return this.#write();
     const life = pick(prng, this.#lives.slice(chance(prng, 0.8) ? -READ_KEYS : 0));
     await this.#read(life, pick(prng, ['local', 'strong'] as const));

@@ -51,11 +51,15 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   const stepped = pick(step, ['step-clocks', 'step-in-outage']);
   if (areInStep && chance(step, 0.5)) script.add(step, stepped, timeFromMs + step.between(200, 1500));
   const heap = prng.fork('heap');
+  const disks = prng.fork('disks');
+  const fills = options.faults.includes('disk') ? pick(disks, [0, 0, 0, 0, 1, 2]) : 0;
+  for (let fill = 0; fill < fills; fill++) script.add(disks, 'fill-disk', disks.between(0, script.untilMs));
   return {
     ...withGroups(plan, replicas, script, AFTERMATH_MS),
     knobs: {
       ...plan.knobs,
       ...(chance(heap, 1 / 3) && { heapBytes: pick(heap, SMALL_HEAPS_BYTES) }),
+      ...(fills > 0 && { smallDisks: true }),
       ...(regions > 0 && { regions }),
     },
     clients: [],

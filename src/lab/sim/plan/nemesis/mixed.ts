@@ -21,6 +21,18 @@ export const MIXED_NEMESES: readonly Nemesis[] = [
   nemesis('step-clocks', ['clock'], { jumpMs: [600, 1500] }, (stage, { jumpMs }) => {
     for (const process of stage.members()) process.setClock(1, jumpMs);
   }),
+  // Writes stop near 4 MiB, deletes at 2 MiB, and at 0 the write-ahead log lives on the reserve file.
+  nemesis(
+    'fill-disk',
+    [],
+    { target: ['leader', 'follower', 'majority', 'all'], freeKiB: [4200, 3000, 1000, 0, 0], durationMs: [500, 2500] },
+    (stage, { durationMs, freeKiB, target }, prng) => {
+      for (const { disk } of stage.pick(prng, target)) {
+        disk.fill(freeKiB * 1024);
+        stage.after(durationMs, () => disk.fill(Number.POSITIVE_INFINITY));
+      }
+    },
+  ),
   // Without this replica, the others may see one right and one wrong clock.
   nemesis(
     'lose-right-clock',

@@ -3,6 +3,7 @@ import type { GroupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { SimulatedInode } from '../../../../storage/memory/simulated-file.js';
 import { SimulatedFileSystem, type Fault } from '../../../../storage/memory/simulated-file-system.js';
+import type { SpaceLeft } from '../../../../storage/disk-limits.js';
 import type { RecoveredGroup } from '../../../../storage/storage.js';
 import { withoutTrailingZeros } from '../../../../storage/wal/recovery.js';
 import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
@@ -14,6 +15,8 @@ import type { WorldTime } from '../virtual-time.js';
 import { LogWatcher, type Damage } from './log-watcher.js';
 
 const SECTOR_BYTES = 512;
+/** The size of a small disk, which gives it a reserve of 4 MiB (storage/disk-limits.ts). */
+const SMALL_DISK_BYTES = 64 * 1024 * 1024;
 /** Choices for the share of unsynced data that survives a power loss. */
 const SURVIVAL = [0.1, 0.5, 0.9] as const;
 
@@ -63,6 +66,15 @@ export class Disk implements SimDisk {
     assert(count > 0, 'the operation count is positive');
     this.#failIn = count;
     this.#fault = fault;
+  }
+
+  fill(freeBytes: number): void {
+    this.fs.capacityBytes = SMALL_DISK_BYTES;
+    this.fs.capacityBytes += freeBytes - this.fs.freeBytes;
+  }
+
+  measure(): SpaceLeft {
+    return { freeBytes: Math.max(0, Math.min(this.fs.freeBytes, SMALL_DISK_BYTES)), totalBytes: SMALL_DISK_BYTES };
   }
 
   loseNextSync(onLost: () => void): void {
