@@ -1,5 +1,4 @@
 /** The conditions for the commands of collections: a keyspace with a leader, and a cluster at their feature level. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { CallSpec } from '../../../commands/definition.js';
 import { admitCall, isBootstrapping } from '../../call-checks.js';
 import { keyspaceOf, levelOf, type Client } from '../client.js';
@@ -12,8 +11,11 @@ const BOOTSTRAP_WAIT_MS = 5000;
 const POLL_MS = 10;
 
 async function bootstrapped(client: Client): Promise<void> {
-  const untilMs = performance.now() + BOOTSTRAP_WAIT_MS;
-  while (isBootstrapping(client.server.router) && !client.closed && performance.now() < untilMs) await sleep(POLL_MS);
+  const { clock, router, scheduler } = client.server;
+  const untilMs = clock.monotonicMs() + BOOTSTRAP_WAIT_MS;
+  while (isBootstrapping(router) && !client.closed && clock.monotonicMs() < untilMs) {
+    await new Promise<void>((resolve) => void scheduler.after(POLL_MS, resolve));
+  }
 }
 
 /** The hooks of a command above level 0. The dispatcher lets `before` wait until the level has settled. */
