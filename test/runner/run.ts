@@ -50,6 +50,9 @@ export async function run({ files, name }: TestProcess, isLong: boolean): Promis
   mkdirSync(dirname(path), { recursive: true });
   const output = openSync(path, 'w');
   const entry = name.endsWith('.js') ? [`${TESTS}${name}`] : [`${TESTS}runner/together.js`, ...files];
+  // KVORUM_SHIFT acts through the loader hook of the mutants.
+  if ('KVORUM_SHIFT' in process.env && /^(sim|unit\/lab)/.test(name))
+    entry.unshift('--import', `${TESTS}mutants/register.js`);
   const beganMs = performance.now();
   // Without source maps, which cost each process half a second. The shell reports the CPU time of the process and its children.
   const child = spawn('sh', ['-c', '"$@"; code=$?; times; exit $code', 'sh', process.execPath, ...entry], {

@@ -1,11 +1,14 @@
+import { resolve } from 'node:path';
 import t from 'tap';
 
 /** Runs test files one after the other in this process, and reports the time of each. The CPU time lacks that of child processes. */
 for (const file of process.argv.slice(2)) {
   const [beganMs, cpu] = [performance.now(), process.cpuUsage()];
+  // tap's default is made of all arguments, which exceeds the length of a file name.
+  t.testdirName = resolve('.tap/fixtures', file.replaceAll('/', '-'));
   await import(`../${file}`);
   t.setTimeout(Number(process.env['TAP_TIMEOUT']) * 1000); // A file sets its own timeout for itself alone.
-  await new Promise((resolve) => void t.waitOn(Promise.resolve(), resolve)); // Follows the file's tests in tap's queue.
+  await new Promise((done) => void t.waitOn(Promise.resolve(), done)); // Follows the file's tests in tap's queue.
   const { system, user } = process.cpuUsage(cpu);
   const [seconds, cpuSeconds] = [(performance.now() - beganMs) / 1e3, (system + user) / 1e6];
   t.comment(`file ${file} took ${seconds.toFixed(2)} s, ${cpuSeconds.toFixed(2)} s of CPU`);
