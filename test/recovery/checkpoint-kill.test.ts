@@ -42,7 +42,7 @@ t.test('kill -9 at any moment leaves one whole checkpoint, at least the last tha
   await storage.checkpoint(GROUP, 'none').write(markAt(1), changesOf(1));
   await storage.close();
   for (let attempt = 0; attempt < effort(2, 12); attempt++) {
-    const acknowledged = await killWriter(dir, attempt < 2 ? 'round' : 'migration', (attempt * 37) % 230);
+    const acknowledged = await killWriter(dir, attempt < effort(1, 2) ? 'round' : 'migration', (attempt * 37) % 230);
     const stopped = await StoppedDirectory.open(dir);
     const store = stopped.storeOf(GROUP);
     const round = store.mark?.index ?? 0;

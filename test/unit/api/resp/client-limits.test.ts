@@ -1,8 +1,9 @@
 import { EventEmitter, once } from 'node:events';
+import { createServer, type AddressInfo } from 'node:net';
 import t, { type Test } from 'tap';
-import type { ServerView } from '../../../../src/api/resp/client.js';
 import { createRespServer } from '../../../../src/api/resp/index.js';
 import { LARGE_LISTINGS_MAX, type RespLimits } from '../../../../src/api/resp/limits.js';
+import { RespService } from '../../../../src/api/resp/service.js';
 import { Shares } from '../../../../src/base/shares.js';
 import { PubSub } from '../../../../src/replica/streams/pubsub/pubsub.js';
 import { createFakeRouter, type FakeRouter } from '../../../fixtures/fake-router-resp.js';
@@ -210,13 +211,15 @@ t.test('SUBSCRIBE is answered when the peers know it, before any message', async
 });
 
 t.test('only a few KEYS collect a large reply at the same time, and a small one does not wait', async (t) => {
-  const router = createFakeRouter();
-  const server = await createRespServer(router, { host: '127.0.0.1', port: 0 });
-  t.teardown(() => server.close());
-  const [large, small] = [await RawClient.open(server.address.port), await RawClient.open(server.address.port)];
+  const service = new RespService(createFakeRouter(), { host: '127.0.0.1', port: 0 });
+  const listener = createServer((socket) => service.accept(socket)).listen(0, '127.0.0.1');
+  await once(listener, 'listening');
+  t.teardown(() => [service, listener].map((each) => each.close()));
+  const { port } = listener.address() as AddressInfo;
+  const [large, small] = [await RawClient.open(port), await RawClient.open(port)];
   t.teardown(() => [large, small].map((client) => client.close()));
   await large.ask('MSET', ...names(600, 'k'.repeat(100)).flatMap((key) => [key, 'v']));
-  const { largeListings } = server as unknown as ServerView;
+  const { largeListings } = service;
   const others = new EventEmitter();
   for (let at = 0; at < LARGE_LISTINGS_MAX; at++) void largeListings.run(() => once(others, 'done'));
   const costly = '*'.repeat(2000);

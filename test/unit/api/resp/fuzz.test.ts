@@ -83,7 +83,7 @@ t.test('random and mutated requests', async (t) => {
     });
     client.socket.end(stream);
     if (!client.socket.destroyed) await once(client.socket, 'close').catch(() => undefined);
-    if (round === rounds / 2) heapBytes = retainedMemory().heapUsed;
+    if (round === Math.floor(rounds / 2)) heapBytes = retainedMemory().heapUsed;
   }
   const after = await RawClient.open(server.address.port);
   t.equal(await after.ask('PING'), '+PONG\r\n', 'the server still answers');

@@ -31,6 +31,7 @@ const nothing = (): void => undefined;
 class FakeDisk {
   faults = null;
   busySinceMs: number | null = null;
+  readonly fill = nothing;
 }
 
 /** The second phase of a run, with everything around it made up: three processes that agree and serve by default. */
