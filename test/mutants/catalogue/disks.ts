@@ -17,7 +17,11 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     plan: 'test/mutants/plans/stall-starts-no-flush.json',
     by: ['liveness', 'convergence'],
     edits: [
-      { file: 'src/replica/groups/common/checkpointer.js', find: 'const isNeeded = (', replace: 'const isNeeded = false && (' },
+      {
+        file: 'src/replica/groups/common/checkpointer.js',
+        find: 'const isNeeded = (',
+        replace: 'const isNeeded = false && (',
+      },
     ],
   },
 ];

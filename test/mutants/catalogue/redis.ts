@@ -1,6 +1,11 @@
 import type { Mutant } from '../mutant.js';
 
-function mutant(name: string, title: string, by: readonly string[], ...[file, find, replace]: readonly [string, string, string]): Mutant {
+function mutant(
+  name: string,
+  title: string,
+  by: readonly string[],
+  ...[file, find, replace]: readonly [string, string, string]
+): Mutant {
   return { name, title, rule: 'none', mixed: true, by, edits: [{ file: `src/${file}.js`, find, replace }] };
 }
 

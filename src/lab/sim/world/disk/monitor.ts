@@ -20,7 +20,9 @@ export function watchDisk(space: FullDisk, replica: Replica, groups: () => Route
   space.watch(replica.members);
   space.onHandOver(() => {
     for (const group of groups().filter((each) => !each.can.writeQuorum && each.leader()?.isSelf === true)) {
-      adminOf(group).transferLeader(null).catch(() => undefined);
+      adminOf(group)
+        .transferLeader(null)
+        .catch(() => undefined);
     }
   });
 }
