@@ -4,7 +4,11 @@ import { compareWithRedis, type Draw, type Family } from '../fixtures/compare-ty
 function listShapes(element: (d: Draw) => string, pushed: number): Family['shapes'] {
   const end = (d: Draw): string => d.one('LEFT', 'RIGHT', 'left', 'Right', d.one('LEFT', 'RIGHT', 'UP'));
   const index = (d: Draw): string => d.integer(-2 * pushed, 2 * pushed);
-  const option = (d: Draw): readonly string[] => [d.one('RANK', 'COUNT', 'maxlen'), d.integer(-2, 5)];
+  // Redis 7.0 overflows on a RANK of -2^63. Later versions refuse it, as Kvorum does.
+  const option = (d: Draw): readonly string[] => [
+    d.one('RANK', 'COUNT', 'maxlen'),
+    d.integer(-2, 5).replace('-9223372036854775808', '-9223372036854775807'),
+  ];
   return [
     (d) => ['LPUSH', d.key(), ...d.times(1, pushed, () => element(d))],
     (d) => ['RPUSH', d.key(), ...d.times(1, pushed, () => element(d))],
