@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import type { Clock, ClockMemory, RememberedTime } from '../base/clock.js';
 
 const CLOCK_FILE = 'CLOCK';
@@ -37,10 +38,11 @@ export class ClockFile implements ClockMemory {
 
   load(): RememberedTime | null {
     try {
-      const { agreed, floor, wall } = JSON.parse(readFileSync(this.#path, 'utf8')) as Offsets;
+      const [text = '', checksum] = readFileSync(this.#path, 'utf8').split('\n');
+      if (checksum !== String(crc32(text))) return null; // A flipped digit would expire keys early.
+      const { agreed, floor, wall } = JSON.parse(text) as Offsets;
       const nowMs = bootMs();
-      const isValid = [agreed ?? 0, floor, wall].every((each) => Number.isFinite(each));
-      if (!isValid || Math.abs(this.#clock.wallMs() - nowMs - wall) > SAME_BOOT_MS) return null;
+      if (Math.abs(this.#clock.wallMs() - nowMs - wall) > SAME_BOOT_MS) return null;
       return { agreedMs: agreed === null ? 0 : nowMs + agreed, floorMs: nowMs + floor };
     } catch {
       return null;
@@ -62,9 +64,9 @@ export class ClockFile implements ClockMemory {
   }
 
   async #write(): Promise<void> {
-    const text = `${JSON.stringify(this.#pending)}\n`;
+    const text = JSON.stringify(this.#pending);
     this.#pending = null;
-    await writeFile(`${this.#path}.new`, text, { mode: 0o600 });
+    await writeFile(`${this.#path}.new`, `${text}\n${crc32(text)}\n`, { mode: 0o600 });
     await rename(`${this.#path}.new`, this.#path);
   }
 }

@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { systemClock } from '../../../src/base/clock.js';
@@ -23,10 +23,17 @@ t.test('the saved time runs on by the boot clock, whatever the wall clock does',
 
 t.test('a file that is damaged or cannot be written counts as a reboot', async (t) => {
   const dir = testDirectory(t);
-  for (const text of ['', '{"wall":', 'null', '{}', '{"wall":"1","agreed":1,"floor":1}']) {
-    writeFileSync(join(dir, 'CLOCK'), text);
-    t.equal(new ClockFile(dir, systemClock).load(), null, text);
-  }
+  const whole = new ClockFile(dir, systemClock);
+  whole.save({ agreedMs: 9000, floorMs: 8000 });
+  await whole.close();
+  const bytes = readFileSync(join(dir, 'CLOCK'));
+  const accepted = [...bytes.keys()].filter((at) =>
+    [bytes.subarray(0, at - 1), bytes.map((byte, each) => (each === at ? byte ^ 2 : byte))].some((damaged) => {
+      writeFileSync(join(dir, 'CLOCK'), damaged);
+      return at > 0 && new ClockFile(dir, systemClock).load() !== null;
+    }),
+  );
+  t.same(accepted, [], 'no truncation and no flipped bit is accepted');
   mkdirSync(join(dir, 'CLOCK.new'));
   const file = new ClockFile(dir, systemClock);
   file.save({ agreedMs: 1, floorMs: 1 });
