@@ -13,14 +13,21 @@ import { ownerOf } from './ballot.js';
 import { onBallotPersisted, promote } from './candidacy.js';
 import { requestChange } from './change.js';
 import { advanceCommit, followersWith, requiredAcks } from './commit.js';
-import type { HardState, SemisyncEffects, SemisyncEvent, SemisyncOptions, SemisyncPersist } from './events.js';
+import type {
+  HardState,
+  SemisyncEffects,
+  SemisyncEvent,
+  SemisyncOptions,
+  SemisyncPersist,
+  WriteRefusal,
+} from './events.js';
 import { onAppliedFreshness, voidFreshness } from './freshness.js';
 import { availableFollowers, followerCount, followersIn } from './active-members.js';
 import { checkAlways, checkInvariants, createInvariantMemory, type InvariantMemory } from './invariants.js';
 import { idsBefore, isMember } from './members.js';
 import type { PlacedQuorum, SemisyncEntry } from './messages.js';
 import { epochHeaderOf } from './epoch-header.js';
-import { propose, setQuorum } from './proposals.js';
+import { propose, setQuorum, shortage } from './proposals.js';
 import { QUORUM_RULES, type QuorumRules } from './quorum.js';
 import { flushReads, hasReadsToFlush, requestRead } from './reads.js';
 import { receive } from './receive.js';
@@ -102,6 +109,10 @@ class SemisyncCore implements Semisync {
 
   stalenessTicks(): number {
     return this.#state.tick - this.#state.freshness.freshTick;
+  }
+
+  shortage(): WriteRefusal | null {
+    return shortage(this.#state);
   }
 
   get isMember(): boolean {

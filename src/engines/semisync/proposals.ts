@@ -19,12 +19,18 @@ function appendedAt({ log }: SemisyncState): {
   return { index: log.lastIndex, term: log.lastTerm };
 }
 
+/** Returns a leader's refusal if fewer followers are available than the write quorum (rule Q1), or null. */
+export function shortage(state: SemisyncState): WriteRefusal | null {
+  const required = state.quorums.latest.writeQuorum;
+  const available = availableFollowers(state);
+  return available < required ? { reason: 'not_enough_replicas', available, required } : null;
+}
+
 /** Returns the reason to refuse a batch, or null. Backpressure admits any batch while nothing is uncommitted. */
 function refusal(state: SemisyncState, payload: Uint8Array): WriteRefusal | null {
   if (state.role !== 'leader') return { reason: 'not_leader' };
-  const required = state.quorums.latest.writeQuorum;
-  const available = availableFollowers(state);
-  if (available < required) return { reason: 'not_enough_replicas', available, required };
+  const short = shortage(state);
+  if (short !== null) return short;
   const { options, uncommittedBytes } = state;
   const over = uncommittedBytes + payload.length > options.limits.uncommittedBytes;
   return over && uncommittedBytes > 0 ? { reason: 'busy' } : null;

@@ -1,7 +1,7 @@
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import type { Engine } from '../engine.js';
 import type { Entry } from '../entry.js';
-import type { SemisyncEffects, SemisyncEvent } from './events.js';
+import type { SemisyncEffects, SemisyncEvent, WriteRefusal } from './events.js';
 import type { Members } from './members.js';
 import type { PlacedQuorum } from './messages.js';
 
@@ -73,6 +73,8 @@ export interface Semisync extends Engine<SemisyncEvent, SemisyncEffects, Semisyn
   epochs(): readonly EpochStart[];
   /** The staleness bound: all that was committed this many ticks ago is applied here. Infinity if unknown. */
   stalenessTicks(): number;
+  /** A leader's refusal of writes while fewer followers are available than the write quorum; else null. */
+  shortage(): WriteRefusal | null;
 }
 
 export interface MembersPair {

@@ -117,7 +117,10 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
       epoch: () => this.#core?.term ?? (0 as Term),
       leaderWaitMs: options.leaderWaitMs,
       ledMs: () => (this.#led === this.#core?.term ? clock.monotonicMs() - this.#ledSinceMs : 0),
-      refusal: () => this.#initialQuorum.ensureLogged(),
+      // Until a new leader has applied an entry of its epoch, the executor may hold writes back from the engine's refusal.
+      refusal: () =>
+        this.#initialQuorum.ensureLogged() ??
+        (this.applied.term === this.#core?.term ? null : (this.#core?.shortage() ?? null)),
       read: (waiter, token) => this.reads.leader(waiter, token),
       acksOf: (at) => (this.#core === null || at <= this.#core.commitIndex ? null : this.#core.acksOf(at)),
     });

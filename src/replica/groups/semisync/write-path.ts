@@ -27,7 +27,7 @@ export interface WritePathOptions extends OrderedWritesOptions {
   leader(): ReplicaId | null;
   /** How long this member has led its current epoch. */
   ledMs(): number;
-  /** The refusal for client writes while the initial write quorum is not logged; null once it is. */
+  /** The refusal for client writes while the leader cannot open its epoch or log the initial write quorum; else null. */
   refusal(): WriteRefusal | null;
   /** The received and required acknowledgements of an appended entry; null once it is committed. */
   acksOf(index: LogIndex): { readonly acks: number; readonly required: number } | null;

@@ -125,6 +125,18 @@ t.test('a write that reaches a new leader before its followers do waits for them
   t.match(await put(keyspace, 'a', '2'), { ok: true });
 });
 
+t.test('a new leader without its write quorum refuses writes, also those that need a timestamp', async (t) => {
+  const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { writeQuorum: 2 } });
+  t.teardown(() => cluster.close());
+  const expiring = { operations: [{ op: 'put', key: 'a', value: Buffer.from('1'), ttlMs: 60_000 }] } as const;
+  t.match(await submit(cluster.node('n1').keyspace, expiring), { ok: true });
+  await cluster.converged();
+  cluster.isolate('n1');
+  const others = [cluster.node('n2'), cluster.node('n3')];
+  const successor = await until('a new leader', () => others.find(({ member }) => member.core?.role === 'leader'));
+  t.match(await put(successor.keyspace, 'b', '2'), { code: 'not_enough_replicas' });
+});
+
 t.test('whatever waits when the replica stops is answered', async (t) => {
   const cluster = await SemisyncCluster.start({ dir: testDirectory(t), keyspace: { maxLagMs: 5000, ...STEADY } });
   t.teardown(() => cluster.close());
