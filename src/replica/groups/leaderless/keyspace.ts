@@ -103,7 +103,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       return this.#member.writes.put(key, value, waiter, token, level, 0);
     }
     const plain = options?.context === undefined && options?.expiresAtMs === undefined && !keepsSiblings;
-    if (plain && this.#member.sessions.missing(options).length === 0) {
+    if (plain && this.#member.sessions.awaited(options).length === 0) {
       return this.#member.writes.put(key, value, waiter, token, level, options?.seen?.counter ?? 0);
     }
     this.#submit({ operations: [putOf(key, value, options ?? {})] }, waiter, token, level, options);
@@ -158,9 +158,9 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     waiter: WriteWaiter | ReadWaiter,
     token: number,
   ): void {
-    const missing = this.#member.sessions.missing(options);
-    if (missing.length === 0) return then();
-    this.#member.sessions.wait(missing, options, then, (error) => waiter.onError(token, error));
+    const awaited = this.#member.sessions.awaited(options);
+    if (awaited.length === 0) return then();
+    this.#member.sessions.wait(awaited, options, then, (error) => waiter.onError(token, error));
   }
 
   #write(command: Command, waiter: WriteWaiter, token: number, level: Level, options?: WriteOptions): void {
@@ -193,7 +193,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     const refusal = this.refusal() ?? this.#member.unreadable;
     if (refusal !== null) return waiter.onError(token, refusal);
     if (isLevel(consistency) && isLocal(consistency)) {
-      if (options === undefined || this.#member.sessions.missing(options).length === 0) {
+      if (options === undefined || this.#member.sessions.awaited(options).length === 0) {
         this.#member.stats.readsServed++;
         return waiter.onReadable(token, this.#member.reader);
       }

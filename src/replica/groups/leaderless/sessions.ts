@@ -22,10 +22,18 @@ export interface SessionsOptions {
   stopped(): KvorumError;
 }
 
-/** Delays a request until this replica has fetched the writes that its client has seen elsewhere. */
+interface Waiter {
+  readonly dots: readonly Dot[];
+  readonly onCovered: () => void;
+}
+
+/**
+ * Delays a request until this replica has fetched the writes that its client has seen elsewhere. Requests whose writes
+ * are here run in their order of arrival, because two of them may belong to one pipeline.
+ */
 export class Sessions extends SessionWaits {
   readonly #options: SessionsOptions;
-  #waiting = 0;
+  readonly #waiters = new Set<Waiter>();
 
   constructor(options: SessionsOptions) {
     super(options.clock, options.waitMs);
@@ -33,18 +41,21 @@ export class Sessions extends SessionWaits {
   }
 
   get waiting(): number {
-    return this.#waiting;
+    return this.#waiters.size;
   }
 
   /**
-   * The session's writes that are not applied here. Those of a causal context count too: a write must not replace
-   * values that have not arrived yet.
+   * The writes that a request must wait for: those of its session that are not applied here, or all of them if it would
+   * overtake a request that is about to run. Those of a causal context count too: a write must not replace values that
+   * have not arrived yet.
    */
-  missing(options: Pick<WriteOptions, 'context' | 'seen'> | undefined): readonly Dot[] {
+  awaited(options: Pick<WriteOptions, 'context' | 'seen'> | undefined): readonly Dot[] {
     const seen = options?.seen?.dots ?? NOTHING;
     const context = options?.context ?? NOTHING;
     if (seen.length === 0 && context.length === 0) return NOTHING;
-    return unmet([...seen, ...context], this.#options.vector());
+    const missing = unmet([...seen, ...context], this.#options.vector());
+    if (missing.length === 0) for (const { dots } of this.#waiters) if (this.#isHere(dots)) return seen;
+    return missing;
   }
 
   /** Fetches `dots`, and calls exactly one of `onCovered` and `onError`. */
@@ -58,16 +69,28 @@ export class Sessions extends SessionWaits {
     const deadlineMs = this.deadlineOf(request, onError);
     if (deadlineMs === null) return;
     const startMs = clock.monotonicMs();
-    this.#waiting++;
+    const waiter = { dots, onCovered };
+    this.#waiters.add(waiter);
     stats.dependencyWaits++;
     replicationWaits.start(dots, [{ members: [self], count: 1 }], deadlineMs, (end) => {
-      this.#waiting--;
       stats.dependencyWaitMs += clock.monotonicMs() - startMs;
+      if (!this.#waiters.has(waiter)) return;
       // A full sync that is not durable yet may have merged the writes; new requests are served from it too.
       const mayBeHere = end.result === 'timeout' || end.result === 'lost';
-      if (end.result === 'covered' || (mayBeHere && this.#isHere(dots))) onCovered();
-      else onError(this.#refusal(end, dots));
+      if (end.result === 'covered' || (mayBeHere && this.#isHere(dots))) return this.#runUpTo(waiter);
+      this.#waiters.delete(waiter);
+      onError(this.#refusal(end, dots));
     });
+  }
+
+  /** Runs `last`, after the earlier requests whose writes are here but not yet reported by the engine. */
+  #runUpTo(last: Waiter): void {
+    for (const waiter of this.#waiters) {
+      if (waiter !== last && !this.#isHere(waiter.dots)) continue;
+      this.#waiters.delete(waiter);
+      waiter.onCovered();
+      if (waiter === last) return;
+    }
   }
 
   #isHere(dots: readonly Dot[]): boolean {

@@ -29,7 +29,7 @@ function waiting() {
     vector: () => vector,
     stopped: () => new KvorumError('draining'),
   });
-  const missing = sessions.missing({ seen: { dots: [AT_3, OF_B] } });
+  const missing = sessions.awaited({ seen: { dots: [AT_3, OF_B] } });
   sessions.wait(
     missing,
     undefined,
@@ -98,9 +98,28 @@ t.test('a replica that stops, or has too many waiting requests, refuses whatever
 });
 
 t.test('what is here at once waits for nothing (rule D4)', async (t) => {
-  const { sessions, vector } = waiting();
-  t.same(sessions.missing({ seen: { dots: [AT_3, OF_B] } }), [AT_3, OF_B]);
-  t.same(sessions.missing({ context: [AT_3] }), [AT_3], 'a context counts as well');
+  const { end, sessions, vector } = waiting();
+  end('busy');
+  t.same(sessions.awaited({ seen: { dots: [AT_3, OF_B] } }), [AT_3, OF_B]);
+  t.same(sessions.awaited({ context: [AT_3] }), [AT_3], 'a context counts as well');
   for (const [origin, seq] of HERE) vector.set(origin, seq);
-  t.same(sessions.missing({ seen: { dots: [AT_3] }, context: [OF_B] }), []);
+  t.same(sessions.awaited({ seen: { dots: [AT_3] }, context: [OF_B] }), []);
+});
+
+t.test('a later request of the session does not overtake one whose writes have just arrived', async (t) => {
+  const { answers, end, replicationWaits, sessions, vector } = waiting();
+  const later = { seen: { dots: [AT_3, OF_B] } };
+  vector.set(A, 3);
+  t.same(sessions.awaited({ seen: { dots: [AT_3] } }), [], 'a request that cannot run holds back no other');
+  vector.set(B, 1);
+  sessions.wait(
+    sessions.awaited(later),
+    undefined,
+    () => answers.push('later'),
+    ({ code }) => answers.push(code),
+  );
+  replicationWaits.onOutcome({ id: 2, result: 'covered', missing: [] });
+  end('covered');
+  t.same(answers, ['served', 'later']);
+  t.same(sessions.awaited(later), []);
 });
