@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { Semaphore } from '../../base/semaphore.js';
 import type { Shares } from '../../base/shares.js';
-import type { Keyspace, Router } from '../../replica/router.js';
+import type { Keyspace, Router, RequestOptions } from '../../replica/router.js';
 import type { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import type { FailedLogin } from '../logins.js';
@@ -175,6 +175,8 @@ export interface Client extends PushTarget {
   readonly blocked: boolean;
   /** Ends a blocked command, with an error or as on timeout. Returns false if there is none. */
   unblock(withError: boolean): boolean;
+  /** The options with which a listing reflects all that the connection has seen in the keyspace. */
+  positionIn(keyspace: Keyspace): RequestOptions | undefined;
   buffers(): ClientBuffers;
   /** CLIENT KILL: closes the connection immediately, or after the reply to a pop that is in flight. */
   kill(): void;

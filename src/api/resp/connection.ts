@@ -9,7 +9,7 @@ import { assert } from '../../base/assert.js';
 import type { KvorumError } from '../../base/errors/error.js';
 import type { Reply } from '../../commands/types.js';
 import type { CommandResult, KvReader } from '../../kv/types.js';
-import type { Keyspace, ReadWaiter, WriteWaiter } from '../../replica/router.js';
+import type { Keyspace, ReadWaiter, WriteWaiter, RequestOptions } from '../../replica/router.js';
 import type { BufferHolder, BufferPool } from './buffer-pool.js';
 import { addressText, keyspaceOf, type Client, type ClientBuffers, type ServerView } from './client.js';
 import { lingeringClose } from './lingering-close.js';
@@ -197,6 +197,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   get blocked(): boolean {
     return this.#dispatcher.waits || this.#dispatcher.blocking?.isBlocked === true || this.server.pause.has(this);
+  }
+
+  positionIn(keyspace: Keyspace): RequestOptions | undefined {
+    return this.#dispatcher.sessionIn(keyspace)?.request().options;
   }
 
   unblock(withError: boolean): boolean {

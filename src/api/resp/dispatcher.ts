@@ -399,7 +399,7 @@ export class Dispatcher {
   }
 
   /** The connection's session in a keyspace; null if a leader or the local state keeps its commands in order. */
-  #sessionIn(keyspace: Keyspace): PlacedSession | null {
+  sessionIn(keyspace: Keyspace): PlacedSession | null {
     if (keyspace.can.order || keyspace.partitions?.arePlaced !== true) return null;
     const sessions = (this.#sessions ??= new WeakMap());
     let session = sessions.get(keyspace);
@@ -447,7 +447,7 @@ export class Dispatcher {
     value.end = request.end(valueAt);
     value.ttlMs = ttlMs;
     connection.server.accessTimes.useBytes(connection.database, key.source, key.start, key.end);
-    const joined = this.#sessionIn(keyspace)?.request([request.byteString(1)]);
+    const joined = this.sessionIn(keyspace)?.request([request.byteString(1)]);
     const token = replies.open(command, null, nowMs);
     keyspace.put(key, value, joined?.waiter ?? connection, token, inSession(optionsOf(keyspace), joined));
   }
@@ -467,7 +467,7 @@ export class Dispatcher {
       return;
     }
     const token = connection.replies.open(command, state, nowMs);
-    readKeys(connection, consistency, command, state, token, this.#sessionIn(connection.keyspace));
+    readKeys(connection, consistency, command, state, token, this.sessionIn(connection.keyspace));
   }
 
   /** Orders a read after the connection's pending writes. Returns false if the keyspace cannot do that now. */
@@ -475,7 +475,7 @@ export class Dispatcher {
     const connection = this.#connection;
     const { keyspace, replies, request } = connection;
     const consistency = readAs(connection);
-    if (consistency instanceof Refusal || this.#sessionIn(keyspace)?.hasForwarded === true) return false;
+    if (consistency instanceof Refusal || this.sessionIn(keyspace)?.hasForwarded === true) return false;
     const state = command.prepare(request, connection);
     if (state instanceof Refusal) {
       this.#refuse(command, state, nowMs);
@@ -559,7 +559,7 @@ export class Dispatcher {
     const token = replies.open(command, kept, nowMs);
     const given = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);
     const options = replies.admittedBytes === 0 ? given : { ...given, onProgress: keepAlive };
-    const joined = this.#sessionIn(keyspace)?.request(keys);
+    const joined = this.sessionIn(keyspace)?.request(keys);
     try {
       keyspace.submit(submitted, joined?.waiter ?? connection, token, inSession(options, joined));
     } catch (error) {
@@ -684,7 +684,13 @@ function readKeys(
   const range = command.range?.(state);
   const shard = command.coversShard === true ? ownPartitions(connection.server, keyspace) : undefined;
   const options = range === undefined ? shard : { ...shard, range, keysOnly: true as const };
-  keyspace.read(can.order ? consistency : 'one', connection, token, call ? { call } : options);
+  const joined = session?.request();
+  keyspace.read(
+    can.order ? consistency : 'one',
+    joined?.waiter ?? connection,
+    token,
+    inSession(call ? { call } : options, joined),
+  );
 }
 
 /**

@@ -39,10 +39,11 @@ export class PlacedSession {
     return this.#keyspace.partitions as Partitions;
   }
 
-  request(keys: readonly KeyString[]): SessionRequest {
+  /** Joins a request for `keys`, or a listing of all partitions. */
+  request(keys?: readonly KeyString[]): SessionRequest {
     const partitions = this.#follow();
-    const marks = new Map<number, Seen>();
-    for (const key of keys) {
+    const marks = new Map(keys === undefined ? this.#marks : []);
+    for (const key of keys ?? []) {
       const partition = partitions.of(key);
       const mark = this.#marks.get(partition);
       if (mark !== undefined) marks.set(partition, mark);
@@ -50,7 +51,7 @@ export class PlacedSession {
     }
     const isNeeded = this.hasForwarded && marks.size > 0;
     const options = isNeeded ? { position: { history: null, partitions: this.#size, marks } } : undefined;
-    return { waiter: this.#waiter(keys), options };
+    return { waiter: this.#waiter(keys ?? []), options };
   }
 
   #waiter(keys: readonly KeyString[]): SessionRequest['waiter'] {

@@ -146,7 +146,7 @@ async function* pagesOf(
     const { items, next }: ScanPage = await readOf(
       keyspace,
       level,
-      { ...shard, range: slice, keysOnly: true },
+      { ...shard, ...client.positionIn(keyspace), range: slice, keysOnly: true },
       (reader) => reader.scan(slice),
     );
     checkRightsKept(client);

@@ -27,6 +27,16 @@ export class PipelineCheck {
     throw new Violation('pipeline-order', `command ${number} finds ${found} in ${key}, instead of ${expected}`);
   }
 
+  /** Throws Violation unless the listing `number` shows the key exactly if the commands before it left one. */
+  listed(number: number, key: string, isListed: boolean): void {
+    const value = this.#valueOf(key);
+    if (value === undefined || isListed === (value !== null)) return;
+    throw new Violation(
+      'pipeline-order',
+      `command ${number} ${isListed ? 'lists the deleted' : 'misses the'} key ${key}`,
+    );
+  }
+
   #valueOf(key: string): string | null | undefined {
     return this.#values.has(key) ? this.#values.get(key) : null;
   }

@@ -8,7 +8,7 @@ import { partsOf, type Words } from '../collection-calls.js';
 import { TAGS, type ClientParts, type MixedClient } from './client.js';
 import { isUnknown, reconnecting, shown, type RedisConnection } from './redis.js';
 
-const ANY_ENGINE = ['set', 'set', 'set', 'del', 'get', 'get', 'get', 'mget', 'echo'] as const;
+const ANY_ENGINE = ['set', 'set', 'set', 'del', 'get', 'get', 'get', 'mget', 'scan', 'echo'] as const;
 const WITH_LEADER = [...ANY_ENGINE, 'append', 'append', 'mset'] as const;
 
 interface Step {
@@ -39,6 +39,13 @@ function stepOf(name: (typeof WITH_LEADER)[number], keys: Words, number: number,
     mget: {
       words: [name, ...keys],
       onReply: (reply: Reply) => keys.forEach((each, at) => read(each, partsOf(reply)[at])),
+    },
+    scan: {
+      words: [name, '0', 'MATCH', key, 'COUNT', '1000'],
+      onReply: (reply: Reply) => {
+        const [cursor = null, found = null] = partsOf(reply);
+        if (shown(cursor) === '0') check.listed(number, key, partsOf(found).length > 0);
+      },
     },
     echo: { words: [name, value], onReply: echoed },
   }[name];
