@@ -1,4 +1,4 @@
-import { directed, repeated, TRANSACTIONS } from '../directed.js';
+import { directed, repeated, SLOW_DISKS, TRANSACTIONS } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 const EXECUTOR = 'src/replica/groups/execution/executor.js';
@@ -7,17 +7,16 @@ const ORDERED_WRITES = 'src/replica/groups/ordered/ordered-writes.js';
 /** Transactions and scripts. */
 export const APPLICATION_MUTANTS: readonly Mutant[] = [
   {
-    name: 'watch-compared-after',
-    title: 'EXEC compares the watched keys when it has run its commands',
+    name: 'watch-misses-uncommitted-write',
+    title: 'EXEC compares the watched keys with the applied state, and not with the end of the log',
     rule: 'X4',
-    transactions: true,
+    plan: directed([], { ...TRANSACTIONS, ...SLOW_DISKS, safetyMs: 3000 }),
     edits: [
       {
-        file: 'src/state-machine/state-machine.js',
-        find: 'const held = guards?.every(',
-        replace: 'const early = calls && this.#call(calls, wantsReplies);\n        const held = guards?.every(',
+        file: 'src/replica/groups/execution/projection.js',
+        find: 'isMet(condition, this.find(key))',
+        replace: 'isMet(condition, this.#applied.find(key))',
       },
-      { file: 'src/state-machine/state-machine.js', find: ': this.#call(calls, wantsReplies);', replace: ': early;' },
     ],
   },
   {

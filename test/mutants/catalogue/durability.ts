@@ -19,6 +19,7 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     name: 'vote-in-known-term-not-written',
     title: 'a vote in a term that is known already is kept in memory only',
     rule: 'R1',
+    test: 'test/unit/engines/raft/election.test.ts',
     edits: [
       {
         file: 'src/engines/raft/election.js',
@@ -182,7 +183,7 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     name: 'recovered-not-rewritten',
     title: 'what a failed sync left in the page cache counts as durable after a restart',
     rule: 'F1',
-    faults: ['disk', 'power', 'crash'],
+    plan: directed(repeated(3, 'error-then-power'), { everyMs: 500 }),
     edits: [
       {
         file: 'src/storage/wal/open-segments.js',

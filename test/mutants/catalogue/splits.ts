@@ -6,7 +6,8 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
     name: 'closed-group-takes-writes',
     title: 'a group takes writes while its members write their children',
     rule: 'P1',
-    splits: true,
+    // All replicas hold back writes before the group closes, so only a much delayed write meets this check.
+    test: 'test/unit/kv/expiry.test.ts',
     edits: [
       {
         file: 'src/state-machine/state-machine.js',

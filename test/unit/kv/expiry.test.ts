@@ -133,7 +133,11 @@ t.test('a closed group stays as it is', async (t) => {
   const closing: Command = { operations: [{ op: 'delete', key: 'none' }], closes: 1 };
   machine.applyBatch(withTime(batchOf(closing), 1001), null);
   machine.applyBatch(timeBatch(2000), null);
-  t.ok(machine.reader.has('a'));
+  apply(machine, 2001, { op: 'delete', key: 'a' }, putFor('b', 5));
+  t.same(
+    ['a', 'b'].filter((key) => machine.reader.has(key)),
+    ['a'],
+  );
   t.equal(machine.timeMs, 1001);
 });
 

@@ -97,6 +97,7 @@ const WEIGHTS: Weights = {
   'wipe-joined-voter': 4,
   'checkpoint-before-sync': 4,
   'overwritten-in-sync': 4,
+  'error-then-power': 3,
   'kill-then-power': 4,
   'power-after-install': 5,
 };

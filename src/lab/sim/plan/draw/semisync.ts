@@ -55,6 +55,7 @@ const WEIGHTS: Weights = {
   'stale-answers': 5,
   'overslept-election': 3,
   'checkpoint-before-sync': 3,
+  'error-then-power': 3,
   'kill-then-power': 3,
   'power-after-install': 4,
 };

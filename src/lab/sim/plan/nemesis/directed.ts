@@ -208,6 +208,16 @@ export const DIRECTED_NEMESES: readonly Nemesis[] = [
     yield () => victim.state === 'running';
     stage.crash(victim, 'unsynced', RESTART_MS);
   }),
+  // An fsync fails, the restarted process recovers the entry from the page cache, and then the power fails (rule F1).
+  scripted('error-then-power', ['disk', 'crash', 'power'], {}, function* (scene) {
+    const [victim] = scene.others;
+    yield () => victim.disk.busySinceMs === null;
+    victim.disk.failNext(2, 'EIO'); // The write succeeds.
+    yield* append(scene, scene.leader, 2048);
+    yield () => victim.state !== 'running';
+    yield () => victim.state === 'running';
+    scene.stage.crash(victim, 'unsynced', RESTART_MS);
+  }),
   // A replica falls behind the start of the log and gets a snapshot, which conflicts with its entries if it led. The
   // power fails as soon as the snapshot is installed (rules S3, S5).
   scripted(
