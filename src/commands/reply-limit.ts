@@ -82,7 +82,13 @@ function partsOf(reply: readonly Reply[] | TypedReply): readonly Reply[] {
 const PROGRESS_PARTS = 8192;
 let unreportedParts = 0;
 
+/** Counts parts from zero, so that the moments of progress depend on this reply alone, as a simulation requires. */
 function measure(reply: Reply, objectBytes: number, onProgress: OnProgress): number {
+  unreportedParts = 0;
+  return measurePart(reply, objectBytes, onProgress);
+}
+
+function measurePart(reply: Reply, objectBytes: number, onProgress: OnProgress): number {
   if (onProgress !== undefined && ++unreportedParts === PROGRESS_PARTS) {
     unreportedParts = 0;
     onProgress();
@@ -94,7 +100,7 @@ function measure(reply: Reply, objectBytes: number, onProgress: OnProgress): num
   if ('double' in reply || 'nullArray' in reply) return 2 * SCALAR_BYTES;
   // A pair has no elements beyond its two, and no buffer.
   let sum = isList(reply) && reply.length === 2 ? objectBytes / 4 : objectBytes;
-  for (const part of partsOf(reply)) sum += measure(part, objectBytes, onProgress);
+  for (const part of partsOf(reply)) sum += measurePart(part, objectBytes, onProgress);
   return sum;
 }
 

@@ -191,8 +191,8 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replica/groups/leaderless/sessions.js',
-        find: 'return unmet([...seen, ...context], this.#options.vector());',
-        replace: 'return unmet([...seen, ...context], this.#options.vector()).slice(0, 0);',
+        find: 'const missing = unmet([...seen, ...context], this.#options.vector());',
+        replace: 'const missing = unmet([...seen, ...context], this.#options.vector()).slice(0, 0);',
       },
     ],
   },

@@ -9,7 +9,7 @@ import { stageCalls } from '../../../src/commands/execute.js';
 import { readContained } from '../../../src/commands/read.js';
 import { isError } from '../../../src/commands/replies.js';
 import { decodeReplies, encodeReplies } from '../../../src/commands/reply-codec.js';
-import { sizeReadsFor } from '../../../src/commands/reply-limit.js';
+import { sizeOfReply, sizeReadsFor } from '../../../src/commands/reply-limit.js';
 import { callNamed, CALLS } from '../../../src/commands/table.js';
 import type { Reply } from '../../../src/commands/types.js';
 import { ReportingWriter } from '../../../src/kv/byte-writer.js';
@@ -51,6 +51,16 @@ function checkCalls(
   });
   return reply;
 }
+
+t.test('the progress reports of a measurement do not depend on earlier measurements', async (t) => {
+  const reply = Array.from({ length: 12_000 }, () => 1);
+  const reports = () => {
+    let count = 0;
+    sizeOfReply(reply, () => count++);
+    return count;
+  };
+  t.same([reports(), reports(), reports(), reports()], [1, 1, 1, 1]);
+});
 
 t.test('every command of the table has a large call', async (t) => {
   const covered = new Set(LARGE_CALLS.map((line) => line.split(' ')[0]));
