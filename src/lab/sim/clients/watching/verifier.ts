@@ -71,10 +71,11 @@ export class WatchVerifier {
     const later = new Set(
       transactions.filter(({ call, mark }) => mark !== '' && call > begunAt).map(({ mark }) => mark),
     );
+    const unanswered = new Set(transactions.filter((each) => each.return === null).map(({ mark }) => mark));
     for (const key of this.#keys) {
       const final = finals.get(key);
       const list = this.#lists.get(key);
-      if (list !== undefined && final !== undefined && list !== final) {
+      if (list !== undefined && final !== undefined && !extendsBy(list, String(final), unanswered)) {
         throw this.#wrong(`${key} ends as ${final}, and the last event says ${list}`);
       }
       // A key without events has not changed since the watch began.
@@ -88,4 +89,10 @@ export class WatchVerifier {
   #wrong(detail: string): Violation {
     return new Violation('watch-complete', `${this.#name}: ${detail}`);
   }
+}
+
+/** True if `list` is `final` followed only by `marks`: a transaction without an answer may commit after the final read. */
+function extendsBy(list: string, final: string, marks: ReadonlySet<string>): boolean {
+  const added = list.slice(final.length).split(MARK_END).slice(0, -1);
+  return list.startsWith(final) && added.every((mark) => marks.has(mark + MARK_END));
 }

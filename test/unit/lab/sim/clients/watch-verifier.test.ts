@@ -28,4 +28,6 @@ t.test('what was changed since the watch began is missing nowhere', async (t) =>
   watching.take(event(3, { x: 'a;b;' }));
   watching.check(new Map([['x', 'a;b;']]), [later]);
   t.throws(() => watching.check(new Map([['x', 'a;b;c;']]), [later]), /x ends as a;b;c;/);
+  t.throws(() => watching.check(new Map([['x', 'a;']]), [later]), /x ends as a;,/, 'b was acknowledged');
+  watching.check(new Map([['x', 'a;']]), [{ ...later, return: null }]);
 });
