@@ -99,7 +99,8 @@ export class StoreDirectory {
       isRenamed = true;
       await syncDir(fs, this.path);
     } catch (cause) {
-      const error = storageError(this.#pathOf(MANIFEST_NAME), cause);
+      // After the rename, free space no longer helps, so the error must not pass for a full disk, which callers wait out.
+      const error = storageError(this.#pathOf(MANIFEST_NAME), isRenamed && isOutOfSpace(cause) ? String(cause) : cause);
       if (isRenamed || (isRenaming && !isOutOfSpace(cause))) this.poison = error;
       this.discard(next);
       throw error;

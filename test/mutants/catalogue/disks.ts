@@ -11,6 +11,20 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/storage/wal/segmented-log.js', find: 'if (!isOutOfSpace(error))', replace: 'if (true)' }],
   },
   {
+    name: 'full-sync-fails-on-full-disk',
+    title: 'a disk that is full when a merged full sync is flushed stops the replica',
+    rule: 'none',
+    test: 'test/unit/replica/groups/leaderless/merging.test.ts',
+    edits: [{ file: 'src/replica/groups/leaderless/transfers.js', find: '.writeWhenSpace(', replace: '.write(' }],
+  },
+  {
+    name: 'snapshot-fails-on-full-disk',
+    title: 'a disk that is full when a received snapshot is committed stops the replica',
+    rule: 'none',
+    test: 'test/unit/replica/groups/ordered/snapshot-stream.test.ts',
+    edits: [{ file: 'src/replica/groups/ordered/snapshot-receiver.js', find: ' && !isDiskFull(error)', replace: '' }],
+  },
+  {
     name: 'stall-starts-no-flush',
     title: 'a write stall waits for a flush that only the next applied entry would start',
     rule: 'none',

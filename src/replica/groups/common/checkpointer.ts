@@ -202,6 +202,8 @@ export class Checkpointer implements Flushable {
   #deletesSinceMs: number | null = null;
   /** No checkpoint starts before this time, after one has failed on a full disk. */
   #notBeforeMs = 0;
+  /** Resumes `writeWhenSpace`; null unless it waits for `#notBeforeMs`. */
+  #endPause: (() => void) | null = null;
   /** The keys of the checkpoint records that changed since `takeWritten`; null while they are not tracked. */
   #written: Set<string> | null = null;
   /** The order that the running checkpoint carries out; null for an ordinary checkpoint. */
@@ -375,6 +377,7 @@ export class Checkpointer implements Flushable {
   /** Leaves the replica's budget, because the member is closed. */
   close(): void {
     this.#isClosed = true;
+    this.#resume();
     this.#report();
   }
 
@@ -400,7 +403,8 @@ export class Checkpointer implements Flushable {
     this.#report();
     // A stalled member applies nothing, which would otherwise start the checkpoint that it waits for.
     const { isStalled } = this;
-    this.#watchStall(isStalled, nowMs);
+    this.#watchStall(isStalled || this.#endPause !== null, nowMs);
+    if (nowMs >= this.#notBeforeMs) this.#resume();
     const isNeeded = (isStalled || this.#options.member.memtables?.isFull(false) === true) && this.#unflushedBytes > 0;
     if ((isNeeded || this.#isReclaimDue(nowMs)) && this.mayStart) this.start();
     if (nowMs < this.#nextCheckMs || !this.mayStart) return;
@@ -423,8 +427,9 @@ export class Checkpointer implements Flushable {
   }
 
   get #stallCause(): string {
+    if (this.#endPause !== null || this.#nowMs < this.#notBeforeMs) return 'disk space for a checkpoint';
     if (this.#isHeld) return 'the copy of a split, a snapshot or a digest, which excludes checkpoints';
-    return this.#nowMs < this.#notBeforeMs ? 'disk space for a checkpoint' : 'a checkpoint: check the disk';
+    return 'a checkpoint: check the disk';
   }
 
   /** Aborts a running checkpoint, because the replica stops or its WAL has failed. */
@@ -459,12 +464,7 @@ export class Checkpointer implements Flushable {
     if (!this.tryLock()) return false;
     this.#running = task()
       .catch((error: unknown) => {
-        if (this.#cancelled) return;
-        const { member } = this.#options;
-        this.#options.stats.checkpointsFailed++;
-        // The last checkpoint and the log after it are intact, so nothing is lost by waiting for disk space.
-        if (isDiskFull(error) && member.log.failed === null) this.#notBeforeMs = this.#nowMs + FULL_PAUSE_MS;
-        else member.onFailed(error);
+        if (!this.#cancelled && !this.#pausesAfter(error)) this.#options.member.onFailed(error);
       })
       .finally(() => {
         this.#running = null;
@@ -472,6 +472,17 @@ export class Checkpointer implements Flushable {
         this.#report();
         if (this.#wasStalled && !this.#isClosed) this.#options.member.wake();
       });
+    return true;
+  }
+
+  /**
+   * Counts a failed checkpoint, and returns true if it may be repeated after a pause. The last checkpoint and the log
+   * after it are intact, so nothing is lost by waiting for disk space.
+   */
+  #pausesAfter(error: unknown): boolean {
+    this.#options.stats.checkpointsFailed++;
+    if (!isDiskFull(error) || this.#options.member.log.failed !== null) return false;
+    this.#notBeforeMs = this.#nowMs + FULL_PAUSE_MS;
     return true;
   }
 
@@ -537,6 +548,24 @@ export class Checkpointer implements Flushable {
     const all = appliesAhead ? [...applied.values()].map(checkpointRecord) : records;
     if (all.length > 0) await this.#append(all);
     this.#cut(applied, bytesApplied);
+  }
+
+  /** Like `write`, for a merged full sync, which cannot be undone: on a full disk it repeats until there is space. */
+  async writeWhenSpace(records: readonly LogRecord[]): Promise<void> {
+    for (;;) {
+      try {
+        return await this.write(records);
+      } catch (error) {
+        if (this.#cancelled || this.#isClosed || !this.#pausesAfter(error)) throw error;
+        await Promise.race([new Promise<void>((resolve) => (this.#endPause = resolve)), this.#cancellation]);
+        if (this.#isClosed) throw error;
+      }
+    }
+  }
+
+  #resume(): void {
+    this.#endPause?.();
+    this.#endPause = null;
   }
 
   async #writeState(mark: Omit<CheckpointMark, 'meta'>): Promise<void> {

@@ -199,7 +199,7 @@ export class Transfers extends StateTransfers {
       const jumped = end.vector.filter(({ origin, seq }) => seq > applied(originLog(member.group, origin)));
       const records = jumped.map((position) => checkpointRecord(this.#moveTo(position)));
       this.checkpointer.onReplaced();
-      await this.checkpointer.write(records);
+      await this.checkpointer.writeWhenSpace(records);
       return () => step({ type: 'fullSynced', from, vector, boots, counter, collectedTo });
     } catch (error) {
       if (!closed()) member.onFailed(toKvorumError(error));

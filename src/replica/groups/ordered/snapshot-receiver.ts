@@ -3,6 +3,7 @@ import type { Clock } from '../../../base/clock.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import type { Logger } from '../../../base/logger.js';
 import type { SnapshotChunk, SnapshotChunkResponse } from '../../../engines/raft/messages.js';
+import { isDiskFull } from '../../../storage/machine-failure.js';
 import type { CheckpointMark, CheckpointStore, SnapshotSink } from '../../../storage/storage.js';
 import type { MemberStats } from '../common/stats.js';
 import { BackOff } from './back-off.js';
@@ -183,7 +184,8 @@ export class SnapshotReceiver {
       this.#cannotStore(error);
       this.#abort(String(error));
       this.#refuse(chunk);
-      if (isKvorumError(error) && error.code === 'storage_failed') this.#options.onFailed(error);
+      // A full disk leaves the old checkpoint intact, and the leader sends the snapshot again.
+      if (isKvorumError(error) && error.code === 'storage_failed' && !isDiskFull(error)) this.#options.onFailed(error);
       return;
     }
     this.#incoming = null;

@@ -1,6 +1,8 @@
 import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
 import type { DottedKv } from '../../../../../src/kv/dotted/machine.js';
+import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-checkpoint.js';
+import { storageError } from '../../../../../src/storage/runs/errors.js';
 import { put, read } from '../../../../fixtures/replica/leaderless-caller.js';
 import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
 import { until } from '../../../../fixtures/replica/local-cluster.js';
@@ -41,3 +43,24 @@ t.test('a full sync that is merged while the disk is busy with a batch that it c
   t.equal(n2.failure, null, 'the batch is not applied a second time');
   t.match(await read(n2.keyspace, 'first'), { value: '1' });
 });
+
+for (const end of ['space returns', 'the replica stops']) {
+  t.test(`a merged full sync waits on a full disk until ${end}`, async (t) => {
+    const cluster = await LeaderlessCluster.start({ replicas: 2, storage: { retainBytes: 0 } });
+    t.teardown(() => cluster.close());
+    const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
+    cluster.isolate('n2');
+    for (let at = 0; at < 20; at++) await put(n1.keyspace, 'key', `${at}`.padEnd(50_000));
+    await n1.member.checkpointNow();
+    const full = storageError('1.run', Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' }));
+    const write = t.capture(MemoryCheckpoint.prototype, 'write', () => Promise.reject(full));
+    cluster.isolate('n2', false);
+    const { stats } = n2.member;
+    await until('two attempts', () => n2.failure ?? (stats.checkpointsFailed >= 2 || undefined), 30_000);
+    t.same([n2.failure, stats.fullSyncsReceived], [null, 0]);
+    if (end === 'the replica stops') return await cluster.stopReplica('n2');
+    write.restore();
+    await until('the end of the sync', () => stats.fullSyncsReceived === 1 || undefined, 30_000);
+    t.match(await put(n2.keyspace, 'next', 'x', { level: 'all' }), { ok: true });
+  });
+}

@@ -7,6 +7,7 @@ import { SnapshotReceiver } from '../../../../../src/replica/groups/ordered/snap
 import { SnapshotSender } from '../../../../../src/replica/groups/ordered/snapshot-sender.js';
 import { createMemberStats } from '../../../../../src/replica/groups/common/stats.js';
 import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-checkpoint.js';
+import { storageError } from '../../../../../src/storage/runs/errors.js';
 import type { CheckpointChange } from '../../../../../src/storage/storage.js';
 import { formedBy } from '../../../../fixtures/membership.js';
 
@@ -30,6 +31,7 @@ class Bench {
   readonly chunks: SnapshotChunk[] = [];
   readonly answers: RaftMessage[] = [];
   readonly steps: RaftEvent[] = [];
+  readonly failures: string[] = [];
   installed = 0;
   aborted = 0;
   readonly sender: SnapshotSender;
@@ -58,9 +60,7 @@ class Bench {
       roomBytes: () => this.roomBytes,
       onInstalled: () => this.installed++,
       onAborted: () => this.aborted++,
-      onFailed: (error) => {
-        throw error;
-      },
+      onFailed: (error) => this.failures.push(String(error)),
     });
   }
 
@@ -96,6 +96,18 @@ t.test('a snapshot that outgrows the room on the disk is aborted', async (t) => 
   await bench.deliver();
   t.same([bench.installed, bench.locked], [0, false]);
   t.match(bench.receiver.trouble, /no room for the snapshot/);
+});
+
+t.test('a disk that is full at the commit of a snapshot aborts the stream and does not stop the replica', async (t) => {
+  const store = new MemoryCheckpoint();
+  const openInstall = store.openInstall.bind(store);
+  const full = storageError('MANIFEST', Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' }));
+  store.openInstall = () => ({ ...openInstall(), finish: () => Promise.reject(full) });
+  const bench = new Bench(await filled(9, 30), store);
+  bench.sender.start(N2, term(1), {});
+  await bench.deliver();
+  t.same([bench.installed, bench.locked, bench.failures], [0, false, []]);
+  t.match(bench.receiver.trouble, /ENOSPC/);
 });
 
 t.test('a lost piece ends the stream on both sides', async (t) => {
