@@ -72,6 +72,14 @@ export function isOutOfSpace(error: unknown): boolean {
   return CAUSES[errorCode(error)]?.code === 'disk_full';
 }
 
+/** A failure after the rename that commits a checkpoint. Only a restart can tell which checkpoint is on the disk. */
+export class CommitInDoubt extends KvorumError {
+  constructor(path: string, cause: unknown) {
+    super('storage_failed', `${path}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+  }
+}
+
+/** True if an operation has failed for lack of space and may be repeated. */
 export function isDiskFull(error: unknown): boolean {
-  return isKvorumError(error) && withMachineCause(error).code === 'disk_full';
+  return isKvorumError(error) && !(error instanceof CommitInDoubt) && withMachineCause(error).code === 'disk_full';
 }

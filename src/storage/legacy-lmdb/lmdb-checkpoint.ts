@@ -2,6 +2,7 @@ import { dirname, join } from 'node:path';
 import { assert, assertDefined } from '../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { errorCode, syncDir, type FileSystem } from '../file-system.js';
+import { CommitInDoubt } from '../machine-failure.js';
 import type {
   CheckpointChange,
   CheckpointMark,
@@ -308,13 +309,17 @@ export class LmdbCheckpoint implements CheckpointStore, OpenFile {
     await syncFile(fs, temporary);
     fs.unlinkSync(`${temporary}-lock`);
     fs.renameSync(temporary, path);
-    await syncDir(fs, this.#dir);
-    if (this.#number === 0) await syncDir(fs, dirname(this.#dir));
-    const opened = openGeneration(path);
-    this.#retireCurrent();
-    this.#number++;
-    this.#publish(opened);
-    await this.#closing;
+    try {
+      await syncDir(fs, this.#dir);
+      if (this.#number === 0) await syncDir(fs, dirname(this.#dir));
+      const opened = openGeneration(path);
+      this.#retireCurrent();
+      this.#number++;
+      this.#publish(opened);
+      await this.#closing;
+    } catch (cause) {
+      throw new CommitInDoubt(path, cause);
+    }
   }
 
   #retireCurrent(): void {

@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import { readFileSync, syncDir, type FileSystem } from '../file-system.js';
-import { isOutOfSpace } from '../machine-failure.js';
+import { CommitInDoubt, isOutOfSpace } from '../machine-failure.js';
 import { corrupt, storageError } from './errors.js';
 import { decodeManifest, encodeManifest, type Manifest } from './manifest.js';
 import { syncFile } from './run-host.js';
@@ -99,8 +99,8 @@ export class StoreDirectory {
       isRenamed = true;
       await syncDir(fs, this.path);
     } catch (cause) {
-      // After the rename, free space no longer helps, so the error must not pass for a full disk, which callers wait out.
-      const error = storageError(this.#pathOf(MANIFEST_NAME), isRenamed && isOutOfSpace(cause) ? String(cause) : cause);
+      const path = this.#pathOf(MANIFEST_NAME);
+      const error = isRenamed ? new CommitInDoubt(path, cause) : storageError(path, cause);
       if (isRenamed || (isRenaming && !isOutOfSpace(cause))) this.poison = error;
       this.discard(next);
       throw error;

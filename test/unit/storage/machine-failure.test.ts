@@ -1,8 +1,12 @@
 import { join } from 'node:path';
 import t from 'tap';
+import { logIndex, term } from '../../../src/base/brand.js';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import { systemError } from '../../../src/storage/legacy-lmdb/system-error.js';
-import { isMachineCode, withMachineCause } from '../../../src/storage/machine-failure.js';
+import { LmdbCheckpoint } from '../../../src/storage/legacy-lmdb/lmdb-checkpoint.js';
+import { isDiskFull, isMachineCode, withMachineCause } from '../../../src/storage/machine-failure.js';
+import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
+import { formedBy } from '../../fixtures/membership.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 function refused(code: string, syscall = 'open'): Error {
@@ -47,4 +51,17 @@ t.test("LMDB's numbers get their names; its own errors stay", async (t) => {
   t.match(systemError(dir, lmdb(5)), { code: 'EIO' }, 'there is room: the disk is to blame');
   const own = lmdb(-30_796);
   t.equal(systemError(dir, own), own);
+});
+
+t.test('a full disk after the rename of a checkpoint has its cure, but is not waited out', async (t) => {
+  const fs = Object.create(nodeFileSystem) as typeof nodeFileSystem;
+  fs.renameSync = (from, to) => {
+    nodeFileSystem.renameSync(from, to);
+    fs.syncDir = (_dir, done) => done(refused('ENOSPC', 'fsync'));
+  };
+  const store = new LmdbCheckpoint(fs, testDirectory(t));
+  const mark = { index: logIndex(1), term: term(1), membership: formedBy('n1'), meta: Buffer.alloc(0) };
+  const error = (await store.write(mark, []).catch((failure: unknown) => failure)) as KvorumError;
+  t.same([isDiskFull(error), withMachineCause(error).code], [false, 'disk_full']);
+  await store.close();
 });

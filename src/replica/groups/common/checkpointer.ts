@@ -80,6 +80,8 @@ const RECLAIM_STATE_BYTES_MIN = 1024 * 1024;
 
 /** The pause between attempts to write a checkpoint on a full disk. */
 const FULL_PAUSE_MS = 10_000;
+/** The pauses after which a merged full sync fails the replica, because the group takes no deletes until it restarts. */
+const MERGE_PAUSES_MAX = 6;
 
 /** How long a disk that is filling up keeps the entries that a connected follower or an outgoing snapshot still needs. */
 const AWAITED_MS_MAX = 3000;
@@ -535,9 +537,11 @@ export class Checkpointer implements Flushable {
     let bytesApplied: number;
     let isNeeded = true;
     try {
+      // Without its checkpoint, no log may be compacted or restarted.
+      if (this.#cancelled) throw new KvorumError('draining');
       applied = new Map(this.#options.positions());
       bytesApplied = this.#bytesApplied;
-      const mark = this.#cancelled ? null : this.#options.mark(evenEmpty);
+      const mark = this.#options.mark(evenEmpty);
       if (mark === null) isNeeded = this.#order !== null || this.#blocksCompaction;
       else await this.#writeState(mark);
     } finally {
@@ -550,13 +554,14 @@ export class Checkpointer implements Flushable {
     this.#cut(applied, bytesApplied);
   }
 
-  /** Like `write`, for a merged full sync, which cannot be undone: on a full disk it repeats until there is space. */
+  /** Like `write`, for a merged full sync, which only a restart undoes: on a full disk it waits for space. */
   async writeWhenSpace(records: readonly LogRecord[]): Promise<void> {
-    for (;;) {
+    for (let pauses = 0; ; pauses++) {
       try {
         return await this.write(records);
       } catch (error) {
-        if (this.#cancelled || this.#isClosed || !this.#pausesAfter(error)) throw error;
+        if (this.#cancelled || this.#isClosed || pauses === MERGE_PAUSES_MAX || !this.#pausesAfter(error)) throw error;
+        this.#options.member.store.reclaim?.();
         await Promise.race([new Promise<void>((resolve) => (this.#endPause = resolve)), this.#cancellation]);
         if (this.#isClosed) throw error;
       }

@@ -87,7 +87,7 @@ export abstract class StateTransfers {
           reject(toKvorumError(error));
           throw error;
         }
-        // A cancelled write may have left an older checkpoint.
+        // The store is about to close.
         if (this.checkpointer.isCancelled) return reject(new KvorumError('draining'));
         try {
           resolve(await task());

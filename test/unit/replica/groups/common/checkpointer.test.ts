@@ -306,3 +306,17 @@ t.test('a frozen memtable of any size counts as one, and its values count in the
   await checkpointer.idle();
   t.notOk(checkpointer.isStalled);
 });
+
+t.test('a checkpoint that is cancelled while it waits for its turn compacts no log', async (t) => {
+  const checkpoints = new CheckpointQueue(() => 1);
+  const [first, second] = [stage(0, KIB, undefined, { checkpoints }), stage(0, KIB, undefined, { checkpoints })];
+  second.apply(A, 10);
+  t.capture(second.member.log, 'heldBeyond', () => logIndex(10));
+  const cut = t.capture(second.member.log, 'cut');
+  first.checkpointer.start();
+  const reclaimed = second.checkpointer.reclaim({ logBytes: 0, snapshotBytes: 0, isShort: false });
+  await Promise.resolve();
+  second.checkpointer.cancel();
+  await reclaimed;
+  t.same([second.member.store.mark, cut.calls.length], [null, 0]);
+});

@@ -44,7 +44,7 @@ t.test('a full sync that is merged while the disk is busy with a batch that it c
   t.match(await read(n2.keyspace, 'first'), { value: '1' });
 });
 
-for (const end of ['space returns', 'the replica stops']) {
+for (const end of ['space returns', 'the replica stops', 'a minute has passed']) {
   t.test(`a merged full sync waits on a full disk until ${end}`, async (t) => {
     const cluster = await LeaderlessCluster.start({ replicas: 2, storage: { retainBytes: 0 } });
     t.teardown(() => cluster.close());
@@ -56,11 +56,16 @@ for (const end of ['space returns', 'the replica stops']) {
     const write = t.capture(MemoryCheckpoint.prototype, 'write', () => Promise.reject(full));
     cluster.isolate('n2', false);
     const { stats } = n2.member;
-    await until('two attempts', () => n2.failure ?? (stats.checkpointsFailed >= 2 || undefined), 30_000);
+    await until('two attempts', () => n2.failure ?? (stats.checkpointsFailed >= 2 || undefined), 120_000);
     t.same([n2.failure, stats.fullSyncsReceived], [null, 0]);
-    if (end === 'the replica stops') return await cluster.stopReplica('n2');
-    write.restore();
-    await until('the end of the sync', () => stats.fullSyncsReceived === 1 || undefined, 30_000);
-    t.match(await put(n2.keyspace, 'next', 'x', { level: 'all' }), { ok: true });
+    if (end === 'the replica stops') await cluster.stopReplica('n2');
+    else if (end === 'a minute has passed') {
+      const failure = await until('the failure', () => n2.failure ?? undefined, 120_000);
+      t.equal(failure.message, full.message);
+    } else {
+      write.restore();
+      await until('the end of the sync', () => stats.fullSyncsReceived === 1 || undefined, 120_000);
+      t.match(await put(n2.keyspace, 'next', 'x', { level: 'all' }), { ok: true });
+    }
   });
 }
