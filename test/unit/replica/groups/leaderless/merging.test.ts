@@ -64,7 +64,7 @@ for (const end of ['space returns', 'the replica stops', 'a minute has passed'])
       t.equal(failure.message, full.message);
     } else {
       write.restore();
-      await until('the end of the sync', () => stats.fullSyncsReceived === 1 || undefined, 120_000);
+      await until('the end of the sync', () => n2.failure ?? (stats.fullSyncsReceived === 1 || undefined), 120_000);
       t.match(await put(n2.keyspace, 'next', 'x', { level: 'all' }), { ok: true });
     }
   });
