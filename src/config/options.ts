@@ -364,6 +364,10 @@ export const SCOPES: Readonly<Record<OptionScope, { readonly title: string; read
       'first one with these options. A cluster without users allows everything to everyone.',
   },
   api: { title: 'Client interfaces', doc: 'HTTP and the Redis protocol.' },
+  repair: {
+    title: 'Repair',
+    doc: 'What the cluster does by itself about lost disks, damaged files and dead replicas.',
+  },
   supervisor: { title: 'Supervisor', doc: 'The restart policy for crashed replicas.' },
   log: { title: 'Log messages', doc: 'Written to standard error, one JSON object per line.' },
 };

@@ -45,6 +45,7 @@ export function buildTopology(values: ResolvedValues, file: string | null, dataD
     network: section(values, 'network'),
     auth: section(values, 'auth'),
     api: section(values, 'api'),
+    repair: section(values, 'repair'),
     supervisor: section(values, 'supervisor'),
     log: section(values, 'log'),
   };
@@ -140,7 +141,18 @@ function readHostPort(text: unknown): HostPort | null {
   return typeof address === 'string' ? null : address;
 }
 
-type Section = 'timing' | 'limits' | 'storage' | 'raft' | 'session' | 'auth' | 'network' | 'api' | 'supervisor' | 'log';
+type Section =
+  | 'timing'
+  | 'limits'
+  | 'storage'
+  | 'raft'
+  | 'session'
+  | 'auth'
+  | 'network'
+  | 'api'
+  | 'repair'
+  | 'supervisor'
+  | 'log';
 
 /** Collects `timing.heartbeatMs`, … into one object. The option table and topology.ts name the same members. */
 function section<Name extends Section>(values: ResolvedValues, name: Name): Topology[Name] {

@@ -419,6 +419,15 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     doc: 'Answer Redis clients as a node of Redis Cluster does: `KEYS`, `SCAN`, `DBSIZE`, `RANDOMKEY` and `FLUSHDB` cover the hash slots of this replica only, and keys of other masters get `-MOVED`. All Redis clients then have to be cluster clients. Give every replica the same value.',
   },
   {
+    path: 'repair.auto',
+    scope: 'repair',
+    type: 'boolean',
+    default: false,
+    doc:
+      'Rebuild a replica from its peers when it starts with an empty data directory or finds damaged data. With false, ' +
+      'an operator must replace such a replica. Give every replica the same value.',
+  },
+  {
     path: 'supervisor.backoffMinMs',
     scope: 'supervisor',
     type: 'integer',

@@ -36,6 +36,7 @@ export interface Topology {
   readonly network: NetworkConfig;
   readonly auth: AuthConfig;
   readonly api: ApiConfig;
+  readonly repair: RepairConfig;
   readonly supervisor: SupervisorConfig;
   readonly log: LogConfig;
 }
@@ -269,6 +270,11 @@ export interface ApiConfig {
   readonly redirect: boolean;
   /** Whether each replica answers Redis clients as a Redis Cluster node. */
   readonly redisCluster: boolean;
+}
+
+export interface RepairConfig {
+  /** Whether an empty disk and damaged data are rebuilt from peers without an operator. */
+  readonly auto: boolean;
 }
 
 export interface SupervisorConfig {
