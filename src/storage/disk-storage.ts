@@ -5,14 +5,17 @@ import { parseOriginLog, replicaId, type GroupId, type OriginId } from '../base/
 import { systemClock, type Clock } from '../base/clock.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import type { Scheduler } from '../base/scheduler.js';
-import { CheckpointDirectory, groupsWithCheckpoints } from './checkpoint-directory.js';
+import { CheckpointDirectory, groupAt, groupsWithCheckpoints } from './checkpoint-directory.js';
+import { DamageNotifier, DirectoryDamage, isDirectoryDamage } from './damage.js';
+import { DATA_DIR, isDirectoryGone } from './data-directory.js';
 import { bytesToSpare, fileBytesMaxOf, spaceLeft, UNBOUNDED_SPACE, type SpaceLeft } from './disk-limits.js';
-import type { FileSystem, DirectoryLock } from './file-system.js';
+import { namesIn, type FileSystem, type DirectoryLock } from './file-system.js';
 import {
   allowsRuns,
   checkBootstrapStep,
   checkIdentity,
   completeIdentity,
+  hasChecksum,
   readIdentity,
   withFeatureLevel,
   writeIdentity,
@@ -23,11 +26,14 @@ import { LostWritesDirectory } from './lost-writes/directory.js';
 import { isDiskFull } from './machine-failure.js';
 import { nodeFileSystem } from './node-file-system.js';
 import { ReserveFile, START_BYTES } from './reserve.js';
+import { storageError } from './runs/errors.js';
 import { DEFAULT_TUNING, type RunHost, type RunTuning } from './runs/index.js';
+import { completeSetAside, SetAsideArea, SETTING_ASIDE } from './set-aside.js';
 import type {
   CheckpointMark,
   CheckpointStore,
   BootstrapRecord,
+  Damage,
   RecoveredGroup,
   Storage,
   StorageIdentity,
@@ -35,7 +41,7 @@ import type {
 } from './storage.js';
 import { COMPRESSED_FORMAT_VERSION } from './wal/format.js';
 import { SegmentedLog } from './wal/segmented-log.js';
-import { segmentNames } from './wal/replay.js';
+import { checkLogOwner, segmentNames } from './wal/replay.js';
 import type { StorageLogger } from './wal/recovery.js';
 import { identityOf, mintedBy, nextBoot, renewed, type WritingRecord } from './writer-identity.js';
 
@@ -69,8 +75,7 @@ export interface StorageOptions {
   readonly mintIncarnation?: () => string;
 }
 
-/** Names of the files and subdirectories in a data directory. */
-export const DATA_DIR = { lock: 'LOCK', log: 'log', checkpoint: 'checkpoint', lostWrites: 'lost-writes' } as const;
+export { DATA_DIR };
 
 /**
  * Opens a replica's data directory: takes the lock, checks the identity and recovers the log. Throws data_dir_locked,
@@ -105,13 +110,14 @@ async function openOnce(options: StorageOptions): Promise<Storage> {
 async function openLocked(options: StorageOptions, fs: FileSystem, lock: DirectoryLock): Promise<DiskStorage> {
   const { dir, identity } = options;
   const logDir = join(dir, DATA_DIR.log);
-  const found = readIdentity(fs, dir);
+  if (fs.existsSync(join(dir, SETTING_ASIDE))) completeSetAside(fs, dir, options.clock);
+  const found = readOwnIdentity(options, fs);
   if (found !== null) {
     checkIdentity(dir, found, identity);
     fs.syncDirSync(dir); // After kill -9 the file may be unsynced, yet runs will rely on the format that it states.
     // IDENTITY is written after the first segment, so a directory that has it must have a log (rule F2).
     if (!fs.existsSync(logDir) || segmentNames(fs, logDir).length === 0) {
-      throw new KvorumError(
+      throw new DirectoryDamage(
         'log_corrupt',
         `${logDir} holds no segment, but ${dir} was in use: the log is missing. Is the disk mounted? ` +
           'Restore it, or remove this replica from the cluster and add a new one with an empty data directory',
@@ -119,6 +125,7 @@ async function openLocked(options: StorageOptions, fs: FileSystem, lock: Directo
     }
   }
   const failures = new FailureNotifier();
+  const damage = new DamageNotifier();
   const stores = new Map<GroupId, CheckpointStore>();
   const reserve = new ReserveFile(fs, dir);
   const { segmentBytes, fsync, clock, scheduler, preallocateBytes } = options;
@@ -137,13 +144,24 @@ async function openLocked(options: StorageOptions, fs: FileSystem, lock: Directo
   });
   try {
     const file = settleIdentity(options, fs, found, log);
-    const checkpoints = await openCheckpoints(options, file, log, failures, stores);
+    const checkpoints = await openCheckpoints(options, file, log, { damage, failures }, stores);
     const mint = options.mintIncarnation ?? mintedBy(clock ?? systemClock);
     const { wrapCheckpoint } = options;
     const opened = { fs, dir, file, fsync, mint, log, lock, reserve, failures, checkpoints, wrapCheckpoint };
-    return new DiskStorage(opened, stores);
+    const area = new SetAsideArea(fs, dir, clock);
+    return new DiskStorage({ ...opened, area, damage, measure: () => measure(options) }, stores);
   } catch (error) {
     await log.close();
+    throw error;
+  }
+}
+
+/** Reads IDENTITY. If it is damaged, the log tells whether the directory is this replica's at all. */
+function readOwnIdentity({ dir, identity }: StorageOptions, fs: FileSystem): IdentityFile | null {
+  try {
+    return readIdentity(fs, dir);
+  } catch (error) {
+    if (isDirectoryDamage(error)) checkLogOwner(fs, join(dir, DATA_DIR.log), identity);
     throw error;
   }
 }
@@ -153,16 +171,20 @@ function measure({ dir, fs = nodeFileSystem, measure: given }: StorageOptions): 
   return fs === nodeFileSystem ? spaceLeft(dir) : UNBOUNDED_SPACE;
 }
 
+function dataBytesOf(stores: ReadonlyMap<GroupId, CheckpointStore>, log: SegmentedLog): number {
+  return [...stores.values()].reduce((sum, { bytes }) => sum + bytes, log.bytes);
+}
+
 function openCheckpoints(
   options: StorageOptions,
   file: IdentityFile,
   log: SegmentedLog,
-  failures: FailureNotifier,
+  { damage, failures }: Pick<Opened, 'damage' | 'failures'>,
   stores: ReadonlyMap<GroupId, CheckpointStore>,
 ): Promise<CheckpointDirectory> {
   const { checkpointFilesMax, dir, fs = nodeFileSystem, logger = () => undefined, runTuning, scheduler } = options;
   const isRealDisk = fs === nodeFileSystem;
-  const dataBytes = (): number => [...stores.values()].reduce((sum, { bytes }) => sum + bytes, log.bytes);
+  const dataBytes = (): number => dataBytesOf(stores, log);
   const freeBytes = (usesHeadroom: boolean): number => bytesToSpare(measure(options), usesHeadroom, dataBytes);
   const tableBytesMax = Math.min(DEFAULT_TUNING.tableBytesMax, fileBytesMaxOf(measure(options)));
   return CheckpointDirectory.open({
@@ -180,6 +202,10 @@ function openCheckpoints(
     compresses: () => options.compresses === true && log.formatVersion >= COMPRESSED_FORMAT_VERSION,
     logger,
     onFailed: (error) => failures.notify(error),
+    onDamaged: (path, error, foundBy) => {
+      if (!isDirectoryGone(fs, dir)) damage.notify({ group: groupAt(path), error, foundBy });
+      else if (foundBy === 'compaction') failures.notify(error);
+    },
     onMergeFailed: (error) => logger('compaction_postponed', { reason: error.message }),
   });
 }
@@ -194,11 +220,11 @@ function settleIdentity(
   const used = [...log.recovered.values()].some(
     ({ hardState, baseIndex, entries }) => hardState !== null || baseIndex > 0 || entries.length > 0,
   );
-  if (found === null && used) {
+  if (found === null && (used || namesIn(fs, join(dir, DATA_DIR.checkpoint)).length > 0)) {
     // IDENTITY is written before the log is used, so it was deleted, along with the id that peers know.
-    throw new KvorumError(
+    throw new DirectoryDamage(
       'data_dir_mismatch',
-      `${dir} has a log that was in use, but no file IDENTITY. Restore the file, or remove this replica from the ` +
+      `${dir} was in use, but has no file IDENTITY. Restore the file, or remove this replica from the ` +
         'cluster and add a new one with an empty data directory',
     );
   }
@@ -206,7 +232,7 @@ function settleIdentity(
   const layouts = wanted && layoutsAfter(dir, named.layouts ?? [], keptGroups(fs, dir, log), wanted);
   const file =
     layouts === undefined || JSON.stringify(layouts) === JSON.stringify(named.layouts) ? named : { ...named, layouts };
-  if (file !== found) writeIdentity(fs, dir, file);
+  if (file !== found || !hasChecksum(fs, dir)) writeIdentity(fs, dir, file);
   return file;
 }
 
@@ -249,6 +275,9 @@ interface Opened {
   readonly lock: DirectoryLock;
   readonly reserve: ReserveFile;
   readonly failures: FailureNotifier;
+  readonly damage: DamageNotifier;
+  readonly area: SetAsideArea;
+  readonly measure: () => SpaceLeft | null;
   readonly checkpoints: CheckpointDirectory;
   readonly wrapCheckpoint: StorageOptions['wrapCheckpoint'];
 }
@@ -259,6 +288,8 @@ class DiskStorage implements Storage {
   readonly #opened: Opened;
   #file: IdentityFile;
   readonly #checkpoints: Map<GroupId, CheckpointStore>;
+  /** The result of each store's `close`, which may be called only once. */
+  readonly #closing = new WeakMap<CheckpointStore, Promise<void>>();
   /** Groups whose log has been reconciled with their checkpoint. */
   readonly #compared = new Set<GroupId>();
   /** The writer identity of this run; null until `beginWriting`. */
@@ -389,14 +420,67 @@ class DiskStorage implements Storage {
   }
 
   async forget(group: GroupId): Promise<void> {
-    await this.#checkpoints.get(group)?.close();
-    this.#checkpoints.delete(group);
+    await this.closeCheckpoint(group);
     this.#compared.delete(group);
+    this.#opened.damage.clear(group);
     if (this.#closed) return;
     // Drop the log first: a compacted log without its checkpoint would look like corruption.
     this.log.forget(group);
     await new Promise<void>((resolve) => this.log.append([], true, resolve));
     this.#opened.checkpoints.remove(group);
+  }
+
+  async closeCheckpoint(group: GroupId): Promise<void> {
+    const store = this.#checkpoints.get(group);
+    if (store === undefined) return;
+    const closing = this.#closing.get(store) ?? store.close();
+    this.#closing.set(store, closing);
+    await closing;
+    if (this.#checkpoints.get(group) === store) this.#checkpoints.delete(group);
+  }
+
+  setAside(group: GroupId): void {
+    assert(!this.#closed, 'a closed storage sets nothing aside');
+    const { area, checkpoints, damage, failures } = this.#opened;
+    assert((this.#checkpoints.get(group)?.mark ?? null) === null, 'a store is closed before it is set aside');
+    void this.closeCheckpoint(group); // A store without a mark has no tables, so closing it changes no file.
+    this.#checkpoints.delete(group);
+    const failure = (error: unknown): Error => storageError(`${checkpoints.pathOf(group)} cannot be set aside`, error);
+    this.reserve.lend(() => {
+      try {
+        checkpoints.beginSetAside(group, area);
+      } catch (error) {
+        throw failure(error);
+      }
+    });
+    this.#compared.delete(group);
+    damage.clear(group);
+    this.log.reset(group, () => {
+      try {
+        checkpoints.endSetAside(group);
+      } catch (error) {
+        failures.notify(failure(error));
+      }
+    });
+  }
+
+  pruneSetAside(): void {
+    const { area, dir, measure } = this.#opened;
+    const space = measure();
+    if (space === null) return;
+    try {
+      area.prune(space, -bytesToSpare(space, false, () => dataBytesOf(this.#checkpoints, this.log)));
+    } catch (error) {
+      throw storageError(join(dir, DATA_DIR.setAside), error);
+    }
+  }
+
+  get setAsideBytes(): number {
+    return this.#opened.area.bytes;
+  }
+
+  onDamaged(listener: (damage: Damage) => void): void {
+    this.#opened.damage.listen(listener);
   }
 
   onFailed(listener: (error: Error) => void): void {
@@ -407,7 +491,7 @@ class DiskStorage implements Storage {
     assert(!this.#closed, 'a storage is closed once');
     this.#closed = true;
     try {
-      for (const store of this.#checkpoints.values()) await store.close();
+      for (const store of this.#checkpoints.values()) await (this.#closing.get(store) ?? store.close());
       await this.#opened.checkpoints.close();
       await this.log.close();
       this.#endWriting();

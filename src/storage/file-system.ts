@@ -33,11 +33,11 @@ export interface FileSystem {
   listSync(dir: string): string[];
   /** Creates a directory and its parents with mode 0700. Without `isDurable` the caller must fsync the parent. */
   makeDirSync(dir: string, isDurable?: boolean): void;
-  /** Renames a file atomically. The rename is durable only after `syncDir`. */
+  /** Renames a file or a directory atomically. The rename is durable only after `syncDir`. */
   renameSync(from: string, to: string): void;
   /** Removes a file. With `freesLater` its blocks are freed in the background, which takes about 1 ms per MiB. */
   unlinkSync(path: string, freesLater?: boolean): void;
-  /** Removes a directory with its files. */
+  /** Removes a directory with all that it holds. */
   removeDirSync(dir: string): void;
   /** Makes creations, renames and removals in this directory durable (rule W4). */
   syncDirSync(dir: string): void;
@@ -58,6 +58,16 @@ export function readFileSync(fs: FileSystem, path: string): Buffer {
     return bytes.subarray(0, length);
   } finally {
     file.closeSync();
+  }
+}
+
+/** The sorted names in a directory; none if it is missing or a file. */
+export function namesIn(fs: FileSystem, dir: string): readonly string[] {
+  try {
+    return fs.listSync(dir);
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR'].includes(errorCode(error))) return [];
+    throw error;
   }
 }
 

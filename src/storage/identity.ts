@@ -1,9 +1,11 @@
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.js';
 import { replicaId } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
 import { RELEASE_0_3 } from '../base/releases.js';
 import { VERSION } from '../version.js';
+import { DirectoryDamage } from './damage.js';
 import { readFileSync, replaceFileSync, type FileSystem } from './file-system.js';
 import { readLayouts, type StoredKeyspace } from './layouts.js';
 import type { BootstrapRecord, FirstReplica, StorageIdentity } from './storage.js';
@@ -15,6 +17,9 @@ export const IDENTITY_FILE = 'IDENTITY';
  * directory has it from the start; one of an older version gets it with feature level 1, and can go back until then.
  */
 const RUNS_FORMAT_VERSION = RELEASE_0_3.formats.identity;
+
+/** Begins the value of the field `checksum`, and reveals that field even if its key is damaged. */
+const CHECKSUM_PREFIX = 'crc32:';
 
 export interface IdentityFile {
   readonly formatVersion: number;
@@ -41,6 +46,14 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
   if (!fs.existsSync(path)) return null;
   const text = readFileSync(fs, path).toString('utf8');
   const parsed = parse(text);
+  if (!matchesChecksum(parsed)) {
+    throw new DirectoryDamage(
+      'data_dir_mismatch',
+      `${path} has a wrong checksum. Restore the file, or delete its field "checksum" if it was edited on purpose`,
+    );
+  }
+  const isNewer = typeof parsed['formatVersion'] === 'number' && parsed['formatVersion'] > RUNS_FORMAT_VERSION;
+  const Invalid = isNewer ? KvorumError : DirectoryDamage;
   const { formatVersion, cluster, replica, createdBy, folder = null, formation = null, writing = null } = parsed;
   const { featureLevel } = parsed;
   const layouts = readLayouts(parsed['layouts'] ?? []);
@@ -48,21 +61,18 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
   const writer = readWriting(writing);
   const named = folder === null || (typeof folder === 'string' && folder !== '');
   if (typeof formatVersion !== 'number' || typeof cluster !== 'string' || typeof replica !== 'string') {
-    throw new KvorumError(
-      'data_dir_mismatch',
-      `${path} does not say whose data directory this is: ${text.slice(0, 200)}`,
-    );
+    throw new Invalid('data_dir_mismatch', `${path} does not say whose data directory this is: ${text.slice(0, 200)}`);
   }
   if (!named || record === undefined) {
     // There is no safe default: without its bootstrap record a replica could bootstrap a second cluster.
-    throw new KvorumError('data_dir_mismatch', `${path} has an invalid bootstrap record: ${text.slice(0, 500)}`);
+    throw new Invalid('data_dir_mismatch', `${path} has an invalid bootstrap record: ${text.slice(0, 500)}`);
   }
   if (writer === undefined) {
     // There is no safe default: without its writer identity the replica could reuse positions of earlier writes.
-    throw new KvorumError('data_dir_mismatch', `${path} has an invalid writer identity: ${text.slice(0, 500)}`);
+    throw new Invalid('data_dir_mismatch', `${path} has an invalid writer identity: ${text.slice(0, 500)}`);
   }
   if (layouts === undefined) {
-    throw new KvorumError('data_dir_mismatch', `${path} has invalid keyspace layouts: ${text.slice(0, 500)}`);
+    throw new Invalid('data_dir_mismatch', `${path} has invalid keyspace layouts: ${text.slice(0, 500)}`);
   }
   const by = typeof createdBy === 'string' ? createdBy : 'unknown';
   return {
@@ -77,6 +87,22 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
     ...(typeof featureLevel === 'number' && { featureLevel }),
     ...readPeerHeaps(parsed['peerHeapsMiB']),
   };
+}
+
+/** The checksum of the other fields as compact JSON, in the file's order. */
+function checksumOf(fields: object): string {
+  return `${CHECKSUM_PREFIX}${crc32(JSON.stringify(fields)).toString(16).padStart(8, '0')}`;
+}
+
+/** True also without a checksum: older releases write none, and drop it when they rewrite the file. */
+function matchesChecksum({ checksum, ...fields }: Readonly<Record<string, unknown>>): boolean {
+  if (checksum !== undefined) return checksum === checksumOf(fields);
+  return !Object.values(fields).some((value) => typeof value === 'string' && value.startsWith(CHECKSUM_PREFIX));
+}
+
+/** True if the IDENTITY file, which must exist, has a checksum. */
+export function hasChecksum(fs: FileSystem, dir: string): boolean {
+  return 'checksum' in parse(readFileSync(fs, join(dir, IDENTITY_FILE)).toString('utf8'));
 }
 
 /** Parses the heap limits of the peers. Malformed ones are left out, since the next handshake tells them again. */
@@ -135,7 +161,8 @@ export function checkIdentity(dir: string, found: IdentityFile, wanted: StorageI
 }
 
 export function writeIdentity(fs: FileSystem, dir: string, { writing, ...identity }: IdentityFile): void {
-  const content = writing === null ? identity : { ...identity, writing };
+  const fields = writing === null ? identity : { ...identity, writing };
+  const content = { ...fields, checksum: checksumOf(fields) };
   replaceFileSync(fs, dir, join(dir, IDENTITY_FILE), Buffer.from(`${JSON.stringify(content, null, 2)}\n`));
 }
 

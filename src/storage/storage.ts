@@ -1,4 +1,5 @@
 import type { GroupId, LogIndex, OriginId, ReplicaId, Term } from '../base/brand.js';
+import type { KvorumError } from '../base/errors/error.js';
 import type { Entry } from '../engines/entry.js';
 import type { HardState } from '../engines/raft/events.js';
 import type { MembershipPair, PlacedMembership } from '../engines/raft/membership.js';
@@ -30,6 +31,8 @@ export type LogRecord =
       readonly term: Term;
       /** True if the checkpoint is of another history (semisync, forced promotion): the log restarts, maybe lower. */
       readonly replaces?: boolean;
+      /** Only from `Storage.setAside`, with `replaces` at index 0: voids the hard state and the origin logs too. */
+      readonly resets?: boolean;
     };
 
 export interface RecoveredGroup {
@@ -253,6 +256,15 @@ export interface LostWritesStore {
   read(group: GroupId, file: string, bytesMax: number): LostWritesContent | null;
 }
 
+/** A group's checkpoint that is damaged, or lacks a file. */
+export interface Damage {
+  readonly group: GroupId;
+  /** Has the code checkpoint_corrupt, and names the file. */
+  readonly error: KvorumError;
+  /** `read` includes scans, snapshots and flushes. After `compaction` the store compacts no more. */
+  readonly foundBy: 'read' | 'compaction' | 'scrubber';
+}
+
 export interface Storage {
   readonly log: Log;
   /** The reserve file for a full disk; null for in-memory storage. */
@@ -297,6 +309,26 @@ export interface Storage {
   groups(): readonly GroupId[];
   /** Deletes the log and checkpoint of a dropped group. Its member must be closed, and the id is never used again. */
   forget(group: GroupId): Promise<void>;
+  /**
+   * Registers a listener for damage in open checkpoints, which is never called synchronously. It is called once per
+   * group until that is set aside, and once more if a compaction then meets the damage too.
+   */
+  onDamaged(listener: (damage: Damage) => void): void;
+  /** Closes a group's store, if it is open. The next `checkpoint` opens it again. */
+  closeCheckpoint(group: GroupId): Promise<void>;
+  /**
+   * Moves a group's checkpoint to `set-aside/` and voids its logs and hard state, so that it is a new group under the
+   * same id. Its member must be closed, and so must its store unless that has no mark. If a crash comes before the next
+   * append completes, the group may be found damaged instead. Needs feature level 3. Throws storage_failed.
+   */
+  setAside(group: GroupId): void;
+  /**
+   * Deletes the oldest entries of `set-aside/` beyond 8 or a tenth of the disk, and even the newest if writes need its
+   * room. Call it only while all groups are whole, since an entry may hold the last good copy. Throws storage_failed.
+   */
+  pruneSetAside(): void;
+  /** Size of the files in `set-aside/`. */
+  readonly setAsideBytes: number;
   /** Registers a listener for the first storage failure, after which the replica must stop. */
   onFailed(listener: (error: Error) => void): void;
   close(): Promise<void>;

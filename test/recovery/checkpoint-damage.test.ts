@@ -132,12 +132,14 @@ t.test('the log exposes the loss of a checkpoint that had no file but its manife
   await storage.close();
 });
 
-t.test('a merge that meets damage fails the storage, and copies nothing under a new checksum', async (t) => {
+t.test('a merge that meets damage reports it, and copies nothing under a new checksum', async (t) => {
   const fs = good.clone();
   const [{ bytes, name } = { bytes: Buffer.of(), name: '' }] = files;
   fs.replace(`${FILES}/${name}`, Buffer.from(bytes).fill(0, 20, 21));
   const storage = await openStorage(optionsOn(fs));
-  const failure = new Promise<Error>((resolve) => storage.onFailed(resolve));
+  const failure = new Promise<Error>((resolve) =>
+    storage.onDamaged(({ error, foundBy }) => foundBy === 'compaction' && resolve(error)),
+  );
   const store = recover(storage);
   await store.write(markAt(10), puts(5, 6, 'new', 300), [[keyOf(30), null]]);
   t.match(await failure, { code: 'checkpoint_corrupt', message: `${FILES}/${name}` });

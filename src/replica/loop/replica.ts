@@ -138,6 +138,9 @@ export class Replica implements ReplicaView {
     }
     this.#idleTicks.watchLinks(topology.keyspaces);
     if (system !== null) this.system = this.#createSystemGroup(system, members);
+    options.storage.onDamaged(({ error, foundBy }) => {
+      if (foundBy === 'compaction') this.#fail(error);
+    });
     options.storage.onFailed((cause) => {
       const isDamage = isKvorumError(cause) && cause.code === 'checkpoint_corrupt';
       this.#fail(isDamage ? cause : new KvorumError('storage_failed', cause.message, { cause }));

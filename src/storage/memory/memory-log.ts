@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.js';
 import type { GroupId, LogIndex, Term } from '../../base/brand.js';
 import type { Log, LogRecord, RecoveredGroup, RecoveryReport } from '../storage.js';
 import { LiveGroups } from '../wal/live-groups.js';
+import { resetRecord } from '../wal/unit-encoder.js';
 
 /** A log for in-memory replicas: it stores nothing, and reports every append as durable on the next turn. */
 export class MemoryLog implements Log {
@@ -26,6 +27,10 @@ export class MemoryLog implements Log {
 
   forget(group: GroupId): void {
     for (const { index, log, term } of this.#groups.endsOf(group)) this.cut(log, index, term);
+  }
+
+  reset(group: GroupId): void {
+    this.#groups.apply(resetRecord(group));
   }
 
   heldBytes(): number {

@@ -24,6 +24,7 @@ class MemoryStorage implements Storage {
   readonly lostWrites = new LostWritesMemory();
   readonly folder = null;
   readonly formation = null;
+  readonly setAsideBytes = 0;
   featureLevel = 0;
   peerHeapsMiB: Readonly<Record<string, number>> = {};
   readonly #checkpoints = new Map<GroupId, MemoryCheckpoint>();
@@ -67,6 +68,23 @@ class MemoryStorage implements Storage {
     await this.#checkpoints.get(group)?.close();
     this.#checkpoints.delete(group);
     this.log.forget(group);
+  }
+
+  async closeCheckpoint(): Promise<void> {
+    // The store holds the only copy of the state, so it stays open.
+  }
+
+  setAside(group: GroupId): void {
+    this.#checkpoints.delete(group);
+    this.log.reset(group);
+  }
+
+  pruneSetAside(): void {
+    // Nothing that is set aside is kept.
+  }
+
+  onDamaged(): void {
+    // In-memory storage has no files that could be damaged.
   }
 
   recordBootstrap(): void {

@@ -137,7 +137,7 @@ export class SimulatedFileSystem implements FileSystem {
   }
 
   renameSync(from: string, to: string): void {
-    if (this.#names.get(from) === undefined) throw systemError('ENOENT', 'rename', from);
+    if (!this.existsSync(from)) throw systemError('ENOENT', 'rename', from);
     this.change('rename', from, () => this.#names.rename(parent(from), from, to));
   }
 
@@ -147,7 +147,7 @@ export class SimulatedFileSystem implements FileSystem {
   }
 
   removeDirSync(dir: string): void {
-    for (const name of this.listSync(dir)) this.unlinkSync(`${dir}/${name}`);
+    for (const path of this.#names.paths()) if (path.startsWith(`${dir}/`)) this.unlinkSync(path);
   }
 
   syncDirSync(dir: string): void {

@@ -1,4 +1,4 @@
-import { assert, assertDefined } from '../../base/assert.js';
+import { assert } from '../../base/assert.js';
 
 /** Decides whether one unsynced change reached the disk before a power loss. */
 export type Survives = (what: 'write' | 'truncate' | 'name') => boolean;
@@ -208,6 +208,8 @@ interface NameChange {
   readonly dir: string;
   readonly set: readonly [path: string, inode: SimulatedInode] | null;
   readonly remove: string | null;
+  /** The rename of a directory. */
+  readonly move?: readonly [from: string, to: string];
 }
 
 /**
@@ -249,8 +251,16 @@ export class SimulatedNames {
   }
 
   rename(dir: string, from: string, to: string): void {
-    const inode = assertDefined(this.#seen.get(from), 'only an existing file is renamed');
+    const inode = this.#seen.get(from);
+    if (inode === undefined) return this.#renameDirectory(dir, from, to);
     this.#change({ dir, set: [to, inode], remove: from });
+  }
+
+  /** Simplification: the unsynced entries below the directory become durable first. */
+  #renameDirectory(dir: string, from: string, to: string): void {
+    assert(this.has(from), 'only an existing file or directory is renamed');
+    for (const change of this.#pending) if (`${change.dir}/`.startsWith(`${from}/`)) this.syncDir(change.dir);
+    this.#change({ dir, set: null, remove: null, move: [from, to] });
   }
 
   unlink(dir: string, path: string): void {
@@ -306,4 +316,10 @@ export class SimulatedNames {
 function apply(names: Map<string, SimulatedInode>, change: NameChange): void {
   if (change.remove !== null) names.delete(change.remove);
   if (change.set !== null) names.set(change.set[0], change.set[1]);
+  if (change.move === undefined) return;
+  const [from, to] = change.move;
+  for (const [path, inode] of [...names].filter(([name]) => name.startsWith(`${from}/`))) {
+    names.delete(path);
+    names.set(to + path.slice(from.length), inode);
+  }
 }

@@ -1,7 +1,7 @@
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { isMachineCode, withMachineCause } from '../machine-failure.js';
 import { Batch } from './batch.js';
-import { storageError } from './errors.js';
+import { isCorrupt, storageError } from './errors.js';
 import { fillBatch, flushBatch } from './flush.js';
 import { shareTables } from './jobs.js';
 import { fullTier, garbageBytes, isGarbageDue, stepsBehind } from './merge-policy.js';
@@ -315,7 +315,8 @@ export class Compactor {
     host.counters.mergesFailed++;
     if (!isKvorumError(error) || !isMachineCode(withMachineCause(error).code)) {
       this.#hasFailed = true;
-      host.options.onFailed?.(error);
+      if (isCorrupt(error)) host.options.onDamaged?.(directory.path, error, 'compaction');
+      else host.options.onFailed?.(error);
       return;
     }
     this.#stopRetryTimer = host.timers.after(host.tuning.retryMs, () => this.start());

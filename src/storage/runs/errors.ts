@@ -5,6 +5,10 @@ export function corrupt(path: string, offset: number, what: string): KvorumError
   return new KvorumError('checkpoint_corrupt', `${path} at offset ${offset}: ${what}`);
 }
 
+export function isCorrupt(error: unknown): error is KvorumError {
+  return isKvorumError(error) && error.code === 'checkpoint_corrupt';
+}
+
 /** Converts a system error to storage_failed; errors of the catalogue and violated invariants stay as they are. */
 export function storageError(path: string, error: unknown): Error {
   if (isKvorumError(error) || error instanceof InvariantViolation) return error;

@@ -3,6 +3,7 @@ import { backgroundScheduler, systemScheduler, type Scheduler } from '../../base
 import { Semaphore } from '../../base/semaphore.js';
 import { inSlices } from '../checkpoint/time-slices.js';
 import type { File, FileSystem } from '../file-system.js';
+import type { Damage } from '../storage.js';
 import { DescriptorCache, KEPT } from './descriptor-cache.js';
 import { interrupted } from './errors.js';
 import { JobPool } from './job-pool.js';
@@ -35,7 +36,9 @@ export interface RunHostOptions {
   readonly freeBytes?: ((usesHeadroom: boolean) => number) | undefined;
   /** True while the disk is so full that merges must free even small amounts of garbage; asked after each write. */
   readonly isShortOfSpace?: (() => boolean) | undefined;
-  /** Called when a merge meets damage or an I/O error, or a commit has an unknown outcome. The replica must stop. */
+  /** Called whenever damage is met in the store in `dir`, within the call that fails. */
+  readonly onDamaged?: ((dir: string, error: KvorumError, foundBy: Damage['foundBy']) => void) | undefined;
+  /** Called when a merge meets an I/O error, or a commit has an unknown outcome. The replica must stop. */
   readonly onFailed?: ((error: Error) => void) | undefined;
   /** Called when a merge lacks disk space or descriptors; it is retried later. */
   readonly onMergeFailed?: ((error: Error) => void) | undefined;

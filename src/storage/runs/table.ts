@@ -74,6 +74,8 @@ export class Table {
   readonly #descriptors: DescriptorCache;
   readonly #file: CachedFile;
   #index: TableIndex | null;
+  /** Receives each error of a read before it is thrown. */
+  onError: ((error: unknown) => void) | null = null;
 
   /** `index` is an index that has been verified before. */
   constructor(dir: string, info: TableInfo, descriptors: DescriptorCache, index: SharedArrayBuffer | null = null) {
@@ -99,8 +101,16 @@ export class Table {
   #loadIndex(): TableIndex {
     const buffer = new SharedArrayBuffer(this.info.indexBytes);
     this.read(new Uint8Array(buffer), this.info.dataBytes);
-    this.#index = verifyIndex(this.#file.path, this.info, buffer);
-    return this.#index;
+    try {
+      return (this.#index = verifyIndex(this.#file.path, this.info, buffer));
+    } catch (error) {
+      throw this.#reported(error);
+    }
+  }
+
+  #reported<T>(error: T): T {
+    this.onError?.(error);
+    return error;
   }
 
   /** The only block that can hold `key`. */
@@ -150,9 +160,12 @@ export class Table {
     try {
       filled = this.#descriptors.use(this.#file).readSync(target, position);
     } catch (error) {
-      throw errorCode(error) === 'ENOENT' ? corrupt(path, position, 'the file is missing') : storageError(path, error);
+      if (errorCode(error) !== 'ENOENT') throw storageError(path, error);
+      throw this.#reported(corrupt(path, position, 'the file is missing'));
     }
-    if (filled < target.length) throw corrupt(path, position + filled, `the file should have ${this.bytes} bytes`);
+    if (filled < target.length) {
+      throw this.#reported(corrupt(path, position + filled, `the file should have ${this.bytes} bytes`));
+    }
   }
 
   verify(block: number, bytes: Uint8Array): void {
@@ -169,7 +182,7 @@ export class Table {
   }
 
   damage(block: number, what: string): Error {
-    return corrupt(this.#file.path, this.index.blockStart(block), what);
+    return this.#reported(corrupt(this.#file.path, this.index.blockStart(block), what));
   }
 
   /** Closes the descriptor; a later read reopens it. */

@@ -1,8 +1,9 @@
 import { dirname } from 'node:path';
 import { KvorumError } from '../../base/errors/error.js';
 import { Semaphore } from '../../base/semaphore.js';
+import { errorCode } from '../file-system.js';
 import { StoreDirectory } from './directory.js';
-import { interrupted } from './errors.js';
+import { corrupt, interrupted, isCorrupt } from './errors.js';
 import type { Job } from './jobs.js';
 import type { Manifest } from './manifest.js';
 import type { RunHost } from './run-host.js';
@@ -30,6 +31,9 @@ export class VersionSet {
   #bottom: BottomLayer | null;
   #removingBottom: Promise<void> | null = null;
   #isClosed = false;
+  readonly #report = (error: unknown): void => {
+    if (isCorrupt(error) && !this.#isClosed) this.host.options.onDamaged?.(this.directory.path, error, 'read');
+  };
 
   constructor(host: RunHost, dir: string, bottom: BottomLayer | null) {
     this.host = host;
@@ -75,6 +79,7 @@ export class VersionSet {
     return mapTables(runs, (info) => {
       const table =
         this.#tables.get(info.id) ?? opened.get(info.id) ?? new Table(this.directory.path, info, this.host.descriptors);
+      table.onError = this.#report;
       opened.set(info.id, table);
       return table;
     });
@@ -104,8 +109,19 @@ export class VersionSet {
       return { runs: this.open(runs), position };
     } catch (error) {
       for (let id = firstId; id < firstId + tablesMax; id++) directory.discard(tablePath(directory.path, id));
-      throw error;
+      throw this.#explained(error);
     }
+  }
+
+  /** Reports the failure of a job or commit if it is damage, which includes the loss of the store's directory. */
+  #explained(error: unknown): unknown {
+    const { hasManifest, path } = this.directory;
+    const { fs } = this.host;
+    const isMissing = error instanceof Error && [error, error.cause].some((cause) => errorCode(cause) === 'ENOENT');
+    const isLost = isMissing && hasManifest && !fs.existsSync(path) && fs.existsSync(dirname(dirname(path)));
+    const explained = isLost && !isCorrupt(error) ? corrupt(path, 0, 'the directory is missing') : error;
+    this.#report(explained);
+    return explained;
   }
 
   /**
@@ -124,7 +140,7 @@ export class VersionSet {
         await directory.commit(manifestOf(next), hasNewFiles);
       } catch (error) {
         if (wasSound && directory.poison !== null) this.host.options.onFailed?.(directory.poison);
-        throw error;
+        throw directory.poison === null ? this.#explained(error) : error;
       }
       if (this.current.pins > 0) this.#retired.add(this.current);
       this.current = next;

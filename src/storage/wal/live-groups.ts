@@ -4,7 +4,7 @@ import type { HardState } from '../../engines/raft/events.js';
 import type { MembershipPair } from '../../engines/raft/membership.js';
 import type { RecoveredGroup } from '../storage.js';
 import type { GroupHead, Position } from './unit-decoder.js';
-import type { StoredRecord } from './unit-encoder.js';
+import { deleteLogsOf, isReset, type StoredRecord } from './unit-encoder.js';
 
 interface LiveGroup {
   hardState: HardState | null;
@@ -33,6 +33,7 @@ export class LiveGroups {
 
   /** Tracks a record that is about to be written. A gap is the caller's bug, and must not reach the disk. */
   apply(record: StoredRecord): void {
+    if (isReset(record)) return deleteLogsOf(record.group, this.#groups);
     const group = this.#of(record.group);
     switch (record.kind) {
       case 'hardState':
@@ -68,7 +69,8 @@ export class LiveGroups {
   }
 
   markDurable(id: GroupId, base: LogIndex): void {
-    const group = this.#of(id);
+    const group = this.#groups.get(id);
+    if (group === undefined) return;
     // The base may have moved back since the cut, and entries after the current base are needed regardless.
     const known = base < group.base.index ? base : group.base.index;
     if (known > group.durableBase) group.durableBase = known;
@@ -83,7 +85,7 @@ export class LiveGroups {
 
   /** True if every group has durably compacted past a segment; `highest` is the segment's highest index per group. */
   hasCut(highest: ReadonlyMap<GroupId, number>): boolean {
-    for (const [id, index] of highest) if (this.#of(id).durableBase < index) return false;
+    for (const [id, index] of highest) if ((this.#groups.get(id)?.durableBase ?? 0) < index) return false;
     return true;
   }
 

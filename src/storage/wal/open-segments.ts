@@ -7,6 +7,7 @@ import type { File, FileSystem } from '../file-system.js';
 import type { RecoveredGroup, RecoveryReport, StorageIdentity } from '../storage.js';
 import { FORMAT_VERSION } from './format.js';
 import { LiveGroups } from './live-groups.js';
+import { markNewestSegment } from './newest-segment.js';
 import type { SealedSegment } from './sealed-segments.js';
 import { recoverLog, type StorageLogger } from './recovery.js';
 import { createSegmentFile, PREALLOCATE_BYTES, SegmentWriter, type NewSegment } from './segment-writer.js';
@@ -67,6 +68,7 @@ export function openSegments(options: LogOptions): OpenedSegments {
   rewrite(file, last.provenBytes, last.endBytes);
   file.syncSync();
   fs.syncDirSync(dir);
+  markNewestSegment(fs, dir, last.firstSeq);
   return {
     current: new SegmentWriter({ ...last, file, ...sizesOf(options) }),
     old: replay.segments.slice(0, -1).map(({ path, fileBytes, highest }) => ({ path, bytes: fileBytes, highest })),

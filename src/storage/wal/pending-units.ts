@@ -7,6 +7,8 @@ import type { StoredRecord } from './unit-encoder.js';
 export interface PendingUnit {
   readonly records: readonly StoredRecord[];
   readonly sync: boolean;
+  /** True if the append is fsynced even in a log without fsync. */
+  readonly isForced?: boolean;
   readonly done: () => void;
 }
 

@@ -2,10 +2,12 @@ import { join } from 'node:path';
 import { assertDefined } from '../../base/assert.js';
 import type { GroupId } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { isDirectoryDamage } from '../damage.js';
 import type { FileSystem } from '../file-system.js';
 import type { RecoveredGroup, StorageIdentity } from '../storage.js';
 import { firstSeqOfName, segmentName } from './format.js';
 import { GroupReplay } from './group-replay.js';
+import { newestSegmentMissing, newestSegmentSeq } from './newest-segment.js';
 import {
   corrupt,
   findProofOfDurability,
@@ -16,6 +18,7 @@ import {
   type SegmentTail,
 } from './segment-reader.js';
 import type { SegmentHeader } from './unit-decoder.js';
+import { deleteLogsOf, isReset } from './unit-encoder.js';
 
 /** The facts about a replayed segment that the running log needs. */
 export interface SegmentSummary {
@@ -33,7 +36,7 @@ export interface SegmentSummary {
   readonly salt: number;
   readonly lastCrc: number;
   /** The highest index ever appended to this segment, per group; all must be compacted before it is deleted. */
-  readonly highest: ReadonlyMap<GroupId, number>;
+  readonly highest: Map<GroupId, number>;
 }
 
 export interface TornTail {
@@ -70,14 +73,36 @@ export function replayLog(
   visitor: ReplayVisitor = {},
 ): Replay {
   const replay = new LogReplay(fs, dir, identity, visitor);
+  const newestSeq = newestSegmentSeq(fs, dir); // First, since a running replica may roll over meanwhile.
   const names = segmentNames(fs, dir);
   names.forEach((name, at) => replay.segment(name, at === names.length - 1));
+  if (newestSeq > (firstSeqOfName(names.at(-1) ?? '') ?? 0)) throw newestSegmentMissing(dir, newestSeq);
   return replay.finish();
 }
 
 /** Names of the segment files in order; other files in the directory are ignored. */
 export function segmentNames(fs: FileSystem, dir: string): string[] {
   return fs.listSync(dir).filter((name) => firstSeqOfName(name) !== null);
+}
+
+/** Throws data_dir_mismatch or data_dir_newer if the newest readable segment is not this replica's to open. */
+export function checkLogOwner(fs: FileSystem, dir: string, identity: StorageIdentity): void {
+  for (const name of fs.existsSync(dir) ? segmentNames(fs, dir).toReversed() : []) {
+    try {
+      return checkOwner(readSegment(fs, join(dir, name)), identity);
+    } catch (error) {
+      if (!isDirectoryDamage(error)) throw error;
+    }
+  }
+}
+
+function checkOwner({ header, path }: Segment, identity: StorageIdentity): void {
+  if (header.cluster === identity.cluster && header.replica === identity.replica) return;
+  throw new KvorumError(
+    'data_dir_mismatch',
+    `${path} belongs to replica '${header.replica}' of cluster '${header.cluster}', ` +
+      `not to replica '${identity.replica}' of cluster '${identity.cluster}'`,
+  );
 }
 
 class LogReplay {
@@ -100,7 +125,7 @@ class LogReplay {
 
   segment(name: string, last: boolean): void {
     const segment = readSegment(this.#fs, join(this.#dir, name));
-    this.#checkIdentity(segment);
+    if (this.#identity !== null) checkOwner(segment, this.#identity);
     this.#checkChain(segment, name);
     this.#visitor.segment?.(segment.path, segment.header);
     for (const head of segment.header.groups) {
@@ -153,6 +178,12 @@ class LogReplay {
 
   #apply(segment: Segment, record: ReadRecord, highest: Map<GroupId, number>): void {
     for (const stored of record.unit.records) {
+      if (isReset(stored)) {
+        for (const logs of [this.#groups, highest, ...this.#segments.map((sealed) => sealed.highest)]) {
+          deleteLogsOf(stored.group, logs);
+        }
+        continue;
+      }
       let replay = this.#groups.get(stored.group);
       if (replay === undefined) {
         replay = new GroupReplay(stored.group, null);
@@ -163,17 +194,6 @@ class LogReplay {
       if (stored.kind !== 'entry') continue;
       highest.set(stored.group, Math.max(highest.get(stored.group) ?? 0, stored.entry.index));
     }
-  }
-
-  #checkIdentity(segment: Segment): void {
-    const { header, path } = segment;
-    const identity = this.#identity;
-    if (identity === null || (header.cluster === identity.cluster && header.replica === identity.replica)) return;
-    throw new KvorumError(
-      'data_dir_mismatch',
-      `${path} belongs to replica '${header.replica}' of cluster '${header.cluster}', ` +
-        `not to replica '${identity.replica}' of cluster '${identity.cluster}'`,
-    );
   }
 
   /** Checks that a segment continues its predecessor (rule W2), so that none is missing, swapped or an older copy. */

@@ -1,12 +1,13 @@
 import type { GroupId } from '../../base/brand.js';
 import { syncDir, type FileSystem } from '../file-system.js';
 import type { LiveGroups } from './live-groups.js';
+import { deleteLogsOf } from './unit-encoder.js';
 
 export interface SealedSegment {
   readonly path: string;
   readonly bytes: number;
   /** The highest index ever appended to this segment, per group. */
-  readonly highest: ReadonlyMap<GroupId, number>;
+  readonly highest: Map<GroupId, number>;
 }
 
 /** The sealed segments of the log, oldest first; each is kept until every group has compacted past it. */
@@ -66,6 +67,11 @@ export class SealedSegments {
   push(segment: SealedSegment): void {
     this.#segments.push(segment);
     this.#bytes += segment.bytes;
+  }
+
+  /** Releases the segments from a group whose reset is durable. */
+  release(group: GroupId): void {
+    for (const { highest } of this.#segments) deleteLogsOf(group, highest);
   }
 
   /**

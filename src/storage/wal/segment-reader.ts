@@ -1,6 +1,7 @@
 import { crc32 } from '../../base/crc32.js';
 import { assert } from '../../base/assert.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { DirectoryDamage } from '../damage.js';
 import { readFileSync, type FileSystem } from '../file-system.js';
 import {
   COMPRESSED_FORMAT_VERSION,
@@ -105,7 +106,7 @@ export function isPadding(bytes: Buffer, from: number): boolean {
 
 export function corrupt(path: string, offset: number, seq: number | null, reason: string): KvorumError {
   const record = seq === null ? '' : ` (record ${seq})`;
-  return new KvorumError(
+  return new DirectoryDamage(
     'log_corrupt',
     `${path}: offset ${offset}${record}: ${reason}. Restore this file from a copy, ` +
       'or remove this replica from the cluster and add a new one with an empty data directory',
@@ -129,8 +130,9 @@ function decode(payload: Buffer, path: string, offset: number, seq: number): Uni
   try {
     return decodeUnit(payload);
   } catch (error) {
-    // The checksum is valid, so an unknown version wrote this record.
+    // The checksum is valid, so an unknown version wrote this record: it is not damage.
     const reason = error instanceof Error ? error.message : String(error);
-    throw corrupt(path, offset, seq, `the record cannot be understood: ${reason}`);
+    const { code, extra, message } = corrupt(path, offset, seq, `the record cannot be understood: ${reason}`);
+    throw new KvorumError(code, message, { ...(extra && { extra }) });
   }
 }

@@ -7,11 +7,12 @@ import { syncDir, type File } from '../file-system.js';
 import { isOutOfSpace } from '../machine-failure.js';
 import type { Log, LogRecord, RecoveredGroup, RecoveryReport } from '../storage.js';
 import type { LiveGroups } from './live-groups.js';
+import { markNewestSegment } from './newest-segment.js';
 import { SealedSegments } from './sealed-segments.js';
 import { headerFor, openSegments, writerFor, type LogOptions, type OpenedSegments } from './open-segments.js';
 import { formatOf, PendingUnits, sizeOf, type PendingUnit } from './pending-units.js';
 import { createSegmentFile, type NewSegment, type SegmentWriter } from './segment-writer.js';
-import { UnitEncoder, type StoredRecord } from './unit-encoder.js';
+import { deleteLogsOf, isReset, resetRecord, UnitEncoder, type StoredRecord } from './unit-encoder.js';
 
 /** Minimum segment size, unless the option is lower: each rollover costs three fsyncs. */
 const SEGMENT_BYTES_MIN = 16 * 1024 * 1024;
@@ -134,6 +135,17 @@ export class SegmentedLog implements Log {
     for (const { index, log, term } of this.#groups.endsOf(group)) this.cut(log, index, term);
   }
 
+  /** Voids the logs and the hard state of a group. Calls `done` once that is durable, before later appends complete. */
+  reset(group: GroupId, done: () => void): void {
+    deleteLogsOf(group, this.#recovered);
+    const onDurable = (): void => {
+      this.#old.release(group);
+      done();
+      void this.#removeSegments();
+    };
+    this.#enqueue({ records: [resetRecord(group)], sync: true, isForced: true, done: onDurable });
+  }
+
   async close(): Promise<void> {
     assert(!this.#closing, 'a log is closed once');
     this.#closing = true;
@@ -220,7 +232,8 @@ export class SegmentedLog implements Log {
       this.#endsWithMark = false;
     }
     const writtenSeq = this.#lastSeq;
-    if (wantsSync && this.#options.fsync && writtenSeq > this.#durableSeq) {
+    const maySync = this.#options.fsync || units.some(({ isForced }) => isForced === true);
+    if (wantsSync && maySync && writtenSeq > this.#durableSeq) {
       this.#syncStartedMs = this.#clock.monotonicMs();
       this.#current.file.sync((error) => this.#onSynced(error, writtenSeq, units));
     } else {
@@ -270,6 +283,7 @@ export class SegmentedLog implements Log {
 
   #track(record: StoredRecord): void {
     this.#groups.apply(record);
+    if (isReset(record)) deleteLogsOf(record.group, this.#highest);
     if (record.kind !== 'entry') return;
     const highest = this.#highest.get(record.group) ?? 0;
     if (record.entry.index > highest) this.#highest.set(record.group, record.entry.index);
@@ -315,6 +329,7 @@ export class SegmentedLog implements Log {
     this.#syncStartedMs = this.#clock.monotonicMs();
     await syncDir(fs, dir);
     this.#syncStartedMs = null;
+    markNewestSegment(fs, dir, firstSeq);
     old.file.closeSync();
     this.#old.push({ path: old.path, bytes: old.fileBytes, highest: this.#highest });
     this.#current = writerFor(this.#options, created, firstSeq);

@@ -5,7 +5,7 @@ import type { EntryKind } from '../../engines/raft/messages.js';
 import { pairFromWire, pairToWire } from '../../wire/membership-codec.js';
 import { messageType, type Fields, type Messages } from '../../wire/protobuf.js';
 import { COMPRESSED_FORMAT_VERSION } from './format.js';
-import type { StoredRecord } from './unit-encoder.js';
+import { resetRecord, type StoredRecord } from './unit-encoder.js';
 
 const UnitType = messageType('log.Unit');
 /** Syntax of a log's name: `<keyspace>/<partition>`, optionally followed by an origin (see originLog). */
@@ -93,6 +93,7 @@ function decodeRecord(record: Messages['log.Record']): StoredRecord {
   }
   if (record.checkpoint) return { kind: 'checkpoint', group, ...decodePosition(record.checkpoint) };
   if (record.restart) return { kind: 'checkpoint', group, ...decodePosition(record.restart), replaces: true };
+  if (record.reset === true) return resetRecord(group);
   if (record.cut) return { kind: 'cut', group, ...decodePosition(record.cut) };
   throw new RangeError(`a record of ${group} has no known body`);
 }

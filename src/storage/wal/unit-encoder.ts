@@ -1,7 +1,7 @@
 import { crc32 } from '../../base/crc32.js';
 import { varintSize, writeVarint } from '../../../native-like/bytes/index.js';
 import { assert, assertDefined, unreachable } from '../../base/assert.js';
-import type { GroupId, LogIndex, Term } from '../../base/brand.js';
+import { logIndex, parseOriginLog, term, type GroupId, type LogIndex, type Term } from '../../base/brand.js';
 import type { Entry, EntryKind } from '../../engines/raft/messages.js';
 import { pairToWire } from '../../wire/membership-codec.js';
 import { messageType, type Fields } from '../../wire/protobuf.js';
@@ -15,6 +15,20 @@ const RecordType = messageType('log.Record');
 export type StoredRecord =
   | LogRecord
   | { readonly kind: 'cut'; readonly group: GroupId; readonly index: LogIndex; readonly term: Term };
+
+/** The record that makes `group` a new group, without entries, hard state and origin logs. */
+export function resetRecord(group: GroupId): StoredRecord {
+  return { kind: 'checkpoint', group, index: logIndex(0), term: term(0), replaces: true, resets: true };
+}
+
+export function isReset(record: StoredRecord): boolean {
+  return record.kind === 'checkpoint' && record.resets === true;
+}
+
+/** Deletes the log of `group` and those of its origins from a map by log id. */
+export function deleteLogsOf(group: GroupId, logs: Map<GroupId, unknown>): void {
+  for (const log of logs.keys()) if (log === group || parseOriginLog(log)?.group === group) logs.delete(log);
+}
 
 const KIND_NUMBERS: Record<EntryKind, number> = { noop: 0, commands: 1, membership: 2, quorum: 3 };
 
@@ -130,6 +144,9 @@ export class UnitEncoder {
       }
       case 'checkpoint':
       case 'cut': {
+        if (isReset(record)) {
+          return this.#message(TAG.unitRecords, RecordType.encode({ group: record.group, reset: true }).finish());
+        }
         const position = { index: record.index, term: record.term };
         const body =
           record.kind === 'cut'

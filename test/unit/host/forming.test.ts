@@ -216,6 +216,7 @@ function forgetFormation(folder: string): void {
   const {
     folder: _name,
     formation: _formation,
+    checksum: _checksum,
     ...old
   } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
   writeFileSync(path, JSON.stringify(old));

@@ -55,7 +55,7 @@ t.test('a replica does not start with another layout than that of its data, and 
     });
   }
   const path = join(dataDir, 'n1', 'IDENTITY');
-  const { layouts, ...older } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
+  const { checksum: _, layouts, ...older } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
   t.same(layouts, [{ name: 'default', engine: 'raft', partitions: 2 }]);
   writeFileSync(path, JSON.stringify({ ...older, layouts: [{ name: 'default' }] }));
   await t.rejects(createCluster({ topology: topologyOf({ partitions: 2 }) }), { message: /invalid keyspace layouts/ });

@@ -47,6 +47,7 @@ function age(dir: string, id: ReplicaId): void {
   const {
     folder: _folder,
     formation: _formation,
+    checksum: _checksum,
     ...old
   } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
   writeFileSync(path, JSON.stringify(old));

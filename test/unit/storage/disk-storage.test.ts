@@ -34,7 +34,7 @@ t.test('the data directory is private, names its replica, and is checked at the 
   const wanted = options(t);
   await (await openStorage(wanted)).close();
   t.equal(statSync(wanted.dir).mode & 0o777, 0o700);
-  const identity = JSON.parse(readFileSync(join(wanted.dir, 'IDENTITY'), 'utf8')) as Record<string, unknown>;
+  const identity = identityOf(wanted);
   t.match(identity, { formatVersion: 3, cluster: 'demo', replica: 'n1' });
   const other = { ...wanted, identity: { cluster: 'prod', replica: replicaId('n2') } };
   await t.rejects(openStorage(other), {
@@ -62,8 +62,13 @@ t.test('a log that vanished is refused, not begun anew', async (t) => {
   await storage.close();
 });
 
+/** The fields of IDENTITY without the checksum, so that they can be edited. */
 function identityOf(wanted: StorageOptions): Record<string, unknown> {
-  return JSON.parse(readFileSync(join(wanted.dir, 'IDENTITY'), 'utf8')) as Record<string, unknown>;
+  const { checksum: _, ...fields } = JSON.parse(readFileSync(join(wanted.dir, 'IDENTITY'), 'utf8')) as Record<
+    string,
+    unknown
+  >;
+  return fields;
 }
 
 t.test('a data directory has a name that is never used again (rule M4)', async (t) => {

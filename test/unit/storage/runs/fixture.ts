@@ -71,7 +71,7 @@ export interface Opened {
   readonly host: RunHost;
   readonly store: RunStore;
   readonly scheduler: TestScheduler;
-  /** The errors passed to `onFailed`. */
+  /** The errors passed to `onFailed`, and the damage that merges have met. */
   readonly failures: Error[];
 }
 
@@ -88,6 +88,7 @@ export function openStore(
     jobs: 'inline',
     tuning: TINY_TUNING,
     onFailed: (error) => failures.push(error),
+    onDamaged: (_dir, error, foundBy) => void (foundBy === 'compaction' && failures.push(error)),
     ...options,
   });
   return { host, scheduler, failures, store: new RunStore(host, DIR, bottom) };

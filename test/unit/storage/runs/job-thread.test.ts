@@ -24,7 +24,12 @@ t.test('the job thread flushes and merges, reports damage, and stops when the st
     },
   };
   const failures: Error[] = [];
-  const host = new RunHost({ fs, jobs: 'thread', onFailed: (error) => failures.push(error) });
+  const host = new RunHost({
+    fs,
+    jobs: 'thread',
+    onFailed: (error) => failures.push(error),
+    onDamaged: (_dir, error, foundBy) => void (foundBy === 'compaction' && failures.push(error)),
+  });
   t.teardown(() => host.close());
   let store = new RunStore(host, dir);
   for (const [at, fill] of ['a', 'b'].entries()) await store.write(markAt(at + 1), changesOf(fill));

@@ -1,7 +1,7 @@
 import type { GroupId } from '../../../../base/brand.js';
 import type { HardState } from '../../../../engines/raft/events.js';
 import type { RecoveredGroup } from '../../../../storage/storage.js';
-import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
+import { deleteLogsOf, isReset, type StoredRecord } from '../../../../storage/wal/unit-encoder.js';
 
 interface ModelGroup {
   hardState: HardState | null;
@@ -16,6 +16,7 @@ export class LogModel {
   readonly #groups = new Map<GroupId, ModelGroup>();
 
   apply(record: StoredRecord): void {
+    if (isReset(record)) return deleteLogsOf(record.group, this.#groups);
     const group = this.#of(record.group);
     switch (record.kind) {
       case 'hardState':
