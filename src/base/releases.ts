@@ -115,6 +115,8 @@ export const CAPABILITY = {
   blockedNotices: since(RELEASE_0_4),
   /** Reports the room on its disk (`DiskReport` in peer.proto). */
   diskReports: since(RELEASE_0_4),
+  /** Follows replaced data directories, and helps to rebuild a member (`Incarnations`, `RebuildRequest` in peer.proto). */
+  repair: since(RELEASE_0_4),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -3,6 +3,7 @@ import type { Entry } from './entry.js';
 import type { LeaderlessMessage } from './leaderless/messages.js';
 import type { RaftMessage } from './raft/messages.js';
 import type { SemisyncMessage } from './semisync/messages.js';
+import type { Dot } from '../base/dot.js';
 
 /**
  * A client request forwarded to a replica that holds its partition, or the answer to it. Handled by
@@ -78,6 +79,69 @@ export interface DiskReport {
   readonly isCongested: boolean;
 }
 
+/** A replica whose data directory the cluster has replaced. */
+export interface Incarnation {
+  readonly id: ReplicaId;
+  /** The id of the data directory that now belongs to the replica. */
+  readonly folder: string;
+  /** The ids of its latest earlier directories, oldest first. */
+  readonly retired: readonly string[];
+}
+
+/** The replaced replicas of a cluster. `epoch` counts the replacements, which the system group orders. */
+export interface IncarnationTable {
+  readonly epoch: number;
+  readonly replicas: readonly Incarnation[];
+}
+
+/** The sender's incarnation table (`Incarnations` in peer.proto). Not seen by engines. */
+export interface IncarnationsMessage extends IncarnationTable {
+  readonly type: 'incarnations';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  /** Asks for the receiver's table. */
+  readonly asks: boolean;
+  /** True if the sender's data directory is empty, and asks to replace the one that the cluster knows. */
+  readonly claims: boolean;
+  /** Why the sender does not admit the receiver's data directory; empty if it does. */
+  readonly refusal: string;
+}
+
+/** Sent repeatedly by a member whose copy of a group is damaged or being rebuilt (`RebuildRequest` in peer.proto). */
+export interface RebuildRequest {
+  readonly type: 'rebuildRequest';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  /** A random number that the response repeats; 0 asks for none. */
+  readonly id: number;
+  /** True while the sender still runs on its damaged copy. */
+  readonly isDamaged: boolean;
+  readonly needsFloor: boolean;
+  /** Asks the receiver to take over if the sender led the group last. */
+  readonly handsOver: boolean;
+  readonly lastIndex: LogIndex;
+}
+
+export interface RebuildResponse {
+  readonly type: 'rebuildResponse';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly id: number;
+  /** False if the sender's own copy is damaged or being rebuilt. */
+  readonly isSound: boolean;
+  /** The term that the sender leads; 0 if it does not lead. */
+  readonly ballot: Term;
+  /** The rejoin floor; index 0 unless one was asked for and a quorum has confirmed the sender's leadership. */
+  readonly index: LogIndex;
+  readonly term: Term;
+  /** The group's initial membership, encoded; without voters if the log records the members. */
+  readonly founders: Uint8Array;
+  /** Leaderless groups: the sender's version vector. */
+  readonly vector: readonly Dot[];
+}
+
+export type RebuildMessage = RebuildRequest | RebuildResponse;
+
 /** One group in a shared read round. `index` is the read index of a leader, or the commit index of a follower. */
 export interface GroupPosition {
   readonly group: GroupId;
@@ -118,7 +182,9 @@ export type EngineMessage =
   | PubSubMessage
   | ReadRoundMessage
   | ClockMessage
-  | DiskReport;
+  | DiskReport
+  | IncarnationsMessage
+  | RebuildMessage;
 
 /** The replication protocols; the engines `lww` and `causal` share the leaderless one. */
 export type Protocol = 'raft' | 'semisync' | 'leaderless';
@@ -170,6 +236,9 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   readRoundRequest: [],
   readRoundResponse: [],
   diskReport: [],
+  incarnations: [],
+  rebuildRequest: [],
+  rebuildResponse: [],
 };
 
 export function isClientMessage(message: EngineMessage): message is ClientMessage {
@@ -182,6 +251,10 @@ export function isPubSubMessage(message: EngineMessage): message is PubSubMessag
 
 export function isReadRoundMessage(message: EngineMessage): message is ReadRoundMessage {
   return message.type === 'readRoundRequest' || message.type === 'readRoundResponse';
+}
+
+export function isRebuildMessage(message: EngineMessage): message is RebuildMessage {
+  return message.type === 'rebuildRequest' || message.type === 'rebuildResponse';
 }
 
 export function protocolOf(engine: 'raft' | 'semisync' | 'lww' | 'causal'): Protocol {

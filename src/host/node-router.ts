@@ -19,7 +19,7 @@ import type { SessionTokens } from '../replica/session-tokens.js';
 import type { Storage } from '../storage/storage.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { PeerLinkStatus, Transport } from '../transport/transport.js';
-import { groupChecks } from './readiness.js';
+import { groupChecks, repairChecks } from './readiness.js';
 import { ReplicaAccess } from './replica-access.js';
 
 /** Duration of a stalled WAL fsync beyond which the liveness check fails. */
@@ -236,6 +236,7 @@ export class NodeRouter implements Router {
       ...this.liveness(),
       { name: 'draining', ok: !this.leaving, detail: this.leaving ? 'shutting down' : 'taking requests' },
       ...this.#options.replica.admission.checks(),
+      ...repairChecks(this.#options.replica.repair.status()),
       ...groupChecks({
         replica: this.#options.replica,
         links: () => this.links(),

@@ -3,7 +3,7 @@ import type { KvorumError } from '../base/errors/error.js';
 import type { LeaderlessMember } from '../replica/groups/leaderless/member.js';
 import type { RaftMember } from '../replica/groups/raft/member.js';
 import type { Replica } from '../replica/loop/replica.js';
-import type { HealthCheck } from '../replica/router.js';
+import type { HealthCheck, RepairStatus } from '../replica/router.js';
 import type { SemisyncMember } from '../replica/groups/semisync/member.js';
 import type { PeerLinkStatus } from '../transport/transport.js';
 
@@ -27,8 +27,9 @@ export function groupChecks(sources: ReadinessSources): HealthCheck[] {
   const { leaderlessMembers, raftMembers, semisyncMembers } = sources.replica;
   const links = sources.links();
   const asked = { ...sources, links: () => links };
-  // Partitions that are moving to or from this replica are served by other replicas, and are not checked.
-  const isHeld = ({ group }: { readonly group: GroupId }): boolean => sources.replica.system?.holds(group) !== false;
+  // Partitions that are moving to or from this replica, or are under repair, are served by other replicas, and are not checked.
+  const isHeld = ({ group }: { readonly group: GroupId }): boolean =>
+    sources.replica.system?.holds(group) !== false && sources.replica.repair.serves(group);
   const all = new Map<string, HealthCheck[]>();
   const add = (member: { readonly group: GroupId }, trouble: string | null, detail: string): void => {
     const { keyspace } = parseGroupId(member.group);
@@ -49,6 +50,21 @@ export function groupChecks(sources: ReadinessSources): HealthCheck[] {
     add(member, admissionError ?? (member.caughtUp ? null : detail), detail);
   }
   return [...all].map(([keyspace, checks]) => ofPartitions(keyspace, checks));
+}
+
+/**
+ * The check that fails from the loss of a data directory until every group is rebuilt, so that the next replica may be
+ * taken down once this one is ready. The repair of a single group leaves the replica ready: it forwards those requests.
+ */
+export function repairChecks({ isNewIncarnation, rebuilding, waitsBecause }: RepairStatus): HealthCheck[] {
+  const failed = (detail: string): HealthCheck[] => [{ name: 'repair', ok: false, detail }];
+  if (waitsBecause !== null) return failed(`the empty data directory waits to be admitted: ${waitsBecause}`);
+  if (!isNewIncarnation) return [];
+  const lost = rebuilding.find(({ isOnlyCopy, waitsForPeers }) => isOnlyCopy && waitsForPeers);
+  if (lost !== undefined) return failed(`${lost.group} had its only copy on the lost disk: drop its keyspace, and restore it`);
+  const waiting = rebuilding.find(({ waitsForPeers }) => waitsForPeers);
+  const why = waiting === undefined ? '' : `; ${waiting.group} waits for a quorum of its other members`;
+  return failed(`rebuilding from the other replicas, groups left: ${rebuilding.length}${why}`);
 }
 
 /**

@@ -14,6 +14,9 @@ import type { Command } from './types.js';
 /** The feature level from which the leader executes every command with calls before it is logged. */
 export const ADMISSION_LEVEL = 3;
 
+/** The feature level from which replicas are rebuilt from their peers: all members then take part in that protocol. */
+export const REPAIR_LEVEL = 3;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = ADMISSION_LEVEL;
 

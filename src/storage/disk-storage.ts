@@ -44,6 +44,7 @@ import { SegmentedLog } from './wal/segmented-log.js';
 import { checkLogOwner, segmentNames } from './wal/replay.js';
 import type { StorageLogger } from './wal/recovery.js';
 import { identityOf, mintedBy, nextBoot, renewed, type WritingRecord } from './writer-identity.js';
+import { NO_REPAIR, type RepairRecord } from './repair-record.js';
 
 export interface StorageOptions {
   /** The replica's own data directory. Created, with its parents, if it is missing. */
@@ -335,6 +336,15 @@ class DiskStorage implements Storage {
     assert(level > this.featureLevel, 'a feature level only rises');
     this.#record(withFeatureLevel(this.#file, level), 'the feature level');
     this.#opened.checkpoints.allowRuns();
+  }
+
+  get repair(): RepairRecord {
+    return this.#file.repair ?? NO_REPAIR;
+  }
+
+  recordRepair(repair: RepairRecord): void {
+    assert(!this.#closed, 'a closed storage records nothing');
+    this.#record({ ...this.#file, repair }, 'the state of the repair');
   }
 
   get peerHeapsMiB(): Readonly<Record<string, number>> {

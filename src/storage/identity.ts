@@ -10,6 +10,7 @@ import { readFileSync, replaceFileSync, type FileSystem } from './file-system.js
 import { readLayouts, type StoredKeyspace } from './layouts.js';
 import type { BootstrapRecord, FirstReplica, StorageIdentity } from './storage.js';
 import { readWriting, type WritingRecord } from './writer-identity.js';
+import { isRepairRecord, type RepairRecord } from './repair-record.js';
 
 export const IDENTITY_FILE = 'IDENTITY';
 /**
@@ -38,6 +39,8 @@ export interface IdentityFile {
   readonly featureLevel?: number;
   /** The heap limit that each peer has last reported; absent if none has. */
   readonly peerHeapsMiB?: Readonly<Record<string, number>>;
+  /** The state of self-repair; absent until the first repair in the cluster. */
+  readonly repair?: RepairRecord;
 }
 
 /** Reads the IDENTITY file; null for a new data directory. Throws data_dir_mismatch if the file is invalid. */
@@ -74,6 +77,11 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
   if (layouts === undefined) {
     throw new Invalid('data_dir_mismatch', `${path} has invalid keyspace layouts: ${text.slice(0, 500)}`);
   }
+  const { repair } = parsed;
+  if (repair !== undefined && !isRepairRecord(repair)) {
+    // There is no safe default: without the record a replica could vote with an incomplete log.
+    throw new KvorumError('data_dir_mismatch', `${path} has an invalid repair record: ${text.slice(0, 500)}`);
+  }
   const by = typeof createdBy === 'string' ? createdBy : 'unknown';
   return {
     formatVersion,
@@ -86,6 +94,7 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
     ...(layouts.length > 0 && { layouts }),
     ...(typeof featureLevel === 'number' && { featureLevel }),
     ...readPeerHeaps(parsed['peerHeapsMiB']),
+    ...(repair !== undefined && { repair }),
   };
 }
 
@@ -196,7 +205,8 @@ export function checkBootstrapStep(before: BootstrapRecord | null, after: Bootst
   const whole = before.prepared.length === 0 || before.prepared.length === after.prepared.length;
   assert(kept && whole, 'prepared founders never change; only unknown directory ids are filled in');
   assert(after.formed || !before.formed, 'a bootstrapped cluster stays bootstrapped');
-  assert(after.joining === before.joining, 'a replica never changes between founder and joiner');
+  const isReplacement = before.refused !== undefined && before.prepared.length === 0;
+  assert(after.joining === before.joining || isReplacement, 'a founder never becomes a joiner, nor the reverse');
   assert(before.refused === undefined || after.refused !== undefined, 'a refused data directory stays refused');
 }
 

@@ -4,6 +4,7 @@ import type { Entry } from '../engines/entry.js';
 import type { HardState } from '../engines/raft/events.js';
 import type { MembershipPair, PlacedMembership } from '../engines/raft/membership.js';
 import type { PlacedQuorum } from '../engines/semisync/messages.js';
+import type { RepairRecord } from './repair-record.js';
 import type { ReserveFile } from './reserve.js';
 import type { RunStats } from './runs/stats.js';
 
@@ -283,6 +284,10 @@ export interface Storage {
   readonly featureLevel: number;
   /** Durably raises the feature level, after which older versions refuse the directory. Throws storage_failed. */
   recordFeatureLevel(level: number): void;
+  /** The state of self-repair. */
+  readonly repair: RepairRecord;
+  /** Durably replaces the state of self-repair. Throws storage_failed. */
+  recordRepair(record: RepairRecord): void;
   /** The heap limit that each peer has last reported. */
   readonly peerHeapsMiB: Readonly<Record<string, number>>;
   /** Durably replaces the heap limits of the peers. Throws storage_failed. */

@@ -26,6 +26,8 @@ const ELEMENTS_MAX: ElementsMax = {
   'peer.FetchResponse': { entries: LIMITS.appendEntries },
   'peer.NeedFullSync': { origins: LIMITS.origins },
   'peer.FullSyncEnd': { vector: LIMITS.origins },
+  'peer.RebuildResponse': { vector: LIMITS.origins },
+  'peer.Incarnations': { replicas: INTRODUCED_MEMBERS_MAX },
   'peer.ScrubItems': { leaves: LIMITS.scrubLeaves },
   'peer.ClientRead': { keys: LIMITS.batchOperations },
   'peer.ClientResult': { operations: LIMITS.batchOperations },
@@ -38,6 +40,7 @@ const ELEMENTS_MAX_OF = new Map<protobuf.Type, Readonly<Record<string, number>>>
 const BYTES_MAX: Readonly<Record<string, number>> = {
   id: REPLICA_ID_BYTES_MAX,
   folder: FOLDER_CHARS_MAX,
+  retired: FOLDER_CHARS_MAX,
   address: PEER_ADDRESS_BYTES_MAX,
   dials: PEER_ADDRESS_BYTES_MAX,
   peer: PEER_ADDRESS_BYTES_MAX,

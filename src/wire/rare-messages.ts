@@ -65,6 +65,7 @@ const CHECKS: { readonly [Name in RareName]?: (fields: NonNullable<EnvelopeField
   fullSyncEnd: checkVector,
   scrubLeaves: checkVector,
   scrubItems: checkVector,
+  rebuildResponse: checkVector,
 };
 
 function checkVector({ vector }: { readonly vector: readonly { readonly origin: string }[] }): void {

@@ -152,14 +152,11 @@ function compareIncarnations(peer: Peer, digest: GossipDigest): number {
 
 /** Discards the reports of a peer's previous incarnation or boot, since it may have lost some of that data. */
 function resetIncarnation(state: LeaderlessState, peer: Peer, digest: GossipDigest): void {
-  peer.has = new Map();
-  peer.first = new Map();
+  peer.forget();
   peer.row = null;
   peer.origin = digest.origin;
   peer.boot = digest.boot;
-  peer.known = false;
   peer.answered = 0;
-  peer.resetInflight();
   peer.acked.clear();
   peer.pull = null;
   // Pending watermarks may refer to batches that the peer lost before anyone received them, and would never resolve.

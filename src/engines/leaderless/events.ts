@@ -98,6 +98,8 @@ export type LeaderlessEvent =
   | { readonly type: 'peerUp'; readonly peer: ReplicaId }
   /** The link to `peer` is down: messages in flight to it are lost. */
   | { readonly type: 'peerDown'; readonly peer: ReplicaId }
+  /** `peer` has lost its state, so its acknowledgements no longer count (rule M10). */
+  | { readonly type: 'forget'; readonly peer: ReplicaId }
   /** The link to `peer` is up but refused a message, so batches in flight to it may be lost. */
   | { readonly type: 'dropped'; readonly peer: ReplicaId }
   /** The local event loop stalled, so the failure detector must not count the silence against the peers. */

@@ -217,6 +217,8 @@ function step(state: LeaderlessState, event: LeaderlessEvent): void {
       return onPeerUp(state, event.peer);
     case 'peerDown':
       return onPeerDown(state, event.peer);
+    case 'forget':
+      return state.peers.get(event.peer)?.forget();
     case 'dropped':
       return onDropped(state, event.peer);
     case 'stalled':

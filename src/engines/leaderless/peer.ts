@@ -156,6 +156,14 @@ export class Peer {
     this.resendDigest = true;
   }
 
+  /** Discards the positions that the peer has reported, until its next digest. */
+  forget(): void {
+    this.has = new Map();
+    this.first = new Map();
+    this.known = false;
+    this.resetInflight();
+  }
+
   resetLink(): void {
     this.resetInflight();
     this.up = false;

@@ -8,6 +8,11 @@ export interface Position {
   readonly term: Term;
 }
 
+/** True if a log that ends at `end` is less up to date than one that ends at `other` (Raft paper §5.4.1). */
+export function isBefore(end: Position, other: Position): boolean {
+  return end.term < other.term || (end.term === other.term && end.index < other.index);
+}
+
 /** The fields that the log requires of an entry; each engine adds its own entry kinds. */
 export interface LogEntry extends Position {
   readonly payload: Uint8Array;

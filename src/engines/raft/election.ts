@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.js';
 import type { LogIndex, Term } from '../../base/brand.js';
-import { endsBeforeRejoinFloor } from './rejoin.js';
+import { abstains, endsBeforeRejoinFloor } from './rejoin.js';
 import { isQuarantined } from './lost-history.js';
 import type { VoteRequest, VoteResponse } from './messages.js';
 import { allVoters, isVoter, voteResult } from './quorum.js';
@@ -83,7 +83,7 @@ export function ignoresVoteRequest(state: RaftState, message: VoteRequest): bool
  * votes. The handshake refuses a replica that returns with another data directory (rule M4).
  */
 export function onVoteRequest(state: RaftState, message: VoteRequest): void {
-  const granted = !isQuarantined(state) && canVoteFor(state, message) && isUpToDate(state, message);
+  const granted = !isQuarantined(state) && !abstains(state) && canVoteFor(state, message) && isUpToDate(state, message);
   if (granted && !message.preVote) {
     if (state.vote !== message.from) {
       assert(state.vote === null, 'one vote per term');

@@ -52,6 +52,8 @@ export interface RaftOptions {
    * Passed at each start; may be ahead of the log.
    */
   readonly floor?: Position;
+  /** True for a new incarnation of a voter, which takes part in no election until its log reaches `floor`. */
+  readonly hasLostVotes?: boolean;
   /**
    * The engine's random generator. Seed it with fresh entropy at each process start: it also numbers forwarded
    * requests, and a restarted member must not accept an answer meant for its previous run (rule L2).
@@ -126,6 +128,8 @@ export type RaftEvent =
    * is refused (rule M4).
    */
   | { readonly type: 'unreachable'; readonly peer: ReplicaId; readonly directoryReplaced?: boolean }
+  /** `peer` has lost its state, so its votes and acknowledgements no longer count (rule M10). */
+  | { readonly type: 'forget'; readonly peer: ReplicaId }
   /** The link to `peer` has been silent for `ticks` (0 if unknown), so quiescent members can no longer rely on it. */
   | { readonly type: 'silent'; readonly peer: ReplicaId; readonly ticks: number }
   /** The snapshot stream started by a `sendSnapshots` effect has ended. */

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.js';
 import { indexAfter, type LogIndex, type ReplicaId } from '../../base/brand.js';
 import { commitTo } from './commit.js';
-import { predatesRejoin } from './rejoin.js';
+import { abstains, predatesRejoin } from './rejoin.js';
 import { contradiction, onContradiction, isQuarantined } from './lost-history.js';
 import { readMembership } from './membership-rules.js';
 import type { AppendRequest, Entry, Heartbeat } from './messages.js';
@@ -179,7 +179,7 @@ export function onHeartbeat(state: RaftState, message: Heartbeat): void {
     from: self,
     to: message.from,
     term,
-    readRound: message.readRound,
+    readRound: abstains(state) ? 0 : message.readRound,
     quiesce: onQuiescenceOffer(state, message),
   });
 }

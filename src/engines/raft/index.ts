@@ -32,6 +32,7 @@ import { activeSinceTick, createState, emptyOutbox, membershipOf, type RaftState
 import { sendToAll } from './deferred-replication.js';
 import { hasQuorum, onTick } from './tick.js';
 import { startTransfer } from './transfer.js';
+import { forgetPeer } from './rejoin.js';
 
 export type { Raft } from './raft.js';
 
@@ -216,6 +217,9 @@ function step(state: RaftState, event: RaftEvent): void {
       const progress = state.progress.get(event.peer);
       return progress === undefined ? undefined : onUnreachable(state, progress, event.directoryReplaced === true);
     }
+    case 'forget':
+      if (!state.options.leaseReads) onLinkLost(state, event.peer);
+      return forgetPeer(state, event.peer);
     case 'changeMembership':
       return requestChange(state, event.id, event.change);
     case 'snapshotSent':

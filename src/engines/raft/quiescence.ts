@@ -41,6 +41,7 @@ function isIdleEvent(state: RaftState, event: RaftEvent): boolean {
     case 'holdReads': // The read itself follows as an event of its own.
       return true;
     case 'unreachable':
+    case 'forget':
     case 'silent':
       return state.role === 'leader' ? !state.progress.has(event.peer) : state.leader !== event.peer;
     case 'message': {

@@ -1,5 +1,5 @@
-import type { LogIndex, Term } from '../../base/brand.js';
-import type { Position } from '../log/log.js';
+import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
+import { isBefore, type Position } from '../log/log.js';
 import type { VoteRequest } from './messages.js';
 import type { Progress } from './progress.js';
 import { isListed } from './quorum.js';
@@ -22,8 +22,22 @@ export function endsBeforeRejoinFloor(
   { options }: RaftState,
   { lastIndex, lastTerm }: Pick<VoteRequest, 'lastIndex' | 'lastTerm'>,
 ): boolean {
-  const { index, term } = rejoinFloorOf(options);
-  return lastTerm < term || (lastTerm === term && lastIndex < index);
+  return isBefore({ index: lastIndex, term: lastTerm }, rejoinFloorOf(options));
+}
+
+/** True while a member that has lost its votes lacks the rejoin floor. It casts no vote and confirms no read (rule M10). */
+export function abstains(state: RaftState): boolean {
+  return state.options.hasLostVotes === true && endsBeforeRejoinFloor(state, state.log);
+}
+
+/** Voids the votes and acknowledgements of a peer that has lost its state (rule M10). */
+export function forgetPeer(state: RaftState, peer: ReplicaId): void {
+  state.votes.delete(peer);
+  state.acknowledged.delete(peer);
+  const progress = state.progress.get(peer);
+  if (progress === undefined) return;
+  progress.ackedRound = 0;
+  progress.reset();
 }
 
 /**

@@ -5,6 +5,7 @@ import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import { isQuarantined } from './lost-history.js';
 import { majorityHolds } from './quorum.js';
 import { membershipOf, termStartCommitted, type RaftState } from './state.js';
+import { abstains } from './rejoin.js';
 
 /**
  * Leader: the index at which reads may be served once a quorum has confirmed the term. Null on other members, and until
@@ -17,7 +18,7 @@ export function unconfirmedReadIndex(state: RaftState): LogIndex | null {
 /** True if this member would acknowledge a heartbeat of `leader` in `term` at once. */
 export function confirmsLeader(state: RaftState, leader: ReplicaId, term: Term): boolean {
   if (state.role !== 'follower' || state.term !== term || state.leader !== leader) return false;
-  return state.persistence.durableTerm === term && !isQuarantined(state);
+  return state.persistence.durableTerm === term && !isQuarantined(state) && !abstains(state);
 }
 
 /** True if this member and `others` are a quorum of the active membership. */

@@ -6,6 +6,7 @@ import type { Regions } from '../regions.js';
 import type { MemberChange } from './members.js';
 import type { PlacedQuorum, SemisyncEntry, SemisyncMessage, SnapshotChunk } from './messages.js';
 import type { SemisyncStatus } from './semisync.js';
+import type { Position } from '../log/log.js';
 
 export type { HardState } from '../raft/events.js';
 
@@ -18,6 +19,8 @@ export interface SemisyncOptions {
    * leaders send only to replicas that they add.
    */
   readonly isFounder?: boolean;
+  /** The position that a member which has lost its log must reach before its promises count again (rejoin.ts). */
+  readonly floor?: Position;
   /** The member that leads the first epoch. */
   readonly leader: ReplicaId;
   /**
@@ -91,6 +94,8 @@ export type SemisyncEvent =
   | { readonly type: 'checkpointed'; readonly index: LogIndex; readonly cutIndex: LogIndex }
   /** The link to `peer` is down, and its messages in flight are lost. */
   | { readonly type: 'unreachable'; readonly peer: ReplicaId }
+  /** `peer` has lost its state, so its promises and acknowledgements no longer count (rule M10). */
+  | { readonly type: 'forget'; readonly peer: ReplicaId }
   /** The snapshot stream started by a `sendSnapshots` effect has ended. */
   | { readonly type: 'snapshotSent'; readonly peer: ReplicaId; readonly index: LogIndex; readonly ok: boolean }
   /**

@@ -8,6 +8,7 @@ import type { AppendRequest, AppendResponse, Heartbeat } from './messages.js';
 import { becomeFollower, setLeader } from './role.js';
 import { send } from './send.js';
 import type { SemisyncState } from './state.js';
+import { lacksFloor } from './rejoin.js';
 
 /** Accepts `from`, the owner of the current ballot, as leader, and resets the election timer. */
 export function followLeader(state: SemisyncState, from: ReplicaId): void {
@@ -77,10 +78,11 @@ function respond(
 export function onHeartbeat(state: SemisyncState, message: Heartbeat): void {
   followLeader(state, message.from);
   state.reportedCommit = message.commit;
-  const { from, acked, round } = message;
+  const { from, acked } = message;
+  const round = lacksFloor(state) ? 0 : message.round; // Round 0 confirms nothing.
   const stands = state.installing === null && !state.diverged;
   // Entries acknowledged by a previous run must still be in the log; those matched in this run are known to be.
-  if (stands && state.matched === 0 && acked > state.log.lastIndex) {
+  if (stands && state.matched === 0 && acked > state.log.lastIndex && !lacksFloor(state)) {
     state.logLost = true;
     state.outbox.changed = true;
   }

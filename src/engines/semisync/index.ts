@@ -38,6 +38,7 @@ import { onSnapshotAborted, onSnapshotInstalled, onSnapshotSent } from './snapsh
 import { createState, emptyOutbox, type SemisyncState } from './state.js';
 import { onTick } from './tick.js';
 import { writeVote } from './vote.js';
+import { forgetPeer, isConfirmedWithout } from './rejoin.js';
 
 export type { Semisync } from './semisync.js';
 
@@ -113,6 +114,14 @@ class SemisyncCore implements Semisync {
 
   shortage(): WriteRefusal | null {
     return shortage(this.#state);
+  }
+
+  get nextRound(): number {
+    return this.#state.reads.lastRound + 1;
+  }
+
+  isConfirmedWithout(peer: ReplicaId, round: number): boolean {
+    return isConfirmedWithout(this.#state, peer, round);
   }
 
   get isMember(): boolean {
@@ -193,6 +202,9 @@ function step(state: SemisyncState, event: SemisyncEvent): void {
       const progress = state.progress.get(event.peer);
       return progress === undefined ? undefined : onUnreachable(state, progress);
     }
+    case 'forget':
+      onLinkLost(state, event.peer);
+      return forgetPeer(state, event.peer);
     case 'snapshotSent':
       return onSnapshotSent(state, event.peer, event.index, event.ok);
     case 'snapshotInstalled':

@@ -6,6 +6,7 @@ import type { SemisyncEntry } from './messages.js';
 import { decodeEpochHeader } from './epoch-header.js';
 import { readQuorum } from './quorum-history.js';
 import type { SemisyncState } from './state.js';
+import { lacksFloor } from './rejoin.js';
 
 /** True if the entries follow `prev` without gaps, with non-decreasing epochs up to `term` and valid write quorums. */
 export function isWellFormed(
@@ -106,7 +107,8 @@ export function beginRebuild(state: SemisyncState): void {
 
 /** Ends rebuilding once the log has an entry of the current epoch, and so everything that its leader adopted. */
 export function endRebuild(state: SemisyncState): void {
-  if (state.rebuilding && !state.diverged && state.log.lastTerm === state.term) declareRebuilt(state);
+  if (state.rebuilding && !state.diverged && state.log.lastTerm === state.term && !lacksFloor(state))
+    declareRebuilt(state);
 }
 
 export function declareRebuilt(state: SemisyncState): void {

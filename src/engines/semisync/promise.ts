@@ -3,6 +3,7 @@ import { isIncumbent, tailOf, type SemisyncState } from './state.js';
 import type { FetchRequest, PromiseRequest } from './messages.js';
 import { becomeFollower } from './role.js';
 import { send } from './send.js';
+import { lacksFloor } from './rejoin.js';
 
 /**
  * Handles a promise request whose ballot is at least the local term. A member that promises reports its log and
@@ -51,7 +52,7 @@ export function campaignsAutomatically(state: SemisyncState): boolean {
 
 /** Donor: serves entries, or a snapshot, to the candidate that is adopting this member's log. */
 export function onFetchRequest(state: SemisyncState, message: FetchRequest): void {
-  if (state.role !== 'follower' || state.installing !== null) return;
+  if (state.role !== 'follower' || state.installing !== null || lacksFloor(state)) return;
   const { from, prevIndex, prevTerm } = message;
   const { log, options, self, term } = state;
   if (prevIndex < log.baseIndex) {

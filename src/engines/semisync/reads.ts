@@ -121,6 +121,7 @@ function onConfirmed(state: SemisyncState, { clocks, index, reads, round, sentTi
     state.outbox.reads.push({ id, index, refused: null });
   }
   if (index < state.epochStartIndex) return; // Before the epoch's first commit, the round's index may be stale.
+  state.reads.confirmedRound = Math.max(state.reads.confirmedRound, round);
   knowFresh(state, index, sentTick);
   for (const progress of state.progress.values()) {
     const clock = clocks.get(progress.peer) ?? 0;

@@ -71,6 +71,10 @@ export interface Semisync extends Engine<SemisyncEvent, SemisyncEffects, Semisyn
   acksOf(index: LogIndex): { readonly acks: number; readonly required: number };
   /** The epochs of the retained log, oldest first, each with its first retained index. */
   epochs(): readonly EpochStart[];
+  /** The number of the next heartbeat round. */
+  readonly nextRound: number;
+  /** True if this member leads, and the followers other than `peer` have confirmed that since `round` began. */
+  isConfirmedWithout(peer: ReplicaId, round: number): boolean;
   /** The staleness bound: all that was committed this many ticks ago is applied here. Infinity if unknown. */
   stalenessTicks(): number;
   /** A leader's refusal of writes while fewer followers are available than the write quorum; else null. */

@@ -76,6 +76,8 @@ export interface ReadState {
   waiting: { readonly id: number; readonly sinceTick: number }[];
   rounds: Round[];
   lastRound: number;
+  /** The last confirmed round that began after its epoch's first commit. */
+  confirmedRound: number;
   count: number;
 }
 
@@ -273,7 +275,7 @@ export function createState(options: SemisyncOptions, rules: QuorumRules): Semis
     learner: null,
     epochStartIndex: ZERO,
     uncommittedBytes: 0,
-    reads: { waiting: [], rounds: [], lastRound: 0, count: 0 },
+    reads: { waiting: [], rounds: [], lastRound: 0, confirmedRound: 0, count: 0 },
     freshness: {
       clockBase: prng.uint32() * 0x10_0000 + 1,
       freshTick: Number.NEGATIVE_INFINITY,

@@ -8,8 +8,12 @@ import type { SemisyncState } from './state.js';
 /** A joiner's vote: `+4` means slot 4 or later, `-4` the same while rebuilding. No replica id has this form. */
 const JOINED = /^([+-])(\d+)$/;
 
+export function joinerVote(slotMin: number, rebuilding: boolean): ReplicaId {
+  return `${rebuilding ? '-' : '+'}${slotMin}` as ReplicaId;
+}
+
 export function writeVote({ quorums, rebuilding, self, slotMin, term }: SemisyncState): HardState['vote'] {
-  if (slotMin !== null) return `${rebuilding ? '-' : '+'}${slotMin}` as ReplicaId;
+  if (slotMin !== null) return joinerVote(slotMin, rebuilding);
   if (rebuilding || term === 0) return null;
   // Any id marks the promises as valid, so `self` stands in for an owner that is not known yet.
   return ownerOf(quorums.membersOf()?.slots ?? [], term) ?? self;

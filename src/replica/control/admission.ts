@@ -8,7 +8,7 @@ import { UNKNOWN_MEMBERSHIP, votersOnly, type Membership } from '../../engines/r
 import type { FirstReplica, Storage } from '../../storage/storage.js';
 import type { AdmissionRefusal, BootstrapMessage, Transport, IntroducedMember } from '../../transport/transport.js';
 import { AFTER_LOSS, Bootstrap } from './bootstrap.js';
-import { checkAdmission, isRemoved, peersToDial, type KnownPeers } from './peers.js';
+import { checkAdmission, foldersOf, isRemoved, peersToDial, type KnownPeers } from './peers.js';
 import type { HealthCheck } from '../router.js';
 import { sameMembers, membersToIntroduce, Introductions } from './introductions.js';
 
@@ -175,6 +175,18 @@ export class ClusterAdmission {
     return refusal ?? (sameDirectory ? null : 'foreign_folder');
   }
 
+  /** The data directories under which a member is known here. */
+  foldersOf(peer: ReplicaId): readonly string[] {
+    return foldersOf(peer, this.#known);
+  }
+
+  /** Opens admission for a directory that the cluster has accepted in place of an earlier one. Throws storage_failed. */
+  onReplacement(nowMs: number): void {
+    for (const [peer, { code }] of this.#refusals) if (code === 'foreign_folder') this.#refusals.delete(peer);
+    this.#bootstrap?.onReplacement();
+    this.#advance(nowMs);
+  }
+
   #noteDirectory(peer: ReplicaId, folder: string): void {
     const before = this.#directories.get(peer) ?? folder;
     this.#directories.set(peer, folder);
@@ -211,7 +223,7 @@ export class ClusterAdmission {
     const seen = [...this.#directories].flatMap(([id, folder]) => (voters.has(id) ? [{ id, folder }] : []));
     const folders = [...(this.#bootstrap?.prepared ?? []), ...seen];
     const former = this.#bootstrap?.removed ?? [];
-    return { topology: this.#options.topology, folders, memberships, introductions: this.#introductions.list, former };
+    return { topology: this.#options.topology, folders, memberships, introductions: this.#introductions.list, former, incarnations: this.#options.storage.repair.incarnations };
   }
 
   /**
@@ -235,7 +247,7 @@ export class ClusterAdmission {
     const refusal = refused.find(({ code }) => alone || !PEER_MAY_BE_WRONG.has(code));
     const formed = this.#open && (this.#bootstrap?.blocker ?? null) === null;
     // A member that refuses this replica already knows it, so advising to add it would mislead.
-    const waits = formed && refusal === undefined && this.#bootstrap?.joined === true && !this.#isMember(self);
+    const waits = formed && refusal === undefined && this.#bootstrap?.awaitsAddition === true && !this.#isMember(self);
     const conflicts = links.flatMap(({ addressConflict }) => addressConflict ?? []);
     const lost = !alone && links.every(({ addressConflict, connected }) => !connected || addressConflict?.own === true);
     return [

@@ -41,6 +41,8 @@ export class Bootstrap {
   #refused: string | null;
   /** Whether an existing cluster has added this replica as a learner. */
   #added = false;
+  /** Whether the cluster has accepted this data directory in place of an earlier one of the replica. */
+  #replaces = false;
 
   constructor(options: BootstrapOptions) {
     this.#options = options;
@@ -88,6 +90,15 @@ export class Bootstrap {
     this.#added = true;
   }
 
+  onReplacement(): void {
+    this.#replaces = true;
+  }
+
+  /** Whether this replica becomes a member only by `kvorum member add`. */
+  get awaitsAddition(): boolean {
+    return this.joined && !this.#replaces;
+  }
+
   /**
    * Forgets the report of a disconnected peer unless this replica has prepared. If the peer's disk were wiped
    * meanwhile, a list prepared with its old data directory could never be completed.
@@ -115,6 +126,7 @@ export class Bootstrap {
   /** The next record to make durable, or null. The caller must follow up with `onRecorded`, or restart. */
   next(): BootstrapRecord | null {
     const record = this.#record;
+    if (!this.done && this.#replaces) return { ...record, prepared: [], formed: false, joining: true };
     if (!this.done && this.#refused !== null) return this.#withRefusal(this.#refused);
     if (record === null) return this.#firstRecord();
     if (record.formed) return this.#withLearnedIds(record);
@@ -238,6 +250,7 @@ export class Bootstrap {
 
   /** The reason why the bootstrap needs an operator; null if none is known. */
   get blocker(): string | null {
+    if (this.#replaces) return null;
     if (this.joined) return this.#joinBlocker();
     if (this.done) return null;
     // The refusal text already names the other remedy.

@@ -116,6 +116,11 @@ export class ClusterLevel implements ClusterLevelView, LevelHandshake {
     if (first.length > 0) this.#raise(this.#supportedByAll(first.filter((id) => id !== this.#options.self)));
   }
 
+  /** Adopts a level that the cluster is known to have reached. Throws storage_failed. */
+  raiseTo(level: number): void {
+    this.#raise(level);
+  }
+
   /** Raises the level if that is possible now. Throws storage_failed. */
   check(): void {
     if (this.current === this.supported) return;

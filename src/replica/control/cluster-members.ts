@@ -1,4 +1,4 @@
-import { parseGroupId, type ReplicaId } from '../../base/brand.js';
+import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
 import type { Topology } from '../../config/topology.js';
 import type { Membership } from '../../engines/raft/membership.js';
 import type { MemberMap } from '../groups/any-member.js';
@@ -7,6 +7,7 @@ import type { MembershipStatus } from '../groups/raft/membership-effect.js';
 import type { SemisyncMember } from '../groups/semisync/member.js';
 import { coreOf } from './system/move-driver.js';
 import { unplacedSemisyncMembers } from './system/semisync-members.js';
+import { SYSTEM_GROUP } from './system/records.js';
 
 type VotingMember = RaftMember | SemisyncMember;
 
@@ -23,9 +24,11 @@ export class ClusterMembers {
   readonly #topology: Topology;
   /** Names of the topology's Raft keyspaces that every replica holds. */
   readonly #unplaced: ReadonlySet<string>;
+  readonly #isRebuilding: (group: GroupId) => boolean;
   #found: Groups | null = null;
 
-  constructor(members: MemberMap, topology: Topology) {
+  constructor(members: MemberMap, topology: Topology, isRebuilding: (group: GroupId) => boolean = () => false) {
+    this.#isRebuilding = isRebuilding;
     this.#members = members;
     this.#topology = topology;
     const unplaced = topology.keyspaces.filter(({ engine, placement }) => engine === 'raft' && placement === undefined);
@@ -57,15 +60,21 @@ export class ClusterMembers {
     const { version } = this.#members;
     if (this.#found?.version === version) return this.#found;
     const voting = this.#findVoting();
-    const following = unplacedSemisyncMembers(this.#members).filter((member) => !voting.includes(member));
+    const following = unplacedSemisyncMembers(this.#members).filter(
+      (member) => !voting.includes(member) && !this.#isRebuilding(member.group),
+    );
     return (this.#found = { version, voting, counting: [...voting, ...following] });
   }
 
   #findVoting(): readonly VotingMember[] {
-    const raft = [...this.#members.values()].filter((member) => member.engine === 'raft');
+    const all = [...this.#members.values()].filter((member) => member.engine === 'raft');
+    // A member that is being rebuilt replays old memberships. The system group follows the cluster's, and stands in.
+    const raft = all.filter(({ group }) => group === SYSTEM_GROUP || !this.#isRebuilding(group));
     // Match by keyspace name, since a split renames the groups.
     const ofTopology = raft.filter(({ group }) => this.#unplaced.has(parseGroupId(group).keyspace));
     if (ofTopology.length > 0) return ofTopology;
+    const system = raft.filter(({ group }) => group === SYSTEM_GROUP);
+    if (system.length > 0) return system;
     return raft.length > 0 ? raft.slice(0, 1) : unplacedSemisyncMembers(this.#members);
   }
 

@@ -5,6 +5,8 @@ import type { Membership } from '../../engines/raft/membership.js';
 import type { FirstReplica } from '../../storage/storage.js';
 import type { AdmissionRefusal, PeerAddress, IntroducedMember } from '../../transport/transport.js';
 import type { Introduction } from './introductions.js';
+import type { IncarnationTable } from '../../engines/messages.js';
+import { currentFolder } from './repair/incarnations.js';
 
 /** A replica's knowledge of the cluster's members. */
 export interface KnownPeers {
@@ -17,6 +19,8 @@ export interface KnownPeers {
   readonly introductions: readonly Introduction[];
   /** Replicas that `kvorum recover` removed. */
   readonly former?: readonly ReplicaId[];
+  /** The replaced data directories, which override those of all other sources. */
+  readonly incarnations?: IncarnationTable;
 }
 
 /** Decides whether a peer may connect: returns the refusal, or null. Implements TransportHandlers.admits. */
@@ -83,7 +87,10 @@ function introducedAs(id: ReplicaId, known: KnownPeers): IntroducedMember[] {
   return trusted.flatMap(({ members }) => members.filter((member) => member.id === id));
 }
 
-function foldersOf(id: ReplicaId, { folders, memberships }: KnownPeers): readonly string[] {
+/** The data directories under which a member is known; empty if it is bound to none. */
+export function foldersOf(id: ReplicaId, { folders, incarnations, memberships }: KnownPeers): readonly string[] {
+  const current = incarnations === undefined ? null : currentFolder(incarnations, id);
+  if (current !== null) return [current];
   const infos = [...folders, ...memberships.flatMap(({ members }) => members)];
   return named(infos.filter((info) => info.id === id));
 }

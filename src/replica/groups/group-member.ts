@@ -38,6 +38,8 @@ export interface GroupMember {
   onMessage(message: EngineMessage): void;
   onPeerUp(peer: ReplicaId): void;
   onPeerDown(peer: ReplicaId): void;
+  /** Voids the votes and acknowledgements of a peer that has lost its state. */
+  forget(peer: ReplicaId): void;
   /** Reports that `peer` has been silent for `ticks`, or for an unknown time (0). */
   onSilent?(peer: ReplicaId, ticks: number): void;
   /** Reports a message that the peer link did not accept. */

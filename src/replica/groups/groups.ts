@@ -3,6 +3,7 @@ import { groupsOf } from '../../cluster/placement.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Entry } from '../../engines/entry.js';
 import type { Membership, MembershipPair } from '../../engines/raft/membership.js';
+import type { GroupRebuild } from '../../storage/repair-record.js';
 
 export function membershipsOf({ memberships }: { readonly memberships: MembershipPair }): readonly Membership[] {
   const { committed, latest } = memberships;
@@ -60,4 +61,9 @@ export interface MemberStart {
   readonly comes?: boolean;
   /** True if this replica has held the partition since its initial placement, though it may not have opened it yet. */
   readonly isFounder?: boolean;
+  /** Set for a leader-based member that is being rebuilt; it replaces `membership`. */
+  readonly rejoin?: Rejoin | undefined;
 }
+
+/** What stands in for the lost state of a leader-based member (control/repair/DESIGN.md). */
+export type Rejoin = GroupRebuild & Required<Pick<GroupRebuild, 'floor' | 'founders'>>;

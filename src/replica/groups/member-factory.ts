@@ -6,7 +6,6 @@ import type { Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, LeaderlessKeyspaceConfig, SemisyncKeyspaceConfig } from '../../config/topology.js';
 import type { EngineStatus } from '../../engines/engine.js';
 import type { OriginBatch } from '../../engines/leaderless/types.js';
-import type { Position } from '../../engines/log/log.js';
 import type { EngineMessage } from '../../engines/messages.js';
 import type { Membership } from '../../engines/raft/membership.js';
 import type { Entry } from '../../engines/raft/messages.js';
@@ -49,13 +48,15 @@ export interface MemberHost {
   keepAlive(): void;
   dueMs(nowMs: number): number;
   send(group: GroupId, message: EngineMessage): void;
-  onFailed(error: unknown): void;
+  onFailed(group: GroupId, error: unknown): void;
   onFailedAfterNotice(error: KvorumError): void;
   /** Called when a raft or semisync group has appended or committed another membership. */
   onMembership(): void;
   /** The members of the cluster, which are also the members of its unplaced leaderless groups. */
   clusterMembers(): readonly ReplicaId[];
   smallestHeapBytes(group: GroupId): number;
+  /** Whether the member of `group` has lost its state, and has not regained it yet. */
+  isRebuilding(group: GroupId): boolean;
 }
 
 /** Creates this replica's members, and owns the resources that they share. */
@@ -93,8 +94,8 @@ export class MemberFactory {
 
   /** Creates the member of `group`. The third argument applies if the replica has nothing of the group on disk. */
   create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
-    const { comes = false, floor, membership } = start;
-    if (config.engine === 'raft') return this.#createRaft(group, config, membership, floor);
+    const { comes = false, membership } = start;
+    if (config.engine === 'raft') return this.#createRaft(group, config, start);
     if (config.engine === 'semisync') return this.#createSemisync(group, config, start);
     return this.#createLeaderless(group, config, config.placement === undefined ? null : membership, comes);
   }
@@ -141,7 +142,7 @@ export class MemberFactory {
       keepAlive: () => this.#host.keepAlive(),
       onReplayProgress: () => this.#options.onReplayProgress?.(),
       send: (message: EngineMessage) => this.#host.send(group, message),
-      onFailed: (error: unknown) => this.#host.onFailed(error),
+      onFailed: (error: unknown) => this.#host.onFailed(group, error),
       onChanged: (status: EngineStatus) => this.#options.onChanged(group, status),
       onMembership: () => this.#host.onMembership(),
     };
@@ -165,10 +166,11 @@ export class MemberFactory {
     return partitions > 1 || this.#options.sharedPace !== undefined;
   }
 
-  #createRaft(group: GroupId, config: KeyspaceConfig, membership: Membership, floor?: Position): RaftMember {
+  #createRaft(group: GroupId, config: KeyspaceConfig, { floor, membership, rejoin }: MemberStart): RaftMember {
     const { engineLimits, onApplied, prng, quiesces, storage, topology, transport } = this.#options;
     return new RaftMember({
       membership,
+      rejoin,
       store: storage.checkpoint(group),
       raft: raftOptions(topology, prng.fork(group), {
         limits: engineLimits,
@@ -191,11 +193,12 @@ export class MemberFactory {
   #createSemisync(
     group: GroupId,
     config: SemisyncKeyspaceConfig,
-    { isFounder = false, isUnformed = false, membership }: MemberStart,
+    { isFounder = false, isUnformed = false, membership, rejoin }: MemberStart,
   ): SemisyncMember {
     const { engineLimits, onApplied, onDiscarded, prng, storage, topology, transport } = this.#options;
     return new SemisyncMember({
       membership,
+      rejoin,
       isUnformed,
       isFounder,
       isPlaced: config.placement !== undefined,
@@ -262,6 +265,7 @@ export class MemberFactory {
         regions: engineRegions(topology, transport),
       },
       regionOf: regionsOf(topology),
+      isRebuilding: () => this.#host.isRebuilding(group),
       renew: (above) => storage.renewIncarnation(above),
       ...(onDelivered === undefined ? {} : { onApplied: (batch: OriginBatch) => onDelivered(group, batch) }),
       ...this.#memberOptions(group, config),

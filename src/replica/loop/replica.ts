@@ -9,11 +9,12 @@ import {
   isClientMessage,
   isMessageOf,
   isReadRoundMessage,
+  isRebuildMessage,
   protocolOf,
   type EngineMessage,
 } from '../../engines/messages.js';
 import type { Membership } from '../../engines/raft/membership.js';
-import type { Envelope } from '../../transport/transport.js';
+import type { Envelope, Transport } from '../../transport/transport.js';
 import { isLeaderless, MemberMap, type AnyMember } from '../groups/any-member.js';
 import type { ReplicaView } from '../routing/replica-view.js';
 import { DeadlineDelay } from './deadline-delay.js';
@@ -41,6 +42,8 @@ import { SYSTEM_CONFIG, SystemGroup } from '../control/system/system-group.js';
 import { isSplit, SYSTEM_GROUP } from '../control/system/records.js';
 import { TickTimer } from './tick-timer.js';
 import { Turns } from './turns.js';
+import { Repair } from '../control/repair/repair.js';
+import { copiesOf } from '../control/system/first-placement.js';
 
 /** Time that a failing replica gets to notify its peers: a few fsyncs of a slow disk, plus the network delay. */
 const NOTICE_MS = 1000;
@@ -61,6 +64,9 @@ export class Replica implements ReplicaView {
   readonly stats = createReplicaStats();
   /** The admission control, which decides whether this replica takes part and which peers may connect. */
   readonly admission: ClusterAdmission;
+  readonly repair: Repair;
+  /** Called when a member was replaced by its repair, or has begun or ceased to serve. */
+  onRepairChanged: () => void = () => undefined;
   /** The monitor that tells whether the disk is fast enough for the configured timing. */
   readonly disk: FsyncMonitor;
   onBootstrapped: () => void = () => undefined; // Called before the groups receive any message.
@@ -89,11 +95,13 @@ export class Replica implements ReplicaView {
   #closed = false;
   #closing: Promise<void> | null = null;
 
-  constructor(options: ReplicaOptions) {
-    this.#options = options;
-    this.self = options.self;
-    this.#clock = options.clock ?? systemClock;
-    this.#scheduler = options.scheduler ?? systemScheduler;
+  constructor(given: ReplicaOptions) {
+    this.self = given.self;
+    this.#clock = given.clock ?? systemClock;
+    this.#scheduler = given.scheduler ?? systemScheduler;
+    const members = (this.members = new MemberMap());
+    this.repair = this.#createRepair(given, members);
+    const options = (this.#options = { ...given, transport: this.repair.links });
     this.#outbox = new Outbox({
       transport: options.transport,
       stats: this.stats,
@@ -102,9 +110,8 @@ export class Replica implements ReplicaView {
     });
     this.#startedMs = this.#clock.monotonicMs();
     this.#timer = this.#createTimer(options);
-    const members = (this.members = new MemberMap());
     this.#idleTicks = new IdleTickScheduler(options, this.#timer, members);
-    this.cluster = new ClusterMembers(members, options.topology);
+    this.cluster = new ClusterMembers(members, options.topology, (group) => this.repair.isRebuilding(group));
     this.level = this.#createLevel(options);
     const { logger, self, storage, topology, transport } = options;
     this.#turns = this.#createTurns(options);
@@ -128,13 +135,13 @@ export class Replica implements ReplicaView {
     this.#readRounds = this.#createReadRounds(options);
     this.#probes = this.#createProbes(options);
     this.#heaps = new MemberHeaps(options);
-    const factory = (this.#factory = this.#createFactory(options));
+    this.#factory = this.#createFactory(options);
     const start = { membership: this.admission.membership, isUnformed: !this.admission.open };
     const isAgreed = options.hasSystemGroup === true;
-    const system = isAgreed ? (factory.create(SYSTEM_GROUP, SYSTEM_CONFIG, start) as RaftMember) : null;
+    const system = isAgreed ? (this.repair.open(SYSTEM_GROUP, SYSTEM_CONFIG, start) as RaftMember) : null;
     const isThere = (keyspace: string): boolean => system === null || !isSplit(system.reader, keyspace);
     for (const { config, group } of groupsOfTopology(topology, isThere)) {
-      members.set(group, factory.create(group, config, start));
+      members.set(group, this.repair.open(group, config, start));
     }
     this.#idleTicks.watchLinks(topology.keyspaces);
     if (system !== null) this.system = this.#createSystemGroup(system, members);
@@ -145,6 +152,38 @@ export class Replica implements ReplicaView {
       const isDamage = isKvorumError(cause) && cause.code === 'checkpoint_corrupt';
       this.#fail(isDamage ? cause : new KvorumError('storage_failed', cause.message, { cause }));
     });
+  }
+
+  #createRepair(options: ReplicaOptions, members: MemberMap): Repair {
+    return new Repair(options, {
+      members,
+      clock: this.#clock,
+      level: () => this.level,
+      admission: () => this.admission,
+      system: () => this.system,
+      copiesOf: (config) => copiesOf(config, this.cluster.ids.length, options.topology),
+      create: (group, config, start) => this.#factory.create(group, config, start),
+      forget: (group) => this.#turns.forget(group),
+      connected: (member) => this.#connect(member),
+      send: (group, message) => this.#send(group, message),
+      guarded: (action) => this.#guarded(action),
+      wake: () => this.#idleTicks.onWoken(),
+      onChanged: () => {
+        members.version++; // The groups that decide the membership may be others now.
+        this.#checkPeers();
+        this.onRepairChanged();
+      },
+      onFailed: (error) => this.#fail(toKvorumError(error)),
+    });
+  }
+
+  #connect(member: AnyMember): void {
+    for (const { connected, peer } of this.#options.transport.status()) if (connected) member.onPeerUp(peer);
+  }
+
+  /** The peer links, without those to replicas that the cluster has not admitted. */
+  get transport(): Transport {
+    return this.#options.transport;
   }
 
   #createFactory(options: ReplicaOptions): MemberFactory {
@@ -159,7 +198,10 @@ export class Replica implements ReplicaView {
       keepAlive: this.keepAlive,
       dueMs: (nowMs) => this.#deadlines.dueMs(nowMs),
       send: (group, message) => this.#send(group, message),
-      onFailed: (error) => this.#fail(toKvorumError(error)),
+      isRebuilding: (group) => this.repair.isRebuilding(group),
+      onFailed: (group, error) => {
+        if (!this.repair.contain(group, error)) this.#fail(toKvorumError(error));
+      },
       onFailedAfterNotice: (error) => this.#failAfterNotice(error),
       onMembership: () => this.#checkPeers(),
       clusterMembers: () => this.cluster.ids,
@@ -177,7 +219,9 @@ export class Replica implements ReplicaView {
   #form(membership: Membership): void {
     this.level.onBootstrapped(membership.voters);
     this.onBootstrapped();
-    for (const member of [...this.#raft, ...this.semisyncMembers]) member.form(membership);
+    for (const member of [...this.#raft, ...this.semisyncMembers]) {
+      if (!this.repair.isRebuilding(member.group)) member.form(membership);
+    }
     // Leaderless groups may have no other way to learn their members; Raft groups know theirs from the log.
     if (this.members.size > this.#raft.length) this.#checkPeers();
   }
@@ -297,12 +341,11 @@ export class Replica implements ReplicaView {
       clock: this.#clock,
       create: (group, config, start) => {
         this.#idleTicks.watchLinks([config]);
-        return this.#factory.create(group, config, start);
+        return this.repair.open(group, config, start);
       },
       closed: (group) => this.#turns.forget(group),
-      connected: (member) => {
-        for (const { connected, peer } of this.#options.transport.status()) if (connected) member.onPeerUp(peer);
-      },
+      connected: (member) => this.#connect(member),
+      serves: (group) => this.repair.serves(group),
       scheduler: this.#scheduler,
       onFailed: (error) => this.#fail(toKvorumError(error)),
       clusterMembership: () => this.cluster.committed,
@@ -402,6 +445,7 @@ export class Replica implements ReplicaView {
       },
     });
     this.#onMembership(); // The memberships in the log may be newer than the topology.
+    if (this.repair.isReplacement) this.admission.onReplacement(this.#clock.monotonicMs());
     this.admission.start(this.#clock.monotonicMs());
     this.#checkLevel();
     this.#timer.start();
@@ -432,11 +476,13 @@ export class Replica implements ReplicaView {
     this.#guarded(() => this.#checkLevel());
     this.level.tick(nowMs);
     this.#probes.tick(nowMs);
-    const isWaiting = !this.admission.open || (this.#forwarding?.forwarder.pending ?? 0) > 0;
+    this.#guarded(() => this.repair.tick(nowMs));
+    const isSettled = this.admission.open && !this.repair.isBusy;
+    const isWaiting = !isSettled || (this.#forwarding?.forwarder.pending ?? 0) > 0;
     this.#idleTicks.tick(all, suspended, isWaiting || !this.#turns.areAllQuiescent);
     this.system?.tick();
     this.#forwarding?.forwarder.tick(this.#deadlines.dueMs(nowMs));
-    this.#idleTicks.setTimer(this.#turns.areAllQuiescent && this.admission.open);
+    this.#idleTicks.setTimer(this.#turns.areAllQuiescent && isSettled);
   }
 
   #onMessages(from: ReplicaId, envelopes: readonly Envelope[]): void {
@@ -447,6 +493,11 @@ export class Replica implements ReplicaView {
       }
       if (isReadRoundMessage(message) && (group === READ_ROUNDS_GROUP || group === FRESHNESS_GROUP)) {
         (group === FRESHNESS_GROUP ? this.#probes : this.#readRounds).onMessage(message);
+        continue;
+      }
+      if (isRebuildMessage(message)) {
+        const member = this.#anyMemberNamed(group, from);
+        if (member !== undefined) this.#guarded(() => this.repair.onMessage(member, message));
         continue;
       }
       const member = this.#memberNamed(group, from);
@@ -461,12 +512,18 @@ export class Replica implements ReplicaView {
     for (const { group, message } of envelopes) {
       if (isClientMessage(message)) this.#forwarding?.forwarder.onDropped(message);
       else if (isReadRoundMessage(message)) this.#readRounds.onDropped(message);
-      else this.#memberNamed(group, message.to)?.onDropped(message);
+      else if (!isRebuildMessage(message)) this.#memberNamed(group, message.to)?.onDropped(message);
     }
   }
 
-  /** Finds the member for a group's wire name in messages between this replica and `peer`. */
+  /** Like `#anyMemberNamed`, for the messages of engines, which a silent member must not get (rule M10). */
   #memberNamed(name: GroupId, peer: ReplicaId): AnyMember | undefined {
+    const member = this.#anyMemberNamed(name, peer);
+    return member === undefined || this.repair.isSilent(member) ? undefined : member;
+  }
+
+  /** Finds the member for a group's wire name in messages between this replica and `peer`. */
+  #anyMemberNamed(name: GroupId, peer: ReplicaId): AnyMember | undefined {
     const group = this.system === null ? name : this.system.names.receivedFrom(peer, name);
     return group === null ? undefined : this.members.get(group);
   }
@@ -528,7 +585,8 @@ export class Replica implements ReplicaView {
     return member;
   }
 
-  #fail(error: KvorumError): void {
+  #fail(cause: KvorumError): void {
+    const error = this.#failure ?? this.repair.onFailing(cause);
     if (this.#recordFailure(error)) this.#end(error);
   }
 

@@ -177,6 +177,8 @@ export class ReplicaKeyspaces {
       return new KvorumError('starting', `${self} has just joined the cluster, and does not know its users yet`);
     }
     if (status === 'removed') return new KvorumError('not_member', `${self} was removed from the cluster`);
+    if (replica.repair.isReplacement)
+      return new KvorumError('starting', `${self} has lost its data directory, and is being rebuilt from its peers`);
     if (this.joining) {
       return new KvorumError('not_member', `${self} waits to be added: kvorum member add ${self} --peer <address>`);
     }

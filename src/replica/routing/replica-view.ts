@@ -9,6 +9,7 @@ import type { RaftMember } from '../groups/raft/member.js';
 import type { SemisyncMember } from '../groups/semisync/member.js';
 import type { ClusterLevelView } from '../router.js';
 import type { Forwarder, HeldGroups } from './forwarding/index.js';
+import type { Repair } from '../control/repair/repair.js';
 
 /** The part of a replica that routing uses. `Replica` in loop/ implements it. */
 export interface ReplicaView {
@@ -19,6 +20,9 @@ export interface ReplicaView {
   /** The system group; null if the replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null;
   readonly admission: Pick<ClusterAdmission, 'notBootstrapped' | 'open'>;
+  readonly repair: Pick<Repair, 'isReplacement' | 'serves'>;
+  /** Set by the keyspace table, which must follow when a member is replaced, or begins or ceases to serve. */
+  onRepairChanged: () => void;
   /** The error that has stopped the replica, or null. */
   readonly failure: KvorumError | null;
   /** The cluster's time, by which leaderless keyspaces expire keys. */

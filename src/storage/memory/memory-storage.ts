@@ -6,6 +6,7 @@ import type { CheckpointStore, Storage, StorageIdentity, WritingIdentity } from 
 import { identityOf, mintedBy, nextBoot, renewed, type WritingRecord } from '../writer-identity.js';
 import { MemoryCheckpoint } from './memory-checkpoint.js';
 import { MemoryLog } from './memory-log.js';
+import { NO_REPAIR, type RepairRecord } from '../repair-record.js';
 
 export interface MemoryStorageOptions {
   readonly identity: StorageIdentity;
@@ -26,6 +27,7 @@ class MemoryStorage implements Storage {
   readonly formation = null;
   readonly setAsideBytes = 0;
   featureLevel = 0;
+  repair = NO_REPAIR;
   peerHeapsMiB: Readonly<Record<string, number>> = {};
   readonly #checkpoints = new Map<GroupId, MemoryCheckpoint>();
   readonly #options: MemoryStorageOptions;
@@ -93,6 +95,10 @@ class MemoryStorage implements Storage {
 
   recordFeatureLevel(level: number): void {
     this.featureLevel = level;
+  }
+
+  recordRepair(record: RepairRecord): void {
+    this.repair = record;
   }
 
   recordPeerHeaps(heapsMiB: Readonly<Record<string, number>>): void {

@@ -133,7 +133,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
   });
   options.onReplica(replica);
   const keyspaces = isPlaced(topology)
-    ? placedKeyspaces(options, replica, storage, links, space)
+    ? placedKeyspaces(options, replica, storage, replica.transport, space)
     : { keyspace: keyspaceOf(options, replica, storage), system: null, served: null };
   if (space !== null) watchDisk(space, replica, () => keyspaces.served?.router.groups ?? []);
   await replica.start();

@@ -29,6 +29,12 @@ export function factorOf({ copies, perRegion }: PlacementConfig, candidates: rea
   return new Map([...new Set(candidates.flatMap(({ region }) => region ?? []))].map((region) => [region, copies]));
 }
 
+/** The number of replicas that hold each partition of a keyspace, in a cluster of `replicas`. */
+export function copiesOf({ placement }: KeyspaceConfig, replicas: number, topology: Pick<Topology, 'replicas'>): number {
+  if (placement === undefined) return replicas;
+  return placement.copies * (placement.perRegion ? new Set(topology.replicas.map(({ region }) => region)).size : 1);
+}
+
 /** Chooses the initial placement of a new keyspace. Throws bad_request if there are too few replicas. */
 export function firstPlacement(
   { engine, name, partitions, placement }: KeyspaceConfig,

@@ -34,7 +34,7 @@ const CHANGE_MS = 10_000;
 
 export interface MoveDriverOptions {
   readonly self: ReplicaId;
-  readonly members: ReadonlyMap<GroupId, AnyMember>;
+  readonly members: Pick<ReadonlyMap<GroupId, AnyMember>, 'get'>;
   readonly store: RecordStore;
   readonly logger: Pick<Logger, 'warn'>;
   /** The cluster's membership; null if not known yet. */

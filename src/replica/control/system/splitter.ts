@@ -69,7 +69,7 @@ const ROLLBACK_CONNECTED_MS = 60_000;
 
 export interface SplitterOptions {
   readonly self: ReplicaId;
-  readonly members: ReadonlyMap<GroupId, AnyMember>;
+  readonly members: Pick<ReadonlyMap<GroupId, AnyMember>, 'get'>;
   readonly store: RecordStore;
   readonly storage: Pick<Storage, 'checkpoint' | 'forget' | 'groups' | 'log'>;
   readonly logger: Pick<Logger, 'warn'>;

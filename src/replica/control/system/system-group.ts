@@ -60,6 +60,8 @@ export interface SystemGroupOptions {
   /** The cluster's membership as agreed in a topology group; null if there is no such group. */
   clusterMembership(): Membership | null;
   isUp(replica: ReplicaId): boolean;
+  /** Whether the local member serves its group. One under repair takes no part in moves and splits. */
+  serves?(group: GroupId): boolean;
   /** Counts the forwarded requests that await a response. */
   readonly forwarded: () => number;
   readonly topology: Pick<Topology, 'memory' | 'replicas' | 'timing'>;
@@ -108,11 +110,15 @@ export class SystemGroup {
     this.store = new RecordStore(options.system);
     const cluster = (): Membership | null =>
       options.clusterMembership() ?? options.system.memberships.committed.membership;
-    this.#moves = new MoveDriver({ ...options, store: this.store, cluster });
+    const members = {
+      get: (group: GroupId) => (options.serves?.(group) === false ? undefined : options.members.get(group)),
+    };
+    this.#moves = new MoveDriver({ ...options, members, store: this.store, cluster });
     const isUp = (replica: ReplicaId): boolean => replica === options.self || options.isUp(replica);
     this.#semisync = new SemisyncMembers({ ...options, isUp, cluster });
     this.#splitter = new Splitter({
       ...options,
+      members,
       store: this.store,
       isUp,
       electionMs: options.topology.timing.electionTimeoutMs[1],
@@ -130,6 +136,11 @@ export class SystemGroup {
   /** The keyspace records that this replica has applied. */
   get records(): readonly PlacedRecord[] {
     return this.#records;
+  }
+
+  /** Whether the members are those of the applied metadata. */
+  get isFollowed(): boolean {
+    return this.#revision === this.member.revision;
   }
 
   get hasAllMembers(): boolean {
@@ -182,7 +193,7 @@ export class SystemGroup {
     this.#moves.check(this.#records, nowMs);
     this.#semisync.check(nowMs);
     this.#advance(nowMs);
-    if (!this.#isClean && this.member.caughtUp && this.#revision === this.member.revision) this.#removeDropped();
+    if (!this.#isClean && this.member.caughtUp && this.isFollowed) this.#removeDropped();
     this.#dropped.check(nowMs);
   }
 

@@ -129,7 +129,7 @@ export class LeaderlessMember implements GroupMember {
       holders: (dot) => this.#core.coverage([dot]),
       ...shared,
     });
-    const counts = (): boolean => this.#hasConfirmedWrites && !this.#core.syncing;
+    const counts = (): boolean => this.#hasConfirmedWrites && !this.#core.syncing && options.isRebuilding?.() !== true;
     this.reads = new QuorumReads({ requirement, core, send, vector, counts, reader: () => this.reader, ...shared });
     this.bounded = new BoundedReads({ core, vector, reader: () => this.reader, ...shared });
     this.#digests = new Digests({ self, clock, send, freshness: this.bounded.freshness, time: options.time });
@@ -278,6 +278,10 @@ export class LeaderlessMember implements GroupMember {
   onPeerDown(peer: ReplicaId): void {
     this.step({ type: 'peerDown', peer });
     this.#transfers.onPeerDown(peer);
+  }
+
+  forget(peer: ReplicaId): void {
+    this.step({ type: 'forget', peer });
   }
 
   onSilent(peer: ReplicaId, ticks: number): void {

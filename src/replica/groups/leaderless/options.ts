@@ -33,6 +33,8 @@ export interface LeaderlessMemberOptions extends MemberOptions {
     'tickMs' | 'gossipTicks' | 'startGraceTicks' | 'volatile' | 'prng' | 'limits' | 'regions'
   >;
   readonly regionOf: (member: ReplicaId) => string | null;
+  /** Whether the member has lost its state, and so may lack writes that it once confirmed. */
+  isRebuilding?(): boolean;
   /** Takes a new incarnation, which is durable when the call returns. */
   renew(above: LeaderlessRenewal['above']): WritingIdentity;
   onChanged(status: LeaderlessStatus): void;

@@ -12,6 +12,7 @@ export type OrderedEvent =
   | { readonly type: 'tick' }
   | { readonly type: 'propose'; readonly id: number; readonly payload: Uint8Array }
   | { readonly type: 'stalled' }
+  | { readonly type: 'forget'; readonly peer: ReplicaId }
   | { readonly type: 'persisted'; readonly batch: number }
   | { readonly type: 'applied'; readonly index: LogIndex };
 

@@ -10,7 +10,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { EngineMessage } from '../../../engines/messages.js';
-import type { MembershipPair } from '../../../engines/raft/membership.js';
+import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
 import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import { appliedBytes, BatchCompressor } from '../../../kv/compressed-batch.js';
 import type { Command, KvReader } from '../../../kv/types.js';
@@ -38,6 +38,8 @@ import { Transfers } from './transfers.js';
 import { WriteLevels, type LogHolders } from './write-levels.js';
 import { GroupDisks } from '../../disks/group-disks.js';
 import type { ReclaimOrder } from '../common/checkpointer.js';
+import type { Rejoin } from '../groups.js';
+import type { RejoinFloor } from '../../../storage/repair-record.js';
 
 /** The proposal id of entries that no client waits for. Client batches are numbered from 1. */
 const OWN_PROPOSAL = 0;
@@ -72,6 +74,8 @@ interface MemberReads {
 export interface OrderedMemberOptions extends MemberOptions {
   /** The pacer of the replica's partitions; absent for an unpartitioned keyspace. */
   readonly pacer?: BatchPacer | undefined;
+  /** Set for a member that is being rebuilt. */
+  readonly rejoin?: Rejoin | undefined;
   /** Reports each applied entry to tests and to the simulator's checkers. */
   onApplied?(entry: Entry): void;
 }
@@ -243,6 +247,10 @@ export abstract class OrderedMember<
   }
 
   abstract get memberships(): MembershipPair;
+  /** The group's initial membership; without voters if this member does not know it, or the log has replaced it. */
+  abstract get founders(): Membership;
+  /** Recreates the engine, which has had no message yet, for a member that has lost its state. */
+  abstract rejoin(rejoin: Rejoin): void;
   /** The engine; null until this replica belongs to the group. */
   protected abstract get core(): OrderedEngine<Event, Effects> | null;
   /** The replication progress of all members; null unless this member leads. */
@@ -323,6 +331,17 @@ export abstract class OrderedMember<
     return this.applied.index;
   }
 
+  /** The term of the last applied entry. */
+  get appliedTerm(): Term {
+    return this.applied.term;
+  }
+
+  /** The end of the log, and the current term. */
+  get logEnd(): RejoinFloor {
+    const { lastIndex: index = 0 as LogIndex, term: ballot = 0 as Term } = this.core ?? {};
+    return { index, term: this.core?.termOf(index) ?? this.applied.term, ballot };
+  }
+
   get revision(): Revision {
     return this.applied.revision;
   }
@@ -392,6 +411,16 @@ export abstract class OrderedMember<
   abstract onPeerDown(peer: ReplicaId): void;
   abstract onRemoved(): void;
 
+  forget(peer: ReplicaId): void {
+    this.step({ type: 'forget', peer });
+    this.transfers.onUnreachable(peer);
+  }
+
+  /** True if this member leads, and counts `peer` as a holder of entries beyond `index`. */
+  countsBeyond(peer: ReplicaId, index: LogIndex): boolean {
+    return this.holders()?.at(indexAfter(index)).includes(peer) === true;
+  }
+
   /**
    * Aborts a snapshot stream that has lost a chunk, rather than waiting for it to stall. The engine retransmits other
    * messages itself.
@@ -445,6 +474,7 @@ export abstract class OrderedMember<
 
   /** Seals the open batches, runs the execution queue, and takes the engine's effects. */
   drain(): MemberOutput | null {
+    if (this.closed) return null;
     this.executor.checkLeadership();
     this.writes.sealIfDue();
     this.executor.run();
@@ -514,7 +544,7 @@ export abstract class OrderedMember<
    */
   apply(): void {
     const { applied, core } = this;
-    if (core === null || !this.#canApply) return;
+    if (this.closed || core === null || !this.#canApply) return;
     atKnownLevel(this.group, () => applied.run(this.stats, this.#applyEntry, this.#mustWait));
     if (!this.#installing) core.step({ type: 'applied', index: applied.index });
     this.executor.onApplied();

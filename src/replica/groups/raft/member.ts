@@ -4,7 +4,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { RaftStatus } from '../../../engines/engine.js';
 import type { RaftEffects, RaftEvent, RaftOptions } from '../../../engines/raft/events.js';
 import { createRaft, type Raft } from '../../../engines/raft/index.js';
-import type { Membership, MembershipPair, PlacedMembership } from '../../../engines/raft/membership.js';
+import { UNKNOWN_MEMBERSHIP, type Membership, type MembershipPair, type PlacedMembership } from '../../../engines/raft/membership.js';
 import type { ForwardProposal, RaftMessage } from '../../../engines/raft/messages.js';
 import { majorityOf } from '../../../engines/raft/quorum.js';
 import type { EngineMessage } from '../../../engines/messages.js';
@@ -21,7 +21,8 @@ import type { MemberOutput } from '../group-member.js';
 import { MembershipDriver } from './membership-driver.js';
 import type { Refusal, MembershipStatus } from './membership-effect.js';
 import { ReadPath } from './read-path.js';
-import { reconcile } from './recover.js';
+import type { Rejoin } from '../groups.js';
+import { reconcile, rejoining } from './recover.js';
 import type { SharedReadRounds } from './shared-read-rounds.js';
 import { WritePath } from './write-path.js';
 
@@ -70,7 +71,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     super(options, createMemberStats());
     this.#options = options;
     this.heartbeatTicks = options.raft.heartbeatTicks;
-    this.#raft = this.#createRaft(options.membership);
+    this.#raft = this.#createRaft(options.membership, options.rejoin);
     const shared = {
       clock: options.clock,
       requestTimeoutMs: options.requestTimeoutMs,
@@ -118,11 +119,12 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     this.#lostHistory = new LostHistoryWatch(options);
   }
 
-  #createRaft(membership: Membership): Raft {
+  #createRaft(membership: Membership, rejoin?: Rejoin): Raft {
     const { group, log, raft, self, store } = this.#options;
     const recovered = reconcile(group, log.recovered.get(group), store.mark);
     if (store.mark === null) this.applied.term = recovered.baseTerm;
-    return createRaft({ self, membership, recovered, ...raft });
+    const options = { self, membership, recovered, ...raft };
+    return createRaft(rejoin === undefined ? options : rejoining(options, rejoin));
   }
 
   /**
@@ -135,7 +137,20 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
       output === null || (output.persist === null && output.messages.length === 0),
       'the engine has had no event before the bootstrap',
     );
-    this.#raft = this.#createRaft(membership);
+    this.#replaceEngine(this.#createRaft(membership));
+  }
+
+  rejoin(rejoin: Rejoin): void {
+    this.#replaceEngine(this.#createRaft(rejoin.founders, rejoin));
+  }
+
+  get founders(): Membership {
+    const { index, membership } = this.#raft.committedMembership;
+    return index === 0 ? membership : UNKNOWN_MEMBERSHIP;
+  }
+
+  #replaceEngine(raft: Raft): void {
+    this.#raft = raft;
     this.#isSaturated = false;
     this.#membership.refresh();
     this.reads.onEngineReplaced();

@@ -2,6 +2,8 @@ import { logIndex, type GroupId } from '../../../base/brand.js';
 import type { HardState, RaftOptions } from '../../../engines/raft/events.js';
 import type { CheckpointMark, RecoveredGroup } from '../../../storage/storage.js';
 import { recoverLog } from '../ordered/recover.js';
+import { isBefore } from '../../../engines/log/log.js';
+import type { Rejoin } from '../groups.js';
 
 type Recovered = RaftOptions['recovered'];
 
@@ -26,4 +28,18 @@ function raiseTerm(hardState: HardState | null, mark: CheckpointMark | null): Ha
   const commit = logIndex(Math.max(hardState?.commit ?? 0, mark.index));
   if (hardState === null || hardState.term < mark.term) return { term: mark.term, vote: null, commit };
   return { ...hardState, commit };
+}
+
+/** Adapts the engine's options to a member that has lost its state. Its vote in the floor's ballot counts as cast. */
+export function rejoining(options: RaftOptions, { floor, founders, isFromDamage }: Rejoin): RaftOptions {
+  const { recovered, self } = options;
+  const { hardState } = recovered;
+  const spent = { term: floor.ballot, vote: self, commit: hardState?.commit ?? logIndex(0) };
+  return {
+    ...options,
+    membership: founders,
+    floor: options.floor !== undefined && isBefore(floor, options.floor) ? options.floor : floor,
+    hasLostVotes: isFromDamage !== true,
+    recovered: floor.ballot > (hardState?.term ?? 0) ? { ...recovered, hardState: spent } : recovered,
+  };
 }

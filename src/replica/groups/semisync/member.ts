@@ -32,7 +32,8 @@ import { Memberships } from './membership.js';
 import { OperatorPath } from './operator-path.js';
 import type { SemisyncMemberOptions } from './options.js';
 import { ReadPath } from './read-path.js';
-import { quorumOf, reconcile } from './recover.js';
+import type { Rejoin } from '../groups.js';
+import { quorumOf, reconcile, rejoining } from './recover.js';
 import { createSemisyncStats, type SemisyncStats } from './stats.js';
 import { WritePath } from './write-path.js';
 
@@ -91,7 +92,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     this.#memberships = new Memberships(membership);
     this.#forcedTerm = store.mark?.quorum?.forcedTerm ?? (0 as Term);
     this.#floor = this.applied.index;
-    this.#core = options.isUnformed === true ? null : createCore(options, membership, this.applied);
+    this.#core = options.isUnformed === true ? null : createCore(options, membership, this.applied, options.rejoin);
     const step = (event: SemisyncEvent): void => this.step(event);
     const core = (): Semisync | null => this.#core;
     const { stats } = this;
@@ -166,6 +167,16 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     this.#options.wake();
   }
 
+  rejoin(rejoin: Rejoin): void {
+    this.#memberships = new Memberships(rejoin.founders);
+    this.#core = createCore(this.#options, rejoin.founders, this.applied, rejoin);
+    this.#options.wake();
+  }
+
+  get founders(): Membership {
+    return this.#memberships.formed.latest.membership;
+  }
+
   /** The engine; null until the bootstrap is complete. */
   get core(): Semisync | null {
     return this.#core;
@@ -199,11 +210,6 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
   /** Notes that peers refuse this replica because it was removed from the cluster. */
   onRemoved(): void {
     this.#removed = true;
-  }
-
-  /** The epoch of the last applied entry. */
-  get appliedTerm(): Term {
-    return this.applied.term;
   }
 
   get forcedTerm(): Term {
@@ -444,6 +450,7 @@ function createCore(
   { group, isFounder = false, log, self, semisync, store }: SemisyncMemberOptions,
   { voters }: Membership,
   applied: { term: Term },
+  rejoin?: Rejoin,
 ): Semisync {
   const isFirst = voters.includes(self);
   const leader = voters.includes(semisync.leader) ? semisync.leader : ([...voters].sort()[0] ?? self);
@@ -457,5 +464,6 @@ function createCore(
     leader,
     writeQuorum: BOOTSTRAP_WRITE_QUORUM,
     recovered,
+    ...(rejoin !== undefined && { floor: rejoin.floor, recovered: rejoining(recovered, rejoin, isFirst) }),
   });
 }

@@ -1,11 +1,14 @@
-import type { GroupId } from '../../../base/brand.js';
+import { logIndex, type GroupId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { SemisyncOptions } from '../../../engines/semisync/events.js';
 import type { SemisyncEntry } from '../../../engines/semisync/messages.js';
-import { readVote } from '../../../engines/semisync/vote.js';
+import { joinerVote, readVote } from '../../../engines/semisync/vote.js';
 import type { CheckpointMark, RecoveredGroup } from '../../../storage/storage.js';
 import { recoverLog } from '../ordered/recover.js';
+import type { Rejoin } from '../groups.js';
+
+type Recovered = SemisyncOptions['recovered'];
 
 /**
  * Builds the semisync engine's recovered state from a group's checkpoint and log (ordered/recover.ts). The hard state
@@ -15,7 +18,7 @@ export function reconcile(
   group: GroupId,
   log: RecoveredGroup | undefined,
   mark: CheckpointMark | null,
-): SemisyncOptions['recovered'] {
+): Recovered {
   const hardState = log?.hardState ?? null;
   const { restarted: _, entries, ...recovered } = recoverLog(group, log, mark, readVote(hardState).rebuilding);
   return {
@@ -34,4 +37,14 @@ function ownEntry(group: GroupId, { index, kind, payload, term }: Entry): Semisy
 export function quorumOf(group: GroupId, { quorum }: CheckpointMark): NonNullable<CheckpointMark['quorum']> {
   if (quorum !== undefined) return quorum;
   throw new KvorumError('checkpoint_corrupt', `Group ${group}: the checkpoint was written by another engine`);
+}
+
+/**
+ * Gives a member that has lost its state the hard state of a rebuilding one, which has promised the floor's ballot. One
+ * that is no founder finds its slot in the log.
+ */
+export function rejoining(recovered: Recovered, { floor }: Rejoin, isFounder: boolean): Recovered {
+  if (recovered.hardState !== null && recovered.hardState.term >= floor.ballot) return recovered;
+  const vote = isFounder ? null : joinerVote(0, true);
+  return { ...recovered, hardState: { term: floor.ballot, vote, commit: logIndex(0) } };
 }

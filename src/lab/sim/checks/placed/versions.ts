@@ -14,6 +14,9 @@ const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> =
   readRoundRequest: 8,
   readRoundResponse: 8,
   diskReport: 9,
+  incarnations: 9,
+  rebuildRequest: 9,
+  rebuildResponse: 9,
 };
 
 /** The highest closing level that release 0.2 applies. Higher ones reopen the groups of a cancelled split. */

@@ -1,0 +1,146 @@
+import type { GroupId, LogIndex, ReplicaId } from '../../../base/brand.js';
+import type { Clock } from '../../../base/clock.js';
+import { KvorumError } from '../../../base/errors/error.js';
+import type { Logger } from '../../../base/logger.js';
+import type { Prng } from '../../../base/prng.js';
+import type { RebuildResponse } from '../../../engines/messages.js';
+import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { coreOf, isReplicated } from '../system/move-driver.js';
+import { SYSTEM_GROUP } from '../system/records.js';
+import { requestId, type RebuildsOptions } from './rebuilds.js';
+
+/** The time for which requests in progress may finish on a damaged copy, after new ones have gone to other replicas. */
+const DRAIN_MS = 2000;
+
+export interface DamagedCopiesOptions extends Pick<RebuildsOptions, 'ask' | 'members'> {
+  readonly clock: Clock;
+  readonly prng: Prng;
+  readonly logger: Logger;
+  /** Whether damaged copies are replaced. Otherwise they are only reported. */
+  repairs(): boolean;
+  /** Called when clients are to be served by other replicas. */
+  onChanged(): void;
+  /** Sets the stopped member's data aside, and opens an empty member in its place. */
+  replace(member: AnyMember): void;
+  /** Sets the whole data directory aside. */
+  abandon(reason: string): void;
+}
+
+interface Damage {
+  readonly error: KvorumError;
+  readonly id: number;
+  /** The peers that have reported a sound copy. */
+  readonly sound: Set<ReplicaId>;
+  /** When clients were sent to other replicas; null until a peer has reported a sound copy. */
+  leftMs: number | null;
+  /** True once a leader with a sound copy has answered, whose log has every entry that this member must keep. */
+  isCovered: boolean;
+  isStopped: boolean;
+  isReplacing: boolean;
+}
+
+/**
+ * Takes damaged copies of groups out of service. A copy keeps serving its intact keys, and keeps its vote, until a peer
+ * reports a sound one: the last good data is never set aside while it can be read.
+ */
+export class DamagedCopies {
+  readonly #options: DamagedCopiesOptions;
+  readonly #damaged = new Map<GroupId, Damage>();
+
+  constructor(options: DamagedCopiesOptions) {
+    this.#options = options;
+  }
+
+  get all(): readonly { readonly group: GroupId; readonly error: KvorumError }[] {
+    return [...this.#damaged].map(([group, { error }]) => ({ group, error }));
+  }
+
+  has(group: GroupId): boolean {
+    return this.#damaged.size > 0 && this.#damaged.has(group);
+  }
+
+  /** Whether other replicas serve the group's clients. */
+  hasLeft(group: GroupId): boolean {
+    const damage = this.#damaged.get(group);
+    return damage !== undefined && (damage.leftMs !== null || damage.isStopped);
+  }
+
+  report(group: GroupId, error: KvorumError): Damage {
+    const known = this.#damaged.get(group);
+    if (known !== undefined) return known;
+    const { logger, prng } = this.#options;
+    logger.error('damage_found', { group, detail: error.message });
+    const flags = { isCovered: false, isStopped: false, isReplacing: false };
+    const damage: Damage = { error, id: requestId(prng), sound: new Set(), leftMs: null, ...flags };
+    this.#damaged.set(group, damage);
+    return damage;
+  }
+
+  /** Stops a member that has met the damage halfway through its work, and so has no consistent state. */
+  stop(member: AnyMember, error: KvorumError): void {
+    const damage = this.report(member.group, error);
+    if (damage.isStopped) return;
+    damage.isStopped = true;
+    const certain = new KvorumError('not_member', 'This replica is repairing its copy of the partition');
+    member.cancelMaintenance();
+    member.stop(new KvorumError('outcome_unknown', certain.message), certain);
+    this.#options.onChanged();
+  }
+
+  /** Forgets the damage of a group whose data is gone. */
+  end(group: GroupId): void {
+    this.#damaged.delete(group);
+  }
+
+  onResponse(group: GroupId, { ballot, from, id, isSound }: RebuildResponse): void {
+    const damage = this.#damaged.get(group);
+    const member = this.#options.members.get(group);
+    if (damage?.id !== id || member === undefined) return;
+    if (!isSound) return void damage.sound.delete(from);
+    damage.sound.add(from);
+    damage.isCovered ||= isLeaderless(member) || ballot >= member.logEnd.ballot;
+    if (damage.leftMs !== null || group === SYSTEM_GROUP) return;
+    damage.leftMs = this.#options.clock.monotonicMs();
+    this.#options.onChanged();
+  }
+
+  check(nowMs: number): void {
+    if (!this.#options.repairs()) return;
+    for (const [group, damage] of this.#damaged) {
+      const member = this.#options.members.get(group);
+      if (member === undefined || damage.isReplacing) continue;
+      if (!mayGo(member, damage, nowMs)) this.#ask(member, damage);
+      else if (group === SYSTEM_GROUP) this.#options.abandon(damage.error.message);
+      else {
+        damage.isReplacing = true;
+        this.stop(member, damage.error);
+        this.#options.replace(member);
+      }
+    }
+  }
+
+  #ask(member: AnyMember, { id, isStopped, sound }: Damage): void {
+    // A peer that cannot take over is not chosen for ever.
+    const successor = [...sound][this.#options.prng.between(0, Math.max(0, sound.size - 1))];
+    const leads = !isStopped && !isLeaderless(member) && coreOf(member)?.role === 'leader';
+    if (leads && member.engine === 'raft' && successor !== undefined)
+      member.step({ type: 'transfer', target: successor });
+    const request = { id, isDamaged: true, needsFloor: false, lastIndex: 0 as LogIndex };
+    this.#options.ask(member.group, (peer) => ({ ...request, handsOver: leads && peer === successor }));
+  }
+}
+
+/** Whether a damaged copy may be set aside now. */
+function mayGo(member: AnyMember, { isCovered, isStopped, leftMs, sound }: Damage, nowMs: number): boolean {
+  if (member.group === SYSTEM_GROUP && !isLeaderless(member)) {
+    // A new incarnation is admitted only by a majority of intact members.
+    return 2 * sound.size > member.memberships.committed.membership.voters.length;
+  }
+  if (isStopped) return sound.size > 0;
+  if (!isCovered || leftMs === null) return false;
+  if (!isLeaderless(member) && coreOf(member)?.role === 'leader') return false;
+  const isDrained = isLeaderless(member)
+    ? isReplicated(member)
+    : member.writes.pendingBatches === 0 && member.reads.pendingBatches === 0;
+  return isDrained || nowMs - leftMs >= DRAIN_MS;
+}

@@ -1,0 +1,94 @@
+import type { GroupId, LogIndex, ReplicaId, Term } from '../../../base/brand.js';
+import { dotsOf } from '../../../engines/leaderless/vector.js';
+import type { RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
+import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
+import { ownerOf } from '../../../engines/semisync/ballot.js';
+import { membershipCodec } from '../../../wire/membership-codec.js';
+import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import type { RaftMember } from '../../groups/raft/member.js';
+import type { SemisyncMember } from '../../groups/semisync/member.js';
+import { coreOf } from '../system/move-driver.js';
+
+const NO_FLOOR = { ballot: 0 as Term, index: 0 as LogIndex, term: 0 as Term };
+
+export interface DonorOptions {
+  readonly self: ReplicaId;
+  /** Whether the local copy of the group is neither damaged nor being rebuilt. */
+  isSound(group: GroupId): boolean;
+  send(group: GroupId, response: RebuildResponse): void;
+}
+
+/** A leader's confirmation of its term, begun after the request `id` arrived. */
+interface Confirmation {
+  readonly id: number;
+  readonly term: Term;
+  isConfirmed(): boolean;
+}
+
+/** Answers the peers whose copies of a group are damaged or being rebuilt. The data itself travels by replication. */
+export class Donor {
+  readonly #options: DonorOptions;
+  readonly #confirmations = new WeakMap<AnyMember, Map<ReplicaId, Confirmation>>();
+  readonly #promoting = new WeakSet<SemisyncMember>();
+
+  constructor(options: DonorOptions) {
+    this.#options = options;
+  }
+
+  onRequest(member: AnyMember, request: RebuildRequest): void {
+    const { from, id, isDamaged, lastIndex } = request;
+    const isSound = this.#options.isSound(member.group);
+    const head = { type: 'rebuildResponse', from: this.#options.self, to: from, id, isSound } as const;
+    if (isLeaderless(member)) {
+      if (id === 0) return;
+      if (!isDamaged) member.forget(from);
+      const founders = membershipCodec.encode(UNKNOWN_MEMBERSHIP);
+      return this.#options.send(member.group, { ...head, ...NO_FLOOR, founders, vector: dotsOf(member.kv.vector) });
+    }
+    const leader = coreOf(member)?.leader ?? null;
+    if (!isDamaged && (leader === from || member.countsBeyond(from, lastIndex))) member.forget(from);
+    if (request.handsOver && member.engine === 'semisync') this.#takeOver(member, from);
+    if (id === 0 || member.memberships.committed.membership.voters.length === 0) return;
+    const founders = membershipCodec.encode(member.founders);
+    this.#options.send(member.group, { ...head, ...this.#floorFor(member, request), founders, vector: [] });
+  }
+
+  /** The leader's term, and the rejoin floor once a quorum without the requester has confirmed that term (rule M10). */
+  #floorFor(member: RaftMember | SemisyncMember, { from, id, needsFloor }: RebuildRequest): typeof NO_FLOOR {
+    const core = coreOf(member);
+    if (core?.role !== 'leader') return NO_FLOOR;
+    if (!needsFloor) return { ...NO_FLOOR, ballot: core.term };
+    const pending = this.#confirmations.get(member) ?? new Map<ReplicaId, Confirmation>();
+    this.#confirmations.set(member, pending);
+    const known = pending.get(from);
+    if (known?.id !== id || known.term !== core.term) {
+      const isConfirmed = confirm(member, from, () => pending.delete(from));
+      pending.set(from, { id, term: core.term, isConfirmed });
+    }
+    return pending.get(from)?.isConfirmed() === true ? member.logEnd : { ...NO_FLOOR, ballot: core.term };
+  }
+
+  /** Promotes this member in place of `peer`, also under manual promotion: without force, no write can be lost. */
+  #takeOver(member: SemisyncMember, peer: ReplicaId): void {
+    const { core, logEnd } = member;
+    const slots = core?.members().latest.members?.slots ?? [];
+    const incumbent = core?.leader ?? (logEnd.term === 0 ? null : ownerOf(slots, logEnd.term));
+    if (incumbent !== peer || this.#promoting.has(member)) return;
+    this.#promoting.add(member);
+    void member.operators
+      .promote(false)
+      .catch(() => undefined) // The peer repeats its request.
+      .then(() => this.#promoting.delete(member));
+  }
+}
+
+/** Starts to confirm the member's leadership, as a linearizable read does. The silent requester takes no part. */
+function confirm(member: RaftMember | SemisyncMember, requester: ReplicaId, onFailed: () => void): () => boolean {
+  if (member.engine === 'semisync') {
+    const round = member.core?.nextRound ?? Number.POSITIVE_INFINITY;
+    return () => member.core?.isConfirmedWithout(requester, round) === true;
+  }
+  let isConfirmed = false;
+  member.reads.read({ onReadable: () => (isConfirmed = true), onError: onFailed }, 0, false);
+  return () => isConfirmed;
+}

@@ -1,0 +1,294 @@
+import { parseGroupId, type GroupId, type LogIndex, type ReplicaId } from '../../../base/brand.js';
+import type { Clock } from '../../../base/clock.js';
+import { covers, type Dot } from '../../../base/dot.js';
+import type { Logger } from '../../../base/logger.js';
+import type { Prng } from '../../../base/prng.js';
+import type { KeyspaceConfig } from '../../../config/topology.js';
+import { isBefore } from '../../../engines/log/log.js';
+import type { RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
+import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
+import type { GroupRebuild, RejoinFloor } from '../../../storage/repair-record.js';
+import type { Storage } from '../../../storage/storage.js';
+import { membershipCodec } from '../../../wire/membership-codec.js';
+import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import type { MemberStart, Rejoin } from '../../groups/groups.js';
+import type { LeaderlessMember } from '../../groups/leaderless/member.js';
+import type { RaftMember } from '../../groups/raft/member.js';
+import type { SemisyncMember } from '../../groups/semisync/member.js';
+import { preparedGroups, SYSTEM_GROUP } from '../system/records.js';
+import type { SystemGroup } from '../system/system-group.js';
+import { coreOf } from '../system/move-driver.js';
+
+/** The fields of a request that depend on the state of its sender. */
+export type RequestFields = Pick<RebuildRequest, 'handsOver' | 'id' | 'isDamaged' | 'lastIndex' | 'needsFloor'>;
+
+export interface RebuildsOptions {
+  readonly self: ReplicaId;
+  readonly members: ReadonlyMap<GroupId, AnyMember>;
+  readonly storage: Pick<Storage, 'recordRepair' | 'repair'>;
+  readonly clock: Clock;
+  readonly prng: Prng;
+  readonly logger: Logger;
+  system(): SystemGroup | null;
+  /** Sends each connected peer the request that `fieldsFor` gives it. */
+  ask(group: GroupId, fieldsFor: (peer: ReplicaId) => RequestFields): void;
+  /** Called when members have rejoined, or have become whole. */
+  onChanged(): void;
+  /** Called when the last member has become whole. */
+  onEnded(): void;
+  onFailed(error: unknown): void;
+}
+
+/** The part of a rebuild that a restart repeats. */
+interface Attempt {
+  readonly id: number;
+  readonly sinceMs: number;
+  /** What the peers have stated; recorded with the next check, and used only then. */
+  stated: GroupRebuild;
+  /** The last peer that answered with a sound copy. */
+  successor: ReplicaId | null;
+  /** Leaderless groups: the first version vector that each peer has reported. */
+  readonly vectors: Map<ReplicaId, readonly Dot[]>;
+  /** The applied index that the checkpoint must reach; null until the member has caught up. */
+  wholeAt: LogIndex | null;
+  isCheckpointing: boolean;
+}
+
+/** A random request id above 0. */
+export function requestId(prng: Prng): number {
+  return prng.uint32() * 0x10_0000 + 1;
+}
+
+/**
+ * Rebuilds this replica's members that have lost their state (rule M10). A leader-based member is *silent* until it knows
+ * its rejoin floor, then catches up by ordinary replication, and is *whole* once a checkpoint holds the floor. A
+ * leaderless member is whole once it has all that a read quorum of its peers had.
+ */
+export class Rebuilds {
+  readonly #options: RebuildsOptions;
+  readonly #attempts = new WeakMap<AnyMember, Attempt>();
+
+  constructor(options: RebuildsOptions) {
+    this.#options = options;
+  }
+
+  isRebuilding(group: GroupId): boolean {
+    const { groups, rebuildsAll } = this.#options.storage.repair;
+    return rebuildsAll || groups[group] !== undefined;
+  }
+
+  /** Whether a member must get no message. A leader-based one would otherwise vote with an empty log. */
+  isSilent(member: AnyMember): boolean {
+    return this.isRebuilding(member.group) && !isLeaderless(member) && this.#rejoinOf(member.group) === undefined;
+  }
+
+  /** Whether the member's rebuild cannot proceed until more peers with a sound copy answer. */
+  waitsForPeers(member: AnyMember): boolean {
+    if (isLeaderless(member)) return !this.#hasQuorum(member);
+    return this.isSilent(member) || (coreOf(member)?.leader ?? null) === null;
+  }
+
+  /** The members that are being rebuilt. */
+  get pending(): readonly AnyMember[] {
+    const { members, storage } = this.#options;
+    const { groups, rebuildsAll } = storage.repair;
+    return rebuildsAll ? [...members.values()] : Object.keys(groups).flatMap((id) => members.get(id as GroupId) ?? []);
+  }
+
+  #rejoinOf(group: GroupId): Rejoin | undefined {
+    const rebuild = this.#options.storage.repair.groups[group];
+    const { floor, founders } = rebuild ?? {};
+    return floor === undefined || founders === undefined ? undefined : { ...rebuild, floor, founders };
+  }
+
+  /** Adapts the start of a member that is being rebuilt. Throws storage_failed. */
+  startOf(group: GroupId, { engine }: KeyspaceConfig, start: MemberStart): MemberStart {
+    if (engine === 'lww' || engine === 'causal') return this.#leaderlessStart(group, start);
+    if (!this.isRebuilding(group)) return start;
+    const rejoin = this.#rejoinOf(group);
+    const membership = rejoin?.founders ?? UNKNOWN_MEMBERSHIP;
+    return { ...start, membership, rejoin, isFounder: false, isUnformed: rejoin === undefined };
+  }
+
+  #leaderlessStart(group: GroupId, start: MemberStart): MemberStart {
+    const { groups } = this.#options.storage.repair;
+    // A member whose data was set aside must not write under its old origin, whose positions it has forgotten.
+    if (groups[group]?.isFromDamage === true) return { ...start, comes: true };
+    // The children of a split lack what their parent lacked.
+    const { keyspace } = parseGroupId(group);
+    const hasParent = this.pending.some(
+      (member) => parseGroupId(member.group).keyspace === keyspace && !isSameLayout(member.group, group),
+    );
+    if (hasParent && !this.isRebuilding(group)) this.#record({ ...groups, [group]: {} });
+    return start;
+  }
+
+  /**
+   * Records that the member's data is about to be set aside. `end` is the end of its log; null in a leaderless group.
+   * Throws storage_failed.
+   */
+  begin(group: GroupId, end: RejoinFloor | null): void {
+    const { groups } = this.#options.storage.repair;
+    const known = groups[group] ?? {};
+    let rebuild: GroupRebuild = { isFromDamage: true, ...(end !== null && { floor: end }) };
+    if (end !== null && this.isRebuilding(group))
+      rebuild = known.floor === undefined ? known : { ...known, floor: laterOf(known.floor, end) };
+    this.#record({ ...groups, [group]: rebuild });
+  }
+
+  #record(groups: Readonly<Record<GroupId, GroupRebuild>>, rebuildsAll?: boolean): void {
+    const { storage } = this.#options;
+    storage.recordRepair({ ...storage.repair, groups, rebuildsAll: rebuildsAll ?? storage.repair.rebuildsAll });
+  }
+
+  #attemptOf(member: AnyMember): Attempt {
+    const known = this.#attempts.get(member);
+    if (known !== undefined) return known;
+    const { clock, prng } = this.#options;
+    const progress = { stated: {}, successor: null, vectors: new Map(), wholeAt: null, isCheckpointing: false };
+    const attempt: Attempt = { id: requestId(prng), sinceMs: clock.monotonicMs(), ...progress };
+    this.#attempts.set(member, attempt);
+    return attempt;
+  }
+
+  /** Discards what a peer has reported, since it has lost that data. */
+  forget(peer: ReplicaId): void {
+    for (const member of this.pending) this.#attempts.get(member)?.vectors.delete(peer);
+  }
+
+  onResponse(member: AnyMember, response: RebuildResponse): void {
+    const { ballot, from, id, index, isSound, term, vector } = response;
+    const attempt = this.#attempts.get(member);
+    if (attempt?.id !== id) return;
+    if (isSound) attempt.successor = from;
+    if (isLeaderless(member)) {
+      if (!attempt.vectors.has(from)) attempt.vectors.set(from, vector);
+      return;
+    }
+    const founders = membershipCodec.decode(response.founders);
+    attempt.stated = { ...attempt.stated, founders, ...(index > 0 && { floor: { index, term, ballot } }) };
+  }
+
+  /** Records what the peers have stated, ends the rebuilds that are complete, and repeats the requests. */
+  check(): void {
+    const { logger, clock, storage } = this.#options;
+    const { pending } = this;
+    const before = storage.repair;
+    if (pending.length === 0 && !before.rebuildsAll && Object.keys(before.groups).length === 0) return;
+    const groups = { ...before.groups };
+    const rejoining = pending.filter((member) => this.isSilent(member) && this.#takeStated(member, groups));
+    const whole = pending.filter((member) => this.#isWhole(member));
+    const knowsGroups = this.#knowsGroups(whole);
+    if (knowsGroups) this.#list(groups, before.rebuildsAll);
+    const ended = knowsGroups ? whole : [];
+    for (const { group } of ended) delete groups[group];
+    const isShorter = Object.keys(groups).length < Object.keys(before.groups).length;
+    if (rejoining.length > 0 || ended.length > 0 || isShorter || (before.rebuildsAll && knowsGroups)) {
+      this.#record(groups, !knowsGroups && before.rebuildsAll);
+      for (const member of rejoining) this.#rejoin(member);
+      for (const member of ended) {
+        const tookMs = Math.round(clock.monotonicMs() - this.#attemptOf(member).sinceMs);
+        logger.info('group_rebuilt', { group: member.group, tookMs, groupsLeft: this.pending.length });
+      }
+      this.#options.onChanged();
+      if (this.pending.length === 0) this.#options.onEnded();
+    }
+    for (const member of this.pending) this.#ask(member);
+  }
+
+  /** Adds the peers' statements to the member's record if they complete it; returns whether they do. */
+  #takeStated(member: AnyMember, groups: Record<GroupId, GroupRebuild>): boolean {
+    const rebuild = { ...this.#attemptOf(member).stated, ...groups[member.group] };
+    if (rebuild.floor === undefined || rebuild.founders === undefined) return false;
+    groups[member.group] = rebuild;
+    return true;
+  }
+
+  #rejoin(member: AnyMember): void {
+    const rejoin = this.#rejoinOf(member.group);
+    if (rejoin !== undefined && !isLeaderless(member)) member.rejoin(rejoin);
+  }
+
+  /** Whether the members are those of the current metadata, which postdates the retirement of the old directory. */
+  #knowsGroups(whole: readonly AnyMember[]): boolean {
+    const system = this.#options.system();
+    if (system === null) return true;
+    return system.isFollowed && (!this.isRebuilding(SYSTEM_GROUP) || whole.includes(system.member));
+  }
+
+  /**
+   * Drops the groups that no longer exist here. With `addsAll`, lists every group in which the old directory may have
+   * taken part; later groups start as at any replica.
+   */
+  #list(groups: Record<GroupId, GroupRebuild>, addsAll: boolean): void {
+    const children = this.#options.system()?.records.flatMap(preparedGroups) ?? [];
+    const existing = new Set([...this.#options.members.keys(), ...children]);
+    for (const group of Object.keys(groups) as GroupId[]) if (!existing.has(group)) delete groups[group];
+    if (addsAll) for (const group of existing) groups[group] ??= {};
+  }
+
+  #isWhole(member: AnyMember): boolean {
+    return isLeaderless(member) ? this.#hasQuorumsWrites(member) : this.#holdsFloor(member);
+  }
+
+  /** Whether enough peers have reported to intersect every write quorum that the member was part of. */
+  #hasQuorum(member: LeaderlessMember): boolean {
+    const { members } = member.core;
+    const { successor, vectors } = this.#attemptOf(member);
+    const reported = members.filter((peer) => vectors.has(peer));
+    return members.length === 1 || (successor !== null && reported.length >= Math.ceil(members.length / 2));
+  }
+
+  #hasQuorumsWrites(member: LeaderlessMember): boolean {
+    const { core, kv } = member;
+    if (!this.#hasQuorum(member) || !member.caughtUp) return false;
+    const { vectors } = this.#attemptOf(member);
+    const dots = core.members.flatMap((peer) => vectors.get(peer) ?? []);
+    return dots.every((dot) => covers(kv.vector, dot) || core.retired.includes(dot.origin));
+  }
+
+  /** Whether a checkpoint holds the floor, and with it the initial membership. Starts that checkpoint when it is due. */
+  #holdsFloor(member: RaftMember | SemisyncMember): boolean {
+    const floor = this.#rejoinOf(member.group)?.floor;
+    const { appliedIndex: index, appliedTerm: term } = member;
+    if (floor === undefined || member.closed || term < floor.ballot || isBefore({ index, term }, floor)) return false;
+    const attempt = this.#attemptOf(member);
+    if (attempt.wholeAt === null && !member.caughtUp) return false;
+    attempt.wholeAt ??= index;
+    if (member.checkpointIndex >= attempt.wholeAt) return true;
+    if (attempt.isCheckpointing) return false;
+    attempt.isCheckpointing = true;
+    member.checkpointNow().then(
+      () => (attempt.isCheckpointing = false),
+      (error: unknown) => this.#options.onFailed(error),
+    );
+    return false;
+  }
+
+  #ask(member: AnyMember): void {
+    const { id, successor, vectors } = this.#attemptOf(member);
+    const isSilent = this.isSilent(member);
+    const needsFloor = isSilent && this.#options.storage.repair.groups[member.group]?.floor === undefined;
+    const lastIndex = isLeaderless(member) ? (0 as LogIndex) : member.logEnd.index;
+    const isLed = isLeaderless(member) || member.engine === 'raft' || (member.core?.leader ?? null) !== null;
+    const asks = (peer: ReplicaId): boolean =>
+      isLeaderless(member) ? !vectors.has(peer) || successor === null : isSilent || !isLed;
+    this.#options.ask(member.group, (peer) => ({
+      id: asks(peer) ? id : 0,
+      isDamaged: false,
+      needsFloor,
+      handsOver: !isLed && peer === successor,
+      lastIndex,
+    }));
+  }
+}
+
+function laterOf(one: RejoinFloor, other: RejoinFloor): RejoinFloor {
+  return { ...(isBefore(one, other) ? other : one), ballot: one.ballot > other.ballot ? one.ballot : other.ballot };
+}
+
+/** Whether two groups of a keyspace have the same number of partitions, which a split appends to their names. */
+function isSameLayout(one: GroupId, other: GroupId): boolean {
+  const layoutOf = (group: GroupId): string | undefined => /x(\d+)(?:\.\d+)?\/\d+$/.exec(group)?.[1];
+  return layoutOf(one) === layoutOf(other);
+}

@@ -1,0 +1,297 @@
+import type { GroupId, ReplicaId } from '../../../base/brand.js';
+import type { Clock } from '../../../base/clock.js';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import type { KeyspaceConfig } from '../../../config/topology.js';
+import type { EngineMessage, RebuildMessage } from '../../../engines/messages.js';
+import { REPAIR_LEVEL } from '../../../kv/feature-level.js';
+import type { RejoinFloor } from '../../../storage/repair-record.js';
+import type { RecoveredGroup } from '../../../storage/storage.js';
+import { isLeaderless, type AnyMember, type MemberMap } from '../../groups/any-member.js';
+import type { MemberStart } from '../../groups/groups.js';
+import type { ReplicaOptions } from '../../replica-options.js';
+import type { RepairStatus } from '../../router.js';
+import type { ClusterAdmission } from '../admission.js';
+import type { ClusterLevel } from '../cluster-level.js';
+import { SYSTEM_GROUP } from '../system/records.js';
+import type { SystemGroup } from '../system/system-group.js';
+import { DamagedCopies } from './damaged-copies.js';
+import { Donor } from './donor.js';
+import { IncarnationLinks } from './incarnation-links.js';
+import { Rebuilds, type RequestFields } from './rebuilds.js';
+import { Replacer } from './replacer.js';
+
+/** The interval at which requests are repeated and progress is recorded. */
+const CHECK_MS = 50;
+
+/** The parts of the replica that self-repair drives. They are used only after the replica is constructed. */
+export interface RepairHost {
+  readonly members: MemberMap;
+  readonly clock: Clock;
+  level(): ClusterLevel;
+  admission(): ClusterAdmission;
+  system(): SystemGroup | null;
+  /** The number of replicas that hold each partition of the keyspace. */
+  copiesOf(config: KeyspaceConfig): number;
+  create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
+  /** Stops scheduling a member that is replaced, or could not be created. */
+  forget(group: GroupId): void;
+  /** Reports to a new member which peers are connected. */
+  connected(member: AnyMember): void;
+  send(group: GroupId, message: EngineMessage): void;
+  /** Runs an action outside a turn; an exception stops the replica. */
+  guarded(action: () => void): void;
+  /** Ends an idle period. */
+  wake(): void;
+  /** Called when a member was replaced, or has begun or ceased to serve. */
+  onChanged(): void;
+  onFailed(error: unknown): void;
+}
+
+/**
+ * A replica's self-repair (DESIGN.md). An empty disk, a damaged checkpoint and a diverged copy all end in one mechanism:
+ * the member starts empty, learns what stands in for its lost state, and catches up by replication.
+ */
+export class Repair {
+  /** The peer links that the rest of the replica must use. */
+  readonly links: IncarnationLinks;
+  readonly #options: ReplicaOptions;
+  readonly #host: RepairHost;
+  readonly #replacer: Replacer;
+  readonly #rebuilds: Rebuilds;
+  readonly #damaged: DamagedCopies;
+  readonly #donor: Donor;
+  /** The arguments with which each member was created. */
+  readonly #created = new WeakMap<AnyMember, { readonly config: KeyspaceConfig; readonly start: MemberStart }>();
+  #checkedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ReplicaOptions, host: RepairHost) {
+    this.#options = options;
+    this.#host = host;
+    const { logger, self, storage, topology } = options;
+    const { clock, members } = host;
+    const prng = options.prng.fork('repair');
+    const ask = (group: GroupId, fieldsFor: (peer: ReplicaId) => RequestFields): void => {
+      for (const to of this.links.connected) host.send(group, { type: 'rebuildRequest', from: self, to, ...fieldsFor(to) });
+    };
+    const shared = { self, members, storage, clock, prng, logger, ask, onChanged: () => host.onChanged() };
+    this.links = new IncarnationLinks(options.transport, {
+      self,
+      table: () => storage.repair.incarnations,
+      quarantines: () => this.isOn && host.system() !== null && host.admission().open,
+      onTable: (message) => host.guarded(() => this.#replacer.onTable(message)),
+      onQuarantined: () => host.wake(),
+    });
+    this.#replacer = new Replacer({
+      ...shared,
+      isAuto: topology.repair.auto,
+      links: this.links,
+      admission: () => host.admission(),
+      system: () => host.system()?.member ?? null,
+      isEmpty: () => [...members.values()].every((member) => isLeaderless(member) || member.logEnd.index === 0),
+      isRebuilt: () => this.#lacking.every((member) => this.#copiesOf(member) === 1) && !storage.repair.rebuildsAll,
+      onAdmitting: () => host.level().raiseTo(REPAIR_LEVEL),
+      onAdopted: (replaced) => this.#onAdopted(replaced),
+      onRetired: () => {
+        if (topology.repair.auto) host.onFailed(this.#abandon('the cluster has replaced this data directory by another one'));
+      },
+    });
+    this.#rebuilds = new Rebuilds({
+      ...shared,
+      system: () => host.system(),
+      onEnded: () => storage.pruneSetAside(),
+      onFailed: (error) => host.onFailed(error),
+    });
+    this.#damaged = new DamagedCopies({
+      ...shared,
+      repairs: () => this.isOn,
+      replace: (member) => void this.#replace(member).catch((error: unknown) => host.onFailed(error)),
+      abandon: (reason) => host.onFailed(this.#abandon(reason)),
+    });
+    this.#donor = new Donor({ self, isSound: (group) => this.isSound(group), send: (...sent) => host.send(...sent) });
+  }
+
+  /** Whether this replica repairs without an operator. That needs peers of release 0.4, and a data directory. */
+  get isOn(): boolean {
+    const { storage, topology } = this.#options;
+    return topology.repair.auto && storage.folder !== null && storage.featureLevel >= REPAIR_LEVEL;
+  }
+
+  /** True if this data directory has replaced an earlier one of the replica. */
+  get isReplacement(): boolean {
+    return this.#replacer.isReplacement;
+  }
+
+  isRebuilding(group: GroupId): boolean {
+    return this.#rebuilds.isRebuilding(group);
+  }
+
+  /** Whether the local copy of the group is neither damaged nor being rebuilt. */
+  isSound(group: GroupId): boolean {
+    return !this.isRebuilding(group) && !this.#damaged.has(group);
+  }
+
+  /** Whether this replica serves the group's clients from its own copy. Otherwise it must forward their requests. */
+  serves(group: GroupId): boolean {
+    return !this.isRebuilding(group) && !this.#damaged.hasLeft(group);
+  }
+
+  /** Whether a member must get no message of its engine. */
+  isSilent(member: AnyMember): boolean {
+    return this.#rebuilds.isSilent(member);
+  }
+
+  /** The members that a new incarnation has yet to rebuild. */
+  get #lacking(): readonly AnyMember[] {
+    const { groups } = this.#options.storage.repair;
+    return this.#rebuilds.pending.filter(({ group }) => groups[group]?.isFromDamage !== true);
+  }
+
+  #copiesOf(member: AnyMember): number {
+    const config = this.#created.get(member)?.config;
+    return config === undefined ? 0 : this.#host.copiesOf(config);
+  }
+
+  status(): RepairStatus {
+    const lacking = this.#lacking;
+    return {
+      waitsBecause: this.#replacer.waitsBecause,
+      isNewIncarnation: lacking.length > 0,
+      rebuilding: this.#rebuilds.pending.map((member) => ({
+        group: member.group,
+        waitsForPeers: this.#rebuilds.waitsForPeers(member),
+        isOnlyCopy: this.#copiesOf(member) === 1,
+      })),
+      damaged: this.#damaged.all.map(({ error, group }) => ({ group, detail: error.message })),
+      waiting: this.#replacer.waiting,
+    };
+  }
+
+  /** Creates a member. If its stored data is damaged and can be repaired, sets that aside and creates an empty one. */
+  open(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
+    try {
+      return this.#create(group, config, start);
+    } catch (error) {
+      if (!isDamage(error) || !this.isOn || this.#host.copiesOf(config) < (group === SYSTEM_GROUP ? 3 : 2)) throw error;
+      const { logger, storage } = this.#options;
+      logger.error('damage_found', { group, detail: error.message });
+      if (group === SYSTEM_GROUP) throw this.#abandon(error.message);
+      const isOrdered = config.engine === 'raft' || config.engine === 'semisync';
+      this.#rebuilds.begin(group, isOrdered ? endOf(storage.log.recovered.get(group)) : null);
+      return this.#createEmpty(group, config, start);
+    }
+  }
+
+  #create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
+    const member = this.#host.create(group, config, this.#rebuilds.startOf(group, config, start));
+    this.#created.set(member, { config, start });
+    return member;
+  }
+
+  #createEmpty(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
+    this.#options.storage.setAside(group);
+    this.#options.logger.warn('group_set_aside', { group });
+    this.#damaged.end(group);
+    this.#host.forget(group);
+    return this.#create(group, config, start);
+  }
+
+  async #replace(member: AnyMember): Promise<void> {
+    const { members } = this.#host;
+    const { group } = member;
+    const created = this.#created.get(member);
+    await member.close();
+    await this.#options.storage.closeCheckpoint(group);
+    this.#host.guarded(() => {
+      // The partition may have been split, moved or dropped meanwhile.
+      if (members.get(group) !== member || created === undefined) return this.#damaged.end(group);
+      const { config, start } = created;
+      this.#rebuilds.begin(group, isLeaderless(member) ? null : member.logEnd);
+      const current = isLeaderless(member) && { membership: { ...start.membership, voters: member.core.members } };
+      const empty = this.#createEmpty(group, config, { ...start, ...current });
+      members.set(group, empty);
+      this.#host.connected(empty);
+      this.#host.onChanged();
+    });
+  }
+
+  /** Notes that the local copy of a group is damaged, or differs from that of the majority. */
+  onDamaged(group: GroupId, error: KvorumError): void {
+    this.#damaged.report(group, error);
+    this.#host.wake();
+  }
+
+  /** Confines an error to the member of `group` if it is repairable damage; returns whether it did. */
+  contain(group: GroupId, error: unknown): boolean {
+    const member = this.#host.members.get(group);
+    if (member === undefined || group === SYSTEM_GROUP || !isDamage(error)) return false;
+    if (!this.isOn || this.#copiesOf(member) < 2) return false;
+    this.#damaged.stop(member, error);
+    this.#host.wake();
+    return true;
+  }
+
+  /**
+   * The error with which the replica stops after `error`. If its log has lost entries, or the system group is
+   * unreadable, the next start sets the data directory aside.
+   */
+  onFailing(error: KvorumError): KvorumError {
+    const isLost = error.code === 'log_corrupt' || (isDamage(error) && this.#damaged.has(SYSTEM_GROUP));
+    const system = this.#host.system()?.member;
+    if (!isLost || !this.isOn || system === undefined || this.#copiesOf(system) < 3) return error;
+    try {
+      return this.#abandon(error.message);
+    } catch {
+      return error; // The disk has failed too.
+    }
+  }
+
+  /** Records that the next start sets the directory aside. Returns the error that makes the supervisor restart. */
+  #abandon(reason: string): KvorumError {
+    const { self, storage } = this.#options;
+    storage.recordRepair({ ...storage.repair, abandoned: reason });
+    return new KvorumError('storage_failed', `${self} sets its data aside, and restarts empty: ${reason}`);
+  }
+
+  #onAdopted(replaced: readonly ReplicaId[]): void {
+    for (const peer of replaced) {
+      for (const member of this.#host.members.values()) member.forget(peer);
+      this.#rebuilds.forget(peer);
+    }
+    const admission = this.#host.admission();
+    if (this.isReplacement) admission.onReplacement(this.#host.clock.monotonicMs());
+    admission.onMembership();
+    this.#host.onChanged();
+    this.#host.wake();
+  }
+
+  onMessage(member: AnyMember, message: RebuildMessage): void {
+    if (message.type === 'rebuildResponse') {
+      this.#rebuilds.onResponse(member, message);
+      this.#damaged.onResponse(member.group, message);
+    } else if (!this.isSilent(member)) this.#donor.onRequest(member, message);
+  }
+
+  /** Whether the replica must keep ticking although its groups are quiescent. */
+  get isBusy(): boolean {
+    return this.#rebuilds.pending.length > 0 || (this.isOn && this.#damaged.all.length > 0) || this.#replacer.isBusy;
+  }
+
+  /** Runs the periodic work. It may replace members, so it must be called between turns. Throws storage_failed. */
+  tick(nowMs: number): void {
+    if (nowMs - this.#checkedMs < CHECK_MS || !this.#host.admission().open) return;
+    this.#checkedMs = nowMs;
+    this.#replacer.check();
+    this.#rebuilds.check();
+    this.#damaged.check(nowMs);
+  }
+}
+
+function isDamage(error: unknown): error is KvorumError {
+  return isKvorumError(error) && error.code === 'checkpoint_corrupt';
+}
+
+/** The end of a recovered log, with the term of its hard state. */
+function endOf(log: RecoveredGroup | undefined): RejoinFloor {
+  const { index, term } = log?.entries.at(-1) ?? { index: log?.baseIndex ?? 0, term: log?.baseTerm ?? 0 };
+  return { index, term, ballot: Math.max(term, log?.hardState?.term ?? 0) } as RejoinFloor;
+}

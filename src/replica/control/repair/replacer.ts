@@ -1,0 +1,192 @@
+import type { ReplicaId } from '../../../base/brand.js';
+import type { Clock } from '../../../base/clock.js';
+import type { Logger } from '../../../base/logger.js';
+import type { IncarnationsMessage, IncarnationTable } from '../../../engines/messages.js';
+import type { Storage } from '../../../storage/storage.js';
+import { admissionText } from '../../../wire/handshake.js';
+import type { RaftMember } from '../../groups/raft/member.js';
+import type { ClusterAdmission } from '../admission.js';
+import { submitTo } from '../system/record-store.js';
+import type { IncarnationLinks } from './incarnation-links.js';
+import {
+  continues,
+  currentFolder,
+  isRetired,
+  obstacleTo,
+  readReplacements,
+  replaced,
+  replacementsPut,
+  type Replacements,
+} from './incarnations.js';
+
+export interface ReplacerOptions {
+  readonly self: ReplicaId;
+  /** The option `repair.auto`. */
+  readonly isAuto: boolean;
+  readonly storage: Pick<Storage, 'folder' | 'formation' | 'recordRepair' | 'repair'>;
+  readonly links: IncarnationLinks;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  admission(): ClusterAdmission;
+  system(): RaftMember | null;
+  /** Whether no leader-based group has an entry here. */
+  isEmpty(): boolean;
+  /** Whether this replica has regained every group that has another member. */
+  isRebuilt(): boolean;
+  /** Called before this directory's admission as a new incarnation is recorded. */
+  onAdmitting(): void;
+  /** Called when a new table is durable, with the peers whose earlier votes and acknowledgements are void. */
+  onAdopted(replaced: readonly ReplicaId[]): void;
+  /** Called when the cluster has replaced this directory by another one. */
+  onRetired(): void;
+}
+
+/**
+ * Replaces the data directory of a member by consensus, in all three roles: as the empty replica that claims its name,
+ * as the system group's leader that grants the claim, and as any replica that follows the incarnation table.
+ */
+export class Replacer {
+  readonly #options: ReplacerOptions;
+  /** The directory with which each quarantined peer has claimed its name. */
+  readonly #claims = new Map<ReplicaId, string | null>();
+  /** The reasons for which peers quarantine this replica. */
+  readonly #refusals = new Map<ReplicaId, string>();
+  #record: Replacements | null = null;
+  #revision = -1;
+  #isWriting = false;
+
+  constructor(options: ReplacerOptions) {
+    this.#options = options;
+  }
+
+  get #table(): IncarnationTable {
+    return this.#options.storage.repair.incarnations;
+  }
+
+  /** True if this directory has replaced an earlier one of the replica. */
+  get isReplacement(): boolean {
+    const { self, storage } = this.#options;
+    return storage.folder !== null && currentFolder(this.#table, self) === storage.folder;
+  }
+
+  get #mayClaim(): boolean {
+    const { isAuto, storage } = this.#options;
+    return isAuto && !this.isReplacement && (storage.formation?.prepared.length ?? 0) === 0 && this.#options.isEmpty();
+  }
+
+  /** Why the cluster has not admitted this empty directory yet; null unless it waits for that. */
+  get waitsBecause(): string | null {
+    if (this.#refusals.size === 0 || !this.#mayClaim) return null;
+    const reasons = [...this.#refusals].filter(([peer]) => this.#options.links.isUp(peer)).map(([, text]) => text);
+    return reasons[0] ?? 'no member that knows the cluster is connected';
+  }
+
+  /** The peers that wait with an empty directory, and why. */
+  get waiting(): readonly { readonly replica: ReplicaId; readonly reason: string }[] {
+    return this.#claimants.map((replica) => ({ replica, reason: this.#reasonFor(replica) }));
+  }
+
+  get #claimants(): readonly ReplicaId[] {
+    const { links } = this.#options;
+    return links.quarantined.filter((peer) => this.#claims.get(peer) === links.folderOf(peer));
+  }
+
+  /** Handles a peer's table. Throws storage_failed. */
+  onTable({ asks, claims, epoch, from, refusal, replicas }: IncarnationsMessage): void {
+    const { links, self } = this.#options;
+    const table = { epoch, replicas };
+    if (claims && links.isQuarantined(from)) this.#claims.set(from, links.folderOf(from));
+    if (this.#isCredible(table, from)) this.#adopt(table);
+    if (refusal !== '' && !this.isReplacement) {
+      this.#refusals.set(from, refusal);
+      const text = this.#mayClaim
+        ? `replica ${from} knows replica ${self} with another data directory: its disk was wiped or replaced, so it has no vote until the cluster has replaced that directory`
+        : admissionText('foreign_folder', from, self);
+      this.#options.admission().onRefused(from, 'foreign_folder', text);
+    }
+    if (asks) links.sendTable(from, { claims: refusal !== '' && this.#mayClaim });
+  }
+
+  /** Whether a peer's table is known to be of this replica's cluster. */
+  #isCredible(table: IncarnationTable, from: ReplicaId): boolean {
+    const { links, self, storage } = this.#options;
+    const admission = this.#options.admission();
+    if (currentFolder(table, self) === storage.folder || isRetired(table, self, storage.folder)) return true;
+    if (!links.isQuarantined(from)) return admission.open;
+    // A replica that was down during a replacement hears of it from the new incarnation, if from no other peer.
+    return admission.foldersOf(from).some((folder) => isRetired(table, from, folder));
+  }
+
+  #adopt(table: IncarnationTable): void {
+    const { logger, self, storage } = this.#options;
+    const known = this.#table;
+    if (!continues(table, known)) return;
+    const changed = table.replicas.filter(({ id, folder }) => currentFolder(known, id) !== folder);
+    const isAdmitted = changed.some(({ id, folder }) => id === self && folder === storage.folder);
+    if (isAdmitted) this.#options.onAdmitting();
+    const { repair } = storage;
+    storage.recordRepair({ ...repair, incarnations: table, rebuildsAll: repair.rebuildsAll || isAdmitted });
+    for (const { id, folder } of changed) logger.warn('replica_replaced', { replaced: id, folder });
+    if (isRetired(table, self, storage.folder)) return this.#options.onRetired();
+    if (isAdmitted) this.#refusals.clear();
+    this.#options.onAdopted(changed.map(({ id }) => id).filter((id) => id !== self));
+  }
+
+  /** Whether `check` has work to do, which an idle replica must not postpone. */
+  get isBusy(): boolean {
+    return this.#options.links.quarantined.length > 0 || this.#record?.rebuilding === this.#options.self;
+  }
+
+  /** Follows the system group's record, and repeats what the peers must hear. Throws storage_failed. */
+  check(): void {
+    const { links, self } = this.#options;
+    const record = this.#follow();
+    for (const peer of links.connected) if (links.lacksTable(peer)) links.sendTable(peer, { asks: true });
+    for (const peer of links.quarantined) links.sendTable(peer, { asks: true, refusal: this.#reasonFor(peer) });
+    if (record === null || this.#isWriting) return;
+    if (record.rebuilding === self && this.isReplacement && this.#options.isRebuilt())
+      void this.#write({ ...record, rebuilding: null });
+    else if (this.#options.system()?.raft.role === 'leader') this.#grant(record);
+  }
+
+  #follow(): Replacements | null {
+    const system = this.#options.system();
+    if (system === null || system.revision === this.#revision) return this.#record;
+    this.#revision = system.revision;
+    this.#record = readReplacements(system.reader);
+    this.#adopt(this.#record.table);
+    return this.#record;
+  }
+
+  #grant(record: Replacements): void {
+    const { clock, links } = this.#options;
+    const id = this.#claimants.find((peer) => this.#obstacleTo(peer) === null);
+    const folder = id === undefined ? null : links.folderOf(id);
+    if (id === undefined || folder === null) return;
+    // After `kvorum recover` the record may be older than the table that the replicas have adopted.
+    const table = this.#table.epoch > record.table.epoch ? this.#table : record.table;
+    const before = this.#options.admission().foldersOf(id);
+    void this.#write(replaced({ ...record, table }, { id, folder, before }, clock.wallMs()));
+  }
+
+  #obstacleTo(peer: ReplicaId): string | null {
+    const system = this.#options.system();
+    if (system === null || this.#record === null || !system.raft.hasQuorumContact())
+      return 'a majority of the members must be running with intact data directories, and they have no leader';
+    const { voters } = system.memberships.committed.membership;
+    return obstacleTo(this.#record, peer, voters, this.#options.clock.wallMs());
+  }
+
+  #reasonFor(peer: ReplicaId): string {
+    return this.#obstacleTo(peer) ?? 'the members are agreeing on the replacement';
+  }
+
+  /** Stores the record by compare-and-swap. A failure is retried at the next check. */
+  async #write(record: Replacements): Promise<void> {
+    const system = this.#options.system();
+    if (system === null) return;
+    this.#isWriting = true;
+    await submitTo(system, { operations: [replacementsPut(record)] }).catch(() => undefined);
+    this.#isWriting = false;
+  }
+}

@@ -1,0 +1,38 @@
+import type { GroupId, Term } from '../base/brand.js';
+import type { Position } from '../engines/log/log.js';
+import type { IncarnationTable } from '../engines/messages.js';
+import type { Membership } from '../engines/raft/membership.js';
+
+/** The log position that stands in for a member's lost log, and the term below which it follows no leader. */
+export interface RejoinFloor extends Position {
+  readonly ballot: Term;
+}
+
+/** What a member that is being rebuilt knows of its lost state. A leaderless one needs no floor. */
+export interface GroupRebuild {
+  /** Absent until a leader has stated it. */
+  readonly floor?: RejoinFloor;
+  /** The group's initial membership, which no log entry records. Absent until a peer has stated it. */
+  readonly founders?: Membership;
+  /** Set if only this group's data was set aside. Its votes still count, and the floor is the end of its former log. */
+  readonly isFromDamage?: true;
+}
+
+/** The state of self-repair in the file IDENTITY (replica/control/repair/DESIGN.md). */
+export interface RepairRecord {
+  readonly incarnations: IncarnationTable;
+  /** True in a new incarnation until it knows its groups. Every group is then being rebuilt, listed or not. */
+  readonly rebuildsAll: boolean;
+  readonly groups: Readonly<Record<GroupId, GroupRebuild>>;
+  /** The reason for which the next start must set the whole directory aside. */
+  readonly abandoned?: string;
+}
+
+export const NO_REPAIR: RepairRecord = { incarnations: { epoch: 0, replicas: [] }, rebuildsAll: false, groups: {} };
+
+/** True if a value from the file IDENTITY has the shape of a repair record. */
+export function isRepairRecord(value: unknown): value is RepairRecord {
+  const { groups, incarnations, rebuildsAll } = (value ?? {}) as Partial<RepairRecord>;
+  const hasTable = Number.isInteger(incarnations?.epoch) && Array.isArray(incarnations?.replicas);
+  return hasTable && typeof rebuildsAll === 'boolean' && typeof groups === 'object';
+}
