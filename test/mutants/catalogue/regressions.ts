@@ -153,6 +153,14 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'short-chunks-charged-in-full',
+    title: 'the rate limit counts every snapshot chunk as a full one, so a lagging member stays behind for seconds',
+    rule: 'none',
+    plan: 'test/regressions/short-chunks-charged-in-full.json',
+    by: ['convergence'],
+    edits: [edit('replica/groups/common/chunk-streams', 'charge(bytes)', 'charge(256 * 1024)')],
+  },
+  {
     name: 'split-before-placement',
     title: 'a keyspace is split before its partitions are placed, and every replica gets all of them',
     rule: 'none',

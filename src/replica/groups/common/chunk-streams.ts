@@ -1,5 +1,4 @@
 import type { ReplicaId } from '../../../base/brand.js';
-import { LIMITS } from '../../../base/limits.js';
 import type { RateLimiter } from './rate-limiter.js';
 
 /** The unacknowledged chunks per stream: enough to keep a disk busy, few enough to let other messages pass. */
@@ -10,10 +9,17 @@ const WINDOW_CHUNKS = 4;
  */
 const STALL_MS_MAX = 10_000;
 
+export interface SourcedChunk<Chunk> {
+  readonly chunk: Chunk;
+  /** The size of the payload as it is sent. Manifests, ends of tables and compressed or filtered chunks are short. */
+  readonly bytes: number;
+  readonly last: boolean;
+}
+
 /** An immutable snapshot that is read chunk by chunk. */
 export interface ChunkSource<Chunk> {
   /** Returns the chunk at `position`. Called with 0, 1, 2, … until a chunk is the last. */
-  chunk(position: number): { readonly chunk: Chunk; readonly last: boolean };
+  chunk(position: number): SourcedChunk<Chunk>;
   close(): void;
 }
 
@@ -70,9 +76,10 @@ export class ChunkStreams<Chunk, Source extends ChunkSource<Chunk>> {
   #pump(stream: ChunkStream<Chunk, Source>): void {
     const { rateLimiter } = this.#options;
     while (!stream.ended && stream.next - stream.acked <= WINDOW_CHUNKS) {
-      if (rateLimiter?.take(LIMITS.snapshotChunkBytes) === false) return; // `resume` continues later.
+      if (rateLimiter?.maySend() === false) return; // `resume` continues later.
       const position = stream.next++;
-      const { last, chunk } = stream.source.chunk(position);
+      const { bytes, chunk, last } = stream.source.chunk(position);
+      rateLimiter?.charge(bytes);
       stream.ended = last;
       stream.unacked.push({ position, chunk });
       this.#options.send(chunk);

@@ -2,8 +2,8 @@
 const BURST_SECONDS = 0.25;
 
 /**
- * A token bucket for the snapshot bytes that one replica sends during partition moves, over all groups, so that clients
- * keep their bandwidth.
+ * A token bucket for the snapshot bytes that one replica sends of placed partitions, over all groups, so that clients
+ * keep their bandwidth during moves.
  */
 export class RateLimiter {
   readonly #bytesPerSecond: number;
@@ -18,14 +18,17 @@ export class RateLimiter {
     this.#sinceMs = nowMs();
   }
 
-  /** Takes `bytes` from the bucket, or returns false if it is empty. An overdraft delays the next call. */
-  take(bytes: number): boolean {
+  /** True unless the bucket is empty. The size of a chunk is known only once it is read, so it is charged afterwards. */
+  maySend(): boolean {
     const nowMs = this.#nowMs();
     const earned = ((nowMs - this.#sinceMs) / 1000) * this.#bytesPerSecond;
     this.#sinceMs = nowMs;
     this.#bytes = Math.min(this.#bytes + earned, this.#bytesPerSecond * BURST_SECONDS);
-    if (this.#bytes <= 0) return false;
+    return this.#bytes > 0;
+  }
+
+  /** Takes the bytes that were sent from the bucket. An overdraft delays the next chunk. */
+  charge(bytes: number): void {
     this.#bytes -= bytes;
-    return true;
   }
 }

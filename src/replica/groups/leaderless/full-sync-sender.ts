@@ -12,7 +12,7 @@ import type {
 import { vectorOf, type MutableVector } from '../../../engines/leaderless/vector.js';
 import type { ItemSource } from '../../../kv/dotted/types.js';
 import type { RateLimiter } from '../common/rate-limiter.js';
-import { ChunkStreams, type ChunkSource } from '../common/chunk-streams.js';
+import { ChunkStreams, type ChunkSource, type SourcedChunk } from '../common/chunk-streams.js';
 import type { LeaderlessStats } from './stats.js';
 
 /** Maximum concurrent full syncs, each of which pins a state; further members must ask again later. */
@@ -35,12 +35,15 @@ class State implements ChunkSource<Chunk> {
     return this.#items.vector;
   }
 
-  chunk(position: number): { readonly chunk: Chunk; readonly last: boolean } {
+  chunk(position: number): SourcedChunk<Chunk> {
     const items = this.#items.next(LIMITS.snapshotChunkBytes);
-    if (items !== null) return { chunk: { type: 'fullSyncItems', ...this.#head, position, items }, last: false };
+    if (items !== null) {
+      return { chunk: { type: 'fullSyncItems', ...this.#head, position, items }, bytes: items.length, last: false };
+    }
     const { boots, collectedTo, counter } = this.#items;
     const vector = [...this.vector].map(([origin, seq]) => ({ origin, seq, boot: boots.get(origin) ?? 0 }));
-    return { chunk: { type: 'fullSyncEnd', ...this.#head, position, vector, counter, collectedTo }, last: true };
+    const chunk = { type: 'fullSyncEnd', ...this.#head, position, vector, counter, collectedTo } as const;
+    return { chunk, bytes: 0, last: true };
   }
 
   close(): void {

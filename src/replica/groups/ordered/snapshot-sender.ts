@@ -7,7 +7,7 @@ import type { MemberStats } from '../common/stats.js';
 import { BackOff } from './back-off.js';
 import type { RateLimiter } from '../common/rate-limiter.js';
 import { compressChunk, MANIFEST_CHUNK } from '../../../storage/checkpoint/snapshot-chunks.js';
-import { ChunkStreams, type ChunkSource } from '../common/chunk-streams.js';
+import { ChunkStreams, type ChunkSource, type SourcedChunk } from '../common/chunk-streams.js';
 
 /** The backoff between snapshots to a follower that cannot store them, for example on a full disk. */
 const PAUSE_MS = { min: 100, max: 15_000 };
@@ -32,11 +32,11 @@ class Snapshot<Extra extends object> implements ChunkSource<Chunk<Extra>> {
     this.#ahead = source.next(LIMITS.snapshotChunkBytes);
   }
 
-  chunk(sequence: number): { readonly chunk: Chunk<Extra>; readonly last: boolean } {
+  chunk(sequence: number): SourcedChunk<Chunk<Extra>> {
     const data = this.#ahead === null ? new Uint8Array(0) : this.#packs ? compressChunk(this.#ahead) : this.#ahead;
     this.#ahead = this.#ahead === null ? null : this.#source.next(LIMITS.snapshotChunkBytes);
     const last = this.#ahead === null;
-    return { chunk: { ...this.#head, sequence, last, data }, last };
+    return { chunk: { ...this.#head, sequence, last, data }, bytes: data.length, last };
   }
 
   close(): void {
