@@ -7,7 +7,7 @@ import { afterPrefix } from '../../../kv/prefix.js';
 import type { KeyString, KvReader, ScanOptions } from '../../../kv/types.js';
 import { MergedReader } from '../../routing/partitioned/merged-reader.js';
 import { lineageOf } from '../../routing/position/position.js';
-import { frameText, markText } from '../../routing/position/text.js';
+import { frameText, markText, paddedId } from '../../routing/position/text.js';
 import type { Keyspace, Lineage } from '../../router.js';
 import type { Filter } from './filter.js';
 import { hubOf, type Watch, type Watcher, type WatchHub } from './hub.js';
@@ -118,8 +118,9 @@ export class KeyspaceWatch {
   #sink: WatchSink | null = null;
   #stopListening: (() => void) | undefined;
   #unsent: KeyString | null;
-  /** The suffix of every event id, after the marks. */
+  /** The suffix of an event id that is not bare, after the marks. */
   #frame = '';
+  #isBare = false;
   #isBlocked = false;
   #isStepping = false;
   #wasLed = true;
@@ -184,7 +185,10 @@ export class KeyspaceWatch {
   }
 
   get #id(): string {
-    return this.#marks.join(',') + this.#frame;
+    const marks = this.#marks.join(',');
+    if (!this.#isBare) return marks + this.#frame;
+    if (this.#options.partition === undefined) return marks;
+    return paddedId(marks, this.#lineage.partitions) ?? marks + this.#frame;
   }
 
   /** Advances the id to the revisions that have been processed, including those without watched changes. */
@@ -195,7 +199,7 @@ export class KeyspaceWatch {
     const count = this.#marks.length;
     // Older replicas accept only bare ids, which cannot express an unfinished state or a partition that has children.
     const needsFrame = this.#unsent !== null || (isOfPartition && (count > 1 || this.#isSplit));
-    const isBare = !needsFrame && keyspace.lineage?.hasOlderPeers !== false;
+    this.#isBare = !needsFrame && keyspace.lineage?.hasOlderPeers !== false;
     const { history } = lineageOf(keyspace);
     const frame = {
       history,
@@ -204,7 +208,7 @@ export class KeyspaceWatch {
       isOfPartition,
       unsent: this.#unsent,
     };
-    this.#frame = isBare ? '' : frameText(frame, count);
+    this.#frame = frameText(frame, count);
   }
 
   #report(): void {

@@ -50,17 +50,35 @@ export function findStart(
   const id = after === undefined ? null : parseId(after);
   const refusal = after !== undefined && id === null ? foreignId() : contradiction(request);
   if (refusal !== null) return fail(refusal);
-  const position = id === null ? null : positionOf(id);
+  const position = id === null ? null : positionOf(id, request);
   const layout = { history: null, partitions: request.partitions ?? 1, marks: new Map() };
+  const refuse = (error: KvorumError): void =>
+    confirmLayout(keyspace, (isSame) => (isSame ? fail(error) : findStart(request, done, fail)), fail);
   const begin = (marks: Marks | null): void => {
     const start = startAt(request, id, marks);
-    if (start instanceof KvorumError) fail(start);
+    if (start instanceof KvorumError) refuse(start);
     else done(parentStart(request, position, start) ?? start);
   };
-  // A bare id with more marks than there are partitions is of another keyspace, unless a split arrives in time.
-  const refuse = (error: KvorumError): void => fail(id?.frame === null ? foreignId() : error);
-  const locateId = (): void => (position === null ? begin(null) : reach(keyspace, position, begin, refuse));
+  // A bare id of more partitions than there are is of another keyspace, unless this replica has missed a split.
+  const unreached = (error: KvorumError): void =>
+    id?.frame === null && error.code === 'dependencies_not_satisfied' ? refuse(foreignId()) : fail(error);
+  const locateId = (): void => (position === null ? begin(null) : reach(keyspace, position, begin, unreached));
   reach(keyspace, layout, locateId, fail);
+}
+
+/**
+ * Confirms that this replica has missed no split, on which a final refusal would be wrong. Every parent stops serving
+ * reads before a split is done, so one read shows it. `isSame` is false if a split has arrived meanwhile.
+ */
+function confirmLayout(keyspace: Keyspace, done: (isSame: boolean) => void, fail: (error: KvorumError) => void): void {
+  const { partitions } = lineageOf(keyspace);
+  const group = keyspace.partitions?.groups[0] ?? keyspace;
+  const waiter = {
+    onReadable: () => done(lineageOf(keyspace).partitions === partitions),
+    onError: (_token: number, error: KvorumError) => fail(error),
+  };
+  if (group.can.writeQuorum) group.read('bounded', waiter, 0, { maxStalenessMs: 0 });
+  else group.read('linearizable', waiter, 0);
 }
 
 function reach(
@@ -86,14 +104,14 @@ function contradiction({ from, partition, partitions, state }: WatchRequest): Kv
   );
 }
 
-/** Converts an id to a position; null for a bare id with one mark, which does not name its partition. */
-function positionOf({ frame, marks }: PositionId): Position | null {
-  if (frame === null && marks.length === 1) return null;
-  return {
-    history: frame?.history ?? null,
-    partitions: frame?.partitions ?? marks.length,
-    marks: new Map(marks.map((mark, at) => [(frame?.first ?? 0) + at, mark])),
-  };
+/** Converts an id to a position; null for a bare id with one mark, unless its partition and their count are known. */
+function positionOf({ frame, marks, partitions }: PositionId, request: WatchRequest): Position | null {
+  const from = (first: number): Marks => new Map(marks.map((mark, at) => [first + at, mark]));
+  if (frame !== null) return { history: frame.history, partitions: frame.partitions, marks: from(frame.first) };
+  if (marks.length > 1) return { history: null, partitions: marks.length, marks: from(0) };
+  if (partitions === undefined || request.partition === undefined) return null;
+  const first = Math.floor((request.partition * partitions) / (request.partitions ?? partitions));
+  return { history: null, partitions, marks: from(first) };
 }
 
 function startAt(request: WatchRequest, id: PositionId | null, located: Marks | null): WatchStart | KvorumError {
@@ -150,6 +168,7 @@ function rangeOf(
   const { partitions } = keyspace;
   const layout = partitions?.groups.length ?? 1;
   if (partition !== undefined) {
+    if (named === undefined && mayBeOfParent(id, keyspace, partition)) return unknownLayout();
     const base = named ?? layoutOfPartition(id) ?? layout;
     if (partition < base) return { first: (partition * layout) / base, count: layout / base };
     return new KvorumError('bad_request', `The keyspace ${keyspace.name} has no partition ${partition} of ${base}`);
@@ -164,8 +183,23 @@ function rangeOf(
 function layoutOfPartition(id: PositionId | null): number | undefined {
   if (id === null) return undefined;
   const { frame, marks } = id;
-  if (frame === null) return marks.length > 1 ? marks.length : undefined;
+  if (frame === null) return marks.length > 1 ? marks.length : id.partitions;
   return frame.isOfPartition ? frame.partitions / marks.length : frame.partitions;
+}
+
+/**
+ * Whether an id without a partition count, as versions before 0.4 issue it, may be from before a recent split. The
+ * partition's number then stands for other keys than it does now.
+ */
+function mayBeOfParent(id: PositionId | null, { lineage }: Keyspace, partition: number): boolean {
+  return id !== null && layoutOfPartition(id) === undefined && partition < (lineage?.parents?.groups.length ?? 0);
+}
+
+function unknownLayout(): KvorumError {
+  return new KvorumError(
+    'bad_request',
+    'The keyspace was split, and the id does not tell whether it is from before that: set partitions to the number of partitions that partition refers to',
+  );
 }
 
 function foreignId(): KvorumError {

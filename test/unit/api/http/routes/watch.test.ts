@@ -135,8 +135,8 @@ t.test('a keyspace with partitions', async (t) => {
   t.match(await rest.next(), { id: '2,1' });
   rest.response.destroy();
   const one = await open(`${url}/keyspaces/placed/watch?prefix=&partition=1&from=1`);
-  t.match(await one.next(), { id: '0' });
-  t.match(await one.next(), { id: '1', data: /\{b\}1/ });
+  t.equal((await one.next())?.['id'], '0000', 'three zeros stand for four partitions');
+  t.match(await one.next(), { id: '0001', data: /\{b\}1/ });
   one.response.destroy();
 
   const other = await open(`${url}/keyspaces/placed/watch?prefix=&partition=2`);
