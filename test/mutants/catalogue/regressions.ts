@@ -143,6 +143,17 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [edit('replica/groups/leaderless/transfers', 'if (this.finishing)', 'if (false)')],
   },
   {
+    name: 'partition-watched-beside-an-old-release',
+    title: 'beside a replica of release 0.2, the event ids of one partition lack the partition count',
+    rule: 'none',
+    plan: 'test/regressions/partition-watched-beside-an-old-release.json',
+    by: ['true-refusal', 'watch-complete', 'watch-own-keys'],
+    edits: [
+      edit('replica/streams/watch/keyspace-watch', 'paddedId(marks, this.#lineage.partitions)', 'marks'),
+      edit('replica/streams/watch/start', 'named === undefined && mayBeOfParent(id, keyspace, partition)', 'false'),
+    ],
+  },
+  {
     name: 'rebalanced-while-split',
     title: 'a rebalance plans moves for the partitions of a keyspace that is being split',
     rule: 'none',
@@ -151,6 +162,14 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
       edit('replica/control/placement-control', 'throw isSplitting(splitting);', ';'),
       edit('replica/control/placement-control', 'throw isSplitting(record);', ';'),
     ],
+  },
+  {
+    name: 'short-chunks-charged-in-full',
+    title: 'the rate limit counts every snapshot chunk as a full one, so a lagging member stays behind for seconds',
+    rule: 'none',
+    plan: 'test/regressions/short-chunks-charged-in-full.json',
+    by: ['convergence'],
+    edits: [edit('replica/groups/common/chunk-streams', 'charge(bytes)', 'charge(256 * 1024)')],
   },
   {
     name: 'split-before-placement',
