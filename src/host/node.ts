@@ -24,7 +24,9 @@ import { PubSub } from '../replica/streams/pubsub/pubsub.js';
 import { leaderWaitMsOf } from '../replica/groups/common/parked.js';
 import { Replica } from '../replica/loop/replica.js';
 import { SYSTEM_GROUP } from '../replica/control/system/records.js';
-import { openMemoryStorage, openStorage } from '../storage/index.js';
+import { openRepairing, RestartToRepair } from '../replica/control/repair/directory.js';
+import type { StorageOptions } from '../storage/disk-storage.js';
+import { openMemoryStorage } from '../storage/index.js';
 import type { Storage } from '../storage/storage.js';
 import { Certificates } from '../tls/certificates.js';
 import type { Transport } from '../transport/transport.js';
@@ -73,13 +75,15 @@ export interface ReplicaNode {
 
 /** Starts one replica. On failure, closes everything it has opened and rejects with a KvorumError. */
 export async function startNode(options: NodeOptions): Promise<ReplicaNode> {
-  const closers: (() => Promise<void>)[] = [];
   const journal = new Journal(options.replica, options.clock ?? systemClock);
-  try {
-    return await start({ ...options, logger: journal.tee(options.logger) }, journal, closers);
-  } catch (error) {
-    for (const close of closers.reverse()) await close().catch(() => undefined);
-    throw error;
+  for (;;) {
+    const closers: (() => Promise<void>)[] = [];
+    try {
+      return await start({ ...options, logger: journal.tee(options.logger) }, journal, closers);
+    } catch (error) {
+      for (const close of closers.reverse()) await close().catch(() => undefined);
+      if (!(error instanceof RestartToRepair)) throw error; // Each such attempt has recorded data to set aside.
+    }
   }
 }
 
@@ -118,7 +122,18 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const metrics = createMetrics({ replica: config.id });
   closers.push(async () => metrics.close());
   const restarts = options.restarts ?? 0;
-  const parts = { topology, replica, storage, transport: replica.transport, metrics, logger, space, heap, certificates, restarts };
+  const parts = {
+    topology,
+    replica,
+    storage,
+    transport: replica.transport,
+    metrics,
+    logger,
+    space,
+    heap,
+    certificates,
+    restarts,
+  };
   const warnings = new Warnings(parts);
   closers.push(async () => warnings.close());
   const router = new NodeRouter({ ...parts, warnings, firstUser });
@@ -255,7 +270,7 @@ function openCertificates(
 function openReplicaStorage({ clock, topology, replica, logger }: NodeOptions): Promise<Storage> {
   const identity = { cluster: topology.cluster, replica };
   if (topology.memory) return openMemoryStorage({ identity });
-  return openStorage({
+  const options: StorageOptions = {
     dir: join(topology.dataDir, replica),
     identity,
     layouts: topology.keyspaces,
@@ -265,7 +280,8 @@ function openReplicaStorage({ clock, topology, replica, logger }: NodeOptions): 
     checkpointFilesMax: checkpointFilesMax(topology, openFilesLimit()),
     ...(clock === undefined ? {} : { clock }),
     logger: (event, fields) => logger.info(event, fields),
-  });
+  };
+  return openRepairing(options, topology, logger);
 }
 
 function summarise(storage: Storage, tookMs: number): RecoverySummary {

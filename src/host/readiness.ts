@@ -61,7 +61,8 @@ export function repairChecks({ isNewIncarnation, rebuilding, waitsBecause }: Rep
   if (waitsBecause !== null) return failed(`the empty data directory waits to be admitted: ${waitsBecause}`);
   if (!isNewIncarnation) return [];
   const lost = rebuilding.find(({ isOnlyCopy, waitsForPeers }) => isOnlyCopy && waitsForPeers);
-  if (lost !== undefined) return failed(`${lost.group} had its only copy on the lost disk: drop its keyspace, and restore it`);
+  if (lost !== undefined)
+    return failed(`${lost.group} had its only copy on the lost disk: drop its keyspace, and restore it`);
   const waiting = rebuilding.find(({ waitsForPeers }) => waitsForPeers);
   const why = waiting === undefined ? '' : `; ${waiting.group} waits for a quorum of its other members`;
   return failed(`rebuilding from the other replicas, groups left: ${rebuilding.length}${why}`);

@@ -9,7 +9,7 @@ export class DirectoryDamage extends KvorumError {}
  * True if `openStorage` failed because the WAL or IDENTITY is damaged or missing. False for the directory of another
  * replica or cluster, a newer format, a lock, a changed layout and a failure of the machine.
  */
-export function isDirectoryDamage(error: unknown): boolean {
+export function isDirectoryDamage(error: unknown): error is DirectoryDamage {
   return error instanceof DirectoryDamage;
 }
 

@@ -16,6 +16,8 @@ export interface GroupRebuild {
   readonly founders?: Membership;
   /** Set if only this group's data was set aside. Its votes still count, and the floor is the end of its former log. */
   readonly isFromDamage?: true;
+  /** Set until the damaged data has been set aside. */
+  readonly mustSetAside?: true;
 }
 
 /** The state of self-repair in the file IDENTITY (replica/control/repair/DESIGN.md). */

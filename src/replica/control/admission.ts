@@ -223,7 +223,14 @@ export class ClusterAdmission {
     const seen = [...this.#directories].flatMap(([id, folder]) => (voters.has(id) ? [{ id, folder }] : []));
     const folders = [...(this.#bootstrap?.prepared ?? []), ...seen];
     const former = this.#bootstrap?.removed ?? [];
-    return { topology: this.#options.topology, folders, memberships, introductions: this.#introductions.list, former, incarnations: this.#options.storage.repair.incarnations };
+    return {
+      topology: this.#options.topology,
+      folders,
+      memberships,
+      introductions: this.#introductions.list,
+      former,
+      incarnations: this.#options.storage.repair.incarnations,
+    };
   }
 
   /**

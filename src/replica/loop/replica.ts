@@ -145,8 +145,9 @@ export class Replica implements ReplicaView {
     }
     this.#idleTicks.watchLinks(topology.keyspaces);
     if (system !== null) this.system = this.#createSystemGroup(system, members);
-    options.storage.onDamaged(({ error, foundBy }) => {
-      if (foundBy === 'compaction') this.#fail(error);
+    options.storage.onDamaged(({ error, foundBy, group }) => {
+      // A store that no longer compacts would stall its writes.
+      if (!this.repair.onDamaged(group, error) && foundBy === 'compaction') this.#fail(error);
     });
     options.storage.onFailed((cause) => {
       const isDamage = isKvorumError(cause) && cause.code === 'checkpoint_corrupt';

@@ -2,7 +2,7 @@ import { assert, assertDefined } from '../../base/assert.js';
 import { groupId, parseGroupId, type GroupId, type ReplicaId, type Revision } from '../../base/brand.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
-import { PartitionedKeyspace } from './partitioned/keyspace.js';
+import { PartitionedKeyspace, type PartitionKeyspace } from './partitioned/keyspace.js';
 import type { Keyspace } from '../router.js';
 import { groupsCreatedAt, groupsOfRecord, type PlacedRecord } from '../control/system/records.js';
 import type { Lineages } from './lineages.js';
@@ -27,6 +27,8 @@ interface Entry {
   created: Revision | null;
   /** Whether the record says that a split is holding writes. */
   isHeld: boolean;
+  /** The groups of a keyspace that every replica holds, and their members as of the last target; null if forwarded. */
+  local: { readonly config: KeyspaceConfig; readonly ids: readonly GroupId[]; readonly members: readonly unknown[] };
 }
 
 /** The keyspaces of a replica: those of its topology, and those with a record in the system group. */
@@ -67,7 +69,34 @@ export class KeyspaceTable {
       lineage: this.#options.lineages.track(config),
     };
     const keyspace = new RoutedKeyspace(placed?.keyspace ?? this.#ofGroups(config, ids), routing);
-    return { keyspace, placed, partitions: config.partitions, created, isHeld: false };
+    return {
+      keyspace,
+      placed,
+      partitions: config.partitions,
+      created,
+      isHeld: false,
+      local: this.#localOf(config, ids),
+    };
+  }
+
+  #localOf(config: KeyspaceConfig, ids: readonly GroupId[]): Entry['local'] {
+    const { members, repair } = this.#options.replica;
+    return { config, ids, members: ids.map((group) => (repair.serves(group) ? members.get(group) : null)) };
+  }
+
+  /** Updates the table after a repair has replaced a member, or a member has begun or ceased to serve. */
+  followRepair(): void {
+    for (const entry of [...this.#ofTopology.values(), ...this.#created.values()]) {
+      const { config, ids, members } = entry.local;
+      if (entry.placed !== null) {
+        if (entry.placed.record !== null) entry.placed.follow(entry.placed.record);
+        continue;
+      }
+      entry.local = this.#localOf(config, ids);
+      if (entry.local.members.some((member, at) => member !== members[at]))
+        entry.keyspace.retarget(this.#ofGroups(config, ids));
+    }
+    this.#options.lineages.follow();
   }
 
   /** Updates the table after the records or this replica's members have changed. */
@@ -100,6 +129,7 @@ export class KeyspaceTable {
     entry.isHeld = record.splitting?.isHeld === true;
     if (entry.partitions !== partitions) {
       entry.partitions = partitions;
+      entry.local = this.#localOf(config, groupsOfRecord(record));
       const target = entry.placed?.keyspace ?? this.#ofGroups(config, groupsOfRecord(record));
       keyspace.release(target, () => (target.partitions?.groups ?? [target]).every(takesWrites));
     } else if (wasHeld && !entry.isHeld) {
@@ -143,6 +173,7 @@ export class KeyspaceTable {
     if (entry === undefined) return [];
     if (entry.placed !== null) return entry.placed.holders(group);
     const own = this.#unplacedGroup(entry, group);
+    if (this.#options.replica.members.has(group) && own === null) return this.#options.replica.cluster.ids;
     return own?.admin?.memberships().latest.membership.voters ?? [];
   }
 
@@ -150,13 +181,20 @@ export class KeyspaceTable {
    * Finds a partition that every replica holds; null if `group` belongs to another layout or creation of the keyspace.
    */
   #unplacedGroup({ keyspace }: Entry, group: GroupId): Keyspace | null {
-    if (!this.#options.replica.members.has(group)) return null;
-    return keyspace.partitions?.groups[parseGroupId(group).partition] ?? null;
+    const { members, repair } = this.#options.replica;
+    if (!members.has(group) || !repair.serves(group)) return null;
+    return keyspace.partitions?.groups[parseGroupId(group).partition] ?? keyspace.target;
+  }
+
+  #ofGroup(config: KeyspaceConfig, group: GroupId): PartitionKeyspace {
+    const local = this.#options.groups.create(config, group);
+    if (this.#options.replica.repair.serves(group)) return local;
+    return Object.assign(this.#options.remote(config, group), { admin: local.admin });
   }
 
   /** Builds a keyspace whose groups are all local. */
   #ofGroups(config: KeyspaceConfig, ids: readonly GroupId[]): Keyspace {
-    const [first, ...others] = ids.map((group) => this.#options.groups.create(config, group));
+    const [first, ...others] = ids.map((group) => this.#ofGroup(config, group));
     assert(first !== undefined, () => `keyspace ${config.name} has a group`);
     if (others.length === 0) return first;
     if (!first.can.writeQuorum) return new PartitionedKeyspace(config, [first, ...others]);

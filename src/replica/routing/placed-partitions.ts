@@ -54,7 +54,8 @@ export class PlacedPartitions {
     this.record = record;
     for (const [partition, id] of ids.entries()) {
       const group = groupBetween(record, partition, replica.self);
-      const isHeld = replica.members.has(group) && replica.system?.holds(group) === true;
+      const isHeld =
+        replica.members.has(group) && replica.system?.holds(group) === true && replica.repair.serves(group);
       if (!isHeld) this.#own.delete(id);
       else if (this.#own.get(id)?.group !== group) {
         this.#own.set(id, { group, keyspace: groups.create(record.config, group) });

@@ -97,6 +97,7 @@ export class ReplicaKeyspaces {
         });
       },
     });
+    replica.onRepairChanged = () => this.table.followRepair();
     if (replica.system !== null)
       this.system = this.#followSystem(replica.system, groups.createSystem(replica.system), forwarder);
   }

@@ -82,6 +82,12 @@ export class RoutedKeyspace implements Keyspace {
     return this.#held !== null;
   }
 
+  /** Switches to other members of the same groups, after a repair. */
+  retarget(target: Keyspace): void {
+    target.defaultConsistency = this.#target.defaultConsistency;
+    this.#target = target;
+  }
+
   /** Holds back new writes until `release`. */
   hold(): void {
     this.#stopWaiting();

@@ -127,7 +127,14 @@ export class IncarnationLinks extends WrappedTransport {
   }
 
   #envelope(to: ReplicaId, fields: Partial<IncarnationsMessage>): Envelope {
-    const head = { type: 'incarnations', from: this.#options.self, to, asks: false, claims: false, refusal: '' } as const;
+    const head = {
+      type: 'incarnations',
+      from: this.#options.self,
+      to,
+      asks: false,
+      claims: false,
+      refusal: '',
+    } as const;
     return { group: GROUP, message: { ...head, ...this.#options.table(), ...fields } };
   }
 

@@ -133,6 +133,17 @@ export class Rebuilds {
     let rebuild: GroupRebuild = { isFromDamage: true, ...(end !== null && { floor: end }) };
     if (end !== null && this.isRebuilding(group))
       rebuild = known.floor === undefined ? known : { ...known, floor: laterOf(known.floor, end) };
+    this.#record({ ...groups, [group]: { ...rebuild, mustSetAside: true } });
+  }
+
+  mustSetAside(group: GroupId): boolean {
+    return this.#options.storage.repair.groups[group]?.mustSetAside === true;
+  }
+
+  /** Records that the member's data has been set aside. Throws storage_failed. */
+  onSetAside(group: GroupId): void {
+    const { groups } = this.#options.storage.repair;
+    const { mustSetAside: _, ...rebuild } = groups[group] ?? {};
     this.#record({ ...groups, [group]: rebuild });
   }
 

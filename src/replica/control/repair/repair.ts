@@ -1,6 +1,6 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import type { EngineMessage, RebuildMessage } from '../../../engines/messages.js';
 import { REPAIR_LEVEL } from '../../../kv/feature-level.js';
@@ -15,6 +15,7 @@ import type { ClusterLevel } from '../cluster-level.js';
 import { SYSTEM_GROUP } from '../system/records.js';
 import type { SystemGroup } from '../system/system-group.js';
 import { DamagedCopies } from './damaged-copies.js';
+import { RestartToRepair } from './directory.js';
 import { Donor } from './donor.js';
 import { IncarnationLinks } from './incarnation-links.js';
 import { Rebuilds, type RequestFields } from './rebuilds.js';
@@ -71,7 +72,8 @@ export class Repair {
     const { clock, members } = host;
     const prng = options.prng.fork('repair');
     const ask = (group: GroupId, fieldsFor: (peer: ReplicaId) => RequestFields): void => {
-      for (const to of this.links.connected) host.send(group, { type: 'rebuildRequest', from: self, to, ...fieldsFor(to) });
+      for (const to of this.links.connected)
+        host.send(group, { type: 'rebuildRequest', from: self, to, ...fieldsFor(to) });
     };
     const shared = { self, members, storage, clock, prng, logger, ask, onChanged: () => host.onChanged() };
     this.links = new IncarnationLinks(options.transport, {
@@ -92,7 +94,8 @@ export class Repair {
       onAdmitting: () => host.level().raiseTo(REPAIR_LEVEL),
       onAdopted: (replaced) => this.#onAdopted(replaced),
       onRetired: () => {
-        if (topology.repair.auto) host.onFailed(this.#abandon('the cluster has replaced this data directory by another one'));
+        if (topology.repair.auto)
+          host.onFailed(this.#abandon('the cluster has replaced this data directory by another one'));
       },
     });
     this.#rebuilds = new Rebuilds({
@@ -168,6 +171,7 @@ export class Repair {
 
   /** Creates a member. If its stored data is damaged and can be repaired, sets that aside and creates an empty one. */
   open(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
+    if (this.#rebuilds.mustSetAside(group)) return this.#createEmpty(group, config, start);
     try {
       return this.#create(group, config, start);
     } catch (error) {
@@ -177,7 +181,17 @@ export class Repair {
       if (group === SYSTEM_GROUP) throw this.#abandon(error.message);
       const isOrdered = config.engine === 'raft' || config.engine === 'semisync';
       this.#rebuilds.begin(group, isOrdered ? endOf(storage.log.recovered.get(group)) : null);
+      // A store closes asynchronously, so one that has opened is set aside by the next start.
+      if (this.#hasMark(group)) throw new RestartToRepair(error.message);
       return this.#createEmpty(group, config, start);
+    }
+  }
+
+  #hasMark(group: GroupId): boolean {
+    try {
+      return this.#options.storage.checkpoint(group, 'none').mark !== null;
+    } catch {
+      return false; // The store does not open.
     }
   }
 
@@ -189,6 +203,7 @@ export class Repair {
 
   #createEmpty(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
     this.#options.storage.setAside(group);
+    this.#rebuilds.onSetAside(group);
     this.#options.logger.warn('group_set_aside', { group });
     this.#damaged.end(group);
     this.#host.forget(group);
@@ -214,10 +229,12 @@ export class Repair {
     });
   }
 
-  /** Notes that the local copy of a group is damaged, or differs from that of the majority. */
-  onDamaged(group: GroupId, error: KvorumError): void {
+  /** Notes that the local copy of a group is damaged. Returns whether it will be replaced once a peer has a sound one. */
+  onDamaged(group: GroupId, error: KvorumError): boolean {
     this.#damaged.report(group, error);
     this.#host.wake();
+    const member = this.#host.members.get(group);
+    return this.isOn && (member === undefined || this.#copiesOf(member) > 1);
   }
 
   /** Confines an error to the member of `group` if it is repairable damage; returns whether it did. */
@@ -249,7 +266,7 @@ export class Repair {
   #abandon(reason: string): KvorumError {
     const { self, storage } = this.#options;
     storage.recordRepair({ ...storage.repair, abandoned: reason });
-    return new KvorumError('storage_failed', `${self} sets its data aside, and restarts empty: ${reason}`);
+    return new RestartToRepair(`${self} sets its data aside, and restarts empty: ${reason}`);
   }
 
   #onAdopted(replaced: readonly ReplicaId[]): void {

@@ -30,7 +30,11 @@ export function factorOf({ copies, perRegion }: PlacementConfig, candidates: rea
 }
 
 /** The number of replicas that hold each partition of a keyspace, in a cluster of `replicas`. */
-export function copiesOf({ placement }: KeyspaceConfig, replicas: number, topology: Pick<Topology, 'replicas'>): number {
+export function copiesOf(
+  { placement }: KeyspaceConfig,
+  replicas: number,
+  topology: Pick<Topology, 'replicas'>,
+): number {
   if (placement === undefined) return replicas;
   return placement.copies * (placement.perRegion ? new Set(topology.replicas.map(({ region }) => region)).size : 1);
 }

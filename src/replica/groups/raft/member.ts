@@ -4,7 +4,12 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { RaftStatus } from '../../../engines/engine.js';
 import type { RaftEffects, RaftEvent, RaftOptions } from '../../../engines/raft/events.js';
 import { createRaft, type Raft } from '../../../engines/raft/index.js';
-import { UNKNOWN_MEMBERSHIP, type Membership, type MembershipPair, type PlacedMembership } from '../../../engines/raft/membership.js';
+import {
+  UNKNOWN_MEMBERSHIP,
+  type Membership,
+  type MembershipPair,
+  type PlacedMembership,
+} from '../../../engines/raft/membership.js';
 import type { ForwardProposal, RaftMessage } from '../../../engines/raft/messages.js';
 import { majorityOf } from '../../../engines/raft/quorum.js';
 import type { EngineMessage } from '../../../engines/messages.js';

@@ -14,11 +14,7 @@ type Recovered = SemisyncOptions['recovered'];
  * Builds the semisync engine's recovered state from a group's checkpoint and log (ordered/recover.ts). The hard state
  * stays unchanged.
  */
-export function reconcile(
-  group: GroupId,
-  log: RecoveredGroup | undefined,
-  mark: CheckpointMark | null,
-): Recovered {
+export function reconcile(group: GroupId, log: RecoveredGroup | undefined, mark: CheckpointMark | null): Recovered {
   const hardState = log?.hardState ?? null;
   const { restarted: _, entries, ...recovered } = recoverLog(group, log, mark, readVote(hardState).rebuilding);
   return {

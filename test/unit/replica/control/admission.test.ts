@@ -14,6 +14,7 @@ import type {
   Transport,
   IntroducedMember,
 } from '../../../../src/transport/transport.js';
+import { NO_REPAIR } from '../../../../src/storage/repair-record.js';
 
 /** Introductions, as n3 gets them: bootstrapped with n1 and n2, and down while others joined. */
 const [N1, N2, N3, N4] = ['n1', 'n2', 'n3', 'n4'].map(replicaId) as [ReplicaId, ReplicaId, ReplicaId, ReplicaId];
@@ -129,6 +130,8 @@ function storageOf(record: BootstrapRecord | null, folder: string | null): Stora
     recordFeatureLevel: () => undefined,
     peerHeapsMiB: {},
     recordPeerHeaps: () => undefined,
+    repair: NO_REPAIR,
+    recordRepair: () => undefined,
     onDamaged: () => undefined,
     closeCheckpoint: () => Promise.resolve(),
     setAside: () => undefined,

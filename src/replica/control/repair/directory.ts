@@ -1,0 +1,68 @@
+import { join } from 'node:path';
+import { KvorumError } from '../../../base/errors/error.js';
+import type { Logger } from '../../../base/logger.js';
+import { votes } from '../../../cluster/placement.js';
+import type { Topology } from '../../../config/topology.js';
+import { DATA_DIR } from '../../../storage/data-directory.js';
+import type { StorageOptions } from '../../../storage/disk-storage.js';
+import { namesIn } from '../../../storage/file-system.js';
+import { isDirectoryDamage, openStorage, setAsideDirectory } from '../../../storage/index.js';
+import { nodeFileSystem } from '../../../storage/node-file-system.js';
+import { NO_REPAIR } from '../../../storage/repair-record.js';
+import type { Storage } from '../../../storage/storage.js';
+
+/** Stops a replica whose next start continues a repair. The repair record says how. */
+export class RestartToRepair extends KvorumError {
+  constructor(detail: string) {
+    super('storage_failed', detail);
+  }
+}
+
+/**
+ * Opens a replica's data directory. With `repair.auto`, one that was abandoned, or whose WAL or IDENTITY is damaged, is
+ * set aside first: any group's votes may be gone, so the replica must become a new incarnation.
+ */
+export async function openRepairing(options: StorageOptions, topology: Topology, logger: Logger): Promise<Storage> {
+  const found = await openOrExplain(options, topology);
+  if (typeof found === 'string') {
+    const path = setAsideDirectory({ ...options, reason: found });
+    logger.error('data_dir_set_aside', { path, detail: found });
+  }
+  const storage = typeof found === 'string' ? await openStorage(options) : found;
+  try {
+    if (isSuccessor(storage, options)) markSuccessor(storage, topology);
+    return storage;
+  } catch (error) {
+    await storage.close();
+    throw error;
+  }
+}
+
+/** Opens the directory, or returns why it must be set aside. */
+async function openOrExplain(options: StorageOptions, topology: Topology): Promise<Storage | string> {
+  try {
+    const storage = await openStorage(options);
+    const { abandoned } = storage.repair;
+    if (abandoned === undefined) return storage;
+    await storage.close();
+    return abandoned;
+  } catch (error) {
+    // With fewer replicas, the others are no majority that could admit a new incarnation.
+    const hasPeers = topology.replicas.length >= (votes(topology) ? 3 : 2);
+    if (topology.repair.auto && hasPeers && isDirectoryDamage(error)) return error.message;
+    throw error;
+  }
+}
+
+/** Whether a new directory takes the place of one that was set aside, perhaps before a crash. */
+function isSuccessor({ formation, log, repair }: Storage, { dir, fs = nodeFileSystem }: StorageOptions): boolean {
+  if (formation !== null || repair !== NO_REPAIR || log.recovered.size > 0) return false;
+  return namesIn(fs, join(dir, DATA_DIR.setAside)).some((name) => name.endsWith('-all'));
+}
+
+/** Keeps replicas that have all set their data aside from serving as a new, empty cluster. */
+function markSuccessor(storage: Storage, topology: Topology): void {
+  if (!votes(topology)) return storage.recordRepair({ ...NO_REPAIR, rebuildsAll: true });
+  const refused = 'its earlier data is in the directory set-aside, and only an existing cluster can replace it';
+  storage.recordBootstrap({ prepared: [], formed: false, joining: false, refused });
+}
