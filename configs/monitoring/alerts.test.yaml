@@ -12,7 +12,23 @@ tests:
       - { series: 'kvorum_client_refused_total{code="disk_full", replica="n1", api="http"}', values: '0+30x30' }
       - { series: 'kvorum_client_refused_total{code="bad_request", replica="n2", api="http"}', values: '0+30x30' }
       - { series: 'kvorum_warning{name="slow_disk", replica="n2"}', values: '1x40' }
+      - { series: 'kvorum_repair_groups{state="damaged", replica="n2"}', values: '1x12' }
+      - { series: 'kvorum_repair_rebuilt_total{replica="n1"}', values: '0 0 1x10' }
     alert_rule_test:
+      - eval_time: 3m
+        alertname: KvorumCopyDamaged
+        exp_alerts:
+          - exp_labels: { severity: page, replica: n2, state: damaged }
+            exp_annotations:
+              summary: 'n2 has damaged data that is not being repaired'
+              action: 'kvorum doctor says whether repair.auto is off, or no replica has a sound copy'
+      - eval_time: 3m
+        alertname: KvorumCopyRebuilt
+        exp_alerts:
+          - exp_labels: { severity: ticket, replica: n1 }
+            exp_annotations:
+              summary: 'n1 has lost data, and rebuilds it from other replicas'
+              action: 'Check its disk. Its log has the cause (damage_found, replica_replaced)'
       - eval_time: 1m
         alertname: KvorumReplicaDown
         exp_alerts: []
@@ -22,7 +38,7 @@ tests:
           - exp_labels: { severity: page, job: kvorum, instance: 'n3:8101' }
             exp_annotations:
               summary: 'Replica n3:8101 does not answer'
-              action: 'Start it. When its disk is lost, replace it: docs/operations.md'
+              action: 'Start it, if need be with an empty disk: docs/operations.md'
       - eval_time: 3m
         alertname: KvorumNoLeader
         exp_alerts:

@@ -8,7 +8,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Replica {{ $labels.instance }} does not answer'
-          action: 'Start it. When its disk is lost, replace it: docs/operations.md'
+          action: 'Start it, if need be with an empty disk: docs/operations.md'
       - alert: KvorumNoLeader
         expr: min by (keyspace) (kvorum_raft_has_leader) == 0 or min by (keyspace) (kvorum_semisync_has_leader) == 0
         for: 30s
@@ -43,6 +43,19 @@ groups:
         annotations:
           summary: 'Replicas hold different data of keyspace {{ $labels.keyspace }} at the same position'
           action: 'A disk or memory is faulty. Replace the replica that the log names (integrity_mismatch)'
+      - alert: KvorumCopyDamaged
+        expr: kvorum_repair_groups{state="damaged"} > 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.replica }} has damaged data that is not being repaired'
+          action: 'kvorum doctor says whether repair.auto is off, or no replica has a sound copy'
+      - alert: KvorumCopyRebuilt
+        expr: increase(kvorum_repair_rebuilt_total[1h]) > 0 or kvorum_repair_groups{state="rebuilding"} > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.replica }} has lost data, and rebuilds it from other replicas'
+          action: 'Check its disk. Its log has the cause (damage_found, replica_replaced)'
       - alert: KvorumWarning
         expr: kvorum_warning == 1
         for: 10m

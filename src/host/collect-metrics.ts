@@ -45,6 +45,7 @@ export function collectReplicaMetrics(metrics: Metrics, sources: MetricSources):
     for (const link of transport.status()) collectLink(sink, link);
     for (const info of sources.certificates?.infos ?? []) collectCertificate(sink, info);
     if (storage.runStats !== undefined) collectRuns(sink, storage.runStats());
+    collectRepair(sink, replica, storage);
     sink.set('kvorum_wal_appends_total', replica.stats.logAppends);
     sink.set('kvorum_wal_bytes', storage.log.bytes);
     sink.set('kvorum_wal_stalled_seconds', storage.log.stalledMs() / 1000);
@@ -58,6 +59,14 @@ export function collectReplicaMetrics(metrics: Metrics, sources: MetricSources):
     }
     sink.set('kvorum_pubsub_subscriptions', sources.pubsub.pubsub.count);
   });
+}
+
+function collectRepair(sink: MetricSink, { repair }: Replica, storage: Storage): void {
+  const { damaged, rebuilding, rebuilt } = repair.status();
+  sink.set('kvorum_repair_groups', damaged.length, { state: 'damaged' });
+  sink.set('kvorum_repair_groups', rebuilding.length, { state: 'rebuilding' });
+  sink.set('kvorum_repair_rebuilt_total', rebuilt);
+  sink.set('kvorum_set_aside_bytes', storage.setAsideBytes);
 }
 
 function collectCertificate(sink: MetricSink, { authorityExpiresMs, expiresMs, port }: CertificateInfo): void {

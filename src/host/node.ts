@@ -109,10 +109,9 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   if (space !== null) closers.push(async () => space.close());
   const pubsub = new PubSub();
   const links = createLinks({ ...options, config, storage, certificates, pubsub, prng: prng.fork('transport') });
-  const transport = space?.reportOver(links) ?? links;
   const clockFile = topology.memory ? undefined : new ClockFile(dir, options.clock ?? systemClock);
   closers.push(async () => clockFile?.close());
-  const replicaParts = { config, storage, transport, space, pubsub, clockFile };
+  const replicaParts = { config, storage, transport: space?.reportOver(links) ?? links, space, pubsub, clockFile };
   const replica = createReplica(options, { ...replicaParts, prng: prng.fork('replica') });
   closers.push(() => {
     space?.close(); // The disk monitor must not reclaim from a storage that is closing.
@@ -122,18 +121,8 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const metrics = createMetrics({ replica: config.id });
   closers.push(async () => metrics.close());
   const restarts = options.restarts ?? 0;
-  const parts = {
-    topology,
-    replica,
-    storage,
-    transport: replica.transport,
-    metrics,
-    logger,
-    space,
-    heap,
-    certificates,
-    restarts,
-  };
+  const { transport } = replica;
+  const parts = { topology, replica, storage, transport, metrics, logger, space, heap, certificates, restarts };
   const warnings = new Warnings(parts);
   closers.push(async () => warnings.close());
   const router = new NodeRouter({ ...parts, warnings, firstUser });

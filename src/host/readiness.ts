@@ -3,9 +3,11 @@ import type { KvorumError } from '../base/errors/error.js';
 import type { LeaderlessMember } from '../replica/groups/leaderless/member.js';
 import type { RaftMember } from '../replica/groups/raft/member.js';
 import type { Replica } from '../replica/loop/replica.js';
-import type { HealthCheck, RepairStatus } from '../replica/router.js';
+import type { RepairStatus } from '../replica/repair-status.js';
+import type { HealthCheck } from '../replica/router.js';
 import type { SemisyncMember } from '../replica/groups/semisync/member.js';
 import type { PeerLinkStatus } from '../transport/transport.js';
+import { rebuildText } from './repair-warnings.js';
 
 export interface ReadinessSources {
   readonly replica: Replica;
@@ -56,16 +58,12 @@ export function groupChecks(sources: ReadinessSources): HealthCheck[] {
  * The check that fails from the loss of a data directory until every group is rebuilt, so that the next replica may be
  * taken down once this one is ready. The repair of a single group leaves the replica ready: it forwards those requests.
  */
-export function repairChecks({ isNewIncarnation, rebuilding, waitsBecause }: RepairStatus): HealthCheck[] {
-  const failed = (detail: string): HealthCheck[] => [{ name: 'repair', ok: false, detail }];
-  if (waitsBecause !== null) return failed(`the empty data directory waits to be admitted: ${waitsBecause}`);
-  if (!isNewIncarnation) return [];
-  const lost = rebuilding.find(({ isOnlyCopy, waitsForPeers }) => isOnlyCopy && waitsForPeers);
-  if (lost !== undefined)
-    return failed(`${lost.group} had its only copy on the lost disk: drop its keyspace, and restore it`);
-  const waiting = rebuilding.find(({ waitsForPeers }) => waitsForPeers);
-  const why = waiting === undefined ? '' : `; ${waiting.group} waits for a quorum of its other members`;
-  return failed(`rebuilding from the other replicas, groups left: ${rebuilding.length}${why}`);
+export function repairChecks(status: RepairStatus): HealthCheck[] {
+  const { isNewIncarnation, waitsBecause } = status;
+  if (waitsBecause === null && !isNewIncarnation) return [];
+  const detail =
+    waitsBecause === null ? rebuildText(status) : `the empty data directory is not admitted: ${waitsBecause}`;
+  return [{ name: 'repair', ok: false, detail }];
 }
 
 /**

@@ -12,6 +12,7 @@ import {
 import type { Replica } from '../replica/loop/replica.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { Transport } from '../transport/transport.js';
+import { repairWarnings } from './repair-warnings.js';
 
 const POLL_MS = 5000;
 
@@ -41,22 +42,24 @@ export class Warnings {
     this.#sources = sources;
     this.#stop = (sources.scheduler ?? backgroundScheduler).every(POLL_MS, () => this.#poll());
     sources.metrics.onScrape((sink) => {
-      for (const { name } of this.#all) sink.set('kvorum_warning', 1, { name });
+      for (const { name } of this.all) sink.set('kvorum_warning', 1, { name });
     });
   }
 
   /**
-   * The active warnings. Certificate warnings are computed afresh, as operators ask right after a start or a reload.
+   * The active warnings. Those of certificates and repairs are computed afresh, as operators ask right after a start,
+   * a reload or a repair.
    */
   get all(): readonly Warning[] {
-    const others = this.#all.filter(({ name }) => !name.startsWith('certificate_'));
-    return [...others, ...certificateWarnings({ certificates: this.#certificates() })];
+    const others = this.#all.filter(({ name }) => !/^(certificate_|copy_|replica_empty$)/.test(name));
+    const certificates = certificateWarnings({ certificates: this.#certificates() });
+    return [...others, ...certificates, ...repairWarnings(this.#sources.replica.repair.status())];
   }
 
   #poll(): void {
     const { logger } = this.#sources;
     const before = new Set(this.#all.map(({ name }) => name));
-    this.#all = this.#judge.judge(this.#vitals());
+    this.#all = [...this.#judge.judge(this.#vitals()), ...repairWarnings(this.#sources.replica.repair.status())];
     for (const { detail, name } of this.#all) {
       // FsyncMonitor has already logged `slow_disk`.
       if (!before.delete(name) && name !== 'slow_disk') logger.warn(name, { detail });

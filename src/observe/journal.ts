@@ -32,6 +32,14 @@ const DESCRIPTIONS: Readonly<Record<string, (fields: Fields) => Described | null
   acknowledged_writes_discarded: ({ group }) => ['lost acknowledged writes in a forced promotion', group],
   integrity_mismatch: ({ peer }) => [`found data that differs from ${String(peer)}`],
   integrity_repaired: ({ peer }) => [`repaired data from ${String(peer)}`],
+  replica_replaced: ({ replaced }) => [`admitted a new data directory of ${String(replaced)}`],
+  data_dir_set_aside: ({ detail }) => ['set its data directory aside', detail],
+  damage_found: ({ detail, group }) => [`found damage in ${parseGroupId(String(group)).keyspace}`, detail],
+  group_rebuilt: ({ group, tookMs }) => {
+    const { keyspace, partition } = parseGroupId(String(group));
+    const name = keyspace.startsWith('~') ? 'the system group' : keyspace;
+    return [`rebuilt its copy of ${name}`, `partition ${partition}, in ${String(tookMs)} ms`];
+  },
   clock_differs: ({ peer }) => [`found the clock of ${String(peer)} to be off`],
   torn_tail_cut: () => ['truncated a torn write at the tail of the WAL'],
   disk_full: ({ detail }) => ['ran out of disk space', detail],

@@ -18,6 +18,9 @@ export const WARNING_NAMES = [
   'replica_restarted',
   'certificate_expires',
   'certificate_refused',
+  'copy_damaged',
+  'copy_rebuilding',
+  'replica_empty',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 

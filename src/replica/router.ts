@@ -1,6 +1,6 @@
 import type { AccessControl } from '../access/access-control.js';
 import type { Quota } from '../access/quota.js';
-import type { GroupId, ReplicaId } from '../base/brand.js';
+import type { ReplicaId } from '../base/brand.js';
 import type { KeyspaceConfig } from '../config/topology.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { PeerLinkStatus } from '../transport/transport.js';
@@ -16,25 +16,6 @@ export interface HealthCheck {
   readonly name: string;
   readonly ok: boolean;
   readonly detail: string;
-}
-
-/** The state of a replica's self-repair (docs/operations.md). */
-export interface RepairStatus {
-  /** Why the cluster has not admitted this replica's empty data directory; null unless it waits for that. */
-  readonly waitsBecause: string | null;
-  /** True while this replica rebuilds its groups after the loss of its whole data directory. */
-  readonly isNewIncarnation: boolean;
-  readonly rebuilding: readonly {
-    readonly group: GroupId;
-    /** True while too few peers with a sound copy have answered. */
-    readonly waitsForPeers: boolean;
-    /** True if no other replica holds the partition, so that its data is lost. */
-    readonly isOnlyCopy: boolean;
-  }[];
-  /** The groups whose local copy is damaged, and has not been set aside. */
-  readonly damaged: readonly { readonly group: GroupId; readonly detail: string }[];
-  /** The peers that have come back with an empty data directory, and what their replacement waits for. */
-  readonly waiting: readonly { readonly replica: ReplicaId; readonly reason: string }[];
 }
 
 /** A condition that needs an operator's attention although the replica serves (src/observe/warnings.ts). */

@@ -34,6 +34,7 @@ import { identityPut } from '../cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
 import { SYSTEM_GROUP } from '../system/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
+import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
 
 /** The state of one group on a surviving replica, and the WAL records that make the survivor its only voter. */
 export interface GroupPlan {
@@ -59,6 +60,12 @@ export interface GroupPlan {
 
 /** Plans the recovery of every leader-based group. Throws not_member if this replica does not belong to one of them. */
 export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
+  const { groups = {}, rebuildsAll = false } = stopped.identity.repair ?? {};
+  const [lacking = rebuildsAll ? 'its data' : null] = Object.keys(groups);
+  if (lacking !== null) {
+    const detail = `${stopped.self} was rebuilding ${lacking} from other replicas, so its copy is incomplete`;
+    throw new KvorumError('not_member', `${detail}: recover another survivor, or save its data with kvorum export`);
+  }
   return stopped.groups.flatMap((group) => {
     if (group.engine === 'leaderless') return [];
     return group.engine === 'raft' ? planRaft(stopped, group) : planSemisync(stopped, group);
@@ -282,11 +289,26 @@ export async function recoverAlone(
   const before = identity.formation?.removed ?? [];
   const others = [...(identity.formation?.prepared ?? []).map(({ id }) => id), ...plans.flatMap((plan) => plan.others)];
   const removed = [...new Set([...before, ...others])].filter((id) => id !== self);
+  const { repair } = identity;
   const formation = { prepared: [{ id: self, folder }], formed: true, joining: false, removed };
-  writeIdentity(fs, dir, { ...identity, folder, formation });
+  writeIdentity(fs, dir, {
+    ...identity,
+    folder,
+    formation,
+    ...(repair && { repair: withFolder(repair, self, folder) }),
+  });
   const records = plans.flatMap((plan) => plan.records(folder));
   await append(stopped, records);
   return copy;
+}
+
+/** Added to the epoch of the incarnation table, so that it supersedes a table that the log holds but has not applied. */
+const EPOCH_STEP = 1000;
+
+/** Enters the new id of the data directory into the incarnation table, which later members adopt. */
+function withFolder({ incarnations }: RepairRecord, id: ReplicaId, folder: string): RepairRecord {
+  const replicas = incarnations.replicas.map((each) => (each.id === id ? { ...each, folder } : each));
+  return { ...NO_REPAIR, incarnations: { epoch: incarnations.epoch + EPOCH_STEP, replicas } };
 }
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;

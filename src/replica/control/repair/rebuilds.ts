@@ -65,6 +65,8 @@ export function requestId(prng: Prng): number {
  * leaderless member is whole once it has all that a read quorum of its peers had.
  */
 export class Rebuilds {
+  /** The number of members that have become whole in this run. */
+  completed = 0;
   readonly #options: RebuildsOptions;
   readonly #attempts = new WeakMap<AnyMember, Attempt>();
 
@@ -198,6 +200,7 @@ export class Rebuilds {
       this.#record(groups, !knowsGroups && before.rebuildsAll);
       for (const member of rejoining) this.#rejoin(member);
       for (const member of ended) {
+        this.completed++;
         const tookMs = Math.round(clock.monotonicMs() - this.#attemptOf(member).sinceMs);
         logger.info('group_rebuilt', { group: member.group, tookMs, groupsLeft: this.pending.length });
       }

@@ -8,8 +8,8 @@ import type { RejoinFloor } from '../../../storage/repair-record.js';
 import type { RecoveredGroup } from '../../../storage/storage.js';
 import { isLeaderless, type AnyMember, type MemberMap } from '../../groups/any-member.js';
 import type { MemberStart } from '../../groups/groups.js';
+import type { RepairStatus } from '../../repair-status.js';
 import type { ReplicaOptions } from '../../replica-options.js';
-import type { RepairStatus } from '../../router.js';
 import type { ClusterAdmission } from '../admission.js';
 import type { ClusterLevel } from '../cluster-level.js';
 import { SYSTEM_GROUP } from '../system/records.js';
@@ -163,8 +163,14 @@ export class Repair {
         group: member.group,
         waitsForPeers: this.#rebuilds.waitsForPeers(member),
         isOnlyCopy: this.#copiesOf(member) === 1,
+        receivedBytes: member.stats.transferBytesReceived,
       })),
-      damaged: this.#damaged.all.map(({ error, group }) => ({ group, detail: error.message })),
+      rebuilt: this.#rebuilds.completed,
+      damaged: this.#damaged.all.map(({ error, group }) => ({
+        group,
+        detail: error.message,
+        isRepaired: this.#repairs(group),
+      })),
       waiting: this.#replacer.waiting,
     };
   }
@@ -233,6 +239,10 @@ export class Repair {
   onDamaged(group: GroupId, error: KvorumError): boolean {
     this.#damaged.report(group, error);
     this.#host.wake();
+    return this.#repairs(group);
+  }
+
+  #repairs(group: GroupId): boolean {
     const member = this.#host.members.get(group);
     return this.isOn && (member === undefined || this.#copiesOf(member) > 1);
   }

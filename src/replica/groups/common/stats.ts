@@ -22,6 +22,8 @@ export interface MemberStats extends CompressionStats {
   snapshotsSent: number;
   snapshotsReceived: number;
   snapshotsFailed: number;
+  /** The bytes of all snapshot chunks received. */
+  transferBytesReceived: number;
 }
 
 export function createMemberStats(): MemberStats {
@@ -46,6 +48,7 @@ export function createMemberStats(): MemberStats {
     snapshotsSent: 0,
     snapshotsReceived: 0,
     snapshotsFailed: 0,
+    transferBytesReceived: 0,
     compressedFrom: 0,
     compressedTo: 0,
   };

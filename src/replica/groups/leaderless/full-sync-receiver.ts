@@ -126,6 +126,7 @@ export class FullSyncReceiver {
     if (incoming === null) return;
     try {
       incoming.shadow.add(message.items);
+      this.#options.stats.transferBytesReceived += message.items.length;
     } catch (error) {
       this.#fail(String(error));
       return;

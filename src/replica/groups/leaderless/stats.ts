@@ -20,6 +20,8 @@ export interface LeaderlessStats extends CompressionStats {
   fullSyncsSent: number;
   fullSyncsReceived: number;
   fullSyncsFailed: number;
+  /** The bytes of all items received in full syncs. */
+  transferBytesReceived: number;
   scrubs: number;
   integrityMismatches: number;
   itemsRepaired: number;
@@ -48,6 +50,7 @@ export function createLeaderlessStats(): LeaderlessStats {
     fullSyncsSent: 0,
     fullSyncsReceived: 0,
     fullSyncsFailed: 0,
+    transferBytesReceived: 0,
     scrubs: 0,
     integrityMismatches: 0,
     itemsRepaired: 0,

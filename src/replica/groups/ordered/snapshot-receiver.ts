@@ -165,6 +165,7 @@ export class SnapshotReceiver {
       return;
     }
     incoming.nextSequence++;
+    this.#options.stats.transferBytesReceived += chunk.data.length;
     incoming.progressMs = this.#options.clock.monotonicMs();
     if (!chunk.last) {
       this.#respond(chunk, true);
