@@ -1,10 +1,9 @@
 import type { ReplicaId } from '../base/brand.js';
 import type { Keyspace, Router } from '../replica/router.js';
-import { membershipsOf } from '../replica/routing/keyspace-admin.js';
+import { holdersOf } from '../replica/routing/keyspace-admin.js';
 
 /** The replicas that hold a partition: its leader, then this one, then those of its region. */
 export function nearestFirst(router: Router, group: Keyspace): readonly ReplicaId[] {
-  const { voters } = membershipsOf(group).latest.membership;
   const leader = group.leader()?.id ?? null;
   const regions = new Map(router.replicas.map(({ id, region }) => [id, region]));
   const distance = (id: ReplicaId): number => {
@@ -12,5 +11,5 @@ export function nearestFirst(router: Router, group: Keyspace): readonly ReplicaI
     if (id === router.self) return 1;
     return regions.get(id) === router.region ? 2 : 3;
   };
-  return voters.toSorted((one, other) => distance(one) - distance(other));
+  return holdersOf(group).toSorted((one, other) => distance(one) - distance(other));
 }

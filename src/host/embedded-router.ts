@@ -16,6 +16,7 @@ import { PartitionedKeyspace } from '../replica/routing/partitioned/keyspace.js'
 import { RoutedKeyspace } from '../replica/routing/routed-keyspace.js';
 import type { SystemControl } from '../replica/system-control.js';
 import { NodeRouter } from './node-router.js';
+import { RepairableGroup } from '../replica/routing/repairable/group.js';
 
 export interface EmbeddedKeyspace extends Omit<Keyspace, 'leaderless'>, GroupAdmin {
   readonly partitions?: (Omit<Partitions, 'groups'> & { readonly groups: readonly EmbeddedKeyspace[] }) | undefined;
@@ -58,9 +59,9 @@ const ADDED: { readonly [Name in keyof Added]-?: (keyspace: Keyspace) => unknown
 /** Cache of proxies by target, so that identity comparisons keep working. */
 const proxies = new WeakMap<object, object>();
 
-/** The keyspace of a local group is its own GroupAdmin, and needs no proxy. */
+/** The keyspace of a member is its own GroupAdmin, and needs no proxy. */
 function lacksAdmin(value: unknown): value is Keyspace {
-  return value instanceof RoutedKeyspace || value instanceof PartitionedKeyspace || value instanceof RemotePartition;
+  return [RoutedKeyspace, PartitionedKeyspace, RemotePartition, RepairableGroup].some((type) => value instanceof type);
 }
 
 /** Wraps keyspaces, and the objects through which they are reached, in proxies. Other values are returned unchanged. */

@@ -29,6 +29,8 @@ export interface WriteWaiter {
    * for a write whose result cannot be had again, such as a pop.
    */
   readonly patienceMs?: number;
+  /** Set if the waiter consults the local member, so that the write cannot be passed on to another replica. */
+  readonly needsMember?: true;
   /**
    * Reports a single unconditional put without allocating a result (see ResultSink.onPut). In a leaderless keyspace,
    * `dot` identifies the write and `revision` is its Lamport counter.
@@ -41,8 +43,14 @@ export interface WriteWaiter {
 
 export interface ReadWaiter {
   /**
+   * Set if the waiter handles `checkpoint_corrupt` and UnderRepair itself, and so may omit the keys of a local read.
+   * Otherwise routing repeats the read at other replicas, which need its keys, range or call.
+   */
+  readonly repeatsItself?: true;
+  /**
    * Serves the read; `reader` is valid only during this call. `reply` is the result of `ReadOptions.call` if the
    * partition is on another replica; if it is undefined, the reader holds the data and the waiter runs the call itself.
+   * If the reader throws `checkpoint_corrupt`, the waiter lets it pass without having answered, and is called again.
    */
   onReadable(token: number, reader: KvReader, reply?: Reply): void;
   onError(token: number, error: KvorumError): void;
@@ -158,6 +166,8 @@ export interface ReadOptions extends RequestOptions {
   readonly holds?: true;
   /** Called for each partial copy that is fetched from another replica, with the set that records reads beyond it. */
   readonly onFetched?: (misses: ReadonlySet<KeyString | null>) => void;
+  /** Set for a repeated read, which other replicas answer for the partitions whose local copy is damaged. */
+  readonly avoidsDamage?: true;
   /** The staleness bound, required with the consistency `bounded`. */
   readonly maxStalenessMs?: number;
   /** Makes a `bounded` read wait until this member is fresh enough, instead of passing the read to the leader. */
@@ -205,6 +215,10 @@ export interface Keyspace {
   readonly partitions?: Partitions | undefined;
   /** Set if another replica serves the reads, which must then declare their keys or range, as at levels above `one`. */
   readonly isRemote?: true | undefined;
+  /** Whether the group is remote only until its local member is repaired. */
+  readonly isUnderRepair?: boolean | undefined;
+  /** Whether other replicas are about to serve the group, if its local copy has just shown damage. */
+  readonly expectsHandover?: boolean | undefined;
   /** The write settings of a leaderless keyspace; null for a keyspace with a leader. */
   readonly leaderless: LeaderlessWrites | null;
   /** `semisync` groups only: the epoch of the last applied entry, which is part of session tokens. */

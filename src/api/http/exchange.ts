@@ -18,6 +18,7 @@ import type { ServerContext } from './context.js';
 import { throttleStream } from './middleware/throttle.js';
 import { problemDocument, secondsToWait } from './format/problem.js';
 import { parseQuery, printable } from './format/query.js';
+import { isDamage } from '../../replica/damage-errors.js';
 
 export const JSON_TYPE = 'application/json; charset=utf-8';
 const PROBLEM_TYPE = 'application/problem+json; charset=utf-8';
@@ -143,6 +144,15 @@ export class Exchange {
    * that has waited is served only if the client still has the right to it.
    */
   run(handle: () => void): void {
+    this.#run(handle, false);
+  }
+
+  /** Like `run`, for `ReadWaiter.onReadable`. Damage is thrown, so that routing repeats the read at another replica. */
+  runRead(handle: () => void): void {
+    this.#run(handle, true);
+  }
+
+  #run(handle: () => void, throwsDamage: boolean): void {
     try {
       if (this.onlyReads) this.checkRights();
       // Thousands of pipelined or batch reads can arrive in one turn, so the budget is checked before a response is
@@ -150,6 +160,7 @@ export class Exchange {
       const mayBeLarge = this.onlyReads && (this.body !== null || this.#reply.raw.socket === null);
       if (!mayBeLarge || !this.#refusedOverBudget()) handle();
     } catch (error) {
+      if (throwsDamage && isDamage(error)) throw error;
       this.fail(toKvorumError(error));
     }
   }

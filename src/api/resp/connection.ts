@@ -32,6 +32,7 @@ import { ClientSubscriber } from './subscriber.js';
 import type { SubscriptionBudget } from './subscription-budget.js';
 import { Watches, type Transaction } from './transaction.js';
 import type { ClientSocket } from './types.js';
+import { asDamage, isOfLocalCopy } from '../../replica/damage-errors.js';
 
 /**
  * The unsent bytes above which pushed messages are charged to the buffer pool immediately, not at the end of the turn.
@@ -66,6 +67,7 @@ export interface ConnectionHost extends ServerView {
  * Invariant: replies leave in the order of the requests.
  */
 export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder {
+  readonly repeatsItself = true;
   readonly id: number;
   readonly server: ConnectionHost;
   readonly address: string;
@@ -179,6 +181,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   set database(number: number) {
+    this.#dispatcher.repeated.beforeSelect();
     this.#database = number;
     this.keyspace = keyspaceOf(this);
   }
@@ -406,8 +409,16 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   onReadable(token: number, reader: KvReader, reply?: Reply): void {
+    try {
+      this.serve(token, reader, reply);
+    } catch (error) {
+      this.#dispatcher.repeated.add(token, asDamage(error), reader.revision);
+    }
+  }
+
+  serve(token: number, reader: KvReader, reply?: Reply): void {
     if (this.#closed) return this.replies.releaseHeap(token);
-    if (token < this.#revokedBefore) return this.onError(token, lostRights());
+    if (token < this.#revokedBefore) return this.fail(token, lostRights());
     const { slots } = this.replies;
     const command = slots.command(token);
     assert(command?.kind === 'read', 'a read is answered to a command that reads');
@@ -424,6 +435,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   onError(token: number, error: KvorumError): void {
+    if (!this.#closed && isOfLocalCopy(error) && this.replies.slots.command(token)?.kind === 'read')
+      this.#dispatcher.repeated.add(token, error, null);
+    else this.fail(token, error);
+  }
+
+  fail(token: number, error: KvorumError): void {
     if (this.#closed) return this.replies.releaseHeap(token);
     this.replies.fail(token, error);
     this.scheduleFlush();
@@ -476,6 +493,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#busyMs = 0;
     if (this.#stalled || this.#scanner.refusal !== null) this.#process(nowMs);
     this.#flushing = false;
+    if (this.#dispatcher.repeated.areWaiting) this.#dispatcher.repeated.run();
     if (this.#closed) return;
     this.#send();
     this.replies.accounting.flush(nowMs);

@@ -11,7 +11,14 @@ import { callNamed, keysOf } from '../../commands/table.js';
 import type { Wait } from '../../commands/wait.js';
 import { PROGRESS_ARGUMENTS } from '../../kv/command-fields.js';
 import type { Command, CommandResult } from '../../kv/types.js';
-import type { Consistency, Keyspace, ReadWaiter, WriteOptions, WriteWaiter } from '../../replica/router.js';
+import type {
+  Consistency,
+  Keyspace,
+  ReadOptions,
+  ReadWaiter,
+  WriteOptions,
+  WriteWaiter,
+} from '../../replica/router.js';
 import { currentConsistency } from '../../replica/routing/supply.js';
 import { tooMuch } from '../quota.js';
 import { heapOfRequest, tooMuchHeap, UNCOUNTED_BYTES } from './argument-heap.js';
@@ -38,7 +45,7 @@ import { subcommandNamed } from './metadata.js';
 import { PlacedSession, type SessionRequest } from './placed-session.js';
 import { redisAddress } from './redis-address.js';
 import { Refusal, wrongArity } from './replies.js';
-import type { ReplyQueue } from './reply-queue.js';
+import { RepeatedReads, type RepeatingConnection } from './repeated-reads.js';
 import type { Request } from './request.js';
 import { refusedTo } from './rights.js';
 import { readAs, writeRefusal } from './semisync.js';
@@ -65,16 +72,14 @@ interface MutableRef {
 }
 
 /** The connection, as its dispatcher uses it. */
-export interface DispatchedConnection extends Client, ReadWaiter, WriteWaiter {
+export interface DispatchedConnection extends Client, ReadWaiter, RepeatingConnection, WriteWaiter {
   readonly keyspace: Keyspace;
   readonly request: Request;
-  readonly replies: ReplyQueue;
   /** The name under which the connection's requests are counted; null if it has no quota. */
   readonly quotaName: string | null;
   /** The client has closed its half of the connection, or the server is shutting down. */
   readonly hasInputEnded: boolean;
   lastCommand: string;
-  scheduleFlush(): void;
   dismiss(): void;
 }
 
@@ -87,6 +92,7 @@ export interface DispatchedConnection extends Client, ReadWaiter, WriteWaiter {
  */
 export class Dispatcher {
   readonly heavy = new HeavyWindow();
+  readonly repeated: RepeatedReads;
   readonly #connection: DispatchedConnection;
   readonly #key: MutableRef = { source: NO_BYTES, start: 0, end: 0 };
   readonly #value: MutableRef & { ttlMs: number } = { source: NO_BYTES, start: 0, end: 0, ttlMs: 0 };
@@ -113,6 +119,7 @@ export class Dispatcher {
 
   constructor(connection: DispatchedConnection) {
     this.#connection = connection;
+    this.repeated = new RepeatedReads(connection, (...read) => this.#readAgain(...read));
   }
 
   /** True while the connection is blocked in WAIT. */
@@ -326,7 +333,7 @@ export class Dispatcher {
     const { keyspace, replies, request } = this.#connection;
     const { pending, pendingWrites } = replies;
     if (pending === 0) this.#waits = false;
-    if (this.#waits) return false;
+    if (this.#waits || this.repeated.areWaiting) return false;
     // After the end of the input nobody may be left to wait, so the command runs as in a transaction.
     if (command.blocks !== undefined && !this.#connection.hasInputEnded) {
       const args = request.copyArguments();
@@ -468,6 +475,22 @@ export class Dispatcher {
     }
     const token = connection.replies.open(command, state, nowMs);
     readKeys(connection, consistency, command, state, token, this.sessionIn(connection.keyspace));
+  }
+
+  #readAgain(keyspace: Keyspace, command: AnyReadCommand, token: number, waiter: ReadWaiter): void {
+    const { readOnly, replies, server } = this.#connection;
+    const state = replies.slots.state(token);
+    const asked = readAs({ keyspace, readOnly, server });
+    const consistency = asked instanceof Refusal ? keyspace.defaultConsistency : asked;
+    const keys = command.keysIn?.(state) ?? [];
+    const [call, range] = [command.call?.(state), command.range?.(state)];
+    const scope: ReadOptions = {
+      ...(keys.length > 0 ? { keys } : command.coversShard === true && ownPartitions(server, keyspace)),
+      ...(call && { call }),
+      ...(range && { range, keysOnly: true }),
+      ...this.sessionIn(keyspace)?.request(keys.length > 0 ? keys : undefined).options,
+    };
+    keyspace.read(keyspace.can.order || keys.length > 0 ? consistency : 'one', waiter, token, scope);
   }
 
   /** Orders a read after the connection's pending writes. Returns false if the keyspace cannot do that now. */

@@ -8,12 +8,24 @@ import type { ChangeFeed } from '../../replica/change-feed.js';
 import type { Keyspace } from '../../replica/router.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import type { Settings } from './settings.js';
+import type { ClientSubscriber } from './subscriber.js';
 
 /** The interval for finding the change feeds of keyspaces that were created, dropped or split. */
 const FOLLOW_MS = 1000;
 
 const MISSED: KeyEvent = { type: 'm', name: 'keymiss' };
 const EXPIRED: KeyEvent = { type: 'x', name: 'expired' };
+
+const CHANNEL_PREFIX = '__key';
+
+function isEventChannel(channel: string): boolean {
+  return channel.startsWith(CHANNEL_PREFIX);
+}
+
+function mayMatchEvents(pattern: string): boolean {
+  const [literal = ''] = pattern.split(/[*?[\\]/, 1);
+  return isEventChannel(literal) || CHANNEL_PREFIX.startsWith(literal);
+}
 
 function isCreation({ item, revision }: Change): boolean {
   return item?.createRevision === revision;
@@ -53,6 +65,7 @@ interface Host {
   readonly databases: readonly (Keyspace | undefined)[];
   readonly pubsub: PubSub;
   readonly settings: Settings;
+  clients(): Iterable<{ readonly subscriber: Pick<ClientSubscriber, 'names'>; dismiss(): void }>;
 }
 
 /**
@@ -62,6 +75,10 @@ interface Host {
 export class Notifications {
   readonly #host: Host;
   readonly #followed = new Map<ChangeFeed, () => void>();
+  /** The functions that stop listening to the lineage of each keyspace. */
+  #stopListening: readonly (() => void)[] = [];
+  /** The databases that lack events of a group under repair, with the number of such groups. */
+  readonly #underRepair = new Map<number, number>();
   #stopTimer: (() => void) | null = null;
 
   constructor(host: Host) {
@@ -73,13 +90,21 @@ export class Notifications {
     const flags = this.#host.settings.notifyKeyspaceEvents;
     this.stop();
     if (!/[KE]/.test(flags) || !/[^KE]/.test(flags)) return;
+    this.#followKeyspaces();
+    this.#stopTimer = systemScheduler.every(FOLLOW_MS, () => this.#followKeyspaces());
+  }
+
+  #followKeyspaces(): void {
+    for (const stop of this.#stopListening) stop();
+    this.#stopListening = this.#host.databases.flatMap((each) => each?.lineage?.listen(() => this.#followAll()) ?? []);
     this.#followAll();
-    this.#stopTimer = systemScheduler.every(FOLLOW_MS, () => this.#followAll());
   }
 
   stop(): void {
     this.#stopTimer?.();
     this.#stopTimer = null;
+    for (const stop of this.#stopListening) stop();
+    this.#underRepair.clear();
     for (const end of this.#followed.values()) end();
     this.#followed.clear();
   }
@@ -89,6 +114,7 @@ export class Notifications {
     for (const [database, keyspace] of this.#host.databases.entries()) {
       const groups = keyspace === undefined ? [] : (keyspace.partitions?.groups ?? [keyspace]);
       for (const { feed } of groups) if (feed !== undefined) feeds.set(feed, database);
+      this.#followRepairs(database, groups.filter(({ isUnderRepair }) => isUnderRepair === true).length);
     }
     for (const [feed, end] of this.#followed) {
       if (feeds.has(feed)) continue;
@@ -97,6 +123,18 @@ export class Notifications {
     }
     for (const [feed, database] of feeds) {
       if (!this.#followed.has(feed)) this.#followed.set(feed, this.#followOne(feed, database));
+    }
+  }
+
+  /** Disconnects the subscribers when a gap in the events begins or ends: Redis clients expect one only then. */
+  #followRepairs(database: number, count: number): void {
+    const before = this.#underRepair.get(database) ?? count;
+    this.#underRepair.set(database, count);
+    if (count === before) return;
+    for (const client of this.#host.clients()) {
+      const { subscriber } = client;
+      if (subscriber.names('channel').some(isEventChannel) || subscriber.names('pattern').some(mayMatchEvents))
+        client.dismiss();
     }
   }
 

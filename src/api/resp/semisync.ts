@@ -11,10 +11,10 @@ interface ReadWriteContext {
 
 /**
  * Describes the leader if it is another replica. Null if it is this one, is unknown, or requests are forwarded per
- * partition.
+ * partition or during a repair.
  */
 function leaderElsewhere({ keyspace, server }: ReadWriteContext): string | null {
-  const leader = keyspace.partitions === undefined ? keyspace.leader() : null;
+  const leader = keyspace.partitions === undefined && keyspace.isRemote !== true ? keyspace.leader() : null;
   if (leader === null || leader.isSelf) return null;
   const redis = server.router.replicas.find(({ id }) => id === leader.id)?.redis ?? null;
   return redis === null ? `${leader.id}, which does not serve the Redis protocol` : `${leader.id} at ${redis}`;
@@ -38,7 +38,8 @@ export function readAs(asked: ReadWriteContext): Consistency | Refusal {
   const { keyspace, readOnly } = asked;
   const { can, defaultConsistency } = keyspace;
   if (!can.writeQuorum || defaultConsistency === 'follower') return defaultConsistency;
-  if (keyspace.partitions !== undefined) return readOnly ? 'follower' : defaultConsistency;
+  if (keyspace.partitions !== undefined || keyspace.isRemote === true)
+    return readOnly ? 'follower' : defaultConsistency;
   const leader = leaderElsewhere(asked);
   if (leader === null) return defaultConsistency;
   if (readOnly) return 'follower';

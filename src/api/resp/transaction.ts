@@ -239,6 +239,8 @@ export class Watches implements Watcher {
     if (this.#guards.size + added.size > LIMITS.batchOperations) {
       return new Refusal(`ERR A connection watches at most ${LIMITS.batchOperations} keys`, 'too_many_operations');
     }
+    // The keys are read first: a read that meets a damaged block is repeated.
+    const revisions = new Map([...added].map((key) => [key, reader.get(key)?.modRevision]));
     let heapBytes = 0;
     for (const key of added) heapBytes += WATCH_BYTES + key.length;
     this.#memory ??= openMemory();
@@ -247,8 +249,7 @@ export class Watches implements Watcher {
     this.#memory.take(heapBytes);
     this.#answered++;
     this.#keyspace = keyspace;
-    for (const key of added) {
-      const revision = reader.get(key)?.modRevision;
+    for (const [key, revision] of revisions) {
       const condition =
         revision === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision } as const);
       this.#guards.set(key, { key, condition });

@@ -50,6 +50,8 @@ export interface MemberHost {
   send(group: GroupId, message: EngineMessage): void;
   onFailed(group: GroupId, error: unknown): void;
   onFailedAfterNotice(error: KvorumError): void;
+  /** Reports damage, and returns whether other replicas are about to serve the group. */
+  expectsHandover(group: GroupId, damage: KvorumError): boolean;
   /** Called when a raft or semisync group has appended or committed another membership. */
   onMembership(): void;
   /** The members of the cluster, which are also the members of its unplaced leaderless groups. */
@@ -142,6 +144,7 @@ export class MemberFactory {
       keepAlive: () => this.#host.keepAlive(),
       onReplayProgress: () => this.#options.onReplayProgress?.(),
       send: (message: EngineMessage) => this.#host.send(group, message),
+      expectsHandover: (damage: KvorumError) => this.#host.expectsHandover(group, damage),
       onFailed: (error: unknown) => this.#host.onFailed(group, error),
       onChanged: (status: EngineStatus) => this.#options.onChanged(group, status),
       onMembership: () => this.#host.onMembership(),

@@ -174,6 +174,7 @@ export class Replica implements ReplicaView {
         this.#checkPeers();
         this.onRepairChanged();
       },
+      onStopped: () => this.#forwarding?.requests.releaseHeld(),
       onFailed: (error) => this.#fail(toKvorumError(error)),
     });
   }
@@ -203,6 +204,7 @@ export class Replica implements ReplicaView {
       onFailed: (group, error) => {
         if (!this.repair.contain(group, error)) this.#fail(toKvorumError(error));
       },
+      expectsHandover: (group, damage) => this.repair.onDamaged(group, damage) && this.repair.expectsHandover(group),
       onFailedAfterNotice: (error) => this.#failAfterNotice(error),
       onMembership: () => this.#checkPeers(),
       clusterMembers: () => this.cluster.ids,
@@ -268,6 +270,7 @@ export class Replica implements ReplicaView {
         // A long command delays the completion of an fsync, through no fault of the disk.
         if (sync && !this.#deadlines.isActive) this.disk.observe(milliseconds);
       },
+      contain: (group, error) => this.repair.contain(group, error),
       onFailed: (error) => this.#fail(toKvorumError(error)),
     });
   }
@@ -504,8 +507,16 @@ export class Replica implements ReplicaView {
       const member = this.#memberNamed(group, from);
       if (member === undefined) continue; // The peer's metadata is ahead of ours, or behind.
       this.stats.messagesReceived++;
-      if (isMessageOf(protocolOf(member.engine), message)) member.onMessage(message);
+      if (isMessageOf(protocolOf(member.engine), message)) this.#deliver(member, message);
       else this.stats.messagesForeign++;
+    }
+  }
+
+  #deliver(member: AnyMember, message: EngineMessage): void {
+    try {
+      member.onMessage(message);
+    } catch (error) {
+      if (!this.repair.contain(member.group, error)) throw error;
     }
   }
 
@@ -517,10 +528,12 @@ export class Replica implements ReplicaView {
     }
   }
 
-  /** Like `#anyMemberNamed`, for the messages of engines, which a silent member must not get (rule M10). */
+  /** Like `#anyMemberNamed`, for the messages of engines, which neither a silent member (rule M10) nor a stopped one gets. */
   #memberNamed(name: GroupId, peer: ReplicaId): AnyMember | undefined {
     const member = this.#anyMemberNamed(name, peer);
-    return member === undefined || this.repair.isSilent(member) ? undefined : member;
+    return member === undefined || this.repair.isSilent(member) || this.repair.isStopped(member.group)
+      ? undefined
+      : member;
   }
 
   /** Finds the member for a group's wire name in messages between this replica and `peer`. */

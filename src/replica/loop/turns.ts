@@ -5,7 +5,7 @@ import type { Scheduler } from '../../base/scheduler.js';
 import type { Log, LogRecord } from '../../storage/storage.js';
 import type { Envelope } from '../../transport/transport.js';
 import type { AnyMember } from '../groups/any-member.js';
-import type { GroupMember, MemberRecords } from '../groups/group-member.js';
+import type { GroupMember, MemberOutput, MemberRecords } from '../groups/group-member.js';
 import type { Outbox } from './outbox.js';
 import type { ReplicaStats } from '../groups/common/stats.js';
 import type { TickCounter } from '../groups/common/tick-counter.js';
@@ -34,6 +34,8 @@ interface Slot {
   woken: boolean;
   /** True if the member was quiescent at its last tick and has not requested a turn since. */
   isQuiescent: boolean;
+  /** True once the group is no longer scheduled, which may happen during a tick. */
+  isForgotten: boolean;
 }
 
 interface Persisted {
@@ -57,6 +59,8 @@ export interface TurnsOptions {
   readonly onDrained?: () => void;
   /** Called when a WAL append has completed; `sync` tells whether it included an fsync. */
   readonly onAppended: (milliseconds: number, sync: boolean) => void;
+  /** Confines a member's exception to its group, by stopping the member. Returns false if the replica must fail. */
+  readonly contain?: (group: GroupId, error: unknown) => boolean;
   readonly onFailed: (error: unknown) => void;
 }
 
@@ -107,7 +111,7 @@ export class Turns {
    * once per group, in member order.
    */
   wakerOf(group: GroupId): () => void {
-    const slot: Slot = { group, position: this.#position++, woken: false, isQuiescent: false };
+    const slot: Slot = { group, position: this.#position++, woken: false, isQuiescent: false, isForgotten: false };
     this.#slots.push(slot);
     return () => {
       if (!slot.woken) {
@@ -140,10 +144,14 @@ export class Turns {
     return members;
   }
 
-  /** Stops scheduling a group that was dropped. */
+  /** Stops scheduling a group that was dropped, or whose member was stopped. */
   forget(group: GroupId): void {
-    for (const slot of this.#slots) if (slot.group === group) this.#setQuiescent(slot, false);
-    this.#slots = this.#slots.filter((slot) => slot.group !== group);
+    for (const slot of this.#slots) {
+      if (slot.group !== group) continue;
+      this.#setQuiescent(slot, false);
+      slot.isForgotten = true;
+    }
+    this.#slots = this.#slots.filter(({ isForgotten }) => !isForgotten);
   }
 
   #setQuiescent(slot: Slot, isQuiescent: boolean): void {
@@ -174,9 +182,14 @@ export class Turns {
       return;
     }
     for (const slot of this.#slots) {
-      if (slot.isQuiescent && !all) continue;
+      if ((slot.isQuiescent && !all) || slot.isForgotten) continue;
       const member: GroupMember = this.#memberOf(slot);
-      member.tick(ticks, nowMs);
+      try {
+        member.tick(ticks, nowMs);
+      } catch (error) {
+        this.#contain(slot.group, error);
+      }
+      if (slot.isForgotten) continue;
       this.#setQuiescent(slot, !slot.woken && member.quiescent === true);
       if (slot.isQuiescent) this.#waitsForTime ||= member.waitsForTime === true;
     }
@@ -239,7 +252,7 @@ export class Turns {
     const held: Envelope[] = [];
     let mustSync = false;
     for (const member of woken) {
-      const output = member.drain();
+      const output = this.#drain(member);
       if (output === null) continue;
       for (const message of output.messages) outbox.add(member.group, message);
       for (const message of output.afterPersist) held.push({ group: member.group, message });
@@ -256,7 +269,28 @@ export class Turns {
     }
     outbox.flush(); // The leader replicates in parallel with its own fsync (rule R2).
     if (records.length > 0 || held.length > 0) this.#append(records, mustSync || held.length > 0, persisted, held);
-    for (const member of woken) member.apply();
+    for (const member of woken) this.#apply(member);
+  }
+
+  #drain(member: AnyMember): MemberOutput | null {
+    try {
+      return member.drain();
+    } catch (error) {
+      this.#contain(member.group, error);
+      return null;
+    }
+  }
+
+  #apply(member: AnyMember): void {
+    try {
+      member.apply();
+    } catch (error) {
+      this.#contain(member.group, error);
+    }
+  }
+
+  #contain(group: GroupId, error: unknown): void {
+    if (this.#options.contain?.(group, error) !== true) throw error;
   }
 
   #append(

@@ -9,13 +9,15 @@ import type {
   Topology,
 } from '../../config/topology.js';
 import type { GroupKeyspace } from '../groups/common/keyspace.js';
-import { LeaderlessKeyspace } from '../groups/leaderless/keyspace.js';
+import { LeaderlessKeyspace, type DivertWrite } from '../groups/leaderless/keyspace.js';
 import { RaftKeyspace, type KeyspaceOptions } from '../groups/raft/keyspace.js';
 import type { Keyspace, ReplicaInfo } from '../router.js';
 import { SemisyncKeyspace } from '../groups/semisync/keyspace.js';
 import { SYSTEM_GROUP } from '../control/system/records.js';
 import { SYSTEM_CONFIG, SystemKeyspace, type SystemGroup } from '../control/system/system-group.js';
 import type { ReplicaView } from './replica-view.js';
+import type { AnyMember } from '../groups/any-member.js';
+import { UnderRepair } from '../damage-errors.js';
 
 export interface GroupKeyspacesOptions {
   readonly topology: Topology;
@@ -42,10 +44,10 @@ export class GroupKeyspaces {
     this.#options = options;
   }
 
-  create(config: KeyspaceConfig, group: GroupId): GroupKeyspace {
+  create(config: KeyspaceConfig, group: GroupId, divert?: DivertWrite): GroupKeyspace {
     if (config.engine === 'raft') return new RaftKeyspace(this.#raftOptions(config, group));
     if (config.engine === 'semisync') return this.#createSemisync(config, group);
-    return this.#createLeaderless(config, group);
+    return this.#createLeaderless(config, group, divert);
   }
 
   createSystem(system: SystemGroup): Keyspace {
@@ -54,9 +56,10 @@ export class GroupKeyspaces {
 
   #raftOptions(config: OrderedKeyspaceConfig, group: GroupId): KeyspaceOptions {
     const { replica, scheduler, topology } = this.#options;
+    const member = replica.raftMember(group);
     return {
       self: replica.self,
-      member: replica.raftMember(group),
+      member,
       limits: topology.limits,
       consistency: config.reads,
       replicas: this.#options.replicas,
@@ -66,7 +69,7 @@ export class GroupKeyspaces {
       joining: () => this.#options.joining(),
       unformed: () => replica.admission.notBootstrapped,
       draining: () => this.#options.draining(),
-      failure: () => this.#failureOf(group),
+      failure: () => this.#failureOf(member),
       full: () => this.#options.full(),
       ...namesOf(config, group),
     };
@@ -84,17 +87,19 @@ export class GroupKeyspaces {
       older: (members) => this.#options.older(members),
       unformed: () => replica.admission.notBootstrapped,
       draining: () => this.#options.draining(),
-      failure: () => this.#failureOf(group),
+      failure: () => this.#failureOf(member),
       // Only a semisync leader accepts writes itself, so only its disk and heap matter.
       full: () => (member.core?.leader === replica.self ? this.#options.full() : null),
       ...namesOf(config, group),
     });
   }
 
-  #createLeaderless(config: LeaderlessKeyspaceConfig, group: GroupId): GroupKeyspace {
+  #createLeaderless(config: LeaderlessKeyspaceConfig, group: GroupId, divert: DivertWrite | undefined): GroupKeyspace {
     const { replica, topology } = this.#options;
+    const member = replica.leaderlessMember(group);
     return new LeaderlessKeyspace({
-      member: replica.leaderlessMember(group),
+      member,
+      divert,
       limits: topology.limits,
       consistency: config.reads,
       writes: config.writes,
@@ -104,17 +109,23 @@ export class GroupKeyspaces {
         .map(({ name }) => name),
       forwardTo: config.forwardTo,
       draining: () => this.#options.draining(),
-      failure: () => this.#failureOf(group),
+      failure: () => this.#failureOf(member),
       refusal: () => this.#options.admissionError(),
       full: () => this.#options.full(),
       ...namesOf(config, group),
     });
   }
 
-  /** The error for requests to a failed replica or a dropped group, which a connection may still have selected. */
-  #failureOf(group: GroupId): KvorumError | null {
+  /**
+   * The error for requests to a failed replica, to a member that a repair has stopped, or to a dropped group, which a
+   * connection may still have selected.
+   */
+  #failureOf(member: AnyMember): KvorumError | null {
     const { replica } = this.#options;
-    if (replica.failure !== null || replica.members.has(group)) return replica.failure;
+    const { group } = member;
+    if (replica.failure !== null) return replica.failure;
+    const current = replica.members.get(group);
+    if (current !== undefined) return current === member && !replica.repair.isStopped(group) ? null : new UnderRepair();
     return new KvorumError('unknown_keyspace', `Keyspace ${parseGroupId(group).keyspace} was dropped`);
   }
 }

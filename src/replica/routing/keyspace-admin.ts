@@ -19,6 +19,8 @@ import type {
   MembershipResult,
 } from '../router.js';
 import { RemotePartition } from './forwarding/index.js';
+import { RepairableGroup } from './repairable/group.js';
+import { RoutedKeyspace } from './routed-keyspace.js';
 
 /** The groups of a keyspace: its partitions, or itself. */
 export function groupsOf(keyspace: Keyspace): readonly Keyspace[] {
@@ -34,6 +36,17 @@ function firstGroup(keyspace: Keyspace): Keyspace {
   return assertDefined(groupsOf(keyspace)[0], 'a keyspace has a group');
 }
 
+function underRepair(keyspace: Keyspace): RepairableGroup | null {
+  if (keyspace.isUnderRepair !== true) return null;
+  const group = keyspace instanceof RoutedKeyspace ? keyspace.target : keyspace;
+  return group instanceof RepairableGroup ? group : null;
+}
+
+/** The replicas that can serve a group from their own copy, as far as known here. */
+export function holdersOf(group: Keyspace): readonly ReplicaId[] {
+  return underRepair(group)?.holders ?? membershipsOf(group).latest.membership.voters;
+}
+
 function asRemote(group: Keyspace): RemotePartition {
   assert(group instanceof RemotePartition, 'a group without a member here is remote');
   return group;
@@ -47,6 +60,9 @@ export function adminOf(group: Keyspace): GroupAdmin {
 
 /** The status of a keyspace. With partitions, keys and revisions are summed, and the rest is that of partition 0. */
 export function statusOf(keyspace: Keyspace): KeyspaceStatus {
+  const repaired = underRepair(keyspace);
+  // The member's own count is that of a part of the keys.
+  if (repaired !== null) return { ...repaired.admin.status(), keys: repaired.lastKnownKeys, isCounting: false };
   if (keyspace.partitions === undefined) return keyspace.admin?.status() ?? remoteStatus(asRemote(keyspace));
   const all = keyspace.partitions.groups.map(statusOf);
   const levels = all.flatMap(({ featureLevel }) => featureLevel ?? []);

@@ -1,17 +1,18 @@
 import { assert, assertDefined } from '../../base/assert.js';
 import { groupId, parseGroupId, type GroupId, type ReplicaId, type Revision } from '../../base/brand.js';
-import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
+import type { Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
-import { PartitionedKeyspace, type PartitionKeyspace } from './partitioned/keyspace.js';
+import { PartitionedKeyspace } from './partitioned/keyspace.js';
 import type { Keyspace } from '../router.js';
 import { groupsCreatedAt, groupsOfRecord, type PlacedRecord } from '../control/system/records.js';
 import type { Lineages } from './lineages.js';
 import { PlacedPartitions, type PlacedPartitionsOptions } from './placed-partitions.js';
+import { RepairableGroup } from './repairable/group.js';
 import { RoutedKeyspace } from './routed-keyspace.js';
 
 export interface KeyspaceTableOptions extends PlacedPartitionsOptions {
   readonly topology: Topology;
-  readonly scheduler?: Scheduler;
+  readonly scheduler: Scheduler;
   readonly lineages: Lineages;
   /** Whether the replica serves forwarded requests for partitions that every replica holds. */
   canAsk(replica: ReplicaId): boolean;
@@ -27,8 +28,8 @@ interface Entry {
   created: Revision | null;
   /** Whether the record says that a split is holding writes. */
   isHeld: boolean;
-  /** The groups of a keyspace that every replica holds, and their members as of the last target; null if forwarded. */
-  local: { readonly config: KeyspaceConfig; readonly ids: readonly GroupId[]; readonly members: readonly unknown[] };
+  /** The groups of a keyspace that every replica holds, by partition; empty if it is placed. */
+  groups: readonly RepairableGroup[];
 }
 
 /** The keyspaces of a replica: those of its topology, and those with a record in the system group. */
@@ -61,42 +62,27 @@ export class KeyspaceTable {
   }
 
   #create(config: KeyspaceConfig, ids: readonly GroupId[], created: Revision | null): Entry {
-    const { scheduler = systemScheduler, topology } = this.#options;
+    const { scheduler, topology } = this.#options;
     const placed = config.placement === undefined ? null : new PlacedPartitions(this.#options, config, ids);
     const routing = {
       scheduler,
       holdMs: topology.timing.requestTimeoutMs,
       lineage: this.#options.lineages.track(config),
     };
-    const keyspace = new RoutedKeyspace(placed?.keyspace ?? this.#ofGroups(config, ids), routing);
-    return {
-      keyspace,
-      placed,
-      partitions: config.partitions,
-      created,
-      isHeld: false,
-      local: this.#localOf(config, ids),
-    };
+    const groups = placed === null ? this.#groupsOf(config, ids) : [];
+    const keyspace = new RoutedKeyspace(placed?.keyspace ?? this.#ofGroups(config, groups), routing);
+    return { keyspace, placed, partitions: config.partitions, created, isHeld: false, groups };
   }
 
-  #localOf(config: KeyspaceConfig, ids: readonly GroupId[]): Entry['local'] {
-    const { members, repair } = this.#options.replica;
-    return { config, ids, members: ids.map((group) => (repair.serves(group) ? members.get(group) : null)) };
+  #groupsOf(config: KeyspaceConfig, ids: readonly GroupId[]): readonly RepairableGroup[] {
+    return ids.map((group) => new RepairableGroup(this.#options, config, group, this.#options.remote(config, group)));
   }
 
   /** Updates the table after a repair has replaced a member, or a member has begun or ceased to serve. */
   followRepair(): void {
-    for (const entry of [...this.#ofTopology.values(), ...this.#created.values()]) {
-      const { config, ids, members } = entry.local;
-      if (entry.placed !== null) {
-        if (entry.placed.record !== null) entry.placed.follow(entry.placed.record);
-        continue;
-      }
-      entry.local = this.#localOf(config, ids);
-      if (entry.local.members.some((member, at) => member !== members[at]))
-        entry.keyspace.retarget(this.#ofGroups(config, ids));
+    for (const { groups, placed } of [...this.#ofTopology.values(), ...this.#created.values()]) {
+      for (const group of placed?.held ?? groups) group.follow();
     }
-    this.#options.lineages.follow();
   }
 
   /** Updates the table after the records or this replica's members have changed. */
@@ -129,8 +115,8 @@ export class KeyspaceTable {
     entry.isHeld = record.splitting?.isHeld === true;
     if (entry.partitions !== partitions) {
       entry.partitions = partitions;
-      entry.local = this.#localOf(config, groupsOfRecord(record));
-      const target = entry.placed?.keyspace ?? this.#ofGroups(config, groupsOfRecord(record));
+      if (entry.placed === null) entry.groups = this.#groupsOf(config, groupsOfRecord(record));
+      const target = entry.placed?.keyspace ?? this.#ofGroups(config, entry.groups);
       keyspace.release(target, () => (target.partitions?.groups ?? [target]).every(takesWrites));
     } else if (wasHeld && !entry.isHeld) {
       // The split was cancelled.
@@ -163,8 +149,7 @@ export class KeyspaceTable {
   /** The local keyspace of a group, for forwarded requests; null if this replica has none. */
   ownGroup(group: GroupId): Keyspace | null {
     const entry = this.#entryOf(group);
-    if (entry === undefined) return null;
-    return entry.placed === null ? this.#unplacedGroup(entry, group) : entry.placed.own(group);
+    return (entry && this.#heldGroup(entry, group)?.own) ?? null;
   }
 
   /** The replicas that hold the group; empty if not known yet. */
@@ -172,34 +157,27 @@ export class KeyspaceTable {
     const entry = this.#entryOf(group);
     if (entry === undefined) return [];
     if (entry.placed !== null) return entry.placed.holders(group);
-    const own = this.#unplacedGroup(entry, group);
-    if (this.#options.replica.members.has(group) && own === null) return this.#options.replica.cluster.ids;
-    return own?.admin?.memberships().latest.membership.voters ?? [];
+    const held = this.#heldGroup(entry, group);
+    if (held === undefined) return [];
+    // A member under repair may not know its peers.
+    return held.own === null ? this.#options.replica.cluster.ids : held.admin.memberships().latest.membership.voters;
   }
 
-  /**
-   * Finds a partition that every replica holds; null if `group` belongs to another layout or creation of the keyspace.
-   */
-  #unplacedGroup({ keyspace }: Entry, group: GroupId): Keyspace | null {
-    const { members, repair } = this.#options.replica;
-    if (!members.has(group) || !repair.serves(group)) return null;
-    return keyspace.partitions?.groups[parseGroupId(group).partition] ?? keyspace.target;
-  }
-
-  #ofGroup(config: KeyspaceConfig, group: GroupId): PartitionKeyspace {
-    const local = this.#options.groups.create(config, group);
-    if (this.#options.replica.repair.serves(group)) return local;
-    return Object.assign(this.#options.remote(config, group), { admin: local.admin });
+  /** Finds a local group; undefined also if `group` belongs to another layout or creation of the keyspace. */
+  #heldGroup({ groups, placed }: Entry, group: GroupId): RepairableGroup | undefined {
+    if (placed !== null) return placed.own(group);
+    const held = groups[parseGroupId(group).partition];
+    return held?.group === group && this.#options.replica.members.has(group) ? held : undefined;
   }
 
   /** Builds a keyspace whose groups are all local. */
-  #ofGroups(config: KeyspaceConfig, ids: readonly GroupId[]): Keyspace {
-    const [first, ...others] = ids.map((group) => this.#ofGroup(config, group));
+  #ofGroups(config: KeyspaceConfig, groups: readonly RepairableGroup[]): Keyspace {
+    const [first, ...others] = groups;
     assert(first !== undefined, () => `keyspace ${config.name} has a group`);
     if (others.length === 0) return first;
     if (!first.can.writeQuorum) return new PartitionedKeyspace(config, [first, ...others]);
     // Semisync groups do not forward by themselves, and each may have a different leader.
-    const remote = ids.map((group) => this.#options.remote(config, group));
+    const remote = groups.map(({ group }) => this.#options.remote(config, group));
     return new PartitionedKeyspace(config, [first, ...others], {
       arePlaced: false,
       remote: (partition) => assertDefined(remote[partition], 'each partition can be remote'),
@@ -211,7 +189,7 @@ export class KeyspaceTable {
 /** Whether a group can accept writes, as far as known here. A semisync leader also needs enough available followers. */
 function takesWrites(group: Keyspace): boolean {
   const { admin } = group;
-  if (admin === null || !group.can.order) return true;
+  if (admin === null || !group.can.order || group.isUnderRepair === true) return true;
   const leader = group.leader();
   if (leader === null || admin.semisync === null) return leader !== null;
   const { engine } = admin.status();

@@ -3,14 +3,14 @@ import type { GroupId, ReplicaId } from '../../base/brand.js';
 import type { KeyspaceConfig } from '../../config/topology.js';
 import { PartitionedKeyspace, type PartitionKeyspace } from './partitioned/keyspace.js';
 import { groupBetween, groupsOfRecord, type PlacedRecord } from '../control/system/records.js';
-import type { GroupKeyspaces } from './group-keyspaces.js';
+import type { RemotePartition } from './forwarding/index.js';
+import { RepairableGroup, type RepairableGroupOptions } from './repairable/group.js';
 import type { ReplicaView } from './replica-view.js';
 
-export interface PlacedPartitionsOptions {
+export interface PlacedPartitionsOptions extends RepairableGroupOptions {
   readonly replica: ReplicaView;
-  readonly groups: GroupKeyspaces;
   /** Creates the forwarding stand-in for a partition that this replica does not hold. */
-  remote(config: KeyspaceConfig, group: GroupId): PartitionKeyspace;
+  remote(config: KeyspaceConfig, group: GroupId): RemotePartition;
 }
 
 /**
@@ -24,11 +24,11 @@ export class PlacedPartitions {
   readonly #options: PlacedPartitionsOptions;
   /** The local or remote group of each partition; the PartitionedKeyspace shares this array. */
   readonly #partitions: PartitionKeyspace[] = [];
-  #remote: readonly PartitionKeyspace[] = [];
+  #remote: readonly RemotePartition[] = [];
   /** The cluster-wide group id of each partition. */
   #ids: readonly GroupId[] = [];
-  /** The local partitions by cluster-wide group id; `group` is the id in this replica's storage. */
-  readonly #own = new Map<GroupId, { readonly group: GroupId; readonly keyspace: PartitionKeyspace }>();
+  /** The local partitions by cluster-wide group id. */
+  readonly #own = new Map<GroupId, RepairableGroup>();
 
   constructor(options: PlacedPartitionsOptions, config: KeyspaceConfig, ids: readonly GroupId[]) {
     this.#options = options;
@@ -48,29 +48,33 @@ export class PlacedPartitions {
 
   /** Updates the partitions after the record or this replica's members have changed. */
   follow(record: PlacedRecord): void {
-    const { groups, replica } = this.#options;
+    const { replica } = this.#options;
     const ids = groupsOfRecord(record);
     if (ids[0] !== this.#ids[0]) this.#name(record.config, ids);
     this.record = record;
     for (const [partition, id] of ids.entries()) {
       const group = groupBetween(record, partition, replica.self);
-      const isHeld =
-        replica.members.has(group) && replica.system?.holds(group) === true && replica.repair.serves(group);
+      const isHeld = replica.members.has(group) && replica.system?.holds(group) === true;
       if (!isHeld) this.#own.delete(id);
       else if (this.#own.get(id)?.group !== group) {
-        this.#own.set(id, { group, keyspace: groups.create(record.config, group) });
+        this.#own.set(id, new RepairableGroup(this.#options, record.config, group, this.#elsewhere(partition)));
       }
-      this.#partitions[partition] = this.#own.get(id)?.keyspace ?? this.#elsewhere(partition);
+      this.#partitions[partition] = this.#own.get(id) ?? this.#elsewhere(partition);
     }
   }
 
-  #elsewhere(partition: number): PartitionKeyspace {
+  #elsewhere(partition: number): RemotePartition {
     return assertDefined(this.#remote[partition], 'each partition can be remote');
   }
 
-  /** The local keyspace of a group; null if this replica does not hold it. */
-  own(group: GroupId): PartitionKeyspace | null {
-    return this.#own.get(group)?.keyspace ?? null;
+  /** The partitions that this replica holds. */
+  get held(): Iterable<RepairableGroup> {
+    return this.#own.values();
+  }
+
+  /** The local partition with a cluster-wide group id; undefined if this replica does not hold it. */
+  own(group: GroupId): RepairableGroup | undefined {
+    return this.#own.get(group);
   }
 
   /** The replicas that hold a group; empty if not known yet, or if the group no longer belongs to the keyspace. */

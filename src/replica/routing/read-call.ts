@@ -1,5 +1,5 @@
 /**
- * Read-only commands and scripts on a partitioned keyspace.
+ * Read-only commands and scripts on a keyspace that is partitioned, or under repair.
  *
  * A call whose keys are in one partition runs on a replica that holds that partition. The call runs here, on keys
  * fetched from other replicas, only if it names several partitions or the holder lacks `CAPABILITY.readCalls`.
@@ -35,23 +35,28 @@ const NOT_LOCAL: Reply = {
 };
 
 /** Runs a read-only command or script on the state of one or more partitions. */
-export function runReadCall(reader: KvReader, call: CallRequest, limits: Keyspace['limits']): Reply {
+export function runReadCall(
+  reader: KvReader,
+  call: CallRequest,
+  limits: Keyspace['limits'],
+  isPartition = true,
+): Reply {
   if (call.name === CACHED_SCRIPTS_CALL) return call.args.map((sha) => scriptCache.get(stringOf(sha))?.source ?? null);
   if (call.name === SUPPLY_CALL) return runSupplyCall(reader, call.args);
   if (call.name === ELEMENT_PAGE_CALL) return readElementPage(reader, call.args);
   if (call.name === 'eval_ro') {
     const failure = scriptsFailure();
     if (failure !== null) return { error: `${failure.spec.resp} ${failure.message}` };
-    return readScript(reader, call, { ...limits, isPartition: true });
+    return readScript(reader, call, { ...limits, isPartition });
   }
   const spec = ALL_CALLS.get(call.name);
   if (spec === undefined || spec.writes) return { error: `ERR '${call.name}' is not a read-only command` };
-  return readCall(reader, spec, call.args, true);
+  return readCall(reader, spec, call.args, isPartition);
 }
 
 /** One read with `ReadOptions.call`, through as many fetches as it needs. */
 export class ReadCall implements ReadWaiter {
-  readonly #keyspace: Pick<Keyspace, 'limits' | 'read'>;
+  readonly #keyspace: Pick<Keyspace, 'limits' | 'partitions' | 'read'>;
   readonly #consistency: Consistency;
   readonly #waiter: ReadWaiter;
   readonly #call: CallRequest;
@@ -61,7 +66,7 @@ export class ReadCall implements ReadWaiter {
   #fetches = 0;
 
   constructor(
-    keyspace: Pick<Keyspace, 'limits' | 'read'>,
+    keyspace: Pick<Keyspace, 'limits' | 'partitions' | 'read'>,
     consistency: Consistency,
     waiter: ReadWaiter,
     call: CallRequest,
@@ -86,7 +91,8 @@ export class ReadCall implements ReadWaiter {
     if (remoteReply !== undefined || !runsHere) {
       return this.#waiter.onReadable(token, reader, remoteReply);
     }
-    const reply = runReadCall(reader, this.#call, this.#keyspace.limits);
+    const { limits, partitions } = this.#keyspace;
+    const reply = runReadCall(reader, this.#call, limits, partitions !== undefined);
     const missed = this.#misses.flatMap((misses) => [...misses]);
     const keys = missed.filter((key) => key !== null).filter(({ length }) => length <= LIMITS.keyBytesCeiling);
     if (missed.includes(null)) return this.#waiter.onReadable(token, reader, NOT_LOCAL);

@@ -79,7 +79,8 @@ export class ReplicaKeyspaces {
       replica,
       groups,
       lineages: this.lineages,
-      ...(scheduler && { scheduler }),
+      scheduler: scheduler ?? systemScheduler,
+      onSwitched: () => this.lineages.follow(),
       canAsk: (id) => !peerLacks(transport, id, CAPABILITY.partitionLeaders),
       remote: (config, group) => {
         const { engine, reads } = config;

@@ -20,7 +20,10 @@ export interface ReplicaView {
   /** The system group; null if the replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null;
   readonly admission: Pick<ClusterAdmission, 'notBootstrapped' | 'open'>;
-  readonly repair: Pick<Repair, 'isReplacement' | 'serves'>;
+  readonly repair: Pick<
+    Repair,
+    'damageOfLastCopy' | 'expectsHandover' | 'isDamaged' | 'isReplacement' | 'isStopped' | 'serves'
+  >;
   /** Set by the keyspace table, which must follow when a member is replaced, or begins or ceases to serve. */
   onRepairChanged: () => void;
   /** The error that has stopped the replica, or null. */

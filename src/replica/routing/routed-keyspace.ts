@@ -22,6 +22,8 @@ import { keptCommand } from './kept-command.js';
 import type { LineageTracker } from './position/lineage-tracker.js';
 import { lineageOf, locate, seenOfMarks } from './position/position.js';
 import { ReadCall } from './read-call.js';
+import { RepeatedRead, type Repeat } from './repeated-read.js';
+import { UnderRepair } from '../damage-errors.js';
 import type {
   Capabilities,
   Consistency,
@@ -80,12 +82,6 @@ export class RoutedKeyspace implements Keyspace {
 
   get isHeld(): boolean {
     return this.#held !== null;
-  }
-
-  /** Switches to other members of the same groups, after a repair. */
-  retarget(target: Keyspace): void {
-    target.defaultConsistency = this.#target.defaultConsistency;
-    this.#target = target;
   }
 
   /** Holds back new writes until `release`. */
@@ -149,20 +145,33 @@ export class RoutedKeyspace implements Keyspace {
   }
 
   read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
-    if (options?.call !== undefined && options.onFetched === undefined && this.partitions !== undefined)
+    const repeated =
+      waiter.repeatsItself === true ? waiter : new RepeatedRead(this.#repeat, consistency, waiter, options);
+    this.#read(consistency, repeated, token, options);
+  }
+
+  readonly #repeat: Repeat = (...read) => this.#options.scheduler.nextTurn(() => this.#read(...read));
+
+  #read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
+    if (options?.call !== undefined && options.onFetched === undefined && this.#mayFetch(options))
       return new ReadCall(this, consistency, waiter, options.call, options).start(token);
     if (options?.unlistedMs !== undefined && this.can.order)
       return this.#readBounded(consistency, waiter, token, options);
     const located = this.#located(options);
     if (located === null) {
-      const run = (rest: ReadOptions): void => this.read(consistency, waiter, token, rest);
+      const run = (rest: ReadOptions): void => this.#read(consistency, waiter, token, rest);
       return this.#catchUp(options ?? {}, options?.keys, run, (error) => waiter.onError(token, error));
     }
     const isGathered = this.partitions !== undefined && options?.keys?.length !== 1;
     if (this.#held === null && !isGathered) return this.#target.read(consistency, waiter, token, located);
     const wasHeld = this.#held !== null;
     const layout = this.#layout;
-    const run = (): void => this.read(consistency, waiter, token, options);
+    const run = (): void => {
+      // The waiter has omitted its keys for a local read.
+      if (waiter.repeatsItself === true && (this.partitions?.groups ?? [this.#target]).some(isUnderRepair))
+        waiter.onError(token, new UnderRepair());
+      else this.#read(consistency, waiter, token, options);
+    };
     const retrying: ReadWaiter = {
       // Retry a multi-partition read that overlapped a split: its reader numbers the partitions by the old layout.
       onReadable: (...answer) => (isGathered && this.#layout !== layout ? run() : waiter.onReadable(...answer)),
@@ -173,6 +182,11 @@ export class RoutedKeyspace implements Keyspace {
       },
     };
     this.#target.read(consistency, retrying, token, located);
+  }
+
+  /** Whether a read may get its keys from another replica. */
+  #mayFetch({ avoidsDamage }: ReadOptions): boolean {
+    return this.partitions !== undefined || this.isRemote === true || avoidsDamage === true;
   }
 
   get #layout(): number {
@@ -214,8 +228,8 @@ export class RoutedKeyspace implements Keyspace {
    */
   #readBounded(consistency: Consistency, waiter: ReadWaiter, token: number, options: ReadOptions): void {
     const { unlistedMs = 0, ...rest } = options;
-    if (!LOCAL_READS.has(consistency)) return this.read(consistency, waiter, token, rest);
-    this.read('bounded', waiter, token, {
+    if (!LOCAL_READS.has(consistency)) return this.#read(consistency, waiter, token, rest);
+    this.#read('bounded', waiter, token, {
       ...rest,
       maxStalenessMs: Math.min(unlistedMs, rest.maxStalenessMs ?? Infinity),
     });
@@ -253,6 +267,18 @@ export class RoutedKeyspace implements Keyspace {
     return this.#target.feed;
   }
 
+  get isRemote(): Keyspace['isRemote'] {
+    return this.#target.isRemote;
+  }
+
+  get isUnderRepair(): Keyspace['isUnderRepair'] {
+    return this.#target.isUnderRepair;
+  }
+
+  get expectsHandover(): Keyspace['expectsHandover'] {
+    return this.#target.expectsHandover;
+  }
+
   get leaderless(): Keyspace['leaderless'] {
     return this.#target.leaderless;
   }
@@ -268,6 +294,10 @@ export class RoutedKeyspace implements Keyspace {
   leader(): ReturnType<Keyspace['leader']> {
     return this.#target.leader();
   }
+}
+
+function isUnderRepair(group: Keyspace): boolean {
+  return group.isUnderRepair === true;
 }
 
 /** The result of a write after each of its partitions has become `factor` partitions. */

@@ -139,8 +139,7 @@ export function readAt(
   waiter: ReadWaiter,
 ): void {
   const session = requestOptions(exchange, keyspace);
-  const isWhole = keyspace.can.order && keyspace.partitions === undefined && keyspace.isRemote !== true;
-  const options = isWhole ? session : { ...session, ...scope };
+  const options = session === undefined ? scope : { ...session, ...scope };
   keyspace.read(consistency, waiter, 0, maxStalenessMs === undefined ? options : { ...options, maxStalenessMs });
 }
 
@@ -156,7 +155,7 @@ class ReadResponder implements ReadWaiter {
   }
 
   onReadable(_token: number, reader: KvReader, remoteReply?: Reply): void {
-    this.#exchange.run(() => this.#use(reader, remoteReply));
+    this.#exchange.runRead(() => this.#use(reader, remoteReply));
   }
 
   onError(_token: number, error: KvorumError): void {

@@ -14,6 +14,7 @@ import type { Exchange } from '../exchange.js';
 import { failOrForward, forwardedToLeader } from '../peers/forward.js';
 import { wrongType } from '../views/item.js';
 import { observeWrite, requestOptions } from './session.js';
+import { UnderRepair } from '../../../replica/damage-errors.js';
 
 /** Responds to a finished write. `headers` are those common to all write responses. */
 export type AnswerWrite = (result: CommandResult, headers: readonly string[]) => void;
@@ -45,8 +46,7 @@ export function submitCommand(
 ): void {
   exchange.isRepeatable = command.session !== undefined;
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
-  const [key = ''] = keysOfCommand(command);
-  keyspace.submit(withUser(exchange, command), new WriteResponder(exchange, keyspace, key, answer), 0, options);
+  new WriteResponder(exchange, keyspace, withUser(exchange, command), options, answer).submit();
 }
 
 /**
@@ -91,13 +91,29 @@ class WriteResponder implements WriteWaiter {
   readonly #exchange: Exchange;
   readonly #keyspace: Keyspace;
   readonly #key: KeyString;
+  readonly #command: Command;
+  readonly #options: WriteOptions | undefined;
   readonly #answer: AnswerWrite;
+  #attempts = 0;
 
-  constructor(exchange: Exchange, keyspace: Keyspace, key: KeyString, answer: AnswerWrite) {
+  constructor(
+    exchange: Exchange,
+    keyspace: Keyspace,
+    command: Command,
+    options: WriteOptions | undefined,
+    answer: AnswerWrite,
+  ) {
     this.#exchange = exchange;
     this.#keyspace = keyspace;
-    this.#key = key;
+    [this.#key = ''] = keysOfCommand(command);
+    this.#command = command;
+    this.#options = options;
     this.#answer = answer;
+  }
+
+  submit(): void {
+    this.#attempts++;
+    this.#keyspace.submit(this.#command, this, 0, this.#options);
   }
 
   /** Converts a put result, since a keyspace may take the fast path for a command of one plain put. */
@@ -123,7 +139,9 @@ class WriteResponder implements WriteWaiter {
   }
 
   onError(_token: number, error: KvorumError): void {
-    this.#exchange.run(() => failOrForward(this.#exchange, this.#keyspace, 'write', error));
+    // Routing cannot pass on a write that has waited for its session, or whose level the member was to check.
+    if (error instanceof UnderRepair && this.#attempts === 1) this.#exchange.run(() => this.submit());
+    else this.#exchange.run(() => failOrForward(this.#exchange, this.#keyspace, 'write', error));
   }
 }
 
@@ -177,7 +195,7 @@ function readThenWrite(
   };
   const waiter = {
     onReadable: (_token: number, reader: KvReader): void =>
-      exchange.run(() => attempt(reader.get(operation.key)?.modRevision ?? null, 1)),
+      exchange.runRead(() => attempt(reader.get(operation.key)?.modRevision ?? null, 1)),
     onError: (_token: number, error: KvorumError): void =>
       exchange.run(() => failOrForward(exchange, keyspace, 'write', error)),
   };

@@ -58,7 +58,7 @@ function withCopy(exchange: Exchange, keyspace: Keyspace, use: (copy: StateCopy,
     const detail = `Keyspace ${keyspace.name} has ${length} partitions, each with a moment of its own: ask for ${keyspace.name}/0 to ${keyspace.name}/${length - 1}`;
     throw new KvorumError('bad_request', detail);
   }
-  if (group.admin?.copy === undefined) {
+  if (group.admin?.copy === undefined || group.isUnderRepair === true) {
     const location = holderLocation(exchange, group);
     if (location === null) throw new KvorumError('not_member', `This replica does not hold ${group.name}`);
     exchange.json(307, { location }, ['location', location]);
@@ -66,6 +66,8 @@ function withCopy(exchange: Exchange, keyspace: Keyspace, use: (copy: StateCopy,
   }
   exchange.extendTimeout(CHECKPOINT_MS);
   const start = (): void => {
+    // The read barrier may have been passed at a peer.
+    if (group.isUnderRepair === true) return exchange.run(() => withCopy(exchange, keyspace, use));
     const place = placeOf(exchange.router, group);
     exchange.later(group.admin?.copy?.() ?? Promise.reject(new KvorumError('busy')), (copy) => use(copy, place));
   };

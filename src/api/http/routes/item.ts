@@ -179,7 +179,7 @@ export function answerAbsent(exchange: Exchange, keyspace: Keyspace, key: KeyStr
   }
   const waiter = {
     onReadable: (_token: number, reader: KvReader): void =>
-      exchange.run(() => {
+      exchange.runRead(() => {
         observeReading(exchange, keyspace, reader, [key]);
         answer();
       }),

@@ -185,7 +185,7 @@ function sync(exchange: Exchange, { after, size }: ValuesOf<typeof SYNC_FIELDS>,
     answer(exchange, keyspace, 200, `${head},"items":[${shown}],"next":${nextAfter},${complete}`);
   };
   const waiter = {
-    onReadable: (_token: number, reader: KvReader): void => exchange.run(() => use(reader)),
+    onReadable: (_token: number, reader: KvReader): void => exchange.runRead(() => use(reader)),
     onError: (_token: number, error: KvorumError): void => exchange.run(() => exchange.fail(error)),
   };
   keyspace.read('one', waiter, 0, { range });

@@ -17,6 +17,7 @@ import { integer, inQuery, queryFlag } from '../schema/fields.js';
 import { NO_SESSION, READ, WRITE } from '../schema/item-fields.js';
 import * as part from '../schema/json-schema.js';
 import { checkHistory, cursorOf, encodeCursor, RANGE_FIELDS, rangeOf, type Cursor } from '../schema/key-range.js';
+import { isDamage } from '../../../replica/damage-errors.js';
 
 /** The longest walk of one request: half of the timeout of a forwarded request. */
 const WALK_MS_MAX = 5000;
@@ -107,6 +108,7 @@ class RangeWalk {
           try {
             resolve(this.#pageOf(reader, range));
           } catch (error) {
+            if (isDamage(error)) throw error; // Routing repeats the read.
             reject(toKvorumError(error));
           }
         },

@@ -155,7 +155,7 @@ function whenAnswerFits(
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
   const waiter: ReadWaiter = {
     onReadable: (_token, reader) =>
-      exchange.run(() => {
+      exchange.runRead(() => {
         if (large.some((branch) => readBytes(branch, reader) > READ_BYTES_MAX)) throw readsTooMuch();
         exchange.checkRights();
         submit();

@@ -5,7 +5,7 @@ import { PARTITIONS_MAX } from '../../../config/options.js';
 import { afterPrefix } from '../../../kv/prefix.js';
 import type { KeyString } from '../../../kv/types.js';
 import type { Keyspace } from '../../../replica/router.js';
-import { membershipsOf } from '../../../replica/routing/keyspace-admin.js';
+import { holdersOf } from '../../../replica/routing/keyspace-admin.js';
 import type { Filter } from '../../../replica/streams/watch/filter.js';
 import { openWatch, type KeyspaceWatch } from '../../../replica/streams/watch/keyspace-watch.js';
 import type { Exchange } from '../exchange.js';
@@ -83,8 +83,7 @@ function filterOf(key: KeyString | undefined, prefix: KeyString | undefined): Fi
 
 /** Redirects a watch on remote partitions to a replica that holds all of them. */
 function sendToHolder(exchange: Exchange, groups: readonly Keyspace[]): void {
-  const holds = (id: ReplicaId): boolean =>
-    groups.every((group) => membershipsOf(group).latest.membership.voters.includes(id));
+  const holds = (id: ReplicaId): boolean => groups.every((group) => holdersOf(group).includes(id));
   const holder = exchange.router.replicas.find(({ http, id }) => http !== null && holds(id));
   const base = baseUrl(holder?.http ?? null);
   if (holder === undefined || base === null) {

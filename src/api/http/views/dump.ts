@@ -6,6 +6,7 @@ import type { Keyspace, StateDigest } from '../../../replica/router.js';
 import { textOfBytes, valueMembers, viewOf, keyMembers } from '../format/bytes.js';
 import { metadataMembers } from './item.js';
 import { semisyncView, type SemisyncView } from './semisync.js';
+import { UnderRepair } from '../../../replica/damage-errors.js';
 
 /** Limits of a dump, which is meant for inspection. Beyond them, a hash shows whether two replicas are equal. */
 const DUMP_KEYS_MAX = 10_000;
@@ -27,6 +28,7 @@ export interface StateDump {
 /** Reads this member's applied state, whatever its role. A `keysMax` of 0 omits the data. */
 export function dumpState(keyspace: Keyspace, keysMax: number, done: (dump: StateDump | KvorumError) => void): void {
   const use = (reader: KvReader): void => {
+    if (keyspace.isUnderRepair === true) return done(new UnderRepair());
     const { engine } = semisyncView(keyspace) as SemisyncView;
     done({
       offset: engine.appliedIndex,

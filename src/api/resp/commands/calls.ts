@@ -144,6 +144,7 @@ function readCommandOf(spec: CallSpec): AnyReadCommand {
       return availability.unavailable?.(client) ?? crossingRefusal(spec, args, client) ?? args;
     },
     ...(runsAtPartition && { call: (args: Arguments) => ({ name: spec.name, args }) }),
+    keysIn: (args) => keysOf(spec, args),
     look: (reader, args) => readCall(reader, spec, args),
     answer: writeReply,
   });
@@ -158,6 +159,7 @@ export const GET: RespCommand = readCommand<string, Item | undefined>({
   ...callNamed('get'),
   kind: 'read',
   prepare: (request) => request.byteString(1),
+  keysIn: (key) => [key],
   look: (reader, key) => reader.get(key),
   answer(out, item) {
     if (item === undefined) out.nil();
@@ -179,6 +181,7 @@ export const OBJECT: RespCommand = readCommand<readonly [Arguments, Settings], R
   ...OBJECT_CALL,
   kind: 'read',
   prepare: (request, { server }) => [request.copyArguments(), server.settings],
+  keysIn: ([args]) => keysOf(OBJECT_CALL, args),
   look: (reader, [args, settings]) => readObject(reader, args, settings),
   answer: writeReply,
 });

@@ -3,7 +3,15 @@
 
 import type { CommandFlag, Description } from '../../../commands/facts.js';
 import type { SizeLimits } from '../../../commands/table.js';
-import type { CallRequest, Command, CommandResult, KvReader, Operation, ScanOptions } from '../../../kv/types.js';
+import type {
+  CallRequest,
+  Command,
+  CommandResult,
+  KeyString,
+  KvReader,
+  Operation,
+  ScanOptions,
+} from '../../../kv/types.js';
 import type { Keyspace } from '../../../replica/router.js';
 import type { Client } from '../client.js';
 import type { CommandMetadata } from '../metadata.js';
@@ -59,6 +67,8 @@ export interface ReadCommand<State, Found> extends CommandFacts {
   inSlices?(client: Client, request: Request): LaterCommand | null;
   /** The call to run on a replica that holds the partition. Its reply replaces the result of `look`. */
   call?(state: State): CallRequest;
+  /** The keys that `look` reads, for a read that is repeated when its request is gone. Required if it has any. */
+  keysIn?(state: State): readonly KeyString[];
   /** The key range that `look` scans, if any. */
   range?(state: State): ScanOptions;
   look(reader: KvReader, state: State): Found;

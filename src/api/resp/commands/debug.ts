@@ -96,6 +96,7 @@ const DEBUG_OBJECT = readCommand<Inspected, string | null>({
   since: '1.0.0',
   summary: 'Describe a key and its value',
   prepare: (request, { server }) => [request.byteString(2), server.settings],
+  keysIn: ([key]) => [key],
   look: describe,
   answer: (out, line) => {
     if (line === null) out.error('ERR no such key');

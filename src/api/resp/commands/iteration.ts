@@ -13,7 +13,7 @@ import { isError } from '../../../commands/replies.js';
 import { callNamed } from '../../../commands/table.js';
 import type { KeyString, KvReader, ScanOptions, ScanPage } from '../../../kv/types.js';
 import type { Consistency, Keyspace } from '../../../replica/router.js';
-import { statusOf } from '../../../replica/routing/keyspace-admin.js';
+import { groupsOf, statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { keyspaceOf, type Client } from '../client.js';
 import { checkPattern, keysPerMatch } from '../patterns.js';
 import { errorLine, Refusal } from '../replies.js';
@@ -211,7 +211,8 @@ function keysInSlices(facts: CommandFacts): (client: Client, request: Request) =
     const keyspace = keyspaceOf(client);
     const atOnce = keysPerMatch(pattern, keyspace.limits.keyBytes);
     // The number of keys on other replicas is not known before they are read.
-    const isKnown = keyspace.isRemote !== true && keyspace.partitions?.arePlaced !== true;
+    const isKnown =
+      keyspace.partitions?.arePlaced !== true && groupsOf(keyspace).every(({ isRemote }) => isRemote !== true);
     if (statusOf(keyspace).keys <= Math.min(atOnce, LIMITS.scanKeys) && (isKnown || atOnce >= LIMITS.scanKeys))
       return null;
     const run: LaterCommand['run'] = () => {

@@ -26,6 +26,7 @@ const USAGE = readCommand<string, number | null>({
   since: '4.0.0',
   summary: 'Estimate the memory usage of a key',
   prepare: parseUsage,
+  keysIn: (key) => [key],
   look: (reader, key) => {
     const item = reader.get(key);
     return item === undefined ? null : memoryUsage((spec, args) => readCall(reader, spec, args), key, item);

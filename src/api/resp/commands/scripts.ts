@@ -38,6 +38,7 @@ import {
   type WritePlan,
 } from './command.js';
 import { container, type Subcommand } from './subcommands.js';
+import { keysOfCall } from '../../../commands/command-keys.js';
 
 const FLAGS: readonly CommandFlag[] = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'];
 const FACTS = { arity: -3, flags: FLAGS, keys: [0, 0, 0], movableKeys: declaredKeys, group: 'scripting' } as const;
@@ -166,6 +167,7 @@ function reading(name: string, summary: string): RespCommand {
       return call instanceof Refusal ? call : { call, client };
     },
     call: ({ call }) => call,
+    keysIn: ({ call }) => keysOfCall(call),
     look: (reader, { call, client }) => {
       const { limits, partitions } = keyspaceOf(client);
       return readScript(reader, call, { ...limits, isPartition: partitions !== undefined });

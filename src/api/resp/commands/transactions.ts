@@ -294,6 +294,7 @@ const WATCH: RespCommand = readCommand<Watched, Refusal | null>({
     client.watches.asked++;
     return { client, keys: request.byteStrings() };
   },
+  keysIn: ({ keys }) => keys,
   look: (reader, { client, keys }) => {
     const { transactionMemory, watched } = client.server;
     const openMemory = (): Share => transactionMemory.open(shareName(client));

@@ -8,9 +8,14 @@ import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { coreOf, isReplicated } from '../system/move-driver.js';
 import { SYSTEM_GROUP } from '../system/records.js';
 import { requestId, type RebuildsOptions } from './rebuilds.js';
+import { UnderRepair } from '../../damage-errors.js';
 
 /** The time for which requests in progress may finish on a damaged copy, after new ones have gone to other replicas. */
 const DRAIN_MS = 2000;
+/** The time for which a call that has met the damage waits for another leader. */
+const HANDOVER_MS = 2000;
+/** The time for which a semisync leader may finish its writes, whose outcome a change of leader would make unknown. */
+const LAST_WRITES_MS = 300;
 
 export interface DamagedCopiesOptions extends Pick<RebuildsOptions, 'ask' | 'members'> {
   readonly clock: Clock;
@@ -18,8 +23,9 @@ export interface DamagedCopiesOptions extends Pick<RebuildsOptions, 'ask' | 'mem
   readonly logger: Logger;
   /** Whether damaged copies are replaced. Otherwise they are only reported. */
   repairs(): boolean;
-  /** Called when clients are to be served by other replicas. */
+  /** Called when clients are to be served by other replicas, or by this one again. */
   onChanged(): void;
+  onStopped(group: GroupId): void;
   /** Sets the stopped member's data aside, and opens an empty member in its place. */
   replace(member: AnyMember): void;
   /** Sets the whole data directory aside. */
@@ -29,6 +35,7 @@ export interface DamagedCopiesOptions extends Pick<RebuildsOptions, 'ask' | 'mem
 interface Damage {
   readonly error: KvorumError;
   readonly id: number;
+  readonly foundMs: number;
   /** The peers that have reported a sound copy. */
   readonly sound: Set<ReplicaId>;
   /** When clients were sent to other replicas; null until a peer has reported a sound copy. */
@@ -59,6 +66,20 @@ export class DamagedCopies {
     return this.#damaged.size > 0 && this.#damaged.has(group);
   }
 
+  isStopped(group: GroupId): boolean {
+    return this.#damaged.size > 0 && this.#damaged.get(group)?.isStopped === true;
+  }
+
+  /** Whether the damage has been known for longer than a handover takes. */
+  isOverdue(group: GroupId): boolean {
+    return this.#options.clock.monotonicMs() - (this.#damaged.get(group)?.foundMs ?? Infinity) >= HANDOVER_MS;
+  }
+
+  ofLastCopy(group: GroupId): KvorumError | null {
+    const damage = this.#damaged.get(group);
+    return damage?.isStopped === true && damage.sound.size === 0 ? damage.error : null;
+  }
+
   /** Whether other replicas serve the group's clients. */
   hasLeft(group: GroupId): boolean {
     const damage = this.#damaged.get(group);
@@ -68,10 +89,17 @@ export class DamagedCopies {
   report(group: GroupId, error: KvorumError): Damage {
     const known = this.#damaged.get(group);
     if (known !== undefined) return known;
-    const { logger, prng } = this.#options;
+    const { clock, logger, prng } = this.#options;
     logger.error('damage_found', { group, detail: error.message });
     const flags = { isCovered: false, isStopped: false, isReplacing: false };
-    const damage: Damage = { error, id: requestId(prng), sound: new Set(), leftMs: null, ...flags };
+    const damage: Damage = {
+      error,
+      id: requestId(prng),
+      foundMs: clock.monotonicMs(),
+      sound: new Set(),
+      leftMs: null,
+      ...flags,
+    };
     this.#damaged.set(group, damage);
     return damage;
   }
@@ -81,10 +109,11 @@ export class DamagedCopies {
     const damage = this.report(member.group, error);
     if (damage.isStopped) return;
     damage.isStopped = true;
-    const certain = new KvorumError('not_member', 'This replica is repairing its copy of the partition');
+    this.#options.onChanged(); // Routing switches first, to take over the requests that the member refuses.
+    const certain = new UnderRepair();
     member.cancelMaintenance();
     member.stop(new KvorumError('outcome_unknown', certain.message), certain);
-    this.#options.onChanged();
+    this.#options.onStopped(member.group);
   }
 
   /** Forgets the damage of a group whose data is gone. */
@@ -96,11 +125,19 @@ export class DamagedCopies {
     const damage = this.#damaged.get(group);
     const member = this.#options.members.get(group);
     if (damage?.id !== id || member === undefined) return;
-    if (!isSound) return void damage.sound.delete(from);
+    if (!isSound) return this.#onUnsound(damage, from);
     damage.sound.add(from);
     damage.isCovered ||= isLeaderless(member) || ballot >= member.logEnd.ballot;
     if (damage.leftMs !== null || group === SYSTEM_GROUP) return;
     damage.leftMs = this.#options.clock.monotonicMs();
+    this.#options.onChanged();
+  }
+
+  /** Takes a copy back into service if the peers that were to replace it have found damage too. */
+  #onUnsound(damage: Damage, peer: ReplicaId): void {
+    if (!damage.sound.delete(peer) || damage.sound.size > 0 || damage.isStopped) return;
+    damage.isCovered = false;
+    damage.leftMs = null;
     this.#options.onChanged();
   }
 
@@ -109,7 +146,7 @@ export class DamagedCopies {
     for (const [group, damage] of this.#damaged) {
       const member = this.#options.members.get(group);
       if (member === undefined || damage.isReplacing) continue;
-      if (!mayGo(member, damage, nowMs)) this.#ask(member, damage);
+      if (!mayGo(member, damage, nowMs)) this.#ask(member, damage, nowMs);
       else if (group === SYSTEM_GROUP) this.#options.abandon(damage.error.message);
       else {
         damage.isReplacing = true;
@@ -119,14 +156,15 @@ export class DamagedCopies {
     }
   }
 
-  #ask(member: AnyMember, { id, isStopped, sound }: Damage): void {
+  #ask(member: AnyMember, { id, isStopped, leftMs, sound }: Damage, nowMs: number): void {
     // A peer that cannot take over is not chosen for ever.
     const successor = [...sound][this.#options.prng.between(0, Math.max(0, sound.size - 1))];
     const leads = !isStopped && !isLeaderless(member) && coreOf(member)?.role === 'leader';
     if (leads && member.engine === 'raft' && successor !== undefined)
       member.step({ type: 'transfer', target: successor });
+    const handsOver = leads && (member.writes.pendingWrites === 0 || nowMs - (leftMs ?? nowMs) >= LAST_WRITES_MS);
     const request = { id, isDamaged: true, needsFloor: false, lastIndex: 0 as LogIndex };
-    this.#options.ask(member.group, (peer) => ({ ...request, handsOver: leads && peer === successor }));
+    this.#options.ask(member.group, (peer) => ({ ...request, handsOver: handsOver && peer === successor }));
   }
 }
 
@@ -139,8 +177,11 @@ function mayGo(member: AnyMember, { isCovered, isStopped, leftMs, sound }: Damag
   if (isStopped) return sound.size > 0;
   if (!isCovered || leftMs === null) return false;
   if (!isLeaderless(member) && coreOf(member)?.role === 'leader') return false;
-  const isDrained = isLeaderless(member)
-    ? isReplicated(member)
-    : member.writes.pendingBatches === 0 && member.reads.pendingBatches === 0;
-  return isDrained || nowMs - leftMs >= DRAIN_MS;
+  return isDrained(member) || nowMs - leftMs >= DRAIN_MS;
+}
+
+function isDrained(member: AnyMember): boolean {
+  if (member.writes.pendingBatches > 0 || member.sessions.waiting > 0) return false;
+  if (isLeaderless(member)) return member.reads.pending === 0 && isReplicated(member);
+  return member.reads.pendingBatches === 0 && member.levels.waiting === 0;
 }

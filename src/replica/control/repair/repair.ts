@@ -1,6 +1,6 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
+import type { KvorumError } from '../../../base/errors/error.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import type { EngineMessage, RebuildMessage } from '../../../engines/messages.js';
 import { REPAIR_LEVEL } from '../../../kv/feature-level.js';
@@ -20,6 +20,7 @@ import { Donor } from './donor.js';
 import { IncarnationLinks } from './incarnation-links.js';
 import { Rebuilds, type RequestFields } from './rebuilds.js';
 import { Replacer } from './replacer.js';
+import { isDamage } from '../../damage-errors.js';
 
 /** The interval at which requests are repeated and progress is recorded. */
 const CHECK_MS = 50;
@@ -34,7 +35,7 @@ export interface RepairHost {
   /** The number of replicas that hold each partition of the keyspace. */
   copiesOf(config: KeyspaceConfig): number;
   create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
-  /** Stops scheduling a member that is replaced, or could not be created. */
+  /** Stops scheduling a member that is stopped or replaced, or could not be created. */
   forget(group: GroupId): void;
   /** Reports to a new member which peers are connected. */
   connected(member: AnyMember): void;
@@ -45,6 +46,8 @@ export interface RepairHost {
   wake(): void;
   /** Called when a member was replaced, or has begun or ceased to serve. */
   onChanged(): void;
+  /** Called when a damaged member was stopped. */
+  onStopped(): void;
   onFailed(error: unknown): void;
 }
 
@@ -107,6 +110,10 @@ export class Repair {
     this.#damaged = new DamagedCopies({
       ...shared,
       repairs: () => this.isOn,
+      onStopped: (group) => {
+        host.forget(group);
+        host.onStopped();
+      },
       replace: (member) => void this.#replace(member).catch((error: unknown) => host.onFailed(error)),
       abandon: (reason) => host.onFailed(this.#abandon(reason)),
     });
@@ -136,6 +143,26 @@ export class Repair {
   /** Whether this replica serves the group's clients from its own copy. Otherwise it must forward their requests. */
   serves(group: GroupId): boolean {
     return !this.isRebuilding(group) && !this.#damaged.hasLeft(group);
+  }
+
+  isDamaged(group: GroupId): boolean {
+    return this.#damaged.has(group);
+  }
+
+  /** Whether the member was stopped for its damage, and is not replaced yet. */
+  isStopped(group: GroupId): boolean {
+    return this.#damaged.isStopped(group);
+  }
+
+  /** Whether a request that has just met damage should wait, since other replicas are about to serve the group. */
+  expectsHandover(group: GroupId): boolean {
+    const member = this.#host.members.get(group);
+    return this.isOn && member !== undefined && this.#copiesOf(member) > 1 && !this.#damaged.isOverdue(group);
+  }
+
+  /** The damage of a stopped member for which no peer has a sound copy; otherwise null. */
+  damageOfLastCopy(group: GroupId): KvorumError | null {
+    return this.#damaged.ofLastCopy(group);
   }
 
   /** Whether a member must get no message of its engine. */
@@ -311,10 +338,6 @@ export class Repair {
     this.#rebuilds.check();
     this.#damaged.check(nowMs);
   }
-}
-
-function isDamage(error: unknown): error is KvorumError {
-  return isKvorumError(error) && error.code === 'checkpoint_corrupt';
 }
 
 /** The end of a recovered log, with the term of its hard state. */

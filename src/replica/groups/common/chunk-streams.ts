@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { RateLimiter } from './rate-limiter.js';
+import { isDamage } from '../../damage-errors.js';
 
 /** The unacknowledged chunks per stream: enough to keep a disk busy, few enough to let other messages pass. */
 const WINDOW_CHUNKS = 4;
@@ -78,7 +79,10 @@ export class ChunkStreams<Chunk, Source extends ChunkSource<Chunk>> {
     while (!stream.ended && stream.next - stream.acked <= WINDOW_CHUNKS) {
       if (rateLimiter?.maySend() === false) return; // `resume` continues later.
       const position = stream.next++;
-      const { bytes, chunk, last } = stream.source.chunk(position);
+      const sourced = chunkOf(stream.source, position);
+      // Sending changes no state, so the member goes on serving its intact keys.
+      if (sourced === null) return this.end(stream, false);
+      const { bytes, chunk, last } = sourced;
       rateLimiter?.charge(bytes);
       stream.ended = last;
       stream.unacked.push({ position, chunk });
@@ -120,5 +124,15 @@ export class ChunkStreams<Chunk, Source extends ChunkSource<Chunk>> {
   close(to: ReplicaId): void {
     this.#streams.get(to)?.source.close();
     this.#streams.delete(to);
+  }
+}
+
+/** Null if the chunk is damaged. */
+function chunkOf<Chunk>(source: ChunkSource<Chunk>, position: number): SourcedChunk<Chunk> | null {
+  try {
+    return source.chunk(position);
+  } catch (error) {
+    if (isDamage(error)) return null;
+    throw error;
   }
 }

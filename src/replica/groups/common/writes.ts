@@ -20,6 +20,9 @@ import { failBatch, ProposalTable, type WriteBatch } from './pending.js';
  */
 const WEIGHED_BATCHES_MAX = LIMITS.forwardedProposals / 2;
 
+/** The refusals that do not apply to the other members. */
+const SERVED_ELSEWHERE: ReadonlySet<string> = new Set(['not_leader', 'not_member']);
+
 export interface WritesOptions {
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
@@ -73,6 +76,12 @@ export abstract class Writes implements ResultSink {
   #first = 0;
   /** The batch position of the next interleaved read; -1 if there is none. */
   #nextRead = -1;
+  /** The number of commands of `applying` that are answered. */
+  #answered = 0;
+  /** The id of the last batch that was applied. */
+  #appliedId = 0;
+  /** The batches that wait for `takeRefused`; null while refused batches fail. */
+  #refused: WriteBatch[] | null = null;
   /** The error for every request once the member has stopped. */
   #stopped: KvorumError | null = null;
   /** True while the pacer keeps the open batch open. */
@@ -263,7 +272,25 @@ export abstract class Writes implements ResultSink {
   /** Fails a batch that certainly has had no effect. */
   protected refuse(batch: WriteBatch, error: KvorumError): void {
     this.countRefused(batch);
-    failBatch(batch, error);
+    this.#failUnwritten(batch, error);
+  }
+
+  #failUnwritten(batch: WriteBatch, error: KvorumError): void {
+    if (this.#refused !== null && SERVED_ELSEWHERE.has(error.code)) this.#refused.push(batch);
+    else failBatch(batch, error);
+  }
+
+  /** Keeps the batches that this member refuses from now on, and that another replica may take. */
+  keepRefused(): void {
+    this.#refused ??= [];
+  }
+
+  /** Ends `keepRefused`, and returns the batches in submission order. One that was overtaken fails instead. */
+  takeRefused(): readonly WriteBatch[] {
+    const refused = (this.#refused ?? []).sort((one, other) => one.id - other.id);
+    this.#refused = null;
+    for (const batch of refused) if (batch.id < this.#appliedId) failBatch(batch, new KvorumError('lost_leadership'));
+    return refused.filter(({ id }) => id >= this.#appliedId);
   }
 
   protected unknown(batch: WriteBatch, detail: string, extra?: Readonly<Record<string, unknown>>): void {
@@ -275,7 +302,8 @@ export abstract class Writes implements ResultSink {
   protected beginAnswers(batch: WriteBatch, reader: KvReader): void {
     this.applying = batch;
     this.#reader = reader;
-    this.#first = batch.answered;
+    this.#first = this.#answered = batch.answered;
+    this.#appliedId = batch.id;
     this.#nextRead = batch.reads?.next ?? -1;
     if (this.#nextRead === 0) this.serveReads(0);
   }
@@ -289,6 +317,7 @@ export abstract class Writes implements ResultSink {
   onPut(at: number, created: boolean, revision: Parameters<ResultSink['onPut']>[2], dot?: Dot): void {
     const position = this.#first + at;
     const batch = this.applying;
+    this.#answered = position + 1;
     batch?.waiters[position]?.onPut(batch.tokens[position] ?? 0, created, revision, dot);
     if (position + 1 === this.#nextRead) this.serveReads(position + 1);
   }
@@ -296,6 +325,7 @@ export abstract class Writes implements ResultSink {
   onResult(at: number, result: CommandResult): void {
     const position = this.#first + at;
     const batch = this.applying;
+    this.#answered = position + 1;
     batch?.waiters[position]?.onResult(batch.tokens[position] ?? 0, result);
     if (position + 1 === this.#nextRead) this.serveReads(position + 1);
   }
@@ -307,8 +337,14 @@ export abstract class Writes implements ResultSink {
   onFailed(at: number, error: KvorumError): void {
     const position = this.#first + at;
     const batch = this.applying;
+    this.#answered = position + 1;
     batch?.waiters[position]?.onError(batch.tokens[position] ?? 0, error);
     if (position + 1 === this.#nextRead) this.serveReads(position + 1);
+  }
+
+  /** Notes that a subclass answers the command at `position` of the batch that is being applied. */
+  protected answersLater(position: number): void {
+    this.#answered = position + 1;
   }
 
   /** Serves the reads that follow the first `applied` commands of the batch. */
@@ -333,7 +369,11 @@ export abstract class Writes implements ResultSink {
     const open = this.#takeOpen();
     const untaken = [...this.#parked.takeAll(), ...(open === null ? [] : [open])];
     if (open === null) this.#takeReads()?.fail(certain);
-    for (const batch of this.table.takeAll()) failBatch(batch, unknown);
-    for (const batch of untaken) failBatch(batch, certain);
+    const proposed = new Set(this.table.takeAll());
+    // An exception has ended the apply of this batch halfway.
+    if (this.applying !== null) proposed.add(Object.assign(this.applying, { answered: this.#answered }));
+    this.applying = null;
+    for (const batch of proposed) failBatch(batch, unknown);
+    for (const batch of untaken) this.#failUnwritten(batch, certain);
   }
 }

@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.js';
 import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
+import type { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { ARGUMENT_HEAP_BYTES, type BudgetLimits } from '../../../commands/budget.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
@@ -18,6 +19,7 @@ import { Projection } from './projection.js';
 import { withReceipt, type Receipt } from './receipt.js';
 import { decodeRequest, isRequest, type Request } from './request.js';
 import { Slice, type AdmitStaged } from './slice.js';
+import { isDamage } from '../../damage-errors.js';
 
 const MIB = 1024 * 1024;
 /** Execution time of one turn, far below the heartbeat interval. A single command may take longer. */
@@ -78,6 +80,8 @@ export interface ExecutorOptions {
   readonly append: (payload: Uint8Array) => void;
   /** True while the memtables are full, so that proposals wait in the queue. */
   readonly isStalled?: () => boolean;
+  /** Reports a damaged block, and returns whether another member is about to lead. */
+  readonly expectsHandover?: ((damage: KvorumError) => boolean) | undefined;
   /** The limits of one request, which follow the heaps of the group's members. */
   readonly limits: () => BudgetLimits;
   /** The room on the members' disks. Without it no request is checked against it. */
@@ -130,6 +134,8 @@ export class Executor {
   #barrier = 0;
   #progressMs = 0;
   #slices = 0;
+  /** The first damage that a call has met. */
+  #damage: KvorumError | null = null;
 
   constructor(options: ExecutorOptions) {
     this.#options = options;
@@ -230,7 +236,7 @@ export class Executor {
     if (this.#output !== null && hasBatchAfter(log, this.#output.after, this.#options.applied.index)) {
       this.#projection = this.#output = null;
     }
-    this.#output ??= this.#execute(job, job.request, log, endMs);
+    this.#output ??= this.#executeUnlessDamaged(job, job.request, log, endMs);
     return this.#output !== null && this.#appendNext(job, this.#output, log);
   }
 
@@ -265,6 +271,21 @@ export class Executor {
     return null;
   }
 
+  /** Leaves a job that meets a damaged block in the queue. The next leader gets it from its proposer. */
+  #executeUnlessDamaged(job: Job, request: Request, log: LeaderLog, endMs: number): Output | null {
+    if (this.#damage !== null && this.#options.expectsHandover?.(this.#damage) === true) return null;
+    try {
+      return this.#execute(job, request, log, endMs);
+    } catch (error) {
+      if (!isDamage(error) || this.#damage !== null) throw error;
+      this.#damage = error;
+      this.#projection = null;
+      this.#writer.at = 0;
+      this.#options.wake();
+      return null;
+    }
+  }
+
   /** Executes the job's next commands. Returns null if none can run now. */
   #execute(job: Job, { commands, source, ticket }: Request, log: LeaderLog, endMs: number): Output | null {
     const projection = this.#project(log);
@@ -276,6 +297,7 @@ export class Executor {
     projection.begin(timeMs);
     const slice = new Slice(projection, writer, limits(), this.#admitter(projection, job.proposal.from));
     slice.sheds = this.#isOverdue(job);
+    slice.refusesDamage = this.#damage !== null;
     this.#slices++;
     for (let at = job.done, next = commands[at]; next !== undefined; next = commands[++at]) {
       if (!slice.add(next, source) || !slice.isPredicted) break;

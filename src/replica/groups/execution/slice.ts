@@ -14,6 +14,7 @@ import type { StagedRequest } from './disk-admission.js';
 import type { Projection } from './projection.js';
 import type { Answer } from './receipt.js';
 import { isScriptRequest, needsLeader, type RequestCommand } from './request.js';
+import { isDamage } from '../../damage-errors.js';
 
 /** Decides whether the disks have room for a staged request with these replies. Returns its error, or null. */
 export type AdmitStaged = (tx: StagedRequest['tx'], replies: readonly Reply[]) => KvorumError | null;
@@ -26,6 +27,8 @@ export class Slice {
   isPredicted = true;
   /** True if calls that may be heavy are refused instead of run, because the request has waited too long. */
   sheds = false;
+  /** True if calls that meet a damaged block are refused. Otherwise `add` throws `checkpoint_corrupt`. */
+  refusesDamage = true;
   readonly #projection: Projection;
   readonly #writer: ByteWriter;
   readonly #limits: BudgetLimits;
@@ -77,7 +80,12 @@ export class Slice {
     }
     const failure = calls.list.some(isScriptRequest) ? scriptsFailure() : null;
     if (failure !== null) return this.#refuse(calls, calls.list.length, lineOf(failure));
-    const { replies, tx } = projection.stage(calls, this.#limits);
+    const staged = this.#stage(calls);
+    if (staged instanceof KvorumError) {
+      const knowsRefusals = (calls.level ?? 0) >= ADMISSION_LEVEL;
+      return knowsRefusals ? this.#fail(calls, staged) : this.#refuse(calls, calls.list.length, lineOf(staged));
+    }
+    const { replies, tx } = staged;
     const list = tx.done;
     const { keyBytes, level = 0, valueBytes } = calls;
     // A proposer below this level cannot read the refusal, and has judged the request by its arguments.
@@ -97,6 +105,15 @@ export class Slice {
       published.reduce((sum, { payload }) => sum + sizeOfReply(payload), sizeOfReply(replies, projection.onProgress)),
     );
     return { replies, published };
+  }
+
+  #stage(calls: Calls): ReturnType<Projection['stage']> | KvorumError {
+    try {
+      return this.#projection.stage(calls, this.#limits);
+    } catch (error) {
+      if (this.refusesDamage && isDamage(error)) return error;
+      throw error;
+    }
   }
 
   #fail(calls: Calls, refusal: KvorumError): Answer {

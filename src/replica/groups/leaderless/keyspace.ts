@@ -28,8 +28,13 @@ import { acknowledgedBy, isLocal, requirementOf, shortageOf } from '../common/le
 import type { LeaderlessMember } from './member.js';
 import { SplitDeletes } from './split-deletes.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
+import { asDamage } from '../../damage-errors.js';
+
+/** Passes a write that has met a damaged block to another replica; returns false if the write is to fail. */
+export type DivertWrite = (command: Command, waiter: WriteWaiter, token: number, options: WriteOptions) => boolean;
 
 export interface LeaderlessKeyspaceOptions extends GroupKeyspaceOptions {
+  readonly divert?: DivertWrite | undefined;
   readonly member: LeaderlessMember;
   /** The default consistency level of writes. */
   readonly writes: Level;
@@ -132,6 +137,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       onAcknowledged?.(acknowledgedBy(core.coverage([dot]), Math.max(1, required), scope.regionOf));
     };
     return {
+      needsMember: true,
       onPut: (token, created, at, dot) => {
         report(dot);
         waiter.onPut(token, created, at, dot);
@@ -164,14 +170,25 @@ export class LeaderlessKeyspace extends GroupKeyspace {
   }
 
   #write(command: Command, waiter: WriteWaiter, token: number, level: Level, options?: WriteOptions): void {
-    const [operation] = command.operations;
     const { reader, writes } = this.#member;
-    // A key that is unknown here and in no pending write needs no tombstone, so nothing is written (rule G9).
-    if (operation?.op === 'delete' && writes.pendingWrites === 0 && !reader.has(operation.key)) {
-      const result = { revision: reader.revision, operations: ABSENT, error: null, duplicate: false };
-      return waiter.onResult(token, result);
+    let prepared: Command | null;
+    try {
+      prepared = this.#isVoid(command) ? null : this.#withContext(command, options);
+    } catch (error) {
+      const damage = asDamage(error);
+      const { divert } = this.#options;
+      if (waiter.needsMember === true || divert?.(command, waiter, token, { ...options, level }) !== true)
+        waiter.onError(token, damage);
+      return;
     }
-    writes.submit(this.#withContext(command, options), waiter, token, level, options?.seen?.counter ?? 0);
+    if (prepared !== null) writes.submit(prepared, waiter, token, level, options?.seen?.counter ?? 0);
+    else waiter.onResult(token, { revision: reader.revision, operations: ABSENT, error: null, duplicate: false });
+  }
+
+  /** A key that is unknown here and in no pending write needs no tombstone, so nothing is written (rule G9). */
+  #isVoid({ operations: [operation] }: Command): boolean {
+    const member = this.#member;
+    return operation?.op === 'delete' && member.writes.pendingWrites === 0 && !member.reader.has(operation.key);
   }
 
   /**

@@ -453,6 +453,7 @@ export class LeaderlessMember implements GroupMember {
 
   /** Schedules further turns and checkpoints; `drain` has already applied the delivered batches. */
   apply(): void {
+    if (this.#closed) return;
     if (this.#core.hasEffects || this.writes.hasReadsToHandOver) this.#options.wake();
     this.#transfers.checkpointIfDue();
   }

@@ -13,6 +13,7 @@ import type { Level, ReadWaiter } from '../../router.js';
 import type { WaitOutcome, ReplicationWaits } from './replication-waits.js';
 import { countOf, isMet, membersOf } from '../common/levels.js';
 import type { LeaderlessStats } from './stats.js';
+import { asDamage, isDamage } from '../../damage-errors.js';
 
 /** Interval at which unanswered probes are repeated, since messages lost with a link are not retransmitted. */
 const PROBE_AGAIN_MS = 250;
@@ -123,13 +124,17 @@ export class QuorumReads extends Reads {
     }
   }
 
-  /** Answers another member's probe with the applied versions, which are all durable here. */
+  /** Answers another member's probe with the applied versions, which are all durable here, unless it cannot read them. */
   onProbe({ from, id, keys }: VersionProbe): void {
     const { self } = this.#options;
     if (!this.#options.counts()) return; // The sender has asked other members too.
     const reader = this.#options.reader();
-    const versions = keys.map((key) => reader.version?.(key)?.dots ?? []);
-    this.#options.send({ type: 'versionAnswer', from: self, to: from, id, versions });
+    try {
+      const versions = keys.map((key) => reader.version?.(key)?.dots ?? []);
+      this.#options.send({ type: 'versionAnswer', from: self, to: from, id, versions });
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+    }
   }
 
   onAnswer({ from, id, versions }: VersionAnswer): void {
@@ -154,7 +159,12 @@ export class QuorumReads extends Reads {
   #repair(probe: Probe): void {
     const { self } = this.#options;
     const { answers, batch, repaired } = probe;
-    const dots = this.#unevenDots(probe).filter(({ origin, seq }) => seq > (repaired.get(origin) ?? 0));
+    let dots: readonly Dot[];
+    try {
+      dots = this.#unevenDots(probe).filter(({ origin, seq }) => seq > (repaired.get(origin) ?? 0));
+    } catch (error) {
+      return this.fail(batch, asDamage(error));
+    }
     if (dots.length === 0) return this.serve(batch, this.#options.reader());
     for (const { origin, seq } of dots) repaired.set(origin, seq);
     this.#options.stats.readRepairs++;

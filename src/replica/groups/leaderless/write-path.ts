@@ -141,7 +141,15 @@ export class WritePath extends Writes {
       if (there === undefined) this.#held.set(level, [held]);
       else there.push(held);
     }
+    this.answersLater(position);
     this.serveReads(position + 1);
+  }
+
+  override failAll(unknown: KvorumError, certain: KvorumError): void {
+    // Writes are held only while their batch is applied, which an exception may have ended halfway.
+    for (const { token, waiter } of [...this.#held.values()].flat()) waiter.onError(token, unknown);
+    this.#held.clear();
+    super.failAll(unknown, certain);
   }
 
   /**

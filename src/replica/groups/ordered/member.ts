@@ -74,6 +74,8 @@ interface MemberReads {
 export interface OrderedMemberOptions extends MemberOptions {
   /** The pacer of the replica's partitions; absent for an unpartitioned keyspace. */
   readonly pacer?: BatchPacer | undefined;
+  /** See ExecutorOptions.expectsHandover. */
+  readonly expectsHandover?: (damage: KvorumError) => boolean;
   /** Set for a member that is being rebuilt. */
   readonly rejoin?: Rejoin | undefined;
   /** Reports each applied entry to tests and to the simulator's checkers. */
@@ -195,6 +197,7 @@ export abstract class OrderedMember<
       append: (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload }),
       isStalled: () => this.transfers.isStalled || this.disks?.isCongested === true,
       disks: this.disks,
+      expectsHandover: options.expectsHandover,
       limits: () =>
         limitsOf({
           timeMs: options.commandTimeMs ?? DEFAULT_POLICY.timeMs,

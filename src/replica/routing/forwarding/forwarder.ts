@@ -4,6 +4,7 @@ import type { ClientMessage } from '../../../engines/messages.js';
 import { PARKED_MS_MAX } from '../../groups/common/parked.js';
 import type { Answered } from './answer.js';
 import { Attempts, type AttemptOutcome, type ForwardingHost } from './attempts.js';
+import { isDamage } from '../../damage-errors.js';
 
 /** Time added to a request's deadline, so that the other replica's more precise error can arrive first. */
 const ANSWER_MS = 1000;
@@ -23,6 +24,8 @@ interface Read extends Forwarded {
   /** Encodes the request for a replica that does not run calls; undefined if the read has no call. */
   readonly withoutCall: (() => Uint8Array) | undefined;
   readonly members: HolderRotation;
+  /** The answer of a holder whose copy is damaged. */
+  damage: KvorumError | null;
 }
 
 interface Write extends Forwarded {
@@ -109,7 +112,7 @@ export class Forwarder {
   ): void {
     if (this.#stopped !== null) return onAnswer({ kind: 'error', error: this.#stopped });
     const members = new HolderRotation(this.#host, group);
-    this.#ask(group, { ...this.#forwarded(body, waitMs, onAnswer), members, withoutCall });
+    this.#ask(group, { ...this.#forwarded(body, waitMs, onAnswer), members, withoutCall, damage: null });
   }
 
   write(group: GroupId, body: Uint8Array, waitMs: number | undefined, onAnswer: Write['onAnswer']): void {
@@ -140,7 +143,9 @@ export class Forwarder {
   #ask(group: GroupId, read: Read): void {
     const to = read.members.next();
     if (to === null) {
-      this.#reads.push({ group, read });
+      // A refusal may end with an election or a repair, whereas damage lasts.
+      if (read.damage !== null && read.refusal === null) read.onAnswer({ kind: 'error', error: read.damage });
+      else this.#reads.push({ group, read });
       return;
     }
     const onEnd = (ending: AttemptOutcome): void => this.#onReadEnd(group, read, to, ending);
@@ -156,7 +161,10 @@ export class Forwarder {
       return read.onAnswer({ kind: 'error', error });
     }
     const refusal = typeof ending === 'string' ? null : refusalIn(ending);
-    if (typeof ending !== 'string' && refusal === null) return read.onAnswer(ending);
+    if (typeof ending !== 'string' && refusal === null) {
+      if (ending.kind !== 'error' || !isDamage(ending.error)) return read.onAnswer(ending);
+      read.damage = ending.error;
+    }
     read.refusal = refusal ?? read.refusal;
     read.members.onRefused(by, refusal);
     this.#ask(group, read);
@@ -254,7 +262,7 @@ export class Forwarder {
     this.#reads = [];
     for (const { group, read } of reads) {
       read.members.newRound();
-      if (read.untilMs <= nowMs) this.#refuse(group, read);
+      if (read.untilMs <= nowMs) this.#refuse(group, { ...read, refusal: read.damage ?? read.refusal });
       else this.#ask(group, read);
     }
   }

@@ -47,7 +47,7 @@ export class Forwarding {
   }
 
   stop(): void {
-    this.requests.stop();
+    this.requests.releaseHeld();
     this.forwarder.stop(new KvorumError('draining', 'The replica stopped before it forwarded the request'));
   }
 }

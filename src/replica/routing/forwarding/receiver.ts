@@ -35,6 +35,7 @@ import { HeldReads } from './held-reads.js';
 import { stateOf } from './partial-state.js';
 import { encodePlainPutAnswer } from './plain-write.js';
 import { decodeRequest, type ForwardedRead, type ForwardedWrite } from './request.js';
+import { asDamage } from '../../damage-errors.js';
 
 export interface ReceiverHost {
   readonly self: ReplicaId;
@@ -111,8 +112,8 @@ export class ForwardedRequests {
     }
   }
 
-  /** Ends the held reads, whose timers would outlive the replica. */
-  stop(): void {
+  /** Ends the held reads: their timers would outlive the replica, and a stopped member's keys never change. */
+  releaseHeld(): void {
     this.#held.releaseAll();
   }
 
@@ -126,22 +127,30 @@ export class ForwardedRequests {
    * state.
    */
   #read(keyspace: Keyspace, request: ForwardedRead, answer: AnswerSender, untilMs = this.#deadlineMs()): void {
-    const { clock, scheduler, self } = this.#host;
-    const { consistency, options } = request;
     const waiter: ReadWaiter = {
       onReadable: (_token, reader) => {
-        if (options.call === undefined) answer.state(reader, options);
-        else if ((this.#callsMs ?? 0) < CALLS_MS_PER_TURN) {
-          const { encoded, reply } = this.#run(keyspace, reader, options.call);
-          if (options.holds === true && wakesNobody(reply) && this.#hold(keyspace, request, answer, untilMs)) return;
-          answer.state(reader, options, encoded);
-        } else if (clock.monotonicMs() < untilMs) {
-          scheduler.nextTurn(() => this.#read(keyspace, request, answer, untilMs));
-        } else answer.fail(new KvorumError('read_timeout', `${self} is busy with other read calls`));
+        try {
+          this.#serve(keyspace, request, answer, untilMs, reader);
+        } catch (error) {
+          answer.fail(asDamage(error)); // The sender asks another holder.
+        }
       },
       onError: (_token, error) => answer.fail(error),
     };
-    keyspace.read(consistency, waiter, 0, options);
+    keyspace.read(request.consistency, waiter, 0, request.options);
+  }
+
+  #serve(keyspace: Keyspace, request: ForwardedRead, answer: AnswerSender, untilMs: number, reader: KvReader): void {
+    const { clock, scheduler, self } = this.#host;
+    const { options } = request;
+    if (options.call === undefined) answer.state(reader, options);
+    else if ((this.#callsMs ?? 0) < CALLS_MS_PER_TURN) {
+      const { encoded, reply } = this.#run(keyspace, reader, options.call);
+      if (options.holds === true && wakesNobody(reply) && this.#hold(keyspace, request, answer, untilMs)) return;
+      answer.state(reader, options, encoded);
+    } else if (clock.monotonicMs() < untilMs) {
+      scheduler.nextTurn(() => this.#read(keyspace, request, answer, untilMs));
+    } else answer.fail(new KvorumError('read_timeout', `${self} is busy with other read calls`));
   }
 
   /** Holds a read until its key changes. Returns false if it must be answered now. */
@@ -172,7 +181,7 @@ export class ForwardedRequests {
     const { clock, scheduler } = this.#host;
     if (this.#callsMs === null) scheduler.nextTurn(() => (this.#callsMs = null));
     const startMs = clock.monotonicMs();
-    const reply = runReadCall(reader, call, keyspace.limits);
+    const reply = runReadCall(reader, call, keyspace.limits, isPartition(keyspace));
     const encoded = encodeReplies([reply], new ReportingWriter(this.#host.keepAlive));
     this.#callsMs = (this.#callsMs ?? 0) + clock.monotonicMs() - startMs;
     if (encoded.length <= REPLY_BYTES_MAX) return { reply, encoded };
@@ -180,6 +189,11 @@ export class ForwardedRequests {
     const readsElements = keysOfCall(call).some((key) => reader.get(key)?.type !== undefined);
     return { reply, encoded: readsElements ? encodeReplies([TOO_LARGE_TO_FORWARD]) : undefined };
   }
+}
+
+/** A partition is named like its group, and a whole keyspace has no slash in its name. */
+function isPartition({ name }: Keyspace): boolean {
+  return name.includes('/');
 }
 
 /** Decodes, validates and submits a forwarded write. Throws DecodeError. */

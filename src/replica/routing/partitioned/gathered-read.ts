@@ -3,9 +3,11 @@ import type { KvorumError } from '../../../base/errors/error.js';
 import type { KeyString, KvReader } from '../../../kv/types.js';
 import type { Keyspace, ReadWaiter } from '../../router.js';
 import { MergedReader } from './merged-reader.js';
+import { PartialReader } from '../forwarding/partial-state.js';
+import { UnderRepair } from '../../damage-errors.js';
 
 /** The view of a partition that a multi-partition read needs. */
-export interface ReadablePartition extends Pick<Keyspace, 'epoch'> {
+export interface ReadablePartition extends Pick<Keyspace, 'epoch' | 'isUnderRepair'> {
   /** The local member's applied state; null for a remote partition, whose fetched reader stays valid. */
   readonly reader: KvReader | null;
 }
@@ -44,7 +46,12 @@ export class GatheredRead implements ReadWaiter {
     if (this.#sent.size < this.#partitions.size) return;
     this.#ended = true;
     const readers = new Map<number, KvReader>();
-    for (const [number, sent] of this.#sent) readers.set(number, this.#partitions.get(number)?.reader ?? sent);
+    for (const [number, sent] of this.#sent) {
+      const from = sent instanceof PartialReader ? undefined : this.#partitions.get(number);
+      // The member has answered earlier, and its store may be closed by now.
+      if (from?.isUnderRepair === true) return this.#waiter.onError(this.#token, new UnderRepair());
+      readers.set(number, from?.reader ?? sent);
+    }
     this.#waiter.onReadable(this.#token, new MergedReader(readers, this.#partitionOf, this.#epochs));
   }
 

@@ -114,7 +114,7 @@ export class KeyspaceQueues implements CallHost {
       const error = new KvorumError('no_leader', detail);
       for (const call of callsOf(queue)) call.interrupt({ kind: 'unavailable', error });
     }
-    const leader = group === this.#keyspace && group.can.writeQuorum ? group.leader() : null;
+    const leader = group === this.#keyspace && group.can.writeQuorum && !queue.isRemote ? group.leader() : null;
     if (leader === null || leader.isSelf) return;
     for (const call of callsOf(queue)) {
       if (call.request.consistency !== 'follower') call.interrupt({ kind: 'unavailable', error: notLeader(leader.id) });

@@ -7,6 +7,7 @@ import type { Keyspace, ReadWaiter } from '../../router.js';
 import { listenToKey } from '../../routing/key-listeners.js';
 import { currentConsistency, localConsistency, suppliesOf, supplyCall } from '../../routing/supply.js';
 import type { Runtime } from './runtime.js';
+import { asDamage } from '../../damage-errors.js';
 
 /** How long the count of another replica justifies pops without a new read. */
 const ESTIMATE_MS = 1000;
@@ -129,7 +130,7 @@ export class WaitQueue {
   /** Schedules the offering of the supply. */
   readonly serveSoon = (): void => this.#runtime.run(this.#serve);
 
-  /** Reconsiders where the key is, after a split or a move. */
+  /** Reconsiders where the key is, after a split, a move or a repair. */
   onLayoutChanged(): void {
     this.#heldRead = null;
     this.serveSoon();
@@ -174,8 +175,14 @@ export class WaitQueue {
     let supply: number | ErrorReply = 0;
     const waiter: ReadWaiter = {
       onReadable: (_token, reader) => {
-        const count = suppliesOf(reader, [this.#source])[0]?.[0] ?? 0;
-        supply = isError(count) ? count : count - this.#claimed;
+        try {
+          const count = suppliesOf(reader, [this.#source])[0]?.[0] ?? 0;
+          supply = isError(count) ? count : count - this.#claimed;
+        } catch (error) {
+          const { message, spec } = asDamage(error);
+          if (this.group.expectsHandover === true) this.#retryLater();
+          else supply = { error: `${spec.resp} ${message}` };
+        }
       },
       onError: () => this.#retryLater(),
     };

@@ -4,7 +4,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { Change } from '../../../state-machine/index.js';
 import { afterPrefix } from '../../../kv/prefix.js';
-import type { KeyString, KvReader, ScanOptions } from '../../../kv/types.js';
+import type { KeyString, KvReader, ScanOptions, ScanPage } from '../../../kv/types.js';
 import { MergedReader } from '../../routing/partitioned/merged-reader.js';
 import { lineageOf } from '../../routing/position/position.js';
 import { frameText, markText, paddedId } from '../../routing/position/text.js';
@@ -13,6 +13,7 @@ import type { Filter } from './filter.js';
 import { hubOf, type Watch, type Watcher, type WatchHub } from './hub.js';
 import { openedAt, openGroup, positionAt, type Opened } from './open.js';
 import { findStart, type WatchRequest, type WatchStart } from './start.js';
+import { asDamage } from '../../damage-errors.js';
 
 /** The limits of one page of the initial state, similar to a lagging watcher's share of a turn. */
 const STATE_PAGE = { limit: 1000, maxBytes: 1024 * 1024, expiredMax: LIMITS.scanKeys } as const;
@@ -99,7 +100,7 @@ function explainedFrom({ from, keyspace }: WatchOptions, error: KvorumError): Kv
 }
 
 /**
- * A watch over the current groups of a keyspace. When a split or a move replaces them, it delivers their remaining
+ * A watch over the current groups of a keyspace. When a split, a move or a repair replaces them, it delivers their remaining
  * changes and ends with `watch_ended`; its last id resumes in their successors.
  *
  * The initial state is sent in pages, each as of the revisions that the watch has reached. Between pages, changes of
@@ -299,7 +300,14 @@ export class KeyspaceWatch {
     const reader = this.#reader();
     // A group stops serving reads shortly before a split is done.
     if (reader instanceof KvorumError) return reader.code === 'not_member' ? this.#handOver() : this.#end(reader);
-    const { items, next } = reader.scan(pageOf(this.#options.filter, unsent));
+    let page: ScanPage;
+    try {
+      page = reader.scan(pageOf(this.#options.filter, unsent));
+    } catch (error) {
+      const damage = asDamage(error);
+      return this.#opened.some(({ group }) => group.expectsHandover === true) ? this.#handOver() : this.#end(damage);
+    }
+    const { items, next } = page;
     this.#unsent = next;
     this.#updateId();
     const changes = items.map(([key, item]): Change => ({ key, revision: item.modRevision, item }));

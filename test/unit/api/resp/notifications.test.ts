@@ -48,6 +48,7 @@ function follow(flags: string): {
     databases: [undefined, { feed } as unknown as Keyspace],
     pubsub,
     settings,
+    clients: () => [],
   });
   let received: string[] = [];
   const onDelivery = ({ channel, payload }: Delivery): void => {

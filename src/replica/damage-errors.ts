@@ -1,0 +1,24 @@
+/** The errors after which another replica's copy of a group can serve a request. */
+import { KvorumError } from '../base/errors/error.js';
+
+/** The refusal of a member that was stopped to be repaired. The request had no effect, and is routed anew. */
+export class UnderRepair extends KvorumError {
+  constructor() {
+    super('not_member', 'This replica is repairing its copy of the partition');
+  }
+}
+
+export function isDamage(error: unknown): error is KvorumError {
+  return error instanceof KvorumError && error.code === 'checkpoint_corrupt';
+}
+
+/** Returns a caught error if it is damage, and throws any other one again. */
+export function asDamage(error: unknown): KvorumError {
+  if (isDamage(error)) return error;
+  throw error;
+}
+
+/** Whether only the local copy has failed a read. */
+export function isOfLocalCopy(error: KvorumError): boolean {
+  return error instanceof UnderRepair || error.code === 'checkpoint_corrupt';
+}

@@ -1,0 +1,123 @@
+import t, { type Test } from 'tap';
+import { IS_LONG } from '../../fixtures/effort.js';
+import { RawClient } from '../../fixtures/resp-wire.js';
+import { eventually, PATIENCE_MS } from '../eventually.js';
+import { coldValue, VICTIM } from './busy-clients.js';
+import { DamagedCluster, type Copy, type Harm, type Keyspaces } from './damaged-cluster.js';
+
+const QUORUM = { reads: 'quorum', writes: 'quorum' };
+const WHOLE: Keyspaces = {
+  default: { engine: 'raft' },
+  feed: { engine: 'semisync', writeQuorum: 1 },
+  likes: { engine: 'lww' },
+  carts: { engine: 'causal', ...QUORUM },
+};
+
+function each(keyspaces: Keyspaces, settings: object): Keyspaces {
+  return Object.fromEntries(Object.entries(keyspaces).map(([name, own]) => [name, { ...own, ...settings }]));
+}
+
+const LAYOUTS: Readonly<Record<string, Keyspaces>> = {
+  unpartitioned: WHOLE,
+  ...(IS_LONG && {
+    partitioned: each(WHOLE, { partitions: 2 }),
+    placed: each(WHOLE, { partitions: 2, replicationFactor: 3 }),
+    'without a system group': { default: { engine: 'lww', ...QUORUM }, carts: { engine: 'causal' } },
+  }),
+};
+
+type Case = readonly [harm: Harm, role: 'leader' | 'follower', state: 'running' | 'stopped'];
+
+const CASES: readonly Case[] = IS_LONG
+  ? (['leader', 'follower'] as const).flatMap((role): Case[] => [
+      ['flipped byte', role, 'running'],
+      ['flipped byte', role, 'stopped'],
+      ['deleted table', role, 'stopped'],
+      ['deleted manifest', role, 'stopped'],
+    ])
+  : [
+      ['flipped byte', 'leader', 'running'],
+      ['deleted table', 'follower', 'stopped'],
+    ];
+
+/** Damages the copies, and checks that they are rebuilt while the clients at all replicas notice nothing. */
+async function repairs(t: Test, damaged: DamagedCluster, copies: readonly Copy[], [harm, , state]: Case): Promise<void> {
+  const { cluster } = damaged;
+  await damaged.flushed(copies);
+  const rebuilt = damaged.expectRebuilds(copies);
+  const running = state === 'running' ? damaged.clients() : null;
+  if (running === null) for (const id of new Set(copies.map((copy) => copy.id))) await cluster.kill(id);
+  for (const copy of copies) await damaged.harm(copy, harm);
+  await cluster.startAll();
+  const clients = running ?? damaged.clients();
+  await rebuilt();
+  t.same(await clients.stop(), [], 'no error and no wrong answer');
+  for (const id of cluster.ids) {
+    t.equal(await damaged.metric(id, 'kvorum_repair_groups'), 0, `all copies at ${id} are sound`);
+    t.notMatch(cluster.process(id).stderr, /replica_failed/);
+  }
+}
+
+for (const [layout, keyspaces] of Object.entries(LAYOUTS)) {
+  t.test(`damaged copies are rebuilt: ${layout}`, async (t) => {
+    const damaged = await DamagedCluster.start(t, keyspaces);
+    const { ids } = damaged.cluster;
+    const flipped: Case = ['flipped byte', 'follower', 'running'];
+    for (const one of CASES) {
+      await t.test(`${one[0]} at the ${one[2]} ${one[1]}`, async (t) =>
+        repairs(t, damaged, await damaged.copiesAt(one[1]), one),
+      );
+    }
+    if (IS_LONG) {
+      const spread = damaged.names.map((keyspace, at) => ({ keyspace, id: ids[at % ids.length] ?? '' }));
+      await t.test('different groups at different replicas', (t) => repairs(t, damaged, spread, flipped));
+    }
+    const twice = damaged.names.flatMap((keyspace, at) =>
+      ids.filter((_, other) => other !== at % ids.length).map((id) => ({ keyspace, id })),
+    );
+    await t.test('each group at two of three replicas', (t) => repairs(t, damaged, twice, flipped));
+  });
+}
+
+t.test('the same data damaged everywhere is reported, and the intact keys are served', async (t) => {
+  const damaged = await DamagedCluster.start(t, IS_LONG ? WHOLE : { default: { engine: 'raft' } });
+  const { cluster, names } = damaged;
+  const copies = names.flatMap((keyspace) => cluster.ids.map((id) => ({ keyspace, id })));
+  await damaged.flushed(copies);
+  for (const copy of copies) await damaged.harm(copy, 'flipped byte');
+  for (const { id, keyspace } of copies) {
+    const path = `/keyspaces/${keyspace}/kv`;
+    t.equal((await cluster.ask(id, 'GET', `${path}/${VICTIM}`)).body['code'], 'checkpoint_corrupt');
+    t.equal((await cluster.ask(id, 'GET', `${path}/cold-40`)).body['value'], coldValue('cold-40'));
+    t.ok((await cluster.ask(id, 'PUT', `${path}/new`, { value: '1' })).status < 300);
+  }
+  const redis = await RawClient.open(cluster.replica('n1').redisPort);
+  t.teardown(() => redis.close());
+  t.match(await redis.ask('GET', VICTIM), /^-ERR .*wrong checksum/);
+  t.match(await redis.ask('EVAL', "return redis.call('GET', KEYS[1])", '1', VICTIM), /^-ERR .*wrong checksum/);
+  t.equal(await redis.ask('STRLEN', 'cold-40'), ':4200\r\n');
+  for (const id of cluster.ids)
+    t.equal(await damaged.metric(id, 'kvorum_repair_groups{state="damaged"'), names.length, `${id} reports it`);
+  for (const copy of copies) t.equal(damaged.count(copy, 'group_set_aside'), 0);
+});
+
+t.test('without repair.auto, other replicas answer the reads that meet the damage', async (t) => {
+  const damaged = await DamagedCluster.start(t, IS_LONG ? WHOLE : { default: { engine: 'raft' } }, {});
+  const { cluster } = damaged;
+  const copies = await damaged.copiesAt('leader');
+  await damaged.flushed(copies);
+  for (const [database, copy] of copies.entries()) {
+    await damaged.harm(copy, 'flipped byte');
+    const redis = await RawClient.open(cluster.replica(copy.id).redisPort);
+    t.teardown(() => redis.close());
+    await redis.ask('SELECT', String(database));
+    await eventually('a read of the damaged block', PATIENCE_MS, async () => {
+      const reply = await redis.ask('GET', VICTIM);
+      if (!reply.includes(coldValue(VICTIM))) t.fail(reply);
+      return damaged.count(copy, 'damage_found') > 0 || undefined;
+    });
+    const { body } = await cluster.ask(copy.id, 'GET', `/keyspaces/${copy.keyspace}/kv/${VICTIM}`);
+    t.equal(body['value'], coldValue(VICTIM));
+    t.equal(damaged.count(copy, 'group_set_aside'), 0);
+  }
+});

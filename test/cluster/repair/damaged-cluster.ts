@@ -1,0 +1,139 @@
+import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { Test } from 'tap';
+import { eventually, PATIENCE_MS } from '../eventually.js';
+import { CALM, type TestCluster } from '../test-cluster.js';
+import { BusyClients, COLD_KEYS, coldValue, VICTIM, type KeyspaceSettings } from './busy-clients.js';
+import { RepairingCluster } from './repairing-cluster.js';
+
+export type Harm = 'flipped byte' | 'deleted table' | 'deleted manifest';
+export type Keyspaces = Readonly<Record<string, KeyspaceSettings>>;
+
+/** One replica's copy of the group that holds the key VICTIM. */
+export interface Copy {
+  readonly id: string;
+  readonly keyspace: string;
+}
+
+const MARK = `value of ${VICTIM}`;
+/** Values reach the tables soon and verbatim, and each read goes to them. */
+const STORAGE = { checkpointBytes: 65_536, cacheBytes: 0, compression: 'none' };
+
+/** A cluster whose keyspaces have the key VICTIM in a table at every replica. */
+export class DamagedCluster {
+  readonly cluster: TestCluster;
+  readonly names: readonly string[];
+  readonly #keyspaces: Keyspaces;
+
+  private constructor(cluster: TestCluster, keyspaces: Keyspaces) {
+    this.cluster = cluster;
+    this.#keyspaces = keyspaces;
+    this.names = Object.keys(keyspaces);
+  }
+
+  static async start(t: Test, keyspaces: Keyspaces, repair: object = { auto: true }): Promise<DamagedCluster> {
+    const { cluster } = await RepairingCluster.start(t, keyspaces, { storage: STORAGE, timing: CALM, repair });
+    const damaged = new DamagedCluster(cluster, keyspaces);
+    await Promise.all(damaged.names.map((name) => damaged.#fill(name)));
+    return damaged;
+  }
+
+  async #fill(name: string): Promise<void> {
+    for (const key of COLD_KEYS) await this.#put(name, key, coldValue(key));
+  }
+
+  #put(name: string, key: string, value: string): Promise<boolean> {
+    return eventually(`a write to ${name}`, PATIENCE_MS, async () => {
+      const { status, text } = await this.cluster.ask('n1', 'PUT', `/keyspaces/${name}/kv/${key}`, { value });
+      if (status >= 300) throw new Error(text);
+      return true;
+    });
+  }
+
+  clients(): BusyClients {
+    return new BusyClients(this.cluster, this.#keyspaces);
+  }
+
+  /** The tables of a copy that hold the intact value of VICTIM. */
+  #tablesOf({ id, keyspace }: Copy): readonly string[] {
+    const root = join(this.cluster.dataDir, id, 'checkpoint');
+    return readdirSync(root, { recursive: true, encoding: 'utf8' })
+      .filter((path) => path.startsWith(keyspace) && path.endsWith('.run'))
+      .map((path) => join(root, path))
+      .filter((path) => readFileSync(path).includes(MARK));
+  }
+
+  /** Resolves once each of the copies has flushed VICTIM. Further writes make a flush due. */
+  async flushed(copies: readonly Copy[]): Promise<void> {
+    for (const copy of copies) {
+      await eventually(`a table of ${copy.keyspace} at ${copy.id}`, PATIENCE_MS, async () => {
+        const [table] = this.#tablesOf(copy);
+        if (table !== undefined && readdirSync(dirname(table)).includes('MANIFEST')) return true;
+        await this.#put(copy.keyspace, `padding{${VICTIM}}`, '.'.repeat(30_000));
+        return undefined;
+      });
+    }
+  }
+
+  async harm(copy: Copy, harm: Harm): Promise<void> {
+    // A compaction may remove a table meanwhile.
+    await eventually(`a ${harm}`, PATIENCE_MS, () => {
+      const tables = this.#tablesOf(copy);
+      for (const table of tables) {
+        if (harm === 'flipped byte') flip(table);
+        else rmSync(harm === 'deleted table' ? table : join(dirname(table), 'MANIFEST'), { force: true });
+      }
+      return Promise.resolve(tables.length > 0 || undefined);
+    });
+  }
+
+  /** The sum of a metric's series that begin with `series`. */
+  async metric(id: string, series: string): Promise<number> {
+    const { text } = await this.cluster.ask(id, 'GET', '/metrics');
+    const lines = text.split('\n').filter((line) => line.startsWith(series));
+    return lines.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
+  }
+
+  /** How often the log of a replica has had the event for the copy's keyspace. */
+  count({ id, keyspace }: Copy, event: string): number {
+    const lines = this.cluster.process(id).stderr.split('\n');
+    return lines.filter((line) => line.includes(event) && new RegExp(`group\\W+${keyspace}`).test(line)).length;
+  }
+
+  /** Call it before the damage. The returned function resolves when the copies have been rebuilt since. */
+  expectRebuilds(copies: readonly Copy[]): () => Promise<void> {
+    const before = copies.map((copy) => this.count(copy, 'group_rebuilt'));
+    return async () => {
+      for (const [at, copy] of copies.entries()) {
+        await eventually(`the rebuild of ${copy.keyspace} at ${copy.id}`, PATIENCE_MS, () =>
+          Promise.resolve(this.count(copy, 'group_rebuilt') > (before[at] ?? 0) || undefined),
+        );
+      }
+    };
+  }
+
+  /** The copy at the leader of each keyspace, or at a follower. Any replica is both in a leaderless keyspace. */
+  copiesAt(role: 'leader' | 'follower'): Promise<readonly Copy[]> {
+    const { cluster } = this;
+    const copyOf = async (keyspace: string): Promise<Copy> => {
+      const leader = await this.#leaderOf(keyspace);
+      return { id: cluster.ids.find((id) => (id === leader) === (role === 'leader')) ?? leader, keyspace };
+    };
+    return Promise.all(this.names.map(copyOf));
+  }
+
+  async #leaderOf(keyspace: string): Promise<string> {
+    const { engine, partitions } = this.#keyspaces[keyspace] ?? {};
+    const hasOne = partitions === undefined && (engine === 'raft' || engine === 'semisync');
+    return hasOne ? (await this.cluster.leader(keyspace)).id : 'n1';
+  }
+}
+
+/** Changes the file in place, as a disk would. */
+function flip(table: string): void {
+  const bytes = readFileSync(table);
+  const at = bytes.indexOf(MARK);
+  const file = openSync(table, 'r+');
+  writeSync(file, Uint8Array.of((bytes[at] ?? 0) ^ 1), 0, 1, at);
+  closeSync(file);
+}
