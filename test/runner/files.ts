@@ -22,6 +22,7 @@ const QUICK = {
     'cluster/queues/bullmq.',
     'cli/data',
     'installation/',
+    'cluster/repair/lost-disk',
     'cluster/restore',
     'cluster/kill',
     'cluster/failover',
@@ -107,7 +108,7 @@ export function isSimulated(name: string): boolean {
 
 /** These tests fail on an overloaded machine, as `kvorum doctor` or an election should: only simulated tests run beside them. */
 export function needsIdleMachine(name: string): boolean {
-  return /^cluster\/(procedures|long-commands)/.test(name);
+  return /^cluster\/(procedures|long-commands|repair\/secured)/.test(name);
 }
 
 export interface TestProcess {
