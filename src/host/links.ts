@@ -2,14 +2,13 @@ import type { Logger } from '../base/logger.js';
 import type { Prng } from '../base/prng.js';
 import { delaysOf } from '../config/region-delays.js';
 import type { ReplicaConfig, Topology } from '../config/topology.js';
-import { PubSubTransport } from '../replica/streams/pubsub/transport.js';
-import type { PubSub } from '../replica/streams/pubsub/pubsub.js';
 import type { Storage } from '../storage/storage.js';
 import type { Certificates } from '../tls/certificates.js';
 import { createDelayedTransport } from '../transport/delayed.js';
 import { createTcpTransport } from '../transport/tcp/index.js';
 import type { StreamNetwork } from '../transport/tcp/streams.js';
 import { createTlsNetwork } from '../transport/tcp/tls-sockets.js';
+import type { Transport } from '../transport/transport.js';
 
 export interface LinksOptions {
   readonly topology: Topology;
@@ -18,7 +17,6 @@ export interface LinksOptions {
   readonly storage: Storage;
   /** The replica's TLS certificates; null without TLS. */
   readonly certificates: Certificates | null;
-  readonly pubsub: PubSub;
   readonly logger: Logger;
   readonly prng: Prng;
   /** The source of plaintext connections, in place of the system's sockets. */
@@ -26,8 +24,8 @@ export interface LinksOptions {
 }
 
 /** Creates the peer links of a replica from its topology. */
-export function createLinks(options: LinksOptions): PubSubTransport {
-  const { certificates, config, incarnation, logger, prng, pubsub, storage, topology } = options;
+export function createLinks(options: LinksOptions): Transport {
+  const { certificates, config, incarnation, logger, prng, storage, topology } = options;
   const { id: self, peer: own } = config;
   const tls = certificates?.peer ?? null;
   const network = tls === null ? options.network : createTlsNetwork(tls, logger);
@@ -48,6 +46,5 @@ export function createLinks(options: LinksOptions): PubSubTransport {
   });
   const rangeMs = delaysOf(topology, self);
   const seed = topology.network.delaySeed;
-  const delayed = rangeMs === null ? transport : createDelayedTransport(transport, { self, rangeMs, seed });
-  return new PubSubTransport(delayed, { self, pubsub });
+  return rangeMs === null ? transport : createDelayedTransport(transport, { self, rangeMs, seed });
 }

@@ -21,6 +21,7 @@ import { createMetrics, type Metrics } from '../observe/metrics.js';
 import { adminOf, statusOf } from '../replica/routing/keyspace-admin.js';
 import { BlockedCalls, cutOffMsOf } from '../replica/streams/blocking/blocked-calls.js';
 import { PubSub } from '../replica/streams/pubsub/pubsub.js';
+import { PubSubTransport } from '../replica/streams/pubsub/transport.js';
 import { leaderWaitMsOf } from '../replica/groups/common/parked.js';
 import { Replica } from '../replica/loop/replica.js';
 import { SYSTEM_GROUP } from '../replica/control/system/records.js';
@@ -108,7 +109,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const space = reserve === null ? null : new FullDisk({ self: config.id, dir, storage, reserve, logger });
   if (space !== null) closers.push(async () => space.close());
   const pubsub = new PubSub();
-  const links = createLinks({ ...options, config, storage, certificates, pubsub, prng: prng.fork('transport') });
+  const links = createLinks({ ...options, config, storage, certificates, prng: prng.fork('transport') });
   const clockFile = topology.memory ? undefined : new ClockFile(dir, options.clock ?? systemClock);
   closers.push(async () => clockFile?.close());
   const replicaParts = { config, storage, transport: space?.reportOver(links) ?? links, space, pubsub, clockFile };
@@ -121,7 +122,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const metrics = createMetrics({ replica: config.id });
   closers.push(async () => metrics.close());
   const restarts = options.restarts ?? 0;
-  const { transport } = replica;
+  const transport = replica.transport as PubSubTransport; // By `wrapLinks`.
   const parts = { topology, replica, storage, transport, metrics, logger, space, heap, certificates, restarts };
   const warnings = new Warnings(parts);
   closers.push(async () => warnings.close());
@@ -137,7 +138,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   });
   collectReplicaMetrics(metrics, {
     ...parts,
-    pubsub: links,
+    pubsub: transport,
     liveness: () => router.liveness(),
     readiness: () => router.readiness(),
   });
@@ -221,6 +222,7 @@ function createReplica(
     self: config.id,
     storage,
     transport,
+    wrapLinks: (links) => new PubSubTransport(links, { self: config.id, pubsub }),
     disks: space?.rooms,
     clockMemory: clockFile,
     hasSystemGroup: votes(topology),

@@ -9,6 +9,7 @@ import type { Keyspace } from '../replica/router.js';
 import type { SystemControl } from '../replica/system-control.js';
 import { readUsers, revisionOfUsers } from '../replica/control/system/user-records.js';
 import type { Transport } from '../transport/transport.js';
+import { SYSTEM_GROUP } from '../replica/control/system/records.js';
 
 /** Pause between attempts to read the latest users. */
 const READ_AGAIN_MS = 20;
@@ -31,7 +32,7 @@ export class ReplicaAccess {
   readonly #options: ReplicaAccessOptions;
   #revision = 0;
   #creating = false;
-  /** Whether the local copy of the system group does not list this replica as a member yet, and so may lack users. */
+  /** Whether the local copy of the system group does not list this replica yet, or is being rebuilt, and so may lack users. */
   #isNew: boolean;
 
   constructor(options: ReplicaAccessOptions) {
@@ -41,8 +42,11 @@ export class ReplicaAccess {
     this.control = new AccessControl({ anonymous: anonymous === 'none' ? null : anonymous, openMetrics, first });
     this.follow();
     const { learners = [], voters = [] } = replica.system?.member.memberships.committed.membership ?? {};
-    this.#isNew = replica.system !== null && ![...voters, ...learners].includes(replica.self);
+    const isListed = [...voters, ...learners].includes(replica.self);
+    this.#isNew = replica.system !== null && (!isListed || replica.repair.isRebuilding(SYSTEM_GROUP));
     this.onBootstrapped();
+    // An empty replica may turn out to be a member of a cluster with users, and must not have let anonymous clients in.
+    if (topology.repair.auto && !replica.admission.open) this.control.wait(() => this.#options.admissionError());
   }
 
   /** Called once the bootstrap is decided. A joining replica has no users yet, so it holds back its clients. */
@@ -54,8 +58,9 @@ export class ReplicaAccess {
    * Whether the replica knows the cluster's users; false until a joining replica has caught up with the system group.
    */
   knowsUsers(): boolean {
-    const { system } = this.#options.replica;
+    const { repair, system } = this.#options.replica;
     if (!this.#isNew || system === null || !this.#options.joining()) return true;
+    if (repair.isRebuilding(SYSTEM_GROUP)) return false;
     if (!system.member.hasCaughtUp && !this.#hasOldPeer()) return false;
     this.#isNew = false;
     this.follow();

@@ -21,6 +21,8 @@ export interface ReplicaOptions {
   readonly self: ReplicaId;
   readonly storage: Storage;
   readonly transport: Transport;
+  /** Adds the traffic that is no business of the replica, and may flow only to admitted peers: pub/sub. */
+  readonly wrapLinks?: (links: Transport) => Transport;
   /** The room on the disks of the replica and its peers; absent if the disk is not monitored. */
   readonly disks?: DiskRooms | undefined;
   readonly prng: Prng;

@@ -27,7 +27,6 @@ const ELEMENTS_MAX: ElementsMax = {
   'peer.NeedFullSync': { origins: LIMITS.origins },
   'peer.FullSyncEnd': { vector: LIMITS.origins },
   'peer.RebuildResponse': { vector: LIMITS.origins },
-  'peer.Incarnations': { replicas: INTRODUCED_MEMBERS_MAX },
   'peer.ScrubItems': { leaves: LIMITS.scrubLeaves },
   'peer.ClientRead': { keys: LIMITS.batchOperations },
   'peer.ClientResult': { operations: LIMITS.batchOperations },

@@ -101,7 +101,10 @@ export class Replica implements ReplicaView {
     this.#scheduler = given.scheduler ?? systemScheduler;
     const members = (this.members = new MemberMap());
     this.repair = this.#createRepair(given, members);
-    const options = (this.#options = { ...given, transport: this.repair.links });
+    const options = (this.#options = {
+      ...given,
+      transport: given.wrapLinks?.(this.repair.links) ?? this.repair.links,
+    });
     this.#outbox = new Outbox({
       transport: options.transport,
       stats: this.stats,

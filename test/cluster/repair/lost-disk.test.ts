@@ -2,6 +2,8 @@ import { existsSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { RepairingCluster } from './repairing-cluster.js';
+import { run } from '../../cli/program.js';
+import { Redis } from 'ioredis';
 
 t.test('each replica in turn loses its disk, and comes back under its name', async (t) => {
   const repairing = await RepairingCluster.start(t);
@@ -69,4 +71,37 @@ t.test('two of three empty replicas are not admitted, and found no cluster', asy
   renameSync(unmounted, join(cluster.dataDir, 'n2'));
   await cluster.startAll();
   t.same(await repairing.wrongAt('n3'), [], 'with a majority of intact members, the third is rebuilt');
+});
+
+t.test('a rebuilt replica can be the survivor of kvorum recover, and the cluster grows from it', async (t) => {
+  const replicas = [{ id: 'n1' }, { id: 'n2' }, { id: 'n3' }, { id: 'n4', joining: true }];
+  const repairing = await RepairingCluster.start(t, { default: { engine: 'raft' } }, {}, replicas);
+  const { cluster } = repairing;
+  await repairing.write('n1');
+  await cluster.kill('n1');
+  cluster.wipe('n1');
+  await cluster.startAll();
+  await cluster.stopAll('kill');
+  t.match(await run(['recover', join(cluster.dataDir, 'n1'), '--yes']), { exit: 0 });
+  await cluster.start('n1');
+  await cluster.start('n4');
+  const { peerPort } = cluster.replica('n4');
+  await cluster.client('n1').addMember({ id: 'n4', peer: `127.0.0.1:${peerPort}` }, { promote: true });
+  await cluster.ready(['n1', 'n4']);
+  t.same(await repairing.wrongAt('n4'), []);
+});
+
+t.test('an empty replica, which cannot know whether there are users, lets no client in', async (t) => {
+  const { cluster } = await RepairingCluster.start(t, { default: { engine: 'raft' } });
+  await cluster.kill('n2');
+  await cluster.kill('n3');
+  cluster.wipe('n3');
+  await cluster.start('n3');
+  const redis = new Redis({
+    port: cluster.replica('n3').redisPort,
+    enableReadyCheck: false,
+    retryStrategy: () => null,
+  });
+  t.teardown(() => redis.disconnect());
+  await t.rejects(redis.subscribe('news'), /takes no part|not formed|bootstrapped/);
 });

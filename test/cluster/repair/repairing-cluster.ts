@@ -1,6 +1,6 @@
 import type { Test } from 'tap';
 import { eventually, PATIENCE_MS } from '../eventually.js';
-import { TestCluster } from '../test-cluster.js';
+import { TestCluster, type ClusterOptions } from '../test-cluster.js';
 
 /** A keyspace of each engine, some of them partitioned or placed. */
 export const KEYSPACES = {
@@ -25,9 +25,15 @@ export class RepairingCluster {
     this.#keyspaces = Object.keys(keyspaces);
   }
 
-  static async start(t: Test, keyspaces: object = KEYSPACES, settings: object = {}): Promise<RepairingCluster> {
+  static async start(
+    t: Test,
+    keyspaces: object = KEYSPACES,
+    settings: object = {},
+    replicas: ClusterOptions['replicas'] = 3,
+  ): Promise<RepairingCluster> {
     const timing = { electionTimeoutMs: [500, 1000] };
     const cluster = await TestCluster.start(t, {
+      replicas,
       settings: { keyspaces, timing, repair: { auto: true }, ...settings },
     });
     return new RepairingCluster(cluster, keyspaces);

@@ -309,6 +309,28 @@ const anyDiskReport: fc.Arbitrary<EngineMessage> = fc
   .record({ writeBytes: number, drainBytes: number, deleteBytes: number, isLagging: flag, isCongested: flag })
   .map((fields) => ({ type: 'diskReport', ...ROUTE, ...fields }));
 
+const folder = fc.constantFrom('0'.repeat(32), 'f'.repeat(32));
+const incarnation = fc.record({ id: fc.constant(ROUTE.to), folder, retired: fc.array(folder, { maxLength: 3 }) });
+const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
+  fc
+    .record({ epoch: number, replicas: fc.array(incarnation), asks: flag, claims: flag, refusal: fc.string() })
+    .map((fields) => ({ type: 'incarnations', ...ROUTE, ...fields }) as const),
+  fc
+    .record({ id: number, isDamaged: flag, needsFloor: flag, handsOver: flag, lastIndex: index })
+    .map((fields) => ({ type: 'rebuildRequest', ...ROUTE, ...fields }) as const),
+  fc
+    .record({
+      id: number,
+      isSound: flag,
+      ballot: term,
+      index,
+      term,
+      founders: bytes,
+      vector: fc.array(dot, { maxLength: 1 }),
+    })
+    .map((fields) => ({ type: 'rebuildResponse', ...ROUTE, ...fields }) as const),
+);
+
 export const anyEnvelope: fc.Arbitrary<WireEnvelope> = fc.record({
   group,
   message: fc.oneof(
@@ -320,6 +342,7 @@ export const anyEnvelope: fc.Arbitrary<WireEnvelope> = fc.record({
     anySubscribed,
     anyReadRound,
     anyDiskReport,
+    anyRepair,
   ),
 });
 export const anyEnvelopes: fc.Arbitrary<WireEnvelope[]> = fc.array(anyEnvelope, { minLength: 1, maxLength: 8 });
