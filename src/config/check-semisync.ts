@@ -47,10 +47,11 @@ export function checkSemisync(context: CheckContext, name: string): void {
   checkLag(context, name);
 }
 
-/** The replicas that the cluster is bootstrapped with. */
+/** The replicas that the cluster is bootstrapped with; all, once none of those is left. */
 function firstReplicas(context: CheckContext): readonly string[] {
   const joins = (id: string): boolean => context.values.get(`replicas.${id}.joining`)?.value === true;
-  return names(context.values, 'replicas').filter((id) => !joins(id));
+  const all = names(context.values, 'replicas');
+  return all.every(joins) ? all : all.filter((id) => !joins(id));
 }
 
 function checkLeader(context: CheckContext, name: string, first: readonly string[]): void {

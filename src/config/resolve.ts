@@ -105,12 +105,14 @@ function buildSemisync(
   base: { readonly name: string; readonly partitions: number },
   given: (option: string) => Json,
 ): SemisyncKeyspaceConfig {
-  const first = names(values, 'replicas').find((name) => valueOf(values, `replicas.${name}.joining`) !== true);
+  const replicas = names(values, 'replicas');
+  // Once all initial replicas have been replaced, the file lists only joining ones.
+  const first = replicas.find((name) => valueOf(values, `replicas.${name}.joining`) !== true) ?? replicas[0];
   return {
     ...base,
     engine: 'semisync',
     reads: (given('reads') ?? 'leader') as SemisyncKeyspaceConfig['reads'],
-    leader: replicaId((given('leader') ?? assertDefined(first, 'a replica is there from the start')) as string),
+    leader: replicaId((given('leader') ?? assertDefined(first, 'a topology has replicas')) as string),
     writeQuorum: (given('writeQuorum') ?? 1) as number,
     allowAsync: (given('allowAsync') ?? false) as boolean,
     promotion: (given('promotion') ?? 'auto') as SemisyncKeyspaceConfig['promotion'],
