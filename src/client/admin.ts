@@ -242,6 +242,16 @@ export class AdminClient {
     return await this.#changeMembers('DELETE', path, {}, options, false);
   }
 
+  /**
+   * Announces a planned stop, so that the replica's partitions stay until it is back, for `durationMs` at most; 0 ends
+   * the announcement. Resolves to its end in Unix milliseconds.
+   */
+  async announceDowntime(id: string, durationMs: number, options: CallOptions = {}): Promise<number> {
+    checkOptions('announceDowntime', options, CALL);
+    const body = await this.#change('POST', `${memberPath(id)}/downtime`, { duration_ms: durationMs }, options);
+    return Number(body['until_ms']);
+  }
+
   /** Asks the leader to hand leadership to `target`, or to the most advanced voter. */
   async transferLeader(
     target?: string,

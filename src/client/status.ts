@@ -21,6 +21,17 @@ export interface Status extends Readonly<Record<string, unknown>> {
   readonly keyspaces: readonly KeyspaceStatus[];
   /** The splits in progress. Older replicas omit the field. */
   readonly splits?: readonly SplitStatus[];
+  /** The announced stops, with their end in Unix milliseconds. Older replicas omit the field. */
+  readonly downtimes?: readonly { readonly replica: string; readonly until_ms: number }[];
+  /** The replicas that have been unreachable for `repair.deadAfterMs`. Older replicas omit the field. */
+  readonly dead_replicas?: readonly DeadReplicaStatus[];
+  /** The disconnected members that hold back tombstone collection. Older replicas omit the field. */
+  readonly tombstones_held?: readonly {
+    readonly replica: string;
+    readonly keyspaces: readonly string[];
+    /** What releases the tombstones if the member is gone for good. */
+    readonly remedy: string;
+  }[];
   /** The reachable keyspaces that refuse writes for lack of followers. Older replicas omit the field. */
   readonly without_write_quorum?: readonly { readonly keyspace: string; readonly detail: string }[];
   readonly replicas: readonly {
@@ -61,6 +72,18 @@ export interface SplitStatus {
   /** The replicas that the split waits for. */
   readonly waits_for: readonly string[];
   readonly may_cancel: boolean;
+}
+
+export interface DeadReplicaStatus {
+  readonly replica: string;
+  /** The number of its partitions that are still to move. */
+  readonly moving: number;
+  /** The partitions that cannot move. */
+  readonly staying: readonly {
+    readonly keyspace: string;
+    readonly partitions: number;
+    readonly reason: 'no_quorum' | 'no_replica' | 'placement_rules';
+  }[];
 }
 
 export interface LinkStatus extends Readonly<Record<string, unknown>> {

@@ -428,6 +428,18 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
       'an operator must replace such a replica. Give every replica the same value.',
   },
   {
+    path: 'repair.deadAfterMs',
+    scope: 'repair',
+    type: 'integer',
+    min: 0,
+    max: 30 * 24 * HOUR_MS,
+    default: 0,
+    unit: 'ms',
+    doc:
+      'When no replica has had a link with a member for this time, its partitions are copied to other replicas, in ' +
+      'keyspaces with `replicationFactor` or `replicasPerRegion`. 0 means never. Give every replica the same value.',
+  },
+  {
     path: 'supervisor.backoffMinMs',
     scope: 'supervisor',
     type: 'integer',

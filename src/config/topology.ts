@@ -275,6 +275,8 @@ export interface ApiConfig {
 export interface RepairConfig {
   /** Whether an empty disk and damaged data are rebuilt from peers without an operator. */
   readonly auto: boolean;
+  /** The time without any link after which the partitions of a replica are copied elsewhere; 0 for never. */
+  readonly deadAfterMs: number;
 }
 
 export interface SupervisorConfig {

@@ -1,9 +1,18 @@
-import type { SplitStatus, Status } from '../client/status.js';
+import type { DeadReplicaStatus, SplitStatus, Status } from '../client/status.js';
 
 /** The fields of GET /status that the diagnosis reads. */
 export interface ExaminedStatus extends Pick<
   Status,
-  'version' | 'not_ready' | 'warnings' | 'time_ms' | 'keyspaces' | 'splits' | 'without_write_quorum'
+  | 'version'
+  | 'not_ready'
+  | 'warnings'
+  | 'time_ms'
+  | 'keyspaces'
+  | 'splits'
+  | 'without_write_quorum'
+  | 'downtimes'
+  | 'dead_replicas'
+  | 'tombstones_held'
 > {
   readonly replicas: readonly Pick<Status['replicas'][number], 'id' | 'region' | 'peer'>[];
   readonly links: readonly Pick<Status['links'][number], 'peer' | 'connected'>[];
@@ -43,6 +52,8 @@ export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
   return [
     ...[...regions].map(regionDown),
     ...examined.flatMap((each) => (inRegions.has(each.id) ? [] : ofReplica(each, down))),
+    ...absences(answered),
+    ...tombstones(answered, down),
     ...writeQuorums(answered),
     ...splits(answered, down),
     ...versions(answered),
@@ -92,6 +103,53 @@ function ofReplica({ id, node, status }: Examined, down: ReadonlySet<string>): F
     ...failed.map(({ detail, name }) => ({ replica: id, finding: `not_ready: ${name}`, detail })),
     ...own.map(({ detail, name }) => ({ replica: id, finding: name, detail })),
   ];
+}
+
+const STAY_REASONS: Readonly<Record<DeadReplicaStatus['staying'][number]['reason'], string>> = {
+  no_quorum: 'too few holders are up, or none leads (start them, or in semisync, kvorum leader transfer --to <id>)',
+  no_replica: 'no other replica is up and not drained (kvorum member add)',
+  placement_rules: 'no replica is up in a region and rack that placement allows (kvorum member add)',
+};
+
+/** The announced stops and the dead replicas that one replica knows of. */
+export function absencesOf(status: Pick<Status, 'dead_replicas' | 'downtimes'>): Finding[] {
+  const announced = (status.downtimes ?? []).map(({ replica, until_ms: untilMs }) => {
+    const detail = `it keeps its partitions until ${new Date(untilMs).toISOString()}; kvorum member downtime ${replica} --minutes 0 ends that`;
+    return { replica, finding: 'downtime_announced', detail };
+  });
+  const dead = (status.dead_replicas ?? []).map(({ moving, replica, staying }) => {
+    const parts = [
+      ...(moving === 0 ? [] : [`partitions that are being copied elsewhere: ${moving} (kvorum rebalance --status)`]),
+      ...staying.map(
+        ({ keyspace, partitions, reason }) =>
+          `partitions of ${keyspace} that stay: ${partitions}, because ${STAY_REASONS[reason]}`,
+      ),
+    ];
+    const done = `no placed partition is left on it. If it is gone for good: kvorum member remove ${replica}; if it returns: kvorum rebalance`;
+    return { replica, finding: 'replica_dead', detail: parts.join('; ') || done };
+  });
+  return [...announced, ...dead];
+}
+
+/** Reports the absences as the replica with the most links sees them, since an isolated one has outdated metadata. */
+function absences(answered: readonly Answered[]): Finding[] {
+  const linksOf = ({ status }: Answered): number => status.links.filter(({ connected }) => connected).length;
+  const [best] = answered
+    .filter(({ status }) => status.downtimes !== undefined)
+    .sort((one, other) => linksOf(other) - linksOf(one));
+  return best === undefined ? [] : absencesOf(best.status);
+}
+
+/** Reports each member that is down and holds back the collection of tombstones. */
+function tombstones(answered: readonly Answered[], down: ReadonlySet<string>): Finding[] {
+  const all = answered.flatMap(({ status }) => status.tombstones_held ?? []);
+  return [...down].flatMap((replica) => {
+    const held = all.filter((each) => each.replica === replica);
+    if (held[0] === undefined) return [];
+    const names = [...new Set(held.flatMap(({ keyspaces }) => keyspaces))].join(', ');
+    const detail = `the tombstones of ${names} are kept until it returns. If it is gone for good, give up the writes that only it has: ${held[0].remedy}`;
+    return [{ replica, finding: 'tombstones_held', detail }];
+  });
 }
 
 /**

@@ -125,6 +125,32 @@ export interface PlacementControl {
   cancel(): Promise<number>;
   /** The running and remaining moves, as far as this replica knows. */
   readonly progress: RebalanceProgress;
+  /** The number of partitions of a placed keyspace that the replica holds or is receiving. */
+  heldBy(replica: ReplicaId, keyspace: string): number;
+  /**
+   * Keeps the replica from being declared dead until it is back, for `durationMs` at most; 0 ends the announcement.
+   * Resolves to the end in Unix milliseconds. Rejects with unknown_member.
+   */
+  announceDowntime(replica: ReplicaId, durationMs: number): Promise<number>;
+  readonly downtimes: readonly Downtime[];
+  readonly dead: readonly DeadReplica[];
+}
+
+export interface Downtime {
+  readonly replica: ReplicaId;
+  /** The end of the announcement, in Unix milliseconds. */
+  readonly untilMs: number;
+}
+
+/** Why a copy on a dead replica is not replaced. */
+export type StayReason = 'no_quorum' | 'no_replica' | 'placement_rules';
+
+/** A replica that has been unreachable for `repair.deadAfterMs`. */
+export interface DeadReplica {
+  readonly replica: ReplicaId;
+  /** The number of its partitions that are still to move. */
+  readonly moving: number;
+  readonly staying: readonly { readonly keyspace: string; readonly partitions: number; readonly reason: StayReason }[];
 }
 
 export interface RebalanceRequest {

@@ -6,7 +6,7 @@ import { formatAddress } from '../../config/address.js';
 import { ownReplica } from '../own-cluster.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
-import { clientOf, positiveNumber, wantsJson } from './client-command.js';
+import { clientOf, positiveNumber, wantsJson, wholeNumber } from './client-command.js';
 import { confirm, yesOption } from './confirm.js';
 
 interface ChangeFlags {
@@ -24,11 +24,12 @@ interface AddFlags extends ChangeFlags {
 
 export function memberCommand(): Command {
   return new Command('member')
-    .description('Manage the cluster membership: add, promote, remove, list')
+    .description('Manage the cluster membership: add, promote, remove, list, downtime')
     .addCommand(listCommand())
     .addCommand(addCommand())
     .addCommand(promoteCommand())
     .addCommand(removeCommand())
+    .addCommand(downtimeCommand())
     .addHelpText(
       'after',
       '\nExamples:\n  $ kvorum member list\n  $ kvorum member add n4 --peer 10.0.0.4:7101 --http 10.0.0.4:8101 --promote\n' +
@@ -149,6 +150,24 @@ function removeCommand(): Command {
             'that all others refuse\n',
         );
       }
+    });
+}
+
+function downtimeCommand(): Command {
+  return new Command('downtime')
+    .description('Announce a planned stop, so that the partitions of the replica are not copied elsewhere')
+    .argument('<id>')
+    .option('--minutes <n>', 'how long the announcement lasts at most; 0 ends it', wholeNumber, 60)
+    .addHelpText(
+      'after',
+      '\nThe announcement ends by itself when the replica is back.\n\n' +
+        'Examples:\n  $ kvorum member downtime n2\n  $ kvorum member downtime n2 --minutes 240',
+    )
+    .action(async (id: string, { minutes }: { readonly minutes: number }, command: Command) => {
+      const untilMs = await clientOf(command).announceDowntime(id, minutes * 60_000);
+      if (wantsJson(command)) printJson({ id, until_ms: untilMs });
+      else if (minutes === 0) process.stdout.write(`no downtime of ${id} is announced\n`);
+      else process.stdout.write(`${id} keeps its partitions until ${new Date(untilMs).toISOString()}\n`);
     });
 }
 

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { ERRORS } from '../../base/errors/catalogue.js';
 import type { Status } from '../../client/status.js';
 import { failedChecks } from '../failed-checks.js';
+import { absencesOf } from '../../observe/findings.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
@@ -89,6 +90,12 @@ const LINK_COLUMNS = [
   ['reconnects', 'reconnects'],
 ] as const;
 
+const ABSENCE_COLUMNS = [
+  ['replica', 'replica'],
+  ['state', 'finding'],
+  ['detail', 'detail'],
+] as const;
+
 const WARNING_COLUMNS = [
   ['warning', 'name'],
   ['detail', 'detail'],
@@ -106,7 +113,10 @@ export function statusCommand(): Command {
       const failed = await failedChecks(client, answer);
       const status = { ...answer, ready: answer.ready && failed.length === 0 };
       if (wantsJson(command)) printJson(status);
-      else printStatus(status);
+      else {
+        printStatus(status);
+        printAbsences(status);
+      }
       if (status.ready) return;
       process.stderr.write(`replica ${status.id} is not ready: ${reasonOf(status, failed)}\n`);
       process.exitCode = ERRORS.no_leader.exit;
@@ -146,6 +156,16 @@ function printStatus({
   if (warnings.length === 0) return;
   process.stdout.write('\n');
   printRecords(warnings, WARNING_COLUMNS);
+}
+
+function printAbsences(status: Status): void {
+  const rows = absencesOf(status);
+  if (rows.length === 0) return;
+  process.stdout.write('\n');
+  printRecords(
+    rows.map((row) => ({ ...row })),
+    ABSENCE_COLUMNS,
+  );
 }
 
 function levelText(level: Status['feature_level']): string {

@@ -1,4 +1,5 @@
 import type { ReplicaId } from '../../base/brand.js';
+import type { Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { movesBetween } from '../../cluster/planner/moves.js';
 import { plan } from '../../cluster/planner/plan.js';
@@ -9,6 +10,8 @@ import type { CommandResult, Operation } from '../../kv/types.js';
 import { CAPABILITIES } from '../capabilities.js';
 import type { Keyspace } from '../router.js';
 import type {
+  DeadReplica,
+  Downtime,
   KeyspacePlan,
   PlacementControl as Control,
   RebalancePlan,
@@ -16,6 +19,7 @@ import type {
   RebalanceRequest,
 } from '../system-control.js';
 import type { ClusterMembers } from './cluster-members.js';
+import { downtimeAnnounced, downtimeEnded } from './system/absences.js';
 import { candidatesOf, factorOf } from './system/first-placement.js';
 import { assignmentAfter, sameReplicas } from './system/moves.js';
 import { drainedList, replacement, type KeyspaceRecord, type PlacedRecord } from './system/records.js';
@@ -28,6 +32,7 @@ export interface PlacementControlOptions {
   readonly topology: Topology;
   readonly replica: { readonly cluster: Pick<ClusterMembers, 'committed'> };
   readonly group: SystemGroup;
+  readonly clock: Pick<Clock, 'wallMs'>;
   keyspace(name: string): Keyspace | undefined;
   /** Submits a change of the cluster metadata to the system group. */
   submit(operations: readonly Operation[]): Promise<CommandResult>;
@@ -119,7 +124,7 @@ export class PlacementControl implements Control {
     await this.#change(config.name, created, (record) => {
       if (isBeingSplit(record) || record.config.partitions !== assignment.length) throw isSplitting(record);
       const isThere = sameReplicas(assignmentAfter(record), assignment);
-      return { ...record, target: isThere ? undefined : assignment };
+      return { ...record, target: isThere ? undefined : assignment, repairs: undefined };
     });
   }
 
@@ -143,7 +148,7 @@ export class PlacementControl implements Control {
     const left = this.progress.keyspaces.reduce((sum, keyspace) => sum + keyspace.left, 0);
     for (const { config, created, target } of this.#options.group.records) {
       if (target === undefined) continue;
-      await this.#change(config.name, created, (record) => ({ ...record, target: undefined }));
+      await this.#change(config.name, created, (record) => ({ ...record, target: undefined, repairs: undefined }));
     }
     return left;
   }
@@ -156,6 +161,30 @@ export class PlacementControl implements Control {
       return left + running.length === 0 ? [] : { keyspace: config.name, running, left };
     });
     return { drained, keyspaces };
+  }
+
+  heldBy(replica: ReplicaId, keyspace: string): number {
+    const { assignment = [], moves = [] } =
+      this.#options.group.records.find(({ config }) => config.name === keyspace) ?? {};
+    const coming = moves.filter(({ arrived, to }) => !arrived && to === replica);
+    return assignment.filter((holders) => holders.includes(replica)).length + coming.length;
+  }
+
+  async announceDowntime(id: ReplicaId, durationMs: number): Promise<number> {
+    if (!this.#candidates([]).some((voter) => voter.id === id))
+      throw new KvorumError('unknown_member', `${id} is no voter of the cluster`);
+    const untilMs = Math.floor(this.#options.clock.wallMs()) + durationMs;
+    await this.#options.submit([durationMs === 0 ? downtimeEnded(id) : downtimeAnnounced(id, untilMs)]);
+    return untilMs;
+  }
+
+  get downtimes(): readonly Downtime[] {
+    return this.#options.group.dead.downtimes;
+  }
+
+  get dead(): readonly DeadReplica[] {
+    const { dead, records } = this.#options.group;
+    return dead.describe(records);
   }
 }
 

@@ -76,7 +76,8 @@ export class RuntimeKeyspaces implements SystemControl {
     this.#clock = options.clock ?? systemClock;
     this.#scheduler = options.scheduler ?? systemScheduler;
     const submit = (operations: readonly Operation[]): Promise<CommandResult> => this.#submit(operations);
-    this.placement = new PlacementControl({ ...options, submit, until: (condition) => this.#until(condition) });
+    const until = (condition: () => boolean): Promise<void> => this.#until(condition);
+    this.placement = new PlacementControl({ ...options, clock: this.#clock, submit, until });
     this.scripts = new LoadedScripts({
       store: options.store,
       member: options.group.member,
@@ -285,7 +286,7 @@ export class RuntimeKeyspaces implements SystemControl {
     if (2 * partitions > PARTITIONS_MAX) {
       throw new KvorumError('unsupported_operation', `A keyspace has at most ${PARTITIONS_MAX} partitions`);
     }
-    if (record?.target !== undefined || (record?.moves?.length ?? 0) > 0) {
+    if (record?.target !== undefined || (record?.moves?.length ?? 0) > 0 || record?.stranded !== undefined) {
       throw new KvorumError('busy', `Partitions of ${name} are being moved: kvorum rebalance --status`);
     }
     this.#requireAll(record !== undefined && attemptOf(record) > 0 ? CAPABILITY.splitRollback : undefined);

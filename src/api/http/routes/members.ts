@@ -28,6 +28,8 @@ const CATCH_UP_MS = 60_000;
 const TIMEOUT_MS_MAX = 600_000;
 /** Added to a change's timeout to get the idle timeout of its socket. */
 const SOCKET_SLACK_MS = 10_000;
+const DOWNTIME_MS = 3_600_000;
+const DOWNTIME_MS_MAX = 30 * 24 * DOWNTIME_MS;
 /** The syntax of replica ids, as in a topology file. */
 const ID = /^[A-Za-z0-9_-]{1,64}$/;
 
@@ -60,11 +62,14 @@ function keyspacesOf(name: string | undefined, exchange: Exchange): readonly Key
 
 /** Refuses to remove a replica that still holds placed partitions, which would lose copies. */
 function refuseHolder({ router }: Exchange, id: ReplicaId): void {
-  for (const { name, partitions } of router.keyspaces) {
+  for (const { can, name, partitions } of router.keyspaces) {
     if (partitions?.arePlaced !== true) continue;
-    const held = partitions.groups.filter((group) => membershipsOf(group).latest.membership.voters.includes(id));
-    if (held.length === 0) continue;
-    const detail = `${id} holds ${held.length} of ${partitions.groups.length} partitions of keyspace ${name}: kvorum rebalance --drain ${id} moves them to others`;
+    // The source of a leaderless move stays a member until it has handed over its writes, which a dead one never does.
+    const held = can.order
+      ? partitions.groups.filter((group) => membershipsOf(group).latest.membership.voters.includes(id)).length
+      : (router.system?.placement.heldBy(id, name) ?? 0);
+    if (held === 0) continue;
+    const detail = `${id} holds ${held} of ${partitions.groups.length} partitions of keyspace ${name}: kvorum rebalance --drain ${id} moves them to others`;
     throw new KvorumError('unsupported_operation', detail);
   }
 }
@@ -289,6 +294,34 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     response: part.responses([...PROBLEMS, 415], { 200: part.document('The replica is a voter', CHANGED) }),
     handle: (exchange, { id, keyspaces, wait, timeoutMs = wait ? CATCH_UP_MS : CHANGE_MS }) =>
       change(exchange, keyspaces, id, [{ op: 'promote', replica: id, untilCaughtUp: wait }], timeoutMs),
+  }),
+  route('POST', '/admin/members/:id/downtime', {
+    id: 'announceDowntime',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Announce a planned stop, during which the partitions of the replica stay where they are',
+    description: 'Any replica takes the request. The announcement ends when the replica is back, or its time is over.',
+    fields: {
+      id: ID_IN_PATH,
+      durationMs: integer('duration_ms', {
+        minimum: 0,
+        maximum: DOWNTIME_MS_MAX,
+        default: DOWNTIME_MS,
+        description: 'How long the announcement lasts at most; 0 ends it',
+      }),
+    },
+    bodyIs: 'optional',
+    response: part.responses([...PROBLEMS, 415], {
+      200: part.json('Announced', { id: part.TEXT, until_ms: { ...part.COUNT, description: 'Unix milliseconds' } }),
+    }),
+    handle: (exchange, { durationMs = DOWNTIME_MS, id }) => {
+      const { system } = exchange.router;
+      if (system === undefined)
+        throw new KvorumError('unsupported_operation', 'No keyspace has partitions that move: just stop the replica');
+      exchange.extendTimeout(CHANGE_MS + SOCKET_SLACK_MS);
+      const announced = system.placement.announceDowntime(id, durationMs);
+      exchange.later(announced, (untilMs) => exchange.json(200, { id, until_ms: untilMs }));
+    },
   }),
   route('DELETE', '/admin/members/:id', {
     id: 'removeMember',

@@ -3,6 +3,7 @@ import { allOk } from '../../../observe/health.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { VERSION } from '../../../version.js';
+import { absencesDocument } from './absences.js';
 import { ENGINE_VIEWS, partitionedStatus } from './engines.js';
 import { shortageOf, quorumRemedy } from './semisync.js';
 
@@ -36,6 +37,7 @@ export function statusDocument(router: Router): Record<string, unknown> {
       waits_for: waitsFor,
       may_cancel: mayCancel,
     })),
+    ...absencesDocument(router),
     without_write_quorum: router.keyspaces.flatMap((keyspace) => withoutWriteQuorum(router, keyspace)),
     replicas: router.replicas.map(({ id, region, peer, http, redis }) => ({ id, region, peer, http, redis })),
     links: router.links().map((link) => ({

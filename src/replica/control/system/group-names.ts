@@ -1,5 +1,5 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
-import { groupBetween, participantsOf, tenureOf, type PlacedRecord } from './records.js';
+import { groupBetween, participantsOf, strandedOf, tenureOf, type PlacedRecord } from './records.js';
 
 /**
  * Translates between local group names and those in peer messages. They differ for partitions that have moved, whose
@@ -15,11 +15,15 @@ export class GroupNames {
     this.#sent.clear();
     this.#received.clear();
     for (const record of records) {
-      const moving = (record.moves ?? []).map(({ partition }) => partition);
+      const moving = [...(record.moves ?? []), ...(record.stranded ?? [])].map(({ partition }) => partition);
       for (const partition of new Set([...Object.keys(record.moved ?? {}).map(Number), ...moving])) {
-        const all = participantsOf(record, partition);
-        if (!all.includes(self) || all.every((id) => tenureOf(record, partition, id) === 0)) continue;
+        // A stranded member gets no name: with its outdated membership it could otherwise gather a quorum of its own.
+        const stranded = strandedOf(record, partition);
+        const all = participantsOf(record, partition).filter((id) => !stranded.includes(id));
+        const isOriginal = stranded.length === 0 && all.every((id) => tenureOf(record, partition, id) === 0);
+        if (!all.includes(self) || isOriginal) continue;
         const group = groupBetween(record, partition, self);
+        this.#sent.set(group, new Map());
         for (const peer of all) if (peer !== self) this.#add(group, peer, groupBetween(record, partition, self, peer));
       }
     }

@@ -20,9 +20,9 @@ import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { membershipStatusOf } from '../../groups/raft/membership-effect.js';
 import type { MembershipRequest } from '../../router.js';
 import type { PartitionMove } from '../../system-control.js';
-import { abandoned, arrived, isUnwanted, left } from './moves.js';
+import { abandoned, arrived, isUnwanted, left, resumed } from './moves.js';
 import type { RecordStore } from './record-store.js';
-import { groupBetween, type Moved, type PlacedRecord } from './records.js';
+import { groupBetween, strandedOf, type Moved, type PlacedRecord, type StrandedCopy } from './records.js';
 import { Steps } from './steps.js';
 
 /** Interval between checks of the running moves. */
@@ -39,6 +39,8 @@ export interface MoveDriverOptions {
   readonly logger: Pick<Logger, 'warn'>;
   /** The cluster's membership; null if not known yet. */
   cluster(): Membership | null;
+  /** The dead replicas that the source of a leaderless move need not wait for. */
+  excused(record: PlacedRecord, partition: number): readonly ReplicaId[];
 }
 
 export class MoveDriver {
@@ -54,7 +56,24 @@ export class MoveDriver {
   check(records: readonly PlacedRecord[], nowMs: number): void {
     if (nowMs - this.#checkedMs < CHECK_MS) return;
     this.#checkedMs = nowMs;
-    for (const record of records) for (const move of record.moves ?? []) this.#advance(record, move);
+    for (const record of records) {
+      for (const move of record.moves ?? []) this.#advance(record, move);
+      if (record.stranded !== undefined) this.#steps.run(`${record.created}/stranded`, () => this.#resume(record));
+    }
+  }
+
+  /**
+   * Resumes the moves of stranded copies. A returning replica does so itself, which proves that it knows the present
+   * members; the system group's leader does it for a removed one.
+   */
+  #resume(record: PlacedRecord): Promise<unknown> | null {
+    const { self, store } = this.#options;
+    const due = new Map<number, StrandedCopy>();
+    for (const copy of record.stranded ?? []) {
+      if (copy.replica === self || this.#isGone(copy.replica)) due.set(copy.partition, copy);
+    }
+    for (const { partition } of record.moves ?? []) due.delete(partition);
+    return due.size === 0 ? null : store.replace(record, resumed(record, [...due.values()]));
   }
 
   #advance(record: PlacedRecord, move: PartitionMove): void {
@@ -102,7 +121,9 @@ export class MoveDriver {
   #leaderless(record: PlacedRecord, move: PartitionMove, member: LeaderlessMember): Promise<unknown> | null {
     const { self } = this.#options;
     if (!move.arrived) return move.to === self && member.caughtUp ? this.#arrived(record, move) : null;
-    return move.from === self && isReplicated(member) ? this.#left(record, move) : null;
+    if (move.from !== self) return null;
+    const absent = [...strandedOf(record, move.partition), ...this.#options.excused(record, move.partition)];
+    return isReplicated(member, absent) ? this.#left(record, move) : null;
   }
 
   /**
@@ -171,8 +192,9 @@ function floorOf(member: RaftMember | SemisyncMember): Moved['floor'] | null {
   return index === undefined || term === null ? null : { index, term };
 }
 
-/** Whether all other members have all of this member's data, and it has no pending writes. */
-export function isReplicated({ core, kv, writes }: LeaderlessMember): boolean {
+/** Whether all members but the `absent` ones have all of this member's data, and it has no pending writes. */
+export function isReplicated({ core, kv, writes }: LeaderlessMember, absent: readonly ReplicaId[] = []): boolean {
   const dots = dotsOf(kv.vector).filter(({ origin }) => !core.retired.includes(origin));
-  return writes.pendingWrites === 0 && core.coverage(dots).length === core.members.length;
+  const covering = core.coverage(dots);
+  return writes.pendingWrites === 0 && core.members.every((id) => covering.includes(id) || absent.includes(id));
 }

@@ -2,7 +2,7 @@ import { assertDefined } from '../../../base/assert.js';
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Assignment, Move } from '../../../cluster/planner/types.js';
 import type { PartitionMove } from '../../system-control.js';
-import type { KeyspaceRecord, Moved } from './records.js';
+import type { KeyspaceRecord, Moved, StrandedCopy } from './records.js';
 
 /**
  * The pure transitions of a keyspace record during partition moves. A move has three steps, each one change of the
@@ -46,7 +46,7 @@ export function left(record: KeyspaceRecord, number: number, floor?: Moved['floo
   const isDone = target === undefined || (moves.length === 0 && sameReplicas(record.assignment ?? [], target));
   return {
     ...record,
-    target: isDone ? undefined : target,
+    ...(isDone && { target: undefined, repairs: undefined }),
     moves,
     moved: { ...record.moved, [partition]: movedWith(record, partition, Object.fromEntries(stays), floor) },
   };
@@ -62,7 +62,32 @@ export function abandoned(record: KeyspaceRecord, number: number): KeyspaceRecor
   const { assignment = [], target } = record;
   const moves = (record.moves ?? []).filter((move) => move.number !== number);
   const isDone = target === undefined || (moves.length === 0 && sameReplicas(assignment, target));
-  return { ...record, target: isDone ? undefined : target, moves };
+  return { ...record, ...(isDone && { target: undefined, repairs: undefined }), moves };
+}
+
+/**
+ * Records that the dead sources of leaderless moves are stranded. A move that has arrived ends; another goes on as one
+ * that adds a copy, so that quorums need not wait for its destination.
+ */
+export function stranded(record: KeyspaceRecord, ofDead: readonly PartitionMove[]): KeyspaceRecord {
+  const copies = ofDead.flatMap(({ from, partition }) => (from === null ? [] : { partition, replica: from }));
+  const assignment = (record.assignment ?? []).map((holders, partition) =>
+    holders.filter((id) => !copies.some((copy) => copy.partition === partition && copy.replica === id)),
+  );
+  const moves = (record.moves ?? []).map((move) => (ofDead.includes(move) ? { ...move, from: null } : move));
+  let next: KeyspaceRecord = { ...record, assignment, moves, stranded: [...(record.stranded ?? []), ...copies] };
+  for (const move of ofDead) if (move.arrived) next = left(next, move.number);
+  return next;
+}
+
+/**
+ * Makes each stranded copy the source of a move that has arrived, which hands over its writes and then ends as usual.
+ * The partitions must be distinct, and have no running move.
+ */
+export function resumed(record: KeyspaceRecord, copies: readonly StrandedCopy[]): KeyspaceRecord {
+  const rest = (record.stranded ?? []).filter((copy) => !copies.includes(copy));
+  const moves = copies.map(({ partition, replica }) => ({ partition, from: replica, to: null }));
+  return begun({ ...record, stranded: rest.length === 0 ? undefined : rest }, moves);
 }
 
 function movedWith(

@@ -2,12 +2,14 @@ import type { ReplicaId } from '../../../base/brand.js';
 import { movesBetween } from '../../../cluster/planner/moves.js';
 import { schedule } from '../../../cluster/planner/schedule.js';
 import type { Candidate, Move } from '../../../cluster/planner/types.js';
+import type { DeadReplicas } from './dead-replicas.js';
 import { assignmentAfter, begun } from './moves.js';
 import type { RecordStore } from './record-store.js';
-import type { PlacedRecord } from './records.js';
+import { strandedOf, type PlacedRecord } from './records.js';
 
 export interface RebalancerOptions {
   readonly store: RecordStore;
+  readonly dead: Pick<DeadReplicas, 'ids' | 'stuck'>;
   /** Whether the replica is connected; true for this replica itself. */
   isUp(replica: ReplicaId): boolean;
   /** The replicas with their regions and racks, used to pair the sources and destinations of moves. */
@@ -39,15 +41,23 @@ export class Rebalancer {
     const { target } = record;
     if (target === undefined) return [];
     const left = movesBetween(assignmentAfter(record), target, this.#options.candidates());
-    const possible = left.filter(({ to }) => to === null || this.#options.isUp(to));
-    if (possible.length === 0) return [];
-    // Moves of other keyspaces load the same replicas; they count under negative partition numbers.
-    const others = records.filter((other) => other !== record).flatMap(({ moves = [] }) => moves);
-    const running = [...(record.moves ?? []), ...others.map((move, at) => ({ ...move, partition: -1 - at }))];
-    // Finished transfers no longer load their source or destination.
-    return schedule(
-      possible,
-      running.map((move) => (move.arrived ? { ...move, from: null, to: null } : move)),
+    const isStuck = this.#options.dead.stuck();
+    const possible = left.filter(
+      ({ partition, to }) =>
+        !isStuck(record, partition) &&
+        (to === null || (this.#options.isUp(to) && !strandedOf(record, partition).includes(to))),
     );
+    if (possible.length === 0) return [];
+    const dead = this.#options.dead.ids;
+    const running = records.flatMap((other) =>
+      (other.moves ?? []).map((move): Move => {
+        // Moves of other keyspaces load the same replicas; they count under a partition number that none has.
+        const partition = other === record ? move.partition : -1;
+        // A finished or stuck transfer loads no replica, and a dead source sends nothing.
+        if (move.arrived || isStuck(other, move.partition)) return { partition, from: null, to: null };
+        return { partition, from: move.from !== null && dead.includes(move.from) ? null : move.from, to: move.to };
+      }),
+    );
+    return schedule(possible, running);
   }
 }

@@ -35,6 +35,13 @@ export interface KeyspaceRecord {
   readonly leaders?: readonly (ReplicaId | null)[];
   /** The assignment that a rebalance is moving towards; absent if there is none. */
   readonly target?: Assignment | undefined;
+  /** The changes of `target` that replace dead replicas, kept so that they can be withdrawn. */
+  readonly repairs?: readonly Repair[] | undefined;
+  /**
+   * The leaderless copies that moved while their replica was dead, and may hold writes that no other has. Such a member
+   * holds back tombstone collection, but counts in no quorum and is not heard, until it returns or is removed.
+   */
+  readonly stranded?: readonly StrandedCopy[] | undefined;
   /** The running moves, at most one per partition. */
   readonly moves?: readonly PartitionMove[];
   /** The number of the most recently started move. */
@@ -56,6 +63,17 @@ export interface KeyspaceRecord {
    * split.
    */
   readonly cancelledSplit?: CancelledSplit | undefined;
+}
+
+export interface Repair {
+  readonly partition: number;
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+}
+
+export interface StrandedCopy {
+  readonly partition: number;
+  readonly replica: ReplicaId;
 }
 
 /** The last cancelled split of one layout. */
@@ -145,7 +163,7 @@ export function isSplit(reader: KvReader, keyspace: string): boolean {
   return item !== undefined && (parse(item) as KeyspaceRecord).isSplit === true;
 }
 
-function parse({ end, source, start }: Item): unknown {
+export function parse({ end, source, start }: Item): unknown {
   return JSON.parse(Buffer.from(source.buffer, source.byteOffset + start, end - start).toString());
 }
 
@@ -215,16 +233,19 @@ export function childGroupsOf(record: PlacedRecord, partition: number): readonly
 }
 
 /**
- * The replicas that take part in a partition's group: its holders, plus the destination or source of a running move.
+ * The replicas that take part in a partition's group: its holders, the destination or source of a running move, and
+ * those with a stranded copy.
  */
-export function participantsOf(
-  { assignment, membership, moves = [] }: KeyspaceRecord,
-  partition: number,
-): readonly ReplicaId[] {
+export function participantsOf(record: KeyspaceRecord, partition: number): readonly ReplicaId[] {
+  const { assignment, membership, moves = [] } = record;
   const holders = assignment?.[partition] ?? membership.voters;
   const move = moves.find((each) => each.partition === partition);
   const other = move?.arrived === true ? move.from : (move?.to ?? null);
-  return other === null ? holders : [...holders, other];
+  return [...holders, ...(other === null ? [] : [other]), ...strandedOf(record, partition)];
+}
+
+export function strandedOf({ stranded = [] }: KeyspaceRecord, partition: number): readonly ReplicaId[] {
+  return stranded.filter((copy) => copy.partition === partition).map(({ replica }) => replica);
 }
 
 /** The number of the move that brought, or is bringing, the replica to the partition; 0 for an original holder. */
@@ -263,11 +284,11 @@ export function startOf(record: KeyspaceRecord, partition: number, self: Replica
   const comes = moves.some((move) => move.partition === partition && !move.arrived && move.to === self);
   const floor = moved[partition]?.floor;
   const shared = { comes, ...(floor !== undefined && { floor }) };
+  const isLeaderless = config.engine === 'lww' || config.engine === 'causal';
+  if (isLeaderless) return { ...shared, membership: among(membership, participantsOf(record, partition)) };
   if (isInMemory && !comes && assignment !== undefined) {
     return { membership: among(membership, assignment[partition] ?? []) };
   }
-  const isLeaderless = config.engine === 'lww' || config.engine === 'causal';
-  if (isLeaderless) return { ...shared, membership: among(membership, participantsOf(record, partition)) };
   // If the membership has changed, or the group predates this replica, the membership must come from the log.
   const isFirst = !comes && floor === undefined && membership.voters.includes(self);
   const first = assignment === undefined ? membership : among(membership, firstHolders(record, partition));

@@ -11,6 +11,7 @@ import { isOfRecord, type MemberStart } from '../../groups/groups.js';
 import { RaftKeyspace, type KeyspaceOptions } from '../../groups/raft/keyspace.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { Consistency, ReadOptions, ReadWaiter } from '../../router.js';
+import { DeadReplicas } from './dead-replicas.js';
 import { DroppedGroups } from './dropped-groups.js';
 import { candidatesOf } from './first-placement.js';
 import { ChildElections } from './child-elections.js';
@@ -27,6 +28,7 @@ import {
   readDrained,
   readRecords,
   startOf,
+  strandedOf,
   type PlacedRecord,
 } from './records.js';
 import { SemisyncMembers } from './semisync-members.js';
@@ -64,7 +66,7 @@ export interface SystemGroupOptions {
   serves?(group: GroupId): boolean;
   /** Counts the forwarded requests that await a response. */
   readonly forwarded: () => number;
-  readonly topology: Pick<Topology, 'memory' | 'replicas' | 'timing'>;
+  readonly topology: Pick<Topology, 'memory' | 'repair' | 'replicas' | 'timing'>;
   readonly logger: Logger;
 }
 
@@ -83,6 +85,7 @@ export class SystemGroup {
   onLeading: () => void = () => undefined;
   readonly #options: SystemGroupOptions;
   readonly store: RecordStore;
+  readonly dead: DeadReplicas;
   /** The wire names of this replica's groups. */
   readonly names = new GroupNames();
   readonly #membership: SystemMembers;
@@ -113,7 +116,8 @@ export class SystemGroup {
     const members = {
       get: (group: GroupId) => (options.serves?.(group) === false ? undefined : options.members.get(group)),
     };
-    this.#moves = new MoveDriver({ ...options, members, store: this.store, cluster });
+    const excused: DeadReplicas['excused'] = (record, partition) => this.dead.excused(record, partition);
+    this.#moves = new MoveDriver({ ...options, members, store: this.store, cluster, excused });
     const isUp = (replica: ReplicaId): boolean => replica === options.self || options.isUp(replica);
     this.#semisync = new SemisyncMembers({ ...options, isUp, cluster });
     this.#splitter = new Splitter({
@@ -125,11 +129,13 @@ export class SystemGroup {
     });
     this.#childElections = new ChildElections(options.members);
     this.#dropped = new DroppedGroups(options);
-    this.#rebalancer = new Rebalancer({
+    const placing = {
       store: this.store,
       isUp,
       candidates: () => candidatesOf(cluster() ?? UNKNOWN_MEMBERSHIP, options.topology, []),
-    });
+    };
+    this.dead = new DeadReplicas({ ...options, ...placing, awaitedBySplit: (record) => this.awaitedBySplit(record) });
+    this.#rebalancer = new Rebalancer({ ...placing, dead: this.dead });
     this.#follow();
   }
 
@@ -191,6 +197,7 @@ export class SystemGroup {
     }
     this.#leaders.check(this.#records, nowMs);
     this.#moves.check(this.#records, nowMs);
+    this.dead.check(this.#records, nowMs);
     this.#semisync.check(nowMs);
     this.#advance(nowMs);
     if (!this.#isClean && this.member.caughtUp && this.isFollowed) this.#removeDropped();
@@ -275,10 +282,10 @@ export class SystemGroup {
     const group = groupBetween(record, partition, self);
     if (record.assignment !== undefined) this.#placed.add(group);
     if (record.assignment?.[partition]?.includes(self) === false) this.#inTransit.add(group);
+    if (!members.has(group)) this.#open(group, record, partition);
     const member = members.get(group);
-    if (member === undefined) this.#open(group, record, partition);
-    else if (record.assignment !== undefined && isLeaderless(member))
-      member.onMembers(participantsOf(record, partition));
+    if (member !== undefined && record.assignment !== undefined && isLeaderless(member))
+      member.onMembers(participantsOf(record, partition), strandedOf(record, partition));
     return group;
   }
 

@@ -291,7 +291,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
   }
 
   memberships(): MembershipPair {
-    const placed = { index: logIndex(0), membership: votersOnly(this.#member.core.members) };
+    const placed = { index: logIndex(0), membership: votersOnly(this.#member.scope.members) };
     return { committed: placed, latest: placed };
   }
 

@@ -82,6 +82,8 @@ export class LeaderlessMember implements GroupMember {
   #tickedMs = 0;
   /** The number of the VERIFY_MS interval in which the member started or last verified its digest. */
   #verifiedInterval: number;
+  /** The members that count in no quorum (`KeyspaceRecord.stranded`). */
+  #stranded: readonly ReplicaId[] = [];
   #removed = false;
   #closed = false;
   #stopped = new KvorumError('draining', 'The replica stopped before it processed the request');
@@ -161,7 +163,9 @@ export class LeaderlessMember implements GroupMember {
 
   get scope(): GroupScope {
     const { self, regionOf } = this.#options;
-    return { self, members: this.#core.members, regionOf };
+    const { members } = this.#core;
+    if (this.#stranded.length === 0) return { self, members, regionOf };
+    return { self, members: members.filter((id) => !this.#stranded.includes(id)), regionOf };
   }
 
   /** A reader of the applied state at the current cluster time, in which expired values are absent. */
@@ -303,11 +307,12 @@ export class LeaderlessMember implements GroupMember {
   }
 
   /** Sets the group's members after the cluster's membership or the placement has changed. */
-  onMembers(members: readonly ReplicaId[]): void {
+  onMembers(members: readonly ReplicaId[], stranded: readonly ReplicaId[] = []): void {
+    this.#stranded = stranded;
+    this.#meetable.clear();
     const before = this.#core.members;
     if (members.length === before.length && members.every((member) => before.includes(member))) return;
     this.#removed = false;
-    this.#meetable.clear();
     this.step({ type: 'members', members });
   }
 

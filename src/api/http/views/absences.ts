@@ -1,0 +1,40 @@
+import type { ReplicaId } from '../../../base/brand.js';
+import type { Router } from '../../../replica/router.js';
+import { heldGroups, leaderlessControlOf, statusOf } from '../../../replica/routing/keyspace-admin.js';
+
+/** Builds the fields of /status about replicas that are down. */
+export function absencesDocument(router: Router): Record<string, unknown> {
+  const placement = router.system?.placement;
+  return {
+    downtimes: (placement?.downtimes ?? []).map(({ replica, untilMs }) => ({ replica, until_ms: untilMs })),
+    dead_replicas: placement?.dead ?? [],
+    tombstones_held: tombstonesHeld(router),
+  };
+}
+
+/** The disconnected members that keep local groups from collecting their tombstones. */
+function tombstonesHeld(router: Router): readonly Record<string, unknown>[] {
+  const connected = new Set(router.links().flatMap(({ connected: isUp, peer }) => (isUp ? peer : [])));
+  const held = new Map<ReplicaId, Set<string>>();
+  for (const keyspace of router.keyspaces.filter(({ can }) => !can.order)) {
+    for (const group of heldGroups(keyspace)) {
+      if ((leaderlessControlOf(group)?.tombstones.count ?? 0) === 0) continue;
+      const { engine } = statusOf(group);
+      if (engine.engine !== 'lww' && engine.engine !== 'causal') continue;
+      for (const { id } of engine.members) {
+        if (id !== router.self && !connected.has(id)) held.set(id, (held.get(id) ?? new Set()).add(keyspace.name));
+      }
+    }
+  }
+  return [...held].map(([replica, names]) => ({ replica, keyspaces: [...names], remedy: remedyOf(router, replica) }));
+}
+
+/** How to take a member out of the leaderless groups for good. */
+function remedyOf({ keyspaces, system }: Router, id: ReplicaId): string {
+  if (system === undefined) {
+    return `delete ${id} from \`replicas\` in every topology file, and restart the other replicas one at a time (kvorum start)`;
+  }
+  const remove = `kvorum member remove ${id}`;
+  if (keyspaces.every(({ name }) => system.placement.heldBy(id, name) === 0)) return remove;
+  return `kvorum rebalance --drain ${id}, and when its partitions are copied, ${remove}`;
+}
