@@ -32,3 +32,7 @@ network: { regionDelayMs: [20, 20] }
 
 # Elections across regions take at least ten round trips.
 timing: { heartbeatMs: 100, electionTimeoutMs: [500, 1000], diskStallMs: 3000, gossipMs: 500 }
+
+# A lost or damaged disk is rebuilt from the other replicas. The partitions of a replica that has been unreachable for
+# ten minutes are copied to the other replica of its region.
+repair: { auto: true, deadAfterMs: 600000 }

@@ -22,3 +22,6 @@ keyspaces:
 
 # Each replica runs an anti-entropy round with one other member about five times a second.
 timing: { gossipMs: 200 }
+
+# A lost or damaged disk is rebuilt from the other replicas.
+repair: { auto: true }

@@ -19,3 +19,6 @@ keyspaces:
   default: { engine: raft, reads: linearizable }
 
 timing: { heartbeatMs: 50, electionTimeoutMs: [150, 300] }
+
+# A lost or damaged disk is rebuilt from the other replicas.
+repair: { auto: true }

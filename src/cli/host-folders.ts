@@ -233,6 +233,10 @@ replicas:
 ${lines.join('')}
 keyspaces:
   default: { engine: raft }
+
+# A lost or damaged disk is rebuilt from the other replicas. In keyspaces with a replicationFactor, the partitions of a
+# replica that has been unreachable for ten minutes are copied to others.
+repair: { auto: true, deadAfterMs: 600000 }
 `;
 }
 
