@@ -65,6 +65,7 @@ const KNOBS = exact(
     paced: { type: 'boolean' },
     smallDisks: { type: 'boolean' },
     heapBytes: { type: 'integer', minimum: 1 },
+    deadAfterMs: { type: 'integer', minimum: 0 },
     regions: { type: 'integer', minimum: 1, maximum: 9 },
   },
 );

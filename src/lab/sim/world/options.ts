@@ -95,6 +95,8 @@ export interface Knobs {
   readonly heapBytes?: number;
   /** Whether the disks are small, and the replicas monitor them. */
   readonly smallDisks?: boolean;
+  /** The option `repair.deadAfterMs`; 0 by default. */
+  readonly deadAfterMs?: number;
   /** The number of regions, to which replicas are assigned round-robin; none if absent. */
   readonly regions?: number;
 }

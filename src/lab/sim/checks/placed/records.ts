@@ -4,7 +4,12 @@ import { isLeaderless, type AnyMember } from '../../../../replica/groups/any-mem
 import { decodeAnswer } from '../../../../replica/routing/forwarding/answer.js';
 import type { LeaderlessMember } from '../../../../replica/groups/leaderless/member.js';
 import { membershipStatusOf } from '../../../../replica/groups/raft/membership-effect.js';
-import { groupsOfRecord, readRecords, type PlacedRecord } from '../../../../replica/control/system/records.js';
+import {
+  groupsOfRecord,
+  readRecords,
+  strandedOf,
+  type PlacedRecord,
+} from '../../../../replica/control/system/records.js';
 import type { CheckpointMark } from '../../../../storage/storage.js';
 import { partitionOfGroup } from '../../world/group-names.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
@@ -54,7 +59,9 @@ export class RecordChecks implements Observer {
 
   /** True while partition moves are running or planned. */
   get moving(): boolean {
-    return this.records.some(({ moves = [], target }) => moves.length > 0 || target !== undefined);
+    return this.records.some(
+      ({ moves = [], stranded, target }) => moves.length > 0 || target !== undefined || stranded !== undefined,
+    );
   }
 
   get splitting(): boolean {
@@ -124,7 +131,7 @@ export class RecordChecks implements Observer {
     const { before = [], records = [] } = this.#last.get(id) ?? {};
     // After applying the end of a split, a replica uses the parent groups until its next tick.
     const place = placeOf(records, group) ?? placeOf(before, group);
-    return place?.holders.includes(id) === true || place?.leaving === id ? 'voter' : 'no holder';
+    return place?.holders.includes(id) === true || place?.leaving.includes(id) === true ? 'voter' : 'no holder';
   }
 }
 
@@ -141,14 +148,15 @@ function placeOf(
   group: GroupId,
 ): {
   readonly holders: readonly ReplicaId[];
-  readonly leaving: ReplicaId | null;
+  readonly leaving: readonly ReplicaId[];
   readonly coming: ReplicaId | null;
 } | null {
   for (const record of records) {
     const partition = groupsOfRecord(record).indexOf(group);
     if (partition === -1) continue;
     const move = record.moves?.find((each) => each.partition === partition);
-    const [leaving, coming] = move?.arrived === true ? [move.from, null] : [null, move?.to ?? null];
+    const [source, coming] = move?.arrived === true ? [move.from, null] : [null, move?.to ?? null];
+    const leaving = [...(source === null ? [] : [source]), ...strandedOf(record, partition)];
     return { holders: record.assignment?.[partition] ?? [], leaving, coming };
   }
   return null;

@@ -1,6 +1,7 @@
 import { FAULT_CLASSES } from '../faults.js';
 import type { Plan, SimulatedEngine } from '../plan.js';
 import { withCrashesInCheckpoints } from './checkpoints.js';
+import { withDeadReplicas } from './dead-replicas.js';
 import { drawLeaderlessPlan } from './leaderless.js';
 import type { DrawOptions } from './options.js';
 import { withMixedWorkload } from './mixed.js';
@@ -23,7 +24,7 @@ const DRAWS: Readonly<Record<SimulatedEngine, (seed: number, options: DrawOption
 
 /** Draws the plan of a seed. The same seed and options always give the same plan. */
 export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Plan {
-  return withCrashesInCheckpoints(drawWorld(seed, options), seed);
+  return withDeadReplicas(withCrashesInCheckpoints(drawWorld(seed, options), seed), seed);
 }
 
 function drawWorld(seed: number, options: DrawOptions): Plan {

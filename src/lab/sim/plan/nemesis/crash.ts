@@ -47,6 +47,13 @@ export const CRASH_NEMESES: readonly Nemesis[] = [
     { target: ['follower', 'any', 'minority', 'majority', 'all'], restartMs: RESTART_MS },
     (stage, { restartMs, target }, prng) => crashAll(stage, prng, stage.pick(prng, target), 'nothing', restartMs),
   ),
+  // Long enough for the replica to be declared dead, and for its partitions to move.
+  nemesis(
+    'outage',
+    ['crash'],
+    { target: ['leader', 'any'], restartMs: [1000, 2000, 4000] },
+    (stage, { restartMs, target }, prng) => crashAll(stage, prng, stage.pick(prng, target), 'nothing', restartMs),
+  ),
   // Repeated crashes interrupt recovery itself.
   nemesis(
     'crash-loop',

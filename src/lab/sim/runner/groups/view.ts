@@ -54,10 +54,11 @@ export class KeyspaceView {
 
   describeMoves(): string {
     return JSON.stringify(
-      this.#records.records.map(({ assignment, moves, splitting, target }) => ({
+      this.#records.records.map(({ assignment, moves, splitting, stranded, target }) => ({
         assignment,
         moves,
         splitting,
+        stranded,
         target,
       })),
     );
