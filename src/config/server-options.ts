@@ -440,6 +440,18 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
       'keyspaces with `replicationFactor` or `replicasPerRegion`. 0 means never. Give every replica the same value.',
   },
   {
+    path: 'repair.scrubRateBytes',
+    scope: 'repair',
+    type: 'integer',
+    min: 0,
+    max: 1024 * MIB,
+    default: 2 * MIB,
+    unit: 'bytes',
+    doc:
+      'The bytes per second at which each replica reads its files to verify their checksums, also without ' +
+      '`repair.auto`. It rests between passes for as long as a pass takes, and at least 10 s. 0 turns scrubbing off.',
+  },
+  {
     path: 'supervisor.backoffMinMs',
     scope: 'supervisor',
     type: 'integer',

@@ -277,6 +277,8 @@ export interface RepairConfig {
   readonly auto: boolean;
   /** The time without any link after which the partitions of a replica are copied elsewhere; 0 for never. */
   readonly deadAfterMs: number;
+  /** The bytes per second at which the scrubber reads the data directory; 0 turns it off. */
+  readonly scrubRateBytes: number;
 }
 
 export interface SupervisorConfig {

@@ -7,7 +7,7 @@ import type { PubSubTransport } from '../replica/streams/pubsub/transport.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { HealthCheck } from '../replica/router.js';
 import type { RunStats } from '../storage/runs/stats.js';
-import type { Storage } from '../storage/storage.js';
+import type { ScrubStats, Storage } from '../storage/storage.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { CertificateInfo } from '../tls/credentials.js';
 import type { PeerLinkStatus, Transport } from '../transport/transport.js';
@@ -46,6 +46,7 @@ export function collectReplicaMetrics(metrics: Metrics, sources: MetricSources):
     for (const info of sources.certificates?.infos ?? []) collectCertificate(sink, info);
     if (storage.runStats !== undefined) collectRuns(sink, storage.runStats());
     collectRepair(sink, replica, storage);
+    if (storage.scrubber !== undefined) collectScrubber(sink, storage.scrubber.stats);
     sink.set('kvorum_wal_appends_total', replica.stats.logAppends);
     sink.set('kvorum_wal_bytes', storage.log.bytes);
     sink.set('kvorum_wal_stalled_seconds', storage.log.stalledMs() / 1000);
@@ -272,6 +273,12 @@ function collectGossip(sink: MetricSink, member: LeaderlessMember, keyspace: str
   sink.set('kvorum_incarnations_total', counters.renewals, { keyspace });
   sink.set('kvorum_integrity_mismatch_total', stats.integrityMismatches, { keyspace });
   sink.set('kvorum_integrity_repaired_items_total', stats.itemsRepaired, { keyspace });
+}
+
+function collectScrubber(sink: MetricSink, { bytes, damaged, passes }: ScrubStats): void {
+  sink.set('kvorum_scrub_bytes_total', bytes);
+  sink.set('kvorum_scrub_passes_total', passes);
+  for (const [kind, count] of Object.entries(damaged)) sink.set('kvorum_scrub_damage_total', count, { kind });
 }
 
 function collectRuns(sink: MetricSink, stats: RunStats): void {

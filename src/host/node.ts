@@ -128,7 +128,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const router = new NodeRouter({ ...parts, warnings, firstUser });
   closers.push(async () => router.close());
   heap?.watch(memtablesOf(replica));
-  space?.watch(replica.members);
+  for (const each of [space, storage.scrubber]) each?.watch(replica.members);
   replica.onIdle((isIdle) => {
     for (const each of [metrics, heap]) each?.onIdle(isIdle);
   });
@@ -266,9 +266,10 @@ function openReplicaStorage({ clock, topology, replica, logger }: NodeOptions): 
     segmentBytes: topology.storage.segmentBytes,
     fsync: topology.storage.fsync,
     compresses: topology.storage.compression !== 'none',
+    scrubRateBytes: topology.repair.scrubRateBytes,
     checkpointFilesMax: checkpointFilesMax(topology, openFilesLimit()),
     ...(clock === undefined ? {} : { clock }),
-    logger: (event, fields) => logger.info(event, fields),
+    logger: (event, fields) => logger[event.startsWith('damage_') ? 'warn' : 'info'](event, fields),
   };
   return openRepairing(options, topology, logger);
 }

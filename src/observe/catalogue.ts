@@ -241,6 +241,12 @@ export const METRICS = {
   kvorum_store_written_bytes_total: counter('Bytes written to tables. `cause` is flush or merge', ['cause']),
   kvorum_store_merge_steps_total: counter('Compaction steps. `result` is ok or failed', ['result']),
   kvorum_store_stalls_total: counter('Memtable flushes that waited for compaction', []),
+  kvorum_scrub_bytes_total: counter('Bytes that the scrubber has read and verified', []),
+  kvorum_scrub_passes_total: counter('Completed passes of the scrubber over the data directory', []),
+  kvorum_scrub_damage_total: counter(
+    'Damaged or missing files that the scrubber has found. `kind` is identity, segment, manifest or table',
+    ['kind'],
+  ),
   kvorum_snapshots_total: counter('Snapshots between replicas. `event` is sent, received or failed', [
     'keyspace',
     'event',

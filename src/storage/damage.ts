@@ -22,13 +22,11 @@ export class DamageNotifier {
     return this.#damaged.has(group);
   }
 
-  /** Returns true if this is the group's first damage. */
-  notify(damage: Damage): boolean {
+  notify(damage: Damage): void {
     const known = this.#damaged.get(damage.group);
-    if (known !== undefined && (known.foundBy === 'compaction' || damage.foundBy !== 'compaction')) return false;
+    if (known !== undefined && (known.foundBy === 'compaction' || damage.foundBy !== 'compaction')) return;
     this.#damaged.set(damage.group, damage);
     for (const listener of this.#listeners) this.#deliver(listener, damage);
-    return known === undefined;
   }
 
   listen(listener: (damage: Damage) => void): void {

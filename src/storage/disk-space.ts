@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { KvorumError } from '../base/errors/error.js';
 import type { Scheduler } from '../base/scheduler.js';
+import { DATA_DIR } from './data-directory.js';
 import { headroomBytesMaxOf, reserveBytesOf, RESUME_FACTOR, spaceLeft, type SpaceLeft } from './disk-limits.js';
 import { IDENTITY_FILE } from './identity.js';
 import { RESERVE_FILE, type ReserveFile } from './reserve.js';
@@ -69,6 +70,11 @@ export function acceptsDeletes(refusal: KvorumError): boolean {
 
 export function mibText(bytes: number): string {
   return `${(Math.max(0, bytes) / MIB).toFixed(1)} MiB`;
+}
+
+/** Measures the disk of a data directory; null if that is gone. A missing IDENTITY alone is damage, which is repaired. */
+function spaceOf(dir: string): SpaceLeft | null {
+  return spaceLeft(join(dir, IDENTITY_FILE)) ?? spaceLeft(join(dir, DATA_DIR.lock));
 }
 
 type Accepted = 'all' | 'deletes' | 'nothing' | 'gone';
@@ -179,7 +185,7 @@ export class DiskSpace {
 
   #measure(): void {
     const { dataBytes, dir, measure, reserve } = this.#options;
-    this.#left = measure === undefined ? spaceLeft(join(dir, IDENTITY_FILE)) : measure();
+    this.#left = measure === undefined ? spaceOf(dir) : measure();
     if (this.#left === null) return;
     const { freeBytes, freeFiles = Number.POSITIVE_INFINITY, totalBytes } = this.#left;
     this.#freeWithoutLogBytes = freeBytes - reserve.missingBytes + this.#logBytes;

@@ -4,18 +4,19 @@ import { assert, InvariantViolation } from '../base/assert.js';
 import { parseOriginLog, replicaId, type GroupId, type OriginId } from '../base/brand.js';
 import { systemClock, type Clock } from '../base/clock.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
-import type { Scheduler } from '../base/scheduler.js';
+import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
 import { CheckpointDirectory, groupAt, groupsWithCheckpoints } from './checkpoint-directory.js';
 import { DamageNotifier, DirectoryDamage, isDirectoryDamage } from './damage.js';
 import { DATA_DIR, isDirectoryGone } from './data-directory.js';
 import { bytesToSpare, fileBytesMaxOf, spaceLeft, UNBOUNDED_SPACE, type SpaceLeft } from './disk-limits.js';
-import { namesIn, type FileSystem, type DirectoryLock } from './file-system.js';
+import { namesIn, readFileSync, type FileSystem, type DirectoryLock } from './file-system.js';
 import {
   allowsRuns,
   checkBootstrapStep,
   checkIdentity,
   completeIdentity,
   hasChecksum,
+  IDENTITY_FILE,
   readIdentity,
   withFeatureLevel,
   writeIdentity,
@@ -28,6 +29,7 @@ import { nodeFileSystem } from './node-file-system.js';
 import { ReserveFile, START_BYTES } from './reserve.js';
 import { storageError } from './runs/errors.js';
 import { DEFAULT_TUNING, type RunHost, type RunTuning } from './runs/index.js';
+import { SelfRepair } from './scrub/self-repair.js';
 import { completeSetAside, SetAsideArea, SETTING_ASIDE } from './set-aside.js';
 import type {
   CheckpointMark,
@@ -57,6 +59,8 @@ export interface StorageOptions {
   readonly fsync: boolean;
   /** Whether checkpoint values are compressed, where that saves enough space. Default: false. */
   readonly compresses?: boolean;
+  /** The bytes per second at which the scrubber reads. Default: 0, which turns it off. */
+  readonly scrubRateBytes?: number;
   readonly fs?: FileSystem;
   /** Measures the disk of `fs`. By default only the real disk is measured, and others count as unbounded. */
   readonly measure?: () => SpaceLeft | null;
@@ -150,7 +154,7 @@ async function openLocked(options: StorageOptions, fs: FileSystem, lock: Directo
     const { wrapCheckpoint } = options;
     const opened = { fs, dir, file, fsync, mint, log, lock, reserve, failures, checkpoints, wrapCheckpoint };
     const area = new SetAsideArea(fs, dir, clock);
-    return new DiskStorage({ ...opened, area, damage, measure: () => measure(options) }, stores);
+    return new DiskStorage({ ...opened, area, damage, measure: () => measure(options) }, stores, options);
   } catch (error) {
     await log.close();
     throw error;
@@ -287,7 +291,10 @@ class DiskStorage implements Storage {
   readonly log: SegmentedLog;
   readonly lostWrites: LostWritesDirectory;
   readonly #opened: Opened;
+  readonly scrubber: SelfRepair | undefined;
   #file: IdentityFile;
+  /** The content of the IDENTITY file, against which the scrubber checks it. */
+  #fileBytes: Buffer;
   readonly #checkpoints: Map<GroupId, CheckpointStore>;
   /** The result of each store's `close`, which may be called only once. */
   readonly #closing = new WeakMap<CheckpointStore, Promise<void>>();
@@ -297,12 +304,37 @@ class DiskStorage implements Storage {
   #writing: WritingIdentity | null = null;
   #closed = false;
 
-  constructor(opened: Opened, stores: Map<GroupId, CheckpointStore>) {
+  constructor(opened: Opened, stores: Map<GroupId, CheckpointStore>, options: StorageOptions) {
     this.#checkpoints = stores;
     this.#opened = opened;
     this.#file = opened.file;
     this.log = opened.log;
     this.lostWrites = new LostWritesDirectory(opened.fs, join(opened.dir, DATA_DIR.lostWrites));
+    this.#fileBytes = readFileSync(opened.fs, join(opened.dir, IDENTITY_FILE));
+    this.scrubber = this.#startScrubber(options);
+  }
+
+  #startScrubber({
+    logger = () => undefined,
+    scheduler = backgroundScheduler,
+    scrubRateBytes = 0,
+  }: StorageOptions): SelfRepair | undefined {
+    if (scrubRateBytes === 0) return undefined;
+    const { area, checkpoints, damage, dir, failures, fs, log } = this.#opened;
+    return new SelfRepair({
+      fs,
+      dir,
+      scheduler,
+      logger,
+      log,
+      area,
+      damage,
+      rateBytes: scrubRateBytes,
+      host: checkpoints.host,
+      identity: () => ({ folder: this.#file.folder, bytes: this.#fileBytes }),
+      rewriteIdentity: () => this.#record(this.#file, 'the identity'),
+      onFailed: (error) => failures.notify(error),
+    });
   }
 
   get reserve(): ReserveFile {
@@ -381,7 +413,7 @@ class DiskStorage implements Storage {
     const { fs, dir, reserve } = this.#opened;
     reserve.lend(() => {
       try {
-        writeIdentity(fs, dir, file);
+        this.#fileBytes = writeIdentity(fs, dir, file);
       } catch (error) {
         const reason = error instanceof Error ? error.message : String(error);
         throw new KvorumError('storage_failed', `${dir}: ${what} cannot be recorded: ${reason}`, { cause: error });
@@ -500,6 +532,7 @@ class DiskStorage implements Storage {
   async close(): Promise<void> {
     assert(!this.#closed, 'a storage is closed once');
     this.#closed = true;
+    this.scrubber?.close();
     try {
       for (const store of this.#checkpoints.values()) await (this.#closing.get(store) ?? store.close());
       await this.#opened.checkpoints.close();

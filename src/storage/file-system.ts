@@ -13,6 +13,8 @@ export interface File {
   sizeSync(): number;
   /** Fills `target` from `position`; returns fewer bytes only at the end of the file. */
   readSync(target: Uint8Array, position: number): number;
+  /** Reads once without blocking, which may give fewer bytes. Absent where reads take no time. */
+  read?(target: Uint8Array, position: number): Promise<number>;
   /** Writes all parts consecutively at `position`, retrying short writes. Does not fsync. */
   writevSync(parts: readonly Uint8Array[], position: number): void;
   truncateSync(sizeBytes: number): void;
@@ -59,6 +61,16 @@ export function readFileSync(fs: FileSystem, path: string): Buffer {
   } finally {
     file.closeSync();
   }
+}
+
+/** Like File.readSync, but without blocking the event loop. */
+export async function readAt(file: File, target: Uint8Array, position: number): Promise<number> {
+  if (file.read === undefined) return file.readSync(target, position);
+  let filled = 0;
+  for (let count = -1; count !== 0 && filled < target.length; filled += count) {
+    count = await file.read(target.subarray(filled), position + filled);
+  }
+  return filled;
 }
 
 /** The sorted names in a directory; none if it is missing or a file. */

@@ -169,10 +169,12 @@ export function checkIdentity(dir: string, found: IdentityFile, wanted: StorageI
   );
 }
 
-export function writeIdentity(fs: FileSystem, dir: string, { writing, ...identity }: IdentityFile): void {
+/** Durably replaces the IDENTITY file, and returns its content. */
+export function writeIdentity(fs: FileSystem, dir: string, { writing, ...identity }: IdentityFile): Buffer {
   const fields = writing === null ? identity : { ...identity, writing };
-  const content = { ...fields, checksum: checksumOf(fields) };
-  replaceFileSync(fs, dir, join(dir, IDENTITY_FILE), Buffer.from(`${JSON.stringify(content, null, 2)}\n`));
+  const bytes = Buffer.from(`${JSON.stringify({ ...fields, checksum: checksumOf(fields) }, null, 2)}\n`);
+  replaceFileSync(fs, dir, join(dir, IDENTITY_FILE), bytes);
+  return bytes;
 }
 
 /**

@@ -40,6 +40,12 @@ class NodeFile implements File {
     return filled;
   }
 
+  read(target: Uint8Array, position: number): Promise<number> {
+    return new Promise((resolve, reject) => {
+      fs.read(this.#fd, target, 0, target.length, position, (error, count) => (error ? reject(error) : resolve(count)));
+    });
+  }
+
   writevSync(parts: readonly Uint8Array[], position: number): void {
     assert(this.#open, 'a closed file is not written');
     let total = 0;

@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { systemClock, type Clock } from '../base/clock.js';
 import { DATA_DIR } from './data-directory.js';
 import type { SpaceLeft } from './disk-limits.js';
@@ -15,6 +15,7 @@ const REASON_FILE = 'REASON';
 const STATE_NAMES = [DATA_DIR.log, DATA_DIR.checkpoint, 'CLOCK', `${IDENTITY_FILE}.tmp`, IDENTITY_FILE];
 /** `<UTC time>-<subject>`, so that names sort by age. */
 const ENTRY_NAME = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{3})Z-[^/]+$/;
+const REPAIRED_NAME = /^[^-]+-repaired-(?:IDENTITY|MANIFEST|segment)$/;
 
 const ENTRIES_MAX = 8;
 const SHARE_OF_DISK_MAX = 1 / 10;
@@ -61,6 +62,29 @@ export class SetAsideArea {
     for (const name of present) fs.renameSync(join(from, name), join(to, name));
     fs.syncDirSync(to);
     fs.syncDirSync(from);
+  }
+
+  /**
+   * Names an entry for a file that was repaired from memory, and deletes the oldest such entries to make room. They
+   * never hold the only copy of anything, so they need not wait for `prune`.
+   */
+  nextRepairedName(file: string): string {
+    const name = this.nextName(`repaired-${file}`);
+    const known = this.#entries().filter((entry) => REPAIRED_NAME.test(entry));
+    for (const entry of known.slice(0, 1 - ENTRIES_MAX)) this.#remove(join(this.#dir, entry));
+    return name;
+  }
+
+  /** Copies a small file that is about to be rewritten into a new entry, unless it is missing or the copy fails. */
+  keepCopy(path: string): void {
+    try {
+      const bytes = readFileSync(this.#fs, path);
+      const to = join(this.#dir, this.nextRepairedName(basename(path)));
+      this.#fs.makeDirSync(to);
+      replaceFileSync(this.#fs, to, join(to, basename(path)), bytes);
+    } catch (error) {
+      if (errorCode(error) === '') throw error;
+    }
   }
 
   /** Deletes the oldest entries beyond the bounds; the newest one only while the disk still lacks bytes. */

@@ -88,7 +88,10 @@ export interface Log {
   heldBytes(group: GroupId): number;
   /** The index to which `group` must compact to free all segments over `bytes` behind the log's end; 0 if none. */
   heldBefore(group: GroupId, bytes: number): number;
-  /** The index to which `group` must compact for the log to shrink to `bytes`, or to its active segment; 0 if none. */
+  /**
+   * The index to which `group` must compact for the log to shrink to `bytes`, or to its active segment, and to lose its
+   * damaged segments; 0 if none.
+   */
   heldBeyond(group: GroupId, bytes: number): number;
   /** Waits for pending appends, fsyncs, and closes the files. */
   close(): Promise<void>;
@@ -266,6 +269,31 @@ export interface Damage {
   readonly foundBy: 'read' | 'compaction' | 'scrubber';
 }
 
+export interface ScrubStats {
+  bytes: number;
+  passes: number;
+  /** The damaged or missing files that were found, by kind. */
+  readonly damaged: Record<'identity' | 'segment' | 'manifest' | 'table', number>;
+}
+
+/** A group's member, which checkpoints and then compacts its logs as far as `Log.heldBeyond` asks for `logBytes`. */
+export interface Reclaimable {
+  reclaim(order: {
+    readonly logBytes: number;
+    readonly snapshotBytes: number;
+    readonly isShort: boolean;
+  }): Promise<void>;
+}
+
+/** The scrubber of a storage, which verifies all files in the background. */
+export interface Scrubbing {
+  readonly stats: Readonly<ScrubStats>;
+  /** The number of damaged WAL segments that are still needed. While there is one, a restart finds the WAL damaged. */
+  readonly damagedSegments: number;
+  /** Sets the members whose checkpoints make a damaged WAL segment unnecessary. */
+  watch(members: ReadonlyMap<GroupId, Reclaimable>): void;
+}
+
 export interface Storage {
   readonly log: Log;
   /** The reserve file for a full disk; null for in-memory storage. */
@@ -310,6 +338,8 @@ export interface Storage {
   checkpoint(group: GroupId, log?: 'own' | 'none'): CheckpointStore;
   /** The figures of all run stores, for metrics. Absent for in-memory storage. */
   runStats?(): RunStats;
+  /** Absent for in-memory storage, and if scrubbing is off. */
+  readonly scrubber?: Scrubbing | undefined;
   /** The groups that have a log or a checkpoint here. */
   groups(): readonly GroupId[];
   /** Deletes the log and checkpoint of a dropped group. Its member must be closed, and the id is never used again. */

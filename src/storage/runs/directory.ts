@@ -1,4 +1,5 @@
 import { dirname } from 'node:path';
+import { crc32 } from '../../base/crc32.js';
 import { readFileSync, syncDir, type FileSystem } from '../file-system.js';
 import { CommitInDoubt, isOutOfSpace } from '../machine-failure.js';
 import { corrupt, storageError } from './errors.js';
@@ -15,11 +16,19 @@ const DROPPED = 'DROPPED';
 /** A table, or with `.part` a table of a snapshot that is being received. */
 const TABLE_NAME = /^(\d{1,15})\.(run|part)$/;
 
+/** The size and CRC-32 of the file MANIFEST. */
+export interface ManifestFile {
+  readonly bytes: number;
+  readonly checksum: number;
+}
+
 /** The files of one store, and the order of operations that makes a commit atomic. Other files are left alone. */
 export class StoreDirectory {
   readonly path: string;
   /** The error of a commit after which either manifest may survive. From then on no file is changed. */
   poison: Error | null = null;
+  /** Describes the manifest from its rename on, for the scrubber; null if there is none. */
+  manifestFile: ManifestFile | null = null;
   readonly #fs: FileSystem;
   #hasManifest = false;
   #nextId = 1;
@@ -47,7 +56,9 @@ export class StoreDirectory {
     this.#hasManifest = names.delete(MANIFEST_NAME);
     if (!this.#hasManifest && [...names].some((name) => name.endsWith('.run')))
       throw corrupt(path, 0, 'the file is missing');
-    const manifest = this.#hasManifest ? decodeManifest(path, readFileSync(this.#fs, path)) : null;
+    const bytes = this.#hasManifest ? readFileSync(this.#fs, path) : null;
+    const manifest = bytes && decodeManifest(path, bytes);
+    this.manifestFile = bytes && { bytes: bytes.length, checksum: crc32(bytes) };
     for (const name of names) this.#nextId = Math.max(this.#nextId, Number(TABLE_NAME.exec(name)?.[1] ?? 0) + 1);
     for (const table of tablesOf(manifest?.runs ?? [])) {
       this.#nextId = Math.max(this.#nextId, table.id + 1);
@@ -91,11 +102,13 @@ export class StoreDirectory {
     try {
       this.create();
       if (!fs.existsSync(marker)) fs.openSync(marker, 'create').closeSync();
-      await this.#writeDurably(next, encodeManifest(manifest));
+      const bytes = encodeManifest(manifest);
+      await this.#writeDurably(next, bytes);
       if (hasNewFiles) await syncDir(fs, this.path);
       if (!this.#hasManifest) await syncDir(fs, dirname(this.path));
       isRenaming = true;
       fs.renameSync(next, this.#pathOf(MANIFEST_NAME));
+      this.manifestFile = { bytes: bytes.length, checksum: crc32(bytes) };
       isRenamed = true;
       await syncDir(fs, this.path);
     } catch (cause) {

@@ -8,7 +8,8 @@ import { DescriptorCache, KEPT } from './descriptor-cache.js';
 import { interrupted } from './errors.js';
 import { JobPool } from './job-pool.js';
 import { runJob, type Job, type JobResult } from './jobs.js';
-import type { RunCounters, RunGauges, RunStats } from './stats.js';
+import type { RunStore } from './run-store.js';
+import type { RunCounters, RunStats } from './stats.js';
 import { DEFAULT_TUNING, type RunTuning } from './tuning.js';
 
 /** Default bound on open table files; 64 GiB of tables fit. */
@@ -55,7 +56,7 @@ export class RunHost {
   readonly batches = new Semaphore(BATCHES_MAX);
   /** The stores merge in turns, so that the pace holds for the whole replica. */
   readonly mergeTurns = new Semaphore(1);
-  readonly stores = new Set<{ readonly gauges: RunGauges }>();
+  readonly stores = new Set<RunStore>();
   readonly counters: RunCounters = { flushedBytes: 0, mergedBytes: 0, mergeSteps: 0, mergesFailed: 0, stalls: 0 };
   readonly #pool: JobPool;
 

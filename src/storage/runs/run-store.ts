@@ -13,7 +13,7 @@ import type {
 } from '../storage.js';
 import { Batch } from './batch.js';
 import { Compactor } from './compactor.js';
-import { StoreDirectory } from './directory.js';
+import { StoreDirectory, type ManifestFile } from './directory.js';
 import { storageError } from './errors.js';
 import { fillBatch, flushBatch } from './flush.js';
 import { encodeManifest } from './manifest.js';
@@ -24,6 +24,7 @@ import type { RunHost } from './run-host.js';
 import { rangesIn, tablesOf, type Run } from './run.js';
 import { IncomingSnapshot, TablePieces } from './snapshot.js';
 import type { RunGauges } from './stats.js';
+import type { Table } from './table.js';
 import { manifestOf, VersionSet } from './version-set.js';
 import type { BottomLayer, Pair, Version } from './version.js';
 
@@ -70,6 +71,28 @@ export class RunStore implements CheckpointStore {
 
   get bytes(): number {
     return this.#versions.current.bytes;
+  }
+
+  get dir(): string {
+    return this.#dir;
+  }
+
+  /** The manifest on disk; null without a checkpoint, and once the store is stopped or a commit is in doubt. */
+  get manifestFile(): ManifestFile | null {
+    const { directory, isStopped } = this.#versions;
+    return isStopped || this.mark === null || directory.poison !== null ? null : directory.manifestFile;
+  }
+
+  get tables(): ReadonlySet<Table> {
+    return this.#versions.current.tables;
+  }
+
+  /** Replaces a damaged or missing manifest by the current version. */
+  rewriteManifest(): Promise<void> {
+    this.#host.fs.makeDirSync(this.#dir);
+    const rewriting = this.#versions.commit((current) => (this.#versions.isStopped ? null : current));
+    this.#track(rewriting);
+    return rewriting;
   }
 
   get gauges(): RunGauges {
@@ -301,6 +324,7 @@ export class RunStore implements CheckpointStore {
     await this.#work;
     this.#isClosed = true;
     await this.#compactor.close();
+    await this.#work; // A rewrite of the manifest may have begun before the store was stopped.
     this.#host.stores.delete(this);
     await this.#versions.close();
   }

@@ -71,7 +71,7 @@ export function openSegments(options: LogOptions): OpenedSegments {
   markNewestSegment(fs, dir, last.firstSeq);
   return {
     current: new SegmentWriter({ ...last, file, ...sizesOf(options) }),
-    old: replay.segments.slice(0, -1).map(({ path, fileBytes, highest }) => ({ path, bytes: fileBytes, highest })),
+    old: replay.segments.slice(0, -1).map((segment) => ({ ...segment, bytes: segment.fileBytes })),
     lastSeq: last.lastSeq,
     lastCrc: last.lastCrc,
     groups,

@@ -3,8 +3,16 @@ import { syncDir, type FileSystem } from '../file-system.js';
 import type { LiveGroups } from './live-groups.js';
 import { deleteLogsOf } from './unit-encoder.js';
 
-export interface SealedSegment {
+/** What identifies the content of a segment. */
+export interface SegmentFile {
   readonly path: string;
+  readonly firstSeq: number;
+  readonly salt: number;
+  /** Offset of the end of the last record. */
+  readonly endBytes: number;
+}
+
+export interface SealedSegment extends SegmentFile {
   readonly bytes: number;
   /** The highest index ever appended to this segment, per group. */
   readonly highest: Map<GroupId, number>;
@@ -14,7 +22,11 @@ export interface SealedSegment {
 export class SealedSegments {
   readonly #fs: FileSystem;
   readonly #dir: string;
+  /** The paths of the damaged segments, the active one included, each with the function that retires it. */
+  readonly damaged = new Map<string, () => void>();
   readonly #segments: SealedSegment[];
+  /** The segment whose file was last deleted; it stays in the list until that is durable. */
+  #deleted: string | null = null;
   #removing = false;
   #bytes = 0;
 
@@ -27,6 +39,11 @@ export class SealedSegments {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** The segments whose files exist. */
+  get files(): readonly SealedSegment[] {
+    return this.#segments.filter(({ path }) => path !== this.#deleted);
   }
 
   /** Total size of the sealed segments from the oldest one that `group` still needs. */
@@ -48,12 +65,16 @@ export class SealedSegments {
     return highestIndex;
   }
 
-  /** The highest index that `group` needs in the oldest segments, without which at most `bytes` remain; 0 if none. */
+  /**
+   * The highest index that `group` needs in the oldest segments, without which at most `bytes` and no damaged segment
+   * remain; 0 if none.
+   */
   heldBeyond(group: GroupId, groups: LiveGroups, bytes: number): number {
     let remaining = this.#bytes;
     let highestIndex = 0;
-    for (const { bytes: own, highest } of this.#segments) {
-      if (remaining <= bytes) break;
+    const lastDamaged = this.#segments.findLastIndex(({ path }) => this.damaged.has(path));
+    for (const [at, { bytes: own, highest }] of this.#segments.entries()) {
+      if (remaining <= bytes && at > lastDamaged) break;
       if (groups.needs(group, highest)) highestIndex = Math.max(highestIndex, highest.get(group) ?? 0);
       remaining -= own;
     }
@@ -85,7 +106,10 @@ export class SealedSegments {
     try {
       for (let oldest = this.#segments[0]; oldest !== undefined; oldest = this.#segments[0]) {
         if (!groups.hasCut(oldest.highest)) break;
-        this.#fs.unlinkSync(oldest.path, true);
+        this.damaged.get(oldest.path)?.();
+        this.damaged.delete(oldest.path);
+        if (this.#fs.existsSync(oldest.path)) this.#fs.unlinkSync(oldest.path, true);
+        this.#deleted = oldest.path;
         await syncDir(this.#fs, this.#dir);
         this.#segments.shift();
         this.#bytes -= oldest.bytes;

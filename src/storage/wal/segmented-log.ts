@@ -8,7 +8,7 @@ import { isOutOfSpace } from '../machine-failure.js';
 import type { Log, LogRecord, RecoveredGroup, RecoveryReport } from '../storage.js';
 import type { LiveGroups } from './live-groups.js';
 import { markNewestSegment } from './newest-segment.js';
-import { SealedSegments } from './sealed-segments.js';
+import { SealedSegments, type SegmentFile } from './sealed-segments.js';
 import { headerFor, openSegments, writerFor, type LogOptions, type OpenedSegments } from './open-segments.js';
 import { formatOf, PendingUnits, sizeOf, type PendingUnit } from './pending-units.js';
 import { createSegmentFile, type NewSegment, type SegmentWriter } from './segment-writer.js';
@@ -110,6 +110,35 @@ export class SegmentedLog implements Log {
 
   heldBeyond(group: GroupId, bytes: number): number {
     return this.#old.heldBeyond(group, this.#groups, bytes - this.#current.fileBytes);
+  }
+
+  /** The segments as they are now, oldest first. */
+  get segments(): readonly (SegmentFile & { readonly isActive: boolean })[] {
+    return [...this.#old.files, this.#current].map(({ endBytes, firstSeq, path, salt }) => {
+      return { endBytes, firstSeq, path, salt, isActive: path === this.#current.path };
+    });
+  }
+
+  get damagedSegments(): number {
+    return this.#old.damaged.size;
+  }
+
+  /** True if the log counts on the file `path` to be an intact segment. */
+  reliesOn(path: string): boolean {
+    if (this.#closing || this.#failed !== null || this.#old.damaged.has(path)) return false;
+    return path === this.#current.path || this.#old.files.some((segment) => segment.path === path);
+  }
+
+  /**
+   * Notes that a segment is damaged or missing. If it is active, the next append rolls over, and the new header repeats
+   * the hard states. It stays in place, where a restart finds the damage, until all groups have compacted past it. Then
+   * `retire` may move it away.
+   */
+  condemn(path: string, retire: () => void): void {
+    assert(this.reliesOn(path), 'only a segment of the log is condemned');
+    this.#options.fs.makeDirSync(this.#options.dir);
+    this.#old.damaged.set(path, retire);
+    this.append([], true, () => void this.#removeSegments());
   }
 
   stalledMs(): number {
@@ -290,7 +319,7 @@ export class SegmentedLog implements Log {
   }
 
   #mustRoll(units: readonly PendingUnit[]): boolean {
-    if (formatOf(units) > this.formatVersion) return true;
+    if (formatOf(units) > this.formatVersion || this.#old.damaged.has(this.#current.path)) return true;
     if (this.#current.firstSeq === this.#lastSeq) return false;
     return units.reduce((sum, unit) => sum + sizeOf(unit), this.#current.endBytes) > this.#segmentBytes;
   }
@@ -331,13 +360,15 @@ export class SegmentedLog implements Log {
     this.#syncStartedMs = null;
     markNewestSegment(fs, dir, firstSeq);
     old.file.closeSync();
-    this.#old.push({ path: old.path, bytes: old.fileBytes, highest: this.#highest });
+    const { endBytes, path, salt } = old;
+    this.#old.push({ path, firstSeq: old.firstSeq, salt, endBytes, bytes: old.fileBytes, highest: this.#highest });
     this.#current = writerFor(this.#options, created, firstSeq);
     this.#highest = new Map();
     this.#lastSeq = firstSeq;
     this.#lastCrc = created.salt;
     this.#durableSeq = firstSeq;
     this.#options.logger?.('log_segment_begun', { file: created.path, firstSeq });
+    if (this.#old.damaged.has(path)) void this.#removeSegments();
   }
 
   #sync(file: File): Promise<void> {

@@ -1,0 +1,255 @@
+import { EventEmitter, once } from 'node:events';
+import t, { type Test } from 'tap';
+import { assertDefined } from '../../../src/base/assert.js';
+import { logIndex, term } from '../../../src/base/brand.js';
+import { isDirectoryDamage, openStorage, type StorageOptions } from '../../../src/storage/index.js';
+import type { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
+import type { Reclaimable, Scrubbing, Storage } from '../../../src/storage/storage.js';
+import { virtualTime, type TestTime } from '../../fixtures/replica/test-time.js';
+import {
+  append,
+  DIR,
+  entryAt,
+  FILES,
+  filledDisk,
+  flip,
+  GROUP,
+  LAST,
+  markAt,
+  nextDamage,
+  optionsOn,
+  ORIGIN_LOG,
+  OTHER,
+  pairs,
+  pathsIn,
+  restartsOf,
+  segmentsOf,
+} from './damage-fixture.js';
+
+const good = await filledDisk();
+const IDENTITY = `${DIR}/IDENTITY`;
+const MANIFEST = `${FILES}/MANIFEST`;
+const TABLES = pathsIn(good, FILES, /\.run$/);
+const SEGMENTS = segmentsOf(good);
+const NO_DAMAGE = { identity: 0, segment: 0, manifest: 0, table: 0 };
+
+interface Scrubbed extends TestTime {
+  readonly fs: SimulatedFileSystem;
+  readonly storage: Storage;
+  readonly scrubber: Scrubbing;
+  /** Resolves to the fields of the next event of that name. */
+  readonly logged: (event: string) => Promise<unknown>;
+  /** Resolves when so many more passes are complete. */
+  readonly passes: (count: number) => Promise<void>;
+}
+
+async function scrubbed(t: Test, overrides: Partial<StorageOptions> = {}, fs = good.clone()): Promise<Scrubbed> {
+  const time = virtualTime();
+  const events = new EventEmitter();
+  const logger = (event: string, fields: object): void => void events.emit(event, fields);
+  const storage = await openStorage(optionsOn(fs, { ...time, logger, scrubRateBytes: 1_000_000, ...overrides }));
+  storage.onFailed((error) => fs.crashed || t.error(error));
+  for (const group of [GROUP, OTHER]) storage.checkpoint(group);
+  const scrubber = assertDefined(storage.scrubber, 'scrubbing is on');
+  const passes = async (count: number): Promise<void> => {
+    for (const last = scrubber.stats.passes + count; scrubber.stats.passes < last && !fs.crashed;) {
+      await new Promise<void>((resolve) => void time.scheduler.after(500, resolve));
+    }
+  };
+  return { ...time, fs, storage, scrubber, passes, logged: async (event) => (await once(events, event))[0] as unknown };
+}
+
+/** The ways to damage a file: flips at its start, middle and end, a truncation and a deletion. */
+function damagesOf(path: string): ((fs: SimulatedFileSystem) => void)[] {
+  const bytes = good.content(path);
+  return [
+    ...[0, bytes.length >> 1, bytes.length - 1].map((at) => (fs: SimulatedFileSystem) => flip(fs, path, at)),
+    (fs) => fs.replace(path, bytes.subarray(0, -1)),
+    (fs) => fs.replace(path, null),
+  ];
+}
+
+/** Stands in for the members, whose checkpoints cover their logs. */
+function watchLogs({ scrubber, storage: { log } }: Scrubbed): void {
+  const memberOf = (id: typeof GROUP): Reclaimable => ({
+    reclaim: async ({ logBytes }) => log.cut(id, logIndex(log.heldBeyond(id, logBytes)), term(1)),
+  });
+  scrubber.watch(new Map([GROUP, OTHER, ORIGIN_LOG].map((id) => [id, memberOf(id)])));
+}
+
+/** Opens the directory again, and checks that it has lost nothing. */
+async function expectWhole(t: Test, fs: SimulatedFileSystem): Promise<void> {
+  const { passes, scrubber, storage } = await scrubbed(t, {}, fs);
+  const log = storage.log.recovered.get(GROUP);
+  t.same([log?.hardState?.vote, (log?.baseIndex ?? 0) + (log?.entries.length ?? 0)], ['n2', LAST]);
+  t.equal([...storage.checkpoint(GROUP).range('', null)].length, 40);
+  await passes(1);
+  t.same(scrubber.stats.damaged, NO_DAMAGE);
+  await storage.close();
+}
+
+t.test('a pass reads every byte at the given rate, changes nothing, and is followed by a rest', async (t) => {
+  const { clock, fs, passes, scrubber, storage } = await scrubbed(t, { scrubRateBytes: 1000 });
+  const { operations } = fs;
+  const paths = [IDENTITY, ...SEGMENTS, ...pathsIn(fs, `${DIR}/checkpoint`).flatMap((dir) => pathsIn(fs, dir))];
+  const bytes = paths.reduce((sum, path) => sum + fs.content(path).length, 0);
+  await passes(1);
+  t.equal(scrubber.stats.bytes, bytes);
+  const passMs = clock.monotonicMs();
+  t.ok(passMs >= bytes);
+  await passes(1);
+  t.ok(clock.monotonicMs() >= 2.5 * passMs);
+  t.equal(fs.operations, operations);
+  await storage.close();
+  t.equal((await openStorage(optionsOn(fs))).scrubber, undefined, 'off by default');
+});
+
+t.test('appends, rollovers, flushes, merges and log compaction are not damage', async (t) => {
+  const { passes, scheduler, scrubber, storage } = await scrubbed(t, { scrubRateBytes: 40_000 });
+  for (const log of [OTHER, ORIGIN_LOG]) storage.log.cut(log, logIndex(LAST), term(1));
+  for (let index = LAST + 1; scrubber.stats.passes < 3; index++) {
+    await append(storage, entryAt(GROUP, index));
+    storage.recordPeerHeaps({ n2: index });
+    if (index % 3 === 0) await storage.checkpoint(GROUP).write(markAt(index), pairs(String(index)));
+    if (index % 3 === 0) storage.log.cut(GROUP, logIndex(index), term(1));
+    await new Promise<void>((resolve) => void scheduler.after(100, resolve));
+  }
+  await storage.forget(OTHER);
+  await passes(1);
+  t.same(scrubber.stats.damaged, NO_DAMAGE);
+  await storage.close();
+});
+
+t.test('records and blocks larger than one read are verified', async (t) => {
+  const { fs, logged, passes, scrubber, storage } = await scrubbed(t, { segmentBytes: 1e6 });
+  const payload = Buffer.alloc(300_000, 'large');
+  await append(storage, {
+    kind: 'entry',
+    group: GROUP,
+    entry: { index: logIndex(LAST + 1), term: term(1), kind: 'noop', payload },
+  });
+  await storage.checkpoint(GROUP).write(markAt(LAST + 1), [['large', payload]]);
+  await passes(1);
+  t.same(scrubber.stats.damaged, NO_DAMAGE);
+  const large = [...segmentsOf(fs), ...pathsIn(fs, FILES)].filter((path) => fs.content(path).length > payload.length);
+  t.equal(large.length, 2);
+  for (const file of large) {
+    flip(fs, file, 290_000);
+    t.match(await logged('damage_found'), { file });
+  }
+  await storage.close();
+});
+
+t.test('a damaged or missing table is reported once, although it is open and its index is in memory', async (t) => {
+  for (const path of [TABLES[0] ?? '', TABLES.at(-1) ?? '']) {
+    for (const damage of damagesOf(path)) {
+      const { fs, passes, scrubber, storage } = await scrubbed(t);
+      t.equal([...storage.checkpoint(GROUP).range('', null)].length, 40);
+      damage(fs);
+      const error = { code: 'checkpoint_corrupt', message: path };
+      t.match(await nextDamage(storage), { group: GROUP, foundBy: 'scrubber', error });
+      await passes(2);
+      t.same(scrubber.stats.damaged, { ...NO_DAMAGE, table: 1 });
+      await storage.close();
+    }
+  }
+});
+
+t.test('a missing file is found within seconds, however slow the passes are', async (t) => {
+  for (const file of [IDENTITY, MANIFEST, ...SEGMENTS, TABLES.at(-1) ?? '']) {
+    const { clock, fs, logged, storage } = await scrubbed(t, { scrubRateBytes: 1 });
+    fs.replace(file, null);
+    t.match(await logged('damage_found'), { file });
+    t.ok(clock.monotonicMs() < 3000);
+    await storage.close();
+  }
+});
+
+t.test('IDENTITY and a manifest are rewritten, and the damaged file is kept', async (t) => {
+  for (const file of [IDENTITY, MANIFEST]) {
+    for (const damage of damagesOf(file)) {
+      const { fs, logged, storage } = await scrubbed(t);
+      storage.onDamaged(() => t.fail('no peer is needed'));
+      damage(fs);
+      const damagedBytes = fs.existsSync(file) ? fs.content(file).length : 0;
+      t.match(await logged('damage_repaired'), { file });
+      t.equal(storage.setAsideBytes, damagedBytes);
+      await expectWhole(t, fs.crash({ survives: () => false }));
+      await storage.close();
+    }
+  }
+});
+
+t.test('of the files that were repaired from memory, the newest 8 are kept', async (t) => {
+  const { fs, logged, storage } = await scrubbed(t);
+  fs.replace(`${DIR}/set-aside/20200101T000000.000Z-all/REASON`, Buffer.of());
+  for (let count = 0; count < 10; count++) {
+    flip(fs, IDENTITY, count);
+    await logged('damage_repaired');
+  }
+  t.match(fs.listSync(`${DIR}/set-aside`), { length: 9, 0: /-all$/ });
+  await storage.close();
+});
+
+t.test('a segment is set aside once all groups have compacted past it, and is damage until then', async (t) => {
+  const cases = SEGMENTS.flatMap(damagesOf);
+  for (const damage of [...cases, (fs: SimulatedFileSystem) => fs.removeDirSync(`${DIR}/log`)]) {
+    const running = await scrubbed(t);
+    const { fs, logged, passes, scrubber, storage } = running;
+    damage(fs);
+    await passes(1);
+    t.ok(scrubber.damagedSegments > 0);
+    t.ok((await openStorage(optionsOn(fs.crash({ survives: () => false }))).catch(isDirectoryDamage)) === true);
+    watchLogs(running);
+    while (scrubber.damagedSegments > 0) await logged('log_segment_removed');
+    await expectWhole(t, fs.crash({ survives: () => false }));
+    await storage.close();
+  }
+});
+
+t.test('a crash at any step of that repair leaves the WAL damaged or whole', async (t) => {
+  const seen = new Set<string>();
+  for (const damage of damagesOf(SEGMENTS.at(-1) ?? '').filter((_, at) => at === 1 || at === 4)) {
+    for (let step = 1, hasCrashed = true; hasCrashed; step++) {
+      let left = Number.POSITIVE_INFINITY;
+      const crashes = new EventEmitter();
+      const fs = await filledDisk({
+        hooks: {
+          fault: () => (--left === 0 && crashes.emit('crash') ? 'crash before' : null),
+          later: (complete) => queueMicrotask(() => complete()()),
+          onDurable: () => undefined,
+        },
+      });
+      const running = await scrubbed(t, {}, fs);
+      watchLogs(running);
+      damage(fs);
+      left = step;
+      await Promise.race([once(crashes, 'crash'), running.passes(2)]);
+      left = Number.POSITIVE_INFINITY;
+      hasCrashed = fs.crashed;
+      if (hasCrashed) void running.storage.close().catch(() => undefined);
+      else await running.storage.close();
+      for (const restarted of restartsOf(fs)) {
+        const isDamaged = (await openStorage(optionsOn(restarted.clone())).catch(isDirectoryDamage)) === true;
+        seen.add(`${hasCrashed ? 'crashed' : 'ended'} ${isDamaged ? 'damaged' : 'whole'}`);
+        if (!isDamaged) await expectWhole(t, restarted);
+      }
+    }
+  }
+  t.same(seen, new Set(['crashed damaged', 'crashed whole', 'ended whole']));
+});
+
+t.test('a data directory that is renamed or replaced as a whole is left alone', async (t) => {
+  const { fs, passes, scrubber, storage } = await scrubbed(t);
+  fs.renameSync(DIR, `${DIR}-away`);
+  await passes(1);
+  t.notOk(fs.existsSync(DIR));
+  fs.replace(IDENTITY, (await filledDisk()).content(IDENTITY));
+  await passes(1);
+  t.same(fs.listSync(DIR), ['IDENTITY']);
+  fs.replace(IDENTITY, null);
+  fs.renameSync(`${DIR}-away`, DIR);
+  await passes(1);
+  t.same(scrubber.stats.damaged, NO_DAMAGE);
+  await storage.close();
+});
