@@ -32,6 +32,7 @@ const CASES: readonly Case[] = IS_LONG
   ? (['leader', 'follower'] as const).flatMap((role): Case[] => [
       ['flipped byte', role, 'running'],
       ['flipped byte', role, 'stopped'],
+      ['deleted table', role, 'running'],
       ['deleted table', role, 'stopped'],
       ['deleted manifest', role, 'stopped'],
     ])
@@ -44,7 +45,7 @@ const CASES: readonly Case[] = IS_LONG
 async function repairs(t: Test, damaged: DamagedCluster, copies: readonly Copy[], [harm, , state]: Case): Promise<void> {
   const { cluster } = damaged;
   await damaged.flushed(copies);
-  const rebuilt = damaged.expectRebuilds(copies);
+  const rebuilt = await damaged.expectRebuilds(copies, state === 'stopped');
   const running = state === 'running' ? damaged.clients() : null;
   if (running === null) for (const id of new Set(copies.map((copy) => copy.id))) await cluster.kill(id);
   for (const copy of copies) await damaged.harm(copy, harm);
@@ -87,7 +88,9 @@ t.test('the same data damaged everywhere is reported, and the intact keys are se
   for (const copy of copies) await damaged.harm(copy, 'flipped byte');
   for (const { id, keyspace } of copies) {
     const path = `/keyspaces/${keyspace}/kv`;
-    t.equal((await cluster.ask(id, 'GET', `${path}/${VICTIM}`)).body['code'], 'checkpoint_corrupt');
+    // The memtable answers until its flush is durable.
+    const code = await eventually('an error', PATIENCE_MS, async () => (await cluster.ask(id, 'GET', `${path}/${VICTIM}`)).body['code']);
+    t.equal(code, 'checkpoint_corrupt');
     t.equal((await cluster.ask(id, 'GET', `${path}/cold-40`)).body['value'], coldValue('cold-40'));
     t.ok((await cluster.ask(id, 'PUT', `${path}/new`, { value: '1' })).status < 300);
   }

@@ -100,15 +100,17 @@ export class DamagedCluster {
     return lines.filter((line) => line.includes(event) && new RegExp(`group\\W+${keyspace}`).test(line)).length;
   }
 
-  /** Call it before the damage. The returned function resolves when the copies have been rebuilt since. */
-  expectRebuilds(copies: readonly Copy[]): () => Promise<void> {
-    const before = copies.map((copy) => this.count(copy, 'group_rebuilt'));
+  /**
+   * Call it before the damage, while all copies are sound. The returned function resolves when the copies have been
+   * rebuilt since. A replica that restarts counts from 0.
+   */
+  async expectRebuilds(copies: readonly Copy[], restarts: boolean): Promise<() => Promise<void>> {
+    const rebuiltAt = (id: string): Promise<number> => this.metric(id, 'kvorum_repair_rebuilt_total');
+    const expected = new Map<string, number>();
+    for (const { id } of copies) expected.set(id, (expected.get(id) ?? (restarts ? 0 : await rebuiltAt(id))) + 1);
     return async () => {
-      for (const [at, copy] of copies.entries()) {
-        await eventually(`the rebuild of ${copy.keyspace} at ${copy.id}`, PATIENCE_MS, () =>
-          Promise.resolve(this.count(copy, 'group_rebuilt') > (before[at] ?? 0) || undefined),
-        );
-      }
+      for (const [id, count] of expected)
+        await eventually(`the rebuilds at ${id}`, PATIENCE_MS, async () => (await rebuiltAt(id)) >= count || undefined);
     };
   }
 
