@@ -3,7 +3,7 @@ import type { Clock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Prng } from '../../../base/prng.js';
-import type { RebuildResponse } from '../../../engines/messages.js';
+import type { RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { coreOf, isReplicated } from '../system/move-driver.js';
 import { SYSTEM_GROUP } from '../system/records.js';
@@ -14,10 +14,12 @@ import { UnderRepair } from '../../damage-errors.js';
 const DRAIN_MS = 2000;
 /** The time for which a call that has met the damage waits for another leader. */
 const HANDOVER_MS = 2000;
-/** The time for which a semisync leader may finish its writes, whose outcome a change of leader would make unknown. */
-const LAST_WRITES_MS = 300;
+/** The least time between leaving service and being set aside, in which peers learn of each other's damage. */
+const NOTICE_MS = 500;
+/** The silence after which a peer is no longer taken to be under repair. It asks at every check. */
+const SILENCE_MS = 1000;
 
-export interface DamagedCopiesOptions extends Pick<RebuildsOptions, 'ask' | 'members'> {
+export interface DamagedCopiesOptions extends Pick<RebuildsOptions, 'ask' | 'members' | 'self'> {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger: Logger;
@@ -42,6 +44,8 @@ interface Damage {
   leftMs: number | null;
   /** True once a leader with a sound copy has answered, whose log has every entry that this member must keep. */
   isCovered: boolean;
+  /** The time until which the repair of a peer's copy goes first. */
+  yieldsUntilMs: number;
   isStopped: boolean;
   isReplacing: boolean;
 }
@@ -91,7 +95,7 @@ export class DamagedCopies {
     if (known !== undefined) return known;
     const { clock, logger, prng } = this.#options;
     logger.error('damage_found', { group, detail: error.message });
-    const flags = { isCovered: false, isStopped: false, isReplacing: false };
+    const flags = { yieldsUntilMs: 0, isCovered: false, isStopped: false, isReplacing: false };
     const damage: Damage = {
       error,
       id: requestId(prng),
@@ -119,6 +123,13 @@ export class DamagedCopies {
   /** Forgets the damage of a group whose data is gone. */
   end(group: GroupId): void {
     this.#damaged.delete(group);
+  }
+
+  /** Running copies of one group are set aside one at a time, in the order of their ids, so that it keeps its quorum. */
+  onRequest(group: GroupId, { from, isDamaged }: RebuildRequest): void {
+    const { clock, self } = this.#options;
+    const damage = this.#damaged.get(group);
+    if (damage !== undefined && (!isDamaged || from < self)) damage.yieldsUntilMs = clock.monotonicMs() + SILENCE_MS;
   }
 
   onResponse(group: GroupId, { ballot, from, id, isSound }: RebuildResponse): void {
@@ -162,20 +173,23 @@ export class DamagedCopies {
     const leads = !isStopped && !isLeaderless(member) && coreOf(member)?.role === 'leader';
     if (leads && member.engine === 'raft' && successor !== undefined)
       member.step({ type: 'transfer', target: successor });
-    const handsOver = leads && (member.writes.pendingWrites === 0 || nowMs - (leftMs ?? nowMs) >= LAST_WRITES_MS);
+    // A change of the semisync leader makes the outcome of its appended writes unknown.
+    const awayMs = nowMs - (leftMs ?? nowMs);
+    const handsOver = leads && awayMs > 0 && (member.appliedIndex >= member.logEnd.index || awayMs >= DRAIN_MS);
     const request = { id, isDamaged: true, needsFloor: false, lastIndex: 0 as LogIndex };
     this.#options.ask(member.group, (peer) => ({ ...request, handsOver: handsOver && peer === successor }));
   }
 }
 
 /** Whether a damaged copy may be set aside now. */
-function mayGo(member: AnyMember, { isCovered, isStopped, leftMs, sound }: Damage, nowMs: number): boolean {
+function mayGo(member: AnyMember, damage: Damage, nowMs: number): boolean {
+  const { isCovered, isStopped, leftMs, sound, yieldsUntilMs } = damage;
   if (member.group === SYSTEM_GROUP && !isLeaderless(member)) {
     // A new incarnation is admitted only by a majority of intact members.
     return 2 * sound.size > member.memberships.committed.membership.voters.length;
   }
   if (isStopped) return sound.size > 0;
-  if (!isCovered || leftMs === null) return false;
+  if (!isCovered || leftMs === null || nowMs < Math.max(leftMs + NOTICE_MS, yieldsUntilMs)) return false;
   if (!isLeaderless(member) && coreOf(member)?.role === 'leader') return false;
   return isDrained(member) || nowMs - leftMs >= DRAIN_MS;
 }

@@ -322,7 +322,10 @@ export class Repair {
     if (message.type === 'rebuildResponse') {
       this.#rebuilds.onResponse(member, message);
       this.#damaged.onResponse(member.group, message);
-    } else if (!this.isSilent(member)) this.#donor.onRequest(member, message);
+      return;
+    }
+    this.#damaged.onRequest(member.group, message);
+    if (!this.isSilent(member)) this.#donor.onRequest(member, message);
   }
 
   /** Whether the replica must keep ticking although its groups are quiescent. */
