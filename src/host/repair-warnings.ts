@@ -26,6 +26,11 @@ export function repairWarnings(status: RepairStatus): Warning[] {
   if (rebuilding.length > 0 && !isNewIncarnation)
     warnings.push({ name: 'copy_rebuilding', detail: rebuildText(status) });
   const [first] = damaged;
+  if (first === undefined && status.damagedSegments > 0) {
+    const detail =
+      'a segment of the WAL is damaged, and is dropped once its entries are committed: avoid a restart until then';
+    return [...warnings, { name: 'copy_damaged', detail }];
+  }
   if (first === undefined) return warnings;
   const others = damaged.length > 1 ? ` (and ${damaged.length - 1} more)` : '';
   const remedy = first.isRepaired

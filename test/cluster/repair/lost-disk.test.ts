@@ -1,9 +1,10 @@
 import { existsSync, readdirSync, renameSync } from 'node:fs';
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import t from 'tap';
 import { RepairingCluster } from './repairing-cluster.js';
 import { run } from '../../cli/program.js';
-import { Redis } from 'ioredis';
 
 t.test('each replica in turn loses its disk, and comes back under its name', async (t) => {
   const repairing = await RepairingCluster.start(t);
@@ -97,11 +98,14 @@ t.test('an empty replica, which cannot know whether there are users, lets no cli
   await cluster.kill('n3');
   cluster.wipe('n3');
   await cluster.start('n3');
-  const redis = new Redis({
-    port: cluster.replica('n3').redisPort,
-    enableReadyCheck: false,
-    retryStrategy: () => null,
-  });
-  t.teardown(() => redis.disconnect());
-  await t.rejects(redis.subscribe('news'), /takes no part|not formed|bootstrapped/);
+  const replyTo = async (id: string, line: string): Promise<string> => {
+    const socket = connect(cluster.replica(id).redisPort, '127.0.0.1');
+    socket.write(`${line}\r\n`);
+    const [reply] = await once(socket, 'data');
+    socket.destroy();
+    return String(reply);
+  };
+  for (const line of ['SUBSCRIBE news', 'HELLO 3']) t.match(await replyTo('n3', line), /^-(?!NOAUTH)/, line);
+  await cluster.startAll();
+  t.match(await replyTo('n3', 'HELLO 3'), /^%/, 'until it has been rebuilt');
 });

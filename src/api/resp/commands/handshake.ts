@@ -106,7 +106,8 @@ function hello(client: Client, request: Request): Answer | Promise<Answer> {
   const answer = (refusal: Refusal | null): Answer => {
     if (refusal !== null) return failed(refusal.message);
     if (error !== undefined) return failed(error);
-    if (client.principal.isNobody) return failed(HELLO_FIRST);
+    const { missing } = client.server.access;
+    if (client.principal.isNobody) return failed(missing === null ? HELLO_FIRST : errorLine(missing));
     return (out) => {
       // An asynchronous reply has its own writer, so the connection's version is set explicitly.
       client.version = version === 3n ? 3 : 2;

@@ -161,7 +161,7 @@ export class IncarnationLinks extends WrappedTransport {
   }
 
   override versionOf(peer: ReplicaId): number {
-    return this.isQuarantined(peer) ? 0 : this.inner.versionOf(peer);
+    return this.isQuarantined(peer) ? 0 : super.versionOf(peer);
   }
 
   override status(): readonly PeerLinkStatus[] {

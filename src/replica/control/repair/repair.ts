@@ -171,6 +171,7 @@ export class Repair {
         detail: error.message,
         isRepaired: this.#repairs(group),
       })),
+      damagedSegments: this.#options.storage.scrubber?.damagedSegments ?? 0,
       waiting: this.#replacer.waiting,
     };
   }
