@@ -228,15 +228,15 @@ dataDir: ./data
 # Every port is encrypted, and lets in only those who have a certificate of ca.crt. The paths are relative to this file.
 tls: { cert: ${cert}, key: ${key}, ca: ${ca}, clients: required }
 
+# A lost or damaged disk is rebuilt from the other replicas. In keyspaces with a replicationFactor, the partitions of a
+# replica that has been unreachable for ten minutes are copied to others.
+repair: { auto: true, deadAfterMs: 600000 }
+
 # The same on all hosts.
 replicas:
 ${lines.join('')}
 keyspaces:
   default: { engine: raft }
-
-# A lost or damaged disk is rebuilt from the other replicas. In keyspaces with a replicationFactor, the partitions of a
-# replica that has been unreachable for ten minutes are copied to others.
-repair: { auto: true, deadAfterMs: 600000 }
 `;
 }
 
