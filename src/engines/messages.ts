@@ -129,6 +129,8 @@ export interface RebuildResponse {
   readonly id: number;
   /** False if the sender's own copy is damaged or being rebuilt. */
   readonly isSound: boolean;
+  /** For a damaged requester: the sender has read all tables of its copy since the request first arrived. */
+  readonly isVerified: boolean;
   /** The term that the sender leads; 0 if it does not lead. */
   readonly ballot: Term;
   /** The rejoin floor; index 0 unless one was asked for and a quorum has confirmed the sender's leadership. */

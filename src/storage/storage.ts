@@ -292,6 +292,8 @@ export interface Scrubbing {
   readonly damagedSegments: number;
   /** Sets the members whose checkpoints make a damaged WAL segment unnecessary. */
   watch(members: ReadonlyMap<GroupId, Reclaimable>): void;
+  /** Verifies the tables of a group now, without the rate limit. Damage is announced before the promise resolves. */
+  verify(group: GroupId): Promise<void>;
 }
 
 export interface Storage {

@@ -260,7 +260,8 @@ export class SentinelMonitor {
   #currentMaster(keyspace: Keyspace): Instance | null {
     const { isCluster, router } = this.#host;
     if (keyspace.can.order) {
-      const held = heldGroups(keyspace);
+      // A member under repair may know no leader, while its requests are forwarded to one.
+      const held = heldGroups(keyspace).filter(({ isUnderRepair }) => isUnderRepair !== true);
       const groups = held.length > 0 || router.system === undefined ? held : [router.system.group];
       if (!groups.some((group) => hasWorkingLeader(router, group))) return null;
     }
@@ -268,7 +269,7 @@ export class SentinelMonitor {
     if (isCluster) return this.#instance(masterOf(this.#host, keyspace, 0));
     const leader = keyspace.partitions === undefined ? keyspace.leader() : null;
     const instance = leader === null ? null : this.#instance(leader.id);
-    return instance ?? (writesOnlyAtLeader(keyspace) ? null : this.#self());
+    return instance ?? (writesOnlyAtLeader(keyspace) && keyspace.isUnderRepair !== true ? null : this.#self());
   }
 
   /** Null if the replica has no Redis address, or one with port 0, whose real port only that replica knows. */

@@ -22,6 +22,17 @@ const CONFIRM_MS = 500;
 
 const MISSING: Fault = { offset: 0, what: 'the file is missing' };
 
+/** The state of one sequence of checks. */
+interface Pass {
+  readonly verifier: Verifier;
+  readonly buffer: Buffer;
+  readonly isPaced: boolean;
+}
+
+function createPass(isPaced: boolean): Pass {
+  return { verifier: new Verifier(PIECE_BYTES), buffer: Buffer.allocUnsafeSlow(PIECE_BYTES), isPaced };
+}
+
 export interface ScrubberOptions {
   readonly fs: FileSystem;
   readonly scheduler: Scheduler;
@@ -45,8 +56,7 @@ export interface ScrubberOptions {
 export class Scrubber {
   readonly stats: ScrubStats = { bytes: 0, passes: 0, damaged: { identity: 0, segment: 0, manifest: 0, table: 0 } };
   readonly #options: ScrubberOptions;
-  readonly #verifier = new Verifier(PIECE_BYTES);
-  readonly #buffer = Buffer.allocUnsafeSlow(PIECE_BYTES);
+  readonly #paced = createPass(true);
   readonly #timers = new Set<() => void>();
   /** The files whose damage is being handled, so that a pass and a probe do not both do that. */
   readonly #handling = new Set<string>();
@@ -68,6 +78,12 @@ export class Scrubber {
   close(): void {
     this.#isClosed = true;
     for (const stop of this.#timers) stop();
+  }
+
+  /** Scrubs the files without the rate limit, beside the running pass. */
+  async scrubNow(files: readonly StoredFile[]): Promise<void> {
+    const pass = createPass(false);
+    for (const file of files) await this.#scrub(file, pass);
   }
 
   async #runPasses(): Promise<void> {
@@ -96,24 +112,25 @@ export class Scrubber {
       const missing = files.filter((file) => file.isLive() && !fs.existsSync(file.path));
       if (missing.length > 0) await this.#sleep(CONFIRM_MS);
       // `existsSync` is false for any error, such as a lack of permission, so only a failed open is proof.
-      for (const file of missing) if ((await this.#read(file, 0, 0)) === MISSING) await this.#handle(file, MISSING);
+      for (const file of missing)
+        if ((await this.#read(file, 0, Buffer.alloc(0))) === MISSING) await this.#handle(file, MISSING);
     }
   }
 
-  async #scrub(file: StoredFile): Promise<void> {
-    const fault = await this.#verify(file);
+  async #scrub(file: StoredFile, pass = this.#paced): Promise<void> {
+    const fault = await this.#verify(file, pass);
     if (fault === null) return;
     await this.#sleep(CONFIRM_MS);
     if (fault !== MISSING || !this.#options.fs.existsSync(file.path)) await this.#handle(file, fault);
   }
 
   /** Returns null if the file is sound, no longer live, or cannot be read now. */
-  async #verify(file: StoredFile): Promise<Fault | null> {
-    const check = this.#verifier.check(file);
+  async #verify(file: StoredFile, { buffer, isPaced, verifier }: Pass): Promise<Fault | null> {
+    const check = verifier.check(file);
     let step = check.next();
     while (step.done !== true) {
-      await this.#pace(step.value.bytes);
-      const piece = await this.#read(file, step.value.position, step.value.bytes);
+      if (isPaced) await this.#pace(step.value.bytes);
+      const piece = await this.#read(file, step.value.position, buffer.subarray(0, step.value.bytes));
       if (!Buffer.isBuffer(piece)) return piece;
       this.stats.bytes += piece.length;
       step = check.next(piece);
@@ -132,7 +149,7 @@ export class Scrubber {
   }
 
   /** Returns null if the file is no longer live, or the machine lacks something, such as a descriptor. */
-  async #read(stored: StoredFile, position: number, bytes: number): Promise<Buffer | Fault | null> {
+  async #read(stored: StoredFile, position: number, piece: Buffer): Promise<Buffer | Fault | null> {
     if (this.#isClosed || !stored.isLive()) return null;
     try {
       const file = this.#options.fs.openSync(stored.path, 'read');
@@ -140,8 +157,7 @@ export class Scrubber {
         const size = file.sizeSync();
         const mayGrow = stored.content.kind === 'segment' && stored.content.mayGrow;
         const isSized = mayGrow ? size >= stored.bytes : size === stored.bytes;
-        const piece = this.#buffer.subarray(0, bytes);
-        if (isSized && (await readAt(file, piece, position)) === bytes) return piece;
+        if (isSized && (await readAt(file, piece, position)) === piece.length) return piece;
         return { offset: Math.min(size, stored.bytes), what: `the file should have ${stored.bytes} bytes` };
       } finally {
         file.closeSync();

@@ -76,6 +76,12 @@ export class SelfRepair implements Scrubbing {
     this.#members = members;
   }
 
+  verify(group: GroupId): Promise<void> {
+    const stores = [...this.#options.host.stores].filter(({ dir }) => groupAt(dir) === group);
+    const files = stores.flatMap((store) => [...this.#filesOf(store)]);
+    return this.#scrubber.scrubNow(files.filter(({ content }) => content.kind === 'table'));
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#stopRetryTimer?.();

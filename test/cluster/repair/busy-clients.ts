@@ -59,7 +59,10 @@ export class BusyClients {
 
   #http(id: string, name: string, say: (what: string) => void): Promise<void> {
     const base = `/keyspaces/${name}/kv`;
-    const expect = async (path: string, isRight: (body: Readonly<Record<string, unknown>>) => boolean): Promise<void> => {
+    const expect = async (
+      path: string,
+      isRight: (body: Readonly<Record<string, unknown>>) => boolean,
+    ): Promise<void> => {
       const { body, text } = await this.#cluster.ask(id, 'GET', path);
       if (!isRight(body)) say(`${path}: ${text}`);
     };

@@ -42,7 +42,12 @@ const CASES: readonly Case[] = IS_LONG
     ];
 
 /** Damages the copies, and checks that they are rebuilt while the clients at all replicas notice nothing. */
-async function repairs(t: Test, damaged: DamagedCluster, copies: readonly Copy[], [harm, , state]: Case): Promise<void> {
+async function repairs(
+  t: Test,
+  damaged: DamagedCluster,
+  copies: readonly Copy[],
+  [harm, , state]: Case,
+): Promise<void> {
   const { cluster } = damaged;
   await damaged.flushed(copies);
   const rebuilt = await damaged.expectRebuilds(copies, state === 'stopped');
@@ -85,12 +90,19 @@ t.test('the same data damaged everywhere is reported, and the intact keys are se
   const { cluster, names } = damaged;
   const copies = names.flatMap((keyspace) => cluster.ids.map((id) => ({ keyspace, id })));
   await damaged.flushed(copies);
+  await cluster.stopAll('drain');
   for (const copy of copies) await damaged.harm(copy, 'flipped byte');
+  // Only the scrubber of n1 comes to the damage in time, and its peers are unaware of theirs.
+  for (const id of ['n2', 'n3']) await cluster.start(id, { settings: { repair: { auto: true, scrubRateBytes: 1 } } });
+  await cluster.startAll();
+  for (const id of cluster.ids) {
+    const isReported = async (): Promise<true | undefined> =>
+      (await damaged.metric(id, 'kvorum_repair_groups{state="damaged"')) === names.length || undefined;
+    await eventually(`the report of ${id}`, PATIENCE_MS, isReported);
+  }
   for (const { id, keyspace } of copies) {
     const path = `/keyspaces/${keyspace}/kv`;
-    // The memtable answers until its flush is durable.
-    const code = await eventually('an error', PATIENCE_MS, async () => (await cluster.ask(id, 'GET', `${path}/${VICTIM}`)).body['code']);
-    t.equal(code, 'checkpoint_corrupt');
+    t.equal((await cluster.ask(id, 'GET', `${path}/${VICTIM}`)).body['code'], 'checkpoint_corrupt');
     t.equal((await cluster.ask(id, 'GET', `${path}/cold-40`)).body['value'], coldValue('cold-40'));
     t.ok((await cluster.ask(id, 'PUT', `${path}/new`, { value: '1' })).status < 300);
   }
@@ -99,8 +111,6 @@ t.test('the same data damaged everywhere is reported, and the intact keys are se
   t.match(await redis.ask('GET', VICTIM), /^-ERR .*wrong checksum/);
   t.match(await redis.ask('EVAL', "return redis.call('GET', KEYS[1])", '1', VICTIM), /^-ERR .*wrong checksum/);
   t.equal(await redis.ask('STRLEN', 'cold-40'), ':4200\r\n');
-  for (const id of cluster.ids)
-    t.equal(await damaged.metric(id, 'kvorum_repair_groups{state="damaged"'), names.length, `${id} reports it`);
   for (const copy of copies) t.equal(damaged.count(copy, 'group_set_aside'), 0);
 });
 

@@ -65,7 +65,8 @@ async function checkData(t: Test, cluster: TestCluster, id: string, name: string
   await expect('SET c 1', /^\+OK/);
   await expect('GET c', /^\$1\r\n1/);
   await expect('DEL c', /^:1/);
-  for (const line of ['INFO', 'ROLE', 'CLUSTER SLOTS', 'SENTINEL MASTERS', 'MEMORY USAGE a']) await expect(line, /^[^-]/);
+  for (const line of ['INFO', 'ROLE', 'CLUSTER SLOTS', 'SENTINEL MASTERS', 'MEMORY USAGE a'])
+    await expect(line, /^[^-]/);
   const { headers } = await cluster.ask(id, 'PUT', `${base}/kv/b`, { value: 'b' });
   const session = { 'x-kvorum-session': headers.get('x-kvorum-session') ?? '' };
   t.match(await cluster.ask(id, 'GET', `${base}/kv/b`, undefined, session), { body: { value: 'b' } });
@@ -127,7 +128,7 @@ t.test('pipelined writes keep their order, and are read back, across both switch
   const state = { isDone: false };
   const write = async (name: string, database: number): Promise<void> => {
     const client = await open(t, cluster, 'n2', database);
-    for (let count = 0; !state.isDone; ) {
+    for (let count = 0; !state.isDone;) {
       // Each write is sent in a turn of its own, so that a switch falls between unanswered ones.
       await client.sendSplit(Array.from({ length: 20 }, () => encodeRequest('SET', 'key', String(++count))));
       client.send(encodeRequest('GET', 'key'));

@@ -322,6 +322,7 @@ const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
     .record({
       id: number,
       isSound: flag,
+      isVerified: flag,
       ballot: term,
       index,
       term,

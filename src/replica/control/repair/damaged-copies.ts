@@ -42,7 +42,7 @@ interface Damage {
   readonly sound: Set<ReplicaId>;
   /** When clients were sent to other replicas; null until a peer has reported a sound copy. */
   leftMs: number | null;
-  /** True once a leader with a sound copy has answered, whose log has every entry that this member must keep. */
+  /** True once a leader with a verified copy has answered, whose log has every entry that this member must keep. */
   isCovered: boolean;
   /** The time until which the repair of a peer's copy goes first. */
   yieldsUntilMs: number;
@@ -132,13 +132,13 @@ export class DamagedCopies {
     if (damage !== undefined && (!isDamaged || from < self)) damage.yieldsUntilMs = clock.monotonicMs() + SILENCE_MS;
   }
 
-  onResponse(group: GroupId, { ballot, from, id, isSound }: RebuildResponse): void {
+  onResponse(group: GroupId, { ballot, from, id, isSound, isVerified }: RebuildResponse): void {
     const damage = this.#damaged.get(group);
     const member = this.#options.members.get(group);
     if (damage?.id !== id || member === undefined) return;
     if (!isSound) return this.#onUnsound(damage, from);
     damage.sound.add(from);
-    damage.isCovered ||= isLeaderless(member) || ballot >= member.logEnd.ballot;
+    damage.isCovered ||= isVerified && (isLeaderless(member) || ballot >= member.logEnd.ballot);
     if (damage.leftMs !== null || group === SYSTEM_GROUP) return;
     damage.leftMs = this.#options.clock.monotonicMs();
     this.#options.onChanged();
@@ -146,8 +146,9 @@ export class DamagedCopies {
 
   /** Takes a copy back into service if the peers that were to replace it have found damage too. */
   #onUnsound(damage: Damage, peer: ReplicaId): void {
-    if (!damage.sound.delete(peer) || damage.sound.size > 0 || damage.isStopped) return;
+    if (!damage.sound.delete(peer)) return;
     damage.isCovered = false;
+    if (damage.sound.size > 0 || damage.isStopped) return;
     damage.leftMs = null;
     this.#options.onChanged();
   }

@@ -15,6 +15,8 @@ export interface DonorOptions {
   readonly self: ReplicaId;
   /** Whether the local copy of the group is neither damaged nor being rebuilt. */
   isSound(group: GroupId): boolean;
+  /** Reads all tables of the group, and reports damage. Null if this replica does not scrub. */
+  verify(group: GroupId): Promise<void> | null;
   send(group: GroupId, response: RebuildResponse): void;
 }
 
@@ -29,6 +31,8 @@ interface Confirmation {
 export class Donor {
   readonly #options: DonorOptions;
   readonly #confirmations = new WeakMap<AnyMember, Map<ReplicaId, Confirmation>>();
+  /** The verification for the current request of each damaged peer. */
+  readonly #verifications = new WeakMap<AnyMember, Map<ReplicaId, { readonly id: number; isDone: boolean }>>();
   readonly #promoting = new WeakSet<SemisyncMember>();
 
   constructor(options: DonorOptions) {
@@ -38,7 +42,8 @@ export class Donor {
   onRequest(member: AnyMember, request: RebuildRequest): void {
     const { from, id, isDamaged, lastIndex } = request;
     const isSound = this.#options.isSound(member.group);
-    const head = { type: 'rebuildResponse', from: this.#options.self, to: from, id, isSound } as const;
+    const isVerified = isDamaged && isSound && this.#isVerified(member, request);
+    const head = { type: 'rebuildResponse', from: this.#options.self, to: from, id, isSound, isVerified } as const;
     if (isLeaderless(member)) {
       if (id === 0) return;
       if (!isDamaged) member.forget(from);
@@ -51,6 +56,19 @@ export class Donor {
     if (id === 0 || member.memberships.committed.membership.voters.length === 0) return;
     const founders = membershipCodec.encode(member.founders);
     this.#options.send(member.group, { ...head, ...this.#floorFor(member, request), founders, vector: [] });
+  }
+
+  /** Starts to verify the local copy for a request, and tells whether that is done. */
+  #isVerified(member: AnyMember, { from, id }: RebuildRequest): boolean {
+    const all = this.#verifications.get(member) ?? new Map<ReplicaId, { readonly id: number; isDone: boolean }>();
+    this.#verifications.set(member, all);
+    const known = all.get(from);
+    if (known?.id === id) return known.isDone;
+    const verifying = this.#options.verify(member.group);
+    const verification = { id, isDone: verifying === null };
+    all.set(from, verification);
+    void verifying?.then(() => (verification.isDone = true));
+    return verification.isDone;
   }
 
   /** The leader's term, and the rejoin floor once a quorum without the requester has confirmed that term (rule M10). */

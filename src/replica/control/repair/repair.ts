@@ -117,7 +117,12 @@ export class Repair {
       replace: (member) => void this.#replace(member).catch((error: unknown) => host.onFailed(error)),
       abandon: (reason) => host.onFailed(this.#abandon(reason)),
     });
-    this.#donor = new Donor({ self, isSound: (group) => this.isSound(group), send: (...sent) => host.send(...sent) });
+    this.#donor = new Donor({
+      self,
+      isSound: (group) => this.isSound(group),
+      verify: (group) => storage.scrubber?.verify(group).catch((error: unknown) => host.onFailed(error)) ?? null,
+      send: (...sent) => host.send(...sent),
+    });
   }
 
   /** Whether this replica repairs without an operator. That needs peers of release 0.4, and a data directory. */
