@@ -26,6 +26,10 @@ const LAYOUTS: Readonly<Record<string, Keyspaces>> = {
   }),
 };
 
+/** The cases without running clients. */
+const FEW: Keyspaces = IS_LONG ? WHOLE : { default: { engine: 'raft' } };
+const HOSTS = IS_LONG ? 'processes' : 'this thread';
+
 type Case = readonly [harm: Harm, role: 'leader' | 'follower', state: 'running' | 'stopped'];
 
 const CASES: readonly Case[] = IS_LONG
@@ -64,6 +68,23 @@ async function repairs(
   }
 }
 
+/** The member has applied half of a committed write, so it cannot tell the outcome. It must still answer. */
+async function overwrites(t: Test, damaged: DamagedCluster): Promise<void> {
+  const { cluster } = damaged;
+  const copies = await damaged.copiesAt('follower');
+  await damaged.flushed(copies);
+  const rebuilt = await damaged.expectRebuilds(copies, false);
+  for (const copy of copies) {
+    const path = `/keyspaces/${copy.keyspace}/kv/${VICTIM}`;
+    await damaged.harm(copy, 'flipped byte');
+    const { body, status } = await cluster.ask(copy.id, 'PUT', path, { value: coldValue(VICTIM) });
+    t.ok(status < 300 || body['code'] === 'outcome_unknown', `${copy.keyspace}: ${status}`);
+    t.equal((await cluster.ask(copy.id, 'GET', path)).status, 200);
+  }
+  await rebuilt();
+  for (const id of cluster.ids) t.notMatch(cluster.process(id).stderr, /replica_failed/);
+}
+
 for (const [layout, keyspaces] of Object.entries(LAYOUTS)) {
   t.test(`damaged copies are rebuilt: ${layout}`, async (t) => {
     const damaged = await DamagedCluster.start(t, keyspaces);
@@ -77,16 +98,15 @@ for (const [layout, keyspaces] of Object.entries(LAYOUTS)) {
     if (IS_LONG) {
       const spread = damaged.names.map((keyspace, at) => ({ keyspace, id: ids[at % ids.length] ?? '' }));
       await t.test('different groups at different replicas', (t) => repairs(t, damaged, spread, flipped));
+      const twice = spread.flatMap((sound) => ids.filter((id) => id !== sound.id).map((id) => ({ ...sound, id })));
+      await t.test('each group at two of three replicas', (t) => repairs(t, damaged, twice, flipped));
     }
-    const twice = damaged.names.flatMap((keyspace, at) =>
-      ids.filter((_, other) => other !== at % ids.length).map((id) => ({ keyspace, id })),
-    );
-    await t.test('each group at two of three replicas', (t) => repairs(t, damaged, twice, flipped));
+    await t.test('a write that meets the damage stops only its member', (t) => overwrites(t, damaged));
   });
 }
 
 t.test('the same data damaged everywhere is reported, and the intact keys are served', async (t) => {
-  const damaged = await DamagedCluster.start(t, IS_LONG ? WHOLE : { default: { engine: 'raft' } });
+  const damaged = await DamagedCluster.start(t, FEW, { hosts: HOSTS });
   const { cluster, names } = damaged;
   const copies = names.flatMap((keyspace) => cluster.ids.map((id) => ({ keyspace, id })));
   await damaged.flushed(copies);
@@ -97,7 +117,7 @@ t.test('the same data damaged everywhere is reported, and the intact keys are se
   await cluster.startAll();
   for (const id of cluster.ids) {
     const isReported = async (): Promise<true | undefined> =>
-      (await damaged.metric(id, 'kvorum_repair_groups{state="damaged"')) === names.length || undefined;
+      (await damaged.damagedGroups(id)) === names.length || undefined;
     await eventually(`the report of ${id}`, PATIENCE_MS, isReported);
   }
   for (const { id, keyspace } of copies) {
@@ -111,15 +131,16 @@ t.test('the same data damaged everywhere is reported, and the intact keys are se
   t.match(await redis.ask('GET', VICTIM), /^-ERR .*wrong checksum/);
   t.match(await redis.ask('EVAL', "return redis.call('GET', KEYS[1])", '1', VICTIM), /^-ERR .*wrong checksum/);
   t.equal(await redis.ask('STRLEN', 'cold-40'), ':4200\r\n');
-  for (const copy of copies) t.equal(damaged.count(copy, 'group_set_aside'), 0);
+  for (const id of cluster.ids) t.notOk(damaged.hasSetAside(id));
 });
 
 t.test('without repair.auto, other replicas answer the reads that meet the damage', async (t) => {
-  const damaged = await DamagedCluster.start(t, IS_LONG ? WHOLE : { default: { engine: 'raft' } }, {});
+  const damaged = await DamagedCluster.start(t, FEW, { hosts: HOSTS, auto: false });
   const { cluster } = damaged;
   const copies = await damaged.copiesAt('leader');
   await damaged.flushed(copies);
   for (const [database, copy] of copies.entries()) {
+    const before = await damaged.damagedGroups(copy.id);
     await damaged.harm(copy, 'flipped byte');
     const redis = await RawClient.open(cluster.replica(copy.id).redisPort);
     t.teardown(() => redis.close());
@@ -127,10 +148,10 @@ t.test('without repair.auto, other replicas answer the reads that meet the damag
     await eventually('a read of the damaged block', PATIENCE_MS, async () => {
       const reply = await redis.ask('GET', VICTIM);
       if (!reply.includes(coldValue(VICTIM))) t.fail(reply);
-      return damaged.count(copy, 'damage_found') > 0 || undefined;
+      return (await damaged.damagedGroups(copy.id)) > before || undefined;
     });
     const { body } = await cluster.ask(copy.id, 'GET', `/keyspaces/${copy.keyspace}/kv/${VICTIM}`);
     t.equal(body['value'], coldValue(VICTIM));
-    t.equal(damaged.count(copy, 'group_set_aside'), 0);
+    t.notOk(damaged.hasSetAside(copy.id));
   }
 });

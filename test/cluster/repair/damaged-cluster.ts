@@ -1,4 +1,4 @@
-import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Test } from 'tap';
 import { eventually, PATIENCE_MS } from '../eventually.js';
@@ -13,6 +13,11 @@ export type Keyspaces = Readonly<Record<string, KeyspaceSettings>>;
 export interface Copy {
   readonly id: string;
   readonly keyspace: string;
+}
+
+interface Setup {
+  readonly auto?: boolean;
+  readonly hosts?: 'processes' | 'this thread';
 }
 
 const MARK = `value of ${VICTIM}`;
@@ -31,8 +36,9 @@ export class DamagedCluster {
     this.names = Object.keys(keyspaces);
   }
 
-  static async start(t: Test, keyspaces: Keyspaces, repair: object = { auto: true }): Promise<DamagedCluster> {
-    const { cluster } = await RepairingCluster.start(t, keyspaces, { storage: STORAGE, timing: CALM, repair });
+  static async start(t: Test, keyspaces: Keyspaces, { auto = true, hosts = 'processes' }: Setup = {}): Promise<DamagedCluster> {
+    const settings = { storage: STORAGE, timing: CALM, repair: { auto } };
+    const { cluster } = await RepairingCluster.start(t, keyspaces, settings, hosts);
     const damaged = new DamagedCluster(cluster, keyspaces);
     await Promise.all(damaged.names.map((name) => damaged.#fill(name)));
     return damaged;
@@ -94,10 +100,12 @@ export class DamagedCluster {
     return lines.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
   }
 
-  /** How often the log of a replica has had the event for the copy's keyspace. */
-  count({ id, keyspace }: Copy, event: string): number {
-    const lines = this.cluster.process(id).stderr.split('\n');
-    return lines.filter((line) => line.includes(event) && new RegExp(`group\\W+${keyspace}`).test(line)).length;
+  damagedGroups(id: string): Promise<number> {
+    return this.metric(id, 'kvorum_repair_groups{state="damaged"');
+  }
+
+  hasSetAside(id: string): boolean {
+    return existsSync(join(this.cluster.dataDir, id, 'set-aside'));
   }
 
   /**

@@ -1,10 +1,12 @@
+import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import type { Keyspace, QuorumChange, Router } from '../../../replica/router.js';
 import { groupsOf, membershipsOf } from '../../../replica/routing/keyspace-admin.js';
+import { nearestFirst } from '../../slot-ranges.js';
 import { atLeader, inEachGroup } from '../admin/each-partition.js';
 import type { Exchange } from '../exchange.js';
 import { flag, number } from '../schema/fields.js';
-import { wasForwarded } from '../peers/forward.js';
+import { forward, wasForwarded } from '../peers/forward.js';
 import type { JsonObject } from '../format/json.js';
 import { PROMOTION_MS_MAX, promotionDocument } from '../admin/promote.js';
 import { route, type RouteSpec } from '../route.js';
@@ -24,9 +26,16 @@ import {
 /** The status with which a follower refuses a leader-only request; clients of this API expect 403. */
 const FORBIDDEN = 403;
 
+function isConnected(router: Router, id: ReplicaId): boolean {
+  return router.links().some(({ connected, peer }) => connected && peer === id);
+}
+
 /** Shows the write quorum. With partitions, the figures are those of the weakest one held here. */
 function showQuorum(exchange: Exchange, keyspace: Keyspace): void {
   const { router } = exchange;
+  const repaired = groupsOf(keyspace).find(({ isUnderRepair }) => isUnderRepair === true);
+  const holder = repaired && nearestFirst(router, repaired).find((id) => isConnected(router, id));
+  if (holder !== undefined && !wasForwarded(exchange)) return forward(exchange, holder);
   const views = heldViews(router, keyspace);
   const { control, engine, members } = views.reduce((one, other) => (isWeaker(other, one) ? other : one));
   if (!members.includes(router.self))

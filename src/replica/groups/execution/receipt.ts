@@ -119,14 +119,16 @@ function joined(chunks: readonly Uint8Array[], length: number): Uint8Array {
 
 type MessageReply = readonly [isShard: number, channel: { readonly status: string }, payload: Uint8Array];
 
-const REFUSAL = { diskFull: 0, diskTakesDeletes: 1, busy: 2 } as const;
+const REFUSAL = { diskFull: 0, diskTakesDeletes: 1, busy: 2, damaged: 3 } as const;
 
 function kindOf(refusal: KvorumError): number {
   if (refusal.code === 'busy') return REFUSAL.busy;
+  if (refusal.code === 'checkpoint_corrupt') return REFUSAL.damaged;
   return acceptsDeletes(refusal) ? REFUSAL.diskTakesDeletes : REFUSAL.diskFull;
 }
 
 function refusalOf(kind: number, detail: string): KvorumError {
+  if (kind === REFUSAL.damaged) return new KvorumError('checkpoint_corrupt', detail);
   return kind === REFUSAL.busy ? new KvorumError('busy', detail) : diskFull(detail, kind === REFUSAL.diskTakesDeletes);
 }
 

@@ -131,7 +131,8 @@ export class RepairableGroup implements PartitionKeyspace {
           this.#isForwarding = true;
           const target = { can: this.can, submit: this.#forwardWrite.bind(this) };
           for (const batch of writes.takeRefused()) resubmit(batch, target);
-          this.#release();
+          this.#runHeld();
+          this.follow();
         });
       },
     );
@@ -154,10 +155,13 @@ export class RepairableGroup implements PartitionKeyspace {
       () => this.#forwarded === 0 && !this.#remote.holdsWrites,
       () =>
         this.#whenLocalHas(this.#shown, () => {
+          // A semisync follower would refuse what is held. Later writes stay behind it (PartitionKeyspace.holdsWrites).
+          if (this.can.writeQuorum && this.#local.leader()?.isSelf !== true) this.#runHeld();
           this.#isDirect = this.#serves;
           this.#isForwarding = !this.#isDirect;
+          this.#runHeld();
           this.#options.onSwitched();
-          this.#release();
+          this.follow();
         }),
     );
   }
@@ -176,11 +180,10 @@ export class RepairableGroup implements PartitionKeyspace {
     this.#local.read(consistency, { onReadable: then, onError: then }, 0, { seen });
   }
 
-  #release(): void {
+  #runHeld(): void {
     const held = this.#held ?? [];
     this.#held = null;
     for (const run of held) run();
-    this.follow();
   }
 
   #hold(held: (() => void)[], waiter: ReadWaiter | WriteWaiter, token: number, run: () => void): void {
