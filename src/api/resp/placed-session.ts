@@ -49,6 +49,8 @@ export class PlacedSession {
       if (mark !== undefined) marks.set(partition, mark);
       this.hasForwarded ||= !partitions.isHere(partition);
     }
+    // A partition that the connection wrote here may have moved away since.
+    if (keys === undefined) this.hasForwarded ||= [...marks.keys()].some((partition) => !partitions.isHere(partition));
     const isNeeded = this.hasForwarded && marks.size > 0;
     const options = isNeeded ? { position: { history: null, partitions: this.#size, marks } } : undefined;
     return { waiter: this.#waiter(keys ?? []), options };
