@@ -36,9 +36,13 @@ export class DamagedCluster {
     this.names = Object.keys(keyspaces);
   }
 
-  static async start(t: Test, keyspaces: Keyspaces, { auto = true, hosts = 'processes' }: Setup = {}): Promise<DamagedCluster> {
+  static async start(
+    t: Test,
+    keyspaces: Keyspaces,
+    { auto = true, hosts = 'processes' }: Setup = {},
+  ): Promise<DamagedCluster> {
     const settings = { storage: STORAGE, timing: CALM, repair: { auto } };
-    const { cluster } = await RepairingCluster.start(t, keyspaces, settings, hosts);
+    const { cluster } = await RepairingCluster.start(t, keyspaces, settings, 3, hosts);
     const damaged = new DamagedCluster(cluster, keyspaces);
     await Promise.all(damaged.names.map((name) => damaged.#fill(name)));
     return damaged;

@@ -30,10 +30,12 @@ export class RepairingCluster {
     keyspaces: object = KEYSPACES,
     settings: object = {},
     replicas: ClusterOptions['replicas'] = 3,
+    hosts: ClusterOptions['hosts'] = 'processes',
   ): Promise<RepairingCluster> {
     const timing = { electionTimeoutMs: [500, 1000] };
     const cluster = await TestCluster.start(t, {
       replicas,
+      hosts,
       settings: { keyspaces, timing, repair: { auto: true }, ...settings },
     });
     return new RepairingCluster(cluster, keyspaces);
