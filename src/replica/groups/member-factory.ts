@@ -59,6 +59,7 @@ export interface MemberHost {
   smallestHeapBytes(group: GroupId): number;
   /** Whether the member of `group` has lost its state, and has not regained it yet. */
   isRebuilding(group: GroupId): boolean;
+  onJoinsLate(group: GroupId): void;
 }
 
 /** Creates this replica's members, and owns the resources that they share. */
@@ -269,6 +270,7 @@ export class MemberFactory {
       },
       regionOf: regionsOf(topology),
       isRebuilding: () => this.#host.isRebuilding(group),
+      onJoinsLate: () => this.#host.onJoinsLate(group),
       renew: (above) => storage.renewIncarnation(above),
       ...(onDelivered === undefined ? {} : { onApplied: (batch: OriginBatch) => onDelivered(group, batch) }),
       ...this.#memberOptions(group, config),

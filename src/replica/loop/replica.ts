@@ -204,6 +204,7 @@ export class Replica implements ReplicaView {
       dueMs: (nowMs) => this.#deadlines.dueMs(nowMs),
       send: (group, message) => this.#send(group, message),
       isRebuilding: (group) => this.repair.isRebuilding(group),
+      onJoinsLate: (group) => this.#guarded(() => this.repair.onJoinsLate(group)),
       onFailed: (group, error) => {
         if (!this.repair.contain(group, error)) this.#fail(toKvorumError(error));
       },
@@ -487,7 +488,7 @@ export class Replica implements ReplicaView {
     const isSettled = this.admission.open && !this.repair.isBusy;
     const isWaiting = !isSettled || (this.#forwarding?.forwarder.pending ?? 0) > 0;
     this.#idleTicks.tick(all, suspended, isWaiting || !this.#turns.areAllQuiescent);
-    this.system?.tick();
+    this.#guarded(() => this.system?.tick());
     this.#forwarding?.forwarder.tick(this.#deadlines.dueMs(nowMs));
     this.#idleTicks.setTimer(this.#turns.areAllQuiescent && isSettled);
   }

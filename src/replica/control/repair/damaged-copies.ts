@@ -1,10 +1,12 @@
 import type { GroupId, LogIndex, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
+import { covers, type Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Prng } from '../../../base/prng.js';
 import type { RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import { coreOf, isReplicated } from '../system/move-driver.js';
 import { SYSTEM_GROUP } from '../system/records.js';
 import { requestId, type RebuildsOptions } from './rebuilds.js';
@@ -42,7 +44,7 @@ interface Damage {
   readonly sound: Set<ReplicaId>;
   /** When clients were sent to other replicas; null until a peer has reported a sound copy. */
   leftMs: number | null;
-  /** True once a leader with a verified copy has answered, whose log has every entry that this member must keep. */
+  /** True once a verified copy has answered, and sound peers have every entry or quorum write that this one must keep. */
   isCovered: boolean;
   /** The time until which the repair of a peer's copy goes first. */
   yieldsUntilMs: number;
@@ -132,13 +134,14 @@ export class DamagedCopies {
     if (damage !== undefined && (!isDamaged || from < self)) damage.yieldsUntilMs = clock.monotonicMs() + SILENCE_MS;
   }
 
-  onResponse(group: GroupId, { ballot, from, id, isSound, isVerified }: RebuildResponse): void {
+  onResponse(group: GroupId, { ballot, from, id, isSound, isVerified, vector }: RebuildResponse): void {
     const damage = this.#damaged.get(group);
     const member = this.#options.members.get(group);
     if (damage?.id !== id || member === undefined) return;
     if (!isSound) return this.#onUnsound(damage, from);
     damage.sound.add(from);
-    damage.isCovered ||= isVerified && (isLeaderless(member) || ballot >= member.logEnd.ballot);
+    damage.isCovered ||=
+      isVerified && (isLeaderless(member) ? keepsQuorumWrites(member, damage, vector) : ballot >= member.logEnd.ballot);
     if (damage.leftMs !== null || group === SYSTEM_GROUP) return;
     damage.leftMs = this.#options.clock.monotonicMs();
     this.#options.onChanged();
@@ -182,6 +185,12 @@ export class DamagedCopies {
   }
 }
 
+/** Whether the sound peers intersect every write quorum, or the one that has reported `dots` has all of the member's writes. */
+function keepsQuorumWrites({ core, kv }: LeaderlessMember, { sound }: Damage, dots: readonly Dot[]): boolean {
+  const has = new Map(dots.map(({ origin, seq }) => [origin, seq]));
+  return 2 * sound.size >= core.members.length || [...kv.vector].every(([origin, seq]) => covers(has, { origin, seq }));
+}
+
 /** Whether a damaged copy may be set aside now. */
 function mayGo(member: AnyMember, damage: Damage, nowMs: number): boolean {
   const { isCovered, isStopped, leftMs, sound, yieldsUntilMs } = damage;
@@ -189,7 +198,7 @@ function mayGo(member: AnyMember, damage: Damage, nowMs: number): boolean {
     // A new incarnation is admitted only by a majority of intact members.
     return 2 * sound.size > member.memberships.committed.membership.voters.length;
   }
-  if (isStopped) return sound.size > 0;
+  if (isStopped) return isLeaderless(member) ? isCovered : sound.size > 0;
   if (!isCovered || leftMs === null || nowMs < Math.max(leftMs + NOTICE_MS, yieldsUntilMs)) return false;
   if (!isLeaderless(member) && coreOf(member)?.role === 'leader') return false;
   return isDrained(member) || nowMs - leftMs >= DRAIN_MS;

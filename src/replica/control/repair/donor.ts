@@ -31,6 +31,8 @@ interface Confirmation {
 export class Donor {
   readonly #options: DonorOptions;
   readonly #confirmations = new WeakMap<AnyMember, Map<ReplicaId, Confirmation>>();
+  /** The peers whose last request came from a member that may be silent. */
+  readonly #silent = new WeakMap<AnyMember, Set<ReplicaId>>();
   /** The verification for the current request of each damaged peer. */
   readonly #verifications = new WeakMap<AnyMember, Map<ReplicaId, { readonly id: number; isDone: boolean }>>();
   readonly #promoting = new WeakSet<SemisyncMember>();
@@ -51,11 +53,22 @@ export class Donor {
       return this.#options.send(member.group, { ...head, ...NO_FLOOR, founders, vector: dotsOf(member.kv.vector) });
     }
     const leader = coreOf(member)?.leader ?? null;
-    if (!isDamaged && (leader === from || member.countsBeyond(from, lastIndex))) member.forget(from);
+    // A silent member drops the chunks of a snapshot, whose stream would otherwise stall until its timeout.
+    const restarts = this.#hasRejoined(member, request) && leader === this.#options.self;
+    if (!isDamaged && (restarts || leader === from || member.countsBeyond(from, lastIndex))) member.forget(from);
     if (request.handsOver && member.engine === 'semisync') this.#takeOver(member, from);
     if (id === 0 || member.memberships.committed.membership.voters.length === 0) return;
     const founders = membershipCodec.encode(member.founders);
     this.#options.send(member.group, { ...head, ...this.#floorFor(member, request), founders, vector: [] });
+  }
+
+  /** True for the first request after a member's silence. */
+  #hasRejoined(member: AnyMember, { from, id }: RebuildRequest): boolean {
+    const silent = this.#silent.get(member) ?? new Set<ReplicaId>();
+    this.#silent.set(member, silent);
+    if (id === 0) return silent.delete(from);
+    silent.add(from);
+    return false;
   }
 
   /** Starts to verify the local copy for a request, and tells whether that is done. */

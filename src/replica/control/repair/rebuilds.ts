@@ -121,7 +121,7 @@ export class Rebuilds {
     const hasParent = this.pending.some(
       (member) => parseGroupId(member.group).keyspace === keyspace && !isSameLayout(member.group, group),
     );
-    if (hasParent && !this.isRebuilding(group)) this.#record({ ...groups, [group]: {} });
+    if (hasParent && !this.isRebuilding(group)) this.add(group);
     return start;
   }
 
@@ -136,6 +136,22 @@ export class Rebuilds {
     if (end !== null && this.isRebuilding(group))
       rebuild = known.floor === undefined ? known : { ...known, floor: laterOf(known.floor, end) };
     this.#record({ ...groups, [group]: { ...rebuild, mustSetAside: true } });
+  }
+
+  /** Records that a leaderless member is being rebuilt. Throws storage_failed. */
+  add(group: GroupId): void {
+    this.#record({ ...this.#options.storage.repair.groups, [group]: {} });
+  }
+
+  /** Records that a group needs no rebuild. Throws storage_failed. */
+  remove(group: GroupId): void {
+    const { [group]: _, ...groups } = this.#options.storage.repair.groups;
+    this.#record(groups);
+  }
+
+  lacksFloor(group: GroupId): boolean {
+    const rebuild = this.#options.storage.repair.groups[group];
+    return rebuild !== undefined && rebuild.floor === undefined;
   }
 
   mustSetAside(group: GroupId): boolean {

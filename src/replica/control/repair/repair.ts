@@ -212,14 +212,16 @@ export class Repair {
   open(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
     if (this.#rebuilds.mustSetAside(group)) return this.#createEmpty(group, config, start);
     try {
+      // The rest of the start reads this small group too, where damage would fail every start alike.
+      if (group === SYSTEM_GROUP && this.isOn) Array.from(this.#options.storage.checkpoint(group).range('', null));
       return this.#create(group, config, start);
     } catch (error) {
       if (!isDamage(error) || !this.isOn || this.#host.copiesOf(config) < (group === SYSTEM_GROUP ? 3 : 2)) throw error;
       const { logger, storage } = this.#options;
       logger.error('damage_found', { group, detail: error.message });
       if (group === SYSTEM_GROUP) throw this.#abandon(error.message);
-      const isOrdered = config.engine === 'raft' || config.engine === 'semisync';
-      this.#rebuilds.begin(group, isOrdered ? endOf(storage.log.recovered.get(group)) : null);
+
+      this.#rebuilds.begin(group, isOrdered(config) ? endOf(storage.log.recovered.get(group)) : null);
       // A store closes asynchronously, so one that has opened is set aside by the next start.
       if (this.#hasMark(group)) throw new RestartToRepair(error.message);
       return this.#createEmpty(group, config, start);
@@ -235,6 +237,14 @@ export class Repair {
   }
 
   #create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
+    // A silent member gets no snapshot, so this directory has copied the group from its parent in a split. That split ended
+    // after the retirement of the old directory, which thus never voted in the group.
+    if (
+      isOrdered(config) &&
+      this.#rebuilds.lacksFloor(group) &&
+      (this.#options.storage.checkpoint(group, 'none').mark?.index ?? 0) > 0
+    )
+      this.#rebuilds.remove(group);
     const member = this.#host.create(group, config, this.#rebuilds.startOf(group, config, start));
     this.#created.set(member, { config, start });
     return member;
@@ -266,6 +276,17 @@ export class Repair {
       this.#host.connected(empty);
       this.#host.onChanged();
     });
+  }
+
+  /**
+   * Rebuilds an empty leaderless member that has met a group with data. Without a system group nothing else shows that it
+   * may replace a lost directory, which confirmed quorum writes. Throws storage_failed.
+   */
+  onJoinsLate(group: GroupId): void {
+    if (!this.isOn || this.#host.system() !== null || this.isRebuilding(group)) return;
+    this.#rebuilds.add(group);
+    this.#host.onChanged();
+    this.#host.wake();
   }
 
   /** Notes that the local copy of a group is damaged. Returns whether it will be replaced once a peer has a sound one. */
@@ -347,6 +368,10 @@ export class Repair {
     this.#rebuilds.check();
     this.#damaged.check(nowMs);
   }
+}
+
+function isOrdered({ engine }: KeyspaceConfig): boolean {
+  return engine === 'raft' || engine === 'semisync';
 }
 
 /** The end of a recovered log, with the term of its hard state. */

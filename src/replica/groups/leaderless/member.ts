@@ -9,7 +9,7 @@ import type {
   Requirement,
 } from '../../../engines/leaderless/events.js';
 import type { Leaderless } from '../../../engines/leaderless/leaderless.js';
-import type { GossipDelta, LeaderlessMessage } from '../../../engines/leaderless/messages.js';
+import type { GossipDelta, GossipDigest, LeaderlessMessage } from '../../../engines/leaderless/messages.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { ClockMessage, EngineMessage } from '../../../engines/messages.js';
 import { DottedKv, type DottedView } from '../../../kv/dotted/index.js';
@@ -74,6 +74,8 @@ export class LeaderlessMember implements GroupMember {
   #hasConfirmedWrites: boolean;
   /** Whether the member started with an empty data directory and has not caught up, so that an absent key may exist. */
   #empty: boolean;
+  /** The peers whose first digest the member has received while it was empty. */
+  readonly #met = new Set<ReplicaId>();
   readonly #meetable = new MeetableLevels(
     () => this.scope,
     () => this.#core.aliveMembers(),
@@ -217,6 +219,7 @@ export class LeaderlessMember implements GroupMember {
   onMessage(received: EngineMessage): void {
     if (this.#closed) return;
     const message = received as LeaderlessMessage | ClockMessage; // The handshake and placement ensure one engine per group.
+    if (this.#empty && message.type === 'gossipDigest') this.#meet(message);
     switch (message.type) {
       case 'gossipDelta':
         this.#onDelta(message);
@@ -273,6 +276,11 @@ export class LeaderlessMember implements GroupMember {
       batches.reduce((sum, batch) => sum + batch.encoded.length, 0),
       from,
     );
+  }
+
+  #meet({ from, vector }: GossipDigest): void {
+    if (!this.#met.has(from) && vector.some(({ seq }) => seq > 0)) this.#options.onJoinsLate?.();
+    this.#met.add(from);
   }
 
   onPeerUp(peer: ReplicaId): void {

@@ -1,0 +1,57 @@
+import t from 'tap';
+import { groupId, originOf, replicaId } from '../../../../src/base/brand.js';
+import { systemClock } from '../../../../src/base/clock.js';
+import { KvorumError } from '../../../../src/base/errors/error.js';
+import { silentLogger } from '../../../../src/base/logger.js';
+import { createPrng } from '../../../../src/base/prng.js';
+import type { RebuildResponse } from '../../../../src/engines/messages.js';
+import { DamagedCopies } from '../../../../src/replica/control/repair/damaged-copies.js';
+import type { AnyMember } from '../../../../src/replica/groups/any-member.js';
+
+const group = groupId('default', 0);
+const origin = originOf(replicaId('n2'), '0000000000000001');
+
+/** Whether n1 sets aside a stopped leaderless copy with 7 writes, after sound peers have reported how many they hold. */
+function isSetAside(held: Readonly<Record<string, number>>): boolean {
+  const member = {
+    engine: 'lww',
+    group,
+    core: { members: ['n1', 'n2', 'n3'] },
+    kv: { vector: new Map([[origin, 7]]) },
+    cancelMaintenance: () => undefined,
+    stop: () => undefined,
+  } as unknown as AnyMember;
+  let [id, isReplaced] = [0, false];
+  const copies = new DamagedCopies({
+    self: replicaId('n1'),
+    members: new Map([[group, member]]),
+    clock: systemClock,
+    prng: createPrng(1),
+    logger: silentLogger,
+    repairs: () => true,
+    ask: (_group, fieldsFor) => ({ id } = fieldsFor(replicaId('n2'))),
+    onChanged: () => undefined,
+    onStopped: () => undefined,
+    replace: () => (isReplaced = true),
+    abandon: () => undefined,
+  });
+  copies.stop(member, new KvorumError('checkpoint_corrupt', 'a block has a wrong checksum'));
+  copies.check(0);
+  for (const [from, seq] of Object.entries(held)) {
+    copies.onResponse(group, {
+      from,
+      id,
+      isSound: true,
+      isVerified: true,
+      vector: [{ origin, seq }],
+    } as unknown as RebuildResponse);
+  }
+  copies.check(0);
+  return isReplaced;
+}
+
+t.test('a damaged leaderless copy stays while it may be the last holder of a quorum write', async (t) => {
+  t.equal(isSetAside({ n3: 6 }), false, 'the only sound peer lags');
+  t.equal(isSetAside({ n3: 7 }), true, 'it has every write');
+  t.equal(isSetAside({ n2: 6, n3: 6 }), true, 'the sound peers intersect every write quorum');
+});
