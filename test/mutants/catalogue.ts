@@ -1,3 +1,4 @@
+import { REPAIR_MUTANTS } from './catalogue/repair.js';
 import type { Mutant } from './mutant.js';
 import { APPLICATION_MUTANTS } from './catalogue/applications.js';
 import { CONSENSUS_MUTANTS } from './catalogue/consensus.js';
@@ -35,6 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...UPGRADE_MUTANTS,
   ...REDIS_MUTANTS,
   ...DISK_MUTANTS,
+  ...REPAIR_MUTANTS,
   ...REGRESSION_MUTANTS,
 ];
 

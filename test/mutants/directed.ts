@@ -68,6 +68,12 @@ export function directed(actions: readonly Action[], setting: Setting = {}): Pla
   };
 }
 
+/** A small cluster that repairs itself, in which only `actions` happen. */
+export function repairing(actions: readonly Action[], { knobs, ...setting }: Setting = {}): Plan {
+  const placed = { regions: 1, partitions: 1, perRegion: false };
+  return directed(actions, { expected: 0, placed, knobs: { repairs: true, leaseReads: false, ...knobs }, ...setting });
+}
+
 export function repeated(times: number, action: Action): Action[] {
   return Array.from({ length: times }, () => action);
 }

@@ -26,6 +26,7 @@ Examples:
   $ kvorum sim --engine causal --seeds 1..1000          # groups without a leader
   $ kvorum sim --engine semisync                        # a leader, followers and a write quorum
   $ kvorum sim --mixed --engine semisync                # all features at once
+  $ kvorum sim --repair --engine lww                    # lost and damaged disks, repaired without an operator
   $ kvorum sim --faults crash,power,-rot --replicas 5
   $ kvorum sim --plan sim-failures/seed-123.json        # replay what a failure was reduced to
 
@@ -47,6 +48,7 @@ interface SimFlags {
   readonly transactions?: true;
   readonly placed?: true;
   readonly splits?: true;
+  readonly repair?: true;
   readonly mixed?: true;
   readonly regions?: number;
   readonly minutes?: number;
@@ -85,6 +87,7 @@ export function simCommand(): Command {
     .option('--transactions', 'some clients run transactions and scripts, others watch their keys (raft, semisync)')
     .option('--placed', 'place partitions on subsets of the replicas, in regions that fail as a whole')
     .option('--splits', 'like --placed, with online splits')
+    .option('--repair', 'disks are lost and damaged, and the cluster repairs them; also with --placed or --mixed')
     .addOption(
       new Option(
         '--mixed',
@@ -157,8 +160,8 @@ async function run(flags: SimFlags, json: boolean): Promise<void> {
 }
 
 function drawOptions(flags: SimFlags): DrawOptions {
-  const { engine, expiry, faults, idle, mixed, placed, regions, replicas, splits, transactions } = flags;
-  return { engine, expiry, faults, replicas, idle, mixed, placed, regions, splits, transactions };
+  const { engine, expiry, faults, idle, mixed, placed, regions, repair, replicas, splits, transactions } = flags;
+  return { engine, expiry, faults, replicas, idle, mixed, placed, regions, repair, splits, transactions };
 }
 
 /** Runs one plan in the current thread. */
@@ -245,8 +248,9 @@ function replayOfSeed(flags: SimFlags, seed: number): string {
   const places = placed === undefined ? '' : ' --placed';
   const divides = splits === undefined ? '' : ' --splits';
   const mixes = flags.mixed === undefined ? '' : ' --mixed';
+  const repairs = flags.repair === undefined ? '' : ' --repair';
   const apart = regions === undefined ? '' : ` --regions ${regions}`;
-  return `kvorum sim --engine ${engine} --seeds ${seed}..${seed}${restricted}${fixed}${still}${expires}${transacts}${places}${divides}${mixes}${apart}`;
+  return `kvorum sim --engine ${engine} --seeds ${seed}..${seed}${restricted}${fixed}${still}${expires}${transacts}${places}${divides}${mixes}${repairs}${apart}`;
 }
 
 function replayOfPlan(path: string): string {

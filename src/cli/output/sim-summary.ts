@@ -43,6 +43,7 @@ export function printSummary(statistics: Statistics, sweep: SweepResult | null):
     ...(statistics.leaderless.gossipRounds > 0 ? leaderlessRows(statistics) : []),
     ...(statistics.semisync.epochs > 0 ? semisyncRows(statistics) : []),
     ...(Object.values(statistics.mixed).some((count) => count > 0) ? mixedRows(statistics) : []),
+    ...(Object.values(statistics.repair).some((count) => count > 0) ? repairRows(statistics) : []),
     ['seeds with hardly an operation', statistics.poorRuns],
     ['keys undecided', statistics.undecidedKeys],
   ].map(([name, value]) => [String(name), String(value)]);
@@ -121,4 +122,16 @@ function mixedRows({ mixed }: Statistics): (readonly [string, number])[] {
 export function summaryDocument(engine: string, sweep: SweepResult, replay: readonly string[]): unknown {
   const { endedBy, statistics, violations, wallMs } = sweep;
   return { schemaVersion: 1, engine, ok: violations.length === 0, endedBy, wallMs, violations, replay, statistics };
+}
+
+function repairRows({ repair }: Statistics): (readonly [string, number])[] {
+  return [
+    ['disks lost under self-repair', repair.wipes],
+    ['old directories returned', repair.returns],
+    ['files damaged', repair.damagedFiles],
+    ['new incarnations admitted', repair.replacements],
+    ['groups set aside', repair.groupsSetAside],
+    ['majorities lost', repair.outages],
+    ['seeds with every copy damaged', repair.beyondRepair],
+  ];
 }

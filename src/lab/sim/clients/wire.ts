@@ -85,8 +85,8 @@ export class ClientWire {
   #enter(process: SimProcess, request: Request, reply: (answer: Answer) => void): boolean {
     return process.request((keyspace) => {
       // Only locally served requests are checked here. A request may still be forwarded once the leader is known.
-      const wasHere = isServedHere(keyspace, keyOf(request));
-      const isHere = (): boolean => wasHere && isServedHere(keyspace, keyOf(request));
+      const wasHere = isServedHere(process, keyspace, keyOf(request));
+      const isHere = (): boolean => wasHere && isServedHere(process, keyspace, keyOf(request));
       if (request.type === 'write') {
         for (const command of request.ahead ?? [])
           keyspace.submit(
@@ -147,7 +147,12 @@ export class ClientWire {
 }
 
 /** True if the replica serves the key from its own member, without forwarding. */
-export function isServedHere({ can, partitions }: Keyspace, key: string): boolean {
+export function isServedHere({ served }: SimProcess, { can, partitions }: Keyspace, key: string): boolean {
+  if (
+    served !== null &&
+    (!served.admission.open || ![...served.members.keys()].every((group) => served.repair.serves(group)))
+  )
+    return false;
   if (partitions === undefined) return true;
   const partition = partitions.of(key);
   if (!partitions.isHere(partition)) return false;

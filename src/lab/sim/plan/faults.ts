@@ -45,6 +45,8 @@ export const FAULT_CLASSES = [
   'force',
   /** A whole region that is down or partitioned for a while. Placed partitions only. */
   'region',
+  /** Wiped, returned and damaged data directories, which the cluster repairs. Worlds with several groups only. */
+  'repair',
 ] as const;
 
 /** The fault classes that only leaderless engines have. */
@@ -53,8 +55,8 @@ export const LEADERLESS_FAULTS: readonly FaultClass[] = ['rollback', 'hostile'];
 /** The fault classes that only semisync has. */
 export const SEMISYNC_FAULTS: readonly FaultClass[] = ['quorum', 'promotion', 'force'];
 
-/** The fault classes that only worlds with placed partitions have. */
-export const PLACED_FAULTS: readonly FaultClass[] = ['region'];
+/** The fault classes that only worlds with several groups have. */
+export const PLACED_FAULTS: readonly FaultClass[] = ['region', 'repair'];
 
 export type FaultClass = (typeof FAULT_CLASSES)[number];
 

@@ -1,3 +1,5 @@
+import type { Knobs } from '../world/options.js';
+
 export const MIXED_CLIENT_KINDS = [
   'session',
   'expiry',
@@ -22,4 +24,9 @@ export interface MixedClientPlan {
   readonly fromMs: number;
   /** The mean pause between two rounds. */
   readonly thinkMeanMs: number;
+}
+
+/** The replication factor of the `flush` client's keyspace, if it is placed. Two copies do not survive a lost disk. */
+export function flushedCopiesOf({ knobs }: { readonly knobs: Pick<Knobs, 'repairs'> }): number {
+  return knobs.repairs === true ? 3 : 2;
 }

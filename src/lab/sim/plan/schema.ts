@@ -64,6 +64,7 @@ const KNOBS = exact(
     thrifty: { type: 'boolean' },
     paced: { type: 'boolean' },
     smallDisks: { type: 'boolean' },
+    repairs: { type: 'boolean' },
     heapBytes: { type: 'integer', minimum: 1 },
     deadAfterMs: { type: 'integer', minimum: 0 },
     regions: { type: 'integer', minimum: 1, maximum: 9 },
@@ -101,12 +102,14 @@ const SEMISYNC = exact(
   { delayMs: { type: 'array', items: MS, minItems: 2, maxItems: 2 } },
 );
 
-const PLACED = exact({
-  regions: { type: 'integer', minimum: 1, maximum: 3 },
-  partitions: { enum: [1, 2, 4, 8] },
-  copies: { type: 'integer', minimum: 1, maximum: 7 },
-  perRegion: { type: 'boolean' },
-});
+const PLACED = exact(
+  {
+    regions: { type: 'integer', minimum: 1, maximum: 3 },
+    partitions: { enum: [1, 2, 4, 8] },
+    perRegion: { type: 'boolean' },
+  },
+  { copies: { type: 'integer', minimum: 1, maximum: 7 } },
+);
 
 const SEMISYNC_CLIENT = exact({
   reads: exact({ leader: WEIGHT, strong: WEIGHT, follower: WEIGHT, bounded: WEIGHT }),

@@ -38,10 +38,25 @@ export interface Statistics {
   readonly leaderless: LeaderlessStatistics;
   readonly semisync: SemisyncStatistics;
   readonly mixed: MixedStatistics;
+  readonly repair: RepairStatistics;
   /** The number of runs that ended inconclusively, on a fault outside the fault model. */
   excused: number;
   /** Runs with fewer than POOR_RUN_OPERATIONS acknowledged operations. */
   poorRuns: number;
+}
+
+export interface RepairStatistics {
+  wipes: number;
+  /** The number of old data directories that came back. */
+  returns: number;
+  damagedFiles: number;
+  /** The number of new incarnations that the cluster admitted. */
+  replacements: number;
+  groupsSetAside: number;
+  /** The number of times that two of three disks were wiped at once. */
+  outages: number;
+  /** The number of runs in which every copy of a group was damaged. */
+  beyondRepair: number;
 }
 
 export interface LeaderlessStatistics {
@@ -183,6 +198,7 @@ export function createStatistics(): Statistics {
       digests: 0,
     },
     mixed: createMixedStatistics(),
+    repair: { wipes: 0, returns: 0, damagedFiles: 0, replacements: 0, groupsSetAside: 0, outages: 0, beyondRepair: 0 },
     excused: 0,
     poorRuns: 0,
   };

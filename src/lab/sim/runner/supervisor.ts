@@ -14,6 +14,8 @@ export class Supervisor {
   readonly #world: World;
   readonly #statistics: Statistics;
   readonly #isDamaged: (process: SimProcess) => boolean;
+  /** Whether the replica may stop because of damage that it repairs itself. */
+  mayStop: (process: SimProcess) => boolean = () => false;
   readonly #planned = new Set<ReplicaId>();
   readonly #held = new Set<ReplicaId>();
   readonly #damagedStarts = new Map<ReplicaId, number>();
@@ -56,7 +58,7 @@ export class Supervisor {
   }
 
   #count(process: SimProcess, code: string, detail: string): void {
-    if (DAMAGE_CODES.includes(code) && !this.#isDamaged(process)) {
+    if (DAMAGE_CODES.includes(code) && !this.#isDamaged(process) && !this.mayStop(process)) {
       throw new Violation('sound-disk-refused', `${process.id} has an intact disk and reports ${code}: ${detail}`);
     }
     const name = `${process.id} ${process.state} ${code}`;

@@ -46,6 +46,9 @@ export class Trace {
       },
       onWiped: (process) => this.print(process.id, 'gets an empty disk'),
       onRolledBack: (process) => this.print(process.id, 'gets back an older copy of its data directory'),
+      onSetAside: (process, group) => this.print(process.id, `sets ${group} aside`),
+      onRepair: ({ folder, id, repair }) =>
+        this.print(id, `has directory ${folder} and repair ${JSON.stringify(repair)}`),
       onDurable: (process, records) => this.print(process.id, `durable: ${records.map(describeRecord).join(', ')}`),
       onMessage: (process, _group, message) => this.print(process.id, `-> ${message.to} ${describeMessage(message)}`),
       onDelivered: (process, _group, batch) => {

@@ -94,6 +94,16 @@ export class Machine {
     };
   }
 
+  /** Wraps a scheduler for code that awaits its timers. */
+  settling(scheduler: Scheduler): Scheduler {
+    const after: Scheduler['after'] = (delayMs, task) =>
+      scheduler.after(delayMs, () => {
+        this.#time.settle();
+        task();
+      });
+    return { ...scheduler, after };
+  }
+
   pause(): void {
     this.#paused = true;
   }

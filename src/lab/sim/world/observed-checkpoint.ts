@@ -10,6 +10,7 @@ import type {
   SnapshotSink,
   SnapshotSource,
 } from '../../../storage/storage.js';
+import { unlessDamaged } from './damaged-reads.js';
 
 /** The chunk size of snapshot streams; small, so that streams have many chunks. */
 const SNAPSHOT_CHUNK_BYTES = 1024;
@@ -21,7 +22,7 @@ type Pair = readonly [key: string, value: Uint8Array];
 
 export interface CheckpointObserver {
   /** Called when a checkpoint is durable. `installed` marks a received snapshot; `digest` covers mark and state. */
-  onWritten(mark: CheckpointMark, installed: boolean, digest: number): void;
+  onWritten(mark: CheckpointMark, installed: boolean, digest?: number): void;
   /** Called if a durable checkpoint exists on open. */
   onFound(mark: CheckpointMark): void;
 }
@@ -74,13 +75,18 @@ export class ObservedCheckpoint implements CheckpointStore {
     changes: Iterable<CheckpointChange>,
     given: readonly KeyRange[] = [],
   ): Promise<void> {
-    const before = (this.#pairs ??= [...this.#store.range('', null)]);
+    const before = (this.#pairs ??= this.#readAll());
+    if (before === null) {
+      await this.#store.write(mark, changes, given);
+      return this.#observer.onWritten(mark, false);
+    }
     const isKept = ([key]: Pair): boolean => !given.some(([start, end]) => key >= start && (end === null || key < end));
     const expected = new Map(before.filter(isKept));
     const rewrite = given.length === 0 ? this.#drawRewrite(before) : null;
     const all = recorded(rewrite?.pairs ?? [], changes, expected);
     await this.#store.write(mark, all, rewrite === null ? given : [rewrite.range]);
-    const pairs = [...this.#store.range('', null)];
+    const pairs = (this.#pairs = this.#readAll());
+    if (pairs === null) return this.#observer.onWritten(mark, false);
     const isExpected = ([key, value]: Pair): boolean => {
       const wanted = expected.get(key);
       return wanted !== undefined && Buffer.compare(wanted, value) === 0;
@@ -89,8 +95,12 @@ export class ObservedCheckpoint implements CheckpointStore {
       pairs.length === expected.size && pairs.every(isExpected),
       'flushes and merges keep exactly the written pairs',
     );
-    this.#pairs = pairs;
     this.#observer.onWritten(mark, false, digestOf(mark, pairs));
+  }
+
+  /** Returns null if a table is damaged. */
+  #readAll(): readonly Pair[] | null {
+    return unlessDamaged(() => [...this.#store.range('', null)]);
   }
 
   /** Simulated clients never empty a keyspace, so range tombstones come from rewrites that leave the state as it is. */
@@ -122,8 +132,8 @@ export class ObservedCheckpoint implements CheckpointStore {
       write: (chunk) => sink.write(chunk),
       finish: async () => {
         const mark = await sink.finish();
-        this.#pairs = [...this.#store.range('', null)];
-        this.#observer.onWritten(mark, true, digestOf(mark, this.#pairs));
+        this.#pairs = this.#readAll();
+        this.#observer.onWritten(mark, true, this.#pairs === null ? undefined : digestOf(mark, this.#pairs));
         return mark;
       },
       abort: () => sink.abort(),

@@ -40,8 +40,8 @@ export interface MixedKeyspace {
 export interface PlacedKnobs {
   readonly regions: number;
   readonly partitions: number;
-  /** The replicas of each partition: per region if `perRegion`, otherwise in total. */
-  readonly copies: number;
+  /** The replicas of each partition: per region if `perRegion`, otherwise in total. If absent, all replicas. */
+  readonly copies?: number;
   readonly perRegion: boolean;
 }
 
@@ -99,4 +99,6 @@ export interface Knobs {
   readonly deadAfterMs?: number;
   /** The number of regions, to which replicas are assigned round-robin; none if absent. */
   readonly regions?: number;
+  /** The option `repair.auto`. Clients then reach the keyspace through the router, and leaderless ones write at quorum. */
+  readonly repairs?: boolean;
 }

@@ -3,12 +3,14 @@ import type { KvorumError } from '../../../base/errors/error.js';
 import { silentLogger } from '../../../base/logger.js';
 import { createPrng, type Prng } from '../../../base/prng.js';
 import type { Release } from '../../../base/releases.js';
+import { votes } from '../../../cluster/placement.js';
 import { delaysOf } from '../../../config/region-delays.js';
 import type { Topology } from '../../../config/topology.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { Discarded } from '../../../engines/semisync/events.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { Entry } from '../../../engines/raft/messages.js';
+import { openRepairing } from '../../../replica/control/repair/directory.js';
 import type { AnyMember } from '../../../replica/groups/any-member.js';
 import { LeaderlessKeyspace } from '../../../replica/groups/leaderless/keyspace.js';
 import { RaftKeyspace } from '../../../replica/groups/raft/keyspace.js';
@@ -18,10 +20,11 @@ import type { Keyspace } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system-control.js';
 import { SYSTEM_GROUP } from '../../../replica/control/system/records.js';
 import type { SpaceLeft } from '../../../storage/disk-limits.js';
-import { openStorage } from '../../../storage/disk-storage.js';
+import { openStorage, type StorageOptions } from '../../../storage/disk-storage.js';
 import type { FileSystem } from '../../../storage/file-system.js';
+import type { RepairRecord } from '../../../storage/repair-record.js';
 import { TINY_TUNING } from '../../../storage/runs/index.js';
-import type { CheckpointMark, RecoveredGroup, Storage } from '../../../storage/storage.js';
+import type { CheckpointMark, Storage } from '../../../storage/storage.js';
 import { incarnationAt } from '../../../storage/writer-identity.js';
 import { createDelayedTransport } from '../../../transport/delayed.js';
 import type { Transport } from '../../../transport/transport.js';
@@ -51,7 +54,7 @@ export interface DirectoryOptions {
   /** Measures a small disk. */
   readonly measure?: () => SpaceLeft;
   readonly self: Replica['self'];
-  onCheckpoint(group: GroupId, mark: CheckpointMark, installed: boolean, digest: number): void;
+  onCheckpoint(group: GroupId, mark: CheckpointMark, installed: boolean, digest?: number): void;
   onCheckpointFound(group: GroupId, mark: CheckpointMark): void;
 }
 
@@ -62,7 +65,9 @@ export interface ProcessRunOptions extends DirectoryOptions {
   readonly network: Network;
   /** The release whose peer protocol and highest feature level the replica offers. */
   readonly release: Release;
-  onRecovered(recovered: ReadonlyMap<GroupId, RecoveredGroup>): void;
+  onOpened(storage: Pick<Storage, 'folder' | 'log' | 'repair'>): void;
+  onRepair(record: RepairRecord): void;
+  onSetAside(group: GroupId): void;
   onFailed(error: KvorumError): void;
   onMessage(group: GroupId, message: EngineMessage): void;
   onReceived(group: GroupId, message: EngineMessage): void;
@@ -89,7 +94,8 @@ export interface ProcessRun {
 export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> {
   const { topology, machine, runId, prng, network, self, leaderless } = options;
   const storage = await openDirectory(options);
-  options.onRecovered(new Map(storage.log.recovered));
+  options.onOpened(storage);
+  if (topology.repair.auto) observeRepair(storage, options);
   const { folder } = storage;
   const transport = createLinks({
     self,
@@ -106,12 +112,13 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
   const scheduler = machine.schedulerOf(runId);
   const space = monitorOf(options, storage);
   const delayed = withDelay(options, space?.reportOver(transport) ?? transport);
-  const links = isPlaced(topology) ? withPubSub(options, delayed) : delayed;
+
   const replica = new Replica({
     topology,
     self,
     storage,
-    transport: links,
+    transport: delayed,
+    ...(isRouted(topology) && { wrapLinks: (links: Transport) => withPubSub(options, links) }),
     disks: space?.rooms,
     prng: prng.fork('replica'),
     logger: silentLogger,
@@ -119,11 +126,11 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     clockMemory: machine.clockMemory,
     scheduler,
     engineLimits: options.knobs.engineLimits,
-    quiesces: options.knobs.quiesces === true || isPlaced(topology),
+    quiesces: options.knobs.quiesces === true || isRouted(topology),
     sharedPace: options.knobs.paced === true ? SLOW_PACE : undefined,
     supportedLevel: options.release.level,
     heapBytes: options.knobs.heapBytes,
-    hasSystemGroup: options.knobs.hasSystemGroup === true || isPlaced(topology),
+    hasSystemGroup: options.knobs.hasSystemGroup === true || hasSystemGroup(topology),
     ...(leaderless === undefined ? {} : { leaderlessLimits: leaderless.limits }),
     onFailed: (error) => options.onFailed(error),
     onChanged: (_, status) => 'role' in status && status.role === 'leader' && space?.onLeading(),
@@ -132,21 +139,39 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     onDelivered: (group, batch) => options.onDelivered(group, batch),
   });
   options.onReplica(replica);
-  const keyspaces = isPlaced(topology)
+  const keyspaces = isRouted(topology)
     ? placedKeyspaces(options, replica, storage, replica.transport, space)
     : { keyspace: keyspaceOf(options, replica, storage), system: null, served: null };
   if (space !== null) watchDisk(space, replica, () => keyspaces.served?.router.groups ?? []);
+  storage.scrubber?.watch(replica.members);
   await replica.start();
   return { replica, transport, member: replica.member(groupShown(topology)), ...keyspaces };
 }
 
-function isPlaced({ keyspaces }: Topology): boolean {
-  return keyspaces.some(({ placement }) => placement !== undefined);
+function observeRepair(storage: Storage, observer: Pick<ProcessRunOptions, 'onRepair' | 'onSetAside'>): void {
+  const [recordRepair, setAside] = [storage.recordRepair.bind(storage), storage.setAside.bind(storage)];
+  storage.recordRepair = (record) => {
+    recordRepair(record);
+    observer.onRepair(record);
+  };
+  storage.setAside = (group) => {
+    setAside(group);
+    observer.onSetAside(group);
+  };
+}
+
+/** Whether requests may have to be forwarded, so that the replica needs the production router. */
+function isRouted({ keyspaces, repair }: Topology): boolean {
+  return repair.auto || keyspaces.some(({ placement }) => placement !== undefined);
+}
+
+export function hasSystemGroup(topology: Topology): boolean {
+  return isRouted(topology) && votes(topology);
 }
 
 /** The group that `SimProcess.member` refers to: the one that all replicas hold. */
 export function groupShown(topology: Topology): GroupId {
-  return isPlaced(topology) ? SYSTEM_GROUP : GROUP;
+  return hasSystemGroup(topology) ? SYSTEM_GROUP : GROUP;
 }
 
 /** Wraps the transport in the topology's injected delay, as src/host does. */
@@ -213,7 +238,7 @@ function keyspaceOf(
 export function openDirectory(options: DirectoryOptions): Promise<Storage> {
   const { topology, machine, runId, fs, dir, prng, self } = options;
   const scheduler = machine.schedulerOf(runId);
-  return openStorage({
+  const storage: StorageOptions = {
     dir,
     identity: { cluster: topology.cluster, replica: self },
     segmentBytes: topology.storage.segmentBytes,
@@ -231,7 +256,10 @@ export function openDirectory(options: DirectoryOptions): Promise<Storage> {
         onWritten: (mark, installed, digest) => options.onCheckpoint(group, mark, installed, digest),
         onFound: (mark) => options.onCheckpointFound(group, mark),
       }),
-  });
+  };
+  if (!topology.repair.auto) return openStorage(storage);
+  const { scrubRateBytes } = topology.repair;
+  return openRepairing({ ...storage, scrubRateBytes, scheduler: machine.settling(scheduler) }, topology, silentLogger);
 }
 
 function newDirectoryId(prng: Prng): string {

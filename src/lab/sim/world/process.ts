@@ -4,6 +4,7 @@ import { toKvorumError, type KvorumError } from '../../../base/errors/error.js';
 import type { Prng } from '../../../base/prng.js';
 import { CURRENT_RELEASE, type Release } from '../../../base/releases.js';
 import type { Topology } from '../../../config/topology.js';
+import { RestartToRepair } from '../../../replica/control/repair/directory.js';
 import { isLeaderless, type AnyMember } from '../../../replica/groups/any-member.js';
 import type { LeaderlessMember } from '../../../replica/groups/leaderless/member.js';
 import type { RaftMember } from '../../../replica/groups/raft/member.js';
@@ -11,7 +12,8 @@ import type { SemisyncMember } from '../../../replica/groups/semisync/member.js'
 import type { Replica } from '../../../replica/loop/replica.js';
 import type { Keyspace } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system-control.js';
-import { DATA_DIR } from '../../../storage/disk-storage.js';
+import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
+import type { Storage } from '../../../storage/storage.js';
 import { Disk } from './disk/disk.js';
 import { EVENT } from './event-kinds.js';
 import { partitionOfGroup } from './group-names.js';
@@ -64,12 +66,16 @@ export class Process implements SimProcess {
   state: ProcessState = 'new';
   failure: Failure | null = null;
   release = CURRENT_RELEASE;
+  folder: string | null = null;
+  repair = NO_REPAIR;
   /** True if the process ran in the current event; maintained by the world. */
   ran = false;
   readonly #options: ProcessOptions;
   readonly #dir: string;
   #topology: Topology;
   #installed = CURRENT_RELEASE;
+  /** The id of the data directory that the last wipe removed. */
+  #formerFolder: string | null = null;
   #run: ProcessRun | null = null;
   /** The replica while it is still starting and replaying its log. */
   #starting: Replica | null = null;
@@ -88,7 +94,7 @@ export class Process implements SimProcess {
       machine: this.machine,
       prng: prng.fork('disk'),
       faults: options.disk,
-      logDir: `${this.#dir}/${DATA_DIR.log}`,
+      dir: this.#dir,
       onDurable: (records) => dispatcher.onDurable(this, records),
     });
   }
@@ -183,11 +189,9 @@ export class Process implements SimProcess {
       semisync,
       network,
       release: this.release,
-      onRecovered: (recovered) => {
-        const wrong = this.disk.opened(recovered);
-        if (wrong !== null) this.#violate('durable-log-lost', wrong);
-        dispatcher.onStarted(this, recovered);
-      },
+      onOpened: (storage) => this.#onOpened(storage),
+      onRepair: (record) => this.#onRepair(record),
+      onSetAside: (group) => dispatcher.onSetAside(this, group),
       onFailed: (error) => {
         if (alive()) this.#stopped(error, false);
       },
@@ -200,6 +204,27 @@ export class Process implements SimProcess {
         if (alive()) this.#starting = replica;
       },
     });
+  }
+
+  #onOpened({ folder, log, repair }: Pick<Storage, 'folder' | 'log' | 'repair'>): void {
+    const { dispatcher } = this.#options;
+    const repairs = this.#topology.repair.auto;
+    if (this.folder !== null && this.folder !== folder) {
+      // The replica has set its directory aside.
+      this.disk.forgetLog();
+      dispatcher.onWiped(this);
+    }
+    if (repairs) this.folder = folder;
+    const recovered = new Map(log.recovered);
+    const wrong = this.disk.opened(recovered);
+    if (wrong !== null) this.#violate('durable-log-lost', wrong);
+    dispatcher.onStarted(this, recovered);
+    if (repairs) this.#onRepair(repair);
+  }
+
+  #onRepair(record: RepairRecord): void {
+    this.repair = record;
+    this.#options.dispatcher.onRepair(this);
   }
 
   #directory(runId: number): DirectoryOptions {
@@ -278,8 +303,23 @@ export class Process implements SimProcess {
   wipe(): void {
     assert(this.machine.runId === 0, 'a disk is replaced while its machine is down');
     this.disk.wipe();
-    this.machine.clockMemory.clear();
+    this.#formerFolder = this.folder;
+    this.#useDirectory(null);
     this.#options.dispatcher.onWiped(this);
+  }
+
+  giveBack(): boolean {
+    assert(this.machine.runId === 0, 'a disk is replaced while its machine is down');
+    if (!this.disk.giveBack()) return false;
+    this.#useDirectory(this.#formerFolder);
+    this.#options.dispatcher.onRolledBack(this);
+    return true;
+  }
+
+  #useDirectory(folder: string | null): void {
+    this.folder = folder;
+    this.repair = NO_REPAIR;
+    this.machine.clockMemory.clear();
   }
 
   rollBack(): boolean {
@@ -317,7 +357,8 @@ export class Process implements SimProcess {
   #failureOf(error: KvorumError): Failure {
     if (error.code === 'internal') this.#violate('internal-error', stackOf(error.cause ?? error));
     const isFull = this.#options.knobs.smallDisks === true && ['disk_full', 'storage_failed'].includes(error.code);
-    if (isFull && this.disk.faultsInjected === 0) this.#violate('full-disk-survived', error.message);
+    if (isFull && this.disk.faultsInjected === 0 && !(error instanceof RestartToRepair))
+      this.#violate('full-disk-survived', error.message);
     return { code: error.code, detail: error.message };
   }
 

@@ -3,6 +3,7 @@ import type { Scheduler } from '../../../base/scheduler.js';
 import type { Topology } from '../../../config/topology.js';
 import type { FullDisk } from '../../../host/full-disk.js';
 import { NodeRouter } from '../../../host/node-router.js';
+import { SYSTEM_GROUP } from '../../../replica/control/system/records.js';
 import type { Replica } from '../../../replica/loop/replica.js';
 import type { Keyspace, ReplicaInfo } from '../../../replica/router.js';
 import { BlockedCalls, cutOffMsOf } from '../../../replica/streams/blocking/blocked-calls.js';
@@ -17,6 +18,12 @@ export interface Served {
   readonly scheduler: Scheduler;
   readonly time: Replica['time'];
   readonly level: Replica['level'];
+  /** False while the replica cannot know the cluster's users, so that src/host lets no client in. */
+  readonly takesClients: boolean;
+  readonly members: Replica['members'];
+  readonly admission: Replica['admission'];
+  readonly repair: Replica['repair'];
+  readonly scrubber: Storage['scrubber'];
   readonly router: NodeRouter;
   readonly redis: RespService;
   keyspace(name: string): Keyspace | undefined;
@@ -71,6 +78,13 @@ export function placedKeyspaces(
     scheduler: timers.scheduler,
     time: replica.time,
     level: replica.level,
+    get takesClients() {
+      return !topology.repair.auto || (replica.admission.open && !replica.repair.isRebuilding(SYSTEM_GROUP));
+    },
+    members: replica.members,
+    admission: replica.admission,
+    repair: replica.repair,
+    scrubber: storage.scrubber,
     router,
     redis,
     keyspace: (name) => router.keyspace(name),

@@ -16,7 +16,7 @@ const PEER_PORT = 7400;
 /** Cache of parsed topologies, because parsing one takes longer than simulating a second. */
 const loaded = new Map<string, Topology>();
 
-function defaultsFor(ids: readonly ReplicaId[], group: GroupOptions): Topology {
+function defaultsFor(ids: readonly ReplicaId[], group: GroupOptions, repairs: boolean): Topology {
   const { mixed, placed } = group;
   const text = JSON.stringify({
     cluster: 'sim',
@@ -26,7 +26,8 @@ function defaultsFor(ids: readonly ReplicaId[], group: GroupOptions): Topology {
       peer: `${id}.sim:${PEER_PORT}`,
       ...(placed !== undefined && { region: `r${at % placed.regions}` }),
     })),
-    keyspaces: mixed === undefined ? { default: onlyKeyspace(ids, group) } : mixedKeyspaces(mixed),
+    keyspaces: mixed === undefined ? { default: onlyKeyspace(ids, group, repairs) } : mixedKeyspaces(mixed, repairs),
+    ...(repairs && { repair: { auto: true } }),
     insecureAllowRemote: true,
   });
   const topology = loaded.get(text) ?? loadTopology({ text, workingDir: '/sim' }).topology;
@@ -34,21 +35,32 @@ function defaultsFor(ids: readonly ReplicaId[], group: GroupOptions): Topology {
   return topology;
 }
 
-function onlyKeyspace(ids: readonly ReplicaId[], { leaderless, placed, semisync }: GroupOptions): object {
+function onlyKeyspace(
+  ids: readonly ReplicaId[],
+  { leaderless, placed, semisync }: GroupOptions,
+  repairs: boolean,
+): object {
   const engine = leaderless?.engine ?? (semisync === undefined ? 'raft' : 'semisync');
-  if (placed !== undefined) return { engine, ...placementOf(placed) };
+  const writes = repairs && leaderless !== undefined && { writes: 'quorum' };
+  if (placed !== undefined) return { engine, ...placementOf(placed), ...writes };
   return engine === 'semisync' ? { engine, leader: ids[0], writeQuorum: 1 } : { engine };
 }
 
 /**
- * The mixed workload's keyspaces. The unused `default` is placed to force a system group, with one copy to save events.
- */
-function mixedKeyspaces({ isCreated, options }: MixedKeyspace): object {
-  return { default: { engine: 'raft', replicationFactor: 1 }, ...(!isCreated && { [MIXED_KEYSPACE]: options }) };
+ * The mixed workload's keyspaces. The unused `default` is placed to force a system group, with one copy to save events
+ * unless disks are lost. */
+function mixedKeyspaces({ isCreated, options }: MixedKeyspace, repairs: boolean): object {
+  return {
+    default: { engine: 'raft', replicationFactor: repairs ? 3 : 1 },
+    ...(!isCreated && { [MIXED_KEYSPACE]: options }),
+  };
 }
 
 function placementOf({ copies, partitions, perRegion }: PlacedKnobs): Readonly<Record<string, number>> {
-  return { partitions, [perRegion ? 'replicasPerRegion' : 'replicationFactor']: copies };
+  return {
+    partitions,
+    ...(copies !== undefined && { [perRegion ? 'replicasPerRegion' : 'replicationFactor']: copies }),
+  };
 }
 
 /** The group's engine and its non-default settings. */
@@ -62,7 +74,7 @@ export interface GroupOptions {
 /** Builds the topology of a simulated cluster from the product's defaults and the knobs. */
 export function makeTopology(ids: readonly ReplicaId[], knobs: Knobs, group: GroupOptions): Topology {
   const { leaderless, semisync } = group;
-  const defaults = defaultsFor(ids, group);
+  const defaults = defaultsFor(ids, group, knobs.repairs === true);
   const topology = withSemisync(leaderless === undefined ? defaults : withLeaderless(defaults, leaderless), semisync);
   const { tickMs, heartbeatMs, electionTimeoutMs, diskStallMs, requestTimeoutMs } = knobs;
   const { segmentBytes, checkpointBytes, retainBytes, leaseReads, regions } = knobs;

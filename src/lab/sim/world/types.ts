@@ -14,6 +14,7 @@ import type { RaftMember } from '../../../replica/groups/raft/member.js';
 import type { SemisyncMember } from '../../../replica/groups/semisync/member.js';
 import type { Keyspace } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system-control.js';
+import type { RejoinFloor, RepairRecord } from '../../../storage/repair-record.js';
 import type { CheckpointMark, RecoveredGroup } from '../../../storage/storage.js';
 import type { StoredRecord } from '../../../storage/wal/unit-encoder.js';
 import type { Served } from './served.js';
@@ -162,6 +163,12 @@ export interface SimProcess {
   wipe(): void;
   /** Rolls the disk back to the last `disk.keep`, and returns false if there was none. The process must be down. */
   rollBack(): boolean;
+  /** Puts back the disk that the last `wipe` removed, and returns false if there is none. The process must be down. */
+  giveBack(): boolean;
+  /** The id of the data directory that the process last opened; null after a wipe, and without `repair.auto`. */
+  readonly folder: string | null;
+  /** The state of self-repair in that directory. */
+  readonly repair: RepairRecord;
   /** Writes a checkpoint now. */
   checkpoint(): void;
   /**
@@ -196,6 +203,20 @@ export interface SimDisk {
   keep(): void;
   /** Flips one bit of the WAL while the process is down. Returns false if the log is empty. */
   rot(prng: Prng): boolean;
+  /** Damages a random file of a kind, so that a replica can notice it. Returns null if there is no such file. */
+  damage(prng: Prng, target: DamageTarget): FileDamage | null;
+}
+
+export interface DamageTarget {
+  readonly file: 'table' | 'manifest' | 'segment' | 'identity';
+  readonly how: 'flip' | 'delete';
+  /** The group whose table or manifest is meant. */
+  readonly group: GroupId;
+}
+
+export interface FileDamage {
+  /** Whether a flipped bit is still in the data directory, and not set aside, compacted away or overwritten. */
+  remains(): boolean;
 }
 
 /**
@@ -208,6 +229,12 @@ export interface Observer {
   onWiped?(process: SimProcess): void;
   /** The data directory was rolled back to an older copy, whose contents `onStarted` will report. */
   onRolledBack?(process: SimProcess): void;
+  /** A member's checkpoint and logs were set aside. The reset of its log becomes durable later. */
+  onSetAside?(process: SimProcess, group: GroupId): void;
+  /** A process with `repair.auto` has read or durably changed its state of self-repair, `process.repair`. */
+  onRepair?(process: SimProcess): void;
+  /** The member's repair record holds a rejoin floor, whose ballot stands in for a durable term. */
+  onFloor?(process: SimProcess, floor: RejoinFloor): void;
   /** Records have become durable. They are decoded from the bytes on disk, in order. */
   onDurable?(process: SimProcess, records: readonly StoredRecord[]): void;
   /** Records that were in flight when the replica left the group have become durable, after `onWiped`. */

@@ -2,6 +2,7 @@ import type { ReplicaId } from '../../../../base/brand.js';
 import type { Vector } from '../../../../engines/leaderless/types.js';
 import { sameVector } from '../../../../engines/leaderless/vector.js';
 import type { LeaderlessMember } from '../../../../replica/groups/leaderless/member.js';
+import { unlessDamaged } from '../../world/damaged-reads.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 import type { LeaderlessFacts } from './facts.js';
 
@@ -43,7 +44,8 @@ export class ConvergenceChecks implements Observer {
     if (isSame) return;
     this.#last.set(id, { member: leaderless, vector: new Map(vector), collectedTo });
     const state = stateOf(leaderless);
-    const { hash } = leaderless.kv.root();
+    const hash = unlessDamaged(() => leaderless.kv.root().hash);
+    if (hash === null) return;
     const known = this.#roots.get(state);
     if (known === undefined) this.#roots.set(state, { hash, by: id });
     else {

@@ -212,8 +212,10 @@ export class LeaderlessFacts implements Observer {
     if (this.stats.lost > 0) this.#restore(process.id, known.applied);
     if (before === null) return;
     known.before = null;
-    for (const origin of new Set([...before.origins, ...applied.keys()])) {
-      const had = Math.max(before.seqOf(origin), applied.get(origin) ?? 0);
+    for (const origin of new Set([...before.origins, ...applied.keys(), ...known.ever.keys()])) {
+      let had = Math.max(before.seqOf(origin), applied.get(origin) ?? 0);
+      // A start that failed before its first turn may have recovered more.
+      while (had < (known.ever.get(origin) ?? 0) && this.truth.batch({ origin, seq: had + 1 }) !== undefined) had++;
       const left = Math.max(...[...this.#known.values()].map((each) => heldBy(each, origin)));
       for (let seq = left + 1; seq <= had; seq++) this.#lose({ origin, seq }, process.id);
     }

@@ -41,6 +41,7 @@ export class ClusterChecks {
       onDurable: (process, records) => {
         for (const each of new Set(records.map(({ group }) => of(group)))) each.onDurable?.(process, records);
       },
+      onSetAside: (process, log) => of(log).onSetAside?.(process, log),
       onReceived: () => undefined, // Engine checks see a message when it is sent.
       onMessage: (process, log, message) => of(log).onMessage?.(process, log, message),
       onApplied: (process, log, entry) => of(log).onApplied?.(process, log, entry),
@@ -70,6 +71,7 @@ export class ClusterChecks {
       engine: partition === null ? 'raft' : engine,
       parent: partition?.parent ? this.of(partition.parent) : null,
       copies: shape.copies ?? everyone.length,
+
       nowMs: () => world.time.nowMs,
       holders: () => (shape.copies === undefined ? everyone : records.holders(group)),
       coming: () => records.coming(group),
@@ -77,7 +79,10 @@ export class ClusterChecks {
     });
     this.#groups.set(group, checks);
     this.#observers.push(checks.observer);
-    for (const process of this.#started) checks.observer.onStarted?.(process, new Map());
+    for (const process of this.#started) {
+      checks.observer.onStarted?.(process, new Map());
+      checks.observer.onRepair?.(process);
+    }
     return checks;
   }
 }

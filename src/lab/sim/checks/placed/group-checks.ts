@@ -45,6 +45,7 @@ export interface GroupChecks {
 interface Batches {
   /** Calls the listener with every batch, past and future. */
   readonly each: (listener: (batch: KnownBatch) => void) => void;
+  readonly whenLost: (listener: (dot: Dot) => void) => void;
   readonly acknowledged: () => readonly Dot[];
 }
 
@@ -121,9 +122,13 @@ function leaderlessChecksOf(engine: 'lww' | 'causal', options: GroupChecksOption
   };
   parent?.leaderless?.each((batch) => truth.inherit(batch));
   const acknowledged = (): readonly Dot[] => [...(parent?.leaderless?.acknowledged() ?? []), ...own];
+  const whenLost = (listener: (dot: Dot) => void): void => checks.facts.whenLost(listener);
+  parent?.leaderless?.whenLost((dot) => {
+    if (checks.facts.holders(dot).length === 0) truth.lose(dot);
+  });
   return {
     observers: [...checks.observers, noted],
-    leaderless: { each, acknowledged },
+    leaderless: { each, acknowledged, whenLost },
     atEnd: (world) => checkAgreement(world, holders(), acknowledged(), truth),
   };
 }

@@ -1,6 +1,7 @@
 import type { GroupId, ReplicaId } from '../../../../base/brand.js';
 import type { Membership } from '../../../../engines/raft/membership.js';
 import { isLeaderless, type AnyMember } from '../../../../replica/groups/any-member.js';
+import { isOfRecord } from '../../../../replica/groups/groups.js';
 import { decodeAnswer } from '../../../../replica/routing/forwarding/answer.js';
 import type { LeaderlessMember } from '../../../../replica/groups/leaderless/member.js';
 import { membershipStatusOf } from '../../../../replica/groups/raft/membership-effect.js';
@@ -11,6 +12,7 @@ import {
   type PlacedRecord,
 } from '../../../../replica/control/system/records.js';
 import type { CheckpointMark } from '../../../../storage/storage.js';
+import { unlessDamaged } from '../../world/damaged-reads.js';
 import { partitionOfGroup } from '../../world/group-names.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 
@@ -42,7 +44,8 @@ export class RecordChecks implements Observer {
     const { id, member } = process;
     if (member === null || member.revision === this.#last.get(id)?.revision) return;
     const { revision } = member;
-    const records = readRecords(member.reader);
+    const records = unlessDamaged(() => readRecords(member.reader));
+    if (records === null) return;
     this.#last.set(id, { revision, records, before: this.#last.get(id)?.records ?? [] });
     const text = JSON.stringify(records);
     const known = this.#known.get(revision);
@@ -131,6 +134,7 @@ export class RecordChecks implements Observer {
     const { before = [], records = [] } = this.#last.get(id) ?? {};
     // After applying the end of a split, a replica uses the parent groups until its next tick.
     const place = placeOf(records, group) ?? placeOf(before, group);
+    if (place === null ? !isOfRecord(group) : place.holders.length === 0) return 'voter'; // Every replica holds it.
     return place?.holders.includes(id) === true || place?.leaving.includes(id) === true ? 'voter' : 'no holder';
   }
 }

@@ -1,13 +1,14 @@
 import type { GroupId, ReplicaId } from '../../../../base/brand.js';
 import { isClientMessage } from '../../../../engines/messages.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
+import { isReset } from '../../../../storage/wal/unit-encoder.js';
 import { partitionOfGroup, stayOfLog } from '../../world/group-names.js';
 import type { Observer, SimProcess, World } from '../../world/types.js';
 
 /** The properties of a process that checkers read, with its member of one group. */
 class Scoped implements Pick<
   SimProcess,
-  'failure' | 'id' | 'leaderless' | 'member' | 'memberOf' | 'semisync' | 'state'
+  'failure' | 'folder' | 'id' | 'leaderless' | 'member' | 'memberOf' | 'repair' | 'semisync' | 'state'
 > {
   readonly id: ReplicaId;
   readonly #process: SimProcess;
@@ -25,6 +26,14 @@ class Scoped implements Pick<
 
   get failure() {
     return this.#process.failure;
+  }
+
+  get folder() {
+    return this.#process.folder;
+  }
+
+  get repair() {
+    return this.#process.repair;
   }
 
   get member() {
@@ -87,6 +96,8 @@ export class Scope {
     const present = new Set<ReplicaId>();
     /** The replicas that have ever had a member. */
     const begun = new Set<ReplicaId>();
+    /** The replicas whose member was set aside, while the records of its old log are still in flight. */
+    const resetting = new Set<ReplicaId>();
     const isPrepared = ({ id }: SimProcess): boolean => this.#isChild && !begun.has(id);
     const isOwn = (process: SimProcess, log: GroupId): boolean => {
       if (partitionOfGroup(log) !== this.#group) return false;
@@ -102,8 +113,33 @@ export class Scope {
     // I/O that was in flight still completes after a member has left.
     const hasLeft = (process: SimProcess): boolean =>
       process.state === 'running' && process.memberOf(this.#group) === null && !isPrepared(process);
+    const onWiped = (process: SimProcess): void => {
+      for (const each of [stays, present, begun]) each.delete(process.id);
+      to.onWiped?.(this.of(process));
+    };
+    const onRepair = (process: SimProcess): void => {
+      to.onRepair?.(this.of(process));
+      for (const [log, { floor }] of Object.entries(process.repair.groups)) {
+        if (floor !== undefined && partitionOfGroup(log as GroupId) === this.#group)
+          to.onFloor?.(this.of(process), floor);
+      }
+    };
     return {
+      onWiped,
+      onRolledBack: (process) => {
+        onWiped(process);
+        to.onRolledBack?.(this.of(process));
+      },
+      onRepair,
+      onSetAside: (process, log) => {
+        if (!isOwn(process, log)) return;
+        resetting.add(process.id);
+        to.onWiped?.(this.of(process));
+        to.onStarted?.(this.of(process), new Map());
+        onRepair(process);
+      },
       onStarted: (process, recovered) => {
+        resetting.delete(process.id);
         // After a restart the replica may not remember that it left, and resumes with its old data.
         stays.set(process.id, Math.floor(stays.get(process.id) ?? 0));
         for (const log of recovered.keys()) isOwn(process, log);
@@ -119,7 +155,14 @@ export class Scope {
           if (late.length > 0) to.onDurableLate?.(this.of(process), late);
           return;
         }
-        const own = records.filter(({ group }) => isOwn(process, group));
+        let own = records.filter(({ group }) => isOwn(process, group));
+        if (resetting.has(process.id)) {
+          const resetAt = own.findLastIndex(isReset);
+          to.onDurableLate?.(this.of(process), resetAt === -1 ? own : own.slice(0, resetAt));
+          if (resetAt === -1) return;
+          resetting.delete(process.id);
+          own = own.slice(resetAt + 1);
+        }
         if (own.length > 0) to.onDurable?.(this.of(process), own);
       },
       // A message names the later stay of its two ends, so it cannot identify the sender's.

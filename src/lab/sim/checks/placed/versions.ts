@@ -37,6 +37,10 @@ export class VersionChecks implements Observer {
     this.#processes = processes;
   }
 
+  onWiped({ id }: SimProcess): void {
+    this.#levels.delete(id);
+  }
+
   onTurn({ id, served }: SimProcess): void {
     const level = served?.level.current;
     const before = this.#levels.get(id) ?? 0;

@@ -5,6 +5,7 @@ import { hasTime } from '../../../../kv/batch-time.js';
 import { decodeBatch } from '../../../../state-machine/index.js';
 import type { RaftMember } from '../../../../replica/groups/raft/member.js';
 import type { CheckpointMark } from '../../../../storage/storage.js';
+import { unlessDamaged } from '../../world/damaged-reads.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 import { mayBeRefused } from '../closed-group.js';
 import type { Facts } from './facts.js';
@@ -171,7 +172,8 @@ export class ApplyChecks implements Observer {
   #checkDigest(id: ReplicaId, member: RaftMember, index: LogIndex): void {
     const known = this.#applied[index];
     if (known === undefined) return;
-    const digest = member.digest();
+    const digest = unlessDamaged(() => member.digest());
+    if (digest === null) return;
     this.#facts.stats.digests++;
     if (known.digest === null) known.digest = digest;
     else if (known.digest !== digest) {

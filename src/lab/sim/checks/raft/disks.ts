@@ -1,6 +1,7 @@
 import type { GroupId, ReplicaId } from '../../../../base/brand.js';
 import type { HardState } from '../../../../engines/raft/events.js';
 import type { AppendResponse, RaftMessage, VoteRequest, VoteResponse } from '../../../../engines/raft/messages.js';
+import type { RejoinFloor } from '../../../../storage/repair-record.js';
 import type { CheckpointMark, RecoveredGroup } from '../../../../storage/storage.js';
 import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
@@ -13,11 +14,18 @@ import type { Facts } from './facts.js';
  */
 export class DiskChecks implements Observer {
   readonly #facts: Facts;
-  /** Every vote persisted or sent, by term and replica id. Votes are kept even when a data directory is replaced. */
+  /** Every vote persisted or sent, by term and replica id. Only a new incarnation (rule M10) may vote again. */
   readonly #votes = new Map<string, ReplicaId>();
+
+  /** The ballots of rejoin floors, with the same keys. */
+  readonly #spent = new Set<string>();
 
   constructor(facts: Facts) {
     this.#facts = facts;
+  }
+
+  onFloor({ folder, id }: SimProcess, { ballot }: RejoinFloor): void {
+    this.#spent.add(`${ballot}/${id}/${folder}`);
   }
 
   onDurable(process: SimProcess, records: readonly StoredRecord[]): void {
@@ -32,13 +40,15 @@ export class DiskChecks implements Observer {
         );
       }
       term = hardState.term;
-      this.#checkVote(process.id, hardState);
+      this.#checkVote(process, hardState);
     }
   }
 
-  #checkVote(id: ReplicaId, { term, vote }: HardState): void {
+  #checkVote({ folder, id }: SimProcess, { term, vote }: HardState): void {
     if (vote === null) return;
-    const key = `${term}/${id}`;
+    // A member that is being rebuilt marks its vote in the floor's ballot as cast.
+    if (vote === id && this.#spent.has(`${term}/${id}/${folder}`)) return;
+    const key = `${term}/${id}/${folder}`;
     const before = this.#votes.get(key);
     if (before === undefined) this.#votes.set(key, vote);
     else if (before !== vote) {
@@ -52,7 +62,7 @@ export class DiskChecks implements Observer {
     const [group] = recovered.values();
     if (group === undefined) return;
     const { hardState } = group;
-    if (hardState !== null) this.#checkVote(process.id, hardState);
+    if (hardState !== null) this.#checkVote(process, hardState);
     image.recover(group);
   }
 
@@ -76,11 +86,11 @@ export class DiskChecks implements Observer {
       case 'voteResponse':
         if (message.preVote) return;
         this.#checkTerm(process.id, image, message);
-        if (message.granted) this.#checkSentVote(process.id, image, message, message.to);
+        if (message.granted) this.#checkSentVote(process, image, message, message.to);
         return;
       case 'voteRequest':
         if (message.preVote) return;
-        this.#checkSentVote(process.id, image, message, process.id);
+        this.#checkSentVote(process, image, message, process.id);
         if (image.everHeld(message.lastIndex, message.lastTerm) || message.lastIndex <= image.baseIndex) return;
         throw new Violation(
           'durable-before-vote-request',
@@ -104,7 +114,7 @@ export class DiskChecks implements Observer {
   }
 
   #checkTerm(id: ReplicaId, image: DurableImage, message: RaftMessage): void {
-    if (message.term <= image.term) return;
+    if (message.term <= Math.max(image.term, this.#facts.of(id).ballot)) return;
     throw new Violation(
       'durable-before-ack',
       `${message.type} of ${id} shows term ${message.term}; its disk is in term ${image.term}`,
@@ -115,8 +125,13 @@ export class DiskChecks implements Observer {
    * Checks that a vote, including one's own, is durable before it is sent (rule R1). A disk in a later term need not
    * hold it, since no replica votes in a past term, but no other vote may have been sent for that term.
    */
-  #checkSentVote(id: ReplicaId, image: DurableImage, message: VoteRequest | VoteResponse, candidate: ReplicaId): void {
-    const key = `${message.term}/${id}`;
+  #checkSentVote(
+    { folder, id }: SimProcess,
+    image: DurableImage,
+    message: VoteRequest | VoteResponse,
+    candidate: ReplicaId,
+  ): void {
+    const key = `${message.term}/${id}/${folder}`;
     const known = this.#votes.get(key);
     if (known === undefined && message.term < image.term) this.#votes.set(key, candidate);
     else if (known !== candidate || message.term > image.term) {

@@ -1,8 +1,16 @@
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../../../base/brand.js';
+import type { IncarnationTable } from '../../../../engines/messages.js';
 import type { RaftMessage } from '../../../../engines/raft/messages.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 import type { Facts, EngineState } from './facts.js';
 import { describeVoters, isQuorum } from './quorums.js';
+
+interface Vote {
+  readonly from: ReplicaId;
+  /** The voter's data directory. */
+  readonly folder: string | null;
+  readonly to: ReplicaId;
+}
 
 /**
  * Checks election safety, leader append-only and leader completeness (Raft paper, figure 3), and that each leader was
@@ -11,8 +19,10 @@ import { describeVoters, isQuorum } from './quorums.js';
 export class ElectionChecks implements Observer {
   readonly #facts: Facts;
   readonly #leaders = new Map<Term, ReplicaId>();
-  /** The votes sent in each term, as a map from voter to candidate. */
-  readonly #granted = new Map<Term, Map<ReplicaId, ReplicaId>>();
+  /** The votes sent in each term. */
+  readonly #granted = new Map<Term, Vote[]>();
+  /** The incarnation table that each replica last adopted while it did not lead. */
+  readonly #tables = new Map<ReplicaId, IncarnationTable>();
 
   constructor(facts: Facts) {
     this.#facts = facts;
@@ -23,10 +33,13 @@ export class ElectionChecks implements Observer {
       const leader = message.type === 'appendRequest' ? message.leader : undefined; // Set on a relayed request.
       this.#leads(leader ?? process.id, message.term, `sends ${message.type}`);
     } else if (message.type === 'voteResponse' && message.granted && !message.preVote) {
-      let votes = this.#granted.get(message.term);
-      if (votes === undefined) this.#granted.set(message.term, (votes = new Map()));
-      votes.set(process.id, message.to);
+      const vote = { from: process.id, folder: process.folder, to: message.to };
+      this.#granted.set(message.term, [...(this.#granted.get(message.term) ?? []), vote]);
     }
+  }
+
+  onRepair({ id, member, repair }: SimProcess): void {
+    if (member?.raft.role !== 'leader') this.#tables.set(id, repair.incarnations);
   }
 
   onTurn(process: SimProcess): void {
@@ -51,9 +64,18 @@ export class ElectionChecks implements Observer {
 
   /** Checks the leader's votes: only voters count, and a joint membership needs both majorities (rules C5, E7). */
   #checkElectorate(id: ReplicaId, { term, membership: { membership } }: EngineState): void {
-    const votes = this.#granted.get(term);
-    if (isQuorum(membership, (voter) => voter === id || votes?.get(voter) === id)) return;
-    const from = [id, ...[...(votes ?? [])].filter(([, to]) => to === id).map(([voter]) => voter)].join(', ');
+    const votes = (this.#granted.get(term) ?? []).filter(({ to }) => to === id);
+    const elect = (some: readonly Vote[]): boolean =>
+      isQuorum(membership, (voter) => voter === id || some.some(({ from }) => from === voter));
+    const retired = this.#tables.get(id)?.replicas.flatMap((each) => each.retired) ?? [];
+    if (elect(votes.filter(({ folder }) => folder === null || !retired.includes(folder)))) return;
+    if (elect(votes)) {
+      throw new Violation(
+        'retired-vote',
+        `${id} leads term ${term} with the vote of a data directory that it knows to be retired`,
+      );
+    }
+    const from = [id, ...new Set(votes.map((vote) => vote.from))].join(', ');
     throw new Violation(
       'elected-by-quorum',
       `${id} leads term ${term} with the votes of ${from}; the voters are ${describeVoters(membership)}`,

@@ -2,6 +2,7 @@ import type { LogIndex, ReplicaId, Term } from '../../../../base/brand.js';
 import type { RaftStatus } from '../../../../engines/engine.js';
 import type { PlacedMembership } from '../../../../engines/raft/membership.js';
 import type { RaftMember } from '../../../../replica/groups/raft/member.js';
+import type { RejoinFloor } from '../../../../storage/repair-record.js';
 import type { CheckpointMark } from '../../../../storage/storage.js';
 import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
 import type { Observer, SimProcess } from '../../world/types.js';
@@ -29,6 +30,8 @@ export interface Known {
   image: DurableImage;
   /** Images of wiped data directories. Their entries still count for the quorums they were part of. */
   readonly lost: DurableImage[];
+  /** The ballot of the member's rejoin floor, which is durable outside its log; 0 without one. */
+  ballot: number;
   /** The state at the previous turn of this run of the process; null at its first turn. */
   before: EngineState | null;
   now: EngineState | null;
@@ -72,7 +75,7 @@ export class Facts implements Observer {
   of(id: ReplicaId): Known {
     let known = this.#processes.get(id);
     if (known === undefined) {
-      known = { image: new DurableImage(), lost: [], before: null, now: null };
+      known = { image: new DurableImage(), lost: [], ballot: 0, before: null, now: null };
       this.#processes.set(id, known);
     }
     return known;
@@ -92,8 +95,13 @@ export class Facts implements Observer {
     const known = this.of(process.id);
     known.lost.push(known.image);
     known.image = new DurableImage();
+    known.ballot = 0;
     known.before = null;
     known.now = null;
+  }
+
+  onFloor({ id }: SimProcess, { ballot }: RejoinFloor): void {
+    this.of(id).ballot = ballot;
   }
 
   onDurable(process: SimProcess, records: readonly StoredRecord[]): void {

@@ -4,6 +4,7 @@ import { hasTime } from '../../../../kv/batch-time.js';
 import { decodeBatch } from '../../../../state-machine/index.js';
 import type { SemisyncMember } from '../../../../replica/groups/semisync/member.js';
 import type { CheckpointMark } from '../../../../storage/storage.js';
+import { unlessDamaged } from '../../world/damaged-reads.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 import { mayBeRefused } from '../closed-group.js';
 import type { Facts } from './facts.js';
@@ -135,7 +136,8 @@ export class ApplyChecks implements Observer {
   }
 
   #checkDigest(id: ReplicaId, member: SemisyncMember, node: Node): void {
-    const digest = member.digest();
+    const digest = unlessDamaged(() => member.digest());
+    if (digest === null) return;
     this.#facts.stats.digests++;
     if (node.digest === null) node.digest = digest;
     else if (node.digest !== digest) {

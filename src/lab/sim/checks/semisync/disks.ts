@@ -97,7 +97,7 @@ export class DiskChecks implements Observer {
   }
 
   #checkBallot(id: ReplicaId, image: SemisyncImage, type: string, term: number): void {
-    if (term <= image.term) return;
+    if (term <= Math.max(image.term, this.#facts.of(id).ballot)) return;
     throw new Violation(
       'durable-promise',
       `${type} of ${id} has ballot ${term}; its disk has promised ${image.term} (rule Q4)`,

@@ -3,6 +3,7 @@ import type { Entry } from '../../../../engines/entry.js';
 import type { EngineMessage } from '../../../../engines/messages.js';
 import type { SemisyncStatus } from '../../../../engines/semisync/semisync.js';
 import type { SemisyncCore, SemisyncMember } from '../../../../replica/groups/semisync/member.js';
+import type { RejoinFloor } from '../../../../storage/repair-record.js';
 import type { CheckpointMark, RecoveredGroup } from '../../../../storage/storage.js';
 import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
 import type { Observer, SimProcess } from '../../world/types.js';
@@ -27,6 +28,8 @@ export interface Known {
   readonly checkpoints: Position[];
   /** Images of the replica's wiped data directories. */
   readonly lost: SemisyncImage[];
+  /** The ballot of the member's rejoin floor, which is durable outside its log; 0 without one. */
+  ballot: number;
   /**
    * The index of a full sync that has replaced the durable log. The engine is notified later and may then lower its
    * commit index once; null when that has happened.
@@ -127,7 +130,15 @@ export class Facts implements Observer {
   of(id: ReplicaId): Known {
     let known = this.#processes.get(id);
     if (known === undefined) {
-      known = { image: new SemisyncImage(), checkpoints: [], lost: [], replacedAt: null, before: null, now: null };
+      known = {
+        image: new SemisyncImage(),
+        checkpoints: [],
+        lost: [],
+        ballot: 0,
+        replacedAt: null,
+        before: null,
+        now: null,
+      };
       this.#processes.set(id, known);
     }
     return known;
@@ -162,8 +173,13 @@ export class Facts implements Observer {
     const known = this.of(process.id);
     known.lost.push(known.image);
     known.image = new SemisyncImage();
+    known.ballot = 0;
     known.before = null;
     known.now = null;
+  }
+
+  onFloor({ id }: SimProcess, { ballot }: RejoinFloor): void {
+    this.of(id).ballot = ballot;
   }
 
   onStarted(process: SimProcess, recovered: ReadonlyMap<GroupId, RecoveredGroup>): void {

@@ -99,6 +99,10 @@ export class Cluster {
     return this.#options.plan.engine;
   }
 
+  get knobs(): Plan['knobs'] {
+    return this.#options.plan.knobs;
+  }
+
   get isPlaced(): boolean {
     return this.#options.mixed.copies !== undefined;
   }
@@ -198,7 +202,7 @@ export class Cluster {
     )
       this.#upgradedAtMs = this.nowMs;
     const { served } = process;
-    if (served === null) return false;
+    if (served?.takesClients !== true) return false;
     const { isCreated } = this.#options.mixed;
     const front = new ApiFrontend({ served, isCreated, replicas: this.replicas.map(({ id }) => id) });
     return process.request(() => {

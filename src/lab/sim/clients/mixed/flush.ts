@@ -1,6 +1,7 @@
 import { isError } from '../../../../commands/replies.js';
 import type { SystemControl } from '../../../../replica/system-control.js';
 import { FlushCheck } from '../../checks/mixed/flush.js';
+import { flushedCopiesOf } from '../../plan/mixed-clients.js';
 import { chance, pick } from '../../plan/random.js';
 import { COLLECTION_CALLS, COLLECTION_TYPES, padded, partsOf, type Words } from '../collection-calls.js';
 import { TAGS, type ClientParts, type MixedClient } from './client.js';
@@ -59,7 +60,11 @@ export function flushClient(parts: ClientParts): MixedClient {
   return {
     async round() {
       if (partitions() === 0) {
-        const options = { engine: cluster.engine, partitions: 2, ...(cluster.isPlaced && { replicationFactor: 2 }) };
+        const options = {
+          engine: cluster.engine,
+          partitions: 2,
+          ...(cluster.isPlaced && { replicationFactor: flushedCopiesOf(cluster) }),
+        };
         return operate((system) => system.create(KEYSPACE, options));
       }
       if (partitions() < PARTITIONS_MAX && chance(prng, SPLIT_CHANCE)) operate((system) => system.split(KEYSPACE));

@@ -88,7 +88,7 @@ export class RedisConnection {
     const there = pipe(cluster, prng, (chunk) => this.#onServer((socket) => this.#deliver(socket, chunk)));
     this.#send = (bytes) => (this.#socket === null ? void early.push(bytes) : there(bytes));
     const accept = (): boolean => {
-      this.served = at.served;
+      this.served = at.served?.takesClients === true ? at.served : null;
       if (this.served === null) return false;
       this.#socket = new SimSocket(pipe(cluster, prng, (chunk) => cluster.guard(() => this.#onChunk(chunk))));
       this.#onServer((socket) => this.served?.redis.accept(socket));

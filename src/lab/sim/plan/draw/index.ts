@@ -7,6 +7,7 @@ import type { DrawOptions } from './options.js';
 import { withMixedWorkload } from './mixed.js';
 import { withPlacement } from './placed.js';
 import { drawRaftPlan } from './raft.js';
+import { asSmallCluster, withRepairs } from './repair.js';
 import { drawSemisyncPlan } from './semisync.js';
 import { createPrng } from '../../../../base/prng.js';
 
@@ -29,11 +30,12 @@ export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Pla
 
 function drawWorld(seed: number, options: DrawOptions): Plan {
   const drawn = withPace(DRAWS[options.engine ?? 'raft'](seed, options), seed);
-  if (options.mixed === true) return withMixedWorkload(drawn, seed, options);
+  if (options.mixed === true) return withRepairs(withMixedWorkload(drawn, seed, options), seed, options);
   const expiring = options.expiry === true ? withExpiry(drawn, seed) : drawn;
   const plan = options.transactions === true ? withTransactions(expiring, seed) : expiring;
   const { placed, regions, splits } = options;
-  if (placed === true || splits === true) return withPlacement(plan, seed, options);
+  if (placed === true || splits === true) return withRepairs(withPlacement(plan, seed, options), seed, options);
+  if (options.repair === true) return withRepairs(asSmallCluster(plan, seed, options), seed, options);
   return regions === undefined ? plan : { ...plan, knobs: { ...plan.knobs, regions } };
 }
 

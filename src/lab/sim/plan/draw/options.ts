@@ -18,6 +18,8 @@ export interface DrawOptions {
   readonly placed?: boolean | undefined;
   /** Whether placed partitions are split under load. */
   readonly splits?: boolean | undefined;
+  /** Whether the replicas repair lost and damaged disks. Alone, it selects a small world with little else. */
+  readonly repair?: boolean | undefined;
   /** Whether to run the mixed workload, which replaces all other clients. */
   readonly mixed?: boolean | undefined;
   /** The number of regions, to which replicas are assigned round-robin; none if undefined. */

@@ -10,7 +10,7 @@ import { drawNemeses } from './nemeses.js';
 import type { DrawOptions } from './options.js';
 import { electionSchedule } from './ordered.js';
 
-/** The fault classes of placed worlds; `membership` moves partitions. Disk loss is tested in single-group worlds. */
+/** The fault classes of placed worlds; `membership` moves partitions. `repair` is drawn separately. */
 const FAULTS: readonly FaultClass[] = [
   ...INHERITED,
   'partition',
@@ -57,7 +57,7 @@ function drawPlacement(prng: Prng, replicas: number, partitions: readonly number
 }
 
 /** Adapts a client to a partitioned keyspace, where all engines get the same requests. */
-function inPartitions(client: ClientPlan, { engine }: Plan): ClientPlan {
+export function inPartitions(client: ClientPlan, { engine }: Plan): ClientPlan {
   const { leaderless: _leaderless, semisync: _semisync, ...plain } = client;
   const isOrdered = engine === 'raft' || engine === 'semisync';
   return {

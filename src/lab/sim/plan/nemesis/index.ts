@@ -5,6 +5,7 @@ import { DISK_NEMESES, PROCESS_NEMESES } from './machine.js';
 import { MIXED_NEMESES } from './mixed.js';
 import { NETWORK_NEMESES } from './network.js';
 import { OPERATOR_NEMESES } from './operators.js';
+import { REPAIR_NEMESES } from './repair.js';
 import { SEMISYNC_NEMESES } from './semisync.js';
 import { REGION_NEMESES } from './region.js';
 import { SPLIT_NEMESES } from './split.js';
@@ -24,6 +25,7 @@ export const NEMESES: ReadonlyMap<string, Nemesis> = new Map(
     ...REGION_NEMESES,
     ...SPLIT_NEMESES,
     ...MIXED_NEMESES,
+    ...REPAIR_NEMESES,
   ].map((each) => [each.name, each]),
 );
 

@@ -1,6 +1,6 @@
-import type { ReplicaId } from '../../../../base/brand.js';
+import type { GroupId, ReplicaId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
-import type { CrashLoss, DiskFaults, LinkFaults, SimProcess, World } from '../../world/types.js';
+import type { CrashLoss, DamageTarget, DiskFaults, LinkFaults, SimProcess, World } from '../../world/types.js';
 import type { Scalar } from '../plan.js';
 import type { FaultClass } from '../faults.js';
 
@@ -18,7 +18,11 @@ export type Trigger =
   /** A snapshot has just become the checkpoint, and the log has not recorded that yet (rule S5). */
   | 'installed'
   /** The next step of a split has just been committed. */
-  | 'splitting';
+  | 'splitting'
+  /** A replica has just taken a durable step of its own repair. */
+  | 'repairing'
+  /** A replica has just sent a vote or a promise. */
+  | 'voted';
 
 /** The kind of forged message: a digest with an impossible clock, or a batch with an impossible counter. */
 export type Forgery = 'digest' | 'delta';
@@ -54,6 +58,8 @@ export interface Stage {
   readonly quorums?: QuorumOperator;
   /** The operator of placed partitions; absent in other worlds. */
   readonly placements?: PlacementOperator;
+  /** The disks of a world whose replicas repair themselves; absent in other worlds. */
+  readonly losses?: Losses | undefined;
   /** Drops the keyspace, and creates it again after `absentMs`. Only in the mixed workload. */
   recreate?(absentMs: number): void;
   /** Restarts a replica with the current release, unless it has that already. Only in the mixed workload. */
@@ -70,6 +76,30 @@ export interface Atlas {
    * as damaged until a later fsync succeeds. After a power loss before that, the operator replaces it.
    */
   loseSync(process: SimProcess, onLost: () => void): void;
+}
+
+/** Destroys data, and tracks what is not repaired yet, so that nemeses stay within what the cluster must survive. */
+export interface Losses {
+  /** The number of nemeses that have steps left, for which the fault phase is extended. */
+  scripts: number;
+  /** The groups of the clients' keyspace. */
+  groups(): readonly GroupId[];
+  holders(group: GroupId): readonly SimProcess[];
+  leader(group: GroupId): SimProcess | null;
+  /** Whether the replica has no damage, known or latent, and has rebuilt all that it lost. */
+  isWhole(process: SimProcess): boolean;
+  /** Whether the cluster must survive the loss of these replicas' copies of `group`; of all their data if it is null. */
+  mayLose(victims: readonly SimProcess[], group: GroupId | null): boolean;
+  /** Stops the replica, and gives it an empty disk. */
+  wipe(process: SimProcess, loss: CrashLoss, restartMs: number): void;
+  /** Stops the replica, and puts back the disk that the last wipe removed. */
+  giveBack(process: SimProcess, restartMs: number): void;
+  /** Damages a file; returns false if there is none. */
+  damage(process: SimProcess, target: DamageTarget, prng: Prng): boolean;
+  /** Wipes all replicas but `survivor`. The first of them gets its disk back after `durationMs`, or when faults end. */
+  wipeMajority(survivor: SimProcess, durationMs: number): void;
+  /** Declares that every copy of a group is damaged, so that the run has no liveness phase. */
+  giveUp(): void;
 }
 
 /** A simulated operator, who retries each request in the background until it succeeds or times out. */

@@ -64,11 +64,11 @@ function acknowledging({ checks }: ClientsOptions, at: SimProcess, request: Requ
   const keyspace = at.served?.keyspace(MIXED_KEYSPACE);
   if (request.type !== 'write' || keyspace === undefined) return () => undefined;
   const [key = ''] = keysOfCommand(request.command);
-  const wasHere = isServedHere(keyspace, key);
+  const wasHere = isServedHere(at, keyspace, key);
   return (answer) => {
     if (answer.type !== 'done' || answer.result === null || !hasChanged(answer.result)) return;
     const { dot, revision } = answer.result;
-    if (dot === undefined && !(wasHere && isServedHere(keyspace, key))) return;
+    if (dot === undefined && !(wasHere && isServedHere(at, keyspace, key))) return;
     const { partitions } = keyspace;
     const { observer } = checks.ofPartition(answer.history, partitions?.groups.length ?? 1, partitions?.of(key) ?? 0);
     observer.onAcknowledged?.(at, revision, dot);

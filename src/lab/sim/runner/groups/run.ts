@@ -5,12 +5,15 @@ import { CURRENT_RELEASE, RELEASES } from '../../../../base/releases.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 import { ClusterChecks } from '../../checks/placed/cluster-checks.js';
 import { RecordChecks } from '../../checks/placed/records.js';
+import { RepairChecks } from '../../checks/placed/repairs.js';
 import { VersionChecks } from '../../checks/placed/versions.js';
+import { flushedCopiesOf } from '../../plan/mixed-clients.js';
 import type { Plan } from '../../plan/plan.js';
 import { forwardTo } from '../../world/forward.js';
 import type { KeyspaceShape } from '../../world/group-names.js';
 import { createWorld } from '../../world/index.js';
 import { MIXED_KEYSPACE, type MixedKeyspace } from '../../world/options.js';
+import { hasSystemGroup } from '../../world/process-run.js';
 import { Violation, type Observer, type World } from '../../world/types.js';
 import type { RunOptions } from '../options.js';
 import { healOrdered, SETTLED_WITHIN_MS } from '../ordered.js';
@@ -23,6 +26,9 @@ import { mixedClients } from './mixed-clients.js';
 import { registerClients } from './register-clients.js';
 import { GroupsStage } from './stage.js';
 import { coreOf, KeyspaceView } from './view.js';
+
+/** The longest extension of the fault phase for nemeses that wait until an earlier loss is repaired. */
+const OVERTIME_MS = 3000;
 
 /** Assembles and drives one run of a world with a system group and a keyspace of several partitions. */
 export class GroupsRun implements EngineRun {
@@ -59,7 +65,7 @@ export class GroupsRun implements EngineRun {
       triggers.fire(trigger, assertDefined(world.processes.get(id), 'the process exists'));
     const checks = (this.#checks = new ClusterChecks({
       world,
-      shapes: [shape, flushedShapeOf(shape)],
+      shapes: [shape, flushedShapeOf(shape, plan)],
       records,
       engine: plan.engine,
       observerOf: (group) => new OrderedTriggers({ fire }, statistics, (at) => coreOf(at.memberOf(group))).observer,
@@ -73,6 +79,8 @@ export class GroupsRun implements EngineRun {
       process.install(RELEASES.find(({ name }) => name === plan.mixed?.releases?.[at]) ?? CURRENT_RELEASE);
     }
     statistics.upgrades = processes.filter(({ release }) => release !== CURRENT_RELEASE).length;
+    const { losses } = this.#stage;
+    if (losses !== undefined) late.push(new RepairChecks(world), losses.observer);
     late.push(checks.observer, new VersionChecks(processes), ...this.#clients.observers);
     options.onWorld?.(world);
   }
@@ -82,7 +90,10 @@ export class GroupsRun implements EngineRun {
     const [plan, run, stage, view, workload] = [this.#plan, this.#run, this.#stage, this.#view, this.#clients];
     const phase = { plan, world, stage, workload, run, options: this.#options, settledWithinMs: SETTLED_WITHIN_MS };
     await safetyPhase({ ...phase, isSettled: () => view.isServing });
+    if (stage.losses !== undefined) await run(world.time.nowMs + OVERTIME_MS, () => stage.losses?.scripts === 0);
     stage.end();
+    if (stage.losses?.isBeyondRepair === true) return;
+    stage.losses?.endOutage();
     for (const process of stage.members()) stage.upgrade(process, 0);
     healOrdered({ plan, world, stage, core: stage.members() }, () => 'dead');
     workload.heal();
@@ -91,16 +102,20 @@ export class GroupsRun implements EngineRun {
     await workload.finish();
     await this.#converge(); // Removing a key that expired meanwhile takes another entry.
     // Only current groups are checked, because splits and drops have retired the others.
-    for (const group of [SYSTEM_GROUP, ...view.groups]) this.#checks.of(group).atEnd(world);
+    for (const group of this.#groups) this.#checks.of(group).atEnd(world);
   }
 
   end(): void {}
+
+  get #groups(): readonly GroupId[] {
+    return hasSystemGroup(this.world.topology) ? [SYSTEM_GROUP, ...this.#view.groups] : this.#view.groups;
+  }
 
   /** Waits until moves and splits have finished and each group's replicas agree, at the newest level. Throws Violation. */
   async #converge(): Promise<void> {
     const view = this.#view;
     const apart = (): readonly GroupId[] =>
-      [SYSTEM_GROUP, ...view.groups].filter((group) => !view.agrees(group) || view.lagsInLevel(group));
+      this.#groups.filter((group) => !view.agrees(group) || view.lagsInLevel(group));
     const isDone = (): boolean => !view.moving && apart().length === 0;
     await this.#run(this.world.time.nowMs + this.#plan.livenessMs, isDone);
     if (isDone()) return;
@@ -114,21 +129,32 @@ export class GroupsRun implements EngineRun {
 function shapeOf({ mixed, placed }: Plan): KeyspaceShape {
   if (mixed !== undefined) return { name: MIXED_KEYSPACE, ...mixed };
   const { copies, partitions, perRegion, regions } = assertDefined(placed, 'the plan is mixed or placed');
-  return { name: 'default', isCreated: false, partitions, copies: perRegion ? copies * regions : copies };
+  return {
+    name: 'default',
+    isCreated: false,
+    partitions,
+    ...(copies !== undefined && { copies: perRegion ? copies * regions : copies }),
+  };
 }
 
 /** The keyspace that the `flush` client creates (clients/mixed/flush.ts). */
-function flushedShapeOf({ copies }: KeyspaceShape): KeyspaceShape {
-  return { name: 'flushed', isCreated: true, partitions: 2, ...(copies !== undefined && { copies: 2 }) };
+function flushedShapeOf({ copies }: KeyspaceShape, plan: Plan): KeyspaceShape {
+  return {
+    name: 'flushed',
+    isCreated: true,
+    partitions: 2,
+    ...(copies !== undefined && { copies: flushedCopiesOf(plan) }),
+  };
 }
 
-function keyspaceOf({ engine, mixed, semisync }: Plan): MixedKeyspace | undefined {
+function keyspaceOf({ engine, knobs, leaderless, mixed, semisync }: Plan): MixedKeyspace | undefined {
   if (mixed === undefined) return undefined;
   const { copies, isCreated, partitions } = mixed;
   const options = {
     engine,
     partitions,
     ...(copies !== undefined && { replicationFactor: copies }),
+    ...(knobs.repairs === true && leaderless !== undefined && { writes: 'quorum' }),
     ...(semisync !== undefined && { writeQuorum: semisync.writeQuorum, promotion: semisync.promotion }),
   };
   return { options, isCreated };

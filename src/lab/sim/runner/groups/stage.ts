@@ -9,6 +9,7 @@ import type { CrashLoss, SimProcess } from '../../world/types.js';
 import { DiskAtlas } from '../atlas.js';
 import { FaultStage, IDLE_OPERATOR, pickTarget, type FaultStageOptions } from '../fault-stage.js';
 import { Supervisor } from '../supervisor.js';
+import { DiskLosses } from './losses.js';
 import type { KeyspaceView } from './view.js';
 
 const POLL_MS = 50;
@@ -30,7 +31,7 @@ export interface GroupsStageOptions extends FaultStageOptions {
 
 /**
  * The stage of worlds with several groups, whose operator creates, splits, moves and drops the keyspace, and upgrades replicas. The target
- * "leader" is that of a random partition, and no disk is destroyed.
+ * "leader" is that of a random partition, and disks are destroyed only if the replicas repair them.
  */
 export class GroupsStage extends FaultStage implements Stage {
   readonly atlas: DiskAtlas;
@@ -45,6 +46,7 @@ export class GroupsStage extends FaultStage implements Stage {
     cancelSplit: () => this.#ask((system) => system.cancelSplit(this.#options.view.keyspace)),
   };
   readonly supervisor: Supervisor;
+  readonly losses: DiskLosses | undefined;
   readonly #options: GroupsStageOptions;
   /** The PRNG of creations and drops. */
   readonly #prng: Prng;
@@ -60,6 +62,8 @@ export class GroupsStage extends FaultStage implements Stage {
     this.#prng = options.prng.fork('keyspace');
     this.atlas = new DiskAtlas(options.statistics, () => false);
     this.supervisor = new Supervisor(options.world, options.statistics, this.atlas.isDamaged);
+    this.losses = options.plan.knobs.repairs === true ? new DiskLosses({ ...options, stage: this }) : undefined;
+    if (this.losses !== undefined) this.supervisor.mayStop = this.losses.isDamaged;
   }
 
   /** A description of the operator's unfinished work; null if there is none. */
@@ -67,6 +71,8 @@ export class GroupsStage extends FaultStage implements Stage {
     const { keyspace, view } = this.#options;
     const exists = view.record !== undefined && this.#historyToDrop === null && this.#underWay.length === 0;
     if (keyspace?.isCreated === true && !exists) return 'the keyspace is not created again';
+    const unrepaired = this.losses?.pending ?? null;
+    if (unrepaired !== null) return unrepaired;
     const { level } = CURRENT_RELEASE;
     const below = this.members().find(({ served }) => served?.level.current !== level);
     return below === undefined ? null : `${below.id} does not reach feature level ${level}`;

@@ -1,6 +1,7 @@
 import { assert } from '../../../../base/assert.js';
 import type { GroupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
+import { DATA_DIR } from '../../../../storage/data-directory.js';
 import type { SimulatedInode } from '../../../../storage/memory/simulated-file.js';
 import { SimulatedFileSystem, type Fault } from '../../../../storage/memory/simulated-file-system.js';
 import type { SpaceLeft } from '../../../../storage/disk-limits.js';
@@ -10,8 +11,9 @@ import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
 import { duration } from '../chance.js';
 import { EVENT } from '../event-kinds.js';
 import type { Machine } from '../machine.js';
-import type { CrashLoss, DiskFaults, SimDisk } from '../types.js';
+import type { CrashLoss, DamageTarget, DiskFaults, FileDamage, SimDisk } from '../types.js';
 import type { WorldTime } from '../virtual-time.js';
+import { damageFile } from './file-damage.js';
 import { LogWatcher, type Damage } from './log-watcher.js';
 
 const SECTOR_BYTES = 512;
@@ -25,8 +27,8 @@ export interface DiskOptions {
   readonly machine: Machine;
   readonly prng: Prng;
   readonly faults: DiskFaults;
-  /** The directory of the WAL segments. */
-  readonly logDir: string;
+  /** The replica's data directory. */
+  readonly dir: string;
   onDurable(records: readonly StoredRecord[]): void;
 }
 
@@ -38,7 +40,10 @@ export class Disk implements SimDisk {
   faultsInjected = 0;
   failedOperation: string | null = null;
   readonly #options: DiskOptions;
+  readonly #logDir: string;
   #watcher: LogWatcher;
+  /** What was durable on the disk that the last wipe removed. */
+  #former: SimulatedFileSystem | null = null;
   #failIn = 0;
   #fault: Fault = 'EIO';
   /** If set, the next fsync is dropped and this callback is called. */
@@ -57,6 +62,7 @@ export class Disk implements SimDisk {
 
   constructor(options: DiskOptions) {
     this.#options = options;
+    this.#logDir = `${options.dir}/${DATA_DIR.log}`;
     this.faults = options.faults;
     this.fs = this.#emptyFileSystem();
     this.#watcher = this.#newWatcher();
@@ -117,8 +123,7 @@ export class Disk implements SimDisk {
 
   rot(prng: Prng): boolean {
     assert(this.#options.machine.runId === 0, 'bits rot while the process is down');
-    const { logDir } = this.#options;
-    const files = [...this.fs.durable].filter(([path]) => path.startsWith(`${logDir}/segment-`));
+    const files = [...this.fs.durable].filter(([path]) => path.startsWith(`${this.#logDir}/segment-`));
     const used = files.map(([, file]) => ({ file, bytes: withoutTrailingZeros(file.content()).length }));
     const total = used.reduce((sum, { bytes }) => sum + bytes, 0);
     if (total === 0) return false;
@@ -132,6 +137,16 @@ export class Disk implements SimDisk {
       at -= bytes;
     }
     return false;
+  }
+
+  damage(prng: Prng, target: DamageTarget): FileDamage | null {
+    const { dir } = this.#options;
+    return damageFile({ dir, fs: () => this.fs, provenBytes: (file) => this.#watcher.provenBytes(file) }, target, prng);
+  }
+
+  /** Forgets the records of a log that the replica has set aside. */
+  forgetLog(): void {
+    this.#watcher = this.#newWatcher();
   }
 
   /** Called before a process opens its storage. `opened` or a crash follows. */
@@ -159,7 +174,16 @@ export class Disk implements SimDisk {
 
   wipe(): void {
     this.#restored = false;
+    this.#former = this.fs.crash({ survives: () => false });
     this.#begin(this.#emptyFileSystem());
+  }
+
+  giveBack(): boolean {
+    if (this.#former === null) return false;
+    this.#begin(this.#former);
+    this.#former = null;
+    this.#restored = true;
+    return true;
   }
 
   /** Switches to a new file system, dropping the old one's model and pending I/O. */
@@ -186,7 +210,7 @@ export class Disk implements SimDisk {
   }
 
   #newWatcher(): LogWatcher {
-    return new LogWatcher(this.#options.logDir, (records) => this.#options.onDurable(records));
+    return new LogWatcher(this.#logDir, (records) => this.#options.onDurable(records));
   }
 
   #emptyFileSystem(): SimulatedFileSystem {

@@ -86,6 +86,14 @@ export class LogWatcher {
     return `one bit flipped, and the log ends with record ${lastSeq}; later ones say that ${proven} was durable`;
   }
 
+  /** The length of the segment's records that later ones prove durable. Damage after them looks like a torn write. */
+  provenBytes(file: SimulatedInode): number {
+    const position = { offset: 0, salt: NO_SALT };
+    let bytes = 0;
+    for (const { seq } of unitsFrom(position, file.durableBytes)) if (seq <= this.#provenSeq) bytes = position.offset;
+    return bytes;
+  }
+
   #isSegment(path: string): boolean {
     return path.startsWith(this.#dir) && firstSeqOfName(path.slice(this.#dir.length + 1)) !== null;
   }
@@ -101,26 +109,40 @@ export class LogWatcher {
   }
 
   /** Yields the complete records after the segment's read position. */
-  *#unread(file: SimulatedInode, bytes: Buffer): Generator<{ readonly seq: number; readonly payload: Buffer }, void> {
+  *#unread(file: SimulatedInode, bytes: Buffer): Generator<Unit, void> {
     let position = this.#positions.get(file);
     if (position === undefined) {
       position = { offset: 0, salt: NO_SALT };
       this.#positions.set(file, position);
     }
-    for (;;) {
-      const { offset, salt } = position;
-      const header = readRecordHeader(bytes, offset, salt);
-      if (typeof header === 'string') return;
-      const from = offset + RECORD_HEADER_BYTES;
-      if (from + header.length > bytes.length) return;
-      const payload = bytes.subarray(from, from + header.length);
-      const crc = header.length === 0 ? header.headerCrc : crc32(payload, header.headerCrc);
-      if (crc !== header.payloadCrc) return;
-      if (offset === 0) position.salt = header.payloadCrc;
-      this.#provenSeq = Math.max(this.#provenSeq, header.durableSeq);
-      position.offset = from + header.length;
-      yield { seq: header.seq, payload };
+    for (const unit of unitsFrom(position, bytes)) {
+      this.#provenSeq = Math.max(this.#provenSeq, unit.provenSeq);
+      yield unit;
     }
+  }
+}
+
+interface Unit {
+  readonly seq: number;
+  /** The last record that was durable when this one was written. */
+  readonly provenSeq: number;
+  readonly payload: Buffer;
+}
+
+/** Yields the complete records after `position`, which it advances. */
+function* unitsFrom(position: Position, bytes: Buffer): Generator<Unit, void> {
+  for (;;) {
+    const { offset, salt } = position;
+    const header = readRecordHeader(bytes, offset, salt);
+    if (typeof header === 'string') return;
+    const from = offset + RECORD_HEADER_BYTES;
+    if (from + header.length > bytes.length) return;
+    const payload = bytes.subarray(from, from + header.length);
+    const crc = header.length === 0 ? header.headerCrc : crc32(payload, header.headerCrc);
+    if (crc !== header.payloadCrc) return;
+    if (offset === 0) position.salt = header.payloadCrc;
+    position.offset = from + header.length;
+    yield { seq: header.seq, provenSeq: header.durableSeq, payload };
   }
 }
 

@@ -1,0 +1,98 @@
+import { createPrng } from '../../../../base/prng.js';
+import type { PlacedKnobs } from '../../world/options.js';
+import { FAULT_CLASSES, type FaultClass } from '../faults.js';
+import type { Plan } from '../plan.js';
+import { chance, pick, weighted } from '../random.js';
+import { drawFaults } from './faults.js';
+import { INHERITED, Script, WEIGHTS, withGroups } from './groups.js';
+import { drawNemeses } from './nemeses.js';
+import type { DrawOptions } from './options.js';
+import { inPartitions } from './placed.js';
+
+/** The share of placed and mixed worlds whose disks are lost and damaged. */
+const SHARE = 1 / 3;
+/** The fewest copies of which a majority survives a lost disk. */
+const COPIES_MIN = 3;
+const FAULTS: readonly FaultClass[] = ['partition', 'crash', 'power', 'pause', 'checkpoint'];
+/** The time from the last action to the end of the fault phase, so that other faults meet the last rebuild. */
+const AFTERMATH_MS = 500;
+
+/** Values of this size do not fit into a manifest, so that there are tables to damage. */
+const PADDING_BYTES = 200;
+
+const REPAIR_WEIGHTS = [
+  ['lose-disk', 5],
+  ['lose-disks-in-turn', 3],
+  ['lose-disk-beside-laggard', 3],
+  ['return-directory', 4],
+  ['crash-in-rebuild', 5],
+  ['elect-in-rebuild', 4],
+  ['lose-voter', 3],
+  ['lose-counted-vote', 3],
+  ['lose-majority', 2],
+  ['damage', 12],
+  ['damage-groups', 2],
+  ['damage-two-copies', 2],
+  ['damage-all-copies', 1],
+] as const;
+
+/** The world of `--repair`: few replicas and groups, and a short fault phase. Drawn from a separate PRNG fork. */
+export function asSmallCluster(plan: Plan, seed: number, options: DrawOptions): Plan {
+  const prng = createPrng(seed).fork('small cluster');
+  const replicas = Math.max(COPIES_MIN, options.replicas ?? pick(prng, [3, 3, 3, 3, 4, 5, 5]));
+  // A leaderless cluster has a system group only if it places partitions.
+  const isPlaced = chance(prng, plan.leaderless === undefined ? 0.15 : 0.5);
+  const placed: PlacedKnobs = {
+    regions: 1,
+    partitions: pick(prng, [1, 1, 2]),
+    perRegion: false,
+    ...(isPlaced && { copies: prng.between(COPIES_MIN, replicas) }),
+  };
+  const without = FAULT_CLASSES.filter((each) => !FAULTS.includes(each));
+  const drawn = drawFaults(prng.fork('faults'), options.faults, { without });
+  const faults = [...drawn, ...INHERITED.filter((each) => plan.faults.includes(each))];
+  const schedule = { bursts: [2, 3], calmMs: plan.knobs.electionTimeoutMs[1], calms: [0, 1] };
+  const script = new Script(faults, drawNemeses(prng.fork('nemeses'), WEIGHTS, faults, schedule));
+  return {
+    ...withGroups(plan, replicas, script, 0),
+    placed,
+    // Few requests keep a run cheap, and the pauses between them make them last through the rebuilds.
+    clients: plan.clients.slice(0, 3).map((client) => ({
+      ...inPartitions(client, plan),
+      operations: 100,
+      paddingBytes: Math.max(client.paddingBytes, PADDING_BYTES),
+      thinkMeanMs: script.untilMs / 60,
+    })),
+  };
+}
+
+/** Turns on self-repair in some worlds with several groups, and adds its faults. Drawn from a separate PRNG fork. */
+export function withRepairs(plan: Plan, seed: number, options: DrawOptions): Plan {
+  const prng = createPrng(seed).fork('repair');
+  if (!(chance(prng, SHARE) || options.repair === true) || !options.faults.includes('repair')) return plan;
+  const script = new Script([...plan.faults, 'repair'], plan);
+  // Semisync members promise nothing while they are rebuilt, so two of three would leave the group without a leader.
+  const weights = REPAIR_WEIGHTS.filter(([name]) => name !== 'damage-two-copies' || plan.engine !== 'semisync');
+  for (let left = prng.between(2, 4); left > 0; left--) {
+    // Half of them strike amid other faults, splits and moves.
+    const near = plan.nemeses.length > 0 && chance(prng, 0.5) ? pick(prng, plan.nemeses).atMs : null;
+    const atMs = near === null ? prng.between(0, plan.safetyMs) : Math.max(0, near + prng.between(-150, 50));
+    script.add(prng, weighted(prng, weights), atMs);
+  }
+  for (const { atMs, nemesis } of plan.nemeses)
+    if (nemesis === 'split' && chance(prng, 0.5)) script.add(prng, 'lose-disks-in-split', atMs);
+  const { mixed, placed } = plan;
+  return {
+    ...withGroups(plan, plan.replicas, script, AFTERMATH_MS),
+    knobs: { ...plan.knobs, repairs: true },
+    ...(placed !== undefined && { placed: withEnoughCopies(placed) }),
+    ...(mixed?.copies !== undefined && { mixed: { ...mixed, copies: COPIES_MIN } }),
+  };
+}
+
+function withEnoughCopies(placed: PlacedKnobs): PlacedKnobs {
+  const { copies = COPIES_MIN, perRegion, regions } = placed;
+  return copies * (perRegion ? regions : 1) >= COPIES_MIN
+    ? placed
+    : { ...placed, copies: COPIES_MIN, perRegion: false };
+}

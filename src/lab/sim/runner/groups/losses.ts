@@ -1,0 +1,259 @@
+import type { GroupId } from '../../../../base/brand.js';
+import { covers } from '../../../../base/dot.js';
+import type { Prng } from '../../../../base/prng.js';
+import { REPAIR_LEVEL } from '../../../../kv/feature-level.js';
+import { REPLACEMENTS_MAX } from '../../../../replica/control/repair/incarnations.js';
+import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
+import { isLeaderless } from '../../../../replica/groups/any-member.js';
+import type { Losses, Stage } from '../../plan/nemesis/stage.js';
+import type { Plan } from '../../plan/plan.js';
+import { Violation, type CrashLoss, type DamageTarget, type Observer, type SimProcess } from '../../world/types.js';
+import type { Statistics } from '../statistics.js';
+import type { Triggers } from '../triggers.js';
+import { coreOf, type KeyspaceView } from './view.js';
+
+/** The time within which the scrubber notices a deleted file. */
+const NOTICE_MS = 3000;
+
+export interface DiskLossesOptions {
+  readonly plan: Plan;
+  readonly stage: Pick<Stage, 'after' | 'crash' | 'members' | 'world'>;
+  readonly view: KeyspaceView;
+  readonly statistics: Statistics;
+  readonly triggers: Pick<Triggers, 'fire'>;
+}
+
+/** Data that a replica has lost or may yet find damaged. */
+interface Loss {
+  readonly process: SimProcess;
+  /** Null if the whole directory is at stake. */
+  readonly group: GroupId | null;
+  /** True while the replica may not know of the loss. */
+  isLatent(): boolean;
+}
+
+/** A cluster in which only one replica has its data. */
+interface Outage {
+  readonly survivor: SimProcess;
+  readonly folder: string | null;
+  readonly wiped: readonly SimProcess[];
+  /** The highest index of each group in any log when the disks were lost. */
+  readonly ends: ReadonlyMap<GroupId, number>;
+}
+
+/** The disks of a world with self-repair. It allows one unrepaired loss per group, unless a nemesis names more victims. */
+export class DiskLosses implements Losses {
+  scripts = 0;
+  /** True if every copy of a group was damaged. */
+  isBeyondRepair = false;
+  readonly #options: DiskLossesOptions;
+  #losses: readonly Loss[] = [];
+  /** The directories that each replica may have lost, of which the cluster replaces only a few per hour. */
+  readonly #replacements = new Map<SimProcess, number>();
+  #outage: Outage | null = null;
+  #hasRepairLevel = false;
+
+  constructor(options: DiskLossesOptions) {
+    this.#options = options;
+  }
+
+  get observer(): Observer {
+    const {
+      statistics: { repair },
+      triggers,
+    } = this.#options;
+    const onStep = (process: SimProcess): void => {
+      if (process.repair.rebuildsAll || Object.keys(process.repair.groups).length > 0)
+        triggers.fire('repairing', process);
+    };
+    return {
+      onStarted: (process) =>
+        this.#losses.some((loss) => loss.process === process) && triggers.fire('repairing', process),
+      onRepair: (process) => {
+        repair.replacements = Math.max(repair.replacements, process.repair.incarnations.epoch);
+        onStep(process);
+      },
+      onCheckpoint: onStep,
+      onSetAside: () => repair.groupsSetAside++,
+      onMessage: (process, _group, message) => {
+        const isVote =
+          message.type === 'voteResponse' ? !message.preVote : message.type === 'promiseResponse' && !message.ask;
+        if (isVote) triggers.fire('voted', process);
+      },
+      onTurn: (process) => this.#outage !== null && checkOutage(this.#outage, process),
+    };
+  }
+
+  groups(): readonly GroupId[] {
+    return this.#options.view.groups;
+  }
+
+  holders(group: GroupId): readonly SimProcess[] {
+    return this.#options.view.holders(group);
+  }
+
+  leader(group: GroupId): SimProcess | null {
+    return this.#options.view.leader(group);
+  }
+
+  get #unrepaired(): readonly Loss[] {
+    return (this.#losses = this.#losses.filter((loss) => loss.isLatent() || !reportsWhole(loss.process)));
+  }
+
+  isWhole(process: SimProcess): boolean {
+    return this.#unrepaired.every((loss) => loss.process !== process);
+  }
+
+  /** Whether the replica may stop because of damage. */
+  readonly isDamaged = (process: SimProcess): boolean => this.#losses.some((loss) => loss.process === process);
+
+  mayLose(victims: readonly SimProcess[], group: GroupId | null): boolean {
+    const { plan, stage, view } = this.#options;
+    this.#hasRepairLevel ||= stage.members().every(({ served }) => (served?.level.current ?? 0) >= REPAIR_LEVEL);
+    if (!this.#hasRepairLevel || this.#outage !== null || this.isBeyondRepair) return false;
+    if (group === null && victims.some((each) => (this.#replacements.get(each) ?? 0) >= REPLACEMENTS_MAX - 1))
+      return false;
+    // The mixed clients expect to keep even the unacknowledged writes that they have read.
+    const keepsAll = plan.mixed !== undefined && plan.leaderless !== undefined;
+    if (keepsAll && !victims.every((each) => this.#isCopied(each))) return false;
+    const isApart = (other: GroupId | null): boolean =>
+      group !== null &&
+      other !== null &&
+      other !== group &&
+      !view.splitting &&
+      [group, other].every((each) => view.groups.includes(each));
+    return this.#unrepaired.every(
+      (loss) => (victims.length === 1 && loss.process === victims[0]) || isApart(loss.group),
+    );
+  }
+
+  /** Whether other replicas have applied all leaderless writes that this one has. */
+  #isCopied(process: SimProcess): boolean {
+    const { stage, view } = this.#options;
+    const vectorOf = (each: SimProcess, group: GroupId) => {
+      const member = each.memberOf(group);
+      return member !== null && isLeaderless(member) ? member.kv.vector : new Map();
+    };
+    const others = stage.members().filter((each) => each !== process);
+    return (
+      process.state === 'running' &&
+      !view.splitting &&
+      view.groups.every((group) =>
+        [...vectorOf(process, group)].every(([origin, seq]) =>
+          others.some((each) => covers(vectorOf(each, group), { origin, seq })),
+        ),
+      )
+    );
+  }
+
+  #add(process: SimProcess, group: GroupId | null, isLatent: () => boolean = () => false): void {
+    this.#losses = [...this.#losses, { process, group, isLatent }];
+    if (group === null) this.#replacements.set(process, (this.#replacements.get(process) ?? 0) + 1);
+  }
+
+  wipe(process: SimProcess, loss: CrashLoss, restartMs: number): void {
+    this.#options.stage.crash(process, loss, restartMs);
+    this.#options.statistics.repair.wipes++;
+    process.wipe();
+    this.#add(process, null);
+  }
+
+  giveBack(process: SimProcess, restartMs: number): void {
+    const { stage, statistics } = this.#options;
+    stage.crash(process, 'nothing', restartMs);
+    if (!process.giveBack()) return;
+    statistics.repair.returns++;
+    const { folder } = process;
+    // Its retirement may be in a log, and not yet committed.
+    this.#add(process, null, () => process.folder === folder && !this.#options.view.agrees(SYSTEM_GROUP));
+  }
+
+  damage(process: SimProcess, target: DamageTarget, prng: Prng): boolean {
+    const damage = process.disk.damage(prng, target);
+    if (damage === null) return false;
+    this.#options.statistics.repair.damagedFiles++;
+    const { served } = process;
+    const isOfGroup = (target.file === 'table' || target.file === 'manifest') && target.group !== SYSTEM_GROUP;
+    const { time } = this.#options.stage.world;
+    const noticedAtMs = time.nowMs + NOTICE_MS;
+    const isUnnoticed = (): boolean =>
+      target.how === 'delete' &&
+      served !== null &&
+      process.served === served &&
+      (time.nowMs < noticedAtMs || served.scrubber?.damagedSegments !== 0);
+    this.#add(process, isOfGroup ? target.group : null, () => damage.remains() || isUnnoticed());
+    return true;
+  }
+
+  wipeMajority(survivor: SimProcess, durationMs: number): void {
+    const { stage, statistics, view } = this.#options;
+    const endOf = (group: GroupId): number =>
+      Math.max(
+        ...stage
+          .members()
+          .map((each) => (each.served === null ? Infinity : (coreOf(each.memberOf(group))?.lastIndex ?? 0))),
+      );
+    const ends = new Map([SYSTEM_GROUP, ...view.groups].map((group) => [group, endOf(group)]));
+    const wiped = stage.members().filter((each) => each !== survivor);
+    for (const process of wiped) this.wipe(process, 'nothing', 2);
+    statistics.repair.outages++;
+    this.#outage = { survivor, folder: survivor.folder, wiped, ends };
+    stage.after(durationMs, () => this.endOutage());
+  }
+
+  /** Gives one of the two wiped replicas its disk back. */
+  endOutage(): void {
+    const [first] = this.#outage?.wiped ?? [];
+    this.#outage = null;
+    if (first !== undefined) this.giveBack(first, 2);
+  }
+
+  giveUp(): void {
+    this.isBeyondRepair = true;
+    this.#options.statistics.repair.beyondRepair++;
+  }
+
+  /** A description of a replica that is not whole; null if all are. */
+  get pending(): string | null {
+    const [loss] = this.#unrepaired;
+    const process = loss?.process ?? this.#options.stage.members().find((each) => !reportsWhole(each));
+    if (process === undefined) return null;
+    const { failure, id, served, state } = process;
+    const latent = loss?.isLatent() === true ? ', with latent damage' : '';
+    return `${id} (${state}${latent}, ${JSON.stringify(served?.repair.status() ?? failure)}) does not become whole`;
+  }
+}
+
+/** Whether the replica would pass its readiness check, as far as lost data is concerned. */
+function reportsWhole(process: SimProcess): boolean {
+  const { served } = process;
+  if (served === null || !served.admission.open) return false;
+  const { damaged, rebuilding } = served.repair.status();
+  return (
+    damaged.length === 0 &&
+    rebuilding.length === 0 &&
+    !process.repair.rebuildsAll &&
+    [...served.members.values()].every((member) => !isLeaderless(member) || member.caughtUp)
+  );
+}
+
+/** Checks that nothing happens without a majority of intact replicas. */
+function checkOutage({ ends, folder, survivor, wiped }: Outage, process: SimProcess): void {
+  const { id, repair, served } = process;
+  if (wiped.includes(process) && served?.admission.open === true) {
+    throw new Violation(
+      'no-second-cluster',
+      `${id} takes part with an empty disk, although only ${survivor.id} has its data`,
+    );
+  }
+  if (process !== survivor) return;
+  if (process.folder !== folder || repair.abandoned !== undefined)
+    throw new Violation('last-copy-kept', `${id} sets aside the only intact data directory`);
+  for (const [group, end] of ends) {
+    if ((coreOf(process.memberOf(group))?.commitIndex ?? 0) <= end) continue;
+    throw new Violation(
+      'quorum-before-commit',
+      `${id} commits a new entry of ${group}, although its peers have lost their disks`,
+    );
+  }
+}

@@ -1,0 +1,53 @@
+import { basename, dirname } from 'node:path';
+import type { Prng } from '../../../../base/prng.js';
+import { groupAt } from '../../../../storage/checkpoint-directory.js';
+import { DATA_DIR } from '../../../../storage/data-directory.js';
+import { IDENTITY_FILE } from '../../../../storage/identity.js';
+import type { SimulatedFileSystem } from '../../../../storage/memory/simulated-file-system.js';
+import type { SimulatedInode } from '../../../../storage/memory/simulated-file.js';
+import { MANIFEST_NAME } from '../../../../storage/runs/table.js';
+import { firstSeqOfName } from '../../../../storage/wal/format.js';
+import { partitionOfGroup } from '../group-names.js';
+import type { DamageTarget, FileDamage } from '../types.js';
+
+export interface DamagedDisk {
+  readonly dir: string;
+  /** The current file system, which each crash replaces. */
+  fs(): SimulatedFileSystem;
+  provenBytes(segment: SimulatedInode): number;
+}
+
+/** Flips a bit in a durable file, or deletes it. Returns null if there is no such file. */
+export function damageFile(disk: DamagedDisk, target: DamageTarget, prng: Prng): FileDamage | null {
+  const fs = disk.fs();
+  const files = [...fs.durable]
+    .filter(([path]) => isTarget(disk.dir, path, target) && fs.existsSync(path))
+    .map(([path, file]) => ({
+      path,
+      file,
+      bytes: target.file === 'segment' ? disk.provenBytes(file) : file.durableBytes.length,
+    }))
+    .filter(({ bytes, file, path }) => bytes > 0 && fs.content(path).equals(file.content()));
+  const chosen = files[prng.between(0, Math.max(0, files.length - 1))];
+  if (chosen === undefined) return null;
+  const { bytes, file, path } = chosen;
+  if (target.how === 'delete') {
+    fs.replace(path, null);
+    return { remains: () => false };
+  }
+  const at = prng.between(0, bytes - 1);
+  file.flipBit(at, prng.between(0, 7));
+  const damaged = file.content().subarray(0, bytes);
+  return { remains: () => disk.fs().existsSync(path) && disk.fs().content(path).subarray(0, bytes).equals(damaged) };
+}
+
+function isTarget(dir: string, path: string, { file, group }: DamageTarget): boolean {
+  const name = basename(path);
+  if (file === 'identity') return path === `${dir}/${IDENTITY_FILE}`;
+  if (file === 'segment') return dirname(path) === `${dir}/${DATA_DIR.log}` && firstSeqOfName(name) !== null;
+  if (dirname(dirname(path)) !== `${dir}/${DATA_DIR.checkpoint}`) return false;
+  return (
+    partitionOfGroup(groupAt(dirname(path))) === group &&
+    (file === 'manifest' ? name === MANIFEST_NAME : /^\d/.test(name))
+  );
+}

@@ -1,0 +1,74 @@
+import { LEADERLESS, repairing } from '../directed.js';
+import type { Mutant } from '../mutant.js';
+
+const PUTS = { put: 1, get: 0, append: 0, cas: 0, delete: 0, increment: 0 };
+const REPAIR = 'src/replica/control/repair';
+
+/** Bugs of self-repair. */
+export const REPAIR_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'empty-replica-votes',
+    title: 'a new incarnation votes before it knows its rejoin floor',
+    rule: 'M10',
+    repair: true,
+    by: ['votes-when-whole'],
+    plan: repairing([['elect-in-rebuild', { when: 'admitted', isOfSystem: false }]]),
+    edits: [{ file: `${REPAIR}/repair.js`, find: 'return this.#rebuilds.isSilent(member);', replace: 'return false;' }],
+  },
+  {
+    name: 'votes-below-floor',
+    title: 'a new incarnation votes before its log has reached its rejoin floor',
+    rule: 'M10',
+    repair: true,
+    by: ['votes-when-whole'],
+    plan: repairing([['elect-in-rebuild', { when: 'floor', isOfSystem: false }]]),
+    edits: [{ file: 'src/engines/raft/rejoin.js', find: 'state.options.hasLostVotes === true', replace: 'false' }],
+  },
+  {
+    name: 'retired-directory-votes',
+    title: 'a retired data directory that returns is admitted, and votes',
+    rule: 'M10',
+    repair: true,
+    by: ['votes-when-whole', 'retired-vote'],
+    plan: repairing([['return-directory', { target: 'follower', when: 'whole', elects: true }]], { everyMs: 2000 }),
+    edits: [
+      {
+        file: 'src/replica/control/peers.js',
+        find: 'return [current];',
+        replace: 'return [current, ...incarnations.replicas.flatMap(({ retired }) => retired)];',
+      },
+      { file: `${REPAIR}/replacer.js`, find: 'return this.#options.onRetired();', replace: 'return;' },
+    ],
+  },
+  {
+    name: 'retired-vote-counted',
+    title: 'a candidate keeps the vote of a data directory when it learns of its retirement',
+    rule: 'M10',
+    repair: true,
+    by: ['retired-vote'],
+    plan: repairing(['lose-counted-vote'], { replicas: 5, knobs: { electionTimeoutMs: [600, 1200] } }),
+    edits: [{ file: 'src/engines/raft/rejoin.js', find: 'state.votes.delete(peer);', replace: '' }],
+  },
+  {
+    name: 'whole-beside-laggard',
+    title: 'without a system group, an empty leaderless replica is whole once it has the writes of one peer',
+    rule: 'M10',
+    engine: 'lww',
+    repair: true,
+    by: ['acknowledged-present'],
+    plan: repairing([['lose-disk-beside-laggard', { lagMs: 400 }]], {
+      ...LEADERLESS,
+      client: { ...LEADERLESS.client, timeoutMs: 50 },
+    }),
+    edits: [{ file: `${REPAIR}/repair.js`, find: 'this.#rebuilds.add(group);', replace: '' }],
+  },
+  {
+    name: 'last-copy-set-aside',
+    title: 'a damaged copy is set aside although no peer has a sound one',
+    rule: 'none',
+    repair: true,
+    by: ['last-copy-kept'],
+    plan: repairing(['damage-all-copies'], { client: { keys: 200, paddingBytes: 400, thinkMeanMs: 10, mix: PUTS } }),
+    edits: [{ file: `${REPAIR}/damaged-copies.js`, find: '!mayGo(member, damage, nowMs)', replace: 'false' }],
+  },
+];

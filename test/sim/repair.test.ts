@@ -1,0 +1,51 @@
+import t from 'tap';
+import { SIMULATED_ENGINES } from '../../src/lab/sim/plan/plan.js';
+import { runPlan } from '../../src/lab/sim/run.js';
+import type { Observer } from '../../src/lab/sim/world/types.js';
+import { repairing, semisyncReading } from '../mutants/directed.js';
+import { above, busy, testWorlds } from './sweep.js';
+
+for (const engine of SIMULATED_ENGINES) {
+  const isOrdered = engine === 'raft' || engine === 'semisync';
+  testWorlds(
+    {
+      engine,
+      modes: ['repair'],
+      seeds: [1, 30],
+      common: (statistics) => {
+        const { damagedFiles, replacements, wipes } = statistics.repair;
+        return { ...busy(statistics, 20), ...above({ wipes, ...(isOrdered && { damagedFiles, replacements }) }) };
+      },
+      rare: ({ repair: { beyondRepair, groupsSetAside, outages, replacements, returns } }) =>
+        above({ beyondRepair, groupsSetAside, replacements, returns, ...(isOrdered && { outages }) }),
+    },
+    { engine, modes: ['splits', 'repair'], seeds: [0, 2] },
+    { engine, modes: ['mixed', 'repair'], seeds: [0, 2] },
+  );
+}
+
+t.test('a rebuild does not wait for the timeout of a snapshot that was sent to its silent member', async (t) => {
+  const plan = repairing([['lose-disks-in-turn', { count: 3 }]]);
+  const { statistics, violation } = await runPlan(plan);
+  t.same([violation, statistics.repair.wipes], [null, 3]);
+});
+
+t.test('a new incarnation does not rebuild the children that it has copied itself in a split', async (t) => {
+  const actions = [['lose-disks-in-split', { steps: 1, count: 1 }], 'split'] as const;
+  const plan = repairing(actions, { ...semisyncReading('strong'), clients: 0, everyMs: 1 });
+  const rebuilt = new Set<string>();
+  const observer: Observer = {
+    onMessage: (_process, group, { type }) => type === 'rebuildRequest' && rebuilt.add(group),
+  };
+  const { statistics, violation } = await runPlan(plan, { observers: [observer] });
+  t.same([violation, statistics.splits, [...rebuilt].sort()], [null, 1, ['default/0', '~system/0']]);
+});
+
+t.test('a replica whose system group has a damaged table becomes a new incarnation', async (t) => {
+  const damage = { target: 'follower', file: 'table', how: 'flip', restartAfterMs: 0, isOfSystem: true };
+  const placed = { regions: 1, partitions: 4, copies: 3, perRegion: false };
+  const { statistics, violation } = await runPlan(
+    repairing([['damage', damage]], { placed, clients: 0, livenessMs: 2000 }),
+  );
+  t.same([violation, statistics.repair.replacements], [null, 1]);
+});
