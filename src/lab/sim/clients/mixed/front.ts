@@ -5,7 +5,7 @@ import { LIMITS } from '../../../../base/limits.js';
 import { keysOfCall, keysOfCommand } from '../../../../commands/command-keys.js';
 import { isError } from '../../../../commands/replies.js';
 import { callNamed, CALLS, levelRefusal } from '../../../../commands/table.js';
-import { membershipsOf } from '../../../../replica/routing/keyspace-admin.js';
+import { holdersOf } from '../../../../replica/routing/keyspace-admin.js';
 import type { Change } from '../../../../state-machine/index.js';
 import { collectionLength } from '../../../../kv/collections/header.js';
 import { afterPrefix } from '../../../../kv/prefix.js';
@@ -127,8 +127,7 @@ function sinkOf(send: (message: WatchMessage) => void): WatchSink {
 
 /** The error for a watch that is not local. The real route redirects to a replica that holds all groups, if any. */
 function elsewhere(replicas: readonly ReplicaId[], groups: readonly Keyspace[]): KvorumError {
-  const holds = (id: ReplicaId): boolean =>
-    groups.every((group) => membershipsOf(group).latest.membership.voters.includes(id));
+  const holds = (id: ReplicaId): boolean => groups.every((group) => holdersOf(group).includes(id));
   return new KvorumError(replicas.some(holds) ? 'not_member' : 'crosses_partitions');
 }
 

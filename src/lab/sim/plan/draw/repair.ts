@@ -53,8 +53,13 @@ export function asSmallCluster(plan: Plan, seed: number, options: DrawOptions): 
   const faults = [...drawn, ...INHERITED.filter((each) => plan.faults.includes(each))];
   const schedule = { bursts: [2, 3], calmMs: plan.knobs.electionTimeoutMs[1], calms: [0, 1] };
   const script = new Script(faults, drawNemeses(prng.fork('nemeses'), WEIGHTS, faults, schedule));
+  const { semisync, ...grouped } = withGroups(plan, replicas, script, 0);
+  // A rebuild needs no operator even if promotion is manual, or the write quorum needs the lost follower.
+  const promotion = pick(prng, ['auto', 'auto', 'manual'] as const);
+  const settings = !isPlaced && { promotion, writeQuorum: pick(prng, [1, 1, 2, replicas - 1]) };
   return {
-    ...withGroups(plan, replicas, script, 0),
+    ...grouped,
+    ...(semisync !== undefined && { semisync: { ...semisync, ...settings } }),
     placed,
     // Few requests keep a run cheap, and the pauses between them make them last through the rebuilds.
     clients: plan.clients.slice(0, 3).map((client) => ({
@@ -83,7 +88,10 @@ export function withRepairs(plan: Plan, seed: number, options: DrawOptions): Pla
     if (nemesis === 'split' && chance(prng, 0.5)) script.add(prng, 'lose-disks-in-split', atMs);
   const { mixed, placed } = plan;
   return {
-    ...withGroups(plan, plan.replicas, script, AFTERMATH_MS),
+    ...plan,
+    faults: script.faults,
+    nemeses: script.actions.toSorted((one, other) => one.atMs - other.atMs),
+    safetyMs: plan.safetyMs + AFTERMATH_MS,
     knobs: { ...plan.knobs, repairs: true },
     ...(placed !== undefined && { placed: withEnoughCopies(placed) }),
     ...(mixed?.copies !== undefined && { mixed: { ...mixed, copies: COPIES_MIN } }),
