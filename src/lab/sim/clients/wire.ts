@@ -147,16 +147,13 @@ export class ClientWire {
 }
 
 /** True if the replica serves the key from its own member, without forwarding. */
-export function isServedHere({ served }: SimProcess, { can, partitions }: Keyspace, key: string): boolean {
-  if (
-    served !== null &&
-    (!served.admission.open || ![...served.members.keys()].every((group) => served.repair.serves(group)))
-  )
-    return false;
-  if (partitions === undefined) return true;
-  const partition = partitions.of(key);
-  if (!partitions.isHere(partition)) return false;
-  const leader = partitions.groups[partition]?.leader() ?? null;
+export function isServedHere({ served }: SimProcess, keyspace: Keyspace, key: string): boolean {
+  if (served === null) return true; // It has no router.
+  if (!served.admission.open || ![...served.members.keys()].every((group) => served.repair.serves(group))) return false;
+  const { can, partitions } = keyspace;
+  const partition = partitions?.of(key) ?? 0;
+  if (partitions?.isHere(partition) === false) return false;
+  const leader = (partitions?.groups[partition] ?? keyspace).leader();
   return !can.writeQuorum || leader === null || leader.isSelf;
 }
 

@@ -12,6 +12,7 @@ import { createLeaderlessChecks } from '../leaderless/index.js';
 import type { GroundTruth, KnownBatch } from '../leaderless/truth.js';
 import { createRaftChecks } from '../raft/index.js';
 import { createSemisyncChecks } from '../semisync/index.js';
+import { withRebuiltMembers } from './rebuilt-members.js';
 import { Scope } from './scope.js';
 
 export interface GroupChecksOptions {
@@ -56,7 +57,7 @@ export function createGroupChecks(options: GroupChecksOptions): GroupChecks {
   return {
     group,
     leaderless,
-    observer: scope.observe(forwardTo([...checks.observers, ...options.observers])),
+    observer: scope.observe(withRebuiltMembers(group, forwardTo([...checks.observers, ...options.observers]))),
     atEnd: (world) => {
       checks.atEnd(scope.worldOf(world));
       if (partition !== null) checkKeys(world, group, partition, options.holders());

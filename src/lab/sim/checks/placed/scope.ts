@@ -1,7 +1,6 @@
 import type { GroupId, ReplicaId } from '../../../../base/brand.js';
 import { isClientMessage } from '../../../../engines/messages.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
-import { isReset } from '../../../../storage/wal/unit-encoder.js';
 import { partitionOfGroup, stayOfLog } from '../../world/group-names.js';
 import type { Observer, SimProcess, World } from '../../world/types.js';
 
@@ -96,8 +95,6 @@ export class Scope {
     const present = new Set<ReplicaId>();
     /** The replicas that have ever had a member. */
     const begun = new Set<ReplicaId>();
-    /** The replicas whose member was set aside, while the records of its old log are still in flight. */
-    const resetting = new Set<ReplicaId>();
     const isPrepared = ({ id }: SimProcess): boolean => this.#isChild && !begun.has(id);
     const isOwn = (process: SimProcess, log: GroupId): boolean => {
       if (partitionOfGroup(log) !== this.#group) return false;
@@ -117,29 +114,14 @@ export class Scope {
       for (const each of [stays, present, begun]) each.delete(process.id);
       to.onWiped?.(this.of(process));
     };
-    const onRepair = (process: SimProcess): void => {
-      to.onRepair?.(this.of(process));
-      for (const [log, { floor }] of Object.entries(process.repair.groups)) {
-        if (floor !== undefined && partitionOfGroup(log as GroupId) === this.#group)
-          to.onFloor?.(this.of(process), floor);
-      }
-    };
     return {
+      ...this.#plainEvents(to, isOwn),
       onWiped,
       onRolledBack: (process) => {
         onWiped(process);
         to.onRolledBack?.(this.of(process));
       },
-      onRepair,
-      onSetAside: (process, log) => {
-        if (!isOwn(process, log)) return;
-        resetting.add(process.id);
-        to.onWiped?.(this.of(process));
-        to.onStarted?.(this.of(process), new Map());
-        onRepair(process);
-      },
       onStarted: (process, recovered) => {
-        resetting.delete(process.id);
         // After a restart the replica may not remember that it left, and resumes with its old data.
         stays.set(process.id, Math.floor(stays.get(process.id) ?? 0));
         for (const log of recovered.keys()) isOwn(process, log);
@@ -155,14 +137,7 @@ export class Scope {
           if (late.length > 0) to.onDurableLate?.(this.of(process), late);
           return;
         }
-        let own = records.filter(({ group }) => isOwn(process, group));
-        if (resetting.has(process.id)) {
-          const resetAt = own.findLastIndex(isReset);
-          to.onDurableLate?.(this.of(process), resetAt === -1 ? own : own.slice(0, resetAt));
-          if (resetAt === -1) return;
-          resetting.delete(process.id);
-          own = own.slice(resetAt + 1);
-        }
+        const own = records.filter(({ group }) => isOwn(process, group));
         if (own.length > 0) to.onDurable?.(this.of(process), own);
       },
       // A message names the later stay of its two ends, so it cannot identify the sender's.
@@ -170,23 +145,11 @@ export class Scope {
         if (isClientMessage(message) || partitionOfGroup(group) !== this.#group || hasLeft(process)) return;
         to.onMessage?.(this.of(process), this.#group, message);
       },
-      onApplied: (process, group, entry) => {
-        if (isOwn(process, group)) to.onApplied?.(this.of(process), this.#group, entry);
-      },
-      onDiscarded: (process, group, discarded) => {
-        if (isOwn(process, group)) to.onDiscarded?.(this.of(process), this.#group, discarded);
-      },
-      onDelivered: (process, group, batch) => {
-        if (isOwn(process, group)) to.onDelivered?.(this.of(process), this.#group, batch);
-      },
       onCheckpoint: (process, group, mark, installed, digest) => {
         if (!isOwn(process, group)) return;
         const isFirst = isPrepared(process) && process.memberOf(this.#group) === null;
         if (isFirst) to.onCheckpointFound?.(this.of(process), this.#group, mark);
         else to.onCheckpoint?.(this.of(process), this.#group, mark, installed, digest);
-      },
-      onCheckpointFound: (process, group, mark) => {
-        if (isOwn(process, group)) to.onCheckpointFound?.(this.of(process), this.#group, mark);
       },
       onTurn: (process) => {
         const member = process.memberOf(this.#group);
@@ -201,6 +164,28 @@ export class Scope {
         } else return;
         to.onTurn?.(this.of(process));
       },
+    };
+  }
+
+  /** Forwards the events that change nothing in what the scope tracks. */
+  #plainEvents(to: Observer, isOwn: (process: SimProcess, log: GroupId) => boolean): Observer {
+    return {
+      onApplied: (process, group, entry) => {
+        if (isOwn(process, group)) to.onApplied?.(this.of(process), this.#group, entry);
+      },
+      onDiscarded: (process, group, discarded) => {
+        if (isOwn(process, group)) to.onDiscarded?.(this.of(process), this.#group, discarded);
+      },
+      onDelivered: (process, group, batch) => {
+        if (isOwn(process, group)) to.onDelivered?.(this.of(process), this.#group, batch);
+      },
+      onCheckpointFound: (process, group, mark) => {
+        if (isOwn(process, group)) to.onCheckpointFound?.(this.of(process), this.#group, mark);
+      },
+      onSetAside: (process, group) => {
+        if (isOwn(process, group)) to.onSetAside?.(this.of(process), this.#group);
+      },
+      onRepair: (process) => to.onRepair?.(this.of(process)),
       onAcknowledged: (process, revision, dot) => to.onAcknowledged?.(this.of(process), revision, dot),
       onRead: (process, revision, floor) => to.onRead?.(this.of(process), revision, floor),
     };
