@@ -100,10 +100,9 @@ export class BusyClients {
     }).finally(() => client.close());
   }
 
-  /** Resolves to the errors and the wrong answers, once each client has made another whole round. */
-  async stop(): Promise<readonly string[]> {
+  /** Resolves once each client has made another whole round. */
+  async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.all(this.#running);
-    return this.wrong;
   }
 }

@@ -60,8 +60,8 @@ async function repairs(
   for (const copy of copies) await damaged.harm(copy, harm);
   await cluster.startAll();
   const clients = running ?? damaged.clients();
-  await rebuilt();
-  t.same(await clients.stop(), [], 'no error and no wrong answer');
+  await rebuilt().finally(() => clients.stop());
+  t.same(clients.wrong, [], 'no error and no wrong answer');
   for (const id of cluster.ids) {
     t.equal(await damaged.metric(id, 'kvorum_repair_groups'), 0, `all copies at ${id} are sound`);
     t.notMatch(cluster.process(id).stderr, /replica_failed/);

@@ -1,4 +1,4 @@
-import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, statSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Test } from 'tap';
 import { eventually, PATIENCE_MS } from '../eventually.js';
@@ -77,8 +77,7 @@ export class DamagedCluster {
   async flushed(copies: readonly Copy[]): Promise<void> {
     for (const copy of copies) {
       await eventually(`a table of ${copy.keyspace} at ${copy.id}`, PATIENCE_MS, async () => {
-        const [table] = this.#tablesOf(copy);
-        if (table !== undefined && readdirSync(dirname(table)).includes('MANIFEST')) return true;
+        if (this.#tablesOf(copy).some(isInManifest)) return true;
         await this.#put(copy.keyspace, `padding{${VICTIM}}`, '.'.repeat(30_000));
         return undefined;
       });
@@ -121,8 +120,14 @@ export class DamagedCluster {
     const expected = new Map<string, number>();
     for (const { id } of copies) expected.set(id, (expected.get(id) ?? (restarts ? 0 : await rebuiltAt(id))) + 1);
     return async () => {
-      for (const [id, count] of expected)
-        await eventually(`the rebuilds at ${id}`, PATIENCE_MS, async () => (await rebuiltAt(id)) >= count || undefined);
+      for (const [id, count] of expected) {
+        await eventually(`${count} rebuilds at ${id}`, PATIENCE_MS, async () => {
+          const rebuilt = await rebuiltAt(id);
+          if (rebuilt < count)
+            throw new Error(`${rebuilt} done, ${await this.metric(id, 'kvorum_repair_groups')} open`);
+          return true;
+        });
+      }
     };
   }
 
@@ -150,4 +155,10 @@ function flip(table: string): void {
   const file = openSync(table, 'r+');
   writeSync(file, Uint8Array.of((bytes[at] ?? 0) ^ 1), 0, 1, at);
   closeSync(file);
+}
+
+/** A table that is newer than the manifest belongs to a flush in progress, and a restart deletes it. */
+function isInManifest(table: string): boolean {
+  const manifest = statSync(join(dirname(table), 'MANIFEST'), { throwIfNoEntry: false });
+  return manifest !== undefined && manifest.mtimeMs >= statSync(table).mtimeMs;
 }

@@ -9,7 +9,7 @@ import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import { coreOf, isReplicated } from '../system/move-driver.js';
 import { SYSTEM_GROUP } from '../system/records.js';
-import { requestId, type RebuildsOptions } from './rebuilds.js';
+import { requestId, SUCCESSOR_MS, type RebuildsOptions } from './rebuilds.js';
 import { UnderRepair } from '../../damage-errors.js';
 
 /** The time for which requests in progress may finish on a damaged copy, after new ones have gone to other replicas. */
@@ -171,9 +171,8 @@ export class DamagedCopies {
     }
   }
 
-  #ask(member: AnyMember, { id, isStopped, leftMs, sound }: Damage, nowMs: number): void {
-    // A peer that cannot take over is not chosen for ever.
-    const successor = [...sound][this.#options.prng.between(0, Math.max(0, sound.size - 1))];
+  #ask(member: AnyMember, { foundMs, id, isStopped, leftMs, sound }: Damage, nowMs: number): void {
+    const successor = [...sound][Math.floor((nowMs - (leftMs ?? foundMs)) / SUCCESSOR_MS) % sound.size];
     const leads = !isStopped && !isLeaderless(member) && coreOf(member)?.role === 'leader';
     if (leads && member.engine === 'raft' && successor !== undefined)
       member.step({ type: 'transfer', target: successor });

@@ -19,6 +19,9 @@ import { preparedGroups, SYSTEM_GROUP } from '../system/records.js';
 import type { SystemGroup } from '../system/system-group.js';
 import { coreOf } from '../system/move-driver.js';
 
+/** How long one peer is asked to take over. A second one would depose it, but the first may be unable to. */
+export const SUCCESSOR_MS = 3000;
+
 /** The fields of a request that depend on the state of its sender. */
 export type RequestFields = Pick<RebuildRequest, 'handsOver' | 'id' | 'isDamaged' | 'lastIndex' | 'needsFloor'>;
 
@@ -45,8 +48,9 @@ interface Attempt {
   readonly sinceMs: number;
   /** What the peers have stated; recorded with the next check, and used only then. */
   stated: GroupRebuild;
-  /** The last peer that answered with a sound copy. */
+  /** A peer that has answered with a sound copy, and the time until which no other one replaces it. */
   successor: ReplicaId | null;
+  successorUntilMs: number;
   /** Leaderless groups: the first version vector that each peer has reported. */
   readonly vectors: Map<ReplicaId, readonly Dot[]>;
   /** The applied index that the checkpoint must reach; null until the member has caught up. */
@@ -174,7 +178,14 @@ export class Rebuilds {
     const known = this.#attempts.get(member);
     if (known !== undefined) return known;
     const { clock, prng } = this.#options;
-    const progress = { stated: {}, successor: null, vectors: new Map(), wholeAt: null, isCheckpointing: false };
+    const progress = {
+      stated: {},
+      successor: null,
+      successorUntilMs: 0,
+      vectors: new Map(),
+      wholeAt: null,
+      isCheckpointing: false,
+    };
     const attempt: Attempt = { id: requestId(prng), sinceMs: clock.monotonicMs(), ...progress };
     this.#attempts.set(member, attempt);
     return attempt;
@@ -189,7 +200,11 @@ export class Rebuilds {
     const { ballot, from, id, index, isSound, term, vector } = response;
     const attempt = this.#attempts.get(member);
     if (attempt?.id !== id) return;
-    if (isSound) attempt.successor = from;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (isSound && nowMs >= attempt.successorUntilMs) {
+      attempt.successor = from;
+      attempt.successorUntilMs = nowMs + SUCCESSOR_MS;
+    }
     if (isLeaderless(member)) {
       if (!attempt.vectors.has(from)) attempt.vectors.set(from, vector);
       return;
