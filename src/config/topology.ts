@@ -275,6 +275,8 @@ export interface ApiConfig {
 export interface RepairConfig {
   /** Whether an empty disk and damaged data are rebuilt from peers without an operator. */
   readonly auto: boolean;
+  /** The replacements of one replica within an hour after which it is held. No option: only the lab sets it. */
+  readonly replacementsMax?: number;
   /** The time without any link after which the partitions of a replica are copied elsewhere; 0 for never. */
   readonly deadAfterMs: number;
   /** The bytes per second at which the scrubber reads the data directory; 0 turns it off. */

@@ -59,6 +59,10 @@ class ReplicaThread {
     );
   }
 
+  get node(): Promise<ReplicaNode> {
+    return this.#starting;
+  }
+
   #send(message: ReplicaToHost): void {
     const port = this.#port;
     port.postMessage(message);
@@ -142,7 +146,7 @@ class ReplicaThread {
   }
 }
 
-export function startReplicaThread(port: MessagePort, start: ThreadStart): object {
+export function startReplicaThread(port: MessagePort, start: ThreadStart): { readonly node: Promise<ReplicaNode> } {
   return new ReplicaThread(port, start);
 }
 

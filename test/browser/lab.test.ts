@@ -160,8 +160,8 @@ t.test('the page of the lab', async (t) => {
   await page.getByRole('link', { name: 'Overview' }).click();
   await button(page, /^n1 Down/).waitFor();
   await page.getByRole('link', { name: 'Lab' }).click();
-  await press(page, 'Replace');
-  await card(page, 'Timeline').getByText('n1-2 has replaced n1 and votes').waitFor();
+  await press(page, 'Restart');
+  await card(page, 'Timeline').getByText('n1 is rebuilt from its peers, and votes again').waitFor();
   await press(page, 'Reset');
   await lab.until('cluster', ({ replicas }) => replicas[0]?.id === 'n1');
 

@@ -114,7 +114,7 @@ t.test('a lab on a real topology, controlled from a second terminal', async (t) 
     await lab.apply('wipe n2');
     t.same(readdirSync(join(lab.temporary, readdirSync(lab.temporary)[0] ?? '')).sort(), ['n1', 'n3']);
     await lab.apply('repair');
-    t.match((await lab.untilHealthy()).replicas[1], { name: 'n2', id: 'n2-2', http: second, clock_offset_ms: 0 });
+    t.match((await lab.untilHealthy()).replicas[1], { name: 'n2', id: 'n2', http: second, clock_offset_ms: 0 });
     for (const engine of ENGINES) await untilWritable(lab, engine, 'n2');
     t.match(
       await eventually(async () => {
@@ -122,7 +122,7 @@ t.test('a lab on a real topology, controlled from a second terminal', async (t) 
         return 'value' in read ? read : Promise.reject(new Error(JSON.stringify(read)));
       }),
       { value: 'yes' },
-      'the replacement has the data',
+      'the rebuilt replica has the data',
     );
     t.same(
       (await lab.brokenPromises()).filter(({ engine }) => engine === 'raft'),
@@ -209,13 +209,16 @@ if (IS_LONG) {
     t.same(await lab.brokenPromises(), []);
   });
 
-  t.test('a wiped replica that holds placed partitions is replaced', async (t) => {
+  t.test('a wiped replica that holds placed partitions is rebuilt', async (t) => {
     const topology = JSON.parse(threeReplicas()) as object;
     const keyspaces = { default: { engine: 'raft', partitions: 2, replicasPerRegion: 1 } };
     const lab = await RunningLab.start(t, JSON.stringify({ ...topology, keyspaces }));
     await lab.untilHealthy();
-    await lab.apply('wipe n1');
-    await lab.apply('restart n1');
-    t.equal((await lab.untilHealthy()).replicas[0]?.id, 'n1-2');
+    for (let round = 1; round <= 4; round++) {
+      await lab.apply('wipe n1');
+      await lab.apply('restart n1');
+      await lab.until('cluster', ({ replicas }) => replicas[0]?.state !== 'running');
+      t.match((await lab.untilHealthy()).replicas[0], { id: 'n1', detail: null }, `loss ${round} is not held`);
+    }
   });
 }

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { assertDefined } from '../../base/assert.js';
 import { parseGroupId } from '../../base/brand.js';
 import { systemClock } from '../../base/clock.js';
-import { KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { KvorumError } from '../../base/errors/error.js';
 import type { ReplicaConfig, Topology } from '../../config/topology.js';
 import {
   ORDERED_ENGINES,
@@ -16,28 +16,28 @@ import {
   type RoleDocument,
   type TimelineEntry,
 } from './documents.js';
+import { flipBit, repairProgress, type DiskFault } from './disk-faults.js';
 import type { Fault, Names } from './faults.js';
 import { HEALTHY_LINK, type LinkFaults } from './network.js';
-import { replaceMember } from './replacement.js';
 import { ReplicaProcess, type Conditions } from './replica-process.js';
 import { bodyOf, Requests, type Reply, type Request } from './requests.js';
 import { retry } from './retry.js';
-import { INITIAL_WRITE_QUORUM, keyspaceName, LOOPBACK, withReplacement, type PortAllocator } from './topology.js';
+import { INITIAL_WRITE_QUORUM, keyspaceName, LOOPBACK } from './topology.js';
 
 /** How long a transfer of leadership or a change of the write quorum is retried: several elections. */
 const OPERATION_MS = 10_000;
-const REPLACE_RETRY_MS = 500;
+const REPAIR_POLL_MS = 200;
 /** The time by which a client outwaits a replica's request timeout, so that it gets the replica's own error. */
 const ANSWER_SLACK_MS = 1000;
 
-/** A replica of the topology, across restarts and replacements. */
+/** A replica of the topology, across restarts. */
 interface Slot {
   readonly name: string;
-  config: ReplicaConfig;
+  readonly config: ReplicaConfig;
   process: ReplicaProcess | null;
   isWiped: boolean;
-  /** The ids of the wiped predecessors that may still be members. The replica is joining while there are any. */
-  wipedIds: string[];
+  /** The loss or damage that the replica has yet to repair. */
+  diskFault: DiskFault | null;
   clockOffsetMs: number;
   detail: string | null;
 }
@@ -45,7 +45,6 @@ interface Slot {
 export interface ClusterOptions {
   /** A topology from `labTopology`, whose data directory belongs to this cluster alone. */
   readonly topology: Topology;
-  readonly ports: PortAllocator;
   readonly onEvent: (entry: Omit<TimelineEntry, 'at_ms'>) => void;
 }
 
@@ -59,7 +58,7 @@ export class LabCluster {
   readonly #closing = new AbortController();
   /** The last announced leader of each engine, and the time since which the engine has had none. */
   readonly #announced = new Map<OrderedEngine, { readonly term: number; lostMs: number | null }>();
-  #topology: Topology;
+  readonly #topology: Topology;
   /** The tail of the queue that applies faults one at a time. */
   #applied: Promise<unknown> = Promise.resolve();
   #incarnation = Math.floor(systemClock.wallMs()) * 1000;
@@ -75,7 +74,7 @@ export class LabCluster {
       config,
       process: null,
       isWiped: false,
-      wipedIds: [],
+      diskFault: null,
       clockOffsetMs: 0,
       detail: null,
     }));
@@ -157,6 +156,9 @@ export class LabCluster {
         return this.#each(fault.replicas, 'paused', isPaused, async (slot) => slot.process?.resume());
       case 'wipe':
         await Promise.all(fault.replicas.map((name) => this.#wipe(this.#slot(name))));
+        return;
+      case 'corrupt':
+        for (const name of fault.replicas) await this.#corrupt(this.#slot(name));
         return;
       case 'restart':
         for (const name of fault.replicas) await this.#restart(this.#slot(name));
@@ -247,51 +249,40 @@ export class LabCluster {
   async #wipe(slot: Slot): Promise<void> {
     await this.#kill(slot);
     slot.isWiped = true;
+    slot.diskFault = null;
     slot.detail = null;
     await rm(join(this.#topology.dataDir, slot.config.id), { recursive: true, force: true });
   }
 
-  /** Restarts a replica. A wiped one has forgotten its votes (rule M4), so it returns as a new member with a new id. */
+  async #corrupt(slot: Slot): Promise<void> {
+    await slot.process?.checkpoint();
+    const file = await flipBit(join(this.#topology.dataDir, slot.config.id));
+    if (file === null) throw new KvorumError('bad_request', `${slot.name} has no table of ${keyspaceName('raft')} yet`);
+    void this.#followRepair(slot, { kind: 'corrupt', file });
+  }
+
   async #restart(slot: Slot): Promise<void> {
     await this.#kill(slot);
-    if (!slot.isWiped) return this.#spawn(slot);
-    const peer = await this.#options.ports.next();
-    this.#topology = withReplacement(this.#topology, slot.config, this.#unusedId(slot.name), peer);
-    slot.wipedIds.push(slot.config.id);
-    slot.config = assertDefined(this.#topology.replicas.at(-1), 'the replacement is listed last');
-    slot.isWiped = false;
     this.#spawn(slot);
-    void this.#join(slot, slot.config);
+    if (slot.isWiped) void this.#followRepair(slot, { kind: 'wipe' });
+    slot.isWiped = false;
   }
 
-  #unusedId(name: string): string {
-    for (let generation = 2; ; generation++) {
-      const id = `${name.slice(0, 56)}-${generation}`;
-      if (!this.#topology.replicas.some((replica) => replica.id === id)) return id;
-    }
-  }
-
-  /** Makes a replacement a voter, through each running member in turn, for as long as it takes a majority to return. */
-  async #join(slot: Slot, config: ReplicaConfig): Promise<void> {
-    const isCurrent = (): boolean => slot.config === config && !slot.isWiped && !this.#closing.signal.aborted;
-    for (let attempt = 0; isCurrent(); attempt++) {
-      const members = this.#slots.filter((each) => stateOf(each) === 'running');
-      const via = members[attempt % members.length];
-      try {
-        if (via === undefined) throw new KvorumError('no_leader', 'No member is running');
-        await replaceMember((request) => this.send(via.name, request), [...slot.wipedIds], config);
-        if (!isCurrent()) return;
-        this.#options.onEvent({
-          kind: 'replica',
-          text: `${config.id} has replaced ${slot.wipedIds.join(', ')} and votes`,
-        });
-        slot.wipedIds = [];
-        slot.detail = null;
-        return;
-      } catch (error) {
-        if (isCurrent()) slot.detail = toKvorumError(error).message;
-      }
-      await sleep(REPLACE_RETRY_MS, undefined, { ref: false });
+  /** Shows the progress of a repair, which the replicas carry out by themselves. */
+  async #followRepair(slot: Slot, fault: DiskFault): Promise<void> {
+    slot.diskFault = fault;
+    const isCurrent = (): boolean => slot.diskFault === fault && !this.#closing.signal.aborted;
+    for (; isCurrent(); await sleep(REPAIR_POLL_MS, undefined, { ref: false })) {
+      const { process } = slot;
+      if (process?.isListening !== true || process.isPaused) continue;
+      const progress = repairProgress(fault, await this.send(slot.name, { method: 'GET', path: '/status' }));
+      if (!isCurrent() || slot.process !== process) continue;
+      slot.detail = progress;
+      if (progress !== null) continue;
+      slot.diskFault = null;
+      const text =
+        fault.kind === 'wipe' ? 'is rebuilt from its peers, and votes again' : 'has replaced its damaged data';
+      this.#options.onEvent({ kind: 'replica', text: `${slot.name} ${text}` });
     }
   }
 
@@ -368,11 +359,11 @@ function portOf({ config }: Slot, kind: 'http' | 'redis' | 'peer'): number {
   return assertDefined(config[kind], 'a replica of the lab has all three ports').listen.port;
 }
 
-function stateOf({ isWiped, process, wipedIds }: Slot): ReplicaState {
+function stateOf({ diskFault, isWiped, process }: Slot): ReplicaState {
   if (process === null) return isWiped ? 'wiped' : 'killed';
   if (process.isPaused) return 'paused';
   if (!process.isListening) return 'starting';
-  return wipedIds.length > 0 ? 'joining' : 'running';
+  return diskFault?.kind === 'wipe' ? 'joining' : 'running';
 }
 
 function roleOf({ process }: Slot, engine: OrderedEngine): RoleDocument | null {
@@ -389,7 +380,7 @@ function replicaDocument(slot: Slot): ReplicaDocument {
     id: slot.config.id,
     region: slot.config.region,
     state: stateOf(slot),
-    detail: slot.detail,
+    detail: slot.detail ?? (slot.diskFault === null ? null : 'its data awaits repair'),
     http: `http://${LOOPBACK}:${portOf(slot, 'http')}`,
     redis: `${LOOPBACK}:${portOf(slot, 'redis')}`,
     clock_offset_ms: slot.clockOffsetMs,

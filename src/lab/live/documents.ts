@@ -10,17 +10,17 @@ export type OrderedEngine = (typeof ORDERED_ENGINES)[number];
 export const PROPERTIES = ['linearizable', 'causal', 'converged'] as const;
 export type Property = (typeof PROPERTIES)[number];
 
-/** `joining` is the running replacement of a wiped replica, until the cluster has made it a voter. */
+/** `joining` is a wiped replica that runs again, until it has been rebuilt. */
 export type ReplicaState = 'starting' | 'running' | 'joining' | 'paused' | 'killed' | 'wiped';
 
 export interface ReplicaDocument {
   /** The name by which faults address the replica: its id in the topology. */
   readonly name: string;
-  /** The current replica id, which changes when a wiped replica is replaced. */
+  /** The replica's id, which equals its name. */
   readonly id: string;
   readonly region: string | null;
   readonly state: ReplicaState;
-  /** Why the replica ended by itself, or what its replacement waits for. */
+  /** Why the replica ended by itself, or the progress of its repair. */
   readonly detail: string | null;
   readonly http: string;
   readonly redis: string;

@@ -17,8 +17,9 @@ export const VERBS = {
   kill: { usage: '<replicas>', help: 'End the process with SIGKILL; the data directory stays' },
   pause: { usage: '<replicas>', help: 'Freeze the process; its connections stay open' },
   resume: { usage: '<replicas>', help: 'Continue a paused replica' },
-  restart: { usage: '<replicas>', help: 'Start a replica again; a wiped one is replaced by a new member' },
+  restart: { usage: '<replicas>', help: 'Start a replica again; a wiped one is rebuilt from its peers' },
   wipe: { usage: '<replicas>', help: 'Kill the process and delete its data directory' },
+  corrupt: { usage: '<replicas>', help: 'Flip a bit in the stored data of the raft keyspace' },
   partition: { usage: '<replicas> [others]', help: 'Cut the links to the others (default: to all other replicas)' },
   delay: { usage: '<replicas> [others] <ms>', help: 'Delay the links to the others, each way' },
   drop: { usage: '<replicas> [others] <percent>', help: 'Lose packets on the links to the others' },
@@ -35,7 +36,7 @@ export type Verb = keyof typeof VERBS;
 export type Names = readonly string[];
 
 export type Fault =
-  | { readonly verb: 'kill' | 'pause' | 'resume' | 'restart' | 'wipe'; readonly replicas: Names }
+  | { readonly verb: 'kill' | 'pause' | 'resume' | 'restart' | 'wipe' | 'corrupt'; readonly replicas: Names }
   | { readonly verb: 'partition' | 'heal'; readonly replicas: Names; readonly others: Names | null }
   | { readonly verb: 'heal' }
   | {
@@ -73,6 +74,7 @@ export function parseFault(text: string, targets: Targets): Fault {
     case 'resume':
     case 'restart':
     case 'wipe':
+    case 'corrupt':
       return { verb, replicas: namesOf(first, targets) };
     case 'partition':
     case 'heal':

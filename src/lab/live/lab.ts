@@ -42,7 +42,6 @@ export class Lab implements Stage {
   readonly send: Send = (replica, request) => this.#cluster.send(replica, request);
   readonly scenarios: ShippedScenarios;
   readonly #topology: Topology;
-  readonly #ports: PortAllocator;
   readonly #timeline = new Timeline(this.clock);
   readonly #engines: readonly { readonly engine: Engine; readonly rounds: Rounds; readonly load: Load }[];
   readonly #stopTimers: readonly (() => void)[];
@@ -62,17 +61,15 @@ export class Lab implements Stage {
   static async start({ port, scenarioDirectory, topology }: LabOptions): Promise<Lab> {
     const directory = await mkdtemp(join(tmpdir(), 'kvorum-lab-'));
     try {
-      const ports = new PortAllocator(port);
-      return new Lab(await labTopology(topology, directory, ports), ports, scenarioDirectory);
+      return new Lab(await labTopology(topology, directory, new PortAllocator(port)), scenarioDirectory);
     } catch (error) {
       await rm(directory, { recursive: true, force: true });
       throw error;
     }
   }
 
-  private constructor(topology: Topology, ports: PortAllocator, scenarioDirectory: string) {
+  private constructor(topology: Topology, scenarioDirectory: string) {
     this.#topology = topology;
-    this.#ports = ports;
     const replicas = topology.replicas.map(({ id, region }) => ({ name: id, region }));
     this.scenarios = new ShippedScenarios(scenarioDirectory, replicas);
     const { clock, send } = this;
@@ -175,7 +172,7 @@ export class Lab implements Stage {
 
   #newCluster(): LabCluster {
     const onEvent = this.#timeline.add.bind(this.#timeline);
-    return new LabCluster({ topology: this.#topology, ports: this.#ports, onEvent });
+    return new LabCluster({ topology: this.#topology, onEvent });
   }
 
   #step(): void {

@@ -9,6 +9,7 @@ import { runBundle } from '../../host/bundle.js';
 import type { ReplicaStart, ReplicaToHost } from '../../host/messages.js';
 import type * as replicaThread from '../../host/replica-thread.js';
 import { sockets } from '../../transport/tcp/sockets.js';
+import { CORRUPTED_GROUP } from './disk-faults.js';
 import { FaultyNetwork } from './network.js';
 import type { Conditions, FromReplica, ToReplica } from './replica-process.js';
 
@@ -27,6 +28,7 @@ const network = new FaultyNetwork({
 let clockOffsetMs = 0;
 /** The lab's temporary directory; null before the start. */
 let labDirectory: string | null = null;
+let thread: ReturnType<typeof replicaThread.startReplicaThread> | null = null;
 
 // The offset applies to the whole process, as a wrong system clock would.
 const trueNow = Date.now.bind(Date);
@@ -53,7 +55,12 @@ function startReplica(start: ReplicaStart): void {
       send(left.message as ReplicaToHost);
     }
   });
-  startReplicaThread(port2, { ...start, network });
+  thread = startReplicaThread(port2, { ...start, network });
+}
+
+async function checkpoint(): Promise<void> {
+  const node = await thread?.node;
+  await node?.replica.members.get(CORRUPTED_GROUP)?.checkpointNow();
 }
 
 /**
@@ -86,6 +93,7 @@ process.on('disconnect', endOrphan);
 process.on('message', (message: ToReplica) => {
   if (message.type === 'start') startReplica(message.start);
   else if (message.type === 'pause') send({ type: 'done' }, pause);
+  else if (message.type === 'checkpoint') void Promise.allSettled([checkpoint()]).then(() => send({ type: 'done' }));
   else {
     setConditions(message.conditions);
     send({ type: 'done' });

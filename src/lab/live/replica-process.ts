@@ -11,9 +11,10 @@ export interface Conditions {
 export type ToReplica =
   | { readonly type: 'start'; readonly start: ReplicaStart }
   | { readonly type: 'conditions'; readonly conditions: Conditions }
+  | { readonly type: 'checkpoint' }
   | { readonly type: 'pause' };
 
-/** `done` acknowledges the oldest unacknowledged `conditions` or `pause`. */
+/** `done` acknowledges the oldest unacknowledged `conditions`, `checkpoint` or `pause`. */
 export type FromReplica = ReplicaToHost | { readonly type: 'done' };
 
 /** The end of a replica's log that is kept, to explain an exit that the lab did not cause. */
@@ -77,6 +78,11 @@ export class ReplicaProcess {
   async setConditions(conditions: Conditions): Promise<void> {
     this.#conditions = conditions;
     if (!this.#isPaused) await this.#request({ type: 'conditions', conditions });
+  }
+
+  /** Makes a running replica write the data of the lab's raft keyspace into a table. */
+  async checkpoint(): Promise<void> {
+    if (this.#isListening && !this.#isPaused) await this.#request({ type: 'checkpoint' });
   }
 
   async pause(): Promise<void> {

@@ -54,8 +54,9 @@ export function checkScenario(scenario: Scenario, { replicas }: ClusterDocument)
   for (const action of scenario.steps.flatMap(({ actions }) => actions)) {
     if ('do' in action) parseFault(action.do, targets);
     if ('meanwhile' in action) parseFault(action.meanwhile, targets);
-    if ('at' in action && !replicas.some(({ name }) => name === action.at)) {
-      throw new KvorumError('unknown_replica', `There is no replica ${JSON.stringify(action.at)}`);
+    const named = 'at' in action ? action.at : 'repaired' in action ? action.repaired : null;
+    if (named !== null && !replicas.some(({ name }) => name === named)) {
+      throw new KvorumError('unknown_replica', `There is no replica ${JSON.stringify(named)}`);
     }
   }
 }
@@ -165,6 +166,7 @@ export class ScenarioRun {
     if ('get' in action)
       return action.meanwhile === undefined ? this.#get(action) : this.#getWhile(action, action.meanwhile);
     if ('agree' in action) return this.#agree(action.in, action.agree, action.on);
+    if ('repaired' in action) return this.#awaitRepair(action.repaired);
     if ('leader' in action) return this.#awaitLeader(action);
     if ('verdict' in action) return this.#verdict(action);
     const waitMs = this.#startMs + (action.at_ms ?? 0) - performance.now();
@@ -259,6 +261,15 @@ export class ScenarioRun {
       if (error !== null) throw error;
     });
     return `${keyspace}: all ${reads.length} replicas hold ${name} = ${describeValues(valuesOf(first))} after ${duration(tookMs)}`;
+  }
+
+  async #awaitRepair(replica: string): Promise<string> {
+    const startMs = performance.now();
+    await this.#eventually(() => {
+      const { detail, state } = this.#stage.cluster().replicas.find(({ name }) => name === replica) ?? {};
+      if (state !== 'running' || detail !== null) throw unexpected(`${replica} is not repaired: ${detail ?? state}`);
+    });
+    return `${replica} is whole after ${duration(performance.now() - startMs)}`;
   }
 
   async #awaitLeader({ leader: engine, not = [] }: Extract<Action, { leader: unknown }>): Promise<string> {

@@ -55,6 +55,7 @@ export type Action =
   | PutAction
   | GetAction
   | { readonly agree: string; readonly in: LabKeyspace; readonly on?: string }
+  | { readonly repaired: string }
   | { readonly leader: OrderedEngine; readonly not?: readonly string[] }
   | { readonly verdict: 'linearizable' | 'causal'; readonly in: Engine; readonly finds?: Anomaly };
 
@@ -89,6 +90,7 @@ const ACTIONS = {
     'at',
   ),
   agree: object({ agree: WORD, in: KEYSPACE, on: WORD }, 'in'),
+  repaired: object({ repaired: WORD }),
   leader: object({ leader: { enum: ORDERED_ENGINES }, not: list(WORD, 12) }),
   verdict: object(
     {

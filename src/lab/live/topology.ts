@@ -1,5 +1,4 @@
 import { createServer } from 'node:net';
-import { replicaId } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { keyspaceFrom } from '../../config/keyspace.js';
 import type { Json } from '../../config/option.js';
@@ -96,17 +95,10 @@ export async function labTopology(given: Topology, dataDir: string, ports: PortA
       clientBytesPerSecond: null,
       clientConnectionsMax: null,
     },
+    // The hold protects a real cluster from a disk that keeps losing its data, which is what the lab is for.
+    repair: { ...given.repair, auto: true, replacementsMax: Number.MAX_SAFE_INTEGER },
     log: { level: 'error' },
   };
   const added = LAB_KEYSPACES.map((each) => keyspaceFrom(topology, keyspaceName(each), KEYSPACE_OPTIONS[each]));
   return { ...topology, keyspaces: [...given.keyspaces, ...added] };
-}
-
-/**
- * Adds a joining replica in place of a wiped one, with the same client ports. The wiped one stays listed, because
- * keyspace options may name it; peers stop dialling it once it is removed.
- */
-export function withReplacement(topology: Topology, wiped: ReplicaConfig, id: string, peer: Address): Topology {
-  const others = topology.replicas.map((each) => (each.id === wiped.id ? { ...each, http: null, redis: null } : each));
-  return { ...topology, replicas: [...others, { ...wiped, id: replicaId(id), peer, joining: true }] };
 }

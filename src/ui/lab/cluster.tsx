@@ -15,7 +15,7 @@ import { formatDuration, formatNames } from '../format.js';
 
 const STATES: Readonly<Record<Exclude<ReplicaState, 'running'>, Pick<DiagramReplica, 'role' | 'state'>>> = {
   starting: { role: 'Starting', state: 'unknown' },
-  joining: { role: 'Joining', state: 'not_ready' },
+  joining: { role: 'Rebuilding', state: 'not_ready' },
   paused: { role: 'Paused', state: 'not_ready' },
   killed: { role: 'Killed', state: 'down' },
   wiped: { role: 'Wiped', state: 'down' },

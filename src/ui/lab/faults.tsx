@@ -55,8 +55,9 @@ function controlsOf({ leaders, links, replicas }: ClusterDocument, target: strin
     any('paused')
       ? ['Resume', 'play', `resume ${target}`, true]
       : ['Pause', 'pause', `pause ${target}`, any('running', 'joining')],
-    [any('wiped') ? 'Replace' : 'Restart', 'refresh', `restart ${target}`, true],
+    ['Restart', 'refresh', `restart ${target}`, true],
     ['Wipe', 'trash', `wipe ${target}`, targets.some(({ state }) => state !== 'wiped')],
+    ['Flip a bit', 'alert', `corrupt ${target}`, any('running')],
     ['Lead', 'crown', `lead ${target}`, mayLead],
     ['Cut off', 'unplug', `partition ${target}`, true],
     ['Delay', 'activity', `delay ${target} 200ms`, true],

@@ -9,7 +9,7 @@ const KEY = 'replacements';
 /** The retired directories that are remembered per replica. An older one is refused, but not recognised. */
 const RETIRED_MAX = 32;
 /** A replica is held after this many replacements within HELD_MS, since its directory is probably not persistent. */
-export const REPLACEMENTS_MAX = 3;
+const REPLACEMENTS_MAX = 3;
 export const HELD_MS = 3_600_000;
 
 /** The cluster's record of replaced data directories. */
@@ -62,11 +62,12 @@ export function obstacleTo(
   id: ReplicaId,
   voters: readonly ReplicaId[],
   nowMs: number,
+  replacementsMax = REPLACEMENTS_MAX,
 ): string | null {
   if (rebuilding !== null && rebuilding !== id && voters.includes(rebuilding))
     return `${rebuilding} is still being rebuilt, and one replica is replaced at a time`;
   const times = recent.filter((each) => each.id === id && nowMs - each.atMs < HELD_MS).map(({ atMs }) => atMs);
-  if (times.length < REPLACEMENTS_MAX) return null;
+  if (times.length < replacementsMax) return null;
   return (
     `${id} has come back empty ${times.length + 1} times within an hour, and is held until ` +
     `${new Date(Math.min(...times) + HELD_MS).toISOString()}: check that its data directory is on a persistent disk`

@@ -86,6 +86,7 @@ export class Repair {
     this.#replacer = new Replacer({
       ...shared,
       isAuto: topology.repair.auto,
+      replacementsMax: topology.repair.replacementsMax,
       links: this.links,
       admission: () => host.admission(),
       system: () => host.system()?.member ?? null,

@@ -23,6 +23,7 @@ export interface ReplacerOptions {
   readonly self: ReplicaId;
   /** The option `repair.auto`. */
   readonly isAuto: boolean;
+  readonly replacementsMax: number | undefined;
   readonly storage: Pick<Storage, 'folder' | 'formation' | 'recordRepair' | 'repair'>;
   readonly links: IncarnationLinks;
   readonly clock: Clock;
@@ -174,7 +175,7 @@ export class Replacer {
     if (system === null || this.#record === null || !system.raft.hasQuorumContact())
       return 'a majority of the members must be running with intact data directories, and they have no leader';
     const { voters } = system.memberships.committed.membership;
-    return obstacleTo(this.#record, peer, voters, this.#options.clock.wallMs());
+    return obstacleTo(this.#record, peer, voters, this.#options.clock.wallMs(), this.#options.replacementsMax);
   }
 
   #reasonFor(peer: ReplicaId): string {

@@ -1,0 +1,45 @@
+import { existsSync } from 'node:fs';
+import { open, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { groupId } from '../../base/brand.js';
+import { DATA_DIR } from '../../storage/data-directory.js';
+import type { Reply } from './requests.js';
+import { keyspaceName } from './topology.js';
+
+/** The group whose checkpoint `corrupt` damages. */
+export const CORRUPTED_GROUP = groupId(keyspaceName('raft'), 0);
+
+/** A replica's lost or damaged data, from the fault until the replica has repaired it. */
+export type DiskFault = { readonly kind: 'wipe' } | { readonly kind: 'corrupt'; readonly file: string };
+
+/** Flips a bit in the middle of the oldest table of CORRUPTED_GROUP. Resolves to its path; null if there is no table. */
+export async function flipBit(replicaDirectory: string): Promise<string | null> {
+  const directory = join(replicaDirectory, DATA_DIR.checkpoint, encodeURIComponent(CORRUPTED_GROUP));
+  const names = await readdir(directory).catch(() => []);
+  const [name] = names.filter((each) => each.endsWith('.run')).sort();
+  if (name === undefined) return null;
+  const file = await open(join(directory, name), 'r+');
+  try {
+    const position = (await file.stat()).size >> 1;
+    const { buffer } = await file.read(Buffer.alloc(1), 0, 1, position);
+    await file.write(Buffer.of(buffer.readUInt8() ^ 1), 0, 1, position);
+  } finally {
+    await file.close();
+  }
+  return join(directory, name);
+}
+
+interface Named {
+  readonly name: string;
+  readonly detail: string;
+}
+
+/** What the repair of `fault` is doing or waiting for, by the replica's answer to GET /status; null once it is done. */
+export function repairProgress(fault: DiskFault, { body, error }: Reply): string | null {
+  if (error !== null) return error.message;
+  const { not_ready: failed = [], warnings = [] } = body as Readonly<Record<string, readonly Named[] | undefined>>;
+  const repair = [...failed, ...warnings].find(({ name }) => name === 'repair' || name.startsWith('copy_'));
+  if (repair !== undefined) return repair.detail;
+  if (fault.kind === 'wipe') return failed[0]?.detail ?? null;
+  return existsSync(fault.file) ? 'a bit of its raft data is flipped, and it has not noticed yet' : null;
+}
