@@ -44,7 +44,7 @@ import { AdminReset, userOfTopology } from './first-user.js';
 import { NodeRouter, formatAddress } from './node-router.js';
 import { Warnings } from './warnings.js';
 
-export interface NodeOptions extends Pick<LinksOptions, 'network'> {
+export interface NodeOptions extends Pick<LinksOptions, 'network'>, Pick<StorageOptions, 'runTuning'> {
   readonly topology: Topology;
   readonly replica: ReplicaId;
   /** The replica's incarnation, which must increase with every start. */
@@ -258,7 +258,7 @@ function openCertificates(
   return Certificates.open(tls, { logger, clock: systemClock, scheduler: systemScheduler, replica });
 }
 
-function openReplicaStorage({ clock, topology, replica, logger }: NodeOptions): Promise<Storage> {
+function openReplicaStorage({ clock, topology, replica, logger, runTuning }: NodeOptions): Promise<Storage> {
   const identity = { cluster: topology.cluster, replica };
   if (topology.memory) return openMemoryStorage({ identity });
   const options: StorageOptions = {
@@ -271,6 +271,7 @@ function openReplicaStorage({ clock, topology, replica, logger }: NodeOptions): 
     scrubRateBytes: topology.repair.scrubRateBytes,
     checkpointFilesMax: checkpointFilesMax(topology, openFilesLimit()),
     ...(clock === undefined ? {} : { clock }),
+    ...(runTuning !== undefined && { runTuning }),
     logger: (event, fields) => logger[event.startsWith('damage_') ? 'warn' : 'info'](event, fields),
   };
   return openRepairing(options, topology, logger);

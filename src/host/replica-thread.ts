@@ -7,9 +7,8 @@ import { createLogger } from '../observe/logger.js';
 import { isMachineCode, withMachineCause } from '../storage/machine-failure.js';
 import { FullHeap } from './full-heap.js';
 import { expectTransfers } from './heap.js';
-import type { LinksOptions } from './links.js';
 import { FATAL_CODES, type GroupRole, type HostToReplica, type ReplicaStart, type ReplicaToHost } from './messages.js';
-import { startNode, type ReplicaNode } from './node.js';
+import { startNode, type NodeOptions, type ReplicaNode } from './node.js';
 import { reportWaiting } from './waiting.js';
 
 /**
@@ -21,8 +20,8 @@ const CLOSE_MS_MAX = 12_000;
 /** Delay between the start of a replica and the loading of the Lua runtime. */
 const SCRIPTS_MS = 1000;
 
-/** `kvorum lab` adds a network that injects faults. */
-type ThreadStart = ReplicaStart & Pick<LinksOptions, 'network'>;
+/** `kvorum lab` adds a network that injects faults, and tunes the store. */
+type ThreadStart = ReplicaStart & Pick<NodeOptions, 'network' | 'runTuning'>;
 
 /**
  * The main object of a replica's thread: starts the replica, executes the launcher's commands, and reports its state.

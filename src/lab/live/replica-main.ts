@@ -55,7 +55,8 @@ function startReplica(start: ReplicaStart): void {
       send(left.message as ReplicaToHost);
     }
   });
-  thread = startReplicaThread(port2, { ...start, network });
+  // The fault `corrupt` needs a table file, however few keys there are.
+  thread = startReplicaThread(port2, { ...start, network, runTuning: { embeddedBytes: 0 } });
 }
 
 async function checkpoint(): Promise<void> {
