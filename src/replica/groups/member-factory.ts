@@ -50,6 +50,8 @@ export interface MemberHost {
   send(group: GroupId, message: EngineMessage): void;
   onFailed(group: GroupId, error: unknown): void;
   onFailedAfterNotice(error: KvorumError): void;
+  /** Reports damage, and returns whether other replicas are about to serve the group. */
+  expectsHandover(group: GroupId, damage: KvorumError): boolean;
   /** Called when a raft or semisync group has appended or committed another membership. */
   onMembership(): void;
   /** The members of the cluster, which are also the members of its unplaced leaderless groups. */
@@ -57,6 +59,7 @@ export interface MemberHost {
   smallestHeapBytes(group: GroupId): number;
   /** Whether the member of `group` has lost its state, and has not regained it yet. */
   isRebuilding(group: GroupId): boolean;
+  onJoinsLate(group: GroupId): void;
 }
 
 /** Creates this replica's members, and owns the resources that they share. */
@@ -142,6 +145,7 @@ export class MemberFactory {
       keepAlive: () => this.#host.keepAlive(),
       onReplayProgress: () => this.#options.onReplayProgress?.(),
       send: (message: EngineMessage) => this.#host.send(group, message),
+      expectsHandover: (damage: KvorumError) => this.#host.expectsHandover(group, damage),
       onFailed: (error: unknown) => this.#host.onFailed(group, error),
       onChanged: (status: EngineStatus) => this.#options.onChanged(group, status),
       onMembership: () => this.#host.onMembership(),
@@ -266,6 +270,7 @@ export class MemberFactory {
       },
       regionOf: regionsOf(topology),
       isRebuilding: () => this.#host.isRebuilding(group),
+      onJoinsLate: () => this.#host.onJoinsLate(group),
       renew: (above) => storage.renewIncarnation(above),
       ...(onDelivered === undefined ? {} : { onApplied: (batch: OriginBatch) => onDelivered(group, batch) }),
       ...this.#memberOptions(group, config),

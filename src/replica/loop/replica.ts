@@ -177,6 +177,7 @@ export class Replica implements ReplicaView {
         this.#checkPeers();
         this.onRepairChanged();
       },
+      onStopped: () => this.#forwarding?.requests.releaseHeld(),
       onFailed: (error) => this.#fail(toKvorumError(error)),
     });
   }
@@ -203,9 +204,11 @@ export class Replica implements ReplicaView {
       dueMs: (nowMs) => this.#deadlines.dueMs(nowMs),
       send: (group, message) => this.#send(group, message),
       isRebuilding: (group) => this.repair.isRebuilding(group),
+      onJoinsLate: (group) => this.#guarded(() => this.repair.onJoinsLate(group)),
       onFailed: (group, error) => {
         if (!this.repair.contain(group, error)) this.#fail(toKvorumError(error));
       },
+      expectsHandover: (group, damage) => this.repair.onDamaged(group, damage) && this.repair.expectsHandover(group),
       onFailedAfterNotice: (error) => this.#failAfterNotice(error),
       onMembership: () => this.#checkPeers(),
       clusterMembers: () => this.cluster.ids,
@@ -271,6 +274,7 @@ export class Replica implements ReplicaView {
         // A long command delays the completion of an fsync, through no fault of the disk.
         if (sync && !this.#deadlines.isActive) this.disk.observe(milliseconds);
       },
+      contain: (group, error) => this.repair.contain(group, error),
       onFailed: (error) => this.#fail(toKvorumError(error)),
     });
   }
@@ -484,7 +488,7 @@ export class Replica implements ReplicaView {
     const isSettled = this.admission.open && !this.repair.isBusy;
     const isWaiting = !isSettled || (this.#forwarding?.forwarder.pending ?? 0) > 0;
     this.#idleTicks.tick(all, suspended, isWaiting || !this.#turns.areAllQuiescent);
-    this.system?.tick();
+    this.#guarded(() => this.system?.tick());
     this.#forwarding?.forwarder.tick(this.#deadlines.dueMs(nowMs));
     this.#idleTicks.setTimer(this.#turns.areAllQuiescent && isSettled);
   }
@@ -507,8 +511,16 @@ export class Replica implements ReplicaView {
       const member = this.#memberNamed(group, from);
       if (member === undefined) continue; // The peer's metadata is ahead of ours, or behind.
       this.stats.messagesReceived++;
-      if (isMessageOf(protocolOf(member.engine), message)) member.onMessage(message);
+      if (isMessageOf(protocolOf(member.engine), message)) this.#deliver(member, message);
       else this.stats.messagesForeign++;
+    }
+  }
+
+  #deliver(member: AnyMember, message: EngineMessage): void {
+    try {
+      member.onMessage(message);
+    } catch (error) {
+      if (!this.repair.contain(member.group, error)) throw error;
     }
   }
 
@@ -520,10 +532,12 @@ export class Replica implements ReplicaView {
     }
   }
 
-  /** Like `#anyMemberNamed`, for the messages of engines, which a silent member must not get (rule M10). */
+  /** Like `#anyMemberNamed`, for the messages of engines, which neither a silent member (rule M10) nor a stopped one gets. */
   #memberNamed(name: GroupId, peer: ReplicaId): AnyMember | undefined {
     const member = this.#anyMemberNamed(name, peer);
-    return member === undefined || this.repair.isSilent(member) ? undefined : member;
+    return member === undefined || this.repair.isSilent(member) || this.repair.isStopped(member.group)
+      ? undefined
+      : member;
   }
 
   /** Finds the member for a group's wire name in messages between this replica and `peer`. */

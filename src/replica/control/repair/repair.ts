@@ -1,6 +1,6 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
+import type { KvorumError } from '../../../base/errors/error.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import type { EngineMessage, RebuildMessage } from '../../../engines/messages.js';
 import { REPAIR_LEVEL } from '../../../kv/feature-level.js';
@@ -20,6 +20,7 @@ import { Donor } from './donor.js';
 import { IncarnationLinks } from './incarnation-links.js';
 import { Rebuilds, type RequestFields } from './rebuilds.js';
 import { Replacer } from './replacer.js';
+import { isDamage } from '../../damage-errors.js';
 
 /** The interval at which requests are repeated and progress is recorded. */
 const CHECK_MS = 50;
@@ -34,7 +35,7 @@ export interface RepairHost {
   /** The number of replicas that hold each partition of the keyspace. */
   copiesOf(config: KeyspaceConfig): number;
   create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
-  /** Stops scheduling a member that is replaced, or could not be created. */
+  /** Stops scheduling a member that is stopped or replaced, or could not be created. */
   forget(group: GroupId): void;
   /** Reports to a new member which peers are connected. */
   connected(member: AnyMember): void;
@@ -45,6 +46,8 @@ export interface RepairHost {
   wake(): void;
   /** Called when a member was replaced, or has begun or ceased to serve. */
   onChanged(): void;
+  /** Called when a damaged member was stopped. */
+  onStopped(): void;
   onFailed(error: unknown): void;
 }
 
@@ -108,10 +111,19 @@ export class Repair {
     this.#damaged = new DamagedCopies({
       ...shared,
       repairs: () => this.isOn,
+      onStopped: (group) => {
+        host.forget(group);
+        host.onStopped();
+      },
       replace: (member) => void this.#replace(member).catch((error: unknown) => host.onFailed(error)),
       abandon: (reason) => host.onFailed(this.#abandon(reason)),
     });
-    this.#donor = new Donor({ self, isSound: (group) => this.isSound(group), send: (...sent) => host.send(...sent) });
+    this.#donor = new Donor({
+      self,
+      isSound: (group) => this.isSound(group),
+      verify: (group) => storage.scrubber?.verify(group).catch((error: unknown) => host.onFailed(error)) ?? null,
+      send: (...sent) => host.send(...sent),
+    });
   }
 
   /** Whether this replica repairs without an operator. That needs peers of release 0.4, and a data directory. */
@@ -137,6 +149,26 @@ export class Repair {
   /** Whether this replica serves the group's clients from its own copy. Otherwise it must forward their requests. */
   serves(group: GroupId): boolean {
     return !this.isRebuilding(group) && !this.#damaged.hasLeft(group);
+  }
+
+  isDamaged(group: GroupId): boolean {
+    return this.#damaged.has(group);
+  }
+
+  /** Whether the member was stopped for its damage, and is not replaced yet. */
+  isStopped(group: GroupId): boolean {
+    return this.#damaged.isStopped(group);
+  }
+
+  /** Whether a request that has just met damage should wait, since other replicas are about to serve the group. */
+  expectsHandover(group: GroupId): boolean {
+    const member = this.#host.members.get(group);
+    return this.isOn && member !== undefined && this.#copiesOf(member) > 1 && !this.#damaged.isOverdue(group);
+  }
+
+  /** The damage of a stopped member for which no peer has a sound copy; otherwise null. */
+  damageOfLastCopy(group: GroupId): KvorumError | null {
+    return this.#damaged.ofLastCopy(group);
   }
 
   /** Whether a member must get no message of its engine. */
@@ -181,14 +213,16 @@ export class Repair {
   open(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
     if (this.#rebuilds.mustSetAside(group)) return this.#createEmpty(group, config, start);
     try {
+      // The rest of the start reads this small group too, where damage would fail every start alike.
+      if (group === SYSTEM_GROUP && this.isOn) Array.from(this.#options.storage.checkpoint(group).range('', null));
       return this.#create(group, config, start);
     } catch (error) {
       if (!isDamage(error) || !this.isOn || this.#host.copiesOf(config) < (group === SYSTEM_GROUP ? 3 : 2)) throw error;
       const { logger, storage } = this.#options;
       logger.error('damage_found', { group, detail: error.message });
       if (group === SYSTEM_GROUP) throw this.#abandon(error.message);
-      const isOrdered = config.engine === 'raft' || config.engine === 'semisync';
-      this.#rebuilds.begin(group, isOrdered ? endOf(storage.log.recovered.get(group)) : null);
+
+      this.#rebuilds.begin(group, isOrdered(config) ? endOf(storage.log.recovered.get(group)) : null);
       // A store closes asynchronously, so one that has opened is set aside by the next start.
       if (this.#hasMark(group)) throw new RestartToRepair(error.message);
       return this.#createEmpty(group, config, start);
@@ -204,6 +238,14 @@ export class Repair {
   }
 
   #create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
+    // A silent member gets no snapshot, so this directory has copied the group from its parent in a split. That split ended
+    // after the retirement of the old directory, which thus never voted in the group.
+    if (
+      isOrdered(config) &&
+      this.#rebuilds.lacksFloor(group) &&
+      (this.#options.storage.checkpoint(group, 'none').mark?.index ?? 0) > 0
+    )
+      this.#rebuilds.remove(group);
     const member = this.#host.create(group, config, this.#rebuilds.startOf(group, config, start));
     this.#created.set(member, { config, start });
     return member;
@@ -235,6 +277,17 @@ export class Repair {
       this.#host.connected(empty);
       this.#host.onChanged();
     });
+  }
+
+  /**
+   * Rebuilds an empty leaderless member that has met a group with data. Without a system group nothing else shows that it
+   * may replace a lost directory, which confirmed quorum writes. Throws storage_failed.
+   */
+  onJoinsLate(group: GroupId): void {
+    if (!this.isOn || this.#host.system() !== null || this.isRebuilding(group)) return;
+    this.#rebuilds.add(group);
+    this.#host.onChanged();
+    this.#host.wake();
   }
 
   /** Notes that the local copy of a group is damaged. Returns whether it will be replaced once a peer has a sound one. */
@@ -297,7 +350,10 @@ export class Repair {
     if (message.type === 'rebuildResponse') {
       this.#rebuilds.onResponse(member, message);
       this.#damaged.onResponse(member.group, message);
-    } else if (!this.isSilent(member)) this.#donor.onRequest(member, message);
+      return;
+    }
+    this.#damaged.onRequest(member.group, message);
+    if (!this.isSilent(member)) this.#donor.onRequest(member, message);
   }
 
   /** Whether the replica must keep ticking although its groups are quiescent. */
@@ -315,8 +371,8 @@ export class Repair {
   }
 }
 
-function isDamage(error: unknown): error is KvorumError {
-  return isKvorumError(error) && error.code === 'checkpoint_corrupt';
+function isOrdered({ engine }: KeyspaceConfig): boolean {
+  return engine === 'raft' || engine === 'semisync';
 }
 
 /** The end of a recovered log, with the term of its hard state. */
