@@ -256,9 +256,10 @@ export class LabCluster {
 
   async #corrupt(slot: Slot): Promise<void> {
     await slot.process?.checkpoint();
-    const file = await flipBit(join(this.#topology.dataDir, slot.config.id));
-    if (file === null) throw new KvorumError('bad_request', `${slot.name} has no table of ${keyspaceName('raft')} yet`);
-    void this.#followRepair(slot, { kind: 'corrupt', file });
+    const fault = await flipBit(join(this.#topology.dataDir, slot.config.id));
+    if (fault === null)
+      throw new KvorumError('bad_request', `${slot.name} has no table of ${keyspaceName('raft')} yet`);
+    void this.#followRepair(slot, fault);
   }
 
   async #restart(slot: Slot): Promise<void> {
