@@ -42,7 +42,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Replicas hold different data of keyspace {{ $labels.keyspace }} at the same position'
-          action: 'A disk or memory is faulty. Replace the replica that the log names (integrity_mismatch)'
+          action: 'A disk or memory is faulty, and no majority tells whose. The log names the replicas (integrity_mismatch); see docs/repair.md'
       - alert: KvorumCopyDamaged
         expr: kvorum_repair_groups{state="damaged"} > 0
         for: 2m

@@ -115,7 +115,7 @@ export const CAPABILITY = {
   blockedNotices: since(RELEASE_0_4),
   /** Reports the room on its disk (`DiskReport` in peer.proto). */
   diskReports: since(RELEASE_0_4),
-  /** Follows replaced data directories, and helps to rebuild a member (`Incarnations`, `RebuildRequest` in peer.proto). */
+  /** Follows replaced data directories, compares copies and rebuilds members (`Incarnations` and later in peer.proto). */
   repair: since(RELEASE_0_4),
 } as const;
 

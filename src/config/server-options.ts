@@ -449,7 +449,8 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     unit: 'bytes',
     doc:
       'The bytes per second at which each replica reads its files to verify their checksums, also without ' +
-      '`repair.auto`. It rests between passes for as long as a pass takes, and at least 10 s. 0 turns scrubbing off.',
+      '`repair.auto`. It rests between passes for as long as a pass takes, and at least 10 s. ' +
+      'The same rate bounds the comparison of copies between replicas. 0 turns both off.',
   },
   {
     path: 'supervisor.backoffMinMs',

@@ -142,6 +142,41 @@ export interface RebuildResponse {
 
 export type RebuildMessage = RebuildRequest | RebuildResponse;
 
+/** Asks a member to hash one page of its copy. peer.proto describes the fields of the three digest messages. */
+export interface DigestRequest {
+  readonly type: 'digestRequest';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly id: number;
+  readonly index: LogIndex;
+  readonly entryTerm: Term;
+  readonly pageStart: Uint8Array;
+  readonly digest: number;
+  readonly agreed: readonly ReplicaId[];
+}
+
+export interface DigestResponse {
+  readonly type: 'digestResponse';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly id: number;
+  readonly digest: number;
+  readonly versions: readonly number[];
+  readonly isCopy: boolean;
+}
+
+export interface DigestVerdict {
+  readonly type: 'digestVerdict';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly id: number;
+  readonly index: LogIndex;
+  readonly majority: readonly ReplicaId[];
+  readonly differing: readonly ReplicaId[];
+}
+
+export type DigestMessage = DigestRequest | DigestResponse | DigestVerdict;
+
 /** One group in a shared read round. `index` is the read index of a leader, or the commit index of a follower. */
 export interface GroupPosition {
   readonly group: GroupId;
@@ -184,7 +219,8 @@ export type EngineMessage =
   | ClockMessage
   | DiskReport
   | IncarnationsMessage
-  | RebuildMessage;
+  | RebuildMessage
+  | DigestMessage;
 
 /** The replication protocols; the engines `lww` and `causal` share the leaderless one. */
 export type Protocol = 'raft' | 'semisync' | 'leaderless';
@@ -239,6 +275,9 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   incarnations: [],
   rebuildRequest: [],
   rebuildResponse: [],
+  digestRequest: [],
+  digestResponse: [],
+  digestVerdict: [],
 };
 
 export function isClientMessage(message: EngineMessage): message is ClientMessage {
@@ -255,6 +294,10 @@ export function isReadRoundMessage(message: EngineMessage): message is ReadRound
 
 export function isRebuildMessage(message: EngineMessage): message is RebuildMessage {
   return message.type === 'rebuildRequest' || message.type === 'rebuildResponse';
+}
+
+export function isDigestMessage(message: EngineMessage): message is DigestMessage {
+  return message.type === 'digestRequest' || message.type === 'digestResponse' || message.type === 'digestVerdict';
 }
 
 export function protocolOf(engine: 'raft' | 'semisync' | 'lww' | 'causal'): Protocol {

@@ -67,6 +67,7 @@ function collectRepair(sink: MetricSink, { repair }: Replica, storage: Storage):
   sink.set('kvorum_repair_groups', damaged.length, { state: 'damaged' });
   sink.set('kvorum_repair_groups', rebuilding.length, { state: 'rebuilding' });
   sink.set('kvorum_repair_rebuilt_total', rebuilt);
+  sink.set('kvorum_comparison_passes_total', repair.comparison.passes);
   sink.set('kvorum_set_aside_bytes', storage.setAsideBytes);
 }
 
@@ -142,6 +143,7 @@ function collectOrdered(sink: MetricSink, member: RaftMember | SemisyncMember, s
   sink.set('kvorum_compressed_bytes_total', stats.compressedTo, { keyspace, size: 'after' });
   sink.set('kvorum_keys', member.reader.sizeEstimate ?? member.reader.size, { keyspace });
   sink.set('kvorum_revision', member.revision, { keyspace });
+  sink.set('kvorum_integrity_mismatch_total', stats.integrityMismatches, { keyspace });
   sink.set('kvorum_checkpoint_index', member.checkpointIndex, { keyspace });
   sink.set('kvorum_checkpoint_bytes', storage.checkpoint(member.group).bytes, { keyspace });
   sink.set('kvorum_checkpoints_total', stats.checkpoints, { keyspace, result: 'ok' });

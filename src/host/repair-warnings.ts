@@ -17,6 +17,16 @@ export function rebuildText({ rebuilding, rebuilt }: RepairStatus): string {
   return `rebuilding ${left} from other replicas${progress.length > 0 ? ` (${progress.join(', ')})` : ''}${why}`;
 }
 
+function differenceWarnings({ differing }: RepairStatus): Warning[] {
+  const [first] = differing;
+  if (first === undefined) return [];
+  const others = differing.length > 1 ? ` (and ${differing.length - 1} more)` : '';
+  const detail =
+    `the copies of ${first.group}${others} here and at ${first.peers.join(', ')} differ, and no majority agrees. ` +
+    'Start the members that are down, or replace the replica with the wrong data';
+  return [{ name: 'copies_differ', detail }];
+}
+
 export function repairWarnings(status: RepairStatus): Warning[] {
   const { damaged, isNewIncarnation, rebuilding, waiting } = status;
   const warnings = waiting.map(({ reason, replica: peer }): Warning => {
@@ -25,6 +35,7 @@ export function repairWarnings(status: RepairStatus): Warning[] {
   // A new incarnation fails its readiness check with the same text.
   if (rebuilding.length > 0 && !isNewIncarnation)
     warnings.push({ name: 'copy_rebuilding', detail: rebuildText(status) });
+  warnings.push(...differenceWarnings(status));
   const [first] = damaged;
   if (first === undefined) return warnings;
   const others = damaged.length > 1 ? ` (and ${damaged.length - 1} more)` : '';

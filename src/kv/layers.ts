@@ -123,6 +123,11 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     return known === undefined ? (this.#cache?.peek(key) ?? this.#findInBase(key)) : known;
   }
 
+  /** The value of a key in a memtable or a cache; null or undefined if there is none. */
+  cached(key: KeyString): T | null | undefined {
+    return this.#inMemory(key) ?? this.#cache?.peek(key);
+  }
+
   /** Like `peek`, for a key without a live entry in the active memtable. The value is valid until the next read. */
   metadataBelow(probe: KeyProbe): T | null {
     const known = this.#inMemoryBelow(probe);

@@ -16,10 +16,10 @@ export class SortedRun implements SortedKeys {
   readonly size: number;
   readonly #keys: KeyTable;
 
-  constructor(keys: KeyTable, entries: Int32Array) {
+  constructor(keys: KeyTable, entries: Int32Array, size = keys.size) {
     this.#keys = keys;
     this.entries = entries;
-    this.size = keys.size;
+    this.size = size;
   }
 
   get length(): number {
@@ -127,17 +127,24 @@ export abstract class Memtable<T> {
 
   /** The keys of all entries, dead ones included, in a logarithmic number of sorted runs. A run never changes. */
   sortedRuns(onProgress?: () => void): readonly SortedRun[] {
+    this.sortUpTo(Number.POSITIVE_INFINITY, onProgress);
+    return this.#runs;
+  }
+
+  /** Adds at most `limit` entries to the sorted runs. Returns true if none is left. */
+  sortUpTo(limit: number, onProgress?: () => void): boolean {
     const { keys } = this;
     const runs = this.#runs;
     const sorted = runs.at(-1)?.size ?? 0;
-    if (sorted === keys.size) return runs;
-    let entries = keys.sorted(sorted, keys.size, onProgress);
+    if (sorted === keys.size) return true;
+    const size = Math.min(keys.size, sorted + limit);
+    let entries = keys.sorted(sorted, size, onProgress);
     for (let last = runs.at(-1); last !== undefined && last.length <= 2 * entries.length; last = runs.at(-1)) {
       entries = merged(keys, last.entries, entries, onProgress);
       runs.pop();
     }
-    runs.push(new SortedRun(keys, entries));
-    return runs;
+    runs.push(new SortedRun(keys, entries, size));
+    return size === keys.size;
   }
 
   /** Applies the changes of a later memtable that does not hide this one. */

@@ -153,6 +153,11 @@ export class KvState implements KvReader {
     return this.#keys + this.#blind;
   }
 
+  /** The stored items, expired and blind ones included. */
+  get layers(): Layers<Item> {
+    return this.#layers;
+  }
+
   /** True if no blind put awaits its lookup. */
   get isSettled(): boolean {
     return this.#blind === 0;

@@ -226,6 +226,7 @@ export const METRICS = {
   kvorum_wal_bytes: gauge('Size of the WAL on disk', []),
   kvorum_wal_stalled_seconds: gauge('Age of the oldest unfinished WAL fsync', []),
   kvorum_repair_groups: gauge('Groups whose local copy is not sound. `state` is damaged or rebuilding', ['state']),
+  kvorum_comparison_passes_total: counter('Passes in which this replica has compared the copies of a group', []),
   kvorum_repair_rebuilt_total: counter('Groups that this replica has rebuilt from its peers', []),
   kvorum_set_aside_bytes: gauge('Size of the damaged or retired files that are kept for inspection', []),
   kvorum_checkpoint_index: gauge('Log index of the last durable checkpoint', ['keyspace']),

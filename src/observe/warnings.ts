@@ -18,6 +18,7 @@ export const WARNING_NAMES = [
   'replica_restarted',
   'certificate_expires',
   'certificate_refused',
+  'copies_differ',
   'copy_damaged',
   'copy_rebuilding',
   'replica_empty',

@@ -9,6 +9,8 @@ export interface RepairStatus {
   readonly rebuilt: number;
   /** The groups whose local copy is damaged, and has not been set aside. `isRepaired`: it will be, if a peer has a sound one. */
   readonly damaged: readonly { readonly group: string; readonly detail: string; readonly isRepaired: boolean }[];
+  /** The groups whose local copy differs from those of `peers`, with no majority for either. */
+  readonly differing: readonly { readonly group: string; readonly peers: readonly string[] }[];
   /** The peers that have come back with an empty data directory, and what their replacement waits for. */
   readonly waiting: readonly { readonly replica: string; readonly reason: string }[];
 }

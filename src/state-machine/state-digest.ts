@@ -62,7 +62,7 @@ function* hashElements(hasher: Hasher, state: DigestedState): Generator<undefine
   }
 }
 
-function hashItem(hasher: Hasher, key: KeyString, item: Item): void {
+export function hashItem(hasher: Hasher, key: KeyString, item: Item): void {
   hasher.text(key);
   for (const value of [item.createRevision, item.modRevision, item.version]) hasher.number(value);
   if (item.expiresAtMs !== undefined) hasher.number(item.expiresAtMs);

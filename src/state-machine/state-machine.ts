@@ -28,6 +28,8 @@ import { levelOf } from '../kv/feature-level.js';
 import { ChangeHistory } from '../kv/history.js';
 import { allOf } from '../kv/layers.js';
 import { isMet, stageOperations, type StagedOperations } from './operations.js';
+import type { PageDigest } from '../kv/page-digest.js';
+import { digestPage } from './page-digest.js';
 import { decodeMeta, decodeRecord, encodeMeta, type FrozenState, type KvBase, type KvMeta } from '../kv/records.js';
 import { decodeResult, encodeResult } from './result-codec.js';
 import { SESSION_BOUNDS, Sessions, type SessionBounds } from './sessions.js';
@@ -291,6 +293,11 @@ export class KvStateMachine {
       const { done, value } = steps.next();
       if (done === true) return value;
     }
+  }
+
+  /** Hashes a bounded part of the state (page-digest.ts). Throws `checkpoint_corrupt`. */
+  digestPage(start: string): PageDigest | null {
+    return digestPage(this.#state, start);
   }
 
   /** Computes the state digest in steps; valid until the next command is applied. */

@@ -46,6 +46,9 @@ const BYTES_MAX: Readonly<Record<string, number>> = {
   origin: ORIGIN_BYTES_MAX,
   origins: ORIGIN_BYTES_MAX,
   askedAt: REPLICA_ID_BYTES_MAX,
+  agreed: REPLICA_ID_BYTES_MAX,
+  majority: REPLICA_ID_BYTES_MAX,
+  differing: REPLICA_ID_BYTES_MAX,
   key: LIMITS.keyBytesCeiling,
   keys: LIMITS.keyBytesCeiling,
 };

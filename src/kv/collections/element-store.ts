@@ -41,6 +41,10 @@ export class ElementStore implements ElementReader {
     this.#firstUnflushedId = this.#nextId = nextIdOf({ get: (key) => this.#layers.peek(key) });
   }
 
+  get layers(): Layers<Uint8Array> {
+    return this.#layers;
+  }
+
   get nextId(): number {
     return this.#nextId;
   }

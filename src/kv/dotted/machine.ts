@@ -7,6 +7,7 @@ import { BatchReader } from '../batch-reader.js';
 import type { CacheBudget } from '../cache.js';
 import type { DecodedCommand } from '../command-decoder.js';
 import { DecodeError } from '../decode-error.js';
+import type { PageDigest } from '../page-digest.js';
 import type { KvBase } from '../records.js';
 import type { FrozenState } from '../records.js';
 import type { OperationStatus, ResultSink } from '../types.js';
@@ -18,6 +19,7 @@ import { itemsOfLeaves, repairItems } from './leaf-repair.js';
 import { LastWriter, Siblings, type Merge } from './merge.js';
 import { decodeDottedMeta, encodeDottedMeta, NO_META, type StoredMeta } from './meta.js';
 import { Origins } from './origins.js';
+import { digestPage } from './page-digest.js';
 import { PinnedItems } from './pinned-items.js';
 import { StateReader } from './reader.js';
 import { SeenMatrix, type SeenRows } from './seen-rows.js';
@@ -338,6 +340,11 @@ export class DottedKv implements DottedStateMachine {
 
   abandonFreeze(): void {
     this.#state.abandonFreeze();
+  }
+
+  /** Hashes the values of a bounded range of keys (page-digest.ts). Throws `checkpoint_corrupt`. */
+  digestPage(start: string): PageDigest | null {
+    return digestPage(this.#state, start);
   }
 
   digest(collectedTo = this.collectedTo): string {

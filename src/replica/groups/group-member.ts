@@ -1,6 +1,7 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
 import type { KvorumError } from '../../base/errors/error.js';
 import type { EngineMessage } from '../../engines/messages.js';
+import type { PageDigest } from '../../kv/page-digest.js';
 import type { KvReader } from '../../kv/types.js';
 import type { LogRecord } from '../../storage/storage.js';
 import type { ReclaimOrder } from './common/checkpointer.js';
@@ -35,6 +36,10 @@ export interface GroupMember {
   readonly quiescent?: boolean;
   /** True if a quiescent member has keys that expire, and so needs ticks more often. */
   readonly waitsForTime?: boolean;
+  /** True once the copy is known to differ from the majority's and awaits its rebuild. No peer then gets a snapshot of it. */
+  withholdsState: boolean;
+  /** Hashes a bounded part of the applied state; null if that is not possible now. Throws `checkpoint_corrupt`. */
+  digestPage(start: string): PageDigest | null;
   onMessage(message: EngineMessage): void;
   onPeerUp(peer: ReplicaId): void;
   onPeerDown(peer: ReplicaId): void;

@@ -7,6 +7,7 @@ import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { limitsOf } from '../../commands/budget.js';
 import {
   isClientMessage,
+  isDigestMessage,
   isMessageOf,
   isReadRoundMessage,
   isRebuildMessage,
@@ -170,6 +171,7 @@ export class Replica implements ReplicaView {
       forget: (group) => this.#turns.forget(group),
       connected: (member) => this.#connect(member),
       send: (group, message) => this.#send(group, message),
+      nameFor: (peer, group) => this.#nameFor(peer, group),
       guarded: (action) => this.#guarded(action),
       wake: () => this.#idleTicks.onWoken(),
       onChanged: () => {
@@ -499,7 +501,7 @@ export class Replica implements ReplicaView {
         (group === FRESHNESS_GROUP ? this.#probes : this.#readRounds).onMessage(message);
         continue;
       }
-      if (isRebuildMessage(message)) {
+      if (isRebuildMessage(message) || isDigestMessage(message)) {
         const member = this.#anyMemberNamed(group, from);
         if (member !== undefined) this.#guarded(() => this.repair.onMessage(member, message));
         continue;

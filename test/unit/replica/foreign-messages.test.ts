@@ -2,7 +2,13 @@ import t, { type Test } from 'tap';
 import { assertDefined, InvariantViolation } from '../../../src/base/assert.js';
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
-import { isMessageOf, type EngineMessage } from '../../../src/engines/messages.js';
+import {
+  isDigestMessage,
+  isMessageOf,
+  isRebuildMessage,
+  type EngineMessage,
+  type Protocol,
+} from '../../../src/engines/messages.js';
 import type { SemisyncEntry, SemisyncMessage } from '../../../src/engines/semisync/messages.js';
 import type { SemisyncCore } from '../../../src/replica/groups/semisync/member.js';
 import type { Envelope, Transport } from '../../../src/transport/transport.js';
@@ -25,6 +31,12 @@ function messages(group: GroupId, count: number, wanted: (message: EngineMessage
     .map(({ message }): Envelope => ({ group, message: { ...message, ...ROUTE } }))
     .filter((envelope) => throughWire(envelope) !== null);
   return fc.sample(some, { numRuns: count, seed: 7 });
+}
+
+/** The messages of self-repair belong to groups of every engine. */
+function isForeign(protocol: Protocol, message: EngineMessage): boolean {
+  const isOfRepair = message.type === 'incarnations' || isRebuildMessage(message) || isDigestMessage(message);
+  return !isOfRepair && !isMessageOf(protocol, message);
 }
 
 /** As the wire would hand it on; null when it would not. */
@@ -59,7 +71,7 @@ t.test('what no member of a semisync group says is dropped and counted, and noth
   const [{ keyspace, member, replica }, n3] = await withRogue(t, { promotion: 'manual' });
   const { messagesForeign } = replica.stats;
   const term = member.core?.term;
-  for (const envelope of messages(FEED, 300, (message) => !isMessageOf('semisync', message))) n3.send(N1, [envelope]);
+  for (const envelope of messages(FEED, 300, (message) => isForeign('semisync', message))) n3.send(N1, [envelope]);
   await until('the last one', () => (replica.stats.messagesForeign === messagesForeign + 300 ? true : undefined));
   t.equal(replica.failure, null);
   t.equal(member.core?.term, term);
@@ -74,7 +86,7 @@ t.test('what no member of a raft group says is dropped and counted, and nothing 
   const n3 = await connected(cluster.network.transport(N3, cluster.ids, null));
   t.teardown(() => n3.close());
   const { replica } = cluster.node('n1');
-  for (const envelope of messages(GROUP, 300, (message) => !isMessageOf('raft', message))) n3.send(N1, [envelope]);
+  for (const envelope of messages(GROUP, 300, (message) => isForeign('raft', message))) n3.send(N1, [envelope]);
   await until('the last one', () => (replica.stats.messagesForeign === 300 ? true : undefined));
   t.equal(replica.failure, null);
 });

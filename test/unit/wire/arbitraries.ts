@@ -311,6 +311,7 @@ const anyDiskReport: fc.Arbitrary<EngineMessage> = fc
 
 const folder = fc.constantFrom('0'.repeat(32), 'f'.repeat(32));
 const incarnation = fc.record({ id: fc.constant(ROUTE.to), folder, retired: fc.array(folder, { maxLength: 3 }) });
+const replicas = fc.array(fc.constantFrom(ROUTE.from, ROUTE.to), { maxLength: 3 });
 const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
   fc
     .record({ epoch: number, replicas: fc.array(incarnation), asks: flag, claims: flag, refusal: fc.string() })
@@ -329,6 +330,15 @@ const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
       vector: fc.array(dot, { maxLength: 1 }),
     })
     .map((fields) => ({ type: 'rebuildResponse', ...ROUTE, ...fields }) as const),
+  fc
+    .record({ id: number, index, entryTerm: term, pageStart: bytes, digest: number, agreed: replicas })
+    .map((fields) => ({ type: 'digestRequest', ...ROUTE, ...fields }) as const),
+  fc
+    .record({ id: number, digest: number, versions: fc.array(number), isCopy: flag })
+    .map((fields) => ({ type: 'digestResponse', ...ROUTE, ...fields }) as const),
+  fc
+    .record({ id: number, index, majority: replicas, differing: replicas })
+    .map((fields) => ({ type: 'digestVerdict', ...ROUTE, ...fields }) as const),
 );
 
 export const anyEnvelope: fc.Arbitrary<WireEnvelope> = fc.record({

@@ -66,6 +66,7 @@ const KNOBS = exact(
     smallDisks: { type: 'boolean' },
     heapBytes: { type: 'integer', minimum: 1 },
     deadAfterMs: { type: 'integer', minimum: 0 },
+    scrubRateBytes: { type: 'integer', minimum: 0 },
     regions: { type: 'integer', minimum: 1, maximum: 9 },
   },
 );

@@ -97,6 +97,8 @@ export interface Knobs {
   readonly smallDisks?: boolean;
   /** The option `repair.deadAfterMs`; 0 by default. */
   readonly deadAfterMs?: number;
+  /** The option `repair.scrubRateBytes`, which paces the comparison of copies; 0 by default. */
+  readonly scrubRateBytes?: number;
   /** The number of regions, to which replicas are assigned round-robin; none if absent. */
   readonly regions?: number;
 }

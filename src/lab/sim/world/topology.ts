@@ -73,7 +73,7 @@ export function makeTopology(ids: readonly ReplicaId[], knobs: Knobs, group: Gro
     }),
     timing: { ...topology.timing, tickMs, heartbeatMs, electionTimeoutMs, diskStallMs, requestTimeoutMs },
     storage: { ...topology.storage, segmentBytes, checkpointBytes, retainBytes },
-    repair: { ...topology.repair, deadAfterMs: knobs.deadAfterMs ?? 0 },
+    repair: { ...topology.repair, deadAfterMs: knobs.deadAfterMs ?? 0, scrubRateBytes: knobs.scrubRateBytes ?? 0 },
     raft: { leaseReads, thrifty: knobs.thrifty === true },
   };
 }

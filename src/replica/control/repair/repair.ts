@@ -1,8 +1,15 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
+import type { Prng } from '../../../base/prng.js';
+import { CAPABILITY, peerSupports } from '../../../base/releases.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
-import type { EngineMessage, RebuildMessage } from '../../../engines/messages.js';
+import {
+  isDigestMessage,
+  type DigestMessage,
+  type EngineMessage,
+  type RebuildMessage,
+} from '../../../engines/messages.js';
 import { REPAIR_LEVEL } from '../../../kv/feature-level.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
 import type { RecoveredGroup } from '../../../storage/storage.js';
@@ -14,6 +21,7 @@ import type { ClusterAdmission } from '../admission.js';
 import type { ClusterLevel } from '../cluster-level.js';
 import { SYSTEM_GROUP } from '../system/records.js';
 import type { SystemGroup } from '../system/system-group.js';
+import { Comparison } from './comparison.js';
 import { DamagedCopies } from './damaged-copies.js';
 import { RestartToRepair } from './directory.js';
 import { Donor } from './donor.js';
@@ -39,6 +47,8 @@ export interface RepairHost {
   /** Reports to a new member which peers are connected. */
   connected(member: AnyMember): void;
   send(group: GroupId, message: EngineMessage): void;
+  /** The group's name in messages to the peer; null if the peer is not a member. */
+  nameFor(peer: ReplicaId, group: GroupId): GroupId | null;
   /** Runs an action outside a turn; an exception stops the replica. */
   guarded(action: () => void): void;
   /** Ends an idle period. */
@@ -55,6 +65,7 @@ export interface RepairHost {
 export class Repair {
   /** The peer links that the rest of the replica must use. */
   readonly links: IncarnationLinks;
+  readonly comparison: Comparison;
   readonly #options: ReplicaOptions;
   readonly #host: RepairHost;
   readonly #replacer: Replacer;
@@ -111,6 +122,25 @@ export class Repair {
       abandon: (reason) => host.onFailed(this.#abandon(reason)),
     });
     this.#donor = new Donor({ self, isSound: (group) => this.isSound(group), send: (...sent) => host.send(...sent) });
+    this.comparison = this.#createComparison(prng);
+  }
+
+  #createComparison(prng: Prng): Comparison {
+    const { logger, self, topology } = this.#options;
+    return new Comparison({
+      self,
+      logger,
+      prng,
+      members: this.#host.members,
+      rateBytes: topology.repair.scrubRateBytes,
+      isSound: (group) => this.isSound(group),
+      canAsk: (peer) => this.links.connected.has(peer) && peerSupports(this.links, peer, CAPABILITY.repair),
+      send: (local, message) => {
+        const group = this.#host.nameFor(message.to, local);
+        if (group !== null) this.links.send(message.to, [{ group, message }]);
+      },
+      onDamaged: (group, error) => this.onDamaged(group, error),
+    });
   }
 
   /** Whether this replica repairs without an operator. That needs peers of release 0.4, and a data directory. */
@@ -171,6 +201,7 @@ export class Repair {
         detail: error.message,
         isRepaired: this.#repairs(group),
       })),
+      differing: this.comparison.ties,
       waiting: this.#replacer.waiting,
     };
   }
@@ -291,8 +322,9 @@ export class Repair {
     this.#host.wake();
   }
 
-  onMessage(member: AnyMember, message: RebuildMessage): void {
-    if (message.type === 'rebuildResponse') {
+  onMessage(member: AnyMember, message: RebuildMessage | DigestMessage): void {
+    if (isDigestMessage(message)) this.comparison.onMessage(member, message, this.#host.clock.monotonicMs());
+    else if (message.type === 'rebuildResponse') {
       this.#rebuilds.onResponse(member, message);
       this.#damaged.onResponse(member.group, message);
     } else if (!this.isSilent(member)) this.#donor.onRequest(member, message);
@@ -310,6 +342,7 @@ export class Repair {
     this.#replacer.check();
     this.#rebuilds.check();
     this.#damaged.check(nowMs);
+    this.comparison.tick(nowMs);
   }
 }
 

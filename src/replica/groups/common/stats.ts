@@ -24,6 +24,8 @@ export interface MemberStats extends CompressionStats {
   snapshotsFailed: number;
   /** The bytes of all snapshot chunks received. */
   transferBytesReceived: number;
+  /** The comparisons in which the copies differed without a majority. */
+  integrityMismatches: number;
 }
 
 export function createMemberStats(): MemberStats {
@@ -49,6 +51,7 @@ export function createMemberStats(): MemberStats {
     snapshotsReceived: 0,
     snapshotsFailed: 0,
     transferBytesReceived: 0,
+    integrityMismatches: 0,
     compressedFrom: 0,
     compressedTo: 0,
   };

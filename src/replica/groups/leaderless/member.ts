@@ -14,6 +14,7 @@ import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { ClockMessage, EngineMessage } from '../../../engines/messages.js';
 import { DottedKv, type DottedView } from '../../../kv/dotted/index.js';
 import type { DottedReader } from '../../../kv/dotted/types.js';
+import type { PageDigest } from '../../../kv/page-digest.js';
 import type { GroupMember, MemberOutput } from '../group-member.js';
 import type { Level } from '../../router.js';
 import type { ClusterTime } from './cluster-time.js';
@@ -58,6 +59,7 @@ export class LeaderlessMember implements GroupMember {
   /** The room on this replica's disk; null if it is not monitored. */
   readonly disks: GroupDisks | null;
   readonly copy = (): ReturnType<Transfers['copyItems']> => this.#transfers.copyItems();
+  withholdsState = false;
   readonly #options: LeaderlessMemberOptions;
   readonly #replicationWaits: ReplicationWaits;
   readonly #transfers: Transfers;
@@ -161,6 +163,10 @@ export class LeaderlessMember implements GroupMember {
     return this.#kv;
   }
 
+  digestPage(start: string): PageDigest | null {
+    return this.#closed ? null : this.#kv.digestPage(start);
+  }
+
   get scope(): GroupScope {
     const { self, regionOf } = this.#options;
     const { members } = this.#core;
@@ -217,6 +223,7 @@ export class LeaderlessMember implements GroupMember {
   onMessage(received: EngineMessage): void {
     if (this.#closed) return;
     const message = received as LeaderlessMessage | ClockMessage; // The handshake and placement ensure one engine per group.
+    if (this.withholdsState && message.type === 'fullSyncRequest') return;
     switch (message.type) {
       case 'gossipDelta':
         this.#onDelta(message);

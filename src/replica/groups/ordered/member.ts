@@ -13,6 +13,7 @@ import type { EngineMessage } from '../../../engines/messages.js';
 import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
 import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import { appliedBytes, BatchCompressor } from '../../../kv/compressed-batch.js';
+import type { PageDigest } from '../../../kv/page-digest.js';
 import type { Command, KvReader } from '../../../kv/types.js';
 import type { KvStateMachine } from '../../../state-machine/index.js';
 import type { CheckpointMark, LogRecord } from '../../../storage/storage.js';
@@ -114,6 +115,9 @@ export abstract class OrderedMember<
   protected readonly executor: Executor;
   /** True once the member has stopped taking part in its group. */
   closed = false;
+  withholdsState = false;
+  /** Called after each applied entry, while a comparison waits for its index. */
+  afterEntry: (() => void) | null = null;
   protected abstract readonly heartbeatTicks: number;
   /** The advice to the operator in the error of a replica that has lost its log. */
   protected abstract readonly logLostAdvice: string;
@@ -153,7 +157,7 @@ export abstract class OrderedMember<
       stats,
       state: this.applied,
       step: (event) => this.step(event),
-      term: () => this.snapshotTerm(),
+      term: () => (this.withholdsState ? null : this.snapshotTerm()),
       termOf: (index) => this.core?.termOf(index) ?? null,
       inForceAt: (index) => this.inForceAt(index),
       ...(this.readyToInstall !== undefined && { readyToInstall: this.readyToInstall.bind(this) }),
@@ -325,6 +329,10 @@ export abstract class OrderedMember<
   /** A hash of the whole state, equal on replicas that have applied the same entries. It reads every key. */
   digest(): string {
     return this.applied.kv.digest();
+  }
+
+  digestPage(start: string): PageDigest | null {
+    return this.closed || this.transfers.installs ? null : this.applied.kv.digestPage(start);
   }
 
   get appliedIndex(): LogIndex {
@@ -526,6 +534,7 @@ export abstract class OrderedMember<
     this.applied.reached(entry);
     this.time.onApplied();
     this.onEntryApplied(entry);
+    this.afterEntry?.();
     this.#options.onApplied?.(entry);
     this.transfers.onApplied(entry);
   };

@@ -17,6 +17,9 @@ const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> =
   incarnations: 9,
   rebuildRequest: 9,
   rebuildResponse: 9,
+  digestRequest: 9,
+  digestResponse: 9,
+  digestVerdict: 9,
 };
 
 /** The highest closing level that release 0.2 applies. Higher ones reopen the groups of a cancelled split. */
