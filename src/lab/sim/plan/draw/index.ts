@@ -1,6 +1,7 @@
 import { FAULT_CLASSES } from '../faults.js';
 import type { Plan, SimulatedEngine } from '../plan.js';
 import { withCrashesInCheckpoints } from './checkpoints.js';
+import { withComparison } from './comparison.js';
 import { withDeadReplicas } from './dead-replicas.js';
 import { drawLeaderlessPlan } from './leaderless.js';
 import type { DrawOptions } from './options.js';
@@ -29,7 +30,7 @@ export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Pla
 
 function drawWorld(seed: number, options: DrawOptions): Plan {
   const drawn = withPace(DRAWS[options.engine ?? 'raft'](seed, options), seed);
-  if (options.mixed === true) return withMixedWorkload(drawn, seed, options);
+  if (options.mixed === true) return withComparison(withMixedWorkload(drawn, seed, options), seed);
   const expiring = options.expiry === true ? withExpiry(drawn, seed) : drawn;
   const plan = options.transactions === true ? withTransactions(expiring, seed) : expiring;
   const { placed, regions, splits } = options;

@@ -5,6 +5,7 @@ import { CURRENT_RELEASE, RELEASES } from '../../../../base/releases.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 import { ClusterChecks } from '../../checks/placed/cluster-checks.js';
 import { RecordChecks } from '../../checks/placed/records.js';
+import { CopyChecks } from '../../checks/placed/copies.js';
 import { VersionChecks } from '../../checks/placed/versions.js';
 import type { Plan } from '../../plan/plan.js';
 import { forwardTo } from '../../world/forward.js';
@@ -73,7 +74,7 @@ export class GroupsRun implements EngineRun {
       process.install(RELEASES.find(({ name }) => name === plan.mixed?.releases?.[at]) ?? CURRENT_RELEASE);
     }
     statistics.upgrades = processes.filter(({ release }) => release !== CURRENT_RELEASE).length;
-    late.push(checks.observer, new VersionChecks(processes), ...this.#clients.observers);
+    late.push(checks.observer, new VersionChecks(processes), new CopyChecks(), ...this.#clients.observers);
     options.onWorld?.(world);
   }
 
