@@ -1,6 +1,6 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
+import type { KvorumError } from '../../../base/errors/error.js';
 import type { Prng } from '../../../base/prng.js';
 import { CAPABILITY, peerSupports } from '../../../base/releases.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
@@ -28,6 +28,7 @@ import { Donor } from './donor.js';
 import { IncarnationLinks } from './incarnation-links.js';
 import { Rebuilds, type RequestFields } from './rebuilds.js';
 import { Replacer } from './replacer.js';
+import { isDamage } from '../../damage-errors.js';
 
 /** The interval at which requests are repeated and progress is recorded. */
 const CHECK_MS = 50;
@@ -42,7 +43,7 @@ export interface RepairHost {
   /** The number of replicas that hold each partition of the keyspace. */
   copiesOf(config: KeyspaceConfig): number;
   create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
-  /** Stops scheduling a member that is replaced, or could not be created. */
+  /** Stops scheduling a member that is stopped or replaced, or could not be created. */
   forget(group: GroupId): void;
   /** Reports to a new member which peers are connected. */
   connected(member: AnyMember): void;
@@ -55,6 +56,8 @@ export interface RepairHost {
   wake(): void;
   /** Called when a member was replaced, or has begun or ceased to serve. */
   onChanged(): void;
+  /** Called when a damaged member was stopped. */
+  onStopped(): void;
   onFailed(error: unknown): void;
 }
 
@@ -118,10 +121,19 @@ export class Repair {
     this.#damaged = new DamagedCopies({
       ...shared,
       repairs: () => this.isOn,
+      onStopped: (group) => {
+        host.forget(group);
+        host.onStopped();
+      },
       replace: (member) => void this.#replace(member).catch((error: unknown) => host.onFailed(error)),
       abandon: (reason) => host.onFailed(this.#abandon(reason)),
     });
-    this.#donor = new Donor({ self, isSound: (group) => this.isSound(group), send: (...sent) => host.send(...sent) });
+    this.#donor = new Donor({
+      self,
+      isSound: (group) => this.isSound(group),
+      verify: (group) => storage.scrubber?.verify(group).catch((error: unknown) => host.onFailed(error)) ?? null,
+      send: (...sent) => host.send(...sent),
+    });
     this.comparison = this.#createComparison(prng);
   }
 
@@ -168,6 +180,26 @@ export class Repair {
     return !this.isRebuilding(group) && !this.#damaged.hasLeft(group);
   }
 
+  isDamaged(group: GroupId): boolean {
+    return this.#damaged.has(group);
+  }
+
+  /** Whether the member was stopped for its damage, and is not replaced yet. */
+  isStopped(group: GroupId): boolean {
+    return this.#damaged.isStopped(group);
+  }
+
+  /** Whether a request that has just met damage should wait, since other replicas are about to serve the group. */
+  expectsHandover(group: GroupId): boolean {
+    const member = this.#host.members.get(group);
+    return this.isOn && member !== undefined && this.#copiesOf(member) > 1 && !this.#damaged.isOverdue(group);
+  }
+
+  /** The damage of a stopped member for which no peer has a sound copy; otherwise null. */
+  damageOfLastCopy(group: GroupId): KvorumError | null {
+    return this.#damaged.ofLastCopy(group);
+  }
+
   /** Whether a member must get no message of its engine. */
   isSilent(member: AnyMember): boolean {
     return this.#rebuilds.isSilent(member);
@@ -201,6 +233,7 @@ export class Repair {
         detail: error.message,
         isRepaired: this.#repairs(group),
       })),
+      damagedSegments: this.#options.storage.scrubber?.damagedSegments ?? 0,
       differing: this.comparison.ties,
       waiting: this.#replacer.waiting,
     };
@@ -323,11 +356,14 @@ export class Repair {
   }
 
   onMessage(member: AnyMember, message: RebuildMessage | DigestMessage): void {
-    if (isDigestMessage(message)) this.comparison.onMessage(member, message, this.#host.clock.monotonicMs());
-    else if (message.type === 'rebuildResponse') {
+    if (isDigestMessage(message)) return this.comparison.onMessage(member, message, this.#host.clock.monotonicMs());
+    if (message.type === 'rebuildResponse') {
       this.#rebuilds.onResponse(member, message);
       this.#damaged.onResponse(member.group, message);
-    } else if (!this.isSilent(member)) this.#donor.onRequest(member, message);
+      return;
+    }
+    this.#damaged.onRequest(member.group, message);
+    if (!this.isSilent(member)) this.#donor.onRequest(member, message);
   }
 
   /** Whether the replica must keep ticking although its groups are quiescent. */
@@ -344,10 +380,6 @@ export class Repair {
     this.#damaged.check(nowMs);
     this.comparison.tick(nowMs);
   }
-}
-
-function isDamage(error: unknown): error is KvorumError {
-  return isKvorumError(error) && error.code === 'checkpoint_corrupt';
 }
 
 /** The end of a recovered log, with the term of its hard state. */
