@@ -106,12 +106,12 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
   const scheduler = machine.schedulerOf(runId);
   const space = monitorOf(options, storage);
   const delayed = withDelay(options, space?.reportOver(transport) ?? transport);
-  const links = isPlaced(topology) ? withPubSub(options, delayed) : delayed;
   const replica = new Replica({
     topology,
     self,
     storage,
-    transport: links,
+    transport: delayed,
+    wrapLinks: (links) => (isPlaced(topology) ? withPubSub(options, links) : links),
     disks: space?.rooms,
     prng: prng.fork('replica'),
     logger: silentLogger,
