@@ -61,7 +61,7 @@ function group(rateBytes = 2 * 1024 * 1024) {
     for (const comparison of comparisons) comparison.tick(nowMs);
   };
   const run = (seconds: number): void => {
-    for (const endMs = nowMs + 1000 * seconds; nowMs < endMs;) tick();
+    for (let ticks = 0; ticks < 40 * seconds; ticks++) tick();
   };
   const damaged = () => members.map(({ damage }) => damage !== null);
   return { members, tick, run, damaged, ties: () => comparisons.map(({ ties }) => ties[0]?.peers.join() ?? '') };
