@@ -40,8 +40,8 @@ export interface MixedKeyspace {
 export interface PlacedKnobs {
   readonly regions: number;
   readonly partitions: number;
-  /** The replicas of each partition: per region if `perRegion`, otherwise in total. */
-  readonly copies: number;
+  /** The replicas of each partition: per region if `perRegion`, otherwise in total. If absent, all replicas. */
+  readonly copies?: number;
   readonly perRegion: boolean;
 }
 
@@ -97,8 +97,10 @@ export interface Knobs {
   readonly smallDisks?: boolean;
   /** The option `repair.deadAfterMs`; 0 by default. */
   readonly deadAfterMs?: number;
-  /** The option `repair.scrubRateBytes`, which paces the comparison of copies; 0 by default. */
+  /** The option `repair.scrubRateBytes`, which also paces the comparison of copies. By default 0, unless `repairs` is set. */
   readonly scrubRateBytes?: number;
   /** The number of regions, to which replicas are assigned round-robin; none if absent. */
   readonly regions?: number;
+  /** The option `repair.auto`. Clients then reach the keyspace through the router, and leaderless ones write at quorum. */
+  readonly repairs?: boolean;
 }
