@@ -112,7 +112,6 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
   const scheduler = machine.schedulerOf(runId);
   const space = monitorOf(options, storage);
   const delayed = withDelay(options, space?.reportOver(transport) ?? transport);
-
   const replica = new Replica({
     topology,
     self,

@@ -78,6 +78,7 @@ export function makeTopology(ids: readonly ReplicaId[], knobs: Knobs, group: Gro
   const topology = withSemisync(leaderless === undefined ? defaults : withLeaderless(defaults, leaderless), semisync);
   const { tickMs, heartbeatMs, electionTimeoutMs, diskStallMs, requestTimeoutMs } = knobs;
   const { segmentBytes, checkpointBytes, retainBytes, leaseReads, regions } = knobs;
+  const { scrubRateBytes = knobs.repairs === true ? topology.repair.scrubRateBytes : 0 } = knobs;
   return {
     ...topology,
     ...(regions !== undefined && {
@@ -85,7 +86,7 @@ export function makeTopology(ids: readonly ReplicaId[], knobs: Knobs, group: Gro
     }),
     timing: { ...topology.timing, tickMs, heartbeatMs, electionTimeoutMs, diskStallMs, requestTimeoutMs },
     storage: { ...topology.storage, segmentBytes, checkpointBytes, retainBytes },
-    repair: { ...topology.repair, deadAfterMs: knobs.deadAfterMs ?? 0 },
+    repair: { ...topology.repair, deadAfterMs: knobs.deadAfterMs ?? 0, scrubRateBytes },
     raft: { leaseReads, thrifty: knobs.thrifty === true },
   };
 }

@@ -1,8 +1,15 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import type { KvorumError } from '../../../base/errors/error.js';
+import type { Prng } from '../../../base/prng.js';
+import { CAPABILITY, peerSupports } from '../../../base/releases.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
-import type { EngineMessage, RebuildMessage } from '../../../engines/messages.js';
+import {
+  isDigestMessage,
+  type DigestMessage,
+  type EngineMessage,
+  type RebuildMessage,
+} from '../../../engines/messages.js';
 import { REPAIR_LEVEL } from '../../../kv/feature-level.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
 import type { RecoveredGroup } from '../../../storage/storage.js';
@@ -14,6 +21,7 @@ import type { ClusterAdmission } from '../admission.js';
 import type { ClusterLevel } from '../cluster-level.js';
 import { SYSTEM_GROUP } from '../system/records.js';
 import type { SystemGroup } from '../system/system-group.js';
+import { Comparison } from './comparison.js';
 import { DamagedCopies } from './damaged-copies.js';
 import { RestartToRepair } from './directory.js';
 import { Donor } from './donor.js';
@@ -40,6 +48,8 @@ export interface RepairHost {
   /** Reports to a new member which peers are connected. */
   connected(member: AnyMember): void;
   send(group: GroupId, message: EngineMessage): void;
+  /** The group's name in messages to the peer; null if the peer is not a member. */
+  nameFor(peer: ReplicaId, group: GroupId): GroupId | null;
   /** Runs an action outside a turn; an exception stops the replica. */
   guarded(action: () => void): void;
   /** Ends an idle period. */
@@ -58,6 +68,7 @@ export interface RepairHost {
 export class Repair {
   /** The peer links that the rest of the replica must use. */
   readonly links: IncarnationLinks;
+  readonly comparison: Comparison;
   readonly #options: ReplicaOptions;
   readonly #host: RepairHost;
   readonly #replacer: Replacer;
@@ -123,6 +134,25 @@ export class Repair {
       isSound: (group) => this.isSound(group),
       verify: (group) => storage.scrubber?.verify(group).catch((error: unknown) => host.onFailed(error)) ?? null,
       send: (...sent) => host.send(...sent),
+    });
+    this.comparison = this.#createComparison(prng);
+  }
+
+  #createComparison(prng: Prng): Comparison {
+    const { logger, self, topology } = this.#options;
+    return new Comparison({
+      self,
+      logger,
+      prng,
+      members: this.#host.members,
+      rateBytes: topology.repair.scrubRateBytes,
+      isSound: (group) => this.isSound(group),
+      canAsk: (peer) => this.links.connected.has(peer) && peerSupports(this.links, peer, CAPABILITY.repair),
+      send: (local, message) => {
+        const group = this.#host.nameFor(message.to, local);
+        if (group !== null) this.links.send(message.to, [{ group, message }]);
+      },
+      onDamaged: (group, error) => this.onDamaged(group, error),
     });
   }
 
@@ -205,6 +235,7 @@ export class Repair {
         isRepaired: this.#repairs(group),
       })),
       damagedSegments: this.#options.storage.scrubber?.damagedSegments ?? 0,
+      differing: this.comparison.ties,
       waiting: this.#replacer.waiting,
     };
   }
@@ -346,7 +377,8 @@ export class Repair {
     this.#host.wake();
   }
 
-  onMessage(member: AnyMember, message: RebuildMessage): void {
+  onMessage(member: AnyMember, message: RebuildMessage | DigestMessage): void {
+    if (isDigestMessage(message)) return this.comparison.onMessage(member, message, this.#host.clock.monotonicMs());
     if (message.type === 'rebuildResponse') {
       this.#rebuilds.onResponse(member, message);
       this.#damaged.onResponse(member.group, message);
@@ -368,6 +400,7 @@ export class Repair {
     this.#replacer.check();
     this.#rebuilds.check();
     this.#damaged.check(nowMs);
+    this.comparison.tick(nowMs);
   }
 }
 
