@@ -9,7 +9,7 @@ const KEY = 'replacements';
 /** The retired directories that are remembered per replica. An older one is refused, but not recognised. */
 const RETIRED_MAX = 32;
 /** A replica is held after this many replacements within HELD_MS, since its directory is probably not persistent. */
-const REPLACEMENTS_MAX = 3;
+export const REPLACEMENTS_MAX = 3;
 export const HELD_MS = 3_600_000;
 
 /** The cluster's record of replaced data directories. */
