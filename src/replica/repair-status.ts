@@ -11,6 +11,8 @@ export interface RepairStatus {
   readonly damaged: readonly { readonly group: string; readonly detail: string; readonly isRepaired: boolean }[];
   /** The damaged WAL segments that checkpoints have not made unnecessary yet. */
   readonly damagedSegments: number;
+  /** The groups whose local copy differs from those of `peers`, with no majority for either. */
+  readonly differing: readonly { readonly group: string; readonly peers: readonly string[] }[];
   /** The peers that have come back with an empty data directory, and what their replacement waits for. */
   readonly waiting: readonly { readonly replica: string; readonly reason: string }[];
 }

@@ -67,6 +67,7 @@ const KNOBS = exact(
     repairs: { type: 'boolean' },
     heapBytes: { type: 'integer', minimum: 1 },
     deadAfterMs: { type: 'integer', minimum: 0 },
+    scrubRateBytes: { type: 'integer', minimum: 0 },
     regions: { type: 'integer', minimum: 1, maximum: 9 },
   },
 );

@@ -97,6 +97,8 @@ export interface Knobs {
   readonly smallDisks?: boolean;
   /** The option `repair.deadAfterMs`; 0 by default. */
   readonly deadAfterMs?: number;
+  /** The option `repair.scrubRateBytes`, which also paces the comparison of copies. By default 0, unless `repairs` is set. */
+  readonly scrubRateBytes?: number;
   /** The number of regions, to which replicas are assigned round-robin; none if absent. */
   readonly regions?: number;
   /** The option `repair.auto`. Clients then reach the keyspace through the router, and leaderless ones write at quorum. */

@@ -5,6 +5,7 @@ import { CURRENT_RELEASE, RELEASES } from '../../../../base/releases.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 import { ClusterChecks } from '../../checks/placed/cluster-checks.js';
 import { RecordChecks } from '../../checks/placed/records.js';
+import { CopyChecks } from '../../checks/placed/copies.js';
 import { RepairChecks } from '../../checks/placed/repairs.js';
 import { VersionChecks } from '../../checks/placed/versions.js';
 import { flushedCopiesOf } from '../../plan/mixed-clients.js';
@@ -81,7 +82,7 @@ export class GroupsRun implements EngineRun {
     statistics.upgrades = processes.filter(({ release }) => release !== CURRENT_RELEASE).length;
     const { losses } = this.#stage;
     if (losses !== undefined) late.push(new RepairChecks(world), losses.observer);
-    late.push(checks.observer, new VersionChecks(processes), ...this.#clients.observers);
+    late.push(checks.observer, new VersionChecks(processes), new CopyChecks(), ...this.#clients.observers);
     options.onWorld?.(world);
   }
 
