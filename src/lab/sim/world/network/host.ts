@@ -10,10 +10,8 @@ export class Host implements StreamNetwork {
   readonly network: Network;
   readonly id: ReplicaId;
   readonly streams = new Set<SimStream>();
-  /** False while sending messages that the transport contract forbids duplicating (transport.ts). */
-  mayCopy = true;
-  /** False while sending pub/sub messages, which rely on the order of the link. */
-  mayReorder = true;
+  /** True while sending messages that must arrive in order and at most once, as transport.ts promises. */
+  keepsOrder = false;
   readonly #machine: Machine;
   readonly #runId: number;
   #listener: ListenerHandlers | null = null;

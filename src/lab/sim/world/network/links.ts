@@ -83,15 +83,16 @@ class ObservedLinks extends WrappedTransport {
   override send(to: ReplicaId, envelopes: readonly Envelope[]): boolean {
     if (!this.#host.isAlive || !this.isUp(to)) return false;
     for (const { group, message } of envelopes) this.#options.onMessage(group, message);
-    this.#host.mayReorder = !envelopes.some(({ message }) => isPubSubMessage(message));
-    // A duplicated forwarded write would be appended twice, so links must never duplicate one (transport.ts).
-    this.#host.mayCopy =
-      this.#host.mayReorder &&
-      envelopes.every(({ message: { type } }) => type !== 'forwardProposal' && type !== 'clientRequest');
+    this.#host.keepsOrder = envelopes.some(({ message }) => reliesOnOrder(message));
     const sent = super.send(to, envelopes);
-    this.#host.mayCopy = this.#host.mayReorder = true;
+    this.#host.keepsOrder = false;
     return sent;
   }
+}
+
+/** Pub/sub and forwarded requests have no sequence check: a copy would run twice, and a pipeline out of order. */
+function reliesOnOrder(message: EngineMessage): boolean {
+  return isPubSubMessage(message) || message.type === 'forwardProposal' || message.type === 'clientRequest';
 }
 
 /** The default link timings of src/transport/tcp, scaled to election timeouts of tenths of a second. */

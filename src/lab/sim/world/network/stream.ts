@@ -19,8 +19,8 @@ interface Segment {
 const END: Segment = { chunk: null, corrupted: false };
 
 /**
- * One end of a simulated connection. Unlike TCP it may lose, duplicate and reorder writes, because engines may rely
- * only on the contract in src/transport/transport.ts. Links write whole frames, so the stream stays decodable.
+ * One end of a simulated connection. Unlike TCP it may lose, duplicate and reorder writes, which the engines
+ * must tolerate. Links write whole frames, so the stream stays decodable.
  */
 export class SimStream implements ByteStream {
   readonly remote: string;
@@ -76,8 +76,8 @@ export class SimStream implements ByteStream {
     const corrupted = happens(prng, faults.corrupt);
     if (corrupted) stats.corrupted++;
     const sent = { chunk: corrupted ? withFlippedByte(chunk, prng) : chunk, corrupted };
-    this.#send(sent, !isHandshake && happens(prng, faults.reorder) && this.#host.mayReorder);
-    if (isHandshake || !this.#host.mayCopy || !happens(prng, faults.duplicate)) return;
+    this.#send(sent, !isHandshake && happens(prng, faults.reorder) && !this.#host.keepsOrder);
+    if (isHandshake || this.#host.keepsOrder || !happens(prng, faults.duplicate)) return;
     stats.copied++;
     this.#send({ chunk, corrupted: false }, true);
   }

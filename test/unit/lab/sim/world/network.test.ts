@@ -105,6 +105,31 @@ t.test('a lossy, copying, reordering network loses no acknowledged write', async
   t.ok(lost > 0 && copied > 0);
 });
 
+t.test('a reordering network keeps the order of the writes that a follower forwards', async (t) => {
+  const world = started(8);
+  const first = await leader(world);
+  const [follower] = othersOf(world, first) as [SimProcess];
+  t.equal(await put(world, follower, 'a', 'first'), null);
+  world.network.faults = { ...CALM, reorder: 0.5, delayMeanMs: 5 };
+  const revisions: number[] = [];
+  const waiter = {
+    onPut: (token: number, _created: boolean, revision: number) => void (revisions[token] = revision),
+    onResult: () => t.fail('a put has no result'),
+    onError: (_token: number, error: Error) => t.error(error),
+  };
+  const bytes = { source: Buffer.from('a'), start: 0, end: 1 };
+  for (let token = 0; token < 50; token++) {
+    follower.request((keyspace) => keyspace.put(bytes, bytes, waiter, token));
+    const nextMs = world.time.nowMs + 1;
+    await until(world, () => world.time.nowMs >= nextMs || null);
+  }
+  await until(world, () => Object.keys(revisions).length === 50 || null);
+  t.same(
+    revisions,
+    revisions.toSorted((one, other) => one - other),
+  );
+});
+
 t.test('a reset link comes back by itself', async (t) => {
   const world = started(9);
   await leader(world);
