@@ -1,5 +1,4 @@
 import type { GroupId, ReplicaId } from '../../../../base/brand.js';
-import type { Membership } from '../../../../engines/raft/membership.js';
 import { isLeaderless, type AnyMember } from '../../../../replica/groups/any-member.js';
 import { decodeAnswer } from '../../../../replica/routing/forwarding/answer.js';
 import type { LeaderlessMember } from '../../../../replica/groups/leaderless/member.js';
@@ -22,7 +21,7 @@ export class RecordChecks implements Observer {
   onChanged: (process: SimProcess, before: readonly PlacedRecord[]) => void = () => undefined;
   readonly #last = new Map<ReplicaId, Applied>();
   /** The membership in the last snapshot installed, by replica and log. */
-  readonly #installed = new Map<string, Membership>();
+  readonly #installed = new Map<string, CheckpointMark['membership']>();
   /** The raft members that have sent a message in the current event. */
   readonly #senders = new Set<OrderedMember>();
   /** The raft members that were voters at the end of their last event with a message. */
@@ -80,7 +79,7 @@ export class RecordChecks implements Observer {
   }
 
   onCheckpoint({ id }: SimProcess, log: GroupId, { membership }: CheckpointMark, installed: boolean): void {
-    if (installed) this.#installed.set(`${id} ${log}`, membership.membership);
+    if (installed) this.#installed.set(`${id} ${log}`, membership);
   }
 
   /** Checks that a replica which serves a read from its local state is a voter of the group. */
@@ -111,9 +110,11 @@ export class RecordChecks implements Observer {
   /**
    * The member's status. An installed snapshot is served at once, before the engine learns its membership from the log.
    */
-  #statusOf({ id }: SimProcess, { group, membershipStatus }: OrderedMember): string {
+  #statusOf({ id }: SimProcess, { group, memberships, membershipStatus }: OrderedMember): string {
     const installed = this.#installed.get(`${id} ${group}`);
-    return membershipStatus === 'unknown' && installed ? membershipStatusOf(id, installed) : membershipStatus;
+    if (installed === undefined) return membershipStatus;
+    const isNewer = membershipStatus === 'unknown' || installed.index > memberships.latest.index;
+    return isNewer ? membershipStatusOf(id, installed.membership) : membershipStatus;
   }
 
   /**

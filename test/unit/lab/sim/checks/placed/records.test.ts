@@ -9,10 +9,10 @@ const GROUP = 'default~0x4/2' as GroupId;
 const LATER_STAY = 'default~0x4.7/2' as GroupId;
 
 const markOf = (...voters: string[]): CheckpointMark =>
-  ({ membership: { index: 0, membership: votersOnly(voters as ReplicaId[]) } }) as unknown as CheckpointMark;
+  ({ membership: { index: 5, membership: votersOnly(voters as ReplicaId[]) } }) as unknown as CheckpointMark;
 
-function processWith(group: GroupId, membershipStatus: string): SimProcess {
-  const member = { engine: 'raft', group, membershipStatus };
+function processWith(group: GroupId, membershipStatus: string, index = 9): SimProcess {
+  const member = { engine: 'raft', group, membershipStatus, memberships: { latest: { index } } };
   return { id: 'n3', memberOf: () => member } as unknown as SimProcess;
 }
 
@@ -29,6 +29,7 @@ t.test('a read is answered by a voter: by what the engine knows, or the snapshot
   isRefused(unknown, 'a snapshot of a group without it');
   checks.onCheckpoint(unknown, GROUP, markOf('n2', 'n3'), true);
   t.doesNotThrow(() => checks.onServed(unknown, GROUP));
+  t.doesNotThrow(() => checks.onServed(processWith(GROUP, 'learner', 4), GROUP), 'promoted before the snapshot');
   isRefused(processWith(GROUP, 'removed'), 'removed since');
   isRefused(processWith(LATER_STAY, 'unknown'), 'the snapshot was of an earlier stay');
   t.end();
