@@ -153,29 +153,7 @@ export function createStatistics(): Statistics {
     lyingDisks: 0,
     liesNoticed: 0,
     undecidedKeys: 0,
-    leaderless: {
-      gossipRounds: 0,
-      batchesSent: 0,
-      duplicates: 0,
-      gaps: 0,
-      overflows: 0,
-      rejected: 0,
-      fullSyncs: 0,
-      renewals: 0,
-      conflicts: 0,
-      waits: 0,
-      waitsTimedOut: 0,
-      readRepairs: 0,
-      tombstonesCollected: 0,
-      wipes: 0,
-      rollbacks: 0,
-      lostBatches: 0,
-      rootsCompared: 0,
-      refusals: 0,
-      convergedRounds: 0,
-      healedBytes: 0,
-      missingBytes: 0,
-    },
+    leaderless: createLeaderlessStatistics(),
     semisync: {
       quorumChanges: 0,
       quorumRefusals: 0,
@@ -201,6 +179,32 @@ export function createStatistics(): Statistics {
     repair: { wipes: 0, returns: 0, damagedFiles: 0, replacements: 0, groupsSetAside: 0, outages: 0, beyondRepair: 0 },
     excused: 0,
     poorRuns: 0,
+  };
+}
+
+function createLeaderlessStatistics(): Statistics['leaderless'] {
+  return {
+    gossipRounds: 0,
+    batchesSent: 0,
+    duplicates: 0,
+    gaps: 0,
+    overflows: 0,
+    rejected: 0,
+    fullSyncs: 0,
+    renewals: 0,
+    conflicts: 0,
+    waits: 0,
+    waitsTimedOut: 0,
+    readRepairs: 0,
+    tombstonesCollected: 0,
+    wipes: 0,
+    rollbacks: 0,
+    lostBatches: 0,
+    rootsCompared: 0,
+    refusals: 0,
+    convergedRounds: 0,
+    healedBytes: 0,
+    missingBytes: 0,
   };
 }
 

@@ -28,8 +28,8 @@ function stageOf(applied: string[]): Stage {
 t.test('the shipped scenarios are valid, and follow the names of another topology where they can', async (t) => {
   const builtIn = clusterOf({ n1: 'eu', n2: 'eu', n3: 'us', n4: 'us', n5: 'ap' });
   for (const [cluster, count] of [
-    [builtIn, 7],
-    [THREE, 4],
+    [builtIn, 9],
+    [THREE, 6],
   ] as const) {
     const scenarios = new ShippedScenarios(shipped('lab/scenarios'), cluster.replicas);
     const available = scenarios.summaries.filter(({ unavailable }) => unavailable === null);

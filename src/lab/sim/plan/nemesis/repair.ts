@@ -106,7 +106,7 @@ function areEven(holders: readonly SimProcess[], group: GroupId): boolean {
     const member = process.memberOf(group);
     if (member === null || process.disk.busySinceMs !== null) return null;
     return JSON.stringify(
-      isLeaderless(member) ? [...member.kv.vector].toSorted() : [member.logEnd, member.appliedIndex],
+      isLeaderless(member) ? [...member.kv.vector].map(String).toSorted() : [member.logEnd, member.appliedIndex],
     );
   });
   return !states.includes(null) && new Set(states).size === 1;

@@ -49,10 +49,13 @@ t.test('bounded reads are served here, or by the leader', async (t) => {
   await leader.ask('PUT', `${KV}/a`, { body: { value: '1' } });
   const { feed } = follower.router;
   t.equal((await follower.ask('GET', `${KV}/a?consistency=bounded:250`)).status, 404);
-  t.same(feed.options.at(-1), { maxStalenessMs: 250 });
+  t.same(feed.options.at(-1), { keys: ['a'], maxStalenessMs: 250 });
   feed.failWith = 'too_stale';
   t.match(await follower.ask('GET', `${KV}/a?consistency=bounded:250`), { status: 200, json: { value: '1' } });
-  t.same([leader.router.feed.reads.at(-1), leader.router.feed.options.at(-1)], ['bounded', { maxStalenessMs: 250 }]);
+  t.same(
+    [leader.router.feed.reads.at(-1), leader.router.feed.options.at(-1)],
+    ['bounded', { keys: ['a'], maxStalenessMs: 250 }],
+  );
   t.equal((await follower.ask('GET', `${KV}/a?consistency=bounded:250&forward=false`)).status, 307);
   leader.router.feed.failWith = 'too_stale';
   t.match(await follower.ask('GET', `${KV}/a?consistency=bounded:0`), { status: 503, json: { code: 'too_stale' } });
@@ -116,7 +119,7 @@ t.test('rule D5: tokens name the epoch of what was seen', async (t) => {
   t.same(seen(read.headers['x-kvorum-session']), { revision: 1, epoch: EPOCH_2 }, 'not the token of the epoch before');
   const headers = { 'x-kvorum-session': String(written.headers['x-kvorum-session']) };
   const next = await ask('GET', `${KV}/a`, { headers });
-  t.same(router.feed.options.at(-1), { seen: { revision: 1, epoch: EPOCH_1 } });
+  t.same(router.feed.options.at(-1), { keys: ['a'], seen: { revision: 1, epoch: EPOCH_1 } });
   t.same(seen(next.headers['x-kvorum-session']), { revision: 1, epoch: EPOCH_1 }, 'the older of two equal ones');
   await ask('PUT', `${KV}/a`, { body: { value: '2' } });
   const later = await ask('GET', `${KV}/a`, { headers });

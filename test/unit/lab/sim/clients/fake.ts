@@ -96,6 +96,7 @@ export class FakeCluster {
     } as unknown as Keyspace;
     return {
       id,
+      served: null,
       request: (call: (keyspace: Keyspace) => void) => {
         if (this.down.has(id)) return false;
         call(keyspace);

@@ -11,6 +11,7 @@ import { NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/index.js';
 import { LEADERLESS_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/leaderless.js';
 import { MIXED_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/mixed.js';
 import { REGION_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/region.js';
+import { REPAIR_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/repair.js';
 import { SPLIT_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/split.js';
 import { SEMISYNC_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/semisync.js';
 import type { Plan } from '../../../../../../src/lab/sim/plan/plan.js';
@@ -59,7 +60,14 @@ t.test('the swarm is varied: every class, every nemesis and every size of group 
       );
     else t.ok(share(({ faults }) => faults.includes(each)) > (each === 'lost-sync' ? 0.03 : 0.3), each);
   }
-  const never = [...LEADERLESS_NEMESES, ...SEMISYNC_NEMESES, ...REGION_NEMESES, ...SPLIT_NEMESES, ...MIXED_NEMESES];
+  const never = [
+    ...LEADERLESS_NEMESES,
+    ...SEMISYNC_NEMESES,
+    ...REGION_NEMESES,
+    ...SPLIT_NEMESES,
+    ...MIXED_NEMESES,
+    ...REPAIR_NEMESES,
+  ];
   for (const each of NEMESES.values()) {
     const drawn = share(({ nemeses }) => nemeses.some(({ nemesis }) => nemesis === each.name));
     t.ok(never.includes(each) ? drawn === 0 : drawn > 0.02, each.name);
