@@ -356,6 +356,8 @@ export class Replica implements ReplicaView {
       closed: (group) => this.#turns.forget(group),
       connected: (member) => this.#connect(member),
       serves: (group) => this.repair.serves(group),
+      isLost: (child) => this.repair.isLost(child),
+      onPrepared: (children) => this.repair.onPrepared(children),
       scheduler: this.#scheduler,
       onFailed: (error) => this.#fail(toKvorumError(error)),
       clusterMembership: () => this.cluster.committed,

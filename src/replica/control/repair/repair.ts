@@ -206,10 +206,27 @@ export class Repair {
     return this.#rebuilds.isSilent(member);
   }
 
+  /** Whether a replaced directory may have held the group, of which this one knows nothing yet. */
+  isLost(group: GroupId): boolean {
+    return this.#rebuilds.lacksFloor(group) && this.#options.storage.repair.groups[group]?.isFromDamage !== true;
+  }
+
+  /** Notes that this directory has copied the children of a running split, which thus need no rebuild. */
+  onPrepared(children: readonly GroupId[]): void {
+    for (const child of children) if (this.isLost(child)) this.#rebuilds.remove(child);
+  }
+
+  /** The members that are being rebuilt, or have yet to restore the children that a split counts on. */
+  get #incomplete(): readonly AnyMember[] {
+    const parents = this.#host.system()?.unbacked.flatMap((group) => this.#host.members.get(group) ?? []) ?? [];
+    return [...new Set([...this.#rebuilds.pending, ...parents])];
+  }
+
   /** The members that a new incarnation has yet to rebuild. */
   get #lacking(): readonly AnyMember[] {
     const { groups } = this.#options.storage.repair;
-    return this.#rebuilds.pending.filter(({ group }) => groups[group]?.isFromDamage !== true);
+    const unbacked = this.#host.system()?.unbacked ?? [];
+    return this.#incomplete.filter(({ group }) => groups[group]?.isFromDamage !== true || unbacked.includes(group));
   }
 
   #copiesOf(member: AnyMember): number {
@@ -222,9 +239,9 @@ export class Repair {
     return {
       waitsBecause: this.#replacer.waitsBecause,
       isNewIncarnation: lacking.length > 0,
-      rebuilding: this.#rebuilds.pending.map((member) => ({
+      rebuilding: this.#incomplete.map((member) => ({
         group: member.group,
-        waitsForPeers: this.#rebuilds.waitsForPeers(member),
+        waitsForPeers: this.isRebuilding(member.group) && this.#rebuilds.waitsForPeers(member),
         isOnlyCopy: this.#copiesOf(member) === 1,
         receivedBytes: member.stats.transferBytesReceived,
       })),
@@ -269,8 +286,8 @@ export class Repair {
   }
 
   #create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
-    // A silent member gets no snapshot, so this directory has copied the group from its parent in a split. That split ended
-    // after the retirement of the old directory, which thus never voted in the group.
+    // A silent member gets no snapshot, so this directory has copied the group in a split, and stopped before `onPrepared`.
+    // The old directory never voted in it (DESIGN.md, "Splits").
     if (
       isOrdered(config) &&
       this.#rebuilds.lacksFloor(group) &&

@@ -83,6 +83,10 @@ export interface SplitterOptions {
   readonly forwarded: () => number;
   /** The cluster's membership; null if not known yet. */
   clusterMembership(): Membership | null;
+  /** Whether a replaced data directory may have prepared the child, which this one has not (repair/DESIGN.md). */
+  isLost?(child: GroupId): boolean;
+  /** Called when the children are complete on disk, before that is reported. Throws storage_failed. */
+  onPrepared?(children: readonly GroupId[]): void;
 }
 
 type Step = () => Promise<unknown>;
@@ -193,6 +197,19 @@ export class Splitter {
     const replicas = this.#replicas;
     const reports = record.splitting?.reports;
     return replicas === null || reports === undefined ? [] : awaitedBy(record, reports, replicas);
+  }
+
+  /** The parents whose children the split counts on here, although they were lost with a replaced data directory. */
+  unbacked(record: PlacedRecord): readonly GroupId[] {
+    const reported = Object.keys(record.splitting?.reports?.prepared ?? {}).map(Number);
+    return reported
+      .filter((partition) => this.#isUnbacked(record, partition))
+      .map((partition) => groupBetween(record, partition, this.#options.self));
+  }
+
+  #isUnbacked(record: PlacedRecord, partition: number): boolean {
+    if (record.splitting?.reports?.prepared[partition]?.includes(this.#options.self) !== true) return false;
+    return childGroupsOf(record, partition).some((child) => this.#options.isLost?.(child) === true);
   }
 
   /** This replica's members of the keyspace. */
@@ -375,6 +392,7 @@ export class Splitter {
         if (isReplicated(member)) await store.report(record, { kind: 'settled', partition, by: self });
       };
     }
+    if (this.#isUnbacked(record, partition)) return () => this.#prepareAgain(record, partition, member);
     if (prepared[partition]?.includes(self) === true || !holders.every((id) => settled[partition]?.includes(id)))
       return null;
     return () => this.#prepare(record, partition, member);
@@ -396,6 +414,7 @@ export class Splitter {
       return leads && mayClose ? () => raiseClosingLevel(member, closingLevel(attempt, 1)) : null;
     const membership = reports.memberships[partition];
     if (membership === undefined) return leads ? this.#settle(record, partition, member) : null;
+    if (this.#isUnbacked(record, partition)) return () => this.#prepareAgain(record, partition, member, membership);
     if (reports.prepared[partition]?.includes(this.#options.self) !== true) {
       return () => this.#prepare(record, partition, member, membership);
     }
@@ -430,8 +449,23 @@ export class Splitter {
   async #prepare(record: PlacedRecord, partition: number, member: AnyMember, membership?: ChildMembers): Promise<void> {
     const { self, store } = this.#options;
     const children = this.#children(record, partition);
-    await this.#write(children.groups, () => finishChildren(member, membership, children));
+    await this.#write(children.groups, async () => {
+      await finishChildren(member, membership, children);
+      this.#options.onPrepared?.(children.groups);
+    });
     await store.report(record, { kind: 'prepared', partition, by: self });
+  }
+
+  /** Backs the report of a replaced directory. After a restart the record may be outdated, and the children in use. */
+  async #prepareAgain(
+    record: PlacedRecord,
+    partition: number,
+    member: AnyMember,
+    membership?: ChildMembers,
+  ): Promise<void> {
+    const { members, store } = this.#options;
+    if ((await store.isCurrent(record)) && members.get(member.group) === member)
+      await this.#prepare(record, partition, member, membership);
   }
 }
 

@@ -32,7 +32,7 @@ import {
   type PlacedRecord,
 } from './records.js';
 import { SemisyncMembers } from './semisync-members.js';
-import { Splitter } from './splitter.js';
+import { Splitter, type SplitterOptions } from './splitter.js';
 import { SystemMembers } from './system-members.js';
 
 /** Polling interval of a split while writes are held. */
@@ -45,7 +45,7 @@ export const SYSTEM_CONFIG: OrderedKeyspaceConfig = {
   reads: 'linearizable',
 };
 
-export interface SystemGroupOptions {
+export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'onPrepared'> {
   readonly system: RaftMember;
   readonly self: ReplicaId;
   /** This replica's members; the system group adds and removes entries. */
@@ -166,6 +166,11 @@ export class SystemGroup {
   /** The replicas that the split of the keyspace waits for. */
   awaitedBySplit(record: PlacedRecord): readonly ReplicaId[] {
     return this.#splitter.awaited(record);
+  }
+
+  /** The parents of running splits whose children this replica has reported as prepared, and has lost since. */
+  get unbacked(): readonly GroupId[] {
+    return this.#records.flatMap((record) => this.#splitter.unbacked(record));
   }
 
   /** Whether a leaderless keyspace under a write hold still accepts writes in flight from other replicas. */

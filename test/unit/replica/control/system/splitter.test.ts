@@ -1,7 +1,9 @@
 import t from 'tap';
-import { replicaId, revision } from '../../../../../src/base/brand.js';
+import { groupId, replicaId, revision, type GroupId } from '../../../../../src/base/brand.js';
 import { votersOnly } from '../../../../../src/engines/raft/membership.js';
-import type { PlacedRecord } from '../../../../../src/replica/control/system/records.js';
+import { closingLevel } from '../../../../../src/kv/closing.js';
+import { childGroupsOf, type PlacedRecord } from '../../../../../src/replica/control/system/records.js';
+import { SPLIT_POINT } from '../../../../../src/replica/control/system/split.js';
 import type { SplitReports } from '../../../../../src/replica/control/system/split-reports.js';
 import { Splitter, type SplitterOptions } from '../../../../../src/replica/control/system/splitter.js';
 
@@ -90,3 +92,36 @@ t.test('forwarded leaderless writes are taken until all replicas hold theirs, an
   restarted.at(0, recordOf('lww', true));
   t.notOk(restarted.splitter.takesForwarded(CREATED));
 });
+
+for (const engine of ['raft', 'lww']) {
+  t.test(`a new incarnation prepares the ${engine} children that its old directory has reported`, async (t) => {
+    const parent = groupId('likes~1', 0);
+    const member = {
+      engine,
+      group: parent,
+      raft: { role: 'follower' },
+      reader: { closingLevel: closingLevel(0, 2) },
+      withCheckpoint: () => Promise.resolve(),
+    };
+    const all = { 0: VOTERS };
+    const memberships = { 0: votersOnly(VOTERS) };
+    const record = recordOf(engine, true, { holding: VOTERS, settled: all, prepared: all, memberships });
+    const lost = new Set(childGroupsOf(record, 0));
+    let onReported = (): void => undefined;
+    const reported = new Promise<void>((resolve) => (onReported = resolve));
+    const splitter = new Splitter({
+      self: VOTERS[0],
+      members: new Map([[parent, member]]),
+      store: { leads: false, isCurrent: () => Promise.resolve(true), report: () => onReported() },
+      storage: { checkpoint: () => ({ mark: SPLIT_POINT }) },
+      isUp: () => true,
+      clusterMembership: () => votersOnly(VOTERS),
+      isLost: (child: GroupId) => lost.has(child),
+      onPrepared: (children: readonly GroupId[]) => children.forEach((child) => lost.delete(child)),
+    } as unknown as SplitterOptions);
+    t.same(splitter.unbacked(record), [parent], 'it is not whole before');
+    splitter.check([record], 0);
+    await reported;
+    t.same(splitter.unbacked(record), []);
+  });
+}
