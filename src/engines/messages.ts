@@ -131,6 +131,8 @@ export interface RebuildResponse {
   readonly isSound: boolean;
   /** For a damaged requester: the sender has read all tables of its copy since the request first arrived. */
   readonly isVerified: boolean;
+  /** True if the sender is in every quorum. `ballot`, `index` and `term` are then the floor, whether or not it leads. */
+  readonly isInEveryQuorum: boolean;
   /** The term that the sender leads; 0 if it does not lead. */
   readonly ballot: Term;
   /** The rejoin floor; index 0 unless one was asked for and a quorum has confirmed the sender's leadership. */

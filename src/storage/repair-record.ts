@@ -10,12 +10,14 @@ export interface RejoinFloor extends Position {
 
 /** What a member that is being rebuilt knows of its lost state. A leaderless one needs no floor. */
 export interface GroupRebuild {
-  /** Absent until a leader has stated it. */
+  /** Absent until a leader, or a member of every quorum, has stated it. */
   readonly floor?: RejoinFloor;
   /** The group's initial membership, which no log entry records. Absent until a peer has stated it. */
   readonly founders?: Membership;
-  /** Set if only this group's data was set aside. Its votes still count, and the floor is the end of its former log. */
+  /** Set if only this group's data was set aside. The floor is then the end of its former log. */
   readonly isFromDamage?: true;
+  /** Set if the member votes or promises before it has caught up, as if its log ended at the floor. */
+  readonly keepsVote?: true;
   /** Set until the damaged data has been set aside. */
   readonly mustSetAside?: true;
 }

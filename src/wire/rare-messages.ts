@@ -106,8 +106,9 @@ function checkTail({ tail, term }: Messages['peer.PromiseResponse']): { tail: ob
     checkWriteQuorum(changed);
     before = index;
   }
-  const { slotMin, ...known } = tail;
-  return { tail: { ...withMembers(known), quorums: quorums.map(withMembers), ...(slotMin > 0 && { slotMin }) } };
+  const { isFloor, slotMin, ...known } = tail;
+  const optional = { ...(slotMin > 0 && { slotMin }), ...(isFloor && { isFloor }) };
+  return { tail: { ...withMembers(known), quorums: quorums.map(withMembers), ...optional } };
 }
 
 /** Validates `members`, or drops the field if it is absent, as in most groups. */

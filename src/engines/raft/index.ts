@@ -15,7 +15,7 @@ import { requestChange } from './change.js';
 import { mayCampaign, onSelfVotePersisted, preCampaign } from './election.js';
 import type { HardState, RaftEffects, RaftEvent, RaftOptions } from './events.js';
 import { checkAlways, checkInvariants, checkMemberships, createInvariantMemory } from './invariants.js';
-import { resendAcknowledged } from './lost-history.js';
+import { isQuarantined, resendAcknowledged } from './lost-history.js';
 import { onForwardDropped, settleForwards } from './forwards.js';
 import type { PlacedMembership } from './membership.js';
 import { expedite, propose } from './proposals.js';
@@ -32,7 +32,7 @@ import { activeSinceTick, createState, emptyOutbox, membershipOf, type RaftState
 import { sendToAll } from './deferred-replication.js';
 import { hasQuorum, onTick } from './tick.js';
 import { startTransfer } from './transfer.js';
-import { forgetPeer } from './rejoin.js';
+import { forgetPeer, isInEveryQuorum } from './rejoin.js';
 
 export type { Raft } from './raft.js';
 
@@ -149,6 +149,10 @@ class RaftCore implements Raft {
 
   get persistedIndex(): LogIndex {
     return this.#state.persistence.persistedIndex;
+  }
+
+  get isInEveryQuorum(): boolean {
+    return !isQuarantined(this.#state) && isInEveryQuorum(this.#state);
   }
 
   get logLost(): boolean {

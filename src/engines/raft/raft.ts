@@ -54,4 +54,6 @@ export interface Raft extends Engine<RaftEvent, RaftEffects, RaftStatus> {
   isQuorumWith(others: readonly ReplicaId[]): boolean;
   /** True on a leader that heard from a quorum within an election timeout, and on a follower that knows a leader. */
   hasQuorumContact(): boolean;
+  /** True if no entry commits and no leader is elected without this member. */
+  readonly isInEveryQuorum: boolean;
 }

@@ -30,6 +30,18 @@ export function abstains(state: RaftState): boolean {
   return state.options.hasLostVotes === true && endsBeforeRejoinFloor(state, state.log);
 }
 
+/**
+ * True if no entry commits and no leader is elected without this member, which is one of at most two voters. Its membership
+ * cannot be outdated, since a change of voters needs a quorum of the old ones. A log before the rejoin floor may show
+ * an earlier tenure.
+ */
+export function isInEveryQuorum(state: RaftState): boolean {
+  const { outgoing, voters } = state.memberships.latest.membership;
+  const needsSelf = (ids: readonly ReplicaId[]): boolean => ids.length <= 2 && ids.includes(state.self);
+  if (state.installing !== null || endsBeforeRejoinFloor(state, state.log)) return false;
+  return needsSelf(voters) && (outgoing.length === 0 || needsSelf(outgoing));
+}
+
 /** Voids the votes and acknowledgements of a peer that has lost its state (rule M10). */
 export function forgetPeer(state: RaftState, peer: ReplicaId): void {
   state.votes.delete(peer);

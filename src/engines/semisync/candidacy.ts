@@ -13,6 +13,7 @@ import { declareRebuilt, endOf, isGreater, isWellFormed, lastPosition, mergeEntr
 import type { FetchResponse, PromiseResponse, Tail } from './messages.js';
 import type { PromotionOutcome } from './events.js';
 import type { Configuration } from './quorum.js';
+import { backedPromises, lacksFloor, logsOf } from './rejoin.js';
 import { becomeFollower, becomeLeader, concludeCandidacy, setLeader } from './role.js';
 import { send } from './send.js';
 import {
@@ -29,8 +30,12 @@ import {
  * not rebuilding. A forced promotion waives the last condition, as this log may be all that is left.
  */
 export function mayCampaign(state: SemisyncState): boolean {
-  const knowsItsLog = !state.rebuilding || state.candidacy?.request?.force === true;
+  const knowsItsLog = !mayLackEntries(state) || state.candidacy?.request?.force === true;
   return state.installing === null && !state.logLost && knowsItsLog && !diskStalled(state) && mayBecomeLeader(state);
+}
+
+function mayLackEntries(state: SemisyncState): boolean {
+  return state.rebuilding || lacksFloor(state);
 }
 
 /** Handles an operator's request that this member lead; a forced one may also set a new write quorum. */
@@ -55,7 +60,7 @@ function refusal(state: SemisyncState, { force, writeQuorum }: PromotionRequest)
   const followers = followerCount(state);
   if (writeQuorum !== null && !(force && isWriteQuorum(writeQuorum, followers, options.allowAsync))) return 'invalid';
   if (role === 'leader' && writeQuorum === null) return 'already_leader';
-  if (state.rebuilding && !force) return 'diverged';
+  if (mayLackEntries(state) && !force) return 'diverged';
   const unable = state.installing !== null || state.logLost || diskStalled(state);
   return unable || (state.candidacy?.request ?? null) !== null ? 'busy' : null;
 }
@@ -88,7 +93,7 @@ export function startCandidacy(state: SemisyncState, request: Candidacy['request
 function electorate(state: SemisyncState): ReadonlySet<ReplicaId> {
   const ids = new Set<ReplicaId>();
   const formed = assertDefined(state.quorums.formed, 'a candidate knows the membership');
-  for (const { members, quorums } of [tailOf(state), ...open(state).answers.values()]) {
+  for (const { members, quorums } of [tailOf(state), ...logsOf(open(state).answers)]) {
     const changes = quorums.flatMap((placed) => placed.members ?? []);
     for (const id of [members ?? formed, ...changes].flatMap(idsOf)) ids.add(id);
   }
@@ -141,7 +146,7 @@ function tally(state: SemisyncState): void {
   const { options, rules, tick } = state;
   if (state.role === 'pre-candidate') answers.set(state.self, tailOf(state)); // The local log may have grown during the pre-vote.
   else if (!answers.has(state.self)) return;
-  const configurations = rules.possibleConfigurations(answers.values()).map((each) => countPromises(state, each));
+  const configurations = rules.possibleConfigurations(logsOf(answers)).map((each) => countPromises(state, each));
   candidacy.required = Math.max(...configurations.map(({ required }) => required));
   const enough = configurations.every(({ promised, required }) => promised >= required);
   // A forced promotion proceeds without a quorum once all have answered or half its time has passed.
@@ -157,15 +162,16 @@ function countPromises(
   state: SemisyncState,
   { members, writeQuorum }: Configuration,
 ): { readonly promised: number; readonly required: number } {
-  const { quorums, rebuilding, rules, self } = state;
+  const { quorums, rules, self } = state;
   const formed = assertDefined(quorums.formed, 'a candidate knows the membership');
   const config = members ?? formed;
   let promised = 0;
-  for (const [id, tail] of open(state).answers) {
+  for (const [id, tail] of backedPromises(open(state).answers)) {
     // A rebuilding log does not count, not even the candidate's own.
-    if (id === self && rebuilding) continue;
+    if (id === self && mayLackEntries(state)) continue;
     const slot = tail.slotMin ? config.slots.indexOf(id, tail.slotMin) : slotOf(lastOf(tail) ?? formed, id);
-    if (isMember(config, id) && slotOf(config, id) === slot) promised++;
+    // A floor lies after its member's addition, so the configurations with an older slot have ended.
+    if (isMember(config, id) && (tail.isFloor === true || slotOf(config, id) === slot)) promised++;
   }
   return { promised, required: rules.promises(idsOf(config).length - 1, writeQuorum) };
 }
@@ -195,7 +201,8 @@ function takeBallot(state: SemisyncState): void {
 function chooseLog(state: SemisyncState): void {
   const candidacy = open(state);
   let best = { from: state.self, tail: tailOf(state) };
-  for (const [from, tail] of candidacy.answers) if (isGreater(tail, best.tail)) best = { from, tail };
+  for (const [from, tail] of candidacy.answers)
+    if (tail.isFloor !== true && isGreater(tail, best.tail)) best = { from, tail };
   if (best.from === state.self) return lead(state);
   candidacy.donor = { ...best, at: state.log.lastAtMost(best.tail.lastIndex, best.tail.lastTerm) };
   candidacy.sinceTick = state.tick;

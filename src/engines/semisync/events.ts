@@ -19,7 +19,7 @@ export interface SemisyncOptions {
    * leaders send only to replicas that they add.
    */
   readonly isFounder?: boolean;
-  /** The position that a member which has lost its log must reach before its promises count again (rejoin.ts). */
+  /** The position that stands in for a lost log, in promises too unless the hard state is a rebuilding one (rejoin.ts). */
   readonly floor?: Position;
   /** The member that leads the first epoch. */
   readonly leader: ReplicaId;

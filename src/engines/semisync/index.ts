@@ -38,7 +38,7 @@ import { onSnapshotAborted, onSnapshotInstalled, onSnapshotSent } from './snapsh
 import { createState, emptyOutbox, type SemisyncState } from './state.js';
 import { onTick } from './tick.js';
 import { writeVote } from './vote.js';
-import { forgetPeer, isConfirmedWithout } from './rejoin.js';
+import { forgetPeer, isConfirmedWithout, isInEveryQuorum, isIntact, lacksFloor } from './rejoin.js';
 
 export type { Semisync } from './semisync.js';
 
@@ -122,6 +122,14 @@ class SemisyncCore implements Semisync {
 
   isConfirmedWithout(peer: ReplicaId, round: number): boolean {
     return isConfirmedWithout(this.#state, peer, round);
+  }
+
+  get isIntact(): boolean {
+    return isIntact(this.#state);
+  }
+
+  get isInEveryQuorum(): boolean {
+    return isInEveryQuorum(this.#state);
   }
 
   get isMember(): boolean {
@@ -335,7 +343,7 @@ function statusOf(state: SemisyncState): SemisyncStatus {
     firstIndex: log.firstIndex,
     writeQuorum,
     promises: quorums.formed === null ? 0 : rules.promises(followerCount(state), known),
-    diverged: state.diverged || state.rebuilding,
+    diverged: state.diverged || state.rebuilding || lacksFloor(state),
     available: role === 'leader' ? availableFollowers(state) : 0,
     followers: role === 'leader' ? followersIn(state).map((each) => each.status(tick, options.maxLagTicks)) : [],
   };

@@ -117,6 +117,8 @@ export interface Tail {
   readonly members?: Members | null;
   /** Lower bound on the slot of a joining member that is not in its own log yet. */
   readonly slotMin?: number;
+  /** True if the position is the rejoin floor of a member that is being rebuilt. The other fields then say nothing. */
+  readonly isFloor?: boolean;
 }
 
 /**

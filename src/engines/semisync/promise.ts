@@ -1,9 +1,9 @@
 import { indexAfter } from '../../base/brand.js';
-import { isIncumbent, tailOf, type SemisyncState } from './state.js';
+import { isIncumbent, type SemisyncState } from './state.js';
 import type { FetchRequest, PromiseRequest } from './messages.js';
 import { becomeFollower } from './role.js';
 import { send } from './send.js';
-import { lacksFloor } from './rejoin.js';
+import { lacksFloor, promisedTail } from './rejoin.js';
 
 /**
  * Handles a promise request whose ballot is at least the local term. A member that promises reports its log and
@@ -25,12 +25,12 @@ export function onPromiseRequest(state: SemisyncState, message: PromiseRequest):
  * candidate may only resume the epoch that it led, and is refused by members that know a newer one.
  */
 function wouldPromise(state: SemisyncState, { from, lastTerm, term, wanted }: PromiseRequest): boolean {
-  const { electionElapsed, leader, log, options, role } = state;
+  const { electionElapsed, leader, options, role } = state;
   if (term <= state.term) return false;
   if (wanted) return true;
   if (role === 'leader') return false;
   if (leader !== null && leader !== from && electionElapsed < options.electionTicks[0]) return false;
-  return options.promotion === 'auto' || lastTerm >= log.lastTerm;
+  return options.promotion === 'auto' || lastTerm >= promisedTail(state).lastTerm;
 }
 
 function answer(state: SemisyncState, { ask, from, term }: PromiseRequest, granted: boolean): void {
@@ -41,7 +41,7 @@ function answer(state: SemisyncState, { ask, from, term }: PromiseRequest, grant
     term: granted ? term : state.term,
     ask,
     granted,
-    tail: tailOf(state),
+    tail: promisedTail(state),
   });
 }
 

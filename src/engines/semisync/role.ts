@@ -8,6 +8,7 @@ import type { SemisyncEntryKind } from './messages.js';
 import { encodeEpochHeader, type EpochHeader } from './epoch-header.js';
 import { Progress } from './progress.js';
 import { refuseReads } from './reads.js';
+import { backedPromises } from './rejoin.js';
 import { resetElectionTimer, type SemisyncState } from './state.js';
 
 export function setLeader(state: SemisyncState, leader: ReplicaId | null): void {
@@ -100,7 +101,9 @@ export function concludeCandidacy(
     id: request.id,
     accepted: refused === null ? { term: state.term, index } : null,
     refused,
-    promised: [...answers.keys()].sort(),
+    promised: backedPromises(answers)
+      .map(([id]) => id)
+      .sort(),
     required,
     lossPossible: refused === null && lossPossible,
   });

@@ -75,6 +75,10 @@ export interface Semisync extends Engine<SemisyncEvent, SemisyncEffects, Semisyn
   readonly nextRound: number;
   /** True if this member leads, and the followers other than `peer` have confirmed that since `round` began. */
   isConfirmedWithout(peer: ReplicaId, round: number): boolean;
+  /** True if this member knows its slot, and its log holds every entry that it has acknowledged. */
+  readonly isIntact: boolean;
+  /** True if no write can have been acknowledged, and no epoch begun, without this member. */
+  readonly isInEveryQuorum: boolean;
   /** The staleness bound: all that was committed this many ticks ago is applied here. Infinity if unknown. */
   stalenessTicks(): number;
   /** A leader's refusal of writes while fewer followers are available than the write quorum; else null. */

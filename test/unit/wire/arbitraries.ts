@@ -140,7 +140,11 @@ const promiseResponse: fc.Arbitrary<SemisyncMessage> = fc
     writeQuorum,
     changes: fc.array(fc.record({ step: fc.nat(200), writeQuorum, forcedTerm: number, members }), { maxLength: 64 }),
     members,
-    joined: fc.oneof(fc.constant({}), fc.record({ slotMin: fc.integer({ min: 1, max: 63 }) })),
+    joined: fc.oneof(
+      fc.constant({}),
+      fc.record({ slotMin: fc.integer({ min: 1, max: 63 }) }),
+      fc.constant({ isFloor: true }),
+    ),
   })
   .map(({ after, ask, changes, commit, granted, joined, members, writeQuorum, ...terms }) => {
     const lastTerm = Math.min(terms.lastTerm, terms.term);
@@ -324,6 +328,7 @@ const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
       id: number,
       isSound: flag,
       isVerified: flag,
+      isInEveryQuorum: flag,
       ballot: term,
       index,
       term,

@@ -9,7 +9,9 @@ import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { coreOf } from '../system/move-driver.js';
 
-const NO_FLOOR = { ballot: 0 as Term, index: 0 as LogIndex, term: 0 as Term };
+type StatedFloor = Pick<RebuildResponse, 'ballot' | 'index' | 'isInEveryQuorum' | 'term'>;
+
+const NO_FLOOR: StatedFloor = { ballot: 0 as Term, index: 0 as LogIndex, term: 0 as Term, isInEveryQuorum: false };
 
 export interface DonorOptions {
   readonly self: ReplicaId;
@@ -84,9 +86,17 @@ export class Donor {
     return verification.isDone;
   }
 
-  /** The leader's term, and the rejoin floor once a quorum without the requester has confirmed that term (rule M10). */
-  #floorFor(member: RaftMember | SemisyncMember, { from, id, needsFloor }: RebuildRequest): typeof NO_FLOOR {
+  /**
+   * The leader's term, and the rejoin floor once a quorum without the requester has confirmed that term (rule M10). A member
+   * of every quorum needs no confirmation, and states only what a crash cannot take from it.
+   */
+  #floorFor(member: RaftMember | SemisyncMember, { from, id, needsFloor }: RebuildRequest): StatedFloor {
     const core = coreOf(member);
+    if (needsFloor && core?.isInEveryQuorum === true) {
+      const { persistedIndex: index, term: ballot } = core;
+      const term = core.termOf(index);
+      if (term !== null) return { ballot, index, term, isInEveryQuorum: true };
+    }
     if (core?.role !== 'leader') return NO_FLOOR;
     if (!needsFloor) return { ...NO_FLOOR, ballot: core.term };
     const pending = this.#confirmations.get(member) ?? new Map<ReplicaId, Confirmation>();
@@ -96,7 +106,9 @@ export class Donor {
       const isConfirmed = confirm(member, from, () => pending.delete(from));
       pending.set(from, { id, term: core.term, isConfirmed });
     }
-    return pending.get(from)?.isConfirmed() === true ? member.logEnd : { ...NO_FLOOR, ballot: core.term };
+    return pending.get(from)?.isConfirmed() === true
+      ? { ...NO_FLOOR, ...member.logEnd }
+      : { ...NO_FLOOR, ballot: core.term };
   }
 
   /** Promotes this member in place of `peer`, also under manual promotion: without force, no write can be lost. */

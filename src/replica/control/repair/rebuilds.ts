@@ -131,15 +131,17 @@ export class Rebuilds {
 
   /**
    * Records that the member's data is about to be set aside. `end` is the end of its log; null in a leaderless group.
-   * Throws storage_failed.
+   * `isIntact` is false if that log may have lacked entries that the member has acknowledged. Throws storage_failed.
    */
-  begin(group: GroupId, end: RejoinFloor | null): void {
+  begin(group: GroupId, end: RejoinFloor | null, isIntact: boolean): void {
     const { groups } = this.#options.storage.repair;
     const known = groups[group] ?? {};
-    let rebuild: GroupRebuild = { isFromDamage: true, ...(end !== null && { floor: end }) };
+    let rebuild: GroupRebuild = { isFromDamage: true, ...(end !== null && { floor: end, keepsVote: true }) };
     if (end !== null && this.isRebuilding(group))
       rebuild = known.floor === undefined ? known : { ...known, floor: laterOf(known.floor, end) };
-    this.#record({ ...groups, [group]: { ...rebuild, mustSetAside: true } });
+    const { keepsVote, ...rest } = rebuild;
+    const vote = isIntact && keepsVote === true && { keepsVote };
+    this.#record({ ...groups, [group]: { ...rest, ...vote, mustSetAside: true } });
   }
 
   /** Records that a leaderless member is being rebuilt. Throws storage_failed. */
@@ -197,7 +199,7 @@ export class Rebuilds {
   }
 
   onResponse(member: AnyMember, response: RebuildResponse): void {
-    const { ballot, from, id, index, isSound, term, vector } = response;
+    const { ballot, from, id, index, isInEveryQuorum, isSound, term, vector } = response;
     const attempt = this.#attempts.get(member);
     if (attempt?.id !== id) return;
     const nowMs = this.#options.clock.monotonicMs();
@@ -210,7 +212,10 @@ export class Rebuilds {
       return;
     }
     const founders = membershipCodec.decode(response.founders);
-    attempt.stated = { ...attempt.stated, founders, ...(index > 0 && { floor: { index, term, ballot } }) };
+    const floor = { index, term, ballot };
+    // Without this member's vote, a group of two would elect no leader to catch up from.
+    if (isInEveryQuorum) attempt.stated = { founders, floor, keepsVote: true };
+    else attempt.stated = index > 0 ? { founders, floor } : { ...attempt.stated, founders };
   }
 
   /** Records what the peers have stated, ends the rebuilds that are complete, and repeats the requests. */

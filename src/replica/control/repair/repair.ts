@@ -10,6 +10,7 @@ import {
   type EngineMessage,
   type RebuildMessage,
 } from '../../../engines/messages.js';
+import { readVote } from '../../../engines/semisync/vote.js';
 import { REPAIR_LEVEL } from '../../../kv/feature-level.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
 import type { RecoveredGroup } from '../../../storage/storage.js';
@@ -270,7 +271,8 @@ export class Repair {
       logger.error('damage_found', { group, detail: error.message });
       if (group === SYSTEM_GROUP) throw this.#abandon(error.message);
 
-      this.#rebuilds.begin(group, isOrdered(config) ? endOf(storage.log.recovered.get(group)) : null);
+      const log = storage.log.recovered.get(group);
+      this.#rebuilds.begin(group, isOrdered(config) ? endOf(log) : null, config.engine !== 'semisync' || isIntact(log));
       // A store closes asynchronously, so one that has opened is set aside by the next start.
       if (this.#hasMark(group)) throw new RestartToRepair(error.message);
       return this.#createEmpty(group, config, start);
@@ -318,7 +320,11 @@ export class Repair {
       // The partition may have been split, moved or dropped meanwhile.
       if (members.get(group) !== member || created === undefined) return this.#damaged.end(group);
       const { config, start } = created;
-      this.#rebuilds.begin(group, isLeaderless(member) ? null : member.logEnd);
+      this.#rebuilds.begin(
+        group,
+        isLeaderless(member) ? null : member.logEnd,
+        member.engine !== 'semisync' || member.core?.isIntact === true,
+      );
       const current = isLeaderless(member) && { membership: { ...start.membership, voters: member.core.members } };
       const empty = this.#createEmpty(group, config, { ...start, ...current });
       members.set(group, empty);
@@ -423,6 +429,13 @@ export class Repair {
 
 function isOrdered({ engine }: KeyspaceConfig): boolean {
   return engine === 'raft' || engine === 'semisync';
+}
+
+/** Whether a recovered semisync member knew its slot, and had not diverged. */
+function isIntact(log: RecoveredGroup | undefined): boolean {
+  const hardState = log?.hardState ?? null;
+  const { rebuilding, slotMin } = readVote(hardState);
+  return hardState !== null && !rebuilding && slotMin === null;
 }
 
 /** The end of a recovered log, with the term of its hard state. */

@@ -31,7 +31,7 @@ function raiseTerm(hardState: HardState | null, mark: CheckpointMark | null): Ha
 }
 
 /** Adapts the engine's options to a member that has lost its state. Its vote in the floor's ballot counts as cast. */
-export function rejoining(options: RaftOptions, { floor, founders, isFromDamage }: Rejoin): RaftOptions {
+export function rejoining(options: RaftOptions, { floor, founders, keepsVote }: Rejoin): RaftOptions {
   const { recovered, self } = options;
   const { hardState } = recovered;
   const spent = { term: floor.ballot, vote: self, commit: hardState?.commit ?? logIndex(0) };
@@ -39,7 +39,7 @@ export function rejoining(options: RaftOptions, { floor, founders, isFromDamage 
     ...options,
     membership: founders,
     floor: options.floor !== undefined && isBefore(floor, options.floor) ? options.floor : floor,
-    hasLostVotes: isFromDamage !== true,
+    hasLostVotes: keepsVote !== true,
     recovered: floor.ballot > (hardState?.term ?? 0) ? { ...recovered, hardState: spent } : recovered,
   };
 }

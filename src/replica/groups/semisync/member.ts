@@ -464,6 +464,6 @@ function createCore(
     leader,
     writeQuorum: BOOTSTRAP_WRITE_QUORUM,
     recovered,
-    ...(rejoin !== undefined && { floor: rejoin.floor, recovered: rejoining(recovered, rejoin, isFirst) }),
+    ...(rejoin !== undefined && { floor: rejoin.floor, recovered: rejoining(recovered, rejoin, self, isFirst) }),
   });
 }

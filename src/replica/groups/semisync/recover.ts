@@ -1,4 +1,4 @@
-import { logIndex, type GroupId } from '../../../base/brand.js';
+import { logIndex, type GroupId, type ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { SemisyncOptions } from '../../../engines/semisync/events.js';
@@ -36,11 +36,18 @@ export function quorumOf(group: GroupId, { quorum }: CheckpointMark): NonNullabl
 }
 
 /**
- * Gives a member that has lost its state the hard state of a rebuilding one, which has promised the floor's ballot. One
- * that is no founder finds its slot in the log.
+ * Gives a member that has lost its state a hard state that has promised the floor's ballot: that of a rebuilding one,
+ * unless it keeps its vote. One that is no founder finds its slot in the log.
  */
-export function rejoining(recovered: Recovered, { floor }: Rejoin, isFounder: boolean): Recovered {
+export function rejoining(
+  recovered: Recovered,
+  { floor, keepsVote }: Rejoin,
+  self: ReplicaId,
+  isFounder: boolean,
+): Recovered {
   if (recovered.hardState !== null && recovered.hardState.term >= floor.ballot) return recovered;
-  const vote = isFounder ? null : joinerVote(0, true);
+  const isRebuilding = keepsVote !== true;
+  const founderVote = isRebuilding ? null : self;
+  const vote = isFounder ? founderVote : joinerVote(0, isRebuilding);
   return { ...recovered, hardState: { term: floor.ballot, vote, commit: logIndex(0) } };
 }

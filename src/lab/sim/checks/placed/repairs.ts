@@ -36,7 +36,7 @@ export class RepairChecks implements Observer {
     const member = process.memberOf(partitionOfGroup(group));
     if (member === null || isLeaderless(member)) return null;
     const rebuild = repair.groups[member.group] ?? (repair.rebuildsAll ? {} : null);
-    if (rebuild === null || rebuild.isFromDamage === true) return null;
+    if (rebuild === null || rebuild.keepsVote === true) return null;
     if (rebuild.floor === undefined) return 'but it has lost its votes and knows no rejoin floor';
     return isBefore(member.logEnd, rebuild.floor) ? `but its log ends before its floor, ${rebuild.floor.index}` : null;
   }

@@ -76,13 +76,11 @@ export function withRepairs(plan: Plan, seed: number, options: DrawOptions): Pla
   const prng = createPrng(seed).fork('repair');
   if (!(chance(prng, SHARE) || options.repair === true) || !options.faults.includes('repair')) return plan;
   const script = new Script([...plan.faults, 'repair'], plan);
-  // Semisync members promise nothing while they are rebuilt, so two of three would leave the group without a leader.
-  const weights = REPAIR_WEIGHTS.filter(([name]) => name !== 'damage-two-copies' || plan.engine !== 'semisync');
   for (let left = prng.between(2, 4); left > 0; left--) {
     // Half of them strike amid other faults, splits and moves.
     const near = plan.nemeses.length > 0 && chance(prng, 0.5) ? pick(prng, plan.nemeses).atMs : null;
     const atMs = near === null ? prng.between(0, plan.safetyMs) : Math.max(0, near + prng.between(-150, 50));
-    script.add(prng, weighted(prng, weights), atMs);
+    script.add(prng, weighted(prng, REPAIR_WEIGHTS), atMs);
   }
   for (const { atMs, nemesis } of plan.nemeses)
     if (nemesis === 'split' && chance(prng, 0.5)) script.add(prng, 'lose-disks-in-split', atMs);
