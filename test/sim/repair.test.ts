@@ -49,3 +49,18 @@ t.test('a replica whose system group has a damaged table becomes a new incarnati
   );
   t.same([violation, statistics.repair.replacements], [null, 1]);
 });
+
+for (const setting of [{ engine: 'raft' as const }, { ...semisyncReading('strong'), clients: 2 }]) {
+  t.test(`a ${setting.engine} group of two is rebuilt from its survivor`, async (t) => {
+    const placed = { regions: 1, partitions: 1, copies: 2, perRegion: false };
+    const loss = ['lose-disk', { target: 'leader', loss: 'nothing', restartMs: 2 }] as const;
+    const { statistics, violation } = await runPlan(repairing([loss], { ...setting, placed, livenessMs: 5000 }));
+    t.same([violation, statistics.repair.wipes], [null, 1]);
+  });
+}
+
+t.test('one sound semisync copy is promoted with the floors of two damaged ones', async (t) => {
+  const setting = { ...semisyncReading('strong'), clients: 2, livenessMs: 5000 };
+  const { statistics, violation } = await runPlan(repairing([['damage-two-copies', { how: 'flip' }]], setting));
+  t.same([violation, statistics.repair.groupsSetAside], [null, 2]);
+});
