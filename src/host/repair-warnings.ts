@@ -2,7 +2,7 @@ import type { Warning } from '../observe/warnings.js';
 import type { RepairStatus } from '../replica/repair-status.js';
 
 /** Describes the progress of the rebuilds, and what the most hindered one waits for. */
-export function rebuildText({ rebuilding, rebuilt }: RepairStatus): string {
+export function rebuildText({ isNewIncarnation, rebuilding, rebuilt }: RepairStatus): string {
   const lost = rebuilding.find(({ isOnlyCopy, waitsForPeers }) => isOnlyCopy && waitsForPeers);
   if (lost !== undefined)
     return `${lost.group} had its only copy here: drop its keyspace, and restore it from a backup`;
@@ -13,7 +13,8 @@ export function rebuildText({ rebuilding, rebuilt }: RepairStatus): string {
     (part) => part !== false,
   );
   const waiting = rebuilding.find(({ waitsForPeers }) => waitsForPeers);
-  const why = waiting === undefined ? '' : `; ${waiting.group} waits for a quorum of intact members`;
+  const blocks = isNewIncarnation ? ', and no other replica can be replaced until then' : '';
+  const why = waiting === undefined ? '' : `; ${waiting.group} waits for a quorum of intact members${blocks}`;
   return `rebuilding ${left} from other replicas${progress.length > 0 ? ` (${progress.join(', ')})` : ''}${why}`;
 }
 

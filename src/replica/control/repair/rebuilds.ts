@@ -286,7 +286,10 @@ export class Rebuilds {
     const { members } = member.core;
     const { successor, vectors } = this.#attemptOf(member);
     const reported = members.filter((peer) => vectors.has(peer));
-    return members.length === 1 || (successor !== null && reported.length >= Math.ceil(members.length / 2));
+    // Stranded members get no request, but were part of earlier write quorums, so they only cap the number.
+    const reachable = member.scope.members.filter((peer) => peer !== this.#options.self).length;
+    const required = Math.min(Math.ceil(members.length / 2), reachable);
+    return members.length === 1 || (successor !== null && reported.length >= required);
   }
 
   #hasQuorumsWrites(member: LeaderlessMember): boolean {

@@ -327,6 +327,10 @@ export class Repair {
       );
       const current = isLeaderless(member) && { membership: { ...start.membership, voters: member.core.members } };
       const empty = this.#createEmpty(group, config, { ...start, ...current });
+      if (isLeaderless(member) && isLeaderless(empty)) {
+        const stranded = member.core.members.filter((id) => !member.scope.members.includes(id));
+        empty.onMembers(member.core.members, stranded);
+      }
       members.set(group, empty);
       this.#host.connected(empty);
       this.#host.onChanged();
