@@ -10,6 +10,7 @@ import {
   type EngineMessage,
   type RebuildMessage,
 } from '../../../engines/messages.js';
+import { readVote } from '../../../engines/semisync/vote.js';
 import { REPAIR_LEVEL } from '../../../kv/feature-level.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
 import type { RecoveredGroup } from '../../../storage/storage.js';
@@ -206,10 +207,27 @@ export class Repair {
     return this.#rebuilds.isSilent(member);
   }
 
+  /** Whether a replaced directory may have held the group, of which this one knows nothing yet. */
+  isLost(group: GroupId): boolean {
+    return this.#rebuilds.lacksFloor(group) && this.#options.storage.repair.groups[group]?.isFromDamage !== true;
+  }
+
+  /** Notes that this directory has copied the children of a running split, which thus need no rebuild. */
+  onPrepared(children: readonly GroupId[]): void {
+    for (const child of children) if (this.isLost(child)) this.#rebuilds.remove(child);
+  }
+
+  /** The members that are being rebuilt, or have yet to restore the children that a split counts on. */
+  get #incomplete(): readonly AnyMember[] {
+    const parents = this.#host.system()?.unbacked.flatMap((group) => this.#host.members.get(group) ?? []) ?? [];
+    return [...new Set([...this.#rebuilds.pending, ...parents])];
+  }
+
   /** The members that a new incarnation has yet to rebuild. */
   get #lacking(): readonly AnyMember[] {
     const { groups } = this.#options.storage.repair;
-    return this.#rebuilds.pending.filter(({ group }) => groups[group]?.isFromDamage !== true);
+    const unbacked = this.#host.system()?.unbacked ?? [];
+    return this.#incomplete.filter(({ group }) => groups[group]?.isFromDamage !== true || unbacked.includes(group));
   }
 
   #copiesOf(member: AnyMember): number {
@@ -222,9 +240,9 @@ export class Repair {
     return {
       waitsBecause: this.#replacer.waitsBecause,
       isNewIncarnation: lacking.length > 0,
-      rebuilding: this.#rebuilds.pending.map((member) => ({
+      rebuilding: this.#incomplete.map((member) => ({
         group: member.group,
-        waitsForPeers: this.#rebuilds.waitsForPeers(member),
+        waitsForPeers: this.isRebuilding(member.group) && this.#rebuilds.waitsForPeers(member),
         isOnlyCopy: this.#copiesOf(member) === 1,
         receivedBytes: member.stats.transferBytesReceived,
       })),
@@ -253,7 +271,8 @@ export class Repair {
       logger.error('damage_found', { group, detail: error.message });
       if (group === SYSTEM_GROUP) throw this.#abandon(error.message);
 
-      this.#rebuilds.begin(group, isOrdered(config) ? endOf(storage.log.recovered.get(group)) : null);
+      const log = storage.log.recovered.get(group);
+      this.#rebuilds.begin(group, isOrdered(config) ? endOf(log) : null, config.engine !== 'semisync' || isIntact(log));
       // A store closes asynchronously, so one that has opened is set aside by the next start.
       if (this.#hasMark(group)) throw new RestartToRepair(error.message);
       return this.#createEmpty(group, config, start);
@@ -269,8 +288,8 @@ export class Repair {
   }
 
   #create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
-    // A silent member gets no snapshot, so this directory has copied the group from its parent in a split. That split ended
-    // after the retirement of the old directory, which thus never voted in the group.
+    // A silent member gets no snapshot, so this directory has copied the group in a split, and stopped before `onPrepared`.
+    // The old directory never voted in it (DESIGN.md, "Splits").
     if (
       isOrdered(config) &&
       this.#rebuilds.lacksFloor(group) &&
@@ -301,9 +320,17 @@ export class Repair {
       // The partition may have been split, moved or dropped meanwhile.
       if (members.get(group) !== member || created === undefined) return this.#damaged.end(group);
       const { config, start } = created;
-      this.#rebuilds.begin(group, isLeaderless(member) ? null : member.logEnd);
+      this.#rebuilds.begin(
+        group,
+        isLeaderless(member) ? null : member.logEnd,
+        member.engine !== 'semisync' || member.core?.isIntact === true,
+      );
       const current = isLeaderless(member) && { membership: { ...start.membership, voters: member.core.members } };
       const empty = this.#createEmpty(group, config, { ...start, ...current });
+      if (isLeaderless(member) && isLeaderless(empty)) {
+        const stranded = member.core.members.filter((id) => !member.scope.members.includes(id));
+        empty.onMembers(member.core.members, stranded);
+      }
       members.set(group, empty);
       this.#host.connected(empty);
       this.#host.onChanged();
@@ -406,6 +433,13 @@ export class Repair {
 
 function isOrdered({ engine }: KeyspaceConfig): boolean {
   return engine === 'raft' || engine === 'semisync';
+}
+
+/** Whether a recovered semisync member knew its slot, and had not diverged. */
+function isIntact(log: RecoveredGroup | undefined): boolean {
+  const hardState = log?.hardState ?? null;
+  const { rebuilding, slotMin } = readVote(hardState);
+  return hardState !== null && !rebuilding && slotMin === null;
 }
 
 /** The end of a recovered log, with the term of its hard state. */
