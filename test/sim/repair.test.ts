@@ -64,3 +64,9 @@ t.test('one sound semisync copy is promoted with the floors of two damaged ones'
   const { statistics, violation } = await runPlan(repairing([['damage-two-copies', { how: 'flip' }]], setting));
   t.same([violation, statistics.repair.groupsSetAside], [null, 2]);
 });
+
+t.test('a disk that is brought back to restore the majority does not commit its own retirement', async (t) => {
+  const plan = repairing([['lose-majority', { target: 'leader', durationMs: 3000 }]], { clients: 0 });
+  const { statistics, violation } = await runPlan(plan);
+  t.same([violation, statistics.repair.outages, statistics.repair.replacements], [null, 1, 1]);
+});

@@ -1,3 +1,4 @@
+import { isKvorumError } from '../../base/errors/error.js';
 import { assert } from '../../base/assert.js';
 import type { KeyString } from '../types.js';
 import {
@@ -76,11 +77,11 @@ function removeFrom(
 /** The most index records that `countExpired` inspects. Further expired keys count as live until they are collected. */
 const COUNTED_MAX = 10_000;
 
-/** Counts the keys that are invisible to clients but not collected yet. */
+/** Counts the keys that are invisible to clients but not collected yet. Those behind a damaged block count as live. */
 export function countExpired(state: DottedState, nowMs: number): number {
   const expired = new Set<KeyString>();
   let left = COUNTED_MAX;
-  for (const cursor of [state.expiring.cursor('', markKey(nowMs + 1, '')), state.garbage.cursor('', null)]) {
+  const count = (cursor: ReturnType<DottedState['garbage']['cursor']>): void => {
     try {
       for (; cursor.key !== null && left > 0; cursor.advance()) {
         left--;
@@ -92,6 +93,13 @@ export function countExpired(state: DottedState, nowMs: number): number {
     } finally {
       cursor.close();
     }
+  };
+  try {
+    count(state.expiring.cursor('', markKey(nowMs + 1, '')));
+    count(state.garbage.cursor('', null));
+  } catch (error) {
+    // Status and metrics must work for a damaged copy too. The store reports the damage itself.
+    if (!isKvorumError(error) || error.code !== 'checkpoint_corrupt') throw error;
   }
   return expired.size;
 }

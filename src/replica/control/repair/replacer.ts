@@ -147,7 +147,24 @@ export class Replacer {
     if (record === null || this.#isWriting) return;
     if (record.rebuilding === self && this.isReplacement && this.#options.isRebuilt())
       void this.#write({ ...record, rebuilding: null });
-    else if (this.#options.system()?.raft.role === 'leader') this.#grant(record);
+    else if (this.#options.system()?.raft.role === 'leader') void this.#confirmAndGrant();
+  }
+
+  /**
+   * Grants a claim once a quorum has confirmed the leader. A leader that has just lost its majority would otherwise append
+   * the retirement, and an old directory that is brought back to restore the majority would commit it.
+   */
+  async #confirmAndGrant(): Promise<void> {
+    const system = this.#options.system();
+    const id = this.#claimants.find((peer) => this.#obstacleTo(peer) === null);
+    if (system === null || id === undefined) return;
+    this.#isWriting = true;
+    const isConfirmed = await new Promise<boolean>((resolve) => {
+      system.reads.read({ onReadable: () => resolve(true), onError: () => resolve(false) }, 0, false);
+    });
+    this.#isWriting = false;
+    const mayGrant = isConfirmed && system.raft.role === 'leader' && system.revision === this.#revision;
+    if (mayGrant && this.#record !== null && this.#claimants.includes(id)) this.#grant(this.#record, id);
   }
 
   #follow(): Replacements | null {
@@ -159,11 +176,10 @@ export class Replacer {
     return this.#record;
   }
 
-  #grant(record: Replacements): void {
+  #grant(record: Replacements, id: ReplicaId): void {
     const { clock, links } = this.#options;
-    const id = this.#claimants.find((peer) => this.#obstacleTo(peer) === null);
-    const folder = id === undefined ? null : links.folderOf(id);
-    if (id === undefined || folder === null) return;
+    const folder = links.folderOf(id);
+    if (folder === null) return;
     // After `kvorum recover` the record may be older than the table that the replicas have adopted.
     const table = this.#table.epoch > record.table.epoch ? this.#table : record.table;
     const before = this.#options.admission().foldersOf(id);

@@ -208,9 +208,20 @@ export class QuorumReads extends Reads {
         this.fail(probe.batch, this.#tooFew(probe));
       } else if (nowMs - probe.askedMs >= PROBE_AGAIN_MS) {
         probe.askedMs = nowMs;
-        this.#send(probe);
+        this.#askAgain(probe);
       }
     }
+  }
+
+  /** Peers with a damaged block do not answer. If the local one is damaged too, waiting for them is pointless. */
+  #askAgain(probe: Probe): void {
+    try {
+      this.#unevenDots(probe);
+    } catch (error) {
+      this.#probes.delete(probe.id);
+      return this.fail(probe.batch, asDamage(error));
+    }
+    this.#send(probe);
   }
 
   #tooFew({ answers, batch, need }: Probe): KvorumError {
