@@ -135,7 +135,7 @@ export class RecordChecks implements Observer {
     const { before = [], records = [] } = this.#last.get(id) ?? {};
     // After applying the end of a split, a replica uses the parent groups until its next tick.
     const place = placeOf(records, group) ?? placeOf(before, group);
-    if (place === null ? !isOfRecord(group) : place.holders.length === 0) return 'voter'; // Every replica holds it.
+    if (place === null ? !isOfRecord(group) : !place.isPlaced) return 'voter'; // Every replica holds it.
     return place?.holders.includes(id) === true || place?.leaving.includes(id) === true ? 'voter' : 'no holder';
   }
 }
@@ -152,6 +152,7 @@ function placeOf(
   records: readonly PlacedRecord[],
   group: GroupId,
 ): {
+  readonly isPlaced: boolean;
   readonly holders: readonly ReplicaId[];
   readonly leaving: readonly ReplicaId[];
   readonly coming: ReplicaId | null;
@@ -162,7 +163,8 @@ function placeOf(
     const move = record.moves?.find((each) => each.partition === partition);
     const [source, coming] = move?.arrived === true ? [move.from, null] : [null, move?.to ?? null];
     const leaving = [...(source === null ? [] : [source]), ...strandedOf(record, partition)];
-    return { holders: record.assignment?.[partition] ?? [], leaving, coming };
+    const isPlaced = record.config.placement !== undefined;
+    return { isPlaced, holders: record.assignment?.[partition] ?? [], leaving, coming };
   }
   return null;
 }
