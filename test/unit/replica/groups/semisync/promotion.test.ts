@@ -25,8 +25,8 @@ t.test('auto, and too few promises: no member leads, because something acknowled
   const cluster = await SemisyncCluster.start({ dir: testDirectory(t), replicas: 4, keyspace: { writeQuorum: 1 } });
   t.teardown(() => cluster.close());
   t.match(await put(cluster.node('n1').keyspace, 'a', '1'), { ok: true });
+  await cluster.stopReplica('n4'); // First, since it would promise to the candidate that the leader's end brings forth.
   await cluster.stopReplica('n1');
-  await cluster.stopReplica('n4');
   const { keyspace } = cluster.node('n2');
   await t.rejects(keyspace.semisync.promote(false), { code: 'not_enough_promises', extra: { required: 3 } });
   await until('that the leader is missed', () => (keyspace.leader() === null ? true : undefined));

@@ -70,7 +70,8 @@ t.test('the swarm is varied: every class, every nemesis and every size of group 
   ];
   for (const each of NEMESES.values()) {
     const drawn = share(({ nemeses }) => nemeses.some(({ nemesis }) => nemesis === each.name));
-    t.ok(never.includes(each) ? drawn === 0 : drawn > 0.02, each.name);
+    // An outage is drawn only beside `repair.deadAfterMs`.
+    t.ok(never.includes(each) || each.name === 'outage' ? drawn === 0 : drawn > 0.02, each.name);
   }
   for (const replicas of [1, 2, 3, 4, 5]) t.ok(share((plan) => plan.replicas === replicas) > 0.01, `${replicas}`);
   t.ok(share((plan) => plan.replicas === 3) > 0.4, 'three replicas, mostly');
