@@ -13,13 +13,19 @@ t.test('a client that waits for all members does not wait for a tick', async (t)
     const { progress = [] } = leader?.member.raft.status() ?? {};
     if (progress.filter(({ recentlyActive, state }) => recentlyActive && state === 'replicate').length < 2)
       return undefined;
-    stoppedMs = clock.monotonicMs(); // No tick passes from here on.
     return leader;
   });
   const lagging = (): number =>
     cluster.running.filter((node) => node.member.raft.lastIndex < member.raft.lastIndex).length;
   const caller = new Caller();
-  for (let count = 0; count < 10; count++) await caller.put(keyspace, 'k', 'v');
+  // After a slow answer the leader sends to both followers for some ticks, which must pass first.
+  const endMs = systemClock.monotonicMs() + 30_000;
+  do {
+    stoppedMs = null;
+    await caller.put(keyspace, 'k', 'v');
+    stoppedMs = clock.monotonicMs(); // No tick passes from here on.
+    for (let count = 0; count < 10; count++) await caller.put(keyspace, 'k', 'v');
+  } while (lagging() === 0 && systemClock.monotonicMs() < endMs);
   t.equal(lagging(), 1, 'a majority needs one follower');
   await new Promise((resolve, reject) => {
     const waiter = { onPut: resolve, onResult: resolve, onError: (_token: number, error: Error) => reject(error) };
