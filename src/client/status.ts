@@ -29,7 +29,7 @@ export interface Status extends Readonly<Record<string, unknown>> {
   readonly tombstones_held?: readonly {
     readonly replica: string;
     readonly keyspaces: readonly string[];
-    /** What releases the tombstones if the member is gone for good. */
+    /** The remedy that releases the tombstones if the member is gone for good. */
     readonly remedy: string;
   }[];
   /** The reachable keyspaces that refuse writes for lack of followers. Older replicas omit the field. */

@@ -8,7 +8,7 @@ export interface RejoinFloor extends Position {
   readonly ballot: Term;
 }
 
-/** What a member that is being rebuilt knows of its lost state. A leaderless one needs no floor. */
+/** The durable record of a member's rebuild. A leaderless member needs no floor. */
 export interface GroupRebuild {
   /** Absent until a leader, or a member of every quorum, has stated it. */
   readonly floor?: RejoinFloor;

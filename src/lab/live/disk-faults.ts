@@ -43,7 +43,7 @@ interface Named {
   readonly detail: string;
 }
 
-/** What the repair of `fault` is doing or waiting for, by the replica's answer to GET /status; null once it is done. */
+/** The progress of the repair of `fault`, from the replica's answer to GET /status; null once it is done. */
 export function repairProgress(fault: DiskFault, { body, error }: Reply): string | null {
   if (error !== null) return error.message;
   const { not_ready: failed = [], warnings = [] } = body as Readonly<Record<string, readonly Named[] | undefined>>;

@@ -65,5 +65,5 @@ export interface MemberStart {
   readonly rejoin?: Rejoin | undefined;
 }
 
-/** What stands in for the lost state of a leader-based member (control/repair/DESIGN.md). */
+/** The rejoin floor and founders that replace the lost state of a leader-based member (control/repair/DESIGN.md). */
 export type Rejoin = GroupRebuild & Required<Pick<GroupRebuild, 'floor' | 'founders'>>;

@@ -1,6 +1,6 @@
 import type { TableInfo } from '../runs/table.js';
 
-/** What a file must contain, as the running replica knows it. */
+/** The expected content of a file, from the running replica's memory. */
 export type Content =
   /** IDENTITY or a manifest, with the CRC-32 of the whole file. */
   | { readonly kind: 'identity' | 'manifest'; readonly checksum: number }

@@ -148,7 +148,7 @@ export class ClientWire {
 
 /** True if the replica serves the key from its own member, without forwarding. */
 export function isServedHere({ served }: SimProcess, keyspace: Keyspace, key: string): boolean {
-  if (served === null) return true; // It has no router.
+  if (served === null) return true; // A replica without a router forwards nothing.
   if (!served.admission.open || ![...served.members.keys()].every((group) => served.repair.serves(group))) return false;
   const { can, partitions } = keyspace;
   const partition = partitions?.of(key) ?? 0;

@@ -46,7 +46,7 @@ export interface RebuildsOptions {
 interface Attempt {
   readonly id: number;
   readonly sinceMs: number;
-  /** What the peers have stated; recorded with the next check, and used only then. */
+  /** The floor and founders that peers have stated; recorded with the next check, and used only then. */
   stated: GroupRebuild;
   /** A peer that has answered with a sound copy, and the time until which no other one replaces it. */
   successor: ReplicaId | null;

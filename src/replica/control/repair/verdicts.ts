@@ -47,7 +47,7 @@ function judge(subjects: Iterable<Votes>, voters: number): Verdict | null {
   return { majority, differing: all.filter((member) => !majority.includes(member)) };
 }
 
-/** What two consecutive comparisons of a page both found; null if that is nothing. */
+/** The verdict that two consecutive comparisons of a page share; null if they share none. */
 export function confirmed(first: Verdict, second: Verdict): Verdict | null {
   const isTied = second.majority.length === 0;
   if (isTied !== (first.majority.length === 0)) return null;

@@ -8,7 +8,7 @@ const DEAD = 'dead';
 const REPORT_PREFIX = 'unreachable/';
 const DOWNTIME_PREFIX = 'downtime/';
 
-/** What one replica tells the system group's leader. */
+/** One replica's link report to the system group's leader. */
 export interface LinkReport {
   /** The voters with which it has no link. */
   readonly unreachable: readonly ReplicaId[];

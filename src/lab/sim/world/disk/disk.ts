@@ -42,7 +42,7 @@ export class Disk implements SimDisk {
   readonly #options: DiskOptions;
   readonly #logDir: string;
   #watcher: LogWatcher;
-  /** What was durable on the disk that the last wipe removed. */
+  /** The durable content of the disk that the last wipe removed. */
   #former: SimulatedFileSystem | null = null;
   #failIn = 0;
   #fault: Fault = 'EIO';
