@@ -51,6 +51,16 @@ export class DescriptorCache {
     return entry.file ?? this.#reopen(entry);
   }
 
+  /** Opens a file before its first read, if that evicts none. An open file stays readable when it is deleted. */
+  openEarly(entry: CachedFile): void {
+    if (entry.file !== null || this.#open.size >= KEPT) return;
+    try {
+      this.#reopen(entry);
+    } catch {
+      // The first read opens the file again, and reports the error.
+    }
+  }
+
   release(entry: CachedFile): void {
     const { file } = entry;
     entry.file = null;

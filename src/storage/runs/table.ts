@@ -185,6 +185,11 @@ export class Table {
     return this.#reported(corrupt(this.#file.path, this.index.blockStart(block), what));
   }
 
+  /** See DescriptorCache.openEarly. */
+  openEarly(): void {
+    if (this.info.image === null) this.#descriptors.openEarly(this.#file);
+  }
+
   /** Closes the descriptor; a later read reopens it. */
   release(): void {
     this.#descriptors.release(this.#file);

@@ -46,8 +46,14 @@ export class VersionSet {
     }
     const { hasBottom, mark, runs } = manifest;
     this.current = new Version({ mark, runs: this.open(runs), bottom: hasBottom ? bottom : null });
-    for (const table of this.current.tables) this.#tables.set(table.info.id, table);
+    this.#adoptCurrent();
+  }
+
+  #adoptCurrent(): void {
+    const added = [...this.current.tables].filter(({ info }) => !this.#tables.has(info.id));
+    for (const table of added) this.#tables.set(table.info.id, table);
     this.#sweep();
+    if (!this.#isClosed) for (const table of added) table.openEarly();
   }
 
   get isStopped(): boolean {
@@ -144,8 +150,7 @@ export class VersionSet {
       }
       if (this.current.pins > 0) this.#retired.add(this.current);
       this.current = next;
-      for (const table of next.tables) this.#tables.set(table.info.id, table);
-      this.#sweep();
+      this.#adoptCurrent();
       onPublished?.();
     });
   }

@@ -116,16 +116,15 @@ const READS: Readonly<Record<string, (store: CheckpointStore) => unknown>> = {
   'snapshot of runs': (store) => stream(store, 'runs'),
 };
 
-t.test('a read reports a damaged or missing table once, after it has thrown', async (t) => {
+t.test('a read reports a damaged table once, after it has thrown', async (t) => {
   for (const [name, read] of Object.entries(READS)) {
-    for (const offset of [5, good.content(TABLE).length - 1, null]) {
+    for (const offset of [5, good.content(TABLE).length - 1]) {
       const fs = good.clone();
       const storage = await openStorage(optionsOn(fs));
       const store = storage.checkpoint(GROUP);
       const reports: Damage[] = [];
       storage.onDamaged((damage) => reports.push(damage));
-      if (offset === null) fs.replace(TABLE, null);
-      else flip(fs, TABLE, offset);
+      flip(fs, TABLE, offset);
       for (const _ of [1, 2]) t.throws(() => read(store), { code: 'checkpoint_corrupt' }, name);
       t.equal(reports.length, 0);
       t.match(await nextDamage(storage), { group: GROUP, foundBy: 'read', error: { message: TABLE } });
@@ -166,6 +165,7 @@ t.test('a data directory that is gone as a whole is not damage', async (t) => {
   const storage = await openStorage(optionsOn(fs));
   const store = storage.checkpoint(GROUP);
   storage.onDamaged(() => t.fail('nothing may be set aside'));
+  flip(fs, TABLE, 5);
   fs.renameSync(DIR, `${DIR}-away`);
   t.throws(() => store.get('key00'), { code: 'checkpoint_corrupt' });
   await storage.close();

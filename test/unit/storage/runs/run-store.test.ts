@@ -278,6 +278,19 @@ t.test('descriptors: few after one pass, the working set while it is read, few a
   t.same([fs.openFiles, scheduler.timers.size], [32, 0]);
 });
 
+t.test('a deleted table stays readable while it is open, and is damage otherwise', async (t) => {
+  for (const keys of [100, 900]) {
+    const fs = new CountingDisk();
+    const reports: string[] = [];
+    const { store } = openStore(fs, { onDamaged: (_path, { message }) => reports.push(message) });
+    await store.write(markAt(1), changesIn(0, keys));
+    for (const name of fs.listSync(DIR)) if (name.endsWith('.run')) fs.replace(`${DIR}/${name}`, null);
+    if (keys === 100) t.equal([...store.range('', null)].length, keys);
+    else t.throws(() => contentOf(store), { code: 'checkpoint_corrupt' });
+    t.equal(reports.filter((message) => message.includes('the file is missing')).length, keys === 100 ? 0 : 1);
+  }
+});
+
 t.test('the longest keys and largest values; large values are compressed', async (t) => {
   const fs = new CountingDisk();
   const { host, store } = openStore(fs, { tuning: {}, compresses: () => true });
