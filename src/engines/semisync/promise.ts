@@ -1,4 +1,5 @@
 import { indexAfter } from '../../base/brand.js';
+import { ownerOf } from './ballot.js';
 import { isIncumbent, type SemisyncState } from './state.js';
 import type { FetchRequest, PromiseRequest } from './messages.js';
 import { becomeFollower } from './role.js';
@@ -22,7 +23,8 @@ export function onPromiseRequest(state: SemisyncState, message: PromiseRequest):
 
 /**
  * Decides a pre-vote. A member with an active leader refuses, unless an operator asked. With manual promotion, a
- * candidate may only resume the epoch that it led, and is refused by members that know a newer one.
+ * candidate may only resume the epoch that it led, and is refused by members that know a newer one of another
+ * leader. The candidate's log may lack its own newest epoch, since a leader sends entries before they are durable.
  */
 function wouldPromise(state: SemisyncState, { from, lastTerm, term, wanted }: PromiseRequest): boolean {
   const { electionElapsed, leader, options, role } = state;
@@ -30,7 +32,9 @@ function wouldPromise(state: SemisyncState, { from, lastTerm, term, wanted }: Pr
   if (wanted) return true;
   if (role === 'leader') return false;
   if (leader !== null && leader !== from && electionElapsed < options.electionTicks[0]) return false;
-  return options.promotion === 'auto' || lastTerm >= promisedTail(state).lastTerm;
+  if (options.promotion === 'auto') return true;
+  const newest = promisedTail(state).lastTerm;
+  return lastTerm >= newest || ownerOf(state.quorums.membersOf()?.slots ?? [], newest) === from;
 }
 
 function answer(state: SemisyncState, { ask, from, term }: PromiseRequest, granted: boolean): void {

@@ -136,6 +136,29 @@ t.test(
   },
 );
 
+t.test('manual: a leader resumes whose last epoch reached only the disks of its followers', async (t) => {
+  const network = group('abc', { promotion: 'manual' });
+  write(network);
+  network.crash('a');
+  network.restart('a');
+  for (let round = 0; round < 100 && network.leader === undefined; round++) {
+    network.tick('a');
+    for (const id of 'abc') if (network.leader === undefined) network.persist(id);
+    network.deliverAll();
+  }
+  for (let round = 0; round < 3; round++) {
+    network.deliverAll();
+    for (const id of 'bc') network.persist(id);
+  }
+  network.crash('a');
+  network.wire = [];
+  network.restart('a');
+  const lastTerm = (id: string): number | null => network.engine(id).termOf(network.engine(id).lastIndex);
+  t.same(['a', 'b', 'c'].map(lastTerm), [64, 128, 128]);
+  network.run(100);
+  t.equal(network.leader?.id, 'a');
+});
+
 t.test('rule Q4: a promise is on disk before it is sent, and holds after a crash', async (t) => {
   const network = group('abc', { promotion: 'manual' });
   network.isolate('a');
