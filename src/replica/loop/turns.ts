@@ -43,6 +43,11 @@ interface Persisted {
   readonly persist: MemberRecords;
 }
 
+/** A message that waits for an fsync. */
+interface Held extends Envelope {
+  readonly member: AnyMember;
+}
+
 export interface TurnsOptions {
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly log: Log;
@@ -249,13 +254,13 @@ export class Turns {
     const woken = this.#takeWoken();
     const records: LogRecord[] = [];
     const persisted: Persisted[] = [];
-    const held: Envelope[] = [];
+    const held: Held[] = [];
     let mustSync = false;
     for (const member of woken) {
       const output = this.#drain(member);
       if (output === null) continue;
       for (const message of output.messages) outbox.add(member.group, message);
-      for (const message of output.afterPersist) held.push({ group: member.group, message });
+      for (const message of output.afterPersist) held.push({ group: member.group, member, message });
       if (output.persist === null) continue;
       for (const record of output.persist.records) records.push(record);
       persisted.push({ member, persist: output.persist });
@@ -293,13 +298,8 @@ export class Turns {
     if (this.#options.contain?.(group, error) !== true) throw error;
   }
 
-  #append(
-    records: readonly LogRecord[],
-    sync: boolean,
-    persisted: readonly Persisted[],
-    held: readonly Envelope[],
-  ): void {
-    const { clock, log, onAppended, outbox, stats } = this.#options;
+  #append(records: readonly LogRecord[], sync: boolean, persisted: readonly Persisted[], held: readonly Held[]): void {
+    const { clock, log, members, onAppended, outbox, stats } = this.#options;
     this.#appendsInFlight++;
     stats.logAppends++;
     const startMs = clock.monotonicMs();
@@ -308,7 +308,10 @@ export class Turns {
       assert(this.#appendsInFlight >= 0, 'an append is done once');
       onAppended(clock.monotonicMs() - startMs, sync);
       for (const { member, persist } of persisted) member.onPersisted(persist.batch);
-      for (const { group, message } of held) outbox.add(group, message);
+      for (const { group, member, message } of held) {
+        // A member that a repair has replaced meanwhile must not acknowledge the log that was set aside.
+        if ((members.get(group) ?? member) === member) outbox.add(group, message);
+      }
       this.wake();
     });
   }

@@ -2,29 +2,24 @@ import t from 'tap';
 import { groupId, type GroupId } from '../../../../src/base/brand.js';
 import type { Scheduler } from '../../../../src/base/scheduler.js';
 import type { AnyMember } from '../../../../src/replica/groups/any-member.js';
-import { Outbox } from '../../../../src/replica/loop/outbox.js';
+import type { Outbox } from '../../../../src/replica/loop/outbox.js';
 import { createReplicaStats } from '../../../../src/replica/groups/common/stats.js';
 import { TickCounter } from '../../../../src/replica/groups/common/tick-counter.js';
 import { Turns } from '../../../../src/replica/loop/turns.js';
 import type { Log } from '../../../../src/storage/storage.js';
-import type { Transport } from '../../../../src/transport/transport.js';
 
 /** Turns of members that only note what is done with them. */
 function noted(names: readonly string[]) {
   const calls: string[] = [];
   const next: (() => void)[] = [];
+  const syncs: (() => void)[] = [];
   const members = new Map<GroupId, AnyMember>();
   const clock = { monotonicMs: () => 0, wallMs: () => 0 };
   const stats = createReplicaStats();
   const turns = new Turns({
     members,
-    log: {} as Log, // Nothing is appended.
-    outbox: new Outbox({
-      transport: {} as Transport, // Nor sent.
-      stats,
-      nameFor: (_peer, group) => group,
-      onDropped: () => undefined,
-    }),
+    log: { append: (_records, _sync, done) => void syncs.push(done) } as Log,
+    outbox: { add: (group) => void calls.push(`send ${group}`), flush: () => undefined } as Partial<Outbox> as Outbox,
     clock,
     scheduler: { nextTurn: (task) => next.push(task) } as Partial<Scheduler> as Scheduler,
     ticks: new TickCounter(clock, 10),
@@ -70,7 +65,7 @@ function noted(names: readonly string[]) {
     if (turns.areAllQuiescent) calls.push('all quiescent');
     return calls.splice(0);
   };
-  return { run, tick, turns, onDrain, quiescent, expiring, wake: (name: string) => wake.get(name)?.() };
+  return { run, tick, turns, members, syncs, onDrain, quiescent, expiring, wake: (name: string) => wake.get(name)?.() };
 }
 
 t.test('a turn touches the members that asked for it, in the order of all members', (t) => {
@@ -154,4 +149,16 @@ t.test('in an idle cluster quiescent members get a tick once a second only while
   t.strictSame(tick(132_000, true), all);
   t.strictSame(tick(133_000), all, 'it is not idle any more');
   t.end();
+});
+
+t.test('a member that is replaced during an fsync acknowledges nothing', async (t) => {
+  const { members, run, syncs, wake } = noted(['kept', 'removed', 'replaced']);
+  const output = { messages: [], afterPersist: [{}], persist: { batch: 1, records: [{}], mustSync: true } };
+  for (const member of members.values()) Object.assign(member, { drain: () => output, onPersisted: () => undefined });
+  for (const name of ['kept', 'removed', 'replaced']) wake(name);
+  run();
+  members.delete(groupId('removed', 0));
+  members.set(groupId('replaced', 0), {} as AnyMember);
+  syncs.shift()?.();
+  t.same(run(), ['send kept/0', 'send removed/0']);
 });
