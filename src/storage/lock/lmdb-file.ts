@@ -1,7 +1,8 @@
-import { closeSync, fstatSync, ftruncateSync, openSync, readSync } from 'node:fs';
+import { closeSync, fstatSync, ftruncateSync, openSync, readFileSync, readSync } from 'node:fs';
 
 /** Field offsets in an LMDB meta page, as lmdb-js 3.5 writes it (mdb.c: MDB_page_header, MDB_meta). */
 const META = { magic: 24, version: 28, pageBytes: 48, lastPage: 144, transaction: 152, end: 160 } as const;
+const PAGE_NUMBER_BYTES = 8;
 const MAGIC = 0xbeef_c0de;
 const VERSION = 2;
 const PAGE_BYTES_MIN = 512;
@@ -29,6 +30,13 @@ export function checkLmdbFile(path: string): string | null {
   } finally {
     closeSync(fd);
   }
+}
+
+/** True if the file is as LMDB creates it: two meta pages that differ only in their page numbers, and nothing else. */
+export function isBlankLmdbFile(path: string): boolean {
+  const bytes = readFileSync(path);
+  const [first, second] = [bytes.subarray(0, bytes.length / 2), bytes.subarray(bytes.length / 2)];
+  return first.subarray(PAGE_NUMBER_BYTES).equals(second.subarray(PAGE_NUMBER_BYTES)) && checkLmdbFile(path) === null;
 }
 
 /**

@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { existsSync, unlinkSync } from 'node:fs';
 import { open, type RootDatabase } from 'lmdb';
-import { checkLmdbFile } from './lmdb-file.js';
+import { isBlankLmdbFile } from './lmdb-file.js';
 import { reserveLockFile } from './lock-file.js';
 
 /** Attempts to take the lock: two processes that start together may refuse each other, and retry with jitter. */
@@ -48,8 +48,8 @@ function tryOnce(path: string): (() => void) | null {
 }
 
 function openEnvironment(path: string): RootDatabase {
-  // A power loss can leave the new file invalid. It holds no data, and the lock is on the file beside it.
-  if (existsSync(path) && checkLmdbFile(path) !== null) unlinkSync(path);
+  // The meta pages have no checksum, and a damaged one can kill the process. The lock is on the file beside this one.
+  if (existsSync(path) && !isBlankLmdbFile(path)) unlinkSync(path);
   reserveLockFile(path);
   const options = {
     path,

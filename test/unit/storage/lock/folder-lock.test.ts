@@ -1,8 +1,9 @@
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
-import { chmodSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import t, { type Test } from 'tap';
+import { takeProcessLock } from '../../../../src/storage/lock/process-lock.js';
 import { nodeFileSystem } from '../../../../src/storage/node-file-system.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
 
@@ -163,4 +164,15 @@ t.test('what the power left of a new lock is no obstacle', async (t) => {
   }
   t.equal(statSync(path).mode & 0o777, 0o600);
   t.equal(statSync(`${path}.mdb`).mode & 0o777, 0o600);
+});
+
+t.test('a flipped bit in a meta page of the lock is no obstacle', async (t) => {
+  const path = `${lockFile(t)}.mdb`;
+  takeProcessLock(path)?.();
+  const blank = readFileSync(path);
+  for (const at of [0, blank.length / 2].flatMap((page) => [page + 45, page + 149, page + 152])) {
+    writeFileSync(path, Buffer.from(blank).fill((blank[at] ?? 0) ^ 1, at, at + 1));
+    takeProcessLock(path)?.();
+    t.ok(readFileSync(path).equals(blank), `at byte ${at}`);
+  }
 });
