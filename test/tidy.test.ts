@@ -55,7 +55,7 @@ t.test('forbidden calls stay where they belong', async (t) => {
     'only the command line and the thread entry end anything',
   );
   t.same(
-    offenders(/(?<!super)\.versionOf\(/, (path) => inSrc(path) && !path.startsWith('src/transport/')),
+    offenders(/\.versionOf\(/, (path) => inSrc(path) && !path.startsWith('src/transport/')),
     ['src/base/releases.ts'],
     'one module decides what a peer supports',
   );

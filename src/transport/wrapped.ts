@@ -51,8 +51,9 @@ export abstract class WrappedTransport implements Transport {
     return this.inner.isUp(peer);
   }
 
+  /** A link that a decorator reports as down has no version either. */
   versionOf(peer: ReplicaId): number {
-    return this.inner.versionOf(peer);
+    return this.isUp(peer) ? this.inner.versionOf(peer) : 0;
   }
 
   queuedBytes(peer: ReplicaId): number {

@@ -160,10 +160,6 @@ export class IncarnationLinks extends WrappedTransport {
     return this.inner.isUp(peer) && !this.isQuarantined(peer);
   }
 
-  override versionOf(peer: ReplicaId): number {
-    return this.isQuarantined(peer) ? 0 : super.versionOf(peer);
-  }
-
   override status(): readonly PeerLinkStatus[] {
     const lastError = 'it presents another data directory than the one that the cluster knows';
     return this.inner
