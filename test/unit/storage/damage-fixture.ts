@@ -9,6 +9,8 @@ export const DIR = '/data/n1';
 export const GROUP = groupId('default', 0);
 export const OTHER = groupId('default', 1);
 export const ORIGIN_LOG = originLog(GROUP, originId('n2~1'));
+export const IDENTITY = `${DIR}/IDENTITY`;
+export const AREA = `${DIR}/set-aside`;
 export const FILES = `${DIR}/checkpoint/default%2F0`;
 /** The last index of each log of `fill`. Checkpoints are at the same index. */
 export const LAST = 12;
@@ -55,6 +57,32 @@ export async function filledDisk(options: SimulatedDiskOptions = {}): Promise<Si
   return fs;
 }
 
+export interface CrashingDisk {
+  readonly fs: SimulatedFileSystem;
+  /** Starts `task`, and crashes the disk before its operation number `step`. Resolves to whether it came to that. */
+  readonly crashesIn: (step: number, task: () => Promise<unknown>) => Promise<boolean>;
+}
+
+/** A filled directory for tests that crash at each step in turn. */
+export async function crashingDisk(): Promise<CrashingDisk> {
+  let left = Number.POSITIVE_INFINITY;
+  let onCrash = (): void => undefined;
+  const fs = await filledDisk({
+    hooks: {
+      fault: () => (--left === 0 ? (onCrash(), 'crash before') : null),
+      later: (complete) => queueMicrotask(() => complete()()),
+      onDurable: () => undefined,
+    },
+  });
+  const crashesIn = async (step: number, task: () => Promise<unknown>): Promise<boolean> => {
+    left = step;
+    await Promise.race([new Promise<void>((resolve) => (onCrash = resolve)), task()]);
+    left = Number.POSITIVE_INFINITY;
+    return fs.crashed;
+  };
+  return { fs, crashesIn };
+}
+
 export function pathsIn(fs: SimulatedFileSystem, dir: string, pattern = /./): string[] {
   return fs
     .listSync(dir)
@@ -64,6 +92,10 @@ export function pathsIn(fs: SimulatedFileSystem, dir: string, pattern = /./): st
 
 export function segmentsOf(fs: SimulatedFileSystem): string[] {
   return pathsIn(fs, `${DIR}/log`, /\.log$/);
+}
+
+export function tablesOf(fs: SimulatedFileSystem): string[] {
+  return pathsIn(fs, FILES, /\.run$/);
 }
 
 export function flip(fs: SimulatedFileSystem, path: string, offset: number, mask = 1): void {

@@ -10,6 +10,7 @@ import {
   filledDisk,
   flip,
   GROUP,
+  IDENTITY,
   LAST,
   markAt,
   nextDamage,
@@ -18,11 +19,11 @@ import {
   pairs,
   pathsIn,
   segmentsOf,
+  tablesOf,
 } from './damage-fixture.js';
 
-const IDENTITY = `${DIR}/IDENTITY`;
 const good = await filledDisk();
-const [TABLE = ''] = pathsIn(good, FILES, /\.run$/);
+const [TABLE = ''] = tablesOf(good);
 
 /** Opens a changed copy of the good directory, and returns `damage`, the code of another refusal, or the contents. */
 async function outcomeOf(

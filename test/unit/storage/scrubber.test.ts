@@ -8,12 +8,15 @@ import type { Reclaimable, Scrubbing, Storage } from '../../../src/storage/stora
 import { virtualTime, type TestTime } from '../../fixtures/replica/test-time.js';
 import {
   append,
+  AREA,
+  crashingDisk,
   DIR,
   entryAt,
   FILES,
   filledDisk,
   flip,
   GROUP,
+  IDENTITY,
   LAST,
   markAt,
   nextDamage,
@@ -24,12 +27,12 @@ import {
   pathsIn,
   restartsOf,
   segmentsOf,
+  tablesOf,
 } from './damage-fixture.js';
 
 const good = await filledDisk();
-const IDENTITY = `${DIR}/IDENTITY`;
 const MANIFEST = `${FILES}/MANIFEST`;
-const TABLES = pathsIn(good, FILES, /\.run$/);
+const TABLES = tablesOf(good);
 const SEGMENTS = segmentsOf(good);
 const NO_DAMAGE = { identity: 0, segment: 0, manifest: 0, table: 0 };
 
@@ -182,12 +185,12 @@ t.test('IDENTITY and a manifest are rewritten, and the damaged file is kept', as
 
 t.test('of the files that were repaired from memory, the newest 8 are kept', async (t) => {
   const { fs, logged, storage } = await scrubbed(t);
-  fs.replace(`${DIR}/set-aside/20200101T000000.000Z-all/REASON`, Buffer.of());
+  fs.replace(`${AREA}/20200101T000000.000Z-all/REASON`, Buffer.of());
   for (let count = 0; count < 10; count++) {
     flip(fs, IDENTITY, count);
     await logged('damage_repaired');
   }
-  t.match(fs.listSync(`${DIR}/set-aside`), { length: 9, 0: /-all$/ });
+  t.match(fs.listSync(AREA), { length: 9, 0: /-all$/ });
   await storage.close();
 });
 
@@ -211,22 +214,11 @@ t.test('a crash at any step of that repair leaves the WAL damaged or whole', asy
   const seen = new Set<string>();
   for (const damage of damagesOf(SEGMENTS.at(-1) ?? '').filter((_, at) => at === 1 || at === 4)) {
     for (let step = 1, hasCrashed = true; hasCrashed; step++) {
-      let left = Number.POSITIVE_INFINITY;
-      const crashes = new EventEmitter();
-      const fs = await filledDisk({
-        hooks: {
-          fault: () => (--left === 0 && crashes.emit('crash') ? 'crash before' : null),
-          later: (complete) => queueMicrotask(() => complete()()),
-          onDurable: () => undefined,
-        },
-      });
+      const { crashesIn, fs } = await crashingDisk();
       const running = await scrubbed(t, {}, fs);
       watchLogs(running);
       damage(fs);
-      left = step;
-      await Promise.race([once(crashes, 'crash'), running.passes(2)]);
-      left = Number.POSITIVE_INFINITY;
-      hasCrashed = fs.crashed;
+      hasCrashed = await crashesIn(step, () => running.passes(2));
       if (hasCrashed) void running.storage.close().catch(() => undefined);
       else await running.storage.close();
       for (const restarted of restartsOf(fs)) {

@@ -9,12 +9,15 @@ import type { Storage } from '../../../src/storage/storage.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import {
   append,
+  AREA,
+  crashingDisk,
   DIR,
   entryAt,
   FILES,
   fill,
   filledDisk,
   GROUP,
+  IDENTITY,
   LAST,
   markAt,
   optionsOn,
@@ -25,8 +28,6 @@ import {
   restartsOf,
   segmentsOf,
 } from './damage-fixture.js';
-
-const AREA = `${DIR}/set-aside`;
 
 function stateOf(storage: Storage): string {
   try {
@@ -103,23 +104,12 @@ t.test('a crash at any step leaves the group as it was, damaged or empty', async
   const seen = new Set<string>();
   for (const fsync of [true, false]) {
     for (let step = 1, hasCrashed = true; hasCrashed; step++) {
-      let left = Number.POSITIVE_INFINITY;
-      let onCrash = (): void => undefined;
-      const fs = await filledDisk({
-        hooks: {
-          fault: () => (--left === 0 ? (onCrash(), 'crash before') : null),
-          later: (complete) => queueMicrotask(() => complete()()),
-          onDurable: () => undefined,
-        },
-      });
+      const { crashesIn, fs } = await crashingDisk();
       const storage = await openStorage(optionsOn(fs, { fsync }));
-      left = step;
-      hasCrashed = await new Promise<boolean>((resolve) => {
-        onCrash = () => resolve(true);
+      hasCrashed = await crashesIn(step, async () => {
         storage.setAside(GROUP);
-        void append(storage).then(() => resolve(false));
+        await append(storage);
       });
-      left = Number.POSITIVE_INFINITY;
       for (const restarted of restartsOf(fs)) {
         const after = await openStorage(optionsOn(restarted));
         const state = stateOf(after);
@@ -168,7 +158,7 @@ t.test('a crash at any step leaves the old directory or a new one', async (t) =>
   const { operations } = await filledDisk();
   for (let failAt = operations + 1, hasCrashed = true; hasCrashed; failAt++) {
     const fs = await filledDisk({ failAt, fault: 'crash after' });
-    const identity = fs.content(`${DIR}/IDENTITY`);
+    const identity = fs.content(IDENTITY);
     try {
       setAsideDirectory({ dir: DIR, fs, reason: 'test' });
     } catch (error) {
