@@ -1,7 +1,9 @@
 import t from 'tap';
 import type { Revision } from '../../../../src/base/brand.js';
+import { KvorumError } from '../../../../src/base/errors/error.js';
 import { DottedKv, validateDottedBatch } from '../../../../src/kv/dotted/index.js';
 import { decodePiece } from '../../../../src/kv/dotted/pieces.js';
+import type { KvBase } from '../../../../src/state-machine/index.js';
 import { batchOf, MapBase } from '../support.js';
 import {
   applyAll,
@@ -123,6 +125,31 @@ t.test('what had expired by a certain time may be kept, and does not count as a 
   t.ok(kv.collect(3, 90, 100));
   t.same(versions(), [false, false, true]);
   t.equal(kv.reader.size, 1);
+});
+
+t.test('an expired key in a damaged block counts as live, and other errors are not hidden', async (t) => {
+  const written = fresh();
+  new Writer('a', written).write(put('first', '1', { expiresAtMs: 50 }), put('second', '2', { expiresAtMs: 60 }));
+  const frozen = written.freeze();
+  const base = new MapBase();
+  base.flush(frozen);
+  const sizeWith = (error: Error, fails: 'item' | 'index'): number => {
+    const fail = (): never => {
+      throw error;
+    };
+    const damaged: KvBase = {
+      has: (key) => base.has(key),
+      get: (key) => (key.endsWith('second') ? fail() : base.get(key)),
+      range: (...bounds) => (fails === 'index' ? fail() : base.range(...bounds)),
+    };
+    const { reader } = DottedKv.open(damaged, frozen.meta, LWW);
+    reader.nowMs = 100;
+    return reader.size;
+  };
+  t.equal(sizeWith(new KvorumError('checkpoint_corrupt'), 'item'), 1);
+  t.equal(sizeWith(new KvorumError('checkpoint_corrupt'), 'index'), 2);
+  t.throws(() => sizeWith(new KvorumError('storage_failed'), 'item'), { code: 'storage_failed' });
+  t.equal(base.openRanges, 0);
 });
 
 t.test('collecting in pieces ends, and rises as far as it came', async (t) => {
