@@ -128,10 +128,12 @@ export class Transfers<Extra extends object> extends StateTransfers {
 
   /** Streams the checkpoint to a member. If there is none yet, one is written first, even of an empty state. */
   start(to: ReplicaId, term: Term, extra: Extra): void {
-    if (this.#options.member.store.mark === null) void this.#startLater(to, term, extra);
+    if (this.#options.member.store.mark === null || this.#options.term() === null)
+      void this.#startLater(to, term, extra);
     else this.sender.start(to, term, extra);
   }
 
+  /** Reports a snapshot that may not be sent as failed, outside the turn that ordered it. */
   async #startLater(to: ReplicaId, term: Term, extra: Extra): Promise<void> {
     await this.checkpointer.idle();
     if (this.#options.member.store.mark === null) this.checkpointer.start(true);

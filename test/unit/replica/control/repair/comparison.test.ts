@@ -26,6 +26,7 @@ class FakeMember {
   hashed = 0;
   isUp = true;
   damage: string | null = null;
+  withholdsState = false;
 
   digestPage(start: string): object {
     this.hashed++;
@@ -87,6 +88,10 @@ t.test('only the second comparison of a page makes the minority damaged', async 
   run(20);
   t.same(damaged(), [true, false, false]);
   t.equal(members[0].damage, 'Its data differs from that of n2, n3 at log index 5');
+  t.same(
+    members.map(({ withholdsState }) => withholdsState),
+    [true, false, false],
+  );
 });
 
 t.test('a member hashes when it reaches the entry, and abstains at any other', async (t) => {

@@ -69,3 +69,17 @@ for (const end of ['space returns', 'the replica stops', 'a minute has passed'])
     }
   });
 }
+
+t.test('a member whose copy was outvoted passes no state on', async (t) => {
+  const cluster = await LeaderlessCluster.start({ replicas: 2 });
+  t.teardown(() => cluster.close());
+  const { id, keyspace, member } = cluster.node('n2');
+  await put(keyspace, 'key', 'value');
+  const kv = member.kv as DottedKv;
+  const opened = t.capture(kv, 'openItems', kv.openItems.bind(kv));
+  for (const withholds of [true, false]) {
+    member.withholdsState = withholds;
+    member.onMessage({ type: 'fullSyncRequest', from: replicaId('n1'), to: id, id: 1, have: [] });
+    t.equal(opened.calls.length, Number(!withholds));
+  }
+});

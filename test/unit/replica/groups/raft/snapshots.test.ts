@@ -161,3 +161,19 @@ t.test('a restart from checkpoint and log tail gives the state before', async (t
   const again = await caller.submit(cluster.node('n2').keyspace, increment, session);
   t.match(again, { ok: true, result: { duplicate: true } }, 'sessions survive the restart');
 });
+
+t.test('a leader whose copy was outvoted sends no snapshot', async (t) => {
+  const cluster = await LocalCluster.start({ storage: STORAGE, timing: TIMING });
+  t.teardown(() => cluster.close());
+  const leader = await cluster.leader();
+  const away = await cluster.follower();
+  cluster.isolate(away.id);
+  await cutBeyond(new Caller(), leader, away.member.raft.lastIndex + 1, 0);
+  leader.member.withholdsState = true;
+  cluster.isolate(away.id, false);
+  await new Promise<void>((resolve) => void cluster.scheduler.after(5000, resolve)); // Virtual time.
+  t.same([away.member.raft.leader, away.member.stats.transferBytesReceived], [leader.id, 0]);
+  leader.member.withholdsState = false;
+  await sameEverywhere(t, cluster);
+  t.equal(away.member.stats.snapshotsReceived, 1, 'the follower needed one');
+});
