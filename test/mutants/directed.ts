@@ -74,6 +74,18 @@ export function repairing(actions: readonly Action[], { knobs, ...setting }: Set
   return directed(actions, { expected: 0, placed, knobs: { repairs: true, leaseReads: false, ...knobs }, ...setting });
 }
 
+/** A partition with two copies. */
+export const PAIR: Setting = { placed: { regions: 1, partitions: 1, copies: 2, perRegion: false }, livenessMs: 5000 };
+
+/** Two copies, of which the leader's is damaged while it has entries that the follower lacks. */
+export const DAMAGED_PAIR: Plan = repairing(
+  [
+    ['isolate', { target: 'leader', direction: 'both', durationMs: 300, silent: true }],
+    ['damage', { target: 'leader', file: 'manifest', how: 'flip', restartAfterMs: 0, isOfSystem: false }],
+  ],
+  { ...PAIR, everyMs: 20, safetyMs: 1000, clients: 6, client: { thinkMeanMs: 5, operations: 100 } },
+);
+
 export function repeated(times: number, action: Action): Action[] {
   return Array.from({ length: times }, () => action);
 }

@@ -2,7 +2,7 @@ import t from 'tap';
 import { SIMULATED_ENGINES } from '../../src/lab/sim/plan/plan.js';
 import { runPlan } from '../../src/lab/sim/run.js';
 import type { Observer } from '../../src/lab/sim/world/types.js';
-import { repairing, semisyncReading } from '../mutants/directed.js';
+import { DAMAGED_PAIR, PAIR, repairing, semisyncReading } from '../mutants/directed.js';
 import { above, busy, testWorlds } from './sweep.js';
 
 for (const engine of SIMULATED_ENGINES) {
@@ -52,12 +52,16 @@ t.test('a replica whose system group has a damaged table becomes a new incarnati
 
 for (const setting of [{ engine: 'raft' as const }, { ...semisyncReading('strong'), clients: 2 }]) {
   t.test(`a ${setting.engine} group of two is rebuilt from its survivor`, async (t) => {
-    const placed = { regions: 1, partitions: 1, copies: 2, perRegion: false };
     const loss = ['lose-disk', { target: 'leader', loss: 'nothing', restartMs: 2 }] as const;
-    const { statistics, violation } = await runPlan(repairing([loss], { ...setting, placed, livenessMs: 5000 }));
+    const { statistics, violation } = await runPlan(repairing([loss], { ...setting, ...PAIR }));
     t.same([violation, statistics.repair.wipes], [null, 1]);
   });
 }
+
+t.test('the survivor of two is elected although the damaged copy had a longer log', async (t) => {
+  const { statistics, violation } = await runPlan(DAMAGED_PAIR);
+  t.same([violation, statistics.repair.groupsSetAside], [null, 1]);
+});
 
 t.test('one sound semisync copy is promoted with the floors of two damaged ones', async (t) => {
   const setting = { ...semisyncReading('strong'), clients: 2, livenessMs: 5000 };

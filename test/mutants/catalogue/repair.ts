@@ -1,8 +1,11 @@
-import { LEADERLESS, repairing } from '../directed.js';
+import { DAMAGED_PAIR, LEADERLESS, PAIR, repairing } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 const PUTS = { put: 1, get: 0, append: 0, cas: 0, delete: 0, increment: 0 };
 const REPAIR = 'src/replica/control/repair';
+const SEMISYNC_REJOIN = 'src/engines/semisync/rejoin.js';
+const RAFT_TEST = 'test/unit/engines/raft/lost-state.test.ts';
+const SEMISYNC_TEST = 'test/unit/engines/semisync/lost-state.test.ts';
 
 /** Bugs of self-repair. */
 export const REPAIR_MUTANTS: readonly Mutant[] = [
@@ -48,6 +51,61 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     by: ['retired-vote'],
     plan: repairing(['lose-counted-vote'], { replicas: 5, knobs: { electionTimeoutMs: [600, 1200] } }),
     edits: [{ file: 'src/engines/raft/rejoin.js', find: 'state.votes.delete(peer);', replace: '' }],
+  },
+  {
+    name: 'one-of-three-states-floor',
+    title: 'one of three voters states a rejoin floor without a quorum',
+    rule: 'M10',
+    edits: [{ file: 'src/engines/raft/rejoin.js', find: 'ids.length <= 2', replace: 'ids.length <= 3' }],
+    test: RAFT_TEST,
+  },
+  {
+    name: 'votes-for-log-below-floor',
+    title: 'a member that keeps its vote grants it to a log that ends before its rejoin floor',
+    rule: 'M10',
+    edits: [{ file: 'src/engines/raft/election.js', find: ' || endsBeforeRejoinFloor(state, message)', replace: '' }],
+    test: RAFT_TEST,
+  },
+  {
+    name: 'pair-loses-vote',
+    title: 'the new incarnation in a group of two abstains, so that no leader can refill it',
+    rule: 'M10',
+    repair: true,
+    by: ['liveness'],
+    plan: repairing([['lose-disk', { target: 'leader', loss: 'nothing', restartMs: 2 }]], PAIR),
+    edits: [
+      { file: `${REPAIR}/rebuilds.js`, find: '{ founders, floor, keepsVote: true }', replace: '{ founders, floor }' },
+    ],
+  },
+  {
+    name: 'pair-keeps-own-floor',
+    title: 'a damaged member of two insists on its uncommitted entries, so that the survivor is never elected',
+    rule: 'M10',
+    repair: true,
+    by: ['liveness'],
+    plan: DAMAGED_PAIR,
+    edits: [{ file: `${REPAIR}/donor.js`, find: '!isDamaged && core?.', replace: 'needsFloor && core?.' }],
+  },
+  {
+    name: 'async-follower-states-floor',
+    title: 'the follower of two states a rejoin floor, although its leader may have acknowledged writes alone',
+    rule: 'M10',
+    edits: [{ file: SEMISYNC_REJOIN, find: ' && !options.allowAsync', replace: '' }],
+    test: SEMISYNC_TEST,
+  },
+  {
+    name: 'floor-counts-alone',
+    title: 'the promised floor of a damaged member counts although no promised log reaches it',
+    rule: 'M10',
+    edits: [{ file: SEMISYNC_REJOIN, find: '!isBefore(end, endOf(tail))', replace: 'true' }],
+    test: SEMISYNC_TEST,
+  },
+  {
+    name: 'empty-log-promised',
+    title: 'a damaged member promises its empty log in place of its floor',
+    rule: 'M10',
+    edits: [{ file: SEMISYNC_REJOIN, find: 'floor === undefined || !lacksFloor(state)', replace: 'true' }],
+    test: SEMISYNC_TEST,
   },
   {
     name: 'whole-beside-laggard',

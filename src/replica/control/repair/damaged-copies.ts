@@ -27,6 +27,8 @@ export interface DamagedCopiesOptions extends Pick<RebuildsOptions, 'ask' | 'mem
   readonly logger: Logger;
   /** Whether damaged copies are replaced. Otherwise they are only reported. */
   repairs(): boolean;
+  /** Whether the group is the child of a running split, which has data but no member yet. */
+  isPrepared(group: GroupId): boolean;
   /** Called when clients are to be served by other replicas, or by this one again. */
   onChanged(): void;
   onStopped(group: GroupId): void;
@@ -157,10 +159,11 @@ export class DamagedCopies {
   }
 
   check(nowMs: number): void {
-    if (!this.#options.repairs()) return;
     for (const [group, damage] of this.#damaged) {
       const member = this.#options.members.get(group);
-      if (member === undefined || damage.isReplacing) continue;
+      // The data of a group that was dropped, moved away or split is being deleted.
+      if (member === undefined && !this.#options.isPrepared(group)) this.end(group);
+      if (member === undefined || damage.isReplacing || !this.#options.repairs()) continue;
       if (!mayGo(member, damage, nowMs)) this.#ask(member, damage, nowMs);
       else if (group === SYSTEM_GROUP) this.#options.abandon(damage.error.message);
       else {

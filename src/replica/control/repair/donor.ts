@@ -90,9 +90,9 @@ export class Donor {
    * The leader's term, and the rejoin floor once a quorum without the requester has confirmed that term (rule M10). A member
    * of every quorum needs no confirmation, and states only what a crash cannot take from it.
    */
-  #floorFor(member: RaftMember | SemisyncMember, { from, id, needsFloor }: RebuildRequest): StatedFloor {
+  #floorFor(member: RaftMember | SemisyncMember, { from, id, isDamaged, needsFloor }: RebuildRequest): StatedFloor {
     const core = coreOf(member);
-    if (needsFloor && core?.isInEveryQuorum === true) {
+    if (!isDamaged && core?.isInEveryQuorum === true) {
       const { persistedIndex: index, term: ballot } = core;
       const term = core.termOf(index);
       if (term !== null) return { ballot, index, term, isInEveryQuorum: true };

@@ -37,8 +37,6 @@ export interface RebuildsOptions {
   ask(group: GroupId, fieldsFor: (peer: ReplicaId) => RequestFields): void;
   /** Called when members have rejoined, or have become whole. */
   onChanged(): void;
-  /** Called when the last member has become whole. */
-  onEnded(): void;
   onFailed(error: unknown): void;
 }
 
@@ -241,16 +239,18 @@ export class Rebuilds {
         logger.info('group_rebuilt', { group: member.group, tookMs, groupsLeft: this.pending.length });
       }
       this.#options.onChanged();
-      if (this.pending.length === 0) this.#options.onEnded();
     }
     for (const member of this.pending) this.#ask(member);
   }
 
   /** Adds the peers' statements to the member's record if they complete it; returns whether they do. */
   #takeStated(member: AnyMember, groups: Record<GroupId, GroupRebuild>): boolean {
-    const rebuild = { ...this.#attemptOf(member).stated, ...groups[member.group] };
+    const { stated } = this.#attemptOf(member);
+    const rebuild = { ...stated, ...groups[member.group] };
     if (rebuild.floor === undefined || rebuild.founders === undefined) return false;
-    groups[member.group] = rebuild;
+    // A peer in every quorum has all committed entries. A local floor beyond its log would keep it from being elected.
+    const end = (stated.keepsVote === true ? stated.floor : undefined) ?? rebuild.floor;
+    groups[member.group] = { ...rebuild, floor: { ...end, ballot: laterOf(end, rebuild.floor).ballot } };
     return true;
   }
 

@@ -1,6 +1,6 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import type { KvorumError } from '../../../base/errors/error.js';
+import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
 import type { Prng } from '../../../base/prng.js';
 import { CAPABILITY, peerSupports } from '../../../base/releases.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
@@ -20,7 +20,7 @@ import type { RepairStatus } from '../../repair-status.js';
 import type { ReplicaOptions } from '../../replica-options.js';
 import type { ClusterAdmission } from '../admission.js';
 import type { ClusterLevel } from '../cluster-level.js';
-import { SYSTEM_GROUP } from '../system/records.js';
+import { preparedGroups, SYSTEM_GROUP, type PlacedRecord } from '../system/records.js';
 import type { SystemGroup } from '../system/system-group.js';
 import { Comparison } from './comparison.js';
 import { DamagedCopies } from './damaged-copies.js';
@@ -33,6 +33,8 @@ import { isDamage } from '../../damage-errors.js';
 
 /** The interval at which requests are repeated and progress is recorded. */
 const CHECK_MS = 50;
+/** The interval at which set-aside files give way to a disk that fills up. */
+const PRUNE_MS = 2000;
 
 /** The parts of the replica that self-repair drives. They are used only after the replica is constructed. */
 export interface RepairHost {
@@ -79,6 +81,7 @@ export class Repair {
   /** The arguments with which each member was created. */
   readonly #created = new WeakMap<AnyMember, { readonly config: KeyspaceConfig; readonly start: MemberStart }>();
   #checkedMs = Number.NEGATIVE_INFINITY;
+  #pruneAtMs = 0;
 
   constructor(options: ReplicaOptions, host: RepairHost) {
     this.#options = options;
@@ -117,12 +120,12 @@ export class Repair {
     this.#rebuilds = new Rebuilds({
       ...shared,
       system: () => host.system(),
-      onEnded: () => storage.pruneSetAside(),
       onFailed: (error) => host.onFailed(error),
     });
     this.#damaged = new DamagedCopies({
       ...shared,
       repairs: () => this.isOn,
+      isPrepared: (group) => host.system()?.records.some((each) => isChildOf(each, group)) === true,
       onStopped: (group) => {
         host.forget(group);
         host.onStopped();
@@ -428,7 +431,30 @@ export class Repair {
     this.#rebuilds.check();
     this.#damaged.check(nowMs);
     this.comparison.tick(nowMs);
+    this.#prune(nowMs);
   }
+
+  /** Keeps the set-aside files within their bounds, but only while every local copy is whole. */
+  #prune(nowMs: number): void {
+    const { logger, storage } = this.#options;
+    if (storage.repair.rebuildsAll || this.#rebuilds.pending.length > 0) this.#pruneAtMs = 0;
+    else if (nowMs >= this.#pruneAtMs) {
+      this.#pruneAtMs = nowMs + PRUNE_MS;
+      try {
+        if (storage.setAsideBytes > 0) storage.pruneSetAside();
+      } catch (error) {
+        if (!isKvorumError(error)) throw error;
+        // The files may belong to an operator by now, which is no reason to stop.
+        this.#pruneAtMs = Number.POSITIVE_INFINITY;
+        logger.warn('set_aside_kept', { detail: error.message });
+      }
+    }
+  }
+}
+
+/** Whether a running split is writing `group`. */
+function isChildOf(record: PlacedRecord, group: GroupId): boolean {
+  return record.splitting !== undefined && preparedGroups(record).includes(group);
 }
 
 function isOrdered({ engine }: KeyspaceConfig): boolean {

@@ -49,3 +49,12 @@ t.test('rule M10: a leader does not count the acknowledgement of a replaced dire
   t.equal(solo.ack('c', 1).raft.commitIndex, 0);
   t.equal(solo.ack('d', 1).raft.commitIndex, 1);
 });
+
+t.test(
+  'rule M10: only one of two voters can state a floor without a quorum, and only with its own log whole',
+  async (t) => {
+    t.equal(new Solo({ voters: ['a', 'b'] }).raft.isInEveryQuorum, true);
+    t.equal(new Solo({ voters: ['a', 'b', 'c'] }).raft.isInEveryQuorum, false);
+    t.equal(new Solo({ voters: ['a', 'b'], options: { floor } }).raft.isInEveryQuorum, false);
+  },
+);

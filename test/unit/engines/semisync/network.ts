@@ -64,8 +64,19 @@ export class Network {
     for (const { streams } of this.members.values()) streams.delete(id as ReplicaId);
   }
 
-  #create(id: ReplicaId, disk: FakeDisk, members: readonly ReplicaId[]): Semisync {
-    const { limits, rules, forgetPromises: _, ...rest } = this.#options;
+  /** Sets a member's damaged data aside. It keeps its ballot, and the end of its log becomes its rejoin floor. */
+  setAside(id: string): void {
+    const { disk: old, formed, id: replica } = this.member(id);
+    const floor = { index: old.lastIndex, term: old.termOf(old.lastIndex) as Term };
+    this.forget(id);
+    const disk = new FakeDisk();
+    disk.hardState = old.hardState && { ...old.hardState, commit: 0 as LogIndex };
+    this.#disks.set(replica, disk);
+    this.members.set(replica, new TestMember(replica, disk, this.#create(replica, disk, formed, { floor }), formed));
+  }
+
+  #create(id: ReplicaId, disk: FakeDisk, members: readonly ReplicaId[], own: NetworkOptions = {}): Semisync {
+    const { limits, rules, forgetPromises: _, ...rest } = { ...this.#options, ...own };
     return createSemisync(
       {
         self: id,

@@ -5,7 +5,7 @@ import { KvorumError } from '../../../../src/base/errors/error.js';
 import { silentLogger } from '../../../../src/base/logger.js';
 import { createPrng } from '../../../../src/base/prng.js';
 import type { RebuildResponse } from '../../../../src/engines/messages.js';
-import { DamagedCopies } from '../../../../src/replica/control/repair/damaged-copies.js';
+import { DamagedCopies, type DamagedCopiesOptions } from '../../../../src/replica/control/repair/damaged-copies.js';
 import type { AnyMember } from '../../../../src/replica/groups/any-member.js';
 
 const group = groupId('default', 0);
@@ -29,6 +29,7 @@ function isSetAside(held: Readonly<Record<string, number>>): boolean {
     prng: createPrng(1),
     logger: silentLogger,
     repairs: () => true,
+    isPrepared: () => false,
     ask: (_group, fieldsFor) => ({ id } = fieldsFor(replicaId('n2'))),
     onChanged: () => undefined,
     onStopped: () => undefined,
@@ -54,4 +55,31 @@ t.test('a damaged leaderless copy stays while it may be the last holder of a quo
   t.equal(isSetAside({ n3: 6 }), false, 'the only sound peer lags');
   t.equal(isSetAside({ n3: 7 }), true, 'it has every write');
   t.equal(isSetAside({ n2: 6, n3: 6 }), true, 'the sound peers intersect every write quorum');
+});
+
+t.test('the damage of a group ends when the replica gives the group up, with or without repair.auto', async (t) => {
+  for (const isAuto of [false, true]) {
+    const [parent, child] = [groupId('likes', 0), groupId('likes~0x2', 0)];
+    const members = new Map([[parent, { engine: 'lww', group: parent }]]);
+    const prepared = new Set([child]);
+    const copies = new DamagedCopies({
+      members,
+      clock: systemClock,
+      prng: createPrng(1),
+      logger: silentLogger,
+      repairs: () => isAuto,
+      isPrepared: (group: typeof child) => prepared.has(group),
+      ask: () => undefined,
+    } as unknown as DamagedCopiesOptions);
+    const damagedAfterCheck = (): readonly string[] => {
+      copies.check(0);
+      return copies.all.map(({ group }) => group);
+    };
+    for (const group of [parent, child]) copies.report(group, new KvorumError('checkpoint_corrupt'));
+    t.same(damagedAfterCheck(), [parent, child]);
+    prepared.clear();
+    t.same(damagedAfterCheck(), [parent], 'the split was cancelled');
+    members.clear();
+    t.same(damagedAfterCheck(), [], 'the keyspace was dropped');
+  }
 });

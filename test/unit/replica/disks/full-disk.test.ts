@@ -187,3 +187,15 @@ t.test('a quiet leaderless keyspace returns the space of deleted and expired key
   await cluster.until('expired keys are dropped', () => cluster.usedMib('n1') < walMib + 0.5);
   t.equal(keyspace.reader.size, 0);
 });
+
+t.test('set-aside files stay until writes need their room', async (t) => {
+  const cluster = await start(t, 'raft', DISK_MIB);
+  const disk = cluster.diskOf('n1');
+  const file = '/data/n1/set-aside/20200101T000000.000Z-all/log/segment';
+  disk.replace(file, Buffer.alloc(4 * MIB));
+  await cluster.pass(5000);
+  t.ok(disk.existsSync(file));
+  const count = await fill(t, cluster, 'n1', (n) => put(`k${n}`));
+  t.notOk(disk.existsSync(file));
+  t.ok(count * VALUE.length > 4 * MIB, `${count} values`);
+});

@@ -8,7 +8,7 @@ import type { DrawOptions } from './options.js';
 import { withMixedWorkload } from './mixed.js';
 import { withPlacement } from './placed.js';
 import { drawRaftPlan } from './raft.js';
-import { asSmallCluster, withRepairs } from './repair.js';
+import { asSmallCluster, withPairs, withRepairs } from './repair.js';
 import { drawSemisyncPlan } from './semisync.js';
 import { createPrng } from '../../../../base/prng.js';
 
@@ -37,7 +37,7 @@ function drawWorld(seed: number, options: DrawOptions): Plan {
   const plan = options.transactions === true ? withTransactions(expiring, seed) : expiring;
   const { placed, regions, splits } = options;
   if (placed === true || splits === true) return withRepairs(withPlacement(plan, seed, options), seed, options);
-  if (options.repair === true) return withRepairs(asSmallCluster(plan, seed, options), seed, options);
+  if (options.repair === true) return withPairs(withRepairs(asSmallCluster(plan, seed, options), seed, options), seed);
   return regions === undefined ? plan : { ...plan, knobs: { ...plan.knobs, regions } };
 }
 

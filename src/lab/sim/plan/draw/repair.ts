@@ -13,6 +13,8 @@ import { inPartitions } from './placed.js';
 const SHARE = 1 / 3;
 /** The fewest copies of which a majority survives a lost disk. */
 const COPIES_MIN = 3;
+/** The share of the worlds of `--repair` whose partitions have two copies, and so no majority without the lost one. */
+const PAIR_SHARE = 1 / 5;
 const FAULTS: readonly FaultClass[] = ['partition', 'crash', 'power', 'pause', 'checkpoint'];
 /** The time from the last action to the end of the fault phase, so that other faults meet the last rebuild. */
 const AFTERMATH_MS = 500;
@@ -101,4 +103,15 @@ function withEnoughCopies(placed: PlacedKnobs): PlacedKnobs {
   return copies * (perRegion ? regions : 1) >= COPIES_MIN
     ? placed
     : { ...placed, copies: COPIES_MIN, perRegion: false };
+}
+
+/** Leaves two copies of each partition in some worlds of `--repair`. Drawn from a separate PRNG fork. */
+export function withPairs(plan: Plan, seed: number): Plan {
+  const { placed, semisync } = plan;
+  if (placed === undefined || !chance(createPrng(seed).fork('pairs'), PAIR_SHARE)) return plan;
+  return {
+    ...plan,
+    placed: { ...placed, copies: 2 },
+    ...(semisync !== undefined && { semisync: { ...semisync, promotion: 'auto', writeQuorum: 1 } }),
+  };
 }

@@ -304,7 +304,7 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
     const { group, losses, prng } = cast;
     yield* checkpointed(cast, losses.holders(group));
     const victims = shuffled(prng, losses.holders(group)).slice(0, 2);
-
+    if (losses.holders(group).length === 2) return;
     yield () => losses.mayLose(victims, group) && areEven(losses.holders(group), group);
     for (const victim of victims) damage(cast, victim, { file: 'manifest', how, group }, 0);
   }),
