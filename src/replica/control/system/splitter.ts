@@ -83,6 +83,8 @@ export interface SplitterOptions {
   readonly forwarded: () => number;
   /** The cluster's membership; null if not known yet. */
   clusterMembership(): Membership | null;
+  /** False while the local copy of the group is under repair. */
+  serves?(group: GroupId): boolean;
   /** Whether a replaced data directory may have prepared the child, which this one has not (repair/DESIGN.md). */
   isLost?(child: GroupId): boolean;
   /** Called when the children are complete on disk, before that is reported. Throws storage_failed. */
@@ -304,6 +306,8 @@ export class Splitter {
     const { created } = record;
     const hasReported = reports.copied.includes(self);
     if (attemptOf(record) > 0 && !hasReported && !work.isDiscarded) return this.#discard(record, work);
+    // The hold would keep writes waiting until this replica's parents are rebuilt, and then copied in full.
+    if (this.#isUnderRepair(record)) return void (work.copiedMs = null);
     const { copiedMs } = work;
     if (copiedMs === null || nowMs - copiedMs >= COPY_AGAIN_MS)
       this.#steps.run(`${created}/copy`, () => this.#copyOwn(record, work));
@@ -311,6 +315,11 @@ export class Splitter {
     else if (store.leads && this.#replicas !== null && this.awaited(record).length === 0) {
       this.#steps.run(`${created}`, () => store.replace(record, held(record)));
     }
+  }
+
+  #isUnderRepair(record: PlacedRecord): boolean {
+    const { self } = this.#options;
+    return groupsOfRecord(record).some((_, at) => this.#options.serves?.(groupBetween(record, at, self)) === false);
   }
 
   /** Whether `replicas` includes every voter that is up. */

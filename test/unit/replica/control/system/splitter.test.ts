@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
 import { groupId, replicaId, revision, type GroupId } from '../../../../../src/base/brand.js';
 import { votersOnly } from '../../../../../src/engines/raft/membership.js';
@@ -125,3 +126,22 @@ for (const engine of ['raft', 'lww']) {
     t.same(splitter.unbacked(record), []);
   });
 }
+
+t.test('a replica whose parent is being rebuilt keeps the split in its copy phase', async (t) => {
+  const reported: string[] = [];
+  let isWhole = false;
+  const splitter = new Splitter({
+    self: VOTERS[0],
+    members: new Map(),
+    store: { leads: false, report: async (_: PlacedRecord, { kind }: { kind: string }) => reported.push(kind) },
+    clock: { monotonicMs: () => 0 },
+    serves: () => isWhole,
+  } as unknown as SplitterOptions);
+  const checkTwice = async (): Promise<readonly string[]> => {
+    for (const _ of [1, 2]) await setImmediate(splitter.check([recordOf('raft', false)], 0));
+    return reported;
+  };
+  t.same(await checkTwice(), []);
+  isWhole = true;
+  t.same(await checkTwice(), ['copied']);
+});
