@@ -4,7 +4,7 @@ import type { EngineMessage } from '../../engines/messages.js';
 import type { PageDigest } from '../../kv/page-digest.js';
 import type { KvReader } from '../../kv/types.js';
 import type { LogRecord } from '../../storage/storage.js';
-import type { ReclaimOrder } from './common/checkpointer.js';
+import type { ReclaimOrder } from './common/log-retention.js';
 
 /** The messages and WAL records that one drain of a member produces. */
 export interface MemberOutput {

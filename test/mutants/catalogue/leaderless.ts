@@ -269,7 +269,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     engine: 'lww',
     edits: [
       {
-        file: 'src/replica/groups/common/checkpointer.js',
+        file: 'src/replica/groups/common/log-retention.js',
         find: 'for (const { log, index, term } of cut.values())',
         replace: 'for (const { log, index, term } of this.#options.positions().values())',
       },

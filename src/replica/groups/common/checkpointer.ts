@@ -1,12 +1,12 @@
 import { assert } from '../../../base/assert.js';
-import { logIndex, type GroupId, type LogIndex, type Term } from '../../../base/brand.js';
+import type { GroupId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { PROGRESS_CHANGES } from '../../../kv/overlay.js';
 import type { FrozenState } from '../../../state-machine/index.js';
 import { isDiskFull } from '../../../storage/machine-failure.js';
 import type { CheckpointChange, CheckpointMark, KeyRange, LogRecord } from '../../../storage/storage.js';
+import { LogRetention, type LogPosition, type LogRetentionOptions, type ReclaimOrder } from './log-retention.js';
 import type { Flushable } from './memtable-budget.js';
-import type { MemberOptions } from './options.js';
 
 /** The interval at which a group checks whether it blocks log compaction. A fast disk writes 20 MiB in this time. */
 const CHECK_MS = 100;
@@ -44,11 +44,6 @@ const ENTRY_OVERHEAD_BYTES_MAX = 1024;
 const AMPLE_HEAP_BYTES = 1024 * 1024 * 1024;
 /** The memory of a change besides the bytes that the log has for it. */
 const CHANGE_OVERHEAD_BYTES = 100;
-/**
- * The WAL bytes that any group may keep from being compacted. A group may also keep as many foreign bytes as its own
- * entries have, or as many as its state has: a lagging member would otherwise be sent that state.
- */
-const PINNED_LOG_BYTES_MIN = 64 * 1024 * 1024;
 
 /**
  * The number of changed keys that triggers a checkpoint. A restart replays them, and small values take more memory than
@@ -65,12 +60,6 @@ const STALL_CHANGES = 200_000;
 const LISTED_RECORDS_MAX = STALL_MEMTABLES * STALL_CHANGES;
 
 /**
- * The size of a state whose snapshot takes about a second. A larger state retains its log for a connected follower, up
- * to `checkpointBytes`: a write stall would otherwise cost that follower a snapshot.
- */
-const CHEAP_SNAPSHOT_BYTES = 64 * 1024 * 1024;
-
-/**
  * Tombstones free disk space only once they are flushed, and the few that empty a queue fill no memtable. They wait at
  * most RECLAIM_MS, unless the state is too small to matter, and less in a memtable that is cheap to flush.
  */
@@ -83,13 +72,8 @@ const FULL_PAUSE_MS = 10_000;
 /** The pauses after which a merged full sync fails the replica, because the group takes no deletes until it restarts. */
 const MERGE_PAUSES_MAX = 6;
 
-/** How long a disk that is filling up keeps the entries that a connected follower or an outgoing snapshot still needs. */
-const AWAITED_MS_MAX = 3000;
-/** The size of a flush below which it is not worth its fsyncs on such a disk, unless it holds tombstones. */
+/** The size of a flush below which it is not worth its fsyncs on a disk that is filling up, unless it holds tombstones. */
 const RECLAIMED_FLUSH_BYTES_MIN = 16 * 1024;
-
-/** The spacing of milestones in applied bytes, and so the granularity of log compaction. */
-export const MILESTONE_BYTES_MAX = 256 * 1024;
 
 /** The part of a state machine that a checkpoint needs. */
 export interface Freezable {
@@ -110,19 +94,6 @@ export interface Freezable {
   abandonFreeze(): void;
 }
 
-/** The order that each group gets when the disk is filling up. */
-export interface ReclaimOrder {
-  /** The size to which the replica's WAL must shrink, whatever `retainBytes` says. */
-  readonly logBytes: number;
-  /**
-   * The room of a peer that ignores entries for lack of space; 0 if there is none. A state that fits drops its whole
-   * log, so that the peer gets a snapshot instead of the writes that were deleted since.
-   */
-  readonly snapshotBytes: number;
-  /** True if the disk is nearly full, so that even a little garbage is worth a merge. */
-  readonly isShort: boolean;
-}
-
 export interface CheckpointStats {
   checkpoints: number;
   checkpointMs: number;
@@ -131,53 +102,19 @@ export interface CheckpointStats {
   writeStalls: number;
 }
 
-/** A position in one log of a group: groups with a leader have one log, leaderless groups one per origin. */
-export interface LogPosition {
-  readonly log: GroupId;
-  readonly index: LogIndex;
-  readonly term: Term;
-}
-
-export type LogPositions = ReadonlyMap<GroupId, LogPosition>;
-type Limits = ReadonlyMap<GroupId, Pick<LogPosition, 'index'>>;
-
-/**
- * The log positions at the time when `bytesApplied` had been applied. With one log that is one position. With several
- * it is the last position of each log that advanced before the next milestone, because a log that never advances again
- * must still be compacted.
- */
-interface Milestone {
-  readonly bytesApplied: number;
-  readonly positions: Map<GroupId, LogPosition>;
-}
-
-export interface CheckpointerOptions {
-  readonly member: MemberOptions;
+export interface CheckpointerOptions extends LogRetentionOptions {
   readonly stats: CheckpointStats;
   /**
    * True if entries may be applied before they are durable here. A checkpoint then waits for the WAL, so as not to get
    * ahead of it, and is recorded in the WAL.
    */
   readonly appliesAhead: boolean;
-  /** The spacing of milestones in bytes, for a group with several logs. */
-  readonly milestoneBytes?: number;
-  /** The most log bytes that are retained after an outgoing snapshot, for its receiver to catch up from. */
-  readonly pinnedBytesMax: number;
   kv(): Freezable;
-  /** The applied position of each log. */
-  positions(): LogPositions;
   /**
    * The mark for a checkpoint of the applied state; null if that checkpoint exists. With `evenEmpty`, an empty state
    * gets one, too.
    */
   mark(evenEmpty: boolean): Omit<CheckpointMark, 'meta'> | null;
-  termOf(log: GroupId, index: LogIndex): Term;
-  /** The log positions of the oldest outgoing snapshot; null if none is being sent. */
-  pinned(): Limits | null;
-  /** True if a connected follower lacks the entry at `position`. Absent for a group without a leader. */
-  isAwaited?(position: LogPosition): boolean;
-  /** Called when a checkpoint of `applied` is durable, just before the logs are compacted up to `cut`. */
-  onCheckpointed(cut: LogPositions, applied: LogPositions): void;
 }
 
 /**
@@ -191,14 +128,10 @@ export class Checkpointer implements Flushable {
   /** The cause of a write stall that has lasted LONG_STALL_MS without a checkpoint; otherwise null. */
   stallTrouble: string | null = null;
   readonly #options: CheckpointerOptions;
-  #bytesApplied = 0;
+  readonly #retention: LogRetention;
   #bytesAtCheckpoint = 0;
   /** The state's size on disk, which only a checkpoint or a snapshot changes much. */
   #stateBytes = 0;
-  /** The candidate positions for log compaction, oldest first. */
-  #milestones: Milestone[] = [];
-  /** The value of `#bytesApplied` when the WAL last held no entry of this group; null if that never happened. */
-  #emptiedAtBytes: number | null = null;
   #nextCheckMs = 0;
   /** The time since which the memtable has tombstones; null while it has none that matter. */
   #deletesSinceMs: number | null = null;
@@ -210,8 +143,6 @@ export class Checkpointer implements Flushable {
   #written: Set<string> | null = null;
   /** The order that the running checkpoint carries out; null for an ordinary checkpoint. */
   #order: ReclaimOrder | null = null;
-  /** The time since which a follower or a snapshot has kept an order from being carried out; null if none does. */
-  #awaitedSinceMs: number | null = null;
   /** The bytes of the next flush, as the replica's disk space counts them. */
   #reportedFlushBytes = 0;
   #locked = false;
@@ -231,12 +162,9 @@ export class Checkpointer implements Flushable {
 
   constructor(options: CheckpointerOptions) {
     this.#options = options;
+    this.#retention = new LogRetention(options);
     const scarcity = Math.max(1, AMPLE_HEAP_BYTES / (options.member.heapBytes ?? AMPLE_HEAP_BYTES));
     this.entryOverheadBytes = Math.min(ENTRY_OVERHEAD_BYTES_MAX, Math.round(ENTRY_OVERHEAD_BYTES * scarcity));
-    // The entries recovered at startup may be compacted once enough new ones have followed.
-    if (options.milestoneBytes !== undefined) {
-      this.#milestones.push({ bytesApplied: 0, positions: new Map(options.positions()) });
-    }
     this.#measure();
     this.#cancellation = new Promise((_resolve, reject) => (this.#cancel = reject));
     this.#cancellation.catch(() => undefined);
@@ -255,13 +183,7 @@ export class Checkpointer implements Flushable {
 
   /** An estimate of the state's size: the checkpoint plus the log since, in which a key may occur several times. */
   get dataBytes(): number {
-    return this.#options.member.store.bytes + this.#bytesApplied - this.#bytesAtCheckpoint;
-  }
-
-  get #pinnedLogBytesMax(): number {
-    const { logBytesMax = Number.POSITIVE_INFINITY, store } = this.#options.member;
-    const ownBytes = this.#bytesApplied - (this.#milestones[0]?.bytesApplied ?? this.#bytesApplied);
-    return Math.min(logBytesMax, Math.max(PINNED_LOG_BYTES_MIN, store.bytes, 2 * ownBytes));
+    return this.#options.member.store.bytes + this.#retention.bytesApplied - this.#bytesAtCheckpoint;
   }
 
   get #nowMs(): number {
@@ -270,20 +192,14 @@ export class Checkpointer implements Flushable {
 
   /** Records that the log is applied up to `position`, whose entry has `bytes`. */
   onApplied(position: LogPosition, bytes: number): void {
-    const { milestoneBytes } = this.#options;
-    this.#bytesApplied += bytes;
-    const bytesApplied = this.#bytesApplied;
-    const latest = this.#milestones.at(-1);
-    if (latest === undefined || bytesApplied - latest.bytesApplied >= (milestoneBytes ?? MILESTONE_BYTES_MAX)) {
-      this.#milestones.push({ bytesApplied, positions: new Map([[position.log, position]]) });
-    } else if (milestoneBytes !== undefined) latest.positions.set(position.log, position);
+    this.#retention.onApplied(position, bytes);
   }
 
   /** Resets the counters after a snapshot, which is already on disk, has replaced the applied state. */
   onReplaced(): void {
-    if (this.#options.milestoneBytes === undefined) this.#milestones = []; // The log restarts at the snapshot.
+    this.#retention.onReplaced();
     this.#written = null;
-    this.#bytesAtCheckpoint = this.#bytesApplied;
+    this.#bytesAtCheckpoint = this.#retention.bytesApplied;
     this.#measure();
     this.#report();
   }
@@ -310,7 +226,7 @@ export class Checkpointer implements Flushable {
 
   /** True if the changes since the last durable checkpoint fill `count` memtables, each of the given size. */
   #fills(count: number, logBytes: number, keys: number): boolean {
-    if (this.#bytesApplied - this.#bytesAtCheckpoint >= count * logBytes) return true;
+    if (this.#retention.bytesApplied - this.#bytesAtCheckpoint >= count * logBytes) return true;
     const { changes, valueBytes = 0 } = this.#options.kv();
     const valueBytesMax = Math.max(logBytes, this.#options.member.checkpointBytes);
     // One command can freeze any number of changes. They are one memtable, and the budget bounds their memory.
@@ -321,7 +237,7 @@ export class Checkpointer implements Flushable {
   /** An estimate of the memory that the next checkpoint releases. */
   get #unflushedBytes(): number {
     const { changes, valueBytes = 0 } = this.#options.kv();
-    const logBytes = this.#bytesApplied - this.#bytesAtCheckpoint;
+    const logBytes = this.#retention.bytesApplied - this.#bytesAtCheckpoint;
     return logBytes + valueBytes + (this.#frozen?.valueBytes ?? 0) + changes * CHANGE_OVERHEAD_BYTES;
   }
 
@@ -383,14 +299,6 @@ export class Checkpointer implements Flushable {
     this.#report();
   }
 
-  /** True if this group's entries keep the replica's WAL from being compacted to its allowed size. */
-  get #blocksCompaction(): boolean {
-    const { log } = this.#options.member;
-    const bytesMax = this.#pinnedLogBytesMax;
-    if (log.bytes <= bytesMax) return false;
-    return [...this.#options.positions().keys()].some((id) => log.heldBytes(id) > bytesMax);
-  }
-
   #isReclaimDue(nowMs: number): boolean {
     if (this.#stateBytes < RECLAIM_STATE_BYTES_MIN || !this.#options.kv().hasDeletes) return false;
     const waitMs = this.#options.kv().changes <= CHEAP_RECLAIM.changesMax ? CHEAP_RECLAIM.waitMs : RECLAIM_MS;
@@ -410,8 +318,8 @@ export class Checkpointer implements Flushable {
     const isNeeded = (isStalled || this.#options.member.memtables?.isFull(false) === true) && this.#unflushedBytes > 0;
     if ((isNeeded || this.#isReclaimDue(nowMs)) && this.mayStart) this.start();
     if (nowMs < this.#nextCheckMs || !this.mayStart) return;
-    if (this.#emptiedAtBytes === this.#bytesApplied || this.#options.positions().size === 0) return;
-    const isTooLong = this.#blocksCompaction;
+    if (this.#retention.isEmptied || this.#options.positions().size === 0) return;
+    const isTooLong = this.#retention.blocksCompaction;
     this.#nextCheckMs = nowMs + (isTooLong ? UNBLOCK_MS : CHECK_MS);
     if (isTooLong) this.start();
   }
@@ -501,7 +409,7 @@ export class Checkpointer implements Flushable {
     if (this.#isClosed || this.#cancelled || !this.mayStart) return;
     const { flushBytes, hasDeletes } = this.#options.kv();
     const positions = [...this.#options.positions().values()];
-    const holdsLog = positions.some((position) => this.#reclaimedIndex(position, order) > 0);
+    const holdsLog = positions.some((position) => this.#retention.reclaimedIndex(position, order) > 0);
     if (holdsLog || hasDeletes || (order.snapshotBytes === 0 && flushBytes >= RECLAIMED_FLUSH_BYTES_MIN)) {
       this.#order = order;
       this.start();
@@ -509,14 +417,6 @@ export class Checkpointer implements Flushable {
       this.#order = null;
     }
     if (!this.#isClosed && (order.isShort || order.snapshotBytes > 0)) this.#options.member.store.reclaim?.();
-  }
-
-  /** The index up to which `order` compacts a log that is checkpointed up to `position`; 0 if it leaves the log alone. */
-  #reclaimedIndex({ index, log }: LogPosition, { logBytes, snapshotBytes }: ReclaimOrder): number {
-    const { member } = this.#options;
-    const isEmptied = this.#emptiedAtBytes === this.#bytesApplied;
-    if (!isEmptied && member.store.bytes + this.#options.kv().flushBytes < snapshotBytes) return index;
-    return Math.min(index, member.log.heldBeyond(log, logBytes));
   }
 
   /** Resolves when no checkpoint is being written. */
@@ -540,9 +440,9 @@ export class Checkpointer implements Flushable {
       // Without its checkpoint, no log may be compacted or restarted.
       if (this.#cancelled) throw new KvorumError('draining');
       applied = new Map(this.#options.positions());
-      bytesApplied = this.#bytesApplied;
+      bytesApplied = this.#retention.bytesApplied;
       const mark = this.#options.mark(evenEmpty);
-      if (mark === null) isNeeded = this.#order !== null || this.#blocksCompaction;
+      if (mark === null) isNeeded = this.#order !== null || this.#retention.blocksCompaction;
       else await this.#writeState(mark);
     } finally {
       this.#isWriting = false;
@@ -551,7 +451,7 @@ export class Checkpointer implements Flushable {
     if (!isNeeded) return;
     const all = appliesAhead ? [...applied.values()].map(checkpointRecord) : records;
     if (all.length > 0) await this.#append(all);
-    this.#cut(applied, bytesApplied);
+    this.#retention.compact(applied, bytesApplied, this.#order);
   }
 
   /** Like `write`, for a merged full sync, which only a restart undoes: on a full disk it waits for space. */
@@ -576,7 +476,7 @@ export class Checkpointer implements Flushable {
   async #writeState(mark: Omit<CheckpointMark, 'meta'>): Promise<void> {
     const { appliesAhead, member, stats } = this.#options;
     const startMs = this.#nowMs;
-    const bytesApplied = this.#bytesApplied;
+    const bytesApplied = this.#retention.bytesApplied;
     const kv = this.#options.kv();
     this.#frozen = { changes: kv.changes, valueBytes: kv.valueBytes ?? 0 };
     const endFlush = member.disks?.space.beginFlush(kv.flushBytes);
@@ -622,76 +522,6 @@ export class Checkpointer implements Flushable {
     const durable = new Promise<void>((resolve) => this.#options.member.log.append(records, true, resolve));
     return Promise.race([durable, this.#cancellation]);
   }
-
-  #cut(checkpointed: LogPositions, bytesApplied: number): void {
-    const pinned = this.#options.pinned();
-    const cut = this.#takeCut(checkpointed, pinned);
-    const held = this.#blocksCompaction && (pinned === null || !isBeyond(checkpointed, pinned));
-    const { log: wal, retainBytes } = this.#options.member;
-    const order = this.#order;
-    let isEmpty = held && this.#extendCut(cut, checkpointed, ({ log }) => wal.heldBefore(log, retainBytes));
-    if (order !== null && !this.#waitsForPeers(order, checkpointed, pinned)) {
-      isEmpty = this.#extendCut(cut, checkpointed, (position) => this.#reclaimedIndex(position, order));
-    }
-    if (isEmpty) this.#emptiedAtBytes = bytesApplied;
-    this.#options.onCheckpointed(cut, checkpointed);
-    for (const { log, index, term } of cut.values()) this.#options.member.log.cut(log, index, term);
-  }
-
-  /**
-   * True while `order` would drop entries that a peer is about to get. Such a peer would need a snapshot instead, for
-   * which a disk as full as this one has no room.
-   */
-  #waitsForPeers(order: ReclaimOrder, checkpointed: LogPositions, pinned: Limits | null): boolean {
-    const isAwaited = [...checkpointed.values()].some((position) => {
-      const index = logIndex(this.#reclaimedIndex(position, order));
-      if (pinned !== null && index > (pinned.get(position.log)?.index ?? 0)) return true;
-      return index > 0 && this.#options.isAwaited?.({ ...position, index }) === true;
-    });
-    if (!isAwaited) this.#awaitedSinceMs = null;
-    return isAwaited && this.#nowMs - (this.#awaitedSinceMs ??= this.#nowMs) < AWAITED_MS_MAX;
-  }
-
-  /** The highest positions up to which the logs may be compacted, leaving about `retainBytes` behind the checkpoint. */
-  #takeCut(checkpointed: LogPositions, pinned: Limits | null): Map<GroupId, LogPosition> {
-    const { member, milestoneBytes = 0, pinnedBytesMax } = this.#options;
-    const cut = new Map<GroupId, LogPosition>();
-    const lagBytesMax = Math.min(member.checkpointBytes, member.store.bytes - CHEAP_SNAPSHOT_BYTES);
-    let drop = 0;
-    for (const { bytesApplied, positions } of this.#milestones) {
-      const behindBytes = this.#bytesApplied - bytesApplied - milestoneBytes;
-      const isPinned = pinned !== null && behindBytes < pinnedBytesMax && isBeyond(positions, pinned);
-      if (behindBytes < member.retainBytes || isPinned || isBeyond(positions, checkpointed)) break;
-      if (behindBytes < lagBytesMax && [...positions.values()].some((at) => this.#options.isAwaited?.(at))) break;
-      for (const position of positions.values()) if (position.index > 0) cut.set(position.log, position);
-      drop++;
-    }
-    this.#milestones.splice(0, drop);
-    return cut;
-  }
-
-  /**
-   * Extends `cut` to the index that `wanted` gives for each log, as far as the checkpoint covers it. Returns true if no entry of the group remains.
-   */
-  #extendCut(
-    cut: Map<GroupId, LogPosition>,
-    checkpointed: LogPositions,
-    wanted: (position: LogPosition) => number,
-  ): boolean {
-    let isEmpty = true;
-    for (const position of checkpointed.values()) {
-      const { log: id } = position;
-      const index = logIndex(Math.min(position.index, wanted(position)));
-      const behind = cut.get(id)?.index ?? 0;
-      if (index > behind) {
-        const isAll = index === position.index;
-        cut.set(id, isAll ? position : { log: id, index, term: this.#options.termOf(id, index) });
-      }
-      isEmpty &&= Math.max(index, behind) === position.index;
-    }
-    this.#milestones = this.#milestones.filter(({ positions }) => isBeyond(positions, cut));
-    return isEmpty;
-  }
 }
 
 function* noted(changes: Iterable<CheckpointChange>, keys: Set<string>): Generator<CheckpointChange> {
@@ -704,9 +534,4 @@ function* noted(changes: Iterable<CheckpointChange>, keys: Set<string>): Generat
 /** The WAL record which states that the checkpoint covers a log up to the given position. */
 export function checkpointRecord({ log, index, term }: LogPosition): LogRecord {
   return { kind: 'checkpoint', group: log, index, term };
-}
-
-/** True if any log is further in `positions` than in `limits`. */
-function isBeyond(positions: LogPositions, limits: Limits): boolean {
-  return [...positions.values()].some(({ log, index }) => index > (limits.get(log)?.index ?? 0));
 }

@@ -1,6 +1,7 @@
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import type { CheckpointStore, SnapshotSource } from '../../../storage/storage.js';
-import type { Checkpointer, ReclaimOrder } from './checkpointer.js';
+import type { Checkpointer } from './checkpointer.js';
+import type { ReclaimOrder } from './log-retention.js';
 
 /**
  * A task that reads the checkpoint. `written` has the keys of the records that changed since the last successful task,

@@ -34,7 +34,7 @@ import { createLeaderlessStats } from './stats.js';
 import { Transfers } from './transfers.js';
 import { WritePath } from './write-path.js';
 import { GroupDisks } from '../../disks/group-disks.js';
-import type { ReclaimOrder } from '../common/checkpointer.js';
+import type { ReclaimOrder } from '../common/log-retention.js';
 
 /**
  * The interval at which a quiescent group compares digests anyway, which bounds the life of a divergence that no event

@@ -7,7 +7,8 @@ import type { OriginBatch, Vector } from '../../../engines/leaderless/types.js';
 import type { Entry } from '../../../engines/raft/messages.js';
 import { isCompressed } from '../../../kv/compressed-batch.js';
 import type { LogRecord, RecoveredGroup } from '../../../storage/storage.js';
-import { checkpointRecord, type LogPosition } from '../common/checkpointer.js';
+import { checkpointRecord } from '../common/checkpointer.js';
+import type { LogPosition } from '../common/log-retention.js';
 
 export interface Applied {
   readonly vector: Vector;

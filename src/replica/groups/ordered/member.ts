@@ -38,7 +38,7 @@ import { TimeEntries } from './time-entries.js';
 import { Transfers } from './transfers.js';
 import { WriteLevels, type LogHolders } from './write-levels.js';
 import { GroupDisks } from '../../disks/group-disks.js';
-import type { ReclaimOrder } from '../common/checkpointer.js';
+import type { ReclaimOrder } from '../common/log-retention.js';
 import type { Rejoin } from '../groups.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
 

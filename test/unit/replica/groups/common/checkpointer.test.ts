@@ -1,11 +1,8 @@
 import t from 'tap';
 import { assert } from '../../../../../src/base/assert.js';
 import { groupId, logIndex, term, type GroupId } from '../../../../../src/base/brand.js';
-import {
-  Checkpointer,
-  type CheckpointerOptions,
-  type LogPosition,
-} from '../../../../../src/replica/groups/common/checkpointer.js';
+import { Checkpointer, type CheckpointerOptions } from '../../../../../src/replica/groups/common/checkpointer.js';
+import type { LogPosition } from '../../../../../src/replica/groups/common/log-retention.js';
 import { CheckpointQueue } from '../../../../../src/replica/groups/common/checkpoint-queue.js';
 import { MemtableBudget } from '../../../../../src/replica/groups/common/memtable-budget.js';
 import type { MemberOptions } from '../../../../../src/replica/groups/common/options.js';
