@@ -7,8 +7,11 @@ import type { Scheduler } from '../../base/scheduler.js';
 import type { JobFailure } from './job-thread.js';
 import type { Job, JobResult } from './jobs.js';
 
-/** Idle time after which the job thread ends. */
-const THREAD_IDLE_MS = 30_000;
+/**
+ * Idle time after which the job thread ends, and returns some 15 MiB. A new thread spends about half a second of CPU
+ * time on optimising its code again, so the thread must outlast the pauses between the flushes of a light load.
+ */
+const THREAD_IDLE_MS = 10 * 60_000;
 /** The time after which a thread that is not ready counts as failed. A start takes some 50 ms. */
 export const THREAD_START_MS_MAX = 60_000;
 /** The job thread's garbage is short-lived and small, so a larger young generation would only take memory. */
