@@ -15,6 +15,11 @@ export class Suspensions {
     this.#asleepMs = clock.asleepMs?.() ?? 0;
   }
 
+  /** True when the machine was suspended since the last `take`. */
+  get isPending(): boolean {
+    return (this.#clock.asleepMs?.() ?? 0) - this.#asleepMs >= SUSPENDED_MS_MIN;
+  }
+
   /** True when the machine was suspended since the last call. */
   take(): boolean {
     const asleepMs = this.#clock.asleepMs?.() ?? 0;

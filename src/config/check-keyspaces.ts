@@ -61,9 +61,6 @@ function checkOrdered(context: CheckContext, name: string): void {
   const reads = givenOf(context, name, 'reads');
   if (reads !== null && !ORDERED_READS.some((word) => word === reads.value)) {
     report(context, 'error', reads, wrongReads(reads, 'raft'));
-  } else if (reads?.value === 'lease' && context.values.get('raft.leaseReads')?.value === false) {
-    const message = `${reads.path} is "lease", but raft.leaseReads is false: set it to true to trust clocks`;
-    report(context, 'error', reads, message);
   }
   refuseOptions(context, name, 'raft', { ...LEADERLESS_ONLY, ...semisyncOnly('raft') });
 }

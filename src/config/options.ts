@@ -165,8 +165,8 @@ export const OPTIONS: readonly OptionSpec[] = [
     defaultDoc: '`"linearizable"` with the engine raft, `"leader"` with semisync, `"session"` with lww and causal',
     doc:
       'The default consistency level of reads. With raft: `linearizable` sees every write acknowledged before ' +
-      'the read began; `lease` does the same without a quorum round, provided clock drift is bounded (needs ' +
-      '`raft.leaseReads`); `stale` reads the local state, however old. With semisync: `leader` reads the state ' +
+      'the read began; `lease` does the same without a quorum round, provided that clock rates differ by ' +
+      'less than a tenth; `stale` reads the local state, however old. With semisync: `leader` reads the state ' +
       'of the leader, with every acknowledged write; `strong` first confirms leadership; `follower` reads the ' +
       'local state, however old (a request may also ask for `bounded:<ms>`). With lww and causal: `session` and ' +
       '`one` read the local state after waiting for the writes in the session token; `quorum` returns the newest ' +

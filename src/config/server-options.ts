@@ -212,9 +212,9 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     type: 'boolean',
     default: false,
     doc:
-      'Let a leader serve `lease` reads from its local state while its lease holds, which saves a quorum round. ' +
-      'Excessive clock drift or a paused process can make such a read stale. With false, `lease` reads are ' +
-      'served as `linearizable`.',
+      'Let the leaders of all raft keyspaces hold a lease, as those with `reads: lease` always do, so that single ' +
+      'requests may ask for `lease`. In a keyspace without a lease they are served as `linearizable`. Excessive ' +
+      'clock drift can make a lease read stale, and a failover waits until the lease has ended.',
   },
   {
     path: 'raft.thrifty',

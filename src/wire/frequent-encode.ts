@@ -56,7 +56,8 @@ function describe(message: FrequentMessage, to: Fields): void {
     case 'heartbeatResponse':
       to.number(1, message.term);
       to.number(2, message.readRound);
-      return to.number(3, message.quiesce ?? false);
+      to.number(3, message.quiesce ?? false);
+      return to.number(4, message.promisesLease ?? false);
     case 'readIndexRequest':
       to.number(1, message.term);
       return to.number(2, message.id);

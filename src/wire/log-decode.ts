@@ -12,6 +12,7 @@ import { WireError } from './wire-error.js';
 
 /** The `quiesce` flag, spread only into the few heartbeats that carry it. */
 const QUIESCE = { quiesce: true } as const;
+const PROMISES_LEASE = { promisesLease: true } as const;
 const WANTS_COMMIT = { wantsCommit: true } as const;
 
 interface Scalars {
@@ -71,7 +72,15 @@ export function readLogMessage(frame: Frame, reader: FieldReader, type: LogMessa
     case 'heartbeat':
       return { type, from, to, term, commit: second as LogIndex, readRound: third, ...(fourth !== 0 && QUIESCE) };
     case 'heartbeatResponse':
-      return { type, from, to, term, readRound: second, ...(third !== 0 && QUIESCE) };
+      return {
+        type,
+        from,
+        to,
+        term,
+        readRound: second,
+        ...(third !== 0 && QUIESCE),
+        ...(fourth !== 0 && PROMISES_LEASE),
+      };
     case 'readIndexRequest':
       return { type, from, to, term, id: second };
     case 'readIndexResponse':

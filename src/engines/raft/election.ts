@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.js';
 import type { LogIndex, Term } from '../../base/brand.js';
 import { abstains, endsBeforeRejoinFloor } from './rejoin.js';
+import { isBoundByPromise } from './lease-promise.js';
 import { isQuarantined } from './lost-history.js';
 import type { VoteRequest, VoteResponse } from './messages.js';
 import { allVoters, isVoter, voteResult } from './quorum.js';
@@ -68,10 +69,10 @@ function leaderIsActive(state: RaftState): boolean {
   return state.leader !== null && state.electionElapsed < state.options.electionTicks[0];
 }
 
-/** True if a vote request must be dropped without adopting its term (rules E4, E9). */
+/** True if a vote request must be dropped without adopting its term (rules E4, E9, L10). */
 export function ignoresVoteRequest(state: RaftState, message: VoteRequest): boolean {
   if (message.transfer) return false;
-  return state.tick < state.voteHoldUntilTick || leaderIsActive(state);
+  return isBoundByPromise(state) || leaderIsActive(state);
 }
 
 /**
@@ -98,6 +99,8 @@ export function onVoteRequest(state: RaftState, message: VoteRequest): void {
 
 function canVoteFor(state: RaftState, message: VoteRequest): boolean {
   if (message.preVote) return message.term > state.term;
+  // Another message may have raised the term, so that `ignoresVoteRequest` was not asked.
+  if (isBoundByPromise(state) && !message.transfer) return false;
   return state.vote === message.from || (state.vote === null && state.leader === null);
 }
 

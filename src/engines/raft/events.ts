@@ -92,6 +92,8 @@ export type RaftEvent =
   | { readonly type: 'saturated'; readonly isSaturated: boolean }
   /** The event loop missed ticks (pause, GC), which voids the lease before any read is served (rule L6). */
   | { readonly type: 'stalled' }
+  /** The next tick is followed at once by `ticks` more, which the event loop has missed (rule L10). */
+  | { readonly type: 'overdue'; readonly ticks: number }
   | { readonly type: 'message'; readonly message: RaftMessage }
   /** Appends a batch, or forwards it to the leader. Yields exactly one proposal outcome with the same id. */
   | { readonly type: 'propose'; readonly id: number; readonly payload: Uint8Array }
@@ -110,6 +112,8 @@ export type RaftEvent =
       /** Allows the read to be served under the leader's lease if `leaseReads` is on, skipping the heartbeat round. */
       readonly lease: boolean;
     }
+  /** The driver has served a read under the lease. The group stays awake, and so keeps its lease. */
+  | { readonly type: 'leaseRead' }
   /** All writes up to and including number `batch` are durable. */
   | { readonly type: 'persisted'; readonly batch: number }
   /** The state machine has applied all entries up to `index`. */
@@ -185,7 +189,7 @@ export interface ReadOutcome {
   /** The read index: the read may be served once it is applied. Null if the read was refused. */
   readonly index: LogIndex | null;
   readonly refused: 'no_leader' | 'not_leader' | 'busy' | null;
-  /** True for a lease read, which must be checked again with `leaseValid` after reading (rule L6). */
+  /** True for a lease read, which must be checked again with `leaseValid` before it is served (rule L6). */
   readonly lease: boolean;
 }
 

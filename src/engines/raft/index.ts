@@ -22,6 +22,7 @@ import { expedite, propose } from './proposals.js';
 import { noteEvent } from './quiescence.js';
 import { isVoter } from './quorum.js';
 import type { Raft } from './raft.js';
+import { isBoundByPromise, onTicksOverdue } from './lease-promise.js';
 import { flushReads, hasReadsToFlush, holdReads, leaseValid, requestRead, voidLease } from './read-index.js';
 import { replicateByRelays } from './relays.js';
 import { receive } from './receive.js';
@@ -95,8 +96,8 @@ class RaftCore implements Raft {
     return this.#state.memberships.committed;
   }
 
-  leaseValid(): boolean {
-    return leaseValid(this.#state);
+  leaseValid(uncountedTicks = 0): boolean {
+    return leaseValid(this.#state, uncountedTicks);
   }
 
   get unconfirmedReadIndex(): LogIndex | null {
@@ -185,6 +186,8 @@ function step(state: RaftState, event: RaftEvent): void {
       return;
     case 'stalled':
       return voidLease(state);
+    case 'overdue':
+      return onTicksOverdue(state, event.ticks);
     case 'message':
       return receive(state, event.message);
     case 'propose':
@@ -208,21 +211,22 @@ function step(state: RaftState, event: RaftEvent): void {
     case 'transfer':
       return startTransfer(state, event.target);
     case 'stand':
-      if (state.role !== 'leader' && state.leader === null && mayCampaign(state)) preCampaign(state);
+      if (state.role !== 'leader' && state.leader === null && !isBoundByPromise(state) && mayCampaign(state))
+        preCampaign(state);
       return;
     case 'reachable':
       return resendAcknowledged(state, event.peer);
     case 'silent':
-      return; // A silent link only ends quiescence, in `noteEvent`.
+    case 'leaseRead':
+      return; // These only end or postpone quiescence, in `noteEvent`.
     case 'unreachable': {
-      // With lease reads the unreachable leader may still be serving, so its lease must run out (rule L4).
-      if (!state.options.leaseReads) onLinkLost(state, event.peer);
+      onLinkLost(state, event.peer);
       if (event.directoryReplaced === true) state.acknowledged.delete(event.peer);
       const progress = state.progress.get(event.peer);
       return progress === undefined ? undefined : onUnreachable(state, progress, event.directoryReplaced === true);
     }
     case 'forget':
-      if (!state.options.leaseReads) onLinkLost(state, event.peer);
+      onLinkLost(state, event.peer);
       return forgetPeer(state, event.peer);
     case 'changeMembership':
       return requestChange(state, event.id, event.change);

@@ -64,6 +64,8 @@ export interface HeartbeatResponse extends Base {
   readonly readRound: number;
   /** True if the follower accepts the heartbeat's offer of quiescence. Older versions omit the field. */
   readonly quiesce?: boolean;
+  /** True if the leader may base a lease on this answer (lease-promise.ts). Older versions omit the field. */
+  readonly promisesLease?: boolean;
 }
 
 export interface VoteRequest extends Base {

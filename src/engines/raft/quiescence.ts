@@ -1,5 +1,6 @@
 import { unreachable } from '../../base/assert.js';
 import type { RaftEvent } from './events.js';
+import { isBoundByPromise } from './lease-promise.js';
 import { isQuarantined } from './lost-history.js';
 import type { Heartbeat, HeartbeatResponse } from './messages.js';
 import type { Progress } from './progress.js';
@@ -32,6 +33,7 @@ function isIdleEvent(state: RaftState, event: RaftEvent): boolean {
   switch (event.type) {
     case 'tick':
     case 'stalled': // A quiescent leader has no lease to lose.
+    case 'overdue':
     case 'persisted':
     case 'applied':
     case 'checkpointed':
@@ -52,6 +54,7 @@ function isIdleEvent(state: RaftState, event: RaftEvent): boolean {
     case 'expedite':
     case 'forwardDropped':
     case 'readIndex':
+    case 'leaseRead':
     case 'transfer':
     case 'stand':
     case 'changeMembership':
@@ -83,7 +86,7 @@ export function isSettled(state: RaftState): boolean {
   const { applied, commit, forwards, installing, log, memberships, persistence, reads } = state;
   if (applied !== log.lastIndex || !persistence.isSettled(log, commit)) return false;
   if (reads.count > 0 || forwards.pending.size > 0 || installing !== null || isQuarantined(state)) return false;
-  return memberships.latest === memberships.committed && state.tick >= state.voteHoldUntilTick;
+  return memberships.latest === memberships.committed && !isBoundByPromise(state);
 }
 
 /** Leader: true if this heartbeat round should offer quiescence. */

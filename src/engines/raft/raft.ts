@@ -44,8 +44,11 @@ export interface Raft extends Engine<RaftEvent, RaftEffects, RaftStatus> {
   readonly committedMembership: PlacedMembership;
   /** The membership active at `index`, which must be applied and not precede the last checkpoint. */
   membershipAt(index: LogIndex): PlacedMembership;
-  /** True while the leader's lease excludes any other leader. Check it again after reading the value (rule L6). */
-  leaseValid(): boolean;
+  /**
+   * True while the leader's lease excludes any other leader; `unconfirmedReadIndex` then needs no confirmation.
+   * `uncountedTicks` have passed by the clock, and were not stepped yet (rule L6).
+   */
+  leaseValid(uncountedTicks?: number): boolean;
   /** Leader: the read index, valid once a quorum has confirmed the term; null if there is none (shared-reads.ts). */
   readonly unconfirmedReadIndex: LogIndex | null;
   /** True if this member would acknowledge a heartbeat of `leader` in `term` at once. */

@@ -10,7 +10,7 @@ import type { ReadOutcome } from './events.js';
 import { acknowledgedCommit } from './rejoin.js';
 import type { HeartbeatResponse, ReadIndexRequest, ReadIndexResponse } from './messages.js';
 import { becomeQuiescent, isAgreed, noteAnswer, offersQuiescence } from './quiescence.js';
-import { reachedByMajority } from './quorum.js';
+import { majorityHolds, reachedByMajority } from './quorum.js';
 import { send } from './send.js';
 import { membershipOf, termStartCommitted, type PendingRead, type RaftState } from './state.js';
 import { skipsRound } from './deferred-replication.js';
@@ -106,6 +106,7 @@ export function onHeartbeatResponse(state: RaftState, message: HeartbeatResponse
   if (progress.state === 'probe' || progress.match < state.log.lastIndex) progress.wantsEmpty = true;
   if (message.readRound > progress.ackedRound && message.readRound <= state.reads.lastRound) {
     progress.ackedRound = message.readRound;
+    if (message.promisesLease === true) progress.promisedRound = message.readRound;
     confirmRounds(state);
   }
   if (state.options.quiesces !== true) return;
@@ -130,7 +131,8 @@ function confirmRounds(state: RaftState): void {
     if (oldest === undefined || oldest.round > confirmed) return;
     reads.rounds.shift();
     for (const progress of state.progress.values()) progress.inRoundQuorum = progress.ackedRound >= oldest.round;
-    if (state.transfer === null && !reads.leaseForbidden) reads.leaseTick = oldest.sentTick;
+    if (state.transfer === null && !reads.leaseForbidden && isPromised(state, oldest.round))
+      reads.leaseTick = oldest.sentTick;
     for (const read of oldest.reads) {
       reads.count--;
       answer(state, read, oldest.index, false);
@@ -138,18 +140,27 @@ function confirmRounds(state: RaftState): void {
   }
 }
 
+/** True if a quorum has answered the round with a promise. Members whose options allow no lease make none (rule L10). */
+function isPromised(state: RaftState, round: number): boolean {
+  if (!state.options.leaseReads) return false;
+  return majorityHolds(
+    membershipOf(state),
+    (voter) => voter === state.self || (state.progress.get(voter)?.promisedRound ?? 0) >= round,
+  );
+}
+
 /**
- * True while the leader's lease holds. The lease starts when the last confirmed round was sent (rule L4), as its voters
- * withhold their votes for the minimum election timeout after that (rules E4, E9). It is shorter by a tenth, and by at
- * least one tick, to allow for clock drift and tick granularity.
+ * True while the leader's lease holds. The lease starts when the last promised round was sent (rule L4), as its voters
+ * withhold their votes for the minimum election timeout after that (rules L10, E9). It is shorter by a tenth, and by at
+ * least one tick, to allow for clock drift.
  */
-export function leaseValid(state: RaftState): boolean {
+export function leaseValid(state: RaftState, uncountedTicks = 0): boolean {
   const { options, reads } = state;
-  if (!options.leaseReads || reads.leaseTick === null || state.transfer !== null || reads.leaseForbidden) return false;
+  if (reads.leaseTick === null || state.transfer !== null || reads.leaseForbidden) return false;
   if (!termStartCommitted(state)) return false;
   const [electionTicksMin] = options.electionTicks;
   const leaseTicks = Math.min(Math.floor(electionTicksMin * 0.9), electionTicksMin - 1);
-  return state.tick - reads.leaseTick < leaseTicks;
+  return state.tick + uncountedTicks - reads.leaseTick < leaseTicks;
 }
 
 /** Voids the lease after ticks were missed, and keeps rounds already sent from renewing it (rules R8, L6). */

@@ -155,7 +155,7 @@ export interface RaftState {
   readonly backoff: ElectionBackoff;
   heartbeatElapsed: number;
   leaderlessSinceTick: number;
-  /** Tick until which a restarted member withholds its vote, as it may have confirmed a lease (rule E9). */
+  /** Tick until which the member withholds its vote for a lease that it has or may have promised (rules L10, E9). */
   voteHoldUntilTick: number;
   votes: Map<ReplicaId, boolean>;
 

@@ -2,6 +2,7 @@ import { completeChange } from './change.js';
 import { appendsReplaceHeartbeat } from './deferred-replication.js';
 import { mayCampaign, preCampaign } from './election.js';
 import { tickForwards } from './forwards.js';
+import { delaysCampaign } from './lease-promise.js';
 import { majorityHolds } from './quorum.js';
 import { startRound, tickReads } from './read-index.js';
 import { becomeFollower, dropRemovedPeers, setLeader } from './role.js';
@@ -58,7 +59,7 @@ export function hasQuorum(state: RaftState): boolean {
 function tickOthers(state: RaftState): void {
   state.electionElapsed++;
   if (state.role !== 'follower' && diskStalled(state)) becomeFollower(state, state.term, null);
-  if (state.electionElapsed < effectiveElectionTimeout(state)) return;
+  if (state.electionElapsed < effectiveElectionTimeout(state) || delaysCampaign(state)) return;
   if (mayCampaign(state)) preCampaign(state);
   else setLeader(state, null); // The timer stays expired, so the member campaigns as soon as it may.
 }

@@ -179,6 +179,7 @@ export class MemberFactory {
       raft: raftOptions(topology, prng.fork(group), {
         limits: engineLimits,
         quiesces,
+        leaseReads: topology.raft.leaseReads || config.reads === 'lease',
         regions: engineRegions(topology, transport),
         // Only a partition that moves can return to a replica. In other groups a removed replica has left the cluster.
         ...(config.placement !== undefined && isOfRecord(group) && { returns: true }),
@@ -186,7 +187,8 @@ export class MemberFactory {
       }),
       pacer: this.#shares(config) ? this.#pacer : undefined,
       readRounds: this.#shares(config) ? this.#host.readRounds : undefined,
-      onTime: () => this.#host.ticks.onTime,
+      uncountedTicks: () => this.#host.ticks.uncounted,
+      assumesPromises: (peer) => peerLacks(transport, peer, CAPABILITY.leasePromises),
       folderOf: (peer) => transport.folderOf(peer),
       onFailedAfterNotice: (error) => this.#host.onFailedAfterNotice(error),
       ...(onApplied === undefined ? {} : { onApplied: (entry: Entry) => onApplied(group, entry) }),

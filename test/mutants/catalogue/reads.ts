@@ -86,14 +86,13 @@ export const READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/engines/raft/read-index.js',
-        find: '    if (!options.leaseReads || reads.leaseTick === null || state.transfer !== null || reads.leaseForbidden)',
-        replace: '    if (!options.leaseReads || reads.leaseTick === null)',
+        find: '    if (reads.leaseTick === null || state.transfer !== null || reads.leaseForbidden)',
+        replace: '    if (reads.leaseTick === null)',
       },
       {
         file: 'src/engines/raft/read-index.js',
-        find: `        if (state.transfer === null && !reads.leaseForbidden)
-            reads.leaseTick`,
-        replace: '        reads.leaseTick',
+        find: 'state.transfer === null && !reads.leaseForbidden && isPromised',
+        replace: 'isPromised',
       },
       {
         file: 'src/engines/raft/transfer.js',
@@ -116,7 +115,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'src/replica/groups/raft/member.js',
-        find: '        return this.#options.onTime() && this.#raft.leaseValid();',
+        find: '        return this.#raft.leaseValid(this.#options.uncountedTicks());',
         replace: '        return this.#raft.leaseValid();',
       },
     ],
@@ -155,8 +154,8 @@ export const READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/engines/raft/election.js',
-        find: '    return state.tick < state.voteHoldUntilTick || leaderIsActive(state);',
-        replace: '    return state.tick < state.voteHoldUntilTick;',
+        find: '    return isBoundByPromise(state) || leaderIsActive(state);',
+        replace: '    return isBoundByPromise(state);',
       },
     ],
   },
@@ -167,17 +166,62 @@ export const READ_MUTANTS: readonly Mutant[] = [
     plan: directed(['restart-in-lease'], { clients: 0, knobs: { electionTimeoutMs: [200, 250] } }),
     edits: [
       {
-        file: 'src/engines/raft/election.js',
-        find: '    return state.tick < state.voteHoldUntilTick || leaderIsActive(state);',
-        replace: '    return leaderIsActive(state);',
+        file: 'src/engines/raft/state.js',
+        find: 'options.leaseReads && restarted ? options.electionTicks[0] : 0',
+        replace: '0',
       },
     ],
+  },
+  {
+    name: 'promise-not-kept',
+    title: 'a follower whose link to the leader closes votes despite its promise',
+    rule: 'L10',
+    plan: directed([['isolate', { target: 'leader', direction: 'both', durationMs: 400, silent: false }]], {
+      knobs: { electionTimeoutMs: [200, 250] },
+    }),
+    edits: [
+      {
+        file: 'src/engines/raft/lease-promise.js',
+        find: 'state.voteHoldUntilTick = Math.max(state.voteHoldUntilTick, endOfNewPromise(state));',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'campaign-in-promise',
+    title: 'a follower votes for itself despite its promise',
+    rule: 'L10',
+    test: 'test/unit/engines/raft/lease-promise.test.ts',
+    edits: [{ file: 'src/engines/raft/tick.js', find: ' || delaysCampaign(state)', replace: '' }],
+  },
+  {
+    name: 'lease-without-promise',
+    title: 'a lease rests on answers that promise nothing',
+    rule: 'L10',
+    test: 'test/unit/engines/raft/lease-promise.test.ts',
+    edits: [
+      { file: 'src/engines/raft/read-index.js', find: 'if (message.promisesLease === true)', replace: 'if (true)' },
+    ],
+  },
+  {
+    name: 'promise-shortened-by-stall',
+    title: 'ticks from before a promise count towards it',
+    rule: 'L10',
+    test: 'test/unit/replica/groups/raft/leases.test.ts',
+    edits: [{ file: 'src/engines/raft/lease-promise.js', find: 'state.voteHoldUntilTick += ticks;', replace: ';' }],
+  },
+  {
+    name: 'lease-read-before-apply',
+    title: 'a lease read is served at once although committed entries are not applied',
+    rule: 'L3',
+    test: 'test/unit/replica/groups/raft/read-path.test.ts',
+    edits: [{ file: 'src/replica/groups/raft/read-path.js', find: 'options.isCurrent() && ', replace: '' }],
   },
   {
     name: 'lease-while-quiescent',
     title: 'the lease of a leader does not end while no ticks count',
     rule: 'L4',
-    idle: true,
+    test: 'test/unit/engines/raft/quiescence.test.ts',
     edits: [
       {
         file: 'src/engines/raft/read-index.js',

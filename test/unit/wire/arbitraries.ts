@@ -94,7 +94,7 @@ const anyRaft: fc.Arbitrary<EngineMessage> = fc.oneof(
     wantsCommit: offer,
   }),
   message('heartbeat', { commit: index, readRound: number, quiesce: offer }),
-  message('heartbeatResponse', { readRound: number, quiesce: offer }),
+  message('heartbeatResponse', { readRound: number, quiesce: offer, promisesLease: offer }),
   message('voteRequest', { preVote: flag, lastIndex: index, lastTerm: term, transfer: flag }),
   message('voteResponse', { preVote: flag, granted: flag, acknowledged: index }),
   message('timeoutNow', {}),

@@ -36,9 +36,10 @@ export class TickCounter {
     return this.#clock.monotonicMs() - this.#lastMs > (this.atOnce - 1 + LATE_TICKS) * this.#tickMs;
   }
 
-  /** True while less than one tick has passed uncounted. */
-  get onTime(): boolean {
-    return this.#clock.monotonicMs() - this.#lastMs < this.#tickMs;
+  /** The ticks that have passed and were not taken yet; Infinity after a suspension that was not taken yet. */
+  get uncounted(): number {
+    if (this.#suspensions.isPending) return Number.POSITIVE_INFINITY;
+    return Math.floor((this.#clock.monotonicMs() - this.#lastMs) / this.#tickMs);
   }
 
   restart(): void {

@@ -160,10 +160,11 @@ export class TimeEntries {
     return behind === true;
   }
 
-  /** True if the applied state still shows a key that had expired at the monotonic time `atMs`. */
-  showsExpired(atMs: number): boolean {
+  /** True if the applied state still shows a key that had expired at the monotonic time `atMs`, by default now. */
+  showsExpired(atMs?: number): boolean {
     const nextMs = this.#options.state.kv.nextExpiryMs;
-    return nextMs !== null && nextMs <= this.#time.nowMs() - (this.#options.clock.monotonicMs() - atMs);
+    if (nextMs === null) return false;
+    return nextMs <= this.#time.nowMs() - (atMs === undefined ? 0 : this.#options.clock.monotonicMs() - atMs);
   }
 
   /**

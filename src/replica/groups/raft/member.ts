@@ -33,6 +33,7 @@ import { WritePath } from './write-path.js';
 
 /** Raft adds no fields to a snapshot chunk. */
 const NOTHING = {};
+const LEASE_READ: RaftEvent = { type: 'leaseRead' };
 
 export interface MemberOptions extends OrderedMemberOptions {
   readonly membership: Membership;
@@ -40,8 +41,10 @@ export interface MemberOptions extends OrderedMemberOptions {
   readonly raft: Omit<RaftOptions, 'self' | 'membership' | 'recovered'>;
   /** The read rounds of the replica's partitions; absent for an unpartitioned keyspace. */
   readonly readRounds?: Pick<SharedReadRounds, 'ask'> | undefined;
-  /** False while the engine is a tick or more behind the clock, so that its lease cannot be trusted (rule L6). */
-  onTime(): boolean;
+  /** The ticks by which the engine is behind the clock; they count against its lease (rule L6). */
+  uncountedTicks(): number;
+  /** True for a peer of a release whose leaders base a lease on every answer to a heartbeat. */
+  assumesPromises(peer: ReplicaId): boolean;
   /** Stops the replica like `onFailed`, but first sends this member's pending messages. */
   onFailedAfterNotice(error: KvorumError): void;
   /** Called when the role, term or leader has changed. */
@@ -101,6 +104,8 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     });
     this.reads = new ReadPath({
       leaseValid: () => this.leaseValid,
+      onLeaseRead: () => this.#raft.step(LEASE_READ),
+      isCurrent: () => (this.#raft.unconfirmedReadIndex ?? Number.POSITIVE_INFINITY) <= this.applied.index,
       reader: () => this.reader,
       share: (id) => options.readRounds?.ask(this, id) === true,
       ...shared,
@@ -173,7 +178,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
 
   /** True while a lease read would be served at once: no other leader can exist (rules L4, L6). */
   get leaseValid(): boolean {
-    return this.#options.onTime() && this.#raft.leaseValid();
+    return this.#raft.leaseValid(this.#options.uncountedTicks());
   }
 
   /** The committed membership and the effective one. */
@@ -210,9 +215,16 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
       if (message.wantsCommit === true) this.step({ type: 'expedite', peer: message.from });
       return this.#stepQuietly({ type: 'message', message });
     }
+    if (message.type === 'heartbeat' && message.quiesce === true && this.#owesPromise(message.from))
+      return this.step({ type: 'message', message: { ...message, quiesce: false } });
     if (message.type === 'readIndexRequest' && !this.#logExpiries()) return; // The follower will repeat its request.
     this.step({ type: 'message', message });
     if (message.type === 'snapshotChunkResponse') this.transfers.onResponse(message);
+  }
+
+  /** True if even an offer of quiescence must be answered with a promise, and so declined. */
+  #owesPromise(leader: ReplicaId): boolean {
+    return this.#options.raft.leaseReads && this.#options.assumesPromises(leader);
   }
 
   /**
@@ -247,6 +259,11 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   onSharedRound(id: number, index: LogIndex | null): void {
     if (index === null) this.step({ type: 'readIndex', id, lease: false });
     else this.reads.onOutcome({ id, index, refused: null, lease: false }, this.applied.index);
+  }
+
+  override tick(ticks: number, nowMs: number): void {
+    if (ticks > 1) this.#raft.step({ type: 'overdue', ticks: Math.min(ticks, this.heartbeatTicks) - 1 });
+    super.tick(ticks, nowMs);
   }
 
   protected override onTicked(): void {

@@ -20,7 +20,7 @@ export function electionTiming(topology: Topology): Pick<RaftOptions, 'electionT
 }
 
 /** Engine settings that do not come from the topology, and overrides for tests and the simulator. */
-interface EngineSettings extends Pick<RaftOptions, 'returns' | 'floor' | 'regions'> {
+interface EngineSettings extends Pick<RaftOptions, 'leaseReads' | 'returns' | 'floor' | 'regions'> {
   readonly limits?: Partial<RaftOptions['limits']> | undefined;
   readonly quiesces?: boolean | undefined;
 }
@@ -29,15 +29,14 @@ interface EngineSettings extends Pick<RaftOptions, 'returns' | 'floor' | 'region
 export function raftOptions(
   topology: Topology,
   prng: Prng,
-  { limits = {}, quiesces = true, ...returning }: EngineSettings,
+  { limits = {}, quiesces = true, ...settings }: EngineSettings,
 ): Omit<RaftOptions, 'self' | 'membership' | 'recovered'> {
   return {
     diskStallTicks: ticksIn(topology.timing.diskStallMs, topology),
     quiesces,
     thrifty: topology.raft.thrifty,
-    leaseReads: topology.raft.leaseReads,
     volatile: topology.memory,
-    ...returning,
+    ...settings,
     codec: membershipCodec,
     // A request's entries never equal the request, so its receipts settle it instead.
     isSameBatch: (entry, forwarded) => isRequest(forwarded) || isSameBatch(entry, forwarded),

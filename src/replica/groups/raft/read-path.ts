@@ -16,6 +16,10 @@ export interface ReadPathOptions extends OrderedReadsOptions {
   noLeader(): KvorumError;
   /** True if the leader lease holds at this instant (rule L6). */
   leaseValid(): boolean;
+  /** True if this member leads, and has applied its read index. */
+  isCurrent(): boolean;
+  /** Reports a read that was served under the lease without a request to the engine. */
+  onLeaseRead(): void;
   /** Adds the batch to a shared read round, or returns false. Without it, the engine runs all rounds. */
   share?(id: number): boolean;
 }
@@ -61,12 +65,22 @@ export class ReadPath extends OrderedReads<ReadBatch> {
   }
 
   read(waiter: ReadWaiter, token: number, lease: boolean): void {
+    if (lease && this.#needsNoRound()) {
+      this.#options.onLeaseRead();
+      return this.serveNow(waiter, token, this.#options.reader());
+    }
     if (!this.admit(waiter, token)) return;
     const open = this.#open[lease ? 1 : 0];
     open?.waiters.push(waiter);
     open?.tokens.push(token);
     this.#hasOpen = true;
     this.#options.wake();
+  }
+
+  /** True if the applied state has every acknowledged write, by the lease, and shows no expired key. */
+  #needsNoRound(): boolean {
+    const options = this.#options;
+    return this.stopped === null && options.isCurrent() && options.leaseValid() && !options.time.showsExpired();
   }
 
   /**

@@ -16,7 +16,7 @@ function round(solo: Solo): { readonly number: number; readonly offers: boolean 
 }
 
 function answer(solo: Solo, from: string, readRound: number, quiesce: boolean): void {
-  solo.receive(from, solo.raft.term, 'heartbeatResponse', { readRound, quiesce });
+  solo.receive(from, solo.raft.term, 'heartbeatResponse', { readRound, quiesce, promisesLease: !quiesce });
 }
 
 /** `a` leads, has everything on its disk, and offers quiescence: the round that does so. */
@@ -290,7 +290,7 @@ t.test('a restarted member that has everything, and gets no append, learns that 
 t.test('terms that became quiescent are not short, although few ticks counted in them: timeouts do not grow', (t) => {
   const solo = quiescentFollower();
   for (let term = solo.raft.term + 1; term < 10; term++) {
-    solo.receive('b', term, 'heartbeat', { commit: solo.raft.lastIndex, readRound: 1, quiesce: false });
+    solo.receive('b', term, 'heartbeat', { commit: solo.raft.lastIndex, readRound: 0, quiesce: false });
     solo.persist();
     heartbeat(solo, 2, true);
     t.equal(solo.raft.quiescent, true);

@@ -51,7 +51,7 @@ t.test('members that wake up count no time of before, and nothing of it is lost 
   timer.slowDown(5);
   state.nowMs += 34;
   timer.wake();
-  t.equal(timer.counter.onTime, true, 'a lease may begin');
+  t.equal(timer.counter.uncounted, 0, 'a lease may begin');
   t.strictSame(pass(6), [[1, 4]]);
   t.strictSame(pass(10), [[1, 1]]);
   t.end();

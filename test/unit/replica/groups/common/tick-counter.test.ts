@@ -6,10 +6,10 @@ t.test('ticks are counted whole, and what is missing is known', (t) => {
   let nowMs = 1000;
   const ticks = new TickCounter({ monotonicMs: () => nowMs, wallMs: () => 0 }, 10);
   nowMs += 9;
-  t.equal(ticks.onTime, true);
+  t.equal(ticks.uncounted, 0);
   t.equal(ticks.take(nowMs), 0);
   nowMs += 16;
-  t.equal(ticks.onTime, false);
+  t.equal(ticks.uncounted, 2);
   t.equal(ticks.take(nowMs), 2);
   t.equal(ticks.lastMs, 1020);
   nowMs += 30;
@@ -25,7 +25,9 @@ t.test('a suspended machine is noticed once, although the monotonic clock stoppe
   asleepMs += 20;
   t.equal(ticks.takeSuspension(), false, 'the two clocks are not read in one instant');
   asleepMs += 3000;
+  t.equal(ticks.uncounted, Infinity, 'no lease holds until the next tick');
   t.equal(ticks.takeSuspension(), true);
+  t.equal(ticks.uncounted, 0);
   t.equal(ticks.takeSuspension(), false);
   t.end();
 });

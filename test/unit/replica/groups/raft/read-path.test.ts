@@ -11,6 +11,8 @@ import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-check
 class Bench implements ReadWaiter {
   nowMs = 0;
   leaseValid = true;
+  isCurrent = false;
+  showsExpired = false;
   readonly asked: { readonly id: number; readonly lease: boolean }[] = [];
   readonly answers: string[] = [];
   readonly reader = KvStateMachine.open(new MemoryCheckpoint(), null).reader;
@@ -23,8 +25,10 @@ class Bench implements ReadWaiter {
     },
     wake: () => undefined,
     noLeader: () => new KvorumError('no_leader'),
-    time: { isBehind: () => false, isBehindOrHides: () => false, showsExpired: () => false },
+    time: { isBehind: () => false, isBehindOrHides: () => false, showsExpired: () => this.showsExpired },
     leaseValid: () => this.leaseValid,
+    isCurrent: () => this.isCurrent,
+    onLeaseRead: () => undefined,
     reader: () => this.reader,
   });
 
@@ -58,6 +62,19 @@ t.test('all reads of a turn share one index, and wait until it is applied', asyn
   bench.path.onApplied(logIndex(5));
   t.same(bench.answers, ['1 ok', '2 ok']);
   t.equal(bench.path.pendingBatches, 0);
+});
+
+t.test('a lease read is served at once, if the applied state is current under a valid lease', async (t) => {
+  const answersWith = (change: Partial<Bench>, lease = true): string[] => {
+    const bench = Object.assign(new Bench(), { isCurrent: true }, change);
+    bench.path.read(bench, 1, lease);
+    return bench.answers;
+  };
+  t.same(answersWith({}), ['1 ok']);
+  t.same(answersWith({}, false), [], 'a linearizable read trusts no clock');
+  t.same(answersWith({ isCurrent: false }), []);
+  t.same(answersWith({ leaseValid: false }), []);
+  t.same(answersWith({ showsExpired: true }), []);
 });
 
 t.test('a lease that has run out meanwhile is no lease: the read takes a round', async (t) => {

@@ -1,8 +1,0 @@
-# expect: 8:35 keyspaces.default.reads is "lease", but raft.leaseReads is false: set it to true to trust clocks
-cluster: broken
-replicas:
-  - { id: n1, peer: 127.0.0.1:7101, http: 127.0.0.1:8101, redis: 127.0.0.1:6101 }
-  - { id: n2, peer: 127.0.0.1:7102, http: 127.0.0.1:8102, redis: 127.0.0.1:6102 }
-  - { id: n3, peer: 127.0.0.1:7103, http: 127.0.0.1:8103, redis: 127.0.0.1:6103 }
-keyspaces:
-  default: { engine: raft, reads: lease }

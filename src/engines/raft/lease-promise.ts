@@ -1,0 +1,44 @@
+// The follower's part in a leader lease (rule L10). A follower that acknowledges a heartbeat round promises to help
+// elect no other leader, itself included, for the minimum election timeout. The leader's part is in read-index.ts.
+//
+// Invariant: only a leadership transfer releases a member from its promise; a closed link or a newer term does not.
+
+import type { Heartbeat } from './messages.js';
+import type { RaftState } from './state.js';
+
+/**
+ * The factor by which the random part of the election timeout shrinks after a promise. The promises of all followers
+ * end together, so some of that part must remain to prevent split votes.
+ */
+const JITTER_DIVISOR = 3;
+
+/** The end of a promise made now. The next tick does not count, because it may be due already. */
+function endOfNewPromise({ options, tick }: RaftState): number {
+  return tick + 1 + options.electionTicks[0];
+}
+
+/**
+ * Makes the promise for a heartbeat, and returns whether it did. An offer of quiescence gets none: ticks stop in a
+ * quiescent member, so its promise would never end.
+ */
+export function promiseLease(state: RaftState, { quiesce, readRound }: Heartbeat): boolean {
+  if (!state.options.leaseReads || readRound === 0 || quiesce === true) return false;
+  state.voteHoldUntilTick = Math.max(state.voteHoldUntilTick, endOfNewPromise(state));
+  return true;
+}
+
+/** Extends a promise made since the last tick by the overdue ticks that follow, which may have passed before it. */
+export function onTicksOverdue(state: RaftState, ticks: number): void {
+  if (state.voteHoldUntilTick === endOfNewPromise(state)) state.voteHoldUntilTick += ticks;
+}
+
+/** True while a leader may rely on this member for its lease. */
+export function isBoundByPromise(state: RaftState): boolean {
+  return state.tick < state.voteHoldUntilTick;
+}
+
+/** True until the promises of this member and, a tick later, of the other followers have ended. */
+export function delaysCampaign({ electionTimeout, options, tick, voteHoldUntilTick }: RaftState): boolean {
+  if (voteHoldUntilTick === 0) return false;
+  return tick <= voteHoldUntilTick + Math.floor((electionTimeout - options.electionTicks[0]) / JITTER_DIVISOR);
+}

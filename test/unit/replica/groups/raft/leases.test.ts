@@ -1,0 +1,84 @@
+import t, { type Test } from 'tap';
+import type { LogIndex, ReplicaId, Term } from '../../../../../src/base/brand.js';
+import type { RaftMember } from '../../../../../src/replica/groups/raft/member.js';
+import { Caller } from '../../../../fixtures/replica/caller.js';
+import {
+  LocalCluster,
+  until,
+  type LocalClusterOptions,
+  type LocalReplica,
+} from '../../../../fixtures/replica/local-cluster.js';
+import { loneMember, SELF, turnOf } from '../../../../fixtures/replica/lone-member.js';
+
+const LEASED = { keyspaces: { default: { engine: 'raft', reads: 'lease' } } };
+
+async function started(t: Test, options: LocalClusterOptions): Promise<[LocalCluster, LocalReplica]> {
+  const cluster = await LocalCluster.start(options);
+  t.teardown(() => cluster.close());
+  const leader = await cluster.leader();
+  await new Caller().put(leader.keyspace, 'k', 'v');
+  return [cluster, leader];
+}
+
+function isServedAtOnce({ keyspace }: LocalReplica): boolean {
+  let isServed = false;
+  keyspace.read('lease', { onReadable: () => void (isServed = true), onError: () => undefined }, 0);
+  return isServed;
+}
+
+for (const [option, options] of Object.entries({ reads: LEASED, 'raft.leaseReads': { raft: { leaseReads: true } } })) {
+  t.test(`with the option ${option} alone, steady lease reads take no round`, async (t) => {
+    const [cluster, leader] = await started(t, options);
+    await until('a lease', () => isServedAtOnce(leader) || undefined);
+    const { readRounds } = leader.member.stats;
+    let delayed = 0;
+    // The reads fall between the ticks, and outlast the time after which an idle group becomes quiescent.
+    for (let count = 0; count < 200; count++) {
+      await new Promise<void>((resolve) => void cluster.scheduler.after(3, resolve));
+      if (!isServedAtOnce(leader)) delayed++;
+    }
+    t.equal(delayed, 0);
+    t.equal(leader.member.stats.readRounds, readRounds);
+    t.equal(isServedAtOnce(await cluster.follower()), false, 'a follower has no lease');
+  });
+}
+
+t.test('by default a lease read takes a round', async (t) => {
+  const [, leader] = await started(t, {});
+  await new Caller().read(leader.keyspace, 'k');
+  t.equal(isServedAtOnce(leader), false);
+});
+
+const [LEADER, OTHER] = ['n2', 'n3'] as [ReplicaId, ReplicaId];
+const ROUTE = { to: SELF, term: 1 as Term };
+
+function follower(assumesPromises: boolean): RaftMember {
+  const voters = [SELF, LEADER, OTHER];
+  return loneMember({ voters, electionTicks: [10, 20], heartbeatTicks: 4, leaseReads: true, assumesPromises });
+}
+
+function heartbeat(member: RaftMember, quiesce: boolean): ReturnType<typeof turnOf> {
+  member.onMessage({ type: 'heartbeat', from: LEADER, ...ROUTE, commit: 0 as LogIndex, readRound: 1, quiesce });
+  return turnOf(member).filter(({ type }) => type === 'heartbeatResponse');
+}
+
+t.test('a leader that assumes promises gets one even for an offer of quiescence', async (t) => {
+  t.match(heartbeat(follower(true), true), [{ quiesce: false, promisesLease: true }]);
+  t.match(heartbeat(follower(false), true), [{ promisesLease: undefined }]);
+});
+
+t.test('rule L10: the ticks of a stall before a heartbeat do not count towards its promise', async (t) => {
+  const member = follower(false);
+  const grantsVote = (): boolean => {
+    const log = { lastIndex: 0 as LogIndex, lastTerm: 0 as Term };
+    const request = { from: OTHER, ...ROUTE, term: 2 as Term, preVote: true, transfer: false, ...log };
+    member.onMessage({ type: 'voteRequest', ...request });
+    return turnOf(member).some((message) => message.type === 'voteResponse' && message.granted);
+  };
+  heartbeat(member, false);
+  member.tick(4, 0);
+  for (let tick = 0; tick < 9; tick++) member.tick(1, 0);
+  t.equal(grantsVote(), false);
+  member.tick(1, 0);
+  t.equal(grantsVote(), true);
+});
