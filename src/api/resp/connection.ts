@@ -15,6 +15,7 @@ import { addressText, keyspaceOf, type Client, type ClientBuffers, type ServerVi
 import { lingeringClose } from './lingering-close.js';
 import { GET } from './commands/calls.js';
 import type { WritePlan } from './commands/command.js';
+import type { DataCommands } from './data-commands.js';
 import { Dispatcher } from './dispatcher.js';
 import { LOGIN_PAUSE_BYTES } from './limits.js';
 import type { Lookups } from './lookups.js';
@@ -96,6 +97,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   readonly #query = new QueryBuffer();
   readonly #scanner: RequestScanner;
   readonly #dispatcher: Dispatcher;
+  readonly #data: DataCommands;
   readonly #pushLimit: PushLimit;
   #principal: Principal;
   /** The principal's grants at the last check, for detecting a revocation. */
@@ -137,6 +139,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#scanner = new RequestScanner(this.#query, server.limits);
     this.replies = new ReplyQueue(this, this.#query);
     this.#dispatcher = new Dispatcher(this);
+    this.#data = this.#dispatcher.data;
     this.subscriber = new ClientSubscriber(server.pubsub, server.subscriptionBudget, this);
     this.#pushLimit = new PushLimit(server.limits);
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
@@ -162,7 +165,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const isKept = (grant: Grant): boolean => grants.some((other) => isDeepStrictEqual(grant, other));
     if (this.replies.pending > 0 && !unlimited && !this.#grants.every(isKept)) {
       this.#revokedBefore = this.replies.slots.tail;
-      this.#dispatcher.blocking?.fail(lostRights());
+      this.#data.blocking?.fail(lostRights());
     }
     this.#grants = grants;
   }
@@ -181,7 +184,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   set database(number: number) {
-    this.#dispatcher.repeated.beforeSelect();
+    this.#data.repeated.beforeSelect();
     this.#database = number;
     this.keyspace = keyspaceOf(this);
   }
@@ -199,11 +202,11 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   get blocked(): boolean {
-    return this.#dispatcher.waits || this.#dispatcher.blocking?.isBlocked === true || this.server.pause.has(this);
+    return this.#dispatcher.waits || this.#data.blocking?.isBlocked === true || this.server.pause.has(this);
   }
 
   positionIn(keyspace: Keyspace): RequestOptions | undefined {
-    return this.#dispatcher.sessionIn(keyspace)?.request().options;
+    return this.#data.sessionIn(keyspace)?.request().options;
   }
 
   unblock(withError: boolean): boolean {
@@ -289,7 +292,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const full = `BUSY The buffers of all connections take up more than ${limitBytes} bytes`;
     if (this.#uploadBytes >= UPLOAD_BYTES_MIN && !this.#mustLogIn) return this.#refuseUpload(new Refusal(full, 'busy'));
     // The next flush frees a refused request, unless the connection is held up.
-    const isHeldUp = replies.full || this.#dispatcher.isHeld || this.#dispatcher.blocking !== null;
+    const isHeldUp = replies.full || this.#dispatcher.isHeld || this.#data.blocking !== null;
     if (this.#scanner.refusal !== null && !isHeldUp) return this.scheduleFlush();
     server.router.countRefused('resp', 'busy');
     // After pending replies, the client would mistake this error for the reply to another command.
@@ -308,7 +311,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   /** Stops reading, except behind a blocked command: a paused socket does not report that its client has left. */
   #pause(): void {
-    if (this.#paused || this.#dispatcher.blocking?.isBlocked === true) return;
+    if (this.#paused || this.#data.blocking?.isBlocked === true) return;
     this.#paused = true;
     this.#socket.pause();
   }
@@ -332,7 +335,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.closing) query.clear(); // The requests behind a blocking command that has closed the connection.
     while (query.start < query.end) {
       // The request after a login is not even parsed, because its limits depend on the outcome.
-      if (this.#dispatcher.isHeld || this.#dispatcher.blocking !== null || this.#announcing > 0) {
+      if (this.#dispatcher.isHeld || this.#data.blocking !== null || this.#announcing > 0) {
         this.#stalled = true;
         this.#outOfBudget = false;
         break;
@@ -412,7 +415,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     try {
       this.serve(token, reader, reply);
     } catch (error) {
-      this.#dispatcher.repeated.add(token, asDamage(error), reader.revision);
+      this.#data.repeated.add(token, asDamage(error), reader.revision);
     }
   }
 
@@ -430,13 +433,13 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const { work } = command;
     const startMs = work === undefined ? 0 : this.server.clock.monotonicMs();
     this.replies.settle(token, PHASE.found, reply === undefined ? command.look(shown, slots.state(token)) : reply);
-    if (work !== undefined) this.#dispatcher.heavy.onRead(work, this.server.clock.monotonicMs() - startMs);
+    if (work !== undefined) this.#data.heavy.onRead(work, this.server.clock.monotonicMs() - startMs);
     this.scheduleFlush();
   }
 
   onError(token: number, error: KvorumError): void {
     if (!this.#closed && isOfLocalCopy(error) && this.replies.slots.command(token)?.kind === 'read')
-      this.#dispatcher.repeated.add(token, error, null);
+      this.#data.repeated.add(token, error, null);
     else this.fail(token, error);
   }
 
@@ -493,7 +496,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#busyMs = 0;
     if (this.#stalled || this.#scanner.refusal !== null) this.#process(nowMs);
     this.#flushing = false;
-    if (this.#dispatcher.repeated.areWaiting) this.#dispatcher.repeated.run();
+    if (this.#data.repeated.areWaiting) this.#data.repeated.run();
     if (this.#closed) return;
     this.#send();
     this.replies.accounting.flush(nowMs);
@@ -507,7 +510,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.#closed || this.#announcing > 0 || this.#awaitsAccepts) return;
     const { replies } = this;
     if (this.#stalled) {
-      if (this.#dispatcher.blocking?.isBlocked === true) this.#resume();
+      if (this.#data.blocking?.isBlocked === true) this.#resume();
       // Only a keyspace's result, the end of a pause, freed heap and the socket's `drain` event wake the connection.
       const isQueued = this.server.pause.has(this) || this.server.argumentHeap.isWaiting(this);
       const isWoken = replies.pending > 0 || replies.blocked || this.#dispatcher.isHeld || isQueued;
@@ -548,7 +551,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   finish(): void {
     if (this.#closed) return;
     this.#ended = true;
-    this.#dispatcher.blocking?.abandon();
+    this.#data.blocking?.abandon();
     this.scheduleFlush();
   }
 
@@ -557,15 +560,15 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   kill(): void {
-    this.#dispatcher.blocking?.abandon();
-    if (this.#dispatcher.blocking === null) this.destroy();
+    this.#data.blocking?.abandon();
+    if (this.#data.blocking === null) this.destroy();
     else this.closing = true;
   }
 
   /** Runs no further request, and closes the connection when the started ones are answered. */
   dismiss(): void {
     this.closing = true;
-    this.#dispatcher.blocking?.abandon();
+    this.#data.blocking?.abandon();
     this.scheduleFlush();
   }
 
@@ -585,7 +588,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.#closed) return;
     this.#closed = true;
     this.#query.clear();
-    this.#dispatcher.blocking?.abandon();
+    this.#data.blocking?.abandon();
     this.subscriber.end();
     this.server.monitors.delete(this);
     this.server.pause.forget(this);

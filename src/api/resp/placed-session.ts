@@ -104,3 +104,8 @@ export class PlacedSession {
 function isBehind({ code }: KvorumError): boolean {
   return code === 'dependencies_not_satisfied' || code === 'causal_history_lost';
 }
+
+/** The options of a request, with the position of its session. */
+export function inSession<Options>(options: Options, joined: SessionRequest | undefined): Options {
+  return joined?.options === undefined ? options : { ...options, ...joined.options };
+}

@@ -7,7 +7,7 @@ import { Accounting, UNKNOWN_COMMAND } from './accounting.js';
 import type { CommandOutcome } from './command-usage.js';
 import type { AnyReadCommand, RespCommand, WritePlan } from './commands/command.js';
 import type { QueryBuffer } from './query-buffer.js';
-import { errorLine } from './replies.js';
+import { errorLine, type Refusal } from './replies.js';
 import { ReplyWriter } from './reply-writer.js';
 import { ReplyMode } from './reply-mode.js';
 import { PHASE, SlotRing, type Phase } from './slots.js';
@@ -249,6 +249,12 @@ export class ReplyQueue {
       this.replyMode.opened(token);
       this.slots.settle(token, PHASE.bytes, this.#encoded());
     }
+  }
+
+  /** Replies with an error. `isRefused` counts the command as rejected before it ran, rather than as failed. */
+  refuse(command: RespCommand | null, refusal: Refusal, startedMs: number, isRefused = false): void {
+    this.#owner.server.router.countRefused('resp', refusal.code);
+    this.local(command, startedMs, (out) => out.error(refusal.message), isRefused);
   }
 
   /** Encodes replies from the head of the queue, until one is pending or the socket is congested. */

@@ -15,7 +15,7 @@ export const REDIS_MUTANTS: readonly Mutant[] = [
     'read-overtakes-pipelined-write',
     'a read starts although writes of its connection are pending',
     ['pipeline-order'],
-    'api/resp/dispatcher',
+    'api/resp/data-commands',
     'if (pendingWrites > 0)',
     'if (false)',
   ),

@@ -1,0 +1,54 @@
+import { keysOf } from '../../commands/table.js';
+import { PROGRESS_ARGUMENTS } from '../../kv/command-fields.js';
+import type { Consistency, Keyspace, ReadWaiter } from '../../replica/router.js';
+import { GET } from './commands/calls.js';
+import type { AnyReadCommand } from './commands/command.js';
+import { inSession, type PlacedSession } from './placed-session.js';
+import type { Request } from './request.js';
+import { ownPartitions, type ShardedServer } from './shards.js';
+
+/** The keys that a command reads, or undefined if it names none (SCAN, KEYS, DBSIZE, RANDOMKEY). */
+export function keysRead(command: AnyReadCommand, request: Request): readonly string[] | undefined {
+  if (command === GET) return [request.byteString(1)];
+  const keys = keysOf(command, request.argumentsAfter(0), request.onProgress);
+  return keys.length > 0 ? keys : undefined;
+}
+
+/**
+ * Starts a read. The keyspace is told the keys or the range only if it needs them: to choose partitions, to fetch from
+ * other replicas, or to compare versions in a quorum read. A leaderless read without keys uses one replica.
+ */
+export function readKeys(
+  connection: ReadWaiter & { readonly keyspace: Keyspace; readonly request: Request; readonly server: ShardedServer },
+  consistency: Consistency,
+  command: AnyReadCommand,
+  state: unknown,
+  token: number,
+  session: PlacedSession | null,
+): void {
+  const { keyspace, request } = connection;
+  const { can, isRemote, partitions } = keyspace;
+  const isHere = partitions === undefined && isRemote !== true;
+  if (isHere && (can.order || consistency === 'session' || consistency === 'one')) {
+    keyspace.read(consistency, connection, token);
+    return;
+  }
+  const keys = keysRead(command, request);
+  const call = isHere ? undefined : command.call?.(state);
+  if (keys !== undefined) {
+    const progress = keys.length >= PROGRESS_ARGUMENTS && { onProgress: request.onProgress };
+    const joined = session?.request(keys);
+    const options = { keys, ...(call && { call }), ...progress };
+    return keyspace.read(consistency, joined?.waiter ?? connection, token, inSession(options, joined));
+  }
+  const range = command.range?.(state);
+  const shard = command.coversShard === true ? ownPartitions(connection.server, keyspace) : undefined;
+  const options = range === undefined ? shard : { ...shard, range, keysOnly: true as const };
+  const joined = session?.request();
+  keyspace.read(
+    can.order ? consistency : 'one',
+    joined?.waiter ?? connection,
+    token,
+    inSession(call ? { call } : options, joined),
+  );
+}
