@@ -16,6 +16,7 @@ import { lingeringClose } from './lingering-close.js';
 import { GET } from './commands/calls.js';
 import type { WritePlan } from './commands/command.js';
 import type { DataCommands } from './data-commands.js';
+import { descriptorOf } from './direct-socket.js';
 import { Dispatcher } from './dispatcher.js';
 import { LOGIN_PAUSE_BYTES } from './limits.js';
 import type { Lookups } from './lookups.js';
@@ -63,7 +64,8 @@ export interface ConnectionHost extends ServerView {
 
 /**
  * One client connection. Requests are parsed in place and dispatched. Results arrive through the waiter interfaces,
- * identified by the token of their reply slot. Replies are written once per turn of the replica.
+ * identified by the token of their reply slot. Replies are written once per turn of the replica, or at once if no
+ * request of a chunk has to wait.
  *
  * Invariant: replies leave in the order of the requests.
  */
@@ -121,7 +123,9 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #awaitsAccepts = false;
   /** The input has ended. The connection closes when all requests are answered. */
   #ended = false;
+  /** A flush is scheduled or follows anyway; `#isFlushDue` notes that one was requested meanwhile. */
   #flushing = false;
+  #isFlushDue = false;
   #closed = false;
   readonly #flush = (): void => this.flush();
 
@@ -216,7 +220,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   buffers(): ClientBuffers {
     const { out } = this.replies;
     return {
-      fd: (this.#socket as { readonly _handle?: { readonly fd?: number } | null })._handle?.fd ?? -1,
+      fd: descriptorOf(this.#socket),
       query: this.#query.length,
       queryFree: this.#query.free,
       reply: out.length,
@@ -236,12 +240,24 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#query.append(chunk, this.replies.slots.size > 0);
     if (this.server.quota !== null) this.#countBytes(chunk.length);
     this.lastActiveMs = this.server.clock.monotonicMs();
-    if (!this.#stalled) this.#process(this.lastActiveMs);
+    if (!this.#stalled) this.#processChunk(this.lastActiveMs);
     this.#countHeap();
     if (this.#query.length === 0) return;
     if (this.#stalled && this.#query.length > (this.#mustLogIn ? LOGIN_PAUSE_BYTES : limits.queryPauseBytes))
       this.#pause();
     this.#countBuffers();
+  }
+
+  /** Runs the requests of a new chunk. If it leaves none unanswered and no more input, the replies wait for no turn. */
+  #processChunk(nowMs: number): void {
+    if (this.#flushing || this.#socket.isDrained !== true) return this.#process(nowMs);
+    this.#flushing = true;
+    this.#isFlushDue = false;
+    this.#process(nowMs);
+    this.#flushing = false;
+    if (!this.#isFlushDue) return;
+    if (this.#stalled || this.replies.slots.size > 0) this.scheduleFlush();
+    else this.flush();
   }
 
   /** Leaves the received requests in the query buffer while new connections are accepted. */
@@ -481,6 +497,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   scheduleFlush(): void {
+    this.#isFlushDue = true;
     if (this.#flushing) return;
     this.#flushing = true;
     this.server.router.atTurnEnd(this.#flush);

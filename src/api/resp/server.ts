@@ -1,4 +1,4 @@
-import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
+import { createServer, type AddressInfo, type Server } from 'node:net';
 import { createServer as createSecureServer } from 'node:tls';
 import { drainAcceptQueue } from '../../base/accept-drain.js';
 import { KvorumError } from '../../base/errors/error.js';
@@ -6,6 +6,7 @@ import { silentLogger } from '../../base/logger.js';
 import { sizeReadsFor } from '../../commands/reply-limit.js';
 import type { Router } from '../../replica/router.js';
 import { PendingHandshakes, serverOptions } from '../../tls/accept.js';
+import { withDirectIo } from './direct-socket.js';
 import { BACKLOG, KEEP_ALIVE_SECONDS } from './limits.js';
 import { memoryLimitBytes } from './memory.js';
 import { RespService } from './service.js';
@@ -37,20 +38,18 @@ class RespListener implements RespServer {
     this.#service = service;
     // A client that has closed its half of the connection still waits for the answers.
     const settings = { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_SECONDS * 1000 };
-    const accept = (socket: Socket): void => {
-      socket.setNoDelay(true);
-      service.accept(socket);
-    };
     const { tls = null } = options;
     if (tls === null) {
-      this.#server = createServer(settings, accept);
+      this.#server = createServer({ ...settings, pauseOnConnect: true }, (socket) =>
+        service.accept(withDirectIo(socket.setNoDelay(true))),
+      );
       this.#arrivals = null;
     } else {
       const server = createSecureServer({ ...settings, ...serverOptions(tls) });
       server.maxConnections = service.limits.connections + HANDSHAKES_MAX;
       this.#server = server;
       this.#arrivals = new PendingHandshakes(server, tls, {
-        accept,
+        accept: (socket) => service.accept(socket.setNoDelay(true)),
         refuse: (socket, why) => service.refuse(socket, `ERR ${why}`),
       });
     }
