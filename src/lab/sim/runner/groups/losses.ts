@@ -1,4 +1,4 @@
-import type { GroupId } from '../../../../base/brand.js';
+import type { GroupId, OriginId } from '../../../../base/brand.js';
 import { covers } from '../../../../base/dot.js';
 import type { Prng } from '../../../../base/prng.js';
 import { REPAIR_LEVEL } from '../../../../kv/feature-level.js';
@@ -7,6 +7,7 @@ import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import type { Losses, Stage } from '../../plan/nemesis/stage.js';
 import type { Plan } from '../../plan/plan.js';
+import { hasSystemGroup } from '../../world/process-run.js';
 import { Violation, type CrashLoss, type DamageTarget, type Observer, type SimProcess } from '../../world/types.js';
 import type { Statistics } from '../statistics.js';
 import type { Triggers } from '../triggers.js';
@@ -113,6 +114,7 @@ export class DiskLosses implements Losses {
     if (!this.#hasRepairLevel || this.#outage !== null || this.isBeyondRepair) return false;
     if (group === null && victims.some((each) => (this.#replacements.get(each) ?? 0) >= REPLACEMENTS_MAX - 1))
       return false;
+    if (group === null && this.#looksNewWithout(victims)) return false;
     // The mixed clients expect to keep even the unacknowledged writes that they have read.
     const keepsAll = plan.mixed !== undefined && plan.leaderless !== undefined;
     if (keepsAll && !victims.every((each) => this.#isCopied(each))) return false;
@@ -127,13 +129,23 @@ export class DiskLosses implements Losses {
     );
   }
 
+  /** Whether an emptied replica could meet only a peer that has missed all writes of a group, and take the group for new. */
+  #looksNewWithout(victims: readonly SimProcess[]): boolean {
+    const { stage, view } = this.#options;
+    if (hasSystemGroup(stage.world.topology)) return false;
+    const hasWrites = (process: SimProcess, group: GroupId): boolean =>
+      [...vectorOf(process, group).values()].some((seq) => seq > 0);
+    const members = stage.members();
+    return view.groups.some(
+      (group) =>
+        members.some((each) => hasWrites(each, group)) &&
+        members.some((each) => !victims.includes(each) && !hasWrites(each, group)),
+    );
+  }
+
   /** Whether other replicas have applied all leaderless writes that this one has. */
   #isCopied(process: SimProcess): boolean {
     const { stage, view } = this.#options;
-    const vectorOf = (each: SimProcess, group: GroupId) => {
-      const member = each.memberOf(group);
-      return member !== null && isLeaderless(member) ? member.kv.vector : new Map();
-    };
     const others = stage.members().filter((each) => each !== process);
     return (
       process.state === 'running' &&
@@ -222,6 +234,11 @@ export class DiskLosses implements Losses {
     const latent = loss?.isLatent() === true ? ', with latent damage' : '';
     return `${id} (${state}${latent}, ${JSON.stringify(served?.repair.status() ?? failure)}) does not become whole`;
   }
+}
+
+function vectorOf(process: SimProcess, group: GroupId): ReadonlyMap<OriginId, number> {
+  const member = process.memberOf(group);
+  return member !== null && isLeaderless(member) ? member.kv.vector : new Map();
 }
 
 /** Whether the replica would pass its readiness check, as far as lost data is concerned. */
