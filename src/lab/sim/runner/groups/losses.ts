@@ -114,6 +114,9 @@ export class DiskLosses implements Losses {
     if (!this.#hasRepairLevel || this.#outage !== null || this.isBeyondRepair) return false;
     if (group === null && victims.some((each) => (this.#replacements.get(each) ?? 0) >= REPLACEMENTS_MAX - 1))
       return false;
+    // An empty directory learns the feature level from its peers, and repairs nothing before that.
+    const lacksLevel = ({ served }: SimProcess): boolean => served !== null && served.level.current < REPAIR_LEVEL;
+    if (group !== null && victims.some(lacksLevel)) return false;
     if (group === null && this.#looksNewWithout(victims)) return false;
     // The mixed clients expect to keep even the unacknowledged writes that they have read.
     const keepsAll = plan.mixed !== undefined && plan.leaderless !== undefined;
