@@ -77,10 +77,10 @@ export class RunStore implements CheckpointStore {
     return this.#dir;
   }
 
-  /** The manifest on disk; null without a checkpoint, and once the store is stopped or a commit is in doubt. */
+  /** The manifest on disk; null without one, and once the store is stopped or a commit is in doubt. */
   get manifestFile(): ManifestFile | null {
     const { directory, isStopped } = this.#versions;
-    return isStopped || this.mark === null || directory.poison !== null ? null : directory.manifestFile;
+    return isStopped || directory.poison !== null ? null : directory.manifestFile;
   }
 
   get tables(): ReadonlySet<Table> {

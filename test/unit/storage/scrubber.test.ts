@@ -4,6 +4,7 @@ import { assertDefined } from '../../../src/base/assert.js';
 import { logIndex, term } from '../../../src/base/brand.js';
 import { isDirectoryDamage, openStorage, type StorageOptions } from '../../../src/storage/index.js';
 import type { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
+import { encodeManifest } from '../../../src/storage/runs/manifest.js';
 import type { Reclaimable, Scrubbing, Storage } from '../../../src/storage/storage.js';
 import { virtualTime, type TestTime } from '../../fixtures/replica/test-time.js';
 import {
@@ -181,6 +182,17 @@ t.test('IDENTITY and a manifest are rewritten, and the damaged file is kept', as
       await storage.close();
     }
   }
+});
+
+t.test('the manifest that a crash has left before the first checkpoint is rewritten too', async (t) => {
+  const crashed = good.clone();
+  const empty = Buffer.from(encodeManifest({ mark: null, runs: [], hasBottom: false }));
+  crashed.replace(MANIFEST, empty);
+  const { fs, passes, storage } = await scrubbed(t, {}, crashed);
+  flip(fs, MANIFEST, 5);
+  await passes(2);
+  t.same(fs.content(MANIFEST), empty);
+  await storage.close();
 });
 
 t.test('of the files that were repaired from memory, the newest 8 are kept', async (t) => {
