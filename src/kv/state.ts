@@ -1,6 +1,7 @@
 import { KeyProbe } from '../../native-like/key-table/index.js';
 import { assert, assertDefined } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
+import { isKvorumError } from '../base/errors/error.js';
 import type { BatchReader } from './batch-reader.js';
 import { Cache, type CacheBudget } from './cache.js';
 import { ElementStore } from './collections/element-store.js';
@@ -149,7 +150,12 @@ export class KvState implements KvReader {
 
   /** Estimates the number of keys in bounded time: keys whose blind puts are still unsettled count as new. */
   get sizeEstimate(): number {
-    this.settle(ESTIMATE_SETTLES);
+    try {
+      this.settle(ESTIMATE_SETTLES);
+    } catch (error) {
+      // Status and metrics must work for a damaged copy too. The store reports the damage itself.
+      if (!isKvorumError(error) || error.code !== 'checkpoint_corrupt') throw error;
+    }
     return this.#keys + this.#blind;
   }
 

@@ -1,11 +1,11 @@
 import t from 'tap';
 import { KvStateMachine, type FrozenState } from '../../../src/state-machine/index.js';
+import { KvorumError } from '../../../src/base/errors/error.js';
 import { createPrng } from '../../../src/base/prng.js';
 import { batchOf, fresh, MapBase, put, textOf } from './support.js';
 
 /** Machines with the same checkpoint and the same log after it; the puts of the first one are blind. */
-function twins(): { blind: KvStateMachine; eager: KvStateMachine } {
-  const base = new MapBase();
+function twins(base = new MapBase()): { blind: KvStateMachine; eager: KvStateMachine } {
   const before = fresh();
   before.applyBatch(
     batchOf({ operations: [put('a', '1')] }, { operations: [put('a', '2')] }, { operations: [put('b', '')] }),
@@ -58,6 +58,17 @@ t.test('they are looked up in steps, and the size is estimated in between', asyn
   blind.applyBatch(batchOf({ operations: [put('c', '')] }), null);
   t.ok(blind.isSettled, 'from then on keys are looked up at once');
   t.same(twins().blind.freeze().meta, eager.freeze().meta, 'a checkpoint has all');
+});
+
+t.test('the size is estimated also if their lookup meets damage', async (t) => {
+  const base = new MapBase();
+  const { blind } = twins(base);
+  const damaged = (): never => {
+    throw new KvorumError('checkpoint_corrupt');
+  };
+  Object.assign(base, { get: damaged, peek: damaged });
+  t.equal(blind.reader.sizeEstimate, 5);
+  t.throws(() => blind.reader.size, { code: 'checkpoint_corrupt' });
 });
 
 t.test('to delete all keys leaves none to be looked up', async (t) => {
