@@ -299,7 +299,7 @@ export class Turns {
   }
 
   #append(records: readonly LogRecord[], sync: boolean, persisted: readonly Persisted[], held: readonly Held[]): void {
-    const { clock, log, members, onAppended, outbox, stats } = this.#options;
+    const { clock, log, onAppended, outbox, stats } = this.#options;
     this.#appendsInFlight++;
     stats.logAppends++;
     const startMs = clock.monotonicMs();
@@ -308,10 +308,8 @@ export class Turns {
       assert(this.#appendsInFlight >= 0, 'an append is done once');
       onAppended(clock.monotonicMs() - startMs, sync);
       for (const { member, persist } of persisted) member.onPersisted(persist.batch);
-      for (const { group, member, message } of held) {
-        // A member that a repair has replaced meanwhile must not acknowledge the log that was set aside.
-        if ((members.get(group) ?? member) === member) outbox.add(group, message);
-      }
+      // A member that a repair has stopped meanwhile must not acknowledge a log that is being set aside.
+      for (const { group, member, message } of held) if (!member.closed) outbox.add(group, message);
       this.wake();
     });
   }

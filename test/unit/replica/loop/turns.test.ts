@@ -151,14 +151,13 @@ t.test('in an idle cluster quiescent members get a tick once a second only while
   t.end();
 });
 
-t.test('a member that is replaced during an fsync acknowledges nothing', async (t) => {
-  const { members, run, syncs, wake } = noted(['kept', 'removed', 'replaced']);
+t.test('a member that is stopped during an fsync acknowledges nothing', async (t) => {
+  const { members, run, syncs, wake } = noted(['running', 'stopped']);
   const output = { messages: [], afterPersist: [{}], persist: { batch: 1, records: [{}], mustSync: true } };
   for (const member of members.values()) Object.assign(member, { drain: () => output, onPersisted: () => undefined });
-  for (const name of ['kept', 'removed', 'replaced']) wake(name);
+  for (const name of ['running', 'stopped']) wake(name);
   run();
-  members.delete(groupId('removed', 0));
-  members.set(groupId('replaced', 0), {} as AnyMember);
+  Object.assign(members.get(groupId('stopped', 0)) ?? {}, { closed: true });
   syncs.shift()?.();
-  t.same(run(), ['send kept/0', 'send removed/0']);
+  t.same(run(), ['send running/0']);
 });
