@@ -1,3 +1,4 @@
+import type { Plan } from '../../../src/lab/sim/plan/plan.js';
 import { DAMAGED_PAIR, LEADERLESS, PAIR, repairing } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
@@ -6,6 +7,11 @@ const REPAIR = 'src/replica/control/repair';
 const SEMISYNC_REJOIN = 'src/engines/semisync/rejoin.js';
 const RAFT_TEST = 'test/unit/engines/raft/lost-state.test.ts';
 const SEMISYNC_TEST = 'test/unit/engines/semisync/lost-state.test.ts';
+
+function besideLaggard(restarts: boolean): Plan {
+  const client = { ...LEADERLESS.client, timeoutMs: 50 };
+  return repairing([['lose-disk-beside-laggard', { lagMs: 400, restarts }]], { ...LEADERLESS, client });
+}
 
 /** Bugs of self-repair. */
 export const REPAIR_MUTANTS: readonly Mutant[] = [
@@ -114,11 +120,30 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     engine: 'lww',
     repair: true,
     by: ['acknowledged-present'],
-    plan: repairing([['lose-disk-beside-laggard', { lagMs: 400 }]], {
-      ...LEADERLESS,
-      client: { ...LEADERLESS.client, timeoutMs: 50 },
-    }),
-    edits: [{ file: `${REPAIR}/repair.js`, find: 'this.#rebuilds.add(group);', replace: '' }],
+    plan: besideLaggard(false),
+    edits: [
+      {
+        file: `${REPAIR}/repair.js`,
+        find: 'storage.recordRepair({ ...storage.repair, rebuildsAll: true });',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'whole-after-restart',
+    title: 'without a system group, an empty leaderless replica needs no rebuild once it has restarted',
+    rule: 'M10',
+    engine: 'lww',
+    repair: true,
+    by: ['acknowledged-present'],
+    plan: besideLaggard(true),
+    edits: [
+      {
+        file: 'src/replica/groups/leaderless/member.js',
+        find: ' || [...this.#kv.vector.values()].every((seq) => seq === 0)',
+        replace: '',
+      },
+    ],
   },
   {
     name: 'last-copy-set-aside',

@@ -123,7 +123,7 @@ export class Rebuilds {
     const hasParent = this.pending.some(
       (member) => parseGroupId(member.group).keyspace === keyspace && !isSameLayout(member.group, group),
     );
-    if (hasParent && !this.isRebuilding(group)) this.add(group);
+    if (hasParent && !this.isRebuilding(group)) this.#record({ ...groups, [group]: {} });
     return start;
   }
 
@@ -140,11 +140,6 @@ export class Rebuilds {
     const { keepsVote, ...rest } = rebuild;
     const vote = isIntact && keepsVote === true && { keepsVote };
     this.#record({ ...groups, [group]: { ...rest, ...vote, mustSetAside: true } });
-  }
-
-  /** Records that a leaderless member is being rebuilt. Throws storage_failed. */
-  add(group: GroupId): void {
-    this.#record({ ...this.#options.storage.repair.groups, [group]: {} });
   }
 
   /** Records that a group needs no rebuild. Throws storage_failed. */

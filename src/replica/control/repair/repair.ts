@@ -341,12 +341,14 @@ export class Repair {
   }
 
   /**
-   * Rebuilds an empty leaderless member that has met a group with data. Without a system group nothing else shows that it
-   * may replace a lost directory, which confirmed quorum writes. Throws storage_failed.
+   * Rebuilds all groups of a replica without any write that has met a peer with data. Without a system group nothing else
+   * shows that it may replace a lost directory, which confirmed quorum writes. Throws storage_failed.
    */
   onJoinsLate(group: GroupId): void {
     if (!this.isOn || this.#host.system() !== null || this.isRebuilding(group)) return;
-    this.#rebuilds.add(group);
+    if ([...this.#host.members.values()].some((member) => isLeaderless(member) && !member.isEmpty)) return;
+    const { storage } = this.#options;
+    storage.recordRepair({ ...storage.repair, rebuildsAll: true });
     this.#host.onChanged();
     this.#host.wake();
   }

@@ -76,7 +76,7 @@ export class LeaderlessMember implements GroupMember {
   #hasConfirmedWrites: boolean;
   /** Whether the member started with an empty data directory and has not caught up, so that an absent key may exist. */
   #empty: boolean;
-  /** The peers whose first digest the member has received while it was empty. */
+  /** The peers whose first digest the member has received. */
   readonly #met = new Set<ReplicaId>();
   readonly #meetable = new MeetableLevels(
     () => this.scope,
@@ -89,7 +89,7 @@ export class LeaderlessMember implements GroupMember {
   /** The members that count in no quorum (`KeyspaceRecord.stranded`). */
   #stranded: readonly ReplicaId[] = [];
   #removed = false;
-  #closed = false;
+  closed = false;
   #stopped = new KvorumError('draining', 'The replica stopped before it processed the request');
 
   constructor(options: LeaderlessMemberOptions) {
@@ -143,7 +143,7 @@ export class LeaderlessMember implements GroupMember {
     this.scrubber = new Scrub({ timeoutMs: requestTimeoutMs, kv: () => kv, send, ...shared });
     const onCollected = (counter: number): void => this.#core.step({ type: 'collected', counter });
     this.#collector = new TombstoneCollector({ time: options.time, kv, onCollected, ...shared });
-    this.#transfers = new Transfers({ member: options, stats, kv, core, closed: () => this.#closed, step });
+    this.#transfers = new Transfers({ member: options, stats, kv, core, closed: () => this.closed, step });
     this.#applyRecovered();
   }
 
@@ -166,7 +166,7 @@ export class LeaderlessMember implements GroupMember {
   }
 
   digestPage(start: string): PageDigest | null {
-    return this.#closed ? null : this.#kv.digestPage(start);
+    return this.closed ? null : this.#kv.digestPage(start);
   }
 
   get scope(): GroupScope {
@@ -216,17 +216,17 @@ export class LeaderlessMember implements GroupMember {
   }
 
   step(event: LeaderlessEvent): void {
-    if (this.#closed) return;
+    if (this.closed) return;
     if (event.type === 'fullSynced') this.#collector.onChanged();
     this.#core.step(event);
     this.#options.wake();
   }
 
   onMessage(received: EngineMessage): void {
-    if (this.#closed) return;
+    if (this.closed) return;
     const message = received as LeaderlessMessage | ClockMessage; // The handshake and placement ensure one engine per group.
     if (this.withholdsState && message.type === 'fullSyncRequest') return;
-    if (this.#empty && message.type === 'gossipDigest') this.#meet(message);
+    if (message.type === 'gossipDigest' && !this.#met.has(message.from)) this.#meet(message);
     switch (message.type) {
       case 'gossipDelta':
         this.#onDelta(message);
@@ -286,8 +286,13 @@ export class LeaderlessMember implements GroupMember {
   }
 
   #meet({ from, vector }: GossipDigest): void {
-    if (!this.#met.has(from) && vector.some(({ seq }) => seq > 0)) this.#options.onJoinsLate?.();
     this.#met.add(from);
+    if (this.isEmpty && vector.some(({ seq }) => seq > 0)) this.#options.onJoinsLate?.();
+  }
+
+  /** Whether the member has applied no write, or started without one and has not caught up. */
+  get isEmpty(): boolean {
+    return this.#empty || [...this.#kv.vector.values()].every((seq) => seq === 0);
   }
 
   onPeerUp(peer: ReplicaId): void {
@@ -352,7 +357,7 @@ export class LeaderlessMember implements GroupMember {
   }
 
   tick(ticks: number, nowMs: number): void {
-    if (this.#closed) return;
+    if (this.closed) return;
     this.#meetable.clear();
     this.#options.time.check();
     if (this.#core.quiescent) this.#tickQuiescent(nowMs);
@@ -408,7 +413,7 @@ export class LeaderlessMember implements GroupMember {
 
   /** Closes the open batches, carries out the effects of the engine, applies batches and answers requests. */
   drain(): MemberOutput | null {
-    if (this.#closed) return null;
+    if (this.closed) return null;
     this.writes.seal(this.#holdsWrites);
     this.reads.seal();
     const effects = this.#first ?? (this.#core.hasEffects ? this.#core.drain() : null);
@@ -473,7 +478,7 @@ export class LeaderlessMember implements GroupMember {
 
   /** Schedules further turns and checkpoints; `drain` has already applied the delivered batches. */
   apply(): void {
-    if (this.#closed) return;
+    if (this.closed) return;
     if (this.#core.hasEffects || this.writes.hasReadsToHandOver) this.#options.wake();
     this.#transfers.checkpointIfDue();
   }
@@ -521,14 +526,14 @@ export class LeaderlessMember implements GroupMember {
 
   /** Fails all waiting requests, and ignores events from now on. */
   stop(unknown: KvorumError, certain: KvorumError): void {
-    if (this.#closed) return;
+    if (this.closed) return;
     this.#stopped = certain;
     this.writes.failAll(unknown, certain);
     this.reads.stop(certain);
     this.bounded.stop(certain);
     this.#replicationWaits.stop();
     this.scrubber.stop();
-    this.#closed = true;
+    this.closed = true;
   }
 
   /** Cancels checkpoints and full syncs, which would otherwise wait forever for a failed log. */
@@ -537,7 +542,7 @@ export class LeaderlessMember implements GroupMember {
   }
 
   async close(): Promise<void> {
-    assert(this.#closed, 'a member is stopped before it is closed');
+    assert(this.closed, 'a member is stopped before it is closed');
     await this.#transfers.close();
   }
 }

@@ -35,7 +35,7 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   readonly regionOf: (member: ReplicaId) => string | null;
   /** Whether the member has lost its state, and so may lack writes that it once confirmed. */
   isRebuilding?(): boolean;
-  /** Called when a member with an empty data directory meets a peer that had writes before they were connected. */
+  /** Called when an empty member meets a peer that had writes before they were connected. */
   onJoinsLate?(): void;
   /** Takes a new incarnation, which is durable when the call returns. */
   renew(above: LeaderlessRenewal['above']): WritingIdentity;

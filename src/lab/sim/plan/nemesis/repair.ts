@@ -141,19 +141,28 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
     },
   ),
   // The new incarnation reaches only a peer that lacks the latest writes. Their other holder loses its disk next.
-  repairing('lose-disk-beside-laggard', { lagMs: [100, 400] }, function* (cast, { lagMs }) {
-    const { group, losses, prng, stage } = cast;
-    const victim = yield* victimOf(cast, 'follower');
-    const [laggard, holder] = shuffled(prng, losses.holders(group)).filter((each) => each !== victim);
-    if (laggard === undefined || holder === undefined) return;
-    isolate(stage, [laggard.id], 'both', lagMs, false);
-    yield elapsed(cast, lagMs - POLL_MS);
-    if (!losses.mayLose([victim], null)) return;
-    isolate(stage, [holder.id], 'both', 1000, false);
-    losses.wipe(victim, 'nothing', 2);
-    yield () => losses.mayLose([holder], null);
-    losses.wipe(holder, 'nothing', 2);
-  }),
+  repairing(
+    'lose-disk-beside-laggard',
+    { lagMs: [100, 400], restarts: [false, true] },
+    function* (cast, { lagMs, restarts }) {
+      const { group, losses, prng, stage } = cast;
+      const victim = yield* victimOf(cast, 'follower');
+      const [laggard, holder] = shuffled(prng, losses.holders(group)).filter((each) => each !== victim);
+      if (laggard === undefined || holder === undefined) return;
+      isolate(stage, [laggard.id], 'both', lagMs, false);
+      yield elapsed(cast, lagMs - POLL_MS);
+      if (!losses.mayLose([victim], null)) return;
+      isolate(stage, [holder.id], 'both', 1000, false);
+      losses.wipe(victim, 'nothing', 2);
+      if (restarts) {
+        isolate(stage, [victim.id], 'both', 50, false);
+        yield () => victim.state === 'running';
+        stage.crash(victim, 'nothing', 2);
+      }
+      yield () => losses.mayLose([holder], null);
+      losses.wipe(holder, 'nothing', 2);
+    },
+  ),
   // The disk was only not mounted, or a copy is restored. It may return before, during or after its retirement.
   repairing(
     'return-directory',

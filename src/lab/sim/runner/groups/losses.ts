@@ -132,18 +132,14 @@ export class DiskLosses implements Losses {
     );
   }
 
-  /** Whether an emptied replica could meet only a peer that has missed all writes of a group, and take the group for new. */
+  /** Whether an emptied replica could meet only a peer that has missed all writes, and take the cluster for new. */
   #looksNewWithout(victims: readonly SimProcess[]): boolean {
     const { stage, view } = this.#options;
     if (hasSystemGroup(stage.world.topology)) return false;
-    const hasWrites = (process: SimProcess, group: GroupId): boolean =>
-      [...vectorOf(process, group).values()].some((seq) => seq > 0);
+    const hasWrites = (process: SimProcess): boolean =>
+      view.groups.some((group) => [...vectorOf(process, group).values()].some((seq) => seq > 0));
     const members = stage.members();
-    return view.groups.some(
-      (group) =>
-        members.some((each) => hasWrites(each, group)) &&
-        members.some((each) => !victims.includes(each) && !hasWrites(each, group)),
-    );
+    return members.some(hasWrites) && members.some((each) => !victims.includes(each) && !hasWrites(each));
   }
 
   /** Whether other replicas have applied all leaderless writes that this one has. */
