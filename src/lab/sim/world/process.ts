@@ -64,6 +64,7 @@ export class Process implements SimProcess {
   reboots = 0;
   readonly disk: Disk;
   state: ProcessState = 'new';
+  resumedAtMs = 0;
   failure: Failure | null = null;
   release = CURRENT_RELEASE;
   folder: string | null = null;
@@ -285,6 +286,7 @@ export class Process implements SimProcess {
   resume(): void {
     if (this.state !== 'paused') return;
     this.state = 'running';
+    this.resumedAtMs = this.#options.time.nowMs;
     this.machine.resume();
   }
 

@@ -115,6 +115,8 @@ export interface Failure {
 export interface SimProcess {
   readonly id: ReplicaId;
   readonly state: ProcessState;
+  /** The end of the last pause; 0 if there was none. */
+  readonly resumedAtMs: number;
   /** The error that stopped the process, or null. */
   readonly failure: Failure | null;
   /** The Raft member while running or paused. With placed partitions, it is the member of the system group. */

@@ -186,12 +186,14 @@ export class DiskLosses implements Losses {
     const { served } = process;
     const isOfGroup = (target.file === 'table' || target.file === 'manifest') && target.group !== SYSTEM_GROUP;
     const { time } = this.#options.stage.world;
-    const noticedAtMs = time.nowMs + NOTICE_MS;
+    const damagedAtMs = time.nowMs;
+    const hasHadTime = (): boolean =>
+      process.state !== 'paused' && time.nowMs >= Math.max(damagedAtMs, process.resumedAtMs) + NOTICE_MS;
     const isUnnoticed = (): boolean =>
       target.how === 'delete' &&
       served !== null &&
       process.served === served &&
-      (time.nowMs < noticedAtMs || served.scrubber?.damagedSegments !== 0);
+      (!hasHadTime() || served.scrubber?.damagedSegments !== 0);
     this.#add(process, isOfGroup ? target.group : null, () => damage.remains() || isUnnoticed());
     return true;
   }
