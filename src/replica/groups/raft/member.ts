@@ -74,6 +74,9 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   readonly #lostHistory: LostHistoryWatch;
   /** The saturation that the engine was last told of. */
   #isSaturated = false;
+  /** The persists in flight, and those of them that a replaced engine has issued, which complete first. */
+  #persists = 0;
+  #formerPersists = 0;
 
   constructor(options: MemberOptions) {
     super(options, createMemberStats());
@@ -161,6 +164,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
 
   #replaceEngine(raft: Raft): void {
     this.#raft = raft;
+    this.#formerPersists = this.#persists;
     this.#isSaturated = false;
     this.#membership.refresh();
     this.reads.onEngineReplaced();
@@ -240,7 +244,9 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   }
 
   override onPersisted(batch: number): void {
-    this.#stepQuietly({ type: 'persisted', batch });
+    this.#persists--;
+    if (this.#formerPersists > 0) this.#formerPersists--;
+    else this.#stepQuietly({ type: 'persisted', batch });
   }
 
   /** Makes reads wait for the expiry of the keys that are due. Returns false if the engine refuses that entry now. */
@@ -365,6 +371,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   /** While clients wait for changes at a follower, its acknowledgements ask for a commit notice. */
   override drain(): MemberOutput | null {
     const output = super.drain();
+    if (output !== null && output.persist !== null) this.#persists++;
     if (output === null || !this.feed.isUrgent) return output;
     const afterPersist = output.afterPersist.map((message) =>
       message.type === 'appendResponse' ? { ...message, wantsCommit: true } : message,
