@@ -2,11 +2,12 @@ import type { GroupId, OriginId } from '../../../../base/brand.js';
 import { covers } from '../../../../base/dot.js';
 import type { Prng } from '../../../../base/prng.js';
 import { REPAIR_LEVEL } from '../../../../kv/feature-level.js';
-import { REPLACEMENTS_MAX } from '../../../../replica/control/repair/incarnations.js';
+import { isRetired, readReplacements, REPLACEMENTS_MAX } from '../../../../replica/control/repair/incarnations.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import type { Losses, Stage } from '../../plan/nemesis/stage.js';
 import type { Plan } from '../../plan/plan.js';
+import { unlessDamaged } from '../../world/damaged-reads.js';
 import { hasSystemGroup } from '../../world/process-run.js';
 import { Violation, type CrashLoss, type DamageTarget, type Observer, type SimProcess } from '../../world/types.js';
 import type { Statistics } from '../statistics.js';
@@ -170,13 +171,19 @@ export class DiskLosses implements Losses {
   }
 
   giveBack(process: SimProcess, restartMs: number): void {
-    const { stage, statistics } = this.#options;
+    const { stage, statistics, view } = this.#options;
     stage.crash(process, 'nothing', restartMs);
     if (!process.giveBack()) return;
     statistics.repair.returns++;
     const { folder } = process;
-    // Its retirement may be in a log, and not yet committed.
-    this.#add(process, null, () => process.folder === folder && !this.#options.view.agrees(SYSTEM_GROUP));
+    const retires = (each: SimProcess): boolean => {
+      const system = each.memberOf(SYSTEM_GROUP);
+      const record = system === null || system.closed ? null : unlessDamaged(() => readReplacements(system.reader));
+      return record !== null && isRetired(record.table, process.id, folder);
+    };
+    // Its retirement may be in a log and not yet committed, or applied and not yet acted on.
+    const mayBeRetired = (): boolean => !view.agrees(SYSTEM_GROUP) || stage.members().some(retires);
+    this.#add(process, null, () => process.folder === folder && mayBeRetired());
   }
 
   damage(process: SimProcess, target: DamageTarget, prng: Prng): boolean {
