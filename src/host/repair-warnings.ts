@@ -9,7 +9,8 @@ export function rebuildText({ isNewIncarnation, rebuilding, rebuilt }: RepairSta
   const mib = Math.round(rebuilding.reduce((sum, { receivedBytes }) => sum + receivedBytes, 0) / 1024 ** 2);
   const names = rebuilding.slice(0, 3).map(({ group }) => group);
   const left = `${names.join(', ')}${rebuilding.length > 3 ? ` and ${rebuilding.length - 3} more` : ''}`;
-  const progress = [mib > 0 && `${mib} MiB received`, rebuilt > 0 && `${rebuilt} done`].filter(
+  // `rebuilt` counts from the start of the replica, which only for a new incarnation is the start of this repair.
+  const progress = [mib > 0 && `${mib} MiB received`, isNewIncarnation && rebuilt > 0 && `${rebuilt} done`].filter(
     (part) => part !== false,
   );
   const waiting = rebuilding.find(({ waitsForPeers }) => waitsForPeers);

@@ -52,7 +52,7 @@ export function ClusterCard({ cluster, onTarget, target }: ClusterProps): JSX.El
 }
 
 function diagramReplica(replica: ReplicaDocument, cluster: ClusterDocument, engine: OrderedEngine): DiagramReplica {
-  const { clock_offset_ms: offsetMs, id, name, region, roles, state } = replica;
+  const { clock_offset_ms: offsetMs, detail, id, name, region, roles, state } = replica;
   const isLeader = cluster.leaders[engine] === name;
   const cutOffFrom = cluster.links.flatMap(({ between, cut }) =>
     cut && between.includes(name) ? between.filter((each) => each !== name) : [],
@@ -64,7 +64,7 @@ function diagramReplica(replica: ReplicaDocument, cluster: ClusterDocument, engi
   return {
     id: name,
     region,
-    ...(state === 'running' ? { role, state: 'ready' } : STATES[state]),
+    ...(state === 'running' ? { role, state: detail === null ? 'ready' : 'not_ready' } : STATES[state]),
     isLeader,
     note: offsetMs === 0 ? (term ?? (id === name ? null : `as ${id}`)) : clock,
     cutOffFrom,
