@@ -12,22 +12,22 @@ import { spawnTopology, type SpawnedCluster } from '../../src/lab/report/cluster
 import { createAuthority, issue } from '../../src/tls/issue.js';
 import { argument } from './engine-load.js';
 import { median, print, type Row } from './output.js';
-import { processorUs } from './processes.js';
+import { alternate, looped, ROUNDS, warm } from './rounds.js';
+import { cpuCell, formatSpread, marksCell, rateCell, spreadIn } from './series.js';
 
 /**
  * Two measurements on one replica. First, the time for one request on each of 200 new connections against 200 open
  * ones, while Redis clients keep the replica's turns long; new connections to the idle replica show what the handshakes alone cost. Second, the rate, processor time and connections of the
  * TypeScript client with 256 calls in flight. `--build` names another checkout, whose replica and client are measured.
- * `node dist/bench/macro/connections.js [--rounds 5] [--build <checkout>]`
+ * `node dist/bench/macro/connections.js [--build <checkout>]`, with the options of rounds.ts.
  */
-const ROUNDS = Number(argument('rounds') ?? 5);
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const BUILD = resolve(argument('build') ?? ROOT);
 const CONNECTIONS = 200;
 const BUSY_CLIENTS = 48;
 const BUSY_PIPELINE = 2000;
 const CALLS_IN_FLIGHT = 256;
-const CALLS = 10_000;
+const KEYS = 10_000;
 /** The pause between two bursts, so that neither begins in step with the replica's turns. */
 const PAUSE_MS = 150;
 const DAY_MS = 24 * 3_600_000;
@@ -119,22 +119,17 @@ async function measureClient({ nodes: [node = ''], pid }: SpawnedCluster): Promi
   const calls = { put: (key: string) => client.put(key, 'value'), get: (key: string) => client.get(key) };
   const rows: Row[] = [];
   for (const [name, call] of Object.entries(calls)) {
-    const run = async (): Promise<void> => {
-      let left = CALLS;
-      const lane = async (): Promise<void> => {
-        while (left > 0) await call(`key${left--}`);
-      };
-      await Promise.all(Array.from({ length: CALLS_IN_FLIGHT }, lane));
-    };
-    await run();
-    const [startMs, clientUs, replicaUs] = [performance.now(), processorUs(process.pid), processorUs(pid)];
-    await run();
+    let next = 0;
+    const contender = looped(name, { pids: [pid] }, { lanes: CALLS_IN_FLIGHT }, () => call(`key${next++ % KEYS}`));
+    const [series] = await alternate([contender], await warm([contender]));
+    if (series === undefined) continue;
     rows.push({
       call: name,
-      'per second': Math.round((1000 * CALLS) / (performance.now() - startMs)),
-      'client, µs': Math.round((processorUs(process.pid) - clientUs) / CALLS),
-      'replica, µs': Math.round((processorUs(pid) - replicaUs) / CALLS),
+      'per second': rateCell(series),
+      'client, µs': formatSpread(spreadIn(series, ({ cost }) => cost.generatorUs)),
+      'replica, µs': cpuCell(series),
       connections: connectionsTo(Number(new URL(node).port)),
+      marks: marksCell(series),
     });
   }
   return rows;
@@ -161,7 +156,7 @@ try {
       choosePorts: async (count) => (ports = await freePorts(count)),
       ...(isSecure && { tls: { ca } }),
     });
-    if (!isSecure) print(await measureClient(cluster), { calls: CALLS, inFlight: CALLS_IN_FLIGHT });
+    if (!isSecure) print(await measureClient(cluster), { inFlight: CALLS_IN_FLIGHT });
     const [, HTTP = 0, Redis = 0] = ports;
     rows.push(...(await compareConnections(name, dial, { HTTP, Redis })));
   }

@@ -1,5 +1,14 @@
+import { mkdirSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import type { SpawnedCluster } from '../../src/lab/report/cluster.js';
+import { hasFlushed } from '../../src/lab/workload/servers.js';
 import { mixOfReads, type Endpoint, type WorkloadSettings } from '../../src/lab/workload/settings.js';
 import { hasLeaders, keyspaceOf, resolveTarget } from '../../src/lab/workload/targets.js';
+import type { Servers } from './rounds.js';
+
+/** The directory for the data of all benchmarks. It is on the checkout's disk, because /tmp is often in memory. */
+export const OUTPUT = fileURLToPath(new URL('../../../.out', import.meta.url));
+mkdirSync(OUTPUT, { recursive: true });
 
 /** The keyspaces and the load with which engines.ts and pairs.ts compare. */
 export interface Candidate {
@@ -86,6 +95,10 @@ export async function endpointsOf(
   return (await resolveTarget({ ...request, leaderOnly: true })).endpoints;
 }
 
+export function serversOf({ nodes, pid }: SpawnedCluster, keyspace: string): Servers {
+  return { pids: [pid], hasFlushed: () => hasFlushed(nodes, null, keyspace) };
+}
+
 /** Addresses are those that spawnCluster finds free. */
 export function topologyOf(): string {
   const replicas = ['n1', 'n2', 'n3'].map((id) => ({ id }));
@@ -96,4 +109,10 @@ export function topologyOf(): string {
 export function argument(name: string): string | undefined {
   const at = process.argv.indexOf(`--${name}`);
   return at === -1 ? undefined : process.argv[at + 1];
+}
+
+export function numberArgument(name: string, otherwise: number): number {
+  const value = Number(argument(name) ?? otherwise);
+  if (!(value > 0)) throw new Error(`--${name} takes a positive number`);
+  return value;
 }

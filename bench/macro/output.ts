@@ -1,13 +1,20 @@
 import { describeMachine } from '../../src/lab/workload/machine.js';
+import type { Spread } from '../../src/lab/workload/spread.js';
 
 export type Row = Readonly<Record<string, string | number>>;
 
+/** Kvorum's rates by the name of their workload. Programs use one name for equal workloads, and figures.ts compares them. */
+export type Rates = Record<string, Spread | null>;
+
+export function formatRows(rows: readonly Row[]): string {
+  const names = Object.keys(rows[0] ?? {});
+  const lines = [names, names.map(() => '---'), ...rows.map((row) => Object.values(row))];
+  return lines.map((cells) => `| ${cells.join(' | ')} |\n`).join('');
+}
+
 /** Prints a Markdown table, then one line of JSON with the same rows, the settings and the machine. */
 export function print(rows: readonly Row[], settings: Readonly<Record<string, unknown>>): void {
-  const line = (cells: readonly (string | number)[]): string => `| ${cells.join(' | ')} |\n`;
-  const names = Object.keys(rows[0] ?? {});
-  process.stdout.write(line(names) + line(names.map(() => '---')));
-  for (const row of rows) process.stdout.write(line(Object.values(row)));
+  process.stdout.write(formatRows(rows));
   process.stdout.write(`\n${JSON.stringify({ ...describeMachine(), ...settings, rows })}\n`);
 }
 

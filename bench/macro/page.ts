@@ -6,9 +6,10 @@ import { createPrng } from '../../src/base/prng.js';
 import { spawnCluster, type SpawnedCluster } from '../../src/lab/report/cluster.js';
 import type { MergedSecond } from '../../src/lab/workload/merge.js';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
-import { argument, endpointsOf, settingsOf, SHAPES, topologyOf } from './engine-load.js';
+import { argument, endpointsOf, serversOf, settingsOf, SHAPES, topologyOf } from './engine-load.js';
 import { print, type Row } from './output.js';
 import { processorUs } from './processes.js';
+import { generated, warm } from './rounds.js';
 
 /**
  * The cost of an open web page to a busy cluster: throughput, and processor time of all three replicas per operation. One
@@ -17,7 +18,7 @@ import { processorUs } from './processes.js';
  * `node dist/bench/macro/page.js [--pairs 30]`
  */
 const PAIRS = Number(argument('pairs') ?? 30);
-/** The seconds, with an open stream, in which V8 compiles the code of the load and of the stream. */
+/** The seconds, with an open stream, in which V8 compiles the code of the stream. The load is warm by then. */
 const WARM_UP_SECONDS = 4;
 
 interface Second {
@@ -90,6 +91,10 @@ const generator = new LoadGenerator(1);
 try {
   writeFileSync(join(folder, 'topology.yaml'), topologyOf());
   await using cluster = await spawnCluster(join(folder, 'topology.yaml'), { delays: false, parent: folder });
+  const mixed = settingsOf('default', SHAPES[2], 0.5, 1);
+  await warm([
+    generated('kvorum', generator, serversOf(cluster, 'default'), mixed, () => endpointsOf(cluster.nodes, 'default')),
+  ]);
   const { seconds, views } = await measure(generator, cluster);
   const rows = [compare(seconds, 'operations/s', 'perSecond', 0), compare(seconds, 'µs per operation', 'costUs', 2)];
   print(rows, { pairs: PAIRS, views });

@@ -1,15 +1,32 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { TICK_US } from '../../src/lab/workload/disturbance.js';
+import type { ServerClock } from '../../src/lab/workload/meter.js';
 
-/** proc(5) reports CPU time in ticks of 10 ms, whatever the kernel's timer frequency. */
-const TICK_US = 10_000;
-
-/** User and system CPU time of a process and all its threads. */
-export function processorUs(pid: number): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
+/** The CPU time of a process, with all its threads and its ended children. */
+function timeOf(pid: number): { readonly userUs: number; readonly systemUs: number } {
+  const [user = 0, system = 0, childrenUser = 0, childrenSystem = 0] = readFileSync(`/proc/${pid}/stat`, 'utf8')
     .replace(/^.*\) /s, '')
-    .split(' ');
-  return (Number(fields[11]) + Number(fields[12])) * TICK_US;
+    .split(' ')
+    .slice(11, 15)
+    .map((ticks) => Number(ticks) * TICK_US);
+  return { userUs: user + childrenUser, systemUs: system + childrenSystem };
+}
+
+/** User and system CPU time of a process. */
+export function processorUs(pid: number): number {
+  const time = timeOf(pid);
+  return time.userUs + time.systemUs;
+}
+
+export function userUs(pid: number): number {
+  return timeOf(pid).userUs;
+}
+
+/** The clock of local servers. Unlike `INFO`, it works for etcd too, and costs the servers nothing. */
+export function processClock(pids: readonly number[]): ServerClock {
+  const sum = (of: (pid: number) => number): number => pids.reduce((total, pid) => total + of(pid), 0);
+  return async () => ({ totalUs: sum(processorUs), localUserUs: sum(userUs) });
 }
 
 export function residentMiB(pid: number): number {

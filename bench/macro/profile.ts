@@ -4,10 +4,12 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
+import { hasFlushed } from '../../src/lab/workload/servers.js';
 import { argument, settingsOf, SHAPES } from './engine-load.js';
 import { print } from './output.js';
 import { kvorum } from './peers/systems.js';
 import { processorUs } from './processes.js';
+import { generated, warm } from './rounds.js';
 
 /**
  * Where the processor time of three raft replicas goes, the kernel and V8's threads included. Needs Linux perf, and the right to see the
@@ -15,8 +17,6 @@ import { processorUs } from './processes.js';
  */
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const SECONDS = Number(argument('seconds') ?? 8);
-/** Until V8 has compiled what writes and checkpoints need. */
-const SETTLE_SECONDS = 10;
 const run = promisify(execFile);
 
 /** A sample counts for the first of these that is on its stack. A function that V8 has inlined counts for its caller. */
@@ -47,14 +47,14 @@ const folder = mkdtempSync(join(ROOT, '.out/profile-'));
 const nodeFlags = ['--perf-basic-prof-only-functions', '--no-logfile-per-isolate', `--logfile=${folder}/v8.log`];
 const cluster = await kvorum(1, { nodeFlags }).start(folder);
 const generator = new LoadGenerator(1);
-const { pids, port } = cluster;
+const { nodes = [], pids, port } = cluster;
 const [pid = 0] = pids;
 const endpoints = [{ host: '127.0.0.1', port, name: 'leader' }];
 
 async function profile(shape: (typeof SHAPES)[number], readShare: number): Promise<Record<string, string>> {
   const settings = { ...settingsOf('default', shape, readShare, SECONDS), warmUpSeconds: 0 };
   const file = join(folder, 'perf.data');
-  await generator.run(settings, endpoints); // The warm-up.
+  await generator.run({ ...settings, seconds: 1 }, endpoints); // Each concurrency takes paths of its own.
   const beforeUs = processorUs(pid);
   const [{ operations }] = await Promise.all([
     generator.run(settings, endpoints),
@@ -69,7 +69,12 @@ async function profile(shape: (typeof SHAPES)[number], readShare: number): Promi
 }
 
 try {
-  for (const shape of SHAPES.slice(1)) await generator.run(settingsOf('default', shape, 0, SETTLE_SECONDS), endpoints);
+  const servers = { pids, hasFlushed: () => hasFlushed(nodes, null, 'default') };
+  for (const reads of [0, 1]) {
+    await warm([
+      generated('kvorum', generator, servers, settingsOf('default', SHAPES[2], reads, 1), async () => endpoints),
+    ]);
+  }
   const columns: [name: string, cells: Record<string, string>][] = [];
   for (const shape of SHAPES) {
     columns.push([`write, ${shape.name}`, await profile(shape, 0)]);

@@ -6,14 +6,17 @@ import { spawnCluster } from '../../src/lab/report/cluster.js';
 import { createLatencies, percentilesOf, recordMs } from '../../src/lab/workload/latency.js';
 import { argument } from './engine-load.js';
 import { milliseconds, print, type Row } from './output.js';
+import { looped, warm } from './rounds.js';
 
 /**
  * The latency of each consistency level on the cluster of configs/geo.yaml, whose regions are 40 ms apart: one client, one request at a time.
- * `node dist/bench/macro/regions.js [--requests 300]`
+ * `node dist/bench/macro/regions.js [--requests 300] [--warmup 60]`
  */
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const REQUESTS = Number(argument('requests') ?? 300);
 const KEYS = 20;
+/** Enough requests in flight to reach the count of a warm-up over delayed links. */
+const WARM_UP_LANES = 600;
 
 /** The leaders of `orders` are in eu-west. */
 const CLIENTS = [
@@ -35,6 +38,12 @@ const rows: Row[] = [];
 for (const { engine, keyspace, place, region } of CLIENTS) {
   const node = replicas.find((replica) => replica.region === region)?.http ?? '';
   using client = connect({ node, keyspace });
+  const kinds = Object.values(REQUEST_KINDS);
+  // The warm-up has a client of its own, whose session the measured requests do not wait for.
+  using warming = connect({ node, keyspace });
+  const call = async (lane: number): Promise<unknown> =>
+    kinds[lane % kinds.length]?.(warming, `warm:${lane}`).catch(() => null);
+  const cold = await warm([looped(`${engine}, ${place}`, { pids: [cluster.pid] }, { lanes: WARM_UP_LANES }, call)]);
   for (const [request, send] of Object.entries(REQUEST_KINDS)) {
     const latencies = createLatencies();
     let failed = 0;
@@ -50,7 +59,15 @@ for (const { engine, keyspace, place, region } of CLIENTS) {
       }
     }
     const { p50Us = 0, p99Us = 0 } = percentilesOf(latencies) ?? {};
-    rows.push({ engine, 'client in': place, request, p50: milliseconds(p50Us), p99: milliseconds(p99Us), failed });
+    rows.push({
+      engine,
+      'client in': place,
+      request,
+      p50: milliseconds(p50Us),
+      p99: milliseconds(p99Us),
+      failed,
+      marks: cold.length > 0 ? 'cold' : '',
+    });
   }
 }
 print(rows, { requests: REQUESTS });

@@ -1,35 +1,32 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../src/base/clock.js';
 import { connect, type TlsOptions } from '../../src/client/client.js';
 import { spawnCluster, type SpawnedCluster } from '../../src/lab/report/cluster.js';
 import { setCredentialsOfRun } from '../../src/lab/workload/credentials.js';
-import type { MergedSecond } from '../../src/lab/workload/merge.js';
+import type { MeteredRun } from '../../src/lab/workload/meter.js';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
+import { hasFlushed } from '../../src/lab/workload/servers.js';
+import type { WorkloadSettings } from '../../src/lab/workload/settings.js';
 import { resolveTarget } from '../../src/lab/workload/targets.js';
 import { createAuthority, issue } from '../../src/tls/issue.js';
-import { argument, settingsOf, SHAPES } from './engine-load.js';
-import { median, print, type Row } from './output.js';
-import { processorUs } from './processes.js';
+import { argument, OUTPUT, settingsOf, SHAPES } from './engine-load.js';
+import { print, type Rates, type Row } from './output.js';
+import { alternate, generated, ROUNDS, SECONDS, warm, type Contender } from './rounds.js';
+import { CPU, cpuCell, marksCell, RATE, ratioCell, spreadIn } from './series.js';
 
 /**
- * The cost of TLS and users: processor time of all three replicas for each operation, without them, with TLS, and with TLS, client certificates and
- * a user whose rights are limited. The three take turns. `node dist/bench/macro/security.js [--rounds 5] [--seconds 2] [--driver resp]`
+ * The cost of TLS and users: CPU time of all three replicas for each operation, without them, with TLS, and with TLS, client certificates and
+ * a user whose rights are limited. The three take turns. `node dist/bench/macro/security.js [--driver resp]`, with the options of rounds.ts.
  */
-const ROUNDS = Number(argument('rounds') ?? 5);
-const SECONDS = Number(argument('seconds') ?? 2);
 const DRIVERS = (['resp', 'http'] as const).filter((driver) => driver === (argument('driver') ?? driver));
 const VARIANTS = ['plain', 'TLS', 'TLS and a user'] as const;
 type Variant = (typeof VARIANTS)[number];
 const PASSWORD = 'of the benchmark';
 const DAY_MS = 24 * 3_600_000;
 
-const parent = join(fileURLToPath(new URL('../../..', import.meta.url)), '.out');
-mkdirSync(parent, { recursive: true });
-const folder = mkdtempSync(join(parent, 'security-'));
+const folder = mkdtempSync(join(OUTPUT, 'security-'));
 const tls = writeTopologies();
-const found = new Map<string, Record<Variant, number[]>>();
 
 /** One topology for each variant; returns what a client connects with. */
 function writeTopologies(): TlsOptions {
@@ -46,7 +43,7 @@ function writeTopologies(): TlsOptions {
       cluster: 'security',
       replicas: ['n1', 'n2', 'n3'].map((id) => ({ id })),
       ...(variant !== 'plain' && { tls: { ...paths, clients: 'required' } }),
-      ...(variant === 'TLS and a user' && { auth: { user: 'root', password: PASSWORD } }),
+      ...(variant === 'TLS and a user' && { auth: { user: 'root', password: PASSWORD, openMetrics: true } }),
     };
     writeFileSync(join(folder, `${variant}.yaml`), JSON.stringify(topology));
   }
@@ -60,68 +57,75 @@ async function createUser(nodes: readonly string[]): Promise<void> {
   await client.createUser({ name: 'limited', password: PASSWORD, role: 'write', keyspace: 'default' });
 }
 
-async function measure(variant: Variant, { nodes, pid }: SpawnedCluster): Promise<void> {
+/** Sets the credentials of this thread's requests, and of the generators that start from now on. */
+function signIn(user: string | null): void {
+  for (const name of ['KVORUM_USER', 'KVORUM_PASSWORD', 'KVORUM_TOKEN']) delete process.env[name];
+  if (user !== null) setCredentialsOfRun({ user, password: PASSWORD });
+}
+
+interface Started extends AsyncDisposable {
+  contender(settings: WorkloadSettings, protocol: 'resp' | 'http'): Contender<MeteredRun>;
+}
+
+async function start(variant: Variant): Promise<Started> {
+  const user = variant === 'TLS and a user' ? 'limited' : null;
+  const secure = variant === 'plain' ? null : tls;
+  signIn(user && 'root');
+  const options = { delays: false, parent: folder, ...(secure !== null && { tls: secure }) };
+  const cluster: SpawnedCluster = await spawnCluster(join(folder, `${variant}.yaml`), options);
+  const { nodes, pid } = cluster;
+  if (user !== null) await createUser(nodes);
+  signIn(user);
   const generator = new LoadGenerator(1);
-  try {
-    for (const driver of DRIVERS) {
-      const secure = variant === 'plain' ? null : tls;
-      const request = { nodes, tls: secure, topology: null, protocol: driver, keyspace: 'default', leaderOnly: true };
-      const { endpoints } = await resolveTarget(request);
-      for (const work of ['write', 'read'] as const) {
-        for (const shape of SHAPES.filter(({ pipeline }) => driver === 'resp' || pipeline === 1)) {
-          const settings = { ...settingsOf('default', shape, work === 'read' ? 1 : 0, SECONDS + 1), driver };
-          // From the end of one second to that of a later one: the handshakes are over then.
-          const seconds: { readonly us: number; readonly operations: number }[] = [];
-          const onSecond = ({ operations }: MergedSecond): void =>
-            void seconds.push({ us: processorUs(pid), operations });
-          await generator.run(settings, endpoints, { onSecond });
-          const [first, ...others] = seconds;
-          const operations = others.reduce((sum, second) => sum + second.operations, 0);
-          const us = ((others.at(-1)?.us ?? Number.NaN) - (first?.us ?? 0)) / operations;
-          const row = `${driver === 'resp' ? 'Redis' : 'HTTP'}, ${work}, ${shape.name}`;
-          const runs = found.get(row) ?? { plain: [], TLS: [], 'TLS and a user': [] };
-          runs[variant].push(us);
-          found.set(row, runs);
-        }
+  const servers = { pids: [pid], hasFlushed: () => (signIn(null), hasFlushed(nodes, secure, 'default')) };
+  return {
+    contender: (settings, protocol) =>
+      generated(variant, generator, servers, { ...settings, driver: protocol }, async () => {
+        signIn(user);
+        return (
+          await resolveTarget({ nodes, tls: secure, topology: null, protocol, keyspace: 'default', leaderOnly: true })
+        ).endpoints;
+      }),
+    [Symbol.asyncDispose]: async () => {
+      await generator.close();
+      await cluster[Symbol.asyncDispose]();
+    },
+  };
+}
+
+async function measure(started: readonly Started[]): Promise<void> {
+  const rows: Row[] = [];
+  const rates: Rates = {};
+  for (const driver of DRIVERS) {
+    const shapes = SHAPES.filter(({ pipeline }) => driver === 'resp' || pipeline === 1);
+    for (const work of ['write', 'read'] as const) {
+      const contendersOf = (shape: (typeof SHAPES)[number]): Contender<MeteredRun>[] =>
+        started.map((each) => each.contender(settingsOf('default', shape, work === 'read' ? 1 : 0, SECONDS), driver));
+      const cold = await warm(contendersOf(shapes.at(-1) ?? SHAPES[0]));
+      for (const shape of shapes) {
+        const [plain, encrypted, both] = await alternate(contendersOf(shape), cold);
+        if (plain === undefined || encrypted === undefined || both === undefined) continue;
+        if (driver === 'resp') rates[`${work}, ${shape.name}`] = spreadIn(plain, RATE);
+        rows.push({
+          'protocol, work, shape': `${driver === 'resp' ? 'Redis' : 'HTTP'}, ${work}, ${shape.name}`,
+          'plain, µs': cpuCell(plain),
+          'TLS, µs': cpuCell(encrypted),
+          'TLS and a user, µs': cpuCell(both),
+          'TLS ÷ plain': ratioCell(encrypted, plain, CPU),
+          'both ÷ plain': ratioCell(both, plain, CPU),
+          marks: marksCell(plain, encrypted, both),
+        });
       }
     }
-  } finally {
-    await generator.close();
   }
+  print(rows, { rounds: ROUNDS, seconds: SECONDS, rates });
 }
 
 try {
-  for (let round = 0; round < ROUNDS; round++) {
-    for (const at of VARIANTS.keys()) {
-      const variant = VARIANTS[(at + round) % VARIANTS.length] ?? 'plain';
-      for (const name of ['KVORUM_USER', 'KVORUM_PASSWORD', 'KVORUM_TOKEN']) delete process.env[name];
-      const hasUser = variant === 'TLS and a user';
-      if (hasUser) setCredentialsOfRun({ user: 'root', password: PASSWORD });
-      const options = { delays: false, parent: folder, ...(variant !== 'plain' && { tls }) };
-      await using cluster = await spawnCluster(join(folder, `${variant}.yaml`), options);
-      if (hasUser) {
-        await createUser(cluster.nodes);
-        setCredentialsOfRun({ user: 'limited', password: PASSWORD });
-      }
-      await measure(variant, cluster);
-      process.stderr.write(`round ${round + 1} of ${ROUNDS}: ${variant}\n`);
-    }
-  }
+  await using plain = await start('plain');
+  await using encrypted = await start('TLS');
+  await using both = await start('TLS and a user');
+  await measure([plain, encrypted, both]);
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }
-
-const rows = [...found].map(([name, runs]): Row => {
-  const [plain, encrypted, both] = VARIANTS.map((variant) => median(runs[variant]));
-  const us = (value = Number.NaN): string => value.toFixed(1);
-  const ratio = (value = Number.NaN): string => (value / (plain ?? Number.NaN)).toFixed(2);
-  return {
-    'protocol, work, shape': name,
-    'plain, µs': us(plain),
-    'TLS, µs': us(encrypted),
-    'TLS and a user, µs': us(both),
-    'TLS / plain': ratio(encrypted),
-    'both / plain': ratio(both),
-  };
-});
-print(rows, { rounds: ROUNDS, seconds: SECONDS });

@@ -3,9 +3,10 @@ import { BenchProgress, formatBar, formatSecond } from '../../src/cli/output/ben
 import { formatSummary, formatSweep, type BenchRow } from '../../src/cli/output/bench-summary.js';
 import { createLatencies, recordMs } from '../../src/lab/workload/latency.js';
 import type { WorkloadResult } from '../../src/lab/workload/merge.js';
+import type { MeteredRun } from '../../src/lab/workload/meter.js';
 import { settings } from '../unit/lab/workload/settings.js';
 
-function result(changes: Partial<WorkloadResult> = {}): WorkloadResult {
+function result(changes: Partial<MeteredRun> = {}): MeteredRun {
   const latencies = createLatencies();
   recordMs(latencies, 0.001);
   recordMs(latencies, 0.001);
@@ -29,12 +30,14 @@ function result(changes: Partial<WorkloadResult> = {}): WorkloadResult {
       { busy: 0.5, delayP99Ms: 0 },
     ],
     invalid: [],
+    spread: { median: 100, low: 90, high: 104, samples: 2 },
+    cost: { serverUs: 21.04, generatorUs: 3, disturbance: { others: 0.01, steal: 0, isDisturbed: false } },
     ...changes,
   };
 }
 
-function row(changes: Partial<WorkloadResult> = {}): BenchRow {
-  return { step: {}, result: result(changes), seconds: [], load: null, interrupted: false };
+function row(changes: Partial<MeteredRun> = {}): BenchRow {
+  return { step: {}, result: result(changes), seconds: [], load: null, warmUp: null, interrupted: false };
 }
 
 t.test('the summary, word for word', async (t) => {
@@ -43,6 +46,8 @@ t.test('the summary, word for word', async (t) => {
     `workload    50 % read, 50 % update, 100 keys, uniform, values of 10..20 bytes
 load        resp, closed loop, 50 clients x pipeline 16, 1 thread, warm-up 0 s
 throughput  1 ops/s (2 operations in 2.00 s)
+spread      +-7 %: 90 to 104 ops/s in single seconds
+CPU time    per operation: servers 21.0 us, generator 3.0 us
 generator   busy 12 %, 50 % of the time
 
 latency in microseconds
@@ -52,6 +57,21 @@ read           2   1.0  1.0  1.0  1.0    1.0     1.0  1.0
 errors      none
 `,
   );
+});
+
+t.test('a cold or disturbed run says so beside its figures', async (t) => {
+  const cost = { serverUs: null, generatorUs: 3, disturbance: { others: 0.31, steal: 0.02, isDisturbed: true } };
+  const warmUp = { operations: 900, seconds: 3.1, isWarm: false, first: { operationsPerSecond: 200, serverUs: 311 } };
+  const marked = { ...row({ cost }), warmUp };
+  const text = formatSummary(marked);
+  t.match(
+    text,
+    /^warm-up {5}900 operations in 3\.1 s, beginning at 200 ops\/s and 311\.0 us of server CPU each\nCOLD /m,
+  );
+  t.match(text, /^DISTURBED {3}other processes took 31 % and the hypervisor took 2 % .*\nthroughput/m);
+  t.match(text, /servers unknown/);
+  t.match(formatSweep([marked]), / - +COLD, DISTURBED$/m);
+  t.notMatch(formatSummary({ ...row(), warmUp: { ...warmUp, isWarm: true } }), /COLD|DISTURBED/);
 });
 
 t.test('errors, with what is unknown in capitals', async (t) => {
@@ -91,9 +111,9 @@ t.test('a sweep ends with a table', async (t) => {
   ];
   t.equal(
     formatSweep(rows),
-    `write-quorum  engine  ops/s  p50 us  p99 us  p99.9 us  max us  failed  unknown  valid
-           1  raft        1     1.0     1.0       1.0     1.0       0        0  yes
-           2  raft        1       -       -         -       -       0        0  NO
+    `write-quorum  engine  ops/s  p50 us  p99 us  p99.9 us  max us  failed  unknown  valid  spread  CPU us  marks
+           1  raft        1     1.0     1.0       1.0     1.0       0        0  yes    +-7 %     21.0      -
+           2  raft        1       -       -         -       -       0        0  NO     +-7 %     21.0      -
 `,
   );
 });

@@ -25,6 +25,8 @@ interface BenchDocument {
     readonly errors: readonly { readonly code: string; readonly operation: string; readonly count: number }[];
     readonly misses: number;
     readonly schedule: { readonly dropped: number; readonly waitingAtEnd: number } | null;
+    readonly cost: { readonly serverUs: number | null };
+    readonly warmUp: { readonly operations: number } | null;
     readonly load: { readonly keys: number; readonly failed: number } | null;
     readonly seconds: readonly { readonly operations: number; readonly errors: number }[];
   }[];
@@ -104,6 +106,9 @@ t.test('against a cluster', async (t) => {
       errors: [],
       schedule: null,
       load: null,
+      warmUp: null,
+      spread: { median: Number, samples: Number },
+      cost: { serverUs: Number, generatorUs: Number },
     });
     t.ok((first?.operations ?? 0) > 0);
     t.equal(
@@ -111,6 +116,26 @@ t.test('against a cluster', async (t) => {
       first?.operations,
     );
     t.match(readFileSync(hgrm, 'utf8'), new RegExp(`Total count {4}= +${first?.operations}\\]`));
+  });
+
+  await t.test('without --warmup, writes that are not counted precede the run', async (t) => {
+    const before = Number(await revisionAt(topology.http[0]));
+    const args = [
+      '--topology',
+      topology.file,
+      '--read-ratio',
+      '0',
+      '--clients',
+      '1',
+      '--rate',
+      '50',
+      '--seconds',
+      '0.3',
+    ];
+    const [first] = parsed(await run(['bench', ...args, '-o', 'json'])).runs;
+    t.match(first?.warmUp, { isWarm: false, first: { operationsPerSecond: Number } }, 'the time limit has ended it');
+    const [warming, measured] = [first?.warmUp?.operations ?? 0, first?.operations ?? 0];
+    t.ok(warming > 0 && Number(await revisionAt(topology.http[0])) - before >= warming + measured);
   });
 
   await t.test('HTTP, with the mixes that need scans and two steps', async (t) => {
@@ -167,8 +192,8 @@ t.test('against a cluster', async (t) => {
     const args = ['--sweep', 'clients=1,2', '--sweep', 'value-bytes=10,20', '--seconds', '0.2', '--load', '--out', out];
     const { exit, stdout } = await bench(...args);
     t.equal(exit, 0);
-    t.match(stdout, /^clients +value-bytes +ops\/s +p50 us .* valid$/m);
-    t.match(stdout, /^ +2 +20 +\d+( +\d+\.\d){4} +0 +0 +yes$/m);
+    t.match(stdout, /^clients +value-bytes +ops\/s +p50 us .* valid +spread +CPU us +marks$/m);
+    t.match(stdout, /^ +2 +20 +\d+( +\d+\.\d){4} +0 +0 +yes +- +\d+\.\d +(-|DISTURBED)$/m);
     const { runs } = JSON.parse(readFileSync(out, 'utf8')) as BenchDocument;
     t.same(
       runs.map(({ step }) => step),
@@ -217,7 +242,7 @@ t.test('errors are counted by code, unknown outcomes apart', async (t) => {
   t.match(stdout, /^BUSY +update +failed +\d+ +BUSY The replica has too much work in progress$/m);
   const unknown = await answering(t, '-UNKNOWN The write may or may not have taken effect\r\n');
   const document = parsed(await run(['bench', '--node', unknown, ...QUICK, '--read-ratio', '0', '-o', 'json']));
-  t.match(document.runs[0], { operations: 0, latency: null, failed: 0 });
+  t.match(document.runs[0], { operations: 0, latency: null, failed: 0, cost: { serverUs: null } });
   t.match(document.runs[0]?.errors, [{ code: 'UNKNOWN', operation: 'update', unknown: true }]);
   t.ok((document.runs[0]?.unknown ?? 0) > 0);
   t.match(document.target, { cluster: null, version: null });

@@ -1,13 +1,17 @@
 // Passes millions of jobs through one queue with a backlog, and compares its speed before and after with that of a new
 // queue. Then empties it, and waits for the disk space to come back. Linux only.
-// `node dist/bench/macro/peers/aged-queue.js [--jobs 10000000] [--backlog 500000] [--types list,zset,stream]`
+// `node dist/bench/macro/peers/aged-queue.js [--jobs 10000000] [--backlog 500000] [--types list,zset,stream]`,
+// with the options of rounds.ts.
 
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
+import type { Sample } from '../../../src/lab/workload/meter.js';
 import { argument } from '../engine-load.js';
 import { print, type Row } from '../output.js';
 import { anonymousMiB, directoryBytes } from '../processes.js';
+import { alternate, looped, warm, type Contender } from '../rounds.js';
+import { cpuCell, marksCell, RATE, rateCell, ratioCell } from '../series.js';
 import { withSystem } from './selection.js';
 import { kvorum, type RunningSystem } from './systems.js';
 
@@ -16,8 +20,7 @@ const BACKLOG = Number(argument('backlog') ?? 500_000);
 const TYPES = (argument('types') ?? 'list').split(',');
 /** Jobs per command while the queue ages. */
 const BATCH = 1000;
-/** A probe pushes and pops single jobs, with this many pairs in flight. */
-const PROBE = { pairs: 100, rounds: 7, roundMs: 500 };
+const PROBE_PAIRS = 100;
 const SPACE_WAIT_MS = 65_000;
 const REPLICAS = 3;
 const MIB = 1024 * 1024;
@@ -77,19 +80,12 @@ class Queue {
     while (this.pushed < BACKLOG) await this.send(this.push(BATCH));
   }
 
-  /** Jobs per second in one round of single pushes and pops. */
-  async probe(): Promise<number> {
-    const startMs = performance.now();
-    const before = this.popped;
-    while (performance.now() - startMs < PROBE.roundMs) {
-      await this.send(Array.from({ length: PROBE.pairs }, () => [...this.push(1), ...this.pop(1)]).flat());
-    }
-    return (1000 * (this.popped - before)) / (performance.now() - startMs);
+  /** Single pushes and pops, with PROBE_PAIRS of each in flight. */
+  probe(pids: readonly number[]): Contender<Sample> {
+    return looped(this.#key, { pids }, { lanes: 1, operationsPerCall: PROBE_PAIRS }, () =>
+      this.send(Array.from({ length: PROBE_PAIRS }, () => [...this.push(1), ...this.pop(1)]).flat()),
+    );
   }
-}
-
-function median(values: readonly number[]): number {
-  return values.toSorted((one, other) => one - other)[values.length >> 1] ?? 0;
 }
 
 async function measure(name: string, type: QueueType, { pids, port }: RunningSystem, folder: string): Promise<Row> {
@@ -106,8 +102,10 @@ async function measure(name: string, type: QueueType, { pids, port }: RunningSys
   }
   const fresh = new Queue(redis, type, 'new');
   await fresh.fill();
-  const rounds: [aged: number, fresh: number][] = [];
-  for (let round = 0; round < PROBE.rounds; round++) rounds.push([await aged.probe(), await fresh.probe()]);
+  const probes = [aged.probe(pids), fresh.probe(pids)];
+  // Both queues run the same code, so one warm-up serves both.
+  const [old, young] = await alternate(probes, await warm(probes.slice(0, 1)));
+  if (old === undefined || young === undefined) throw new Error('a queue was not measured');
   for (const queue of [aged, fresh]) {
     while (queue.popped < queue.pushed) await queue.send(queue.pop(Math.min(BATCH, queue.pushed - queue.popped)));
   }
@@ -116,12 +114,14 @@ async function measure(name: string, type: QueueType, { pids, port }: RunningSys
   return {
     type: name,
     'jobs passed': JOBS.toLocaleString('en'),
-    'aged jobs/s': Math.round(median(rounds.map(([rate]) => rate))).toLocaleString('en'),
-    'aged ÷ new': median(rounds.map(([old, young]) => old / young)).toFixed(2),
+    'aged jobs/s': rateCell(old),
+    'CPU µs': cpuCell(old),
+    'aged ÷ new': ratioCell(old, young, RATE),
     'peak memory MiB': Math.round(peak.memory),
     'peak checkpoint MiB': Math.round(peak.checkpoint),
     'emptied: checkpoint MiB': sizeOf('checkpoint').toFixed(1),
     'WAL MiB': Math.round(sizeOf('log')),
+    marks: marksCell(old, young),
   };
 }
 

@@ -5,12 +5,14 @@
 
 import { percentilesOf } from '../../../src/lab/workload/latency.js';
 import { KEY_BYTES } from '../../../src/lab/workload/lanes/protocol.js';
-import type { WorkloadResult } from '../../../src/lab/workload/merge.js';
+import { meterRun, type MeteredRun } from '../../../src/lab/workload/meter.js';
 import { LoadGenerator } from '../../../src/lab/workload/run.js';
 import { mixOfReads } from '../../../src/lab/workload/settings.js';
 import { argument, settingsOf } from '../engine-load.js';
 import { milliseconds, print, type Row } from '../output.js';
-import { anonymousMiB, directoryBytes, processorUs, writtenBytes } from '../processes.js';
+import { anonymousMiB, directoryBytes, processClock, writtenBytes } from '../processes.js';
+import { warm } from '../rounds.js';
+import { cpuCell, formatSpread, marksCell } from '../series.js';
 import { chosenSystems, withSystem } from './selection.js';
 import { valkey, type RunningSystem, type SystemSpec } from './systems.js';
 
@@ -33,23 +35,26 @@ const keysAfter = (writes: number): number => KEYS * (1 - Math.exp(-writes / KEY
 function runLoad(
   generator: LoadGenerator,
   spec: SystemSpec,
-  { port }: RunningSystem,
-  { isRead, seed }: { readonly isRead: boolean; readonly seed: number },
-): Promise<WorkloadResult> {
+  { pids, port }: RunningSystem,
+  { isRead, seconds, seed }: { readonly isRead: boolean; readonly seconds: number; readonly seed: number },
+): Promise<MeteredRun> {
   const driver = new URL('./resp-driver.js', import.meta.url);
+  driver.searchParams.set('command', isRead ? 'GET <key>' : 'SET <key> <value>');
   if (!isRead && spec.confirmation !== undefined) driver.searchParams.set('confirm', spec.confirmation(SHAPE.clients));
-  const reads = isRead ? { mix: mixOfReads(1), seconds: READ_SECONDS, warmUpSeconds: 1 } : {};
-  const settings = { ...BASE, driver: driver.href, seed, timeoutMs: 60_000, ...reads };
-  return generator.run(settings, [{ host: '127.0.0.1', port, name: spec.name }]);
+  const settings = { ...BASE, driver: driver.href, seed, seconds, timeoutMs: 60_000, mix: mixOfReads(isRead ? 1 : 0) };
+  return meterRun(processClock(pids), generator, settings, [{ host: '127.0.0.1', port, name: spec.name }]);
 }
 
-function speedOf({ failed, latencies, operationsPerSecond, unknown }: WorkloadResult): Row {
-  const { p50Us = 0, p99Us = 0 } = percentilesOf(latencies) ?? {};
+/** The rate is the mean of the interval, and the range is that of its single seconds. */
+function speedOf(run: MeteredRun): Row {
+  const { p50Us = 0, p99Us = 0 } = percentilesOf(run.latencies) ?? {};
+  const series = { name: '', samples: [run], isCold: false };
   return {
-    'requests/s': Math.round(operationsPerSecond).toLocaleString('en'),
+    'requests/s': formatSpread(run.spread && { ...run.spread, median: run.operationsPerSecond }),
+    'CPU µs': cpuCell(series),
     p50: milliseconds(p50Us),
     p99: milliseconds(p99Us),
-    errors: failed + unknown,
+    marks: marksCell(series),
   };
 }
 
@@ -68,8 +73,12 @@ async function measure(spec: SystemSpec, running: RunningSystem, folder: string)
     let firstRate = 0;
     for (let interval = 1; interval <= INTERVALS; interval++) {
       peak = { memoryMiB: 0, diskBytes: 0 };
-      const before = { bytes: total(writtenBytes), us: total(processorUs) };
-      const result = await runLoad(generator, spec, running, { isRead: false, seed: interval });
+      const bytesBefore = total(writtenBytes);
+      const result = await runLoad(generator, spec, running, {
+        isRead: false,
+        seconds: SECONDS / INTERVALS,
+        seed: interval,
+      });
       sample();
       writes += result.operations;
       firstRate ||= result.operationsPerSecond;
@@ -79,15 +88,18 @@ async function measure(spec: SystemSpec, running: RunningSystem, folder: string)
         'million keys': (keysAfter(writes) / 1e6).toFixed(1),
         ...speedOf(result),
         '÷ first': (result.operationsPerSecond / firstRate).toFixed(2),
-        'CPU µs': ((total(processorUs) - before.us) / result.operations).toFixed(1),
-        'written ÷ data': ((total(writtenBytes) - before.bytes) / REPLICAS / result.operations / PAIR_BYTES).toFixed(1),
+        'written ÷ data': ((total(writtenBytes) - bytesBefore) / REPLICAS / result.operations / PAIR_BYTES).toFixed(1),
         'memory MiB': Math.round(peak.memoryMiB / REPLICAS),
         'directory ÷ data': (peak.diskBytes / REPLICAS / keysAfter(writes) / PAIR_BYTES).toFixed(2),
       };
       rows.push(row);
       process.stderr.write(`${JSON.stringify(row)}\n`);
     }
-    const reads = await runLoad(generator, spec, running, { isRead: true, seed: INTERVALS + 1 });
+    let seed = INTERVALS;
+    const run = (seconds: number): Promise<MeteredRun> =>
+      runLoad(generator, spec, running, { isRead: true, seconds, seed: ++seed });
+    await warm([{ name: spec.name, pids: running.pids, run }]);
+    const reads = await run(READ_SECONDS);
     const data = { system: spec.name, 'data MiB': Math.round((keysAfter(writes) * PAIR_BYTES) / MIB) };
     return [rows, { ...data, ...speedOf(reads), 'keys found': (1 - reads.misses / reads.operations).toFixed(2) }];
   } finally {

@@ -1,33 +1,97 @@
-const SERIAL = { shape: 'serial', connections: 1, pipeline: 1 } as const;
-const CLIENTS = { shape: '50 clients', connections: 50, pipeline: 1 } as const;
-const PIPELINED = { shape: '800 in flight', connections: 50, pipeline: 16 } as const;
-const HTTP = { shape: '64 clients, HTTP', connections: 64, pipeline: 1, isHttp: true } as const;
-
-/** One row of the comparison: a kind of request and the concurrency with which the generator sends it. */
-export interface Load {
-  readonly work: 'write' | 'read' | 'write with expiry' | 'script' | 'script of 40 KB';
-  readonly shape: string;
-  readonly connections: number;
-  readonly pipeline: number;
-  /** The number of keys; 10,000 by default. */
+/** A kind of request. Its rows share a newly started system and one warm-up. */
+export interface Work {
+  readonly name: string;
+  /** The query parameters of resp-driver.ts; absent for BullMQ jobs. */
+  readonly request?: { readonly command: string } | { readonly script: string };
+  readonly isRead?: true;
+  readonly isHttp?: true;
+  /** Whether etcd has this request. */
+  readonly inEtcd?: true;
+  readonly hasLeases?: true;
+  /** The number of keys, fields or members; 10,000 by default. */
   readonly keys?: number;
-  readonly isHttp?: boolean;
-  /** Runs as an open loop, at half of the rate that the system reached under the preceding load. */
-  readonly isOpenLoop?: boolean;
+  /** Whether the request runs once for each key before the warm-up. */
+  readonly isLoaded?: true;
+  /** 256 by default. */
+  readonly valueBytes?: number;
 }
 
+/** The concurrency with which requests are sent. */
+export interface Shape {
+  readonly shape: string;
+  readonly clients: number;
+  readonly pipeline: number;
+  /** Runs as an open loop, at half of the rate that the system reaches with this concurrency. */
+  readonly isOpenLoop?: true;
+}
+
+/** One row of the comparison. */
+export interface Load extends Shape {
+  readonly id: string;
+  readonly work: Work;
+  /** `cold` measures the first seconds of a new system in each round, and `aged` the last of several minutes, once. */
+  readonly phase?: 'cold' | 'aged';
+}
+
+const SERIAL = { shape: 'serial', clients: 1, pipeline: 1 } as const;
+const CLIENTS = { shape: '50 clients', clients: 50, pipeline: 1 } as const;
+export const PIPELINED = { shape: '800 in flight', clients: 50, pipeline: 16 } as const;
+const HTTP = { shape: '64 clients', clients: 64, pipeline: 1 } as const;
+const concurrency = (clients: number): Shape => ({ shape: `concurrency ${clients}`, clients, pipeline: 1 });
+
+export const WRITE: Work = { name: 'write', request: { command: 'SET <key> <value>' }, inEtcd: true };
+const READ: Work = { name: 'read', request: { command: 'GET <key>' }, isRead: true, inEtcd: true };
+const LEASE: Work = { name: 'read under a lease', request: { command: 'GET <key>' }, isRead: true, hasLeases: true };
+const EXPIRY: Work = { name: 'write with expiry', request: { command: 'SET <key> <value> EX 600' }, keys: 100_000 };
+const HSET: Work = { name: 'HSET', request: { command: 'HSET hash <key> <value>' }, valueBytes: 32, isLoaded: true };
+const LPUSH: Work = { name: 'LPUSH', request: { command: 'LPUSH list <value>' }, valueBytes: 32 };
+const ZADD: Work = { name: 'ZADD', request: { command: 'ZADD zset <score> <key>' }, keys: 100_000, isLoaded: true };
+const SCRIPT: Work = { name: 'script', request: { script: '0' } };
+const JOB: Work = { name: 'BullMQ job' };
+
 export const LOADS: readonly Load[] = [
-  { work: 'write', ...SERIAL },
-  { work: 'write', ...CLIENTS },
-  { work: 'write', ...PIPELINED },
-  { work: 'write', ...PIPELINED, shape: 'half of peak', isOpenLoop: true },
-  { work: 'write', ...HTTP },
-  { work: 'read', ...SERIAL },
-  { work: 'read', ...CLIENTS },
-  { work: 'read', ...PIPELINED },
-  { work: 'read', ...HTTP },
-  { work: 'script', ...PIPELINED },
-  { work: 'script of 40 KB', ...PIPELINED },
-  // This load runs last, because its keys and their expiries would change the cost of the others.
-  { work: 'write with expiry', ...PIPELINED, keys: 100_000 },
+  { id: 'set-1', work: WRITE, ...SERIAL },
+  { id: 'set-50', work: WRITE, ...CLIENTS },
+  { id: 'set-800', work: WRITE, ...PIPELINED },
+  { id: 'set-half', work: WRITE, ...PIPELINED, shape: 'half of peak', isOpenLoop: true },
+  { id: 'set-http', work: { ...WRITE, name: 'write, HTTP', isHttp: true }, ...HTTP },
+  { id: 'set-expiry', work: EXPIRY, ...PIPELINED },
+  { id: 'get-1', work: READ, ...SERIAL },
+  { id: 'get-50', work: READ, ...CLIENTS },
+  { id: 'get-800', work: READ, ...PIPELINED },
+  { id: 'get-http', work: { ...READ, name: 'read, HTTP', isHttp: true }, ...HTTP },
+  { id: 'get-lease', work: LEASE, ...SERIAL },
+  { id: 'hset', work: HSET, ...PIPELINED },
+  { id: 'lpush', work: LPUSH, ...PIPELINED },
+  { id: 'zadd', work: ZADD, ...PIPELINED },
+  { id: 'script', work: SCRIPT, ...PIPELINED },
+  { id: 'script-40k', work: { name: 'script of 40 KB', request: { script: '40000' } }, ...PIPELINED },
+  { id: 'jobs-1', work: JOB, ...concurrency(1) },
+  { id: 'jobs-10', work: JOB, ...concurrency(10) },
+  { id: 'jobs-100', work: JOB, ...concurrency(100) },
+  { id: 'cold-set', work: WRITE, ...PIPELINED, phase: 'cold' },
+  { id: 'cold-script', work: SCRIPT, ...PIPELINED, phase: 'cold' },
+  { id: 'large', work: { ...WRITE, name: 'write, 10 million keys', keys: 10_000_000 }, ...PIPELINED, phase: 'aged' },
 ];
+
+/** Names for several rows. `core` has the rows by which a change is judged, and `page` those of the first table. */
+const SETS: Readonly<Record<string, readonly string[]>> = {
+  core: 'set-50 set-800 get-50 get-800 get-lease hset lpush zadd script jobs-1 jobs-100 cold-script'.split(' '),
+  page: LOADS.filter(({ phase, work }) => work !== JOB && phase !== 'aged').map(({ id }) => id),
+  jobs: LOADS.filter(({ work }) => work === JOB).map(({ id }) => id),
+};
+
+/** The rows that a list of ids and names of sets selects, in the order of the table. */
+export function chosenLoads(list: string): Load[] {
+  const ids = list.split(',').flatMap((name) => SETS[name] ?? [name]);
+  const known = LOADS.map(({ id }) => id);
+  const unknown = ids.find((id) => !known.includes(id));
+  if (unknown === undefined) return LOADS.filter(({ id }) => ids.includes(id));
+  throw new Error(`--rows: ${unknown} is none of ${[...Object.keys(SETS), ...known].join(', ')}`);
+}
+
+/** The shape of a warm-up: the one that reaches the count soonest. */
+export function warmUpShapeOf({ isHttp, request }: Work): Shape {
+  if (request === undefined) return concurrency(100);
+  return isHttp === true ? HTTP : PIPELINED;
+}

@@ -1,143 +1,199 @@
-// Kvorum beside Valkey, Redis and etcd on one machine: three replicas each, fsync before the reply.
-// `node dist/bench/macro/peers/main.js [--seconds 5] [--warmup 1] [--settle 6] [--rounds 1] [--only kvorum,valkey]
-// [--other <directories of builds>] [--work 'write;script'] [--shapes '800 in flight;half of peak']`
+// Kvorum beside other builds of it, Valkey, Redis and etcd on one machine: three replicas each, fsync before the reply.
+// `node dist/bench/macro/peers/main.js [--rows core] [--other <directories of builds>] [--only kvorum,valkey]
+// [--minutes 5]`, and the options of rounds.ts. `--rows` takes ids and sets of loads.ts; `--minutes` is for `large`.
 
-import { sentPeerBytes } from '../../../src/lab/report/cluster.js';
-import { percentilesOf } from '../../../src/lab/workload/latency.js';
+import type { Metered } from '../../../src/lab/workload/meter.js';
 import { LoadGenerator } from '../../../src/lab/workload/run.js';
-import { mixOfReads, type WorkloadSettings } from '../../../src/lab/workload/settings.js';
-import { argument, settingsOf } from '../engine-load.js';
-import { median, milliseconds, print, type Row } from '../output.js';
-import { LOADS, type Load } from './loads.js';
+import { spreadOf } from '../../../src/lab/workload/spread.js';
+import { argument, numberArgument } from '../engine-load.js';
+import { print, type Rates, type Row } from '../output.js';
+import { alternate, inTurn, ROUNDS, SECONDS, warm, type Contender } from '../rounds.js';
+import {
+  CPU,
+  cpuCell,
+  formatSpread,
+  latencyCell,
+  marksCell,
+  RATE,
+  rateCell,
+  ratioCell,
+  spreadIn,
+  type Series,
+} from '../series.js';
+import { canRun, Entrant, type PeerSample } from './contenders.js';
+import { chosenLoads, PIPELINED, warmUpShapeOf, WRITE, type Load, type Work } from './loads.js';
 import { chosenSystems, withSystem } from './selection.js';
-import { etcd, valkey, type RunningSystem, type SystemSpec } from './systems.js';
+import { etcd, valkey, type SystemSpec } from './systems.js';
 
-const ETCD_DRIVER = new URL('./etcd-driver.js', import.meta.url);
-const GATEWAY_DRIVER = new URL('./gateway-driver.js', import.meta.url);
-const SECONDS = Number(argument('seconds') ?? 5);
-const WARM_UP_SECONDS = Number(argument('warmup') ?? 1);
-const SETTLE_SECONDS = Number(argument('settle') ?? 6);
-const ROUNDS = Number(argument('rounds') ?? 1);
-const UNUSED_SOURCE_BYTES = 40_000;
-const TTL_SECONDS = 600;
+const LOADS = chosenLoads(argument('rows') ?? 'core');
+const SYSTEMS = chosenSystems([valkey, etcd]);
+const COLD_SECONDS = Math.min(2, SECONDS);
+/** The row `large` compares the last of these intervals with the first. */
+const AGED = { intervals: 5, seconds: (60 * numberArgument('minutes', 5)) / 5 } as const;
 
-const isWanted = (option: string, value: string): boolean => argument(option)?.split(';').includes(value) ?? true;
-const WANTED_LOADS = LOADS.filter(({ shape, work }) => isWanted('work', work) && isWanted('shapes', shape));
+const generator = new LoadGenerator(1);
+const results = new Map<Load, Series<PeerSample>[]>();
+/** The first interval of the row `large`, by system. */
+const youngest = new Map<string, Series<PeerSample>>();
 
-/** The result of one system under one load in one round. */
-interface Sample {
-  readonly round: number;
-  readonly system: string;
-  readonly load: Load;
-  readonly rate: number;
-  readonly p50Us: number;
-  readonly p99Us: number;
-  readonly errors: number;
-  /** Share of one core that the generator used: near 1, the generator was the bottleneck. */
-  readonly generatorCpu: number;
-  /** Bytes per request that Kvorum's leader sent to its followers; NaN for other systems. */
-  readonly replicatedBytes: number;
-}
-
-/** The generator's driver for the load; null when the system cannot run the load. */
-function driverOf(
-  { confirmation, protocol }: SystemSpec,
-  { connections, isHttp, isOpenLoop, work }: Load,
-): string | null {
-  const isScript = work.startsWith('script');
-  const expires = work === 'write with expiry';
-  if (protocol === 'etcd') return isScript || expires ? null : (isHttp === true ? GATEWAY_DRIVER : ETCD_DRIVER).href;
-  if (isHttp === true) return protocol === 'kvorum' ? 'http' : null;
-  // A connection waits for its confirmation before it sends more, which would close the loop.
-  if (isOpenLoop === true && confirmation !== undefined) return null;
-  const driver = new URL('./resp-driver.js', import.meta.url);
-  if (isScript) driver.searchParams.set('script', String(work === 'script' ? 0 : UNUSED_SOURCE_BYTES));
-  if (expires) driver.searchParams.set('ttl', String(TTL_SECONDS));
-  if (work !== 'read' && confirmation !== undefined) driver.searchParams.set('confirm', confirmation(connections));
-  return driver.href;
-}
-
-async function measureLoads(spec: SystemSpec, running: RunningSystem, round: number): Promise<Sample[]> {
-  const generator = new LoadGenerator(1);
-  const samples: Sample[] = [];
-  const sentBytes = async (): Promise<number> =>
-    spec.protocol === 'kvorum' ? sentPeerBytes([`http://127.0.0.1:${running.httpPort}`]) : Number.NaN;
-  for (const load of WANTED_LOADS) {
-    const driver = driverOf(spec, load);
-    if (driver === null) continue;
-    const port = load.isHttp === true ? (running.httpPort ?? 0) : running.port;
-    const run = (settings: Partial<WorkloadSettings>): ReturnType<LoadGenerator['run']> => {
-      const shape = { clients: load.connections, pipeline: load.pipeline };
-      const mix = mixOfReads(load.work === 'read' ? 1 : 0);
-      const base = settingsOf('', shape, 0, SECONDS);
-      const keys = load.keys ?? base.keys;
-      const all = { ...base, keyspace: null, driver, keys, mix, warmUpSeconds: 0, ...settings };
-      return generator.run(all, [{ host: '127.0.0.1', port, name: spec.name }]);
-    };
-    // V8 compiles a replica's code on the same cores while it runs, so each new path is warmed up under concurrency.
-    const isNewPath = !samples.some(({ load: { isHttp, work } }) => work === load.work && isHttp === load.isHttp);
-    const settleSeconds = samples.length === 0 ? SETTLE_SECONDS : SETTLE_SECONDS / 3;
-    if (isNewPath && settleSeconds > 0) await run({ clients: 50, seconds: settleSeconds });
-    const rate = load.isOpenLoop === true ? Math.ceil((samples.at(-1)?.rate ?? 1) / 2) : null;
-    if (WARM_UP_SECONDS > 0) await run({ rate, seconds: WARM_UP_SECONDS });
-    const sentBefore = await sentBytes();
-    const { errors, failed, latencies, operationsPerSecond, threads, unknown } = await run({ rate });
-    const { count = 0, p50Us = 0, p99Us = 0 } = percentilesOf(latencies) ?? {};
-    samples.push({
-      round,
-      system: spec.name,
-      load,
-      rate: Math.round(operationsPerSecond),
-      p50Us,
-      p99Us,
-      errors: failed + unknown,
-      generatorCpu: threads[0]?.busy ?? 0,
-      replicatedBytes: ((await sentBytes()) - sentBefore) / count,
-    });
-    const remark = errors[0]?.example ?? '';
-    process.stderr.write(`${spec.name}, ${load.work}, ${load.shape}: ${Math.round(operationsPerSecond)}/s ${remark}\n`);
-  }
-  await generator.close();
-  return samples;
-}
-
-/** Medians of the rounds. Ratios are formed within each round, because the machine's speed drifts between rounds. */
-function rowOf(samples: readonly Sample[], load: Load, system: string): Row[] {
-  const own = samples.filter((sample) => sample.load === load && sample.system === system);
-  if (own.length === 0) return [];
-  const ratios = own.flatMap(({ rate, round }) => {
-    const ours = samples.find((each) => each.load === load && each.system === 'kvorum' && each.round === round);
-    return ours === undefined || system === 'kvorum' || load.isOpenLoop === true ? [] : [ours.rate / rate];
+/** Starts the systems empty, and stops them after `use`. */
+async function withEntrants<T>(
+  [spec, ...rest]: readonly SystemSpec[],
+  work: Work,
+  use: (entrants: readonly Entrant[]) => Promise<T>,
+): Promise<T> {
+  if (spec === undefined) return use([]);
+  return withSystem({ start: (folder) => spec.start(folder, work.hasLeases) }, async (running) => {
+    const entrant = new Entrant(spec, running, generator);
+    try {
+      return await withEntrants(rest, work, (others) => use([entrant, ...others]));
+    } finally {
+      await entrant.closeClients();
+    }
   });
-  const of = (value: (sample: Sample) => number): number => median(own.map(value));
-  const bytes = of(({ replicatedBytes }) => replicatedBytes);
-  return [
-    {
-      work: load.work,
-      shape: load.shape,
-      system,
-      'requests/s': of(({ rate }) => rate).toLocaleString('en'),
-      'Kvorum ÷ system': ratios.length === 0 ? '' : median(ratios).toFixed(2),
-      p50: milliseconds(of(({ p50Us }) => p50Us)),
-      p99: milliseconds(of(({ p99Us }) => p99Us)),
-      errors: own.reduce((sum, { errors }) => sum + errors, 0),
-      'generator CPU': of(({ generatorCpu }) => generatorCpu).toFixed(2),
-      'replicated B': Number.isNaN(bytes) || load.work === 'read' ? '' : Math.round(bytes),
-    },
-  ];
 }
 
-const systems = chosenSystems([valkey, etcd]);
-const samples: Sample[] = [];
-for (let round = 1; round <= ROUNDS; round++) {
-  for (const spec of systems)
-    samples.push(...(await withSystem(spec, (running) => measureLoads(spec, running, round))));
+async function contenderOf(entrant: Entrant, load: Load): Promise<Contender<PeerSample>> {
+  const closed = entrant.contender(load.work, load);
+  if (load.isOpenLoop !== true) return closed;
+  const { operationsPerSecond } = await closed.run(SECONDS);
+  return entrant.contender(load.work, load, Math.ceil(operationsPerSecond / 2));
 }
-const rows = WANTED_LOADS.flatMap((load) => systems.flatMap(({ name }) => rowOf(samples, load, name)));
-const versions = systems.map((spec) => ({
-  system: spec.name,
-  version: spec.version() ?? '',
-  durability: spec.promise,
-}));
-print(rows, { rounds: ROUNDS, seconds: SECONDS });
-print(versions, { what: 'systems' });
+
+/** Measures the warm rows of one kind of request. All systems run throughout, and only one has load at a time. */
+async function measureWarm(work: Work, loads: readonly Load[]): Promise<void> {
+  process.stderr.write(`${work.name}\n`);
+  const systems = SYSTEMS.filter((spec) => loads.some((load) => canRun(spec, work, load)));
+  await withEntrants(systems, work, async (entrants) => {
+    for (const entrant of entrants) await entrant.load(WRITE);
+    const cold = await warm(entrants.map((entrant) => entrant.primer()));
+    if (work.isLoaded === true) for (const entrant of entrants) await entrant.load(work);
+    if (work !== WRITE) cold.push(...(await warm(entrants.map((each) => each.contender(work, warmUpShapeOf(work))))));
+    for (const load of loads) {
+      process.stderr.write(`${load.id}\n`);
+      const contenders: Contender<PeerSample>[] = [];
+      for (const entrant of entrants) {
+        if (canRun(entrant.spec, work, load)) contenders.push(await contenderOf(entrant, load));
+      }
+      results.set(load, await alternate(contenders, cold));
+    }
+  });
+}
+
+/** Runs a load for some intervals on a system that has just started, and is alone on the machine. */
+function fromStart(spec: SystemSpec, load: Load, intervals: number, seconds: number): Promise<Metered<PeerSample>[]> {
+  return withEntrants([spec], load.work, async ([entrant]) => {
+    const samples: Metered<PeerSample>[] = [];
+    while (entrant !== undefined && samples.length < intervals) {
+      const sample = await entrant.contender(load.work, load).run(seconds);
+      process.stderr.write(`${load.id}, ${spec.name}: ${Math.round(sample.operationsPerSecond)}\n`);
+      samples.push(sample);
+    }
+    return samples;
+  });
+}
+
+async function measureFromStart(load: Load): Promise<void> {
+  const all = SYSTEMS.filter((spec) => spec.protocol !== 'etcd').map((spec) => {
+    return { spec, name: spec.name, isCold: false, samples: [] as Metered<PeerSample>[] };
+  });
+  for (let round = 0; round < (load.phase === 'cold' ? ROUNDS : 1); round++) {
+    for (const { name, samples, spec } of inTurn(all, round)) {
+      if (load.phase === 'cold') samples.push(...(await fromStart(spec, load, 1, COLD_SECONDS)));
+      else {
+        const intervals = await fromStart(spec, load, AGED.intervals, AGED.seconds);
+        youngest.set(name, { name, isCold: false, samples: intervals.slice(0, 1) });
+        samples.push(...intervals.slice(-1));
+      }
+    }
+  }
+  results.set(load, all);
+}
+
+function rowsOf(load: Load, extra: (series: Series) => Row = () => ({})): Row[] {
+  const all = results.get(load) ?? [];
+  const ours = all.find(({ name }) => name === 'kvorum');
+  return all.map((series) => {
+    const isCompared = ours !== undefined && series !== ours && load.isOpenLoop !== true;
+    const medianOf = (figure: (sample: Metered<PeerSample>) => number | null, digits: number): string =>
+      spreadOf(series.samples.map(figure))?.median.toFixed(digits) ?? '';
+    return {
+      work: load.work.name,
+      shape: load.shape,
+      system: series.name,
+      'per second': rateCell(series),
+      'Kvorum ÷ system': isCompared ? ratioCell(ours, series, RATE) : '',
+      ...extra(series),
+      'CPU µs': cpuCell(series),
+      'CPU, Kvorum ÷ system': isCompared ? ratioCell(ours, series, CPU) : '',
+      'client CPU µs': medianOf(({ cost }) => cost.generatorUs, 1),
+      p50: latencyCell(series, 'p50Us'),
+      p99: latencyCell(series, 'p99Us'),
+      'log B': medianOf(({ logBytes }) => logBytes ?? null, 0),
+      marks: marksCell(series),
+    };
+  });
+}
+
+/** The ratio of the median rates of two series whose rounds are not paired. */
+function share(series: Series, of: Series | undefined): string {
+  const ratio = (spreadIn(series, RATE)?.median ?? Number.NaN) / ((of && spreadIn(of, RATE)?.median) ?? Number.NaN);
+  return formatSpread(spreadOf([ratio]), 2);
+}
+
+function coldRows(load: Load): Row[] {
+  const twin = LOADS.find(
+    ({ phase, shape, work }) => phase === undefined && work === load.work && shape === PIPELINED.shape,
+  );
+  const warmed = (twin && results.get(twin)) ?? [];
+  const shape = `first ${COLD_SECONDS} s, ${load.shape}`;
+  return rowsOf(load, (series) => ({
+    shape,
+    '÷ warm': share(
+      series,
+      warmed.find(({ name }) => name === series.name),
+    ),
+  }));
+}
+
+function agedRows(load: Load): Row[] {
+  const shape = `${(AGED.intervals - 1) * AGED.seconds} to ${AGED.intervals * AGED.seconds} s, ${load.shape}`;
+  return rowsOf(load, (series) => ({ shape, '÷ first': share(series, youngest.get(series.name)) }));
+}
+
+const inPhase = (phase: Load['phase']): Load[] => LOADS.filter((load) => load.phase === phase);
+try {
+  const warmLoads = inPhase(undefined);
+  for (const work of new Set(warmLoads.map((load) => load.work))) {
+    await measureWarm(
+      work,
+      warmLoads.filter((load) => load.work === work),
+    );
+  }
+  for (const load of [...inPhase('cold'), ...inPhase('aged')]) await measureFromStart(load);
+} finally {
+  await generator.close();
+  // After a failure, the rows that were complete are still printed.
+  const rates: Rates = {};
+  for (const load of inPhase(undefined)) {
+    const ours = results.get(load)?.find(({ name }) => name === 'kvorum');
+    if (ours !== undefined) rates[`${load.work.name}, ${load.shape}`] = spreadIn(ours, RATE);
+  }
+  const tables = [
+    { rows: inPhase(undefined).flatMap((load) => rowsOf(load)), what: 'warm', rates },
+    { rows: inPhase('cold').flatMap(coldRows), what: 'cold' },
+    { rows: inPhase('aged').flatMap(agedRows), what: 'aged' },
+  ];
+  for (const { rows, ...more } of tables)
+    if (rows.length > 0) print(rows, { rounds: ROUNDS, seconds: SECONDS, ...more });
+}
+const hasJobsOnly = LOADS.every(({ work }) => work.request === undefined);
+const versions = SYSTEMS.filter(({ name }) => [...results.values()].flat().some((series) => series.name === name));
+print(
+  versions.map((spec) => ({
+    system: spec.name,
+    version: spec.version() ?? '',
+    ...(!hasJobsOnly && { durability: spec.promise }),
+  })),
+  { what: 'systems' },
+);

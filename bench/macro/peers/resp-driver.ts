@@ -1,12 +1,10 @@
-import { Buffer } from 'node:buffer';
 import { createHash, randomBytes } from 'node:crypto';
 import { systemClock } from '../../../src/base/clock.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { systemScheduler } from '../../../src/base/scheduler.js';
 import type { DriverContext, LaneFactories } from '../../../src/lab/workload/drivers.js';
-import { isWrite } from '../../../src/lab/workload/kinds.js';
-import { KEY_BYTES, writeKey, type Protocol } from '../../../src/lab/workload/lanes/protocol.js';
-import { RespReader } from '../../../src/lab/workload/lanes/resp.js';
+import { KEY_BYTES, writeKey, writeNumber, type Protocol } from '../../../src/lab/workload/lanes/protocol.js';
+import { request, RespReader } from '../../../src/lab/workload/lanes/resp.js';
 import { SocketLane } from '../../../src/lab/workload/lanes/socket-lane.js';
 
 /** A fixed-window rate limiter of three calls. */
@@ -20,22 +18,24 @@ const HITS_MAX = '1000000000';
 /** Values are slices of this many random bytes: far beyond the window of Snappy or LZF, so nothing compresses. */
 const VALUE_POOL_BYTES = 4 * 1024 * 1024;
 const KEY_PLACEHOLDER = '?'.repeat(KEY_BYTES);
+const SCORE_DIGITS = 9;
+const SCORE_MIN = 10 ** (SCORE_DIGITS - 1);
 
 type Requests = Pick<Protocol, 'greeting' | 'requestBytesMax' | 'write'>;
 
 /**
  * Drives the Redis protocol with the requests that `kvorum bench` lacks. The generator imports a driver by URL, so the
- * options are query parameters: `script` (bytes of unused source; absent: SET and GET), `ttl` (the seconds of
- * `SET … EX`) and `confirm` (a command that follows each pipeline, such as WAITAOF).
+ * options are query parameters: `command` (words with the placeholders <key>, <value> and <score>), or `script` (bytes of
+ * unused source), and `confirm` (a command that follows each pipeline, such as WAITAOF).
  */
 export function createLaneFactories({ endpoints, prng, settings }: DriverContext): LaneFactories {
   const { pipeline, timeoutMs, valueBytes } = settings;
   const query = new URL(import.meta.url).searchParams;
-  const [script, confirm] = [query.get('script'), query.get('confirm')];
+  const [command, confirm] = [query.get('command'), query.get('confirm')];
   const requests =
-    script === null
-      ? keyRequests(valueBytes.max, query.get('ttl'), prng.fork('values'))
-      : scriptRequests(unusedFunction(Number(script)) + RATE_LIMITER);
+    command === null
+      ? scriptRequests(unusedFunction(Number(query.get('script'))) + RATE_LIMITER)
+      : commandRequests(command, valueBytes.max, prng.fork('values'));
   const protocol: Protocol = {
     greeting: requests.greeting,
     confirmation: confirm === null ? null : request(...confirm.split(' ')),
@@ -47,21 +47,25 @@ export function createLaneFactories({ endpoints, prng, settings }: DriverContext
   return () => (events) => new SocketLane(options, events);
 }
 
-function keyRequests(valueBytes: number, ttl: string | null, prng: Prng): Requests {
+function commandRequests(command: string, valueBytes: number, prng: Prng): Requests {
   const pool = randomBytes(VALUE_POOL_BYTES + valueBytes);
-  const valuePlaceholder = '!'.repeat(valueBytes);
-  const get = request('GET', KEY_PLACEHOLDER);
-  const set = request('SET', KEY_PLACEHOLDER, valuePlaceholder, ...(ttl === null ? [] : ['EX', ttl]));
-  const keyOffset = get.indexOf(KEY_PLACEHOLDER); // The same in both requests.
-  const valueOffset = set.indexOf(valuePlaceholder);
+  const placeholders = {
+    '<key>': KEY_PLACEHOLDER,
+    '<value>': '!'.repeat(valueBytes),
+    '<score>': '#'.repeat(SCORE_DIGITS),
+  };
+  const template = request(...command.split(' ').map((word) => (placeholders as Record<string, string>)[word] ?? word));
+  const [keyOffset = -1, valueOffset = -1, scoreOffset = -1] = Object.values(placeholders).map((text) =>
+    template.indexOf(text),
+  );
   return {
     greeting: null,
-    requestBytesMax: set.length,
-    write: (target, at, kind, key) => {
-      const template = isWrite(kind) ? set : get;
+    requestBytesMax: template.length,
+    write: (target, at, _kind, key) => {
       target.set(template, at);
-      writeKey(target, at + keyOffset, key);
-      if (template === set) {
+      if (keyOffset >= 0) writeKey(target, at + keyOffset, key);
+      if (scoreOffset >= 0) writeNumber(target, at + scoreOffset, SCORE_MIN + (prng.uint32() % (9 * SCORE_MIN)));
+      if (valueOffset >= 0) {
         const from = prng.uint32() % VALUE_POOL_BYTES;
         pool.copy(target, at + valueOffset, from, from + valueBytes);
       }
@@ -93,8 +97,4 @@ function unusedFunction(bytes: number): string {
     body += `  if job == '${name}' then redis.call('SET', KEYS[1] .. ':${name}', ${line}) end\n`;
   }
   return body === '' ? '' : `local function unused(job)\n${body}end`;
-}
-
-function request(...words: readonly string[]): Buffer {
-  return Buffer.from(`*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`);
 }

@@ -1,20 +1,20 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { argument } from '../engine-load.js';
+import { argument, OUTPUT } from '../engine-load.js';
 import { etcd, kvorum, otherKvorum, redis, valkey, type RunningSystem, type SystemSpec } from './systems.js';
 
-const OUTPUT = fileURLToPath(new URL('../../../../.out', import.meta.url));
-
 /**
- * The installed systems that `--only` names. Without that option: this build, the builds of `--other`, and `peers`,
+ * The builds of `--other`, and the installed systems that `--only` names. Without that option: this build and `peers`,
  * with Redis in place of a missing Valkey.
  */
 export function chosenSystems(peers: readonly SystemSpec[]): SystemSpec[] {
-  const builds = [kvorum(1), ...(argument('other')?.split(',').map(otherKvorum) ?? [])];
-  const defaults = [...builds, ...peers.map((spec) => (spec === valkey && spec.version() === null ? redis : spec))];
-  const names = argument('only')?.split(',') ?? defaults.map(({ name }) => name);
-  const known = [...builds, kvorum(3), valkey, redis, etcd];
+  const others = argument('other')?.split(',').map(otherKvorum) ?? [];
+  const defaults = [kvorum(1), ...peers.map((spec) => (spec === valkey && spec.version() === null ? redis : spec))];
+  const names = [
+    ...(argument('only')?.split(',') ?? defaults.map(({ name }) => name)),
+    ...others.map(({ name }) => name),
+  ];
+  const known = [kvorum(1), ...others, kvorum(3), valkey, redis, etcd];
   const systems = known.filter((spec) => names.includes(spec.name) && spec.version() !== null);
   for (const name of names) {
     if (!systems.some((spec) => spec.name === name)) process.stderr.write(`${name} is not installed: left out\n`);
@@ -27,7 +27,6 @@ export async function withSystem<Running extends Pick<RunningSystem, 'stop'>, T>
   spec: { start(folder: string): Promise<Running> },
   measure: (running: Running, folder: string) => Promise<T>,
 ): Promise<T> {
-  mkdirSync(OUTPUT, { recursive: true });
   const folder = mkdtempSync(join(OUTPUT, 'peers-'));
   const running = await spec.start(folder);
   try {

@@ -1,16 +1,21 @@
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../../src/host/cluster.js';
+import { commitOf } from '../../../src/lab/workload/machine.js';
 
 /** A running three-replica system, reached at the port of its leader. */
 export interface RunningSystem {
   readonly port: number;
   /** The leader's HTTP/JSON port; absent for a system without one. */
   readonly httpPort?: number;
+  /** The HTTP addresses of Kvorum's replicas; absent for other systems. */
+  readonly nodes?: readonly string[];
+  /** Finds the ports of the present leader; absent if the leader does not move. */
+  leader?(): Promise<Pick<RunningSystem, 'port' | 'httpPort'>>;
   /** The ids of the system's processes. */
   readonly pids: readonly number[];
   stop(): Promise<void>;
@@ -25,7 +30,8 @@ export interface SystemSpec {
   readonly confirmation?: (connections: number) => string;
   /** The installed version; null when the system is not installed. */
   version(): string | null;
-  start(folder: string): Promise<RunningSystem>;
+  /** `hasLeases` makes Kvorum serve reads under the leader's lease. */
+  start(folder: string, hasLeases?: boolean): Promise<RunningSystem>;
 }
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
@@ -49,14 +55,29 @@ export async function reachable(port: number): Promise<void> {
   throw new Error(`nothing listens on port ${port}`);
 }
 
+/** The children are also killed if this process exits before `stop`. */
 export function processesOf(children: readonly ChildProcess[]): Pick<RunningSystem, 'pids' | 'stop'> {
-  return { pids: children.flatMap(({ pid }) => pid ?? []), stop: () => stopAll(children) };
+  const kill = (): void => children.forEach((child) => child.kill('SIGKILL'));
+  process.once('exit', kill);
+  const stop = async (): Promise<void> => {
+    await stopAll(children);
+    process.off('exit', kill);
+  };
+  return { pids: children.flatMap(({ pid }) => pid ?? []), stop };
 }
 
 async function stopAll(children: readonly ChildProcess[]): Promise<void> {
   const running = children.filter((child) => child.exitCode === null && child.signalCode === null);
   for (const child of running) child.kill('SIGTERM');
   await Promise.all(running.map((child) => once(child, 'exit')));
+}
+
+/** Starts Node.js, and shows the end of its stderr only if it fails. */
+function spawnQuietly(args: readonly string[]): ChildProcess {
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] });
+  let stderr = '';
+  child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr = (stderr + text).slice(-4000)));
+  return child.on('close', (code) => code !== 0 && process.stderr.write(stderr));
 }
 
 interface KvorumOptions {
@@ -71,25 +92,26 @@ export function kvorum(processes: 1 | 3, { executable = EXECUTABLE, nodeFlags = 
     name: processes === 1 ? 'kvorum' : 'kvorum-processes',
     promise: 'fsync on a majority',
     protocol: 'kvorum',
-    version: () => versionOf('git', ['-C', ROOT, 'rev-parse', '--short', 'HEAD'], /(\w+)/) ?? 'unknown',
-    start: async (folder) => {
+    version: () => commitOf(ROOT) ?? 'unknown',
+    start: async (folder, hasLeases = false) => {
       const ports = await freePorts(9);
       const replicas = [0, 1, 2].map((at) => {
         const [peer, http, redis] = ports.slice(at * 3, at * 3 + 3).map((port) => `127.0.0.1:${port}`);
         return { id: `n${at + 1}`, peer, http, redis };
       });
-      const keyspaces = { default: { engine: 'raft' } };
+      const keyspaces = { default: { engine: 'raft', ...(hasLeases && { reads: 'lease' }) } };
+      // Release 0.3 needs `raft.leaseReads` beside the option of the keyspace.
+      const options = { keyspaces, ...(hasLeases && { raft: { leaseReads: true } }) };
       const file = join(folder, 'topology.yaml');
-      writeFileSync(file, JSON.stringify({ cluster: 'bench', dataDir: join(folder, 'data'), replicas, keyspaces }));
+      writeFileSync(file, JSON.stringify({ cluster: 'bench', dataDir: join(folder, 'data'), replicas, ...options }));
       const which = processes === 1 ? [[]] : replicas.map(({ id }) => ['--replica', id]);
-      const children = which.map((args) =>
-        spawn(process.execPath, [...nodeFlags, executable, 'start', file, ...args], {
-          stdio: ['ignore', 'ignore', 'inherit'],
-        }),
-      );
-      const leader = await kvorumLeader(ports);
-      const [httpPort = 0, port = 0] = ports.slice(leader * 3 + 1);
-      return { port, httpPort, ...processesOf(children) };
+      const children = which.map((args) => spawnQuietly([...nodeFlags, executable, 'start', file, ...args]));
+      const running = processesOf(children);
+      const leader = async (): Promise<{ port: number; httpPort: number }> => {
+        const [httpPort = 0, port = 0] = ports.slice((await kvorumLeader(ports)) * 3 + 1);
+        return { port, httpPort };
+      };
+      return { ...(await leader()), leader, nodes: replicas.map(({ http }) => `http://${http}`), ...running };
     },
   };
 }
@@ -97,12 +119,14 @@ export function kvorum(processes: 1 | 3, { executable = EXECUTABLE, nodeFlags = 
 /** The build of Kvorum in `folder`, which gives it its name. */
 export function otherKvorum(folder: string): SystemSpec {
   const executable = join(folder, 'dist/src/cli/kvorum.cjs');
-  const version = (): string | null => versionOf(process.execPath, [executable, '--version'], /(\d[\d.]+)/);
+  if (!existsSync(executable)) throw new Error(`${folder} is no built checkout: it lacks ${executable}`);
+  const version = (): string | null =>
+    commitOf(folder) ?? versionOf(process.execPath, [executable, '--version'], /(\d[\d.]+)/);
   return { ...kvorum(1, { executable }), name: `kvorum ${basename(folder)}`, version };
 }
 
 export async function kvorumLeader(ports: readonly number[]): Promise<number> {
-  for (let attempt = 0; attempt < 400; attempt++) {
+  for (let attempt = 0; attempt < 2400; attempt++) {
     for (let at = 0; at < 3; at++) {
       const status = (await fetch(`http://127.0.0.1:${ports[at * 3 + 1]}/status`)
         .then((response) => response.json())

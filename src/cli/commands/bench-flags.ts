@@ -31,7 +31,7 @@ export interface BenchFlags {
   readonly valueBytes: ByteRange;
   readonly seed: number;
   readonly load?: true;
-  readonly warmup: number;
+  readonly warmup?: number;
   readonly seconds?: number;
   readonly operations?: number;
   readonly timeout: number;
@@ -41,6 +41,8 @@ export interface BenchFlags {
 }
 
 export const DEFAULT_SECONDS = 10;
+/** The unmeasured beginning of a run after the warm-up by count, in which its new connections settle. */
+const LEAD_IN_SECONDS = 1;
 const DEFAULT_READ_RATIO = 0.5;
 
 export function between(low: number, high: number, whole = true): (text: string) => number {
@@ -91,7 +93,7 @@ export function settingsFromFlags(flags: BenchFlags): WorkloadSettings {
     keys: flags.keys,
     valueBytes,
     seed: flags.seed,
-    warmUpSeconds: flags.warmup,
+    warmUpSeconds: flags.warmup ?? LEAD_IN_SECONDS,
     seconds: operations === undefined ? (seconds ?? DEFAULT_SECONDS) : null,
     operations: operations ?? null,
     timeoutMs: flags.timeout,

@@ -21,6 +21,8 @@ import {
   resolveTarget,
   type Target,
 } from '../../lab/workload/targets.js';
+import { TargetMeter } from '../../lab/workload/target-meter.js';
+import { WARM_UP_OPERATIONS, type WarmUp } from '../../lab/workload/warm-up.js';
 import { nodesOf } from '../nodes.js';
 import { tlsOf } from './client-command.js';
 import { BenchProgress } from '../output/bench-progress.js';
@@ -100,9 +102,10 @@ function addLoadFlags(command: Command): void {
     new Option('--operations <n>', 'number of operations to measure, instead of a duration').argParser(
       between(1, 1e12),
     ),
-    new Option('--warmup <s>', 'duration of unmeasured load before the measurement')
-      .argParser(between(0, seconds, false))
-      .default(1),
+    new Option(
+      '--warmup <s>',
+      `fixed duration of the warm-up (default: ${WARM_UP_OPERATIONS} operations and the first flush)`,
+    ).argParser(between(0, seconds, false)),
     new Option('--timeout <ms>', 'request timeout').argParser(between(1, 600_000)).default(10_000),
   ];
   for (const option of options) command.addOption(option.helpGroup(group));
@@ -197,9 +200,10 @@ class BenchRun {
     process.once('SIGINT', onSignal); // The first SIGINT shows partial results; a second ends the process.
     const rows: BenchRow[] = [];
     try {
+      const meter = await TargetMeter.open(this.#target, generator, this.#abort.signal);
       for (const run of runs) {
         if (this.#abort.signal.aborted) break;
-        const row = await this.#one(generator, run);
+        const row = await this.#one(generator, meter, run);
         rows.push(row);
         if (!this.#json && this.#flags.sweep === undefined) process.stdout.write(formatSummary(row));
       }
@@ -211,19 +215,19 @@ class BenchRun {
     }
   }
 
-  async #one(generator: LoadGenerator, { settings, step }: PlannedRun): Promise<BenchRow> {
+  async #one(generator: LoadGenerator, meter: TargetMeter, { settings, step }: PlannedRun): Promise<BenchRow> {
     const quorum = step['write-quorum'];
     if (quorum !== undefined) await setWriteQuorum(this.#target, settings.keyspace, Number(quorum));
     const label = Object.entries(step).map(([name, value]) => `${name}=${value}`);
     if (label.length > 0) this.#progress.line(label.join(' '));
     const endpoints = await this.#endpoints(settings);
     const load = await this.#load(generator, settings, endpoints);
+    const warmUp = await this.#warmUp(meter, settings, endpoints);
     const seconds: SecondRow[] = [];
     let operations = 0;
     const unit = settings.operations === null ? 's' : 'operations';
     this.#progress.begin('run', settings.operations ?? settings.seconds, unit);
-    const result = await generator.run(settings, endpoints, {
-      signal: this.#abort.signal,
+    const result = await meter.run(settings, endpoints, {
       onSecond: (second) => {
         operations += second.operations + second.errors;
         this.#progress.second(second, settings.operations === null ? second.second : operations);
@@ -232,7 +236,17 @@ class BenchRun {
       },
     });
     this.#progress.end();
-    return { step, result, seconds, load, interrupted: this.#abort.signal.aborted };
+    return { step, result, seconds, load, warmUp, interrupted: this.#abort.signal.aborted };
+  }
+
+  async #warmUp(
+    meter: TargetMeter,
+    settings: WorkloadSettings,
+    endpoints: readonly Endpoint[],
+  ): Promise<WarmUp | null> {
+    if (this.#flags.warmup !== undefined) return null;
+    this.#progress.line('warming up');
+    return meter.warmUp(settings, endpoints, settings.seconds ?? DEFAULT_SECONDS);
   }
 
   /** Resolves the endpoints for each run, because leaders move and differ between keyspaces. */

@@ -10,7 +10,7 @@ import {
   type RunningCluster,
 } from '../../lab/report/run.js';
 import type { Summary } from '../../lab/report/summary.js';
-import { invalidReasons, withinFivePercent } from '../../lab/report/verdicts.js';
+import { invalidReasons } from '../../lab/report/verdicts.js';
 import { setCredentialsOfRun } from '../../lab/workload/credentials.js';
 import { parseSweep } from '../../lab/workload/sweep.js';
 import { httpUrl } from '../../config/address.js';
@@ -18,7 +18,7 @@ import { loadTopology } from '../../config/load.js';
 import { clientFiles } from '../../tls/client-files.js';
 import { credentialsOf, findPassword } from '../credentials.js';
 import { printJson } from '../output/json.js';
-import { formatTable } from '../output/table.js';
+import { formatReport } from '../output/report-tables.js';
 import { nodesOf } from '../nodes.js';
 import { shipped } from '../shipped.js';
 import { between } from './bench-flags.js';
@@ -210,78 +210,4 @@ async function runningCluster(url: string | undefined, file: string, command: Co
   const { topology } = loadTopology({ file, env: {} });
   const nodes = topology.replicas.flatMap(({ http }) => (http === null ? [] : [httpUrl(http.advertise, topology.tls)]));
   return { nodes, tls: given ?? clientFiles(topology).tls ?? null };
-}
-
-export function formatReport({ engines, quorum, replication = null }: Summary): string {
-  const parts: string[] = [];
-  const ms = (value: number | null): string => (value === null ? '-' : value.toFixed(2));
-  if (quorum !== null) {
-    const headings = [
-      'W',
-      'expected ms',
-      'one by one ms',
-      'not delayed ms',
-      'deviation %',
-      'within 5 %',
-      'of medians %',
-    ];
-    headings.push('at once ms', 'p99 ms', 'failed', 'valid', 'in sync');
-    const rows = quorum.quorums.map((row) => {
-      const { concurrent, deviation, expectedMs, parity, sequential, undelayed, writeQuorum } = row;
-      return [
-        String(writeQuorum),
-        ms(expectedMs),
-        ms(sequential.meanMs),
-        ms(undelayed?.meanMs ?? null),
-        deviation === null ? '-' : deviation.percent.toFixed(1),
-        withinFivePercent(row) ?? '-',
-        deviation === null ? '-' : deviation.p50Percent.toFixed(1),
-        ms(concurrent.meanMs),
-        ms(concurrent.p99Ms),
-        String(concurrent.failed + concurrent.unknown + sequential.failed + sequential.unknown),
-        invalidReasons(row).length === 0 ? 'yes' : 'NO',
-        parity.inSync ? 'yes' : 'NO',
-      ];
-    });
-    parts.push(formatTable(headings, rows));
-  }
-  if (engines !== null) {
-    const headings = ['engine', 'load', 'ops/s', 'p50 ms', 'p99 ms', 'failed', 'valid'];
-    const rows = engines.rows.map(({ engine, figures, shape }) => [
-      engine,
-      shape,
-      String(Math.round(figures.operationsPerSecond)),
-      ms(figures.p50Ms),
-      ms(figures.p99Ms),
-      String(figures.failed + figures.unknown),
-      figures.invalid.length === 0 ? 'yes' : 'NO',
-    ]);
-    parts.push(formatTable(headings, rows));
-  }
-  if (replication !== null) {
-    const headings = [
-      'engine',
-      'replicas',
-      'value B',
-      'ops/s',
-      'lag ms',
-      'max lag ms',
-      'peer B/write',
-      'failed',
-      'valid',
-    ];
-    const rows = replication.rows.map(({ engine, figures, lag, peerBytesPerWrite, replicas, valueBytes }) => [
-      engine,
-      String(replicas),
-      String(valueBytes),
-      String(Math.round(figures.operationsPerSecond)),
-      ms(lag?.p50Ms ?? null),
-      ms(lag?.maxMs ?? null),
-      peerBytesPerWrite?.toFixed(0) ?? '-',
-      String(figures.failed + figures.unknown),
-      figures.invalid.length === 0 ? 'yes' : 'NO',
-    ]);
-    parts.push(formatTable(headings, rows));
-  }
-  return `${parts.join('\n\n')}\n`;
 }

@@ -1,17 +1,22 @@
 import { percentilesOf, type Percentiles } from '../../lab/workload/latency.js';
 import type { WorkloadResult } from '../../lab/workload/merge.js';
 import type { Machine } from '../../lab/workload/machine.js';
+import type { MeteredRun } from '../../lab/workload/meter.js';
 import type { WorkloadSettings } from '../../lab/workload/settings.js';
 import type { SweepStep } from '../../lab/workload/sweep.js';
+import type { WarmUp } from '../../lab/workload/warm-up.js';
+import { formatCpu, formatMarks, formatSpread } from './bench-figures.js';
 import { formatTable } from './table.js';
 
 /** One run of a sweep, or the only one. */
 export interface BenchRow {
   readonly step: SweepStep;
-  readonly result: WorkloadResult;
+  readonly result: MeteredRun;
   readonly seconds: readonly SecondRow[];
   /** The preceding load phase; null if there was none. */
   readonly load: LoadRow | null;
+  /** The warm-up by count; null with `--warmup`. */
+  readonly warmUp: WarmUp | null;
   /** Whether the run was interrupted. */
   readonly interrupted: boolean;
 }
@@ -46,8 +51,12 @@ export function formatSummary(row: BenchRow): string {
   const parts = [
     formatSettings(result.settings),
     ...(row.interrupted ? ['interrupted these are the figures until then'] : []),
+    ...warmUpLines(row),
     ...invalidLines(result),
+    ...disturbedLines(result),
     `throughput  ${Math.round(operationsPerSecond)} ops/s (${operations} operations in ${seconds} s)`,
+    ...spreadLines(result),
+    ...cpuLines(result),
     ...rateLines(result),
     `generator   busy ${result.threads.map(({ busy }) => `${Math.round(busy * 100)} %`).join(', ')} of the time`,
     '',
@@ -83,6 +92,36 @@ function mixText({ mix }: WorkloadSettings): string {
 function invalidLines({ invalid }: WorkloadResult): string[] {
   if (invalid.length === 0) return [];
   return [`INVALID     ${invalid.map(({ reason }) => reason).join(', ')}: these are not the figures of the store`];
+}
+
+function warmUpLines({ warmUp }: BenchRow): string[] {
+  if (warmUp === null) return [];
+  const { first, isWarm, operations, seconds } = warmUp;
+  const cpu = first.serverUs === null ? '' : ` and ${formatCpu(first.serverUs)} us of server CPU each`;
+  return [
+    `warm-up     ${operations} operations in ${seconds} s, beginning at ${first.operationsPerSecond} ops/s${cpu}`,
+    ...(isWarm
+      ? []
+      : ['COLD        the warm-up ended before its count or the first flush: run longer, or with more load']),
+  ];
+}
+
+function disturbedLines({ cost: { disturbance } }: MeteredRun): string[] {
+  if (disturbance?.isDisturbed !== true) return [];
+  const percent = (share: number): string => `${Math.round(share * 100)} %`;
+  const others = disturbance.others === null ? '' : `other processes took ${percent(disturbance.others)} and `;
+  return [`DISTURBED   ${others}the hypervisor took ${percent(disturbance.steal)} of this machine's CPU time`];
+}
+
+function spreadLines({ spread }: MeteredRun): string[] {
+  if (spread === null || spread.samples < 2) return [];
+  return [`spread      ${formatSpread(spread)}: ${spread.low} to ${spread.high} ops/s in single seconds`];
+}
+
+function cpuLines({ cost: { generatorUs, serverUs } }: MeteredRun): string[] {
+  if (generatorUs === null) return [];
+  const servers = serverUs === null ? 'unknown' : `${formatCpu(serverUs)} us`;
+  return [`CPU time    per operation: servers ${servers}, generator ${formatCpu(generatorUs)} us`];
 }
 
 function rateLines({ dropped, lateness, settings, waitingMax }: WorkloadResult): string[] {
@@ -136,8 +175,21 @@ function missLine({ byKind, misses }: WorkloadResult): string | null {
 /** The table at the end of a sweep. */
 export function formatSweep(rows: readonly BenchRow[]): string {
   const names = Object.keys(rows[0]?.step ?? {}) as (keyof SweepStep)[];
-  const headings = [...names, 'ops/s', 'p50 us', 'p99 us', 'p99.9 us', 'max us', 'failed', 'unknown', 'valid'];
-  const cells = rows.map(({ result, step }) => {
+  const headings = [
+    ...names,
+    'ops/s',
+    'p50 us',
+    'p99 us',
+    'p99.9 us',
+    'max us',
+    'failed',
+    'unknown',
+    'valid',
+    'spread',
+    'CPU us',
+    'marks',
+  ];
+  const cells = rows.map(({ result, step, warmUp }) => {
     const found = percentilesOf(result.latencies);
     const us = [found?.p50Us, found?.p99Us, found?.p999Us, found?.maxUs];
     return [
@@ -147,6 +199,9 @@ export function formatSweep(rows: readonly BenchRow[]): string {
       String(result.failed),
       String(result.unknown),
       result.invalid.length === 0 ? 'yes' : 'NO',
+      formatSpread(result.spread),
+      formatCpu(result.cost.serverUs),
+      formatMarks(warmUp, result.cost.disturbance),
     ];
   });
   return `${formatTable(headings, cells)}\n`;
@@ -157,7 +212,7 @@ export function benchDocument(rows: readonly BenchRow[], target: BenchTarget, ma
   return { schemaVersion: 1, machine, target, runs: rows.map(runDocument) };
 }
 
-function runDocument({ interrupted, load, result, seconds, step }: BenchRow): object {
+function runDocument({ interrupted, load, result, seconds, step, warmUp }: BenchRow): object {
   const { byKind, latencies, lateness, settings } = result;
   return {
     step,
@@ -168,6 +223,9 @@ function runDocument({ interrupted, load, result, seconds, step }: BenchRow): ob
     elapsedSeconds: result.elapsedMs / 1000,
     operations: result.operations,
     operationsPerSecond: Math.round(result.operationsPerSecond * 10) / 10,
+    spread: result.spread,
+    cost: result.cost,
+    warmUp,
     latency: percentilesOf(latencies),
     latencyByOperation: Object.fromEntries([...byKind].map(([kind, histogram]) => [kind, percentilesOf(histogram)])),
     failed: result.failed,

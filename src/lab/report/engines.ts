@@ -4,10 +4,13 @@ import { ENGINES_AVAILABLE } from '../../config/topology.js';
 import { describeMachine } from '../workload/machine.js';
 import { LoadGenerator } from '../workload/run.js';
 import { mixOfReads, type WorkloadSettings } from '../workload/settings.js';
-import { parseSweep, settingsOf, stepsOf } from '../workload/sweep.js';
+import { settingsOf } from '../workload/sweep.js';
+import { TargetMeter } from '../workload/target-meter.js';
 import { hasLeaders, keyspaceOf, resolveTarget, type Target } from '../workload/targets.js';
+import type { WarmUp } from '../workload/warm-up.js';
 import { QuorumAdmin } from './admin.js';
 import { figuresOf, type Figures } from './figures.js';
+import { repeated, type Repetition } from './repetitions.js';
 import type { EngineRow, EnginesReport, EnginesSettings } from './summary.js';
 
 export interface EnginesRequest {
@@ -21,11 +24,19 @@ export interface EnginesRequest {
   readonly say: (line: string) => void;
 }
 
+interface WarmEngine {
+  readonly engine: string;
+  readonly keyspace: string;
+  readonly warmUp: WarmUp;
+}
+
+/** The shape of the warm-up, because it reaches the count soonest. */
+const PIPELINED = { name: '50 clients x 16 in flight', clients: 50, pipeline: 16 } as const;
 /** The concurrency levels at which every engine is measured. */
 const SHAPES = [
   { name: '1 client', clients: 1, pipeline: 1 },
   { name: '50 clients', clients: 50, pipeline: 1 },
-  { name: '50 clients x 16 in flight', clients: 50, pipeline: 16 },
+  PIPELINED,
 ] as const;
 
 const SHAPE_CHARS = Math.max(...SHAPES.map(({ name }) => name.length));
@@ -38,34 +49,20 @@ export async function compareEngines(request: EnginesRequest): Promise<EnginesRe
   const engines = ENGINES_AVAILABLE.filter((engine) => target.keyspaces.some((keyspace) => keyspace.engine === engine));
   const [, another] = engines;
   if (another === undefined) throw new KvorumError('usage', 'The comparison needs keyspaces of at least two engines');
-  const steps = stepsOf([parseSweep(`engine=${engines.join(',')}`)]);
   const generator = new LoadGenerator(1);
   const rows: EngineRow[] = [];
   try {
-    for (const shape of SHAPES) {
-      const runs = new Map<string, { readonly keyspace: string; readonly figures: Figures[] }>();
-      // Interleave the engines, so that a slow period of the machine affects all alike.
-      for (let round = 0; round < settings.repeat; round++) {
-        for (const step of steps) {
-          const load = settingsOf(step, writeLoad(shape, settings), target);
-          const keyspace = load.keyspace ?? '';
-          const endpoints = await endpointsOf(target, keyspace);
-          const figures = figuresOf([await generator.run(load, endpoints, { signal: request.signal })]);
-          request.signal.throwIfAborted();
-          const engine = String(step.engine);
-          request.say(`${engine.padEnd(9)} ${shape.name.padEnd(SHAPE_CHARS)} ${described(figures)}`);
-          const found = runs.get(engine) ?? { keyspace, figures: [] };
-          found.figures.push(figures);
-          runs.set(engine, found);
-        }
-      }
-      for (const [engine, { figures, keyspace }] of runs) {
-        const { clients, name, pipeline } = shape;
-        const all = figures.map(({ operationsPerSecond }) => operationsPerSecond);
-        const row = { engine, keyspace, shape: name, clients, pipeline, figures: median(figures) };
-        rows.push({ ...row, operationsPerSecondAll: all });
-      }
+    const meter = await TargetMeter.open(target, generator, request.signal);
+    const warmed: WarmEngine[] = [];
+    for (const engine of engines) {
+      request.say(`${engine.padEnd(9)} warming up`);
+      const load = settingsOf({ engine }, writeLoad(PIPELINED, settings), target);
+      const keyspace = load.keyspace ?? '';
+      const warmUp = await meter.warmUp(load, await endpointsOf(target, keyspace), settings.seconds * settings.repeat);
+      request.signal.throwIfAborted();
+      warmed.push({ engine, keyspace, warmUp });
     }
+    for (const shape of SHAPES) rows.push(...(await measureShape(request, target, meter, warmed, shape)));
   } finally {
     await generator.close();
   }
@@ -80,6 +77,30 @@ export async function compareEngines(request: EnginesRequest): Promise<EnginesRe
     settings,
     rows,
   };
+}
+
+/** Interleaves the engines, so that a slow period of the machine affects all alike. */
+async function measureShape(
+  { say, settings, signal }: EnginesRequest,
+  target: Target,
+  meter: TargetMeter,
+  engines: readonly WarmEngine[],
+  shape: (typeof SHAPES)[number],
+): Promise<EngineRow[]> {
+  const measured = engines.map((engine) => ({ ...engine, runs: [] as Repetition[] }));
+  for (let round = 0; round < settings.repeat; round++) {
+    for (const { engine, keyspace, runs } of measured) {
+      const result = await meter.run({ ...writeLoad(shape, settings), keyspace }, await endpointsOf(target, keyspace));
+      signal.throwIfAborted();
+      const figures = figuresOf([result]);
+      say(`${engine.padEnd(9)} ${shape.name.padEnd(SHAPE_CHARS)} ${described(figures)}`);
+      runs.push({ figures, cost: result.cost });
+    }
+  }
+  const { clients, name, pipeline } = shape;
+  return measured.map(({ engine, keyspace, runs, warmUp }) => {
+    return { engine, keyspace, shape: name, clients, pipeline, ...repeated(runs, warmUp) };
+  });
 }
 
 /** A closed loop of writes to uniformly drawn keys. */
@@ -120,15 +141,6 @@ async function endpointsOf({ keyspaces, nodes, tls }: Target, name: string): Pro
   const common = { topology: null, protocol: 'resp', keyspace: name, tls } as const;
   const { endpoints } = await resolveTarget({ ...common, nodes, leaderOnly: leads });
   return endpoints.slice(0, 1);
-}
-
-/** The run with the median throughput, which filters out background load. Valid runs are preferred. */
-export function median(runs: readonly Figures[]): Figures {
-  const valid = runs.filter(({ invalid }) => invalid.length === 0);
-  const sorted = (valid.length > 0 ? valid : runs).toSorted((a, b) => a.operationsPerSecond - b.operationsPerSecond);
-  const middle = sorted[Math.floor(sorted.length / 2)];
-  if (middle === undefined) throw new KvorumError('internal', 'there was no run');
-  return middle;
 }
 
 /** Formats a run's figures for a progress line. */

@@ -10,6 +10,7 @@ import type {
   EnginesReport,
   QuorumReport,
   QuorumRow,
+  Repeated,
   ReplicationReport,
   ReplicationRow,
 } from './summary.js';
@@ -44,7 +45,7 @@ export function quorumPicture(report: QuorumReport): string {
     xLabel: `write quorum W (followers, of ${cluster.followers})`,
     yLabel: isLogarithmic ? 'write latency (ms, logarithmic)' : 'write latency (ms)',
     isLogarithmic,
-    warning: invalid.length === 0 ? null : `NOT VALID at ${named(invalid)}: ${TOO_BUSY}`,
+    warning: invalid.length === 0 ? doubtOf(quorums) : `NOT VALID at ${named(invalid)}: ${TOO_BUSY}`,
     xTicks: quorums.map(({ writeQuorum }) => writeQuorum),
     series: [
       ...curves(quorums, 'concurrent', burst, COLOURS.orange, 'square'),
@@ -207,19 +208,29 @@ function machineText({ commit, cores, cpu, date, memoryGiB, node, system, versio
   return `${made}, ${date.slice(0, 10)}. ${cpu}, ${cores} cores shared with the load, ${memoryGiB} GiB, ${system}, Node ${node.replace(/^v/, '')}${others}.`;
 }
 
+/** The warning for valid figures that were disturbed or cold; null if there are none. */
+function doubtOf(rows: readonly Pick<Repeated, 'cost' | 'warmUp'>[]): string | null {
+  const disturbed = rows.filter(({ cost }) => cost?.disturbance?.isDisturbed === true).length;
+  if (disturbed > 0) return `DISTURBED: other work on the machine slowed ${disturbed} of ${rows.length} measurements`;
+  const cold = rows.filter(({ warmUp }) => warmUp?.isWarm === false).length;
+  return cold === 0 ? null : `COLD: the warm-up was too short for ${cold} of ${rows.length} measurements`;
+}
+
 /** Draws reports/engines.png as SVG. */
 export function enginesPicture(report: EnginesReport): string {
   const { replicas, rows, settings } = report;
   const shapes = [...new Set(rows.map(({ shape }) => shape))];
   const of = (shape: string): EngineRow[] => rows.filter((row) => row.shape === shape);
-  const { repeat, seconds, valueBytes, warmUpSeconds } = settings;
+  const { repeat, seconds, valueBytes } = settings;
   const failed = rows.reduce((sum, { figures }) => sum + lost(figures), 0);
   const quorum = report.writeQuorum === null ? 'W' : `W = ${report.writeQuorum}`;
   return drawBarPanels({
     ...PICTURE,
     title: 'Write throughput and latency by engine',
     subtitle: `${replicas} replicas on one machine, the same load on each keyspace in turn, no injected delays`,
-    warning: rows.some(({ figures }) => figures.invalid.length > 0) ? `NOT VALID where marked: ${TOO_BUSY}` : null,
+    warning: rows.some(({ figures }) => figures.invalid.length > 0)
+      ? `NOT VALID where marked: ${TOO_BUSY}`
+      : doubtOf(rows),
     pair: ['p50', 'p99'],
     rows: [
       shapes.map((shape) => throughputPanel(shape, of(shape))),
@@ -227,7 +238,7 @@ export function enginesPicture(report: EnginesReport): string {
     ],
     caption: [
       `A write is acknowledged after an fsync on a majority (raft), on the leader and ${quorum} of its followers (semisync), or on the receiving replica (causal, lww). All replicas store it eventually.`,
-      `Median of ${repeat} runs of ${seconds} s after ${warmUpSeconds} s of warm-up, interleaved; whiskers span the slowest and the fastest run. Uniform over ${groupThousands(String(settings.keys))} keys, values of ${valueBytes} bytes, over the Redis protocol, clients at one replica (the leader). ${failed === 0 ? 'No write failed.' : `${failed} writes failed.`}`,
+      `Median of ${repeat} runs of ${seconds} s after a warm-up, interleaved; whiskers span the slowest and the fastest run. Uniform over ${groupThousands(String(settings.keys))} keys, values of ${valueBytes} bytes, over the Redis protocol, clients at one replica (the leader). ${failed === 0 ? 'No write failed.' : `${failed} writes failed.`}`,
       machineText(report.machine, report.loadBefore),
     ],
   });
@@ -339,7 +350,9 @@ function sweepPicture({ loadBefore, machine, settings }: ReplicationReport, swee
     ...PICTURE,
     title,
     subtitle,
-    warning: rows.some(({ figures }) => figures.invalid.length > 0) ? `NOT VALID where marked "!": ${TOO_BUSY}` : null,
+    warning: rows.some(({ figures }) => figures.invalid.length > 0)
+      ? `NOT VALID where marked "!": ${TOO_BUSY}`
+      : doubtOf(rows),
     pair: ['', ''],
     rows: panels,
     caption: [

@@ -6,8 +6,10 @@ import { formatAddress } from '../../config/address.js';
 import { systemScheduler } from '../../base/scheduler.js';
 import { describeMachine } from '../workload/machine.js';
 import type { WorkloadResult } from '../workload/merge.js';
+import type { Cost } from '../workload/meter.js';
 import { LoadGenerator } from '../workload/run.js';
-import { mixOfReads, type Endpoint, type WorkloadSettings } from '../workload/settings.js';
+import { mixOfReads, type WorkloadSettings } from '../workload/settings.js';
+import { TargetMeter } from '../workload/target-meter.js';
 import { resolveTarget, type Target } from '../workload/targets.js';
 import { QuorumAdmin } from './admin.js';
 import { orderStatistic, type DelayRange, type OrderStatistic } from './expected.js';
@@ -48,6 +50,9 @@ const LATE =
 const PARITY_WAIT_MS = 15_000;
 const PARITY_POLL_MS = 100;
 
+/** Enough requests in flight to reach the count of a warm-up over delayed links. */
+const WARM_UP_SHAPE = { clients: 50, pipeline: 16 } as const;
+
 /**
  * The interval that keeps sequential writes independent. A write occupies the slowest link twice, with the entry and
  * with its commit notification, and links are FIFO, so a delayed message blocks later ones (rule Q7).
@@ -63,6 +68,7 @@ export class QuorumSweep {
   readonly #target: Target;
   readonly #keyspace: string;
   readonly #generator: LoadGenerator;
+  readonly #meter: Promise<TargetMeter>;
   readonly #admin: QuorumAdmin;
 
   private constructor(request: QuorumRequest, target: Target, keyspace: string, leader: string) {
@@ -70,6 +76,7 @@ export class QuorumSweep {
     this.#target = target;
     this.#keyspace = keyspace;
     this.#generator = new LoadGenerator(1);
+    this.#meter = TargetMeter.open(target, this.#generator, request.signal);
     this.#admin = new QuorumAdmin(leader, keyspace, request.tls);
   }
 
@@ -129,15 +136,21 @@ export class QuorumSweep {
     };
   }
 
-  /** Runs unmeasured bursts, so that JIT compilation does not distort the first write quorum's figures. */
+  /** Warms the cluster up, so that JIT compilation does not distort the first write quorum's figures. */
   async warmUp(): Promise<void> {
-    await this.#concurrent();
+    const { say, settings, signal } = this.#request;
+    const measuredSeconds = (settings.sequentialWrites * settings.spacingMs) / 1000;
+    const load = this.#settings(WARM_UP_SHAPE);
+    const { isWarm, operations } = await (await this.#meter).warmUp(load, this.#target.endpoints, measuredSeconds);
+    signal.throwIfAborted();
+    say(`warm-up of ${operations} writes${isWarm ? '' : ', ended by its time limit'}`);
+    await this.#parity(); // Followers beyond the write quorum have fallen behind.
   }
 
   /** Measures only sequential writes at `writeQuorum`, and leaves that quorum in force. */
   async sequentialAt(writeQuorum: number): Promise<Figures> {
     await this.#admin.setWriteQuorum(writeQuorum);
-    const figures = await this.#sequential();
+    const { figures } = await this.#sequential();
     this.#request.say(`W=${writeQuorum}  no delays    ${described(figures)}`);
     return figures;
   }
@@ -155,7 +168,7 @@ export class QuorumSweep {
     await this.#admin.setWriteQuorum(writeQuorum);
     const concurrent = figuresOf(await this.#concurrent());
     say(`W=${writeQuorum}  concurrent   ${described(concurrent)}`);
-    const sequential = await this.#sequential();
+    const { cost, figures: sequential } = await this.#sequential();
     say(`W=${writeQuorum}  sequential   ${described(sequential)}`);
     const parity = await this.#parity();
     const away = parity.followers.filter(({ inSync }) => !inSync).map(({ id, mismatches }) => `${id} (${mismatches})`);
@@ -169,6 +182,7 @@ export class QuorumSweep {
       expectedP50Ms: expected === null ? null : rounded(expected.medianMs, 3),
       concurrent,
       sequential,
+      cost,
       undelayed,
       deviation: expected === null ? null : deviationOf(sequential, expected, undelayed),
       parity,
@@ -177,30 +191,35 @@ export class QuorumSweep {
 
   /** Measures bursts of concurrent writes on an idle cluster. The first burst is a discarded warm-up. */
   async #concurrent(): Promise<WorkloadResult[]> {
-    const { concurrentWrites, rounds, spacingMs } = this.#request.settings;
+    const { settings, signal } = this.#request;
+    const { concurrentWrites, rounds, spacingMs } = settings;
     const results: WorkloadResult[] = [];
     for (let round = 0; round <= rounds; round++) {
       await pause(spacingMs);
       const changes = { clients: concurrentWrites, operations: concurrentWrites, seed: round + 1 };
-      const result = await this.#generate(changes);
+      // Unmetered, because the meter's own connections would delay so short a burst.
+      const result = await this.#generator.run(this.#settings(changes), this.#target.endpoints, { signal });
+      signal.throwIfAborted();
       if (round > 0) results.push(result);
     }
     return results;
   }
 
   /** Measures single writes at a steady rate, slow enough for each to find the links empty. */
-  async #sequential(): Promise<Figures> {
+  async #sequential(): Promise<{ readonly figures: Figures; readonly cost: Cost }> {
     const { sequentialWrites, spacingMs, warmUpSeconds } = this.#request.settings;
     const changes = { clients: 1, operations: sequentialWrites, rate: 1000 / spacingMs, warmUpSeconds };
-    const result = await this.#generate(changes);
+    const result = await (await this.#meter).run(this.#settings(changes), this.#target.endpoints);
+    this.#request.signal.throwIfAborted();
     const figures = figuresOf([result]);
     const lateMs = result.lateness.count === 0 ? 0 : result.lateness.percentile(LATE_PERCENTILE) / 1e6;
-    return lateMs <= LATE_MS_MAX ? figures : { ...figures, invalid: [...figures.invalid, LATE] };
+    const invalid = lateMs <= LATE_MS_MAX ? figures.invalid : [...figures.invalid, LATE];
+    return { figures: { ...figures, invalid }, cost: result.cost };
   }
 
-  async #generate(changes: Partial<WorkloadSettings>): Promise<WorkloadResult> {
-    const { settings, signal } = this.#request;
-    const base: WorkloadSettings = {
+  #settings(changes: Partial<WorkloadSettings>): WorkloadSettings {
+    const { settings } = this.#request;
+    return {
       driver: settings.protocol,
       keyspace: this.#keyspace,
       clients: 1,
@@ -217,11 +236,8 @@ export class QuorumSweep {
       operations: 1,
       timeoutMs: 10_000,
       waitReplicas: 0,
+      ...changes,
     };
-    const endpoints: readonly Endpoint[] = this.#target.endpoints;
-    const result = await this.#generator.run({ ...base, ...changes }, endpoints, { signal });
-    signal.throwIfAborted();
-    return result;
   }
 
   /** Polls until all followers match the leader, or until lag can no longer explain the difference. */

@@ -2,11 +2,15 @@ import { assertDefined } from '../../base/assert.js';
 import { ENGINES_AVAILABLE } from '../../config/topology.js';
 import { describeMachine } from '../workload/machine.js';
 import { LoadGenerator } from '../workload/run.js';
+import type { Endpoint, WorkloadSettings } from '../workload/settings.js';
+import { TargetMeter } from '../workload/target-meter.js';
 import { hasLeaders, keyspaceOf, resolveTarget } from '../workload/targets.js';
+import type { WarmUp } from '../workload/warm-up.js';
 import { sentPeerBytes, spawnTopology } from './cluster.js';
-import { described, median, writeLoad } from './engines.js';
-import { figuresOf, rounded, type Figures } from './figures.js';
+import { described, writeLoad } from './engines.js';
+import { figuresOf, rounded } from './figures.js';
 import { LagProbe } from './lag-probe.js';
+import { repeated, type Repetition } from './repetitions.js';
 import type { ReplicationReport, ReplicationRow, ReplicationSettings } from './summary.js';
 
 export interface ReplicationRequest {
@@ -21,6 +25,7 @@ export interface ReplicationRequest {
 /** The point that both sweeps share: each varies one of its two coordinates. */
 export const BASELINE = { replicas: 3, valueBytes: 256 } as const;
 
+const ASKED = { topology: null, protocol: 'resp', leaderOnly: false } as const;
 const CLIENTS = 50;
 const PIPELINE_MAX = 16;
 const KEYS_MAX = 10_000;
@@ -30,8 +35,7 @@ const IN_FLIGHT_BYTES = 1024 * 1024;
 const DATA_BYTES = 16 * 1024 * 1024;
 
 /** The result of one run of one engine. */
-interface Run {
-  readonly figures: Figures;
+interface Run extends Repetition {
   readonly lagsMs: readonly number[];
   readonly peerBytes: number;
 }
@@ -49,8 +53,9 @@ export async function measureReplication(request: ReplicationRequest): Promise<R
         ...(settings.replicas.includes(replicas) ? [BASELINE.valueBytes] : []),
         ...(replicas === BASELINE.replicas ? settings.valueBytes : []),
       ]);
-      const measure = new ClusterMeasurement(request, cluster.nodes, generator);
-      await measure.warmUp();
+      const target = await resolveTarget({ ...ASKED, nodes: cluster.nodes, keyspace: null });
+      const meter = await TargetMeter.open(target, generator, request.signal);
+      const measure = new ClusterMeasurement(request, cluster.nodes, meter);
       for (const valueBytes of sizes) rows.push(...(await measure.rows(valueBytes)));
     }
   } finally {
@@ -88,25 +93,24 @@ function keyspaceFor(engine: string): string {
 class ClusterMeasurement {
   readonly #request: ReplicationRequest;
   readonly #nodes: readonly string[];
-  readonly #generator: LoadGenerator;
+  readonly #meter: TargetMeter;
+  readonly #warmUps = new Map<string, WarmUp>();
 
-  constructor(request: ReplicationRequest, nodes: readonly string[], generator: LoadGenerator) {
+  constructor(request: ReplicationRequest, nodes: readonly string[], meter: TargetMeter) {
     this.#request = request;
     this.#nodes = nodes;
-    this.#generator = generator;
-  }
-
-  /** Runs unmeasured load while V8 compiles the code, which every replica does for itself. */
-  async warmUp(): Promise<void> {
-    const seconds = this.#request.settings.warmUpSeconds * this.#nodes.length;
-    for (const engine of ENGINES_AVAILABLE) await this.#run(engine, BASELINE.valueBytes, seconds);
+    this.#meter = meter;
   }
 
   /** Interleaves the engines, so that a slow period of the machine affects all alike. */
   async rows(valueBytes: number): Promise<ReplicationRow[]> {
     const { say, settings } = this.#request;
     const replicas = this.#nodes.length;
-    const runs = ENGINES_AVAILABLE.map((engine) => ({ engine, all: [] as Run[] }));
+    const runs: { readonly engine: string; readonly warmUp: WarmUp; readonly all: Run[] }[] = [];
+    for (const engine of ENGINES_AVAILABLE) {
+      runs.push({ engine, warmUp: await this.#warmUp(engine), all: [] });
+      await this.#run(engine, valueBytes, settings.warmUpSeconds);
+    }
     for (let round = 0; round < settings.repeat; round++) {
       for (const { all, engine } of runs) {
         const run = await this.#run(engine, valueBytes, settings.seconds);
@@ -114,46 +118,61 @@ class ClusterMeasurement {
         all.push(run);
       }
     }
-    return runs.map(({ all, engine }) => ({ engine, replicas, valueBytes, ...summaryOf(all) }));
+    return runs.map(({ all, engine, warmUp }) => ({ engine, replicas, valueBytes, ...summaryOf(all, warmUp) }));
+  }
+
+  /** Warms an engine up once, with the baseline's values: large ones would take minutes to reach the count. */
+  async #warmUp(engine: string): Promise<WarmUp> {
+    const known = this.#warmUps.get(engine);
+    if (known !== undefined) return known;
+    const { say, settings, signal } = this.#request;
+    say(`${engine.padEnd(9)} warming up`);
+    const keyspace = keyspaceFor(engine);
+    const load = loadOf(keyspace, BASELINE.valueBytes, settings.seconds);
+    const { endpoints } = await this.#writerOf(keyspace);
+    const warmUp = await this.#meter.warmUp(load, endpoints, settings.seconds * settings.repeat);
+    signal.throwIfAborted();
+    this.#warmUps.set(engine, warmUp);
+    return warmUp;
+  }
+
+  /** The replica that takes the writes: the leader, or the first replica of a leaderless keyspace. */
+  async #writerOf(keyspace: string): Promise<{ readonly node: string; readonly endpoints: readonly Endpoint[] }> {
+    const { endpoints, keyspaces, nodes } = await resolveTarget({ ...ASKED, nodes: this.#nodes, keyspace });
+    const found = keyspaceOf(keyspaces, keyspace);
+    const leader = hasLeaders(found) ? endpoints.findIndex(({ name }) => name === found.leader) : 0;
+    const at = Math.max(0, leader);
+    return { node: assertDefined(nodes[at], 'every endpoint is a replica'), endpoints: endpoints.slice(at, at + 1) };
   }
 
   async #run(engine: string, valueBytes: number, seconds: number): Promise<Run> {
-    const { signal } = this.#request;
     const nodes = this.#nodes;
     const keyspace = keyspaceFor(engine);
-    const asked = { topology: null, protocol: 'resp', keyspace, leaderOnly: false } as const;
-    const target = await resolveTarget({ ...asked, nodes });
-    const found = keyspaceOf(target.keyspaces, keyspace);
-    const at = hasLeaders(found)
-      ? Math.max(
-          0,
-          target.endpoints.findIndex(({ name }) => name === found.leader),
-        )
-      : 0;
-    const writer = assertDefined(target.nodes[at], 'every endpoint is a replica');
+    const { endpoints, node: writer } = await this.#writerOf(keyspace);
     using probe = new LagProbe(
       writer,
       nodes.filter((node) => node !== writer),
       keyspace,
     );
-    const shape = { clients: CLIENTS, pipeline: within(IN_FLIGHT_BYTES / CLIENTS / valueBytes, PIPELINE_MAX) };
-    const keys = within(DATA_BYTES / valueBytes, KEYS_MAX);
-    const settings = {
-      ...writeLoad(shape, { keys, protocol: 'resp', seconds, valueBytes, warmUpSeconds: 0 }),
-      keyspace,
-    };
     const bytesBefore = await sentPeerBytes(nodes);
-    const load = this.#generator.run(settings, target.endpoints.slice(at, at + 1), { signal });
+    const load = this.#meter.run(loadOf(keyspace, valueBytes, seconds), endpoints);
     const invalid: string[] = [];
     const lagsMs = await probe.sampleDuring(load).catch((error: unknown) => {
       invalid.push(`the lag could not be measured: ${(error as Error).message}`);
       return [];
     });
-    const figures = figuresOf([await load]);
-    signal.throwIfAborted();
+    const result = await load;
+    const figures = figuresOf([result]);
+    this.#request.signal.throwIfAborted();
     const peerBytes = (await sentPeerBytes(nodes)) - bytesBefore;
-    return { figures: { ...figures, invalid: [...figures.invalid, ...invalid] }, lagsMs, peerBytes };
+    return { figures: { ...figures, invalid: [...figures.invalid, ...invalid] }, cost: result.cost, lagsMs, peerBytes };
   }
+}
+
+function loadOf(keyspace: string, valueBytes: number, seconds: number): WorkloadSettings {
+  const shape = { clients: CLIENTS, pipeline: within(IN_FLIGHT_BYTES / CLIENTS / valueBytes, PIPELINE_MAX) };
+  const keys = within(DATA_BYTES / valueBytes, KEYS_MAX);
+  return { ...writeLoad(shape, { keys, protocol: 'resp', seconds, valueBytes, warmUpSeconds: 0 }), keyspace };
 }
 
 /** Rounds down to a whole number from 1 to `max`. */
@@ -161,14 +180,13 @@ function within(value: number, max: number): number {
   return Math.max(1, Math.min(max, Math.floor(value)));
 }
 
-function summaryOf(runs: readonly Run[]): Omit<ReplicationRow, 'engine' | 'replicas' | 'valueBytes'> {
+function summaryOf(runs: readonly Run[], warmUp: WarmUp): Omit<ReplicationRow, 'engine' | 'replicas' | 'valueBytes'> {
   const lags = runs.flatMap(({ lagsMs }) => lagsMs).toSorted((one, other) => one - other);
   const [p50Ms, maxMs] = [lags[lags.length >> 1], lags.at(-1)];
   const writes = runs.reduce((sum, { figures }) => sum + figures.count, 0);
   const peerBytes = runs.reduce((sum, run) => sum + run.peerBytes, 0);
   return {
-    figures: median(runs.map(({ figures }) => figures)),
-    operationsPerSecondAll: runs.map(({ figures }) => figures.operationsPerSecond),
+    ...repeated(runs, warmUp),
     lag:
       p50Ms === undefined || maxMs === undefined
         ? null

@@ -1,4 +1,7 @@
 import type { Machine } from '../workload/machine.js';
+import type { Cost } from '../workload/meter.js';
+import type { Spread } from '../workload/spread.js';
+import type { WarmUp } from '../workload/warm-up.js';
 import type { DelayRange } from './expected.js';
 import type { Figures } from './figures.js';
 
@@ -59,6 +62,8 @@ export interface QuorumRow {
   readonly expectedP50Ms: number | null;
   readonly concurrent: Figures;
   readonly sequential: Figures;
+  /** The cost of the sequential writes, between which the replicas idle. Absent in summaries before 0.4. */
+  readonly cost?: Cost;
   /** The sequential writes on a cluster without delays, which measure the store's own overhead. */
   readonly undelayed: Figures | null;
   readonly deviation: Deviation | null;
@@ -116,6 +121,7 @@ export interface EnginesReport {
 
 export interface EnginesSettings {
   readonly seconds: number;
+  /** The unmeasured beginning of each run. */
   readonly warmUpSeconds: number;
   readonly repeat: number;
   readonly valueBytes: number;
@@ -123,16 +129,25 @@ export interface EnginesSettings {
   readonly protocol: 'resp';
 }
 
-export interface EngineRow {
+/** The repetitions of one load. Summaries of versions before 0.4 lack the optional fields. */
+export interface Repeated {
+  /** The figures of the repetition with the median throughput. */
+  readonly figures: Figures;
+  /** The throughput of every repetition. */
+  readonly operationsPerSecondAll: readonly number[];
+  readonly spread?: Spread | null;
+  /** The cost of the repetition that `figures` describes. */
+  readonly cost?: Cost;
+  /** The warm-up of the engine on this cluster. Its first run is the cold start. */
+  readonly warmUp?: WarmUp;
+}
+
+export interface EngineRow extends Repeated {
   readonly engine: string;
   readonly keyspace: string;
   readonly shape: string;
   readonly clients: number;
   readonly pipeline: number;
-  /** The figures of the repetition with the median throughput. */
-  readonly figures: Figures;
-  /** The throughput of every repetition. */
-  readonly operationsPerSecondAll: readonly number[];
 }
 
 export interface ReplicationReport {
@@ -145,7 +160,7 @@ export interface ReplicationReport {
 
 export interface ReplicationSettings {
   readonly seconds: number;
-  /** The warm-up of each engine, per replica of the cluster. */
+  /** The unmeasured load of each engine before the runs at a value size. */
   readonly warmUpSeconds: number;
   readonly repeat: number;
   /** The cluster sizes, measured with values of 256 bytes. */
@@ -154,14 +169,10 @@ export interface ReplicationSettings {
   readonly valueBytes: readonly number[];
 }
 
-export interface ReplicationRow {
+export interface ReplicationRow extends Repeated {
   readonly engine: string;
   readonly replicas: number;
   readonly valueBytes: number;
-  /** The figures of the repetition with the median throughput. */
-  readonly figures: Figures;
-  /** The throughput of every repetition. */
-  readonly operationsPerSecondAll: readonly number[];
   /** The time from an acknowledgement until the slowest replica shows the write; null with one replica. */
   readonly lag: { readonly samples: number; readonly p50Ms: number; readonly maxMs: number } | null;
   /** The bytes that all replicas sent to each other, per successful write; null if no write succeeded. */

@@ -21,7 +21,7 @@ export interface GeneratorJob {
   readonly endpoints: readonly Endpoint[];
   readonly thread: number;
   readonly counter: SharedArrayBuffer;
-  /** The port on which the thread sends SecondReports and receives `stop`. */
+  /** The port on which the thread sends `begin` and its SecondReports, and receives `stop`. */
   readonly port: MessagePort;
 }
 
@@ -71,7 +71,10 @@ async function generate(job: GeneratorJob): Promise<ThreadResult> {
     clock: systemClock,
     scheduler: systemScheduler,
     waker: waker ?? NEVER,
-    onBegin: () => meter.begin(),
+    onBegin: () => {
+      meter.begin();
+      port.postMessage('begin');
+    },
     onEnd: () => meter.end(),
     onSecond: (second: SecondReport) => port.postMessage(second),
   });

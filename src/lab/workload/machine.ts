@@ -35,7 +35,7 @@ export function describeMachine(): Machine {
 }
 
 /** The git commit of `folder`; null unless it is in a checkout of Kvorum itself. */
-function commitOf(folder: string): string | null {
+export function commitOf(folder: string): string | null {
   try {
     const root = git(folder, 'rev-parse', '--show-toplevel');
     const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { name?: unknown };

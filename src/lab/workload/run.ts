@@ -9,6 +9,8 @@ import type { SecondReport } from './recorder.js';
 import type { Endpoint, WorkloadSettings } from './settings.js';
 
 export interface RunHooks {
+  /** Called when the first thread has connected and ended its warm-up. */
+  readonly onBegin?: () => void;
   readonly onSecond?: (second: MergedSecond) => void;
   /** Aborts the current phase. Results measured so far are kept. */
   readonly signal?: AbortSignal;
@@ -48,7 +50,7 @@ export class LoadGenerator {
     phase: GeneratorJob['phase'],
     asked: WorkloadSettings,
     endpoints: readonly Endpoint[],
-    { onSecond = () => undefined, signal }: RunHooks,
+    { onBegin, onSecond = () => undefined, signal }: RunHooks,
   ): Promise<WorkloadResult> {
     // A thread without a client would have nothing to do.
     const settings = { ...asked, threads: Math.min(this.#threads, asked.clients) };
@@ -62,7 +64,10 @@ export class LoadGenerator {
     const jobs = Array.from({ length: settings.threads }, (_, thread) => {
       const { port1: here, port2: there } = new MessageChannel();
       ports.push(here);
-      here.on('message', (report: SecondReport) => seconds.add(thread, report));
+      here.on('message', (report: SecondReport | 'begin') => {
+        if (report !== 'begin') seconds.add(thread, report);
+        else if (thread === 0) onBegin?.();
+      });
       closed.push(new Promise((resolve) => here.once('close', resolve)));
       const job = { phase, settings, endpoints, thread, counter: shared, port: there };
       return this.#pool.run(job, { name: 'runGenerator', transferList: [there] });

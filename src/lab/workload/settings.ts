@@ -19,7 +19,7 @@ export interface WorkloadSettings {
   readonly keys: number;
   readonly valueBytes: ByteRange;
   readonly seed: number;
-  /** The length of the unmeasured warm-up. */
+  /** The unmeasured beginning of the run, on the connections that are then measured. */
   readonly warmUpSeconds: number;
   /** The length of the measurement; null to run until `operations` are done. */
   readonly seconds: number | null;
@@ -95,6 +95,10 @@ export type MixName = keyof typeof YCSB_MIXES;
 /** A mix of only reads and updates. */
 export function mixOfReads(readRatio: number): Mix {
   return { ...NOTHING, read: readRatio, update: 1 - readRatio };
+}
+
+export function hasWrites({ insert, readModifyWrite, update }: Mix): boolean {
+  return update + insert + readModifyWrite > 0;
 }
 
 /** The share of `total` for `thread`. The first threads take the remainder. */

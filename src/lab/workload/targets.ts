@@ -34,6 +34,8 @@ export interface Target {
   readonly endpoints: readonly Endpoint[];
   /** The HTTP addresses of the replicas that responded; empty if the server is not Kvorum. */
   readonly nodes: readonly string[];
+  /** The Redis addresses of all servers of the cluster, under load or not. */
+  readonly servers: readonly Endpoint[];
   /** The keyspaces in the order of their Redis database numbers; empty if the server is not Kvorum. */
   readonly keyspaces: readonly TargetKeyspace[];
   /** The server's version; null if it is not Kvorum. */
@@ -93,7 +95,9 @@ export async function resolveTarget(request: TargetRequest): Promise<Target> {
   const found = chosen(endpoints, keyspace, request, first.status, leads);
   // If HTTP uses TLS, assume that the Redis protocol does too.
   const secure = first.node.startsWith('https:');
-  return { ...target, endpoints: secure ? found.map((endpoint) => ({ ...endpoint, tls: tls ?? {} })) : found };
+  const secured = (endpoint: Endpoint): Endpoint => (secure ? { ...endpoint, tls: tls ?? {} } : endpoint);
+  const servers = first.status.replicas.flatMap(redisEndpointOf);
+  return { ...target, endpoints: found.map(secured), servers: servers.map(secured) };
 }
 
 function redisTarget({ leaderOnly, nodes, protocol }: TargetRequest, plain: readonly string[]): Target {
@@ -108,7 +112,16 @@ function redisTarget({ leaderOnly, nodes, protocol }: TargetRequest, plain: read
     const port = url.port === '' ? REDIS_PORT : Number(url.port);
     return { host: withoutBrackets(url.hostname), port, name: `${url.hostname}:${port}` };
   });
-  return { endpoints, nodes: [], keyspaces: [], version: null, cluster: null, warnings: [], tls: null };
+  return {
+    endpoints,
+    servers: endpoints,
+    nodes: [],
+    keyspaces: [],
+    version: null,
+    cluster: null,
+    warnings: [],
+    tls: null,
+  };
 }
 
 function withScheme(node: string, scheme: string): string {
@@ -213,7 +226,10 @@ function endpointOf(protocol: 'resp' | 'http', node: string, { id, replicas }: S
     return [
       { host: withoutBrackets(hostname), port: Number(port || (node.startsWith('https:') ? 443 : 80)), name: id },
     ];
-  const redis = replicas.find((replica) => replica.id === id)?.redis ?? null;
+  return replicas.filter((replica) => replica.id === id).flatMap(redisEndpointOf);
+}
+
+function redisEndpointOf({ id, redis }: Status['replicas'][number]): Endpoint[] {
   if (redis === null) return [];
   const [, host = '', redisPort = ''] = /^(.*):(\d+)$/.exec(redis) ?? [];
   return [{ host: withoutBrackets(host), port: Number(redisPort), name: id }];

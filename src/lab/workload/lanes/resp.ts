@@ -39,12 +39,7 @@ export class RespProtocol implements Protocol {
 
   constructor({ credentials = {}, keyspace, waitReplicas }: RespOptions, values: Values) {
     this.#values = values;
-    const { password, token, user = 'default' } = credentials;
-    const secret = token ?? password;
-    const first = [
-      ...(secret === undefined ? [] : [request('AUTH', user, secret)]),
-      ...(keyspace === null ? [] : [request('SELECT', keyspace)]),
-    ];
+    const first = [...authRequests(credentials), ...(keyspace === null ? [] : [request('SELECT', keyspace)])];
     this.greeting = first.length === 0 ? null : Buffer.concat(first);
     this.greetingAnswers = first.length;
     this.confirmation = waitReplicas === 0 ? null : request('WAIT', String(waitReplicas), '0');
@@ -68,7 +63,13 @@ export class RespProtocol implements Protocol {
   }
 }
 
-function request(...words: readonly string[]): Buffer {
+/** The AUTH request for these credentials; none without a secret. */
+export function authRequests({ password, token, user = 'default' }: Credentials): Buffer[] {
+  const secret = token ?? password;
+  return secret === undefined ? [] : [request('AUTH', user, secret)];
+}
+
+export function request(...words: readonly string[]): Buffer {
   const parts = words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`);
   return Buffer.from(`*${words.length}\r\n${parts.join('')}`);
 }

@@ -95,10 +95,7 @@ export class SocketLane implements Lane {
       const socket: Socket = connect({ host, port, noDelay: true, onread });
       return socket;
     }
-    const names = isIP(host) === 0 ? { servername: host } : {};
-    // Structured cloning turns Buffers into Uint8Arrays, and the types of Node.js 20 require Buffers.
-    const pem = Object.fromEntries(Object.entries(tls).map(([name, text]) => [name, Buffer.from(text as string)]));
-    const secured = connectTls({ host, port, ...names, ...pem });
+    const secured = connectSecurely(host, port, tls);
     secured.setNoDelay(true);
     secured.on('data', (chunk: Buffer) => this.#onData(secured, chunk, chunk.length));
     return secured;
@@ -220,4 +217,11 @@ export class SocketLane implements Lane {
       ? { code: LaneCode.CONNECTION_LOST, message: `${where}: ${reason}`, unknown: true }
       : { code: LaneCode.CANNOT_CONNECT, message: `${where} cannot be reached: ${reason}`, unknown: false };
   }
+}
+
+export function connectSecurely(host: string, port: number, tls: NonNullable<Endpoint['tls']>): Socket {
+  const names = isIP(host) === 0 ? { servername: host } : {};
+  // Structured cloning turns Buffers into Uint8Arrays, and the types of Node.js 20 require Buffers.
+  const pem = Object.fromEntries(Object.entries(tls).map(([name, text]) => [name, Buffer.from(text as string)]));
+  return connectTls({ host, port, ...names, ...pem });
 }

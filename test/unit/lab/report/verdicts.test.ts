@@ -1,5 +1,6 @@
 import t from 'tap';
-import { failWhenInvalid, formatReport } from '../../../../src/cli/commands/report.js';
+import { failWhenInvalid } from '../../../../src/cli/commands/report.js';
+import { formatReport } from '../../../../src/cli/output/report-tables.js';
 import { deviationOf } from '../../../../src/lab/report/quorum.js';
 import type { QuorumRow, Summary } from '../../../../src/lab/report/summary.js';
 import { withinFivePercent } from '../../../../src/lab/report/verdicts.js';
@@ -35,5 +36,5 @@ t.test('invalid figures of the replication part fail the run that measured them'
   const summary = { schemaVersion: 1, quorum: null, engines: null, replication: replicationReport(['busy']) } as const;
   t.throws(() => failWhenInvalid(summary, ['replication']), { code: 'check_failed' });
   t.doesNotThrow(() => failWhenInvalid(summary, ['quorum']));
-  t.match(formatReport(summary), /^raft +7 +256 +27298 +31\.50 +300\.00 +1686 +0 +NO$/m);
+  t.match(formatReport(summary), /^raft +7 +256 +27298 +31\.50 +300\.00 +1686 +0 +NO( +-){4}$/m);
 });

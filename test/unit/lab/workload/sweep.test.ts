@@ -14,6 +14,7 @@ import { settings } from './settings.js';
 
 const target: Target = {
   endpoints: [{ host: '127.0.0.1', port: 1, name: 'n1' }],
+  servers: [],
   nodes: [],
   keyspaces: [
     { name: 'default', engine: 'raft', leader: 'n1', partitions: 1 },

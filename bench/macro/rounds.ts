@@ -1,0 +1,120 @@
+// The method that all comparisons share: a warm-up by count, then rounds in which the contenders take turns.
+// Options: `[--rounds 5] [--seconds 3]` of each figure, and `[--warmup 60]`, the limit of a warm-up in seconds.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { meter, meterRun, type Metered, type MeteredRun, type Sample } from '../../src/lab/workload/meter.js';
+import type { LoadGenerator } from '../../src/lab/workload/run.js';
+import { hasWrites, type Endpoint, type WorkloadSettings } from '../../src/lab/workload/settings.js';
+import { WARM_UP_STEP_SECONDS, warmUp } from '../../src/lab/workload/warm-up.js';
+import { numberArgument } from './engine-load.js';
+import { processClock, processorUs } from './processes.js';
+import type { Series } from './series.js';
+
+export const ROUNDS = numberArgument('rounds', 5);
+export const SECONDS = numberArgument('seconds', 3);
+const WARM_UP_LIMIT_SECONDS = numberArgument('warmup', 60);
+/** Servers count as quiet once they use at most `usMax` of CPU time within `pollMs`. */
+const QUIET = { pollMs: 100, usMax: 30_000, pollsMax: 30 } as const;
+
+/** The processes of a system under load. */
+export interface Servers {
+  readonly pids: readonly number[];
+  /** Absent for a system whose code does not depend on a flush. */
+  readonly hasFlushed?: (() => Promise<boolean>) | undefined;
+  /** The count of a warm-up, if it is not the usual one. */
+  readonly warmUpOperations?: number | undefined;
+}
+
+/** One load on one system. */
+export interface Contender<T extends Sample> extends Servers {
+  readonly name: string;
+  readonly run: (seconds: number) => Promise<Metered<T>>;
+}
+
+/** Each run has a seed of its own. A repeated sequence would touch fewer keys than the load names. */
+let seed = 0;
+
+/** A load of the generator. The endpoints are resolved for each run, because leaders move. */
+export function generated(
+  name: string,
+  generator: LoadGenerator,
+  { hasFlushed, ...servers }: Servers,
+  settings: WorkloadSettings,
+  endpoints: () => Promise<readonly Endpoint[]>,
+): Contender<MeteredRun> {
+  const run = async (seconds: number): Promise<MeteredRun> => {
+    const load = { ...settings, seconds, warmUpSeconds: 0, seed: ++seed };
+    const result = await meterRun(processClock(servers.pids), generator, load, await endpoints());
+    if (result.errors[0] !== undefined) process.stderr.write(`${name}: ${result.errors[0].example}\n`);
+    return result;
+  };
+  return { ...servers, name, run, hasFlushed: hasWrites(settings.mix) ? hasFlushed : undefined };
+}
+
+/** A load of this process: `lanes` loops that each repeat `call`, which counts as `operationsPerCall`. */
+export function looped(
+  name: string,
+  servers: Servers,
+  { lanes, operationsPerCall = 1 }: { readonly lanes: number; readonly operationsPerCall?: number },
+  call: (lane: number) => Promise<unknown>,
+): Contender<Sample> {
+  const load = async (seconds: number): Promise<Sample> => {
+    const startMs = performance.now();
+    let operations = 0;
+    const repeat = async (_: unknown, lane: number): Promise<void> => {
+      for (; performance.now() - startMs < 1000 * seconds; operations += operationsPerCall) await call(lane);
+    };
+    await Promise.all(Array.from({ length: lanes }, repeat));
+    return { operations, operationsPerSecond: (1000 * operations) / (performance.now() - startMs) };
+  };
+  return { ...servers, name, run: (seconds) => meter(processClock(servers.pids), () => load(seconds)) };
+}
+
+/** Warms up one contender after the other, and returns the names of those that stayed cold. */
+export async function warm(contenders: readonly Contender<Sample>[]): Promise<string[]> {
+  const cold: string[] = [];
+  for (const { hasFlushed, name, pids, run, warmUpOperations: operations } of contenders) {
+    const done = await warmUp({ step: run, hasFlushed, operations, limitSeconds: WARM_UP_LIMIT_SECONDS });
+    process.stderr.write(
+      `  ${name}: warm-up of ${done.operations} in ${done.seconds} s${done.isWarm ? '' : ', COLD'}\n`,
+    );
+    if (!done.isWarm) cold.push(name);
+    await quiet(pids);
+  }
+  return cold;
+}
+
+/** The contenders in the order of a round. It reverses each time, so that a drift of the machine favours none. */
+export function inTurn<T>(contenders: readonly T[], round: number): readonly T[] {
+  return round % 2 === 0 ? contenders : contenders.toReversed();
+}
+
+/** Measures warm contenders in turns. A short round before is discarded, because each concurrency takes paths of its own. */
+export async function alternate<T extends Sample>(
+  contenders: readonly Contender<T>[],
+  cold: readonly string[],
+  seconds = SECONDS,
+): Promise<Series<T>[]> {
+  const all = contenders.map((contender) => ({ contender, samples: [] as Metered<T>[] }));
+  for (let round = -1; round < ROUNDS; round++) {
+    for (const { contender, samples } of inTurn(all, round)) {
+      const sample = await contender.run(round < 0 ? Math.min(seconds, WARM_UP_STEP_SECONDS) : seconds);
+      await quiet(contender.pids);
+      if (round >= 0) samples.push(sample);
+    }
+  }
+  return all.map(({ contender: { name }, samples }) => {
+    process.stderr.write(`  ${name}: ${samples.map((each) => Math.round(each.operationsPerSecond)).join(' ')}\n`);
+    return { name, samples, isCold: cold.includes(name) };
+  });
+}
+
+/** Waits for the flushes and merges that a run left behind, which would slow the next contender. */
+async function quiet(pids: readonly number[]): Promise<void> {
+  const totalUs = (): number => pids.reduce((sum, pid) => sum + processorUs(pid), 0);
+  for (let poll = 0; poll < QUIET.pollsMax; poll++) {
+    const beforeUs = totalUs();
+    await sleep(QUIET.pollMs);
+    if (totalUs() - beforeUs <= QUIET.usMax) return;
+  }
+}
