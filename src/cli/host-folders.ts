@@ -5,6 +5,7 @@ import { isMap, isSeq, parseDocument, type Document } from 'yaml';
 import { assertDefined } from '../base/assert.js';
 import { KvorumError } from '../base/errors/error.js';
 import { formatAddress, parseAddress } from '../config/address.js';
+import { REPLICAS_MAX } from '../config/options.js';
 import { issue, type Issued, type Validity } from '../tls/issue.js';
 import { OWN_TOPOLOGY } from './own-cluster.js';
 import type { NewFile } from './pem-files.js';
@@ -17,11 +18,29 @@ import type { NewFile } from './pem-files.js';
 const OPERATOR = 'operator';
 const PORTS = { peer: 7101, http: 8101, redis: 6101 } as const;
 
+/** The copies of each partition when hosts run several replicas. */
+const COPIES = 3;
+
+/** A folder, and the process that runs in it. */
 export interface Host {
+  /** The name of the folder and of its certificate. */
+  readonly id: string;
+  readonly host: string;
+  /** A single replica has the id of its folder. Several are numbered: `n1-1`, `n1-2`. */
+  readonly replicas: readonly Replica[];
+}
+
+interface Replica {
   readonly id: string;
   readonly host: string;
   /** The port offset, which separates replicas on the same host. */
   readonly shift: number;
+  /** The failure domain; absent for the only replica of a folder. */
+  readonly rack?: string;
+}
+
+export function hostsOfCluster(names: readonly string[], replicasPerHost: number): Host[] {
+  return hostsAfter(0, names, [], replicasPerHost);
 }
 
 export function filesOfCluster(
@@ -38,11 +57,25 @@ export function filesOfCluster(
     { path: join(out, 'ca', 'ca.key'), text: authority.key, secret: true },
     ...certificateFiles(join(out, 'clients'), OPERATOR, [], authority, validity),
     { path: join(out, OWN_TOPOLOGY), text: topologyOf(intro, cluster, [], operator, hosts) },
-    ...hosts.flatMap(({ host, id }) => [
-      ...certificateFiles(join(out, id), id, [host], authority, validity),
-      { path: join(out, id, OWN_TOPOLOGY), text: topologyOf(HOST_INTRO, cluster, [id], tlsFilesOf(id), hosts) },
-    ]),
+    ...hosts.flatMap((host) => {
+      const [{ id }, local] = [host, idsOf(host)];
+      const intro = `# The replica${local.length > 1 ? 's' : ''} of this host. Start ${local.length > 1 ? 'them' : 'it'} in this folder: kvorum start\n`;
+      return [
+        ...certificateOfHost(out, host, authority, validity),
+        { path: join(out, id, OWN_TOPOLOGY), text: topologyOf(intro, cluster, local, tlsFilesOf(id), hosts) },
+      ];
+    }),
   ];
+}
+
+export function idsOf({ replicas }: Host): string[] {
+  return replicas.map(({ id }) => id);
+}
+
+/** One certificate serves all replicas of a process, and names each, so that no other host can pose as one of them. */
+function certificateOfHost(out: string, host: Host, authority: Issued, validity: Validity): NewFile[] {
+  const names = [host.host, ...idsOf(host).filter((id) => id !== host.id)];
+  return certificateFiles(join(out, host.id), host.id, names, authority, validity);
 }
 
 /** The folders that `kvorum init` has made in one directory. */
@@ -54,6 +87,7 @@ interface Folders {
   readonly known: readonly Pick<Host, 'id' | 'host'>[];
   /** The highest number of an id that was ever used. */
   readonly lastNumber: number;
+  readonly replicasPerHost: number;
 }
 
 function readFolders(out: string): Folders {
@@ -65,18 +99,59 @@ function readFolders(out: string): Folders {
   const topologies = new Map(['.', ...present].map((id) => [id, parseDocument(readIn(out, id, OWN_TOPOLOGY))]));
   const [own] = topologies.values();
   const known = own === undefined ? [] : replicasIn(own);
-  const numbers = [...folders, ...known.map(({ id }) => id)].map((id) => Number(/^n(\d+)$/.exec(id)?.[1] ?? 0));
-  return { authority, topologies, known, lastNumber: Math.max(0, ...numbers) };
+  const numbers = [...folders, ...known.map(({ id }) => id)].map((id) =>
+    Number(/^n(\d+)(?:-\d+)?$/.exec(id)?.[1] ?? 0),
+  );
+  const replicasPerHost = Math.max(1, ...known.map(({ id }) => Number(/^n\d+-(\d+)$/.exec(id)?.[1] ?? 1)));
+  return { authority, topologies, known, lastNumber: Math.max(0, ...numbers), replicasPerHost };
 }
 
 /** Assigns ids and port offsets to new hosts. `beside` lists the replicas whose ports are taken. */
-function hostsAfter(lastNumber: number, names: readonly string[], beside: Folders['known']): Host[] {
-  const hosts: Host[] = [];
-  for (const host of names) {
-    const shift = [...beside, ...hosts].filter((other) => other.host === host).length;
-    hosts.push({ id: `n${lastNumber + hosts.length + 1}`, host, shift });
+function hostsAfter(
+  lastNumber: number,
+  names: readonly string[],
+  beside: Folders['known'],
+  replicasPerHost: number,
+): Host[] {
+  if (replicasPerHost > 1) checkSeveralPerHost(names, beside.length + names.length * replicasPerHost);
+  const taken = beside.map(({ host }) => host);
+  return names.map((host, at) => {
+    const id = `n${lastNumber + at + 1}`;
+    const replicas = Array.from({ length: replicasPerHost }, (_, number): Replica => {
+      const shift = taken.filter((other) => other === host).length;
+      taken.push(host);
+      return replicasPerHost === 1
+        ? { id, host, shift }
+        : { id: `${id}-${number + 1}`, host, shift, rack: rackOf(host) };
+    });
+    return { id, host, replicas };
+  });
+}
+
+/** Every replica votes in the system group, so a host that is named twice could take that group's majority with it. */
+function checkSeveralPerHost(names: readonly string[], replicas: number): void {
+  const racks = names.map(rackOf);
+  const twice = names.find((host, at) => racks.indexOf(rackOf(host)) !== at);
+  if (twice !== undefined) {
+    throw new KvorumError(
+      'usage',
+      `${twice} repeats the name of another host: with several replicas per host, name each once`,
+    );
   }
-  return hosts;
+  if (replicas > REPLICAS_MAX) {
+    throw new KvorumError(
+      'usage',
+      `The topology would list ${replicas} replicas, and can have at most ${REPLICAS_MAX}`,
+    );
+  }
+}
+
+/** A host's name in the characters and length that a rack allows. */
+function rackOf(host: string): string {
+  return host
+    .toLowerCase()
+    .replaceAll(/[^a-z0-9_-]/g, '_')
+    .slice(0, 64);
 }
 
 function topologyFile(out: string, id: string, document: Document): NewFile {
@@ -91,11 +166,12 @@ function foldersOf(
   authority: Issued,
   validity: Validity,
 ): NewFile[] {
-  return hosts.flatMap(({ host, id }) => {
+  return hosts.flatMap((host) => {
+    const { id } = host;
     const document = model.clone();
-    document.set('local', document.createNode([id], { flow: true }));
+    document.set('local', document.createNode(idsOf(host), { flow: true }));
     for (const [file, path] of Object.entries(tlsFilesOf(id))) document.setIn(['tls', file], path);
-    return [...certificateFiles(join(out, id), id, [host], authority, validity), topologyFile(out, id, document)];
+    return [...certificateOfHost(out, host, authority, validity), topologyFile(out, id, document)];
   });
 }
 
@@ -108,10 +184,10 @@ function modelOf({ topologies }: Folders): Document {
 /** The files for adding hosts: their new directories, and the existing topologies extended by the new replicas. */
 export function filesOfNewHosts(out: string, names: readonly string[], validity: Validity): [Host[], NewFile[]] {
   const folders = readFolders(out);
-  const { authority, known, lastNumber, topologies } = folders;
-  const hosts = hostsAfter(lastNumber, names, known);
+  const { authority, known, lastNumber, replicasPerHost, topologies } = folders;
+  const hosts = hostsAfter(lastNumber, names, known, replicasPerHost);
   for (const document of topologies.values()) {
-    for (const { id, ...host } of hosts) document.addIn(['replicas'], { id, ...addressesOf(host), joining: true });
+    for (const entry of entriesOf(hosts)) document.addIn(['replicas'], { ...entry, joining: true });
   }
   const changed = [...topologies].map(([id, document]) => ({ ...topologyFile(out, id, document), replaces: true }));
   return [hosts, [...foldersOf(out, hosts, modelOf(folders), authority, validity), ...changed]];
@@ -131,10 +207,10 @@ export interface Successor {
  */
 export function filesOfSuccessor(out: string, names: readonly string[], validity: Validity): Successor {
   const folders = readFolders(out);
-  const { authority, lastNumber, topologies } = folders;
-  const hosts = hostsAfter(lastNumber, names, []);
+  const { authority, lastNumber, replicasPerHost, topologies } = folders;
+  const hosts = hostsAfter(lastNumber, names, [], replicasPerHost);
   for (const document of topologies.values()) {
-    document.set('replicas', document.createNode(hosts.map(({ id, ...host }) => ({ id, ...addressesOf(host) }))));
+    document.set('replicas', document.createNode(entriesOf(hosts)));
     forgetReplicasIn(document);
   }
   const own = assertDefined(topologies.get('.'), 'there is a topology for commands');
@@ -202,9 +278,6 @@ function tlsFilesOf(id: string): TlsFiles {
   return { cert: `${id}.crt`, key: `${id}.key`, ca: 'ca.crt' };
 }
 
-const HOST_INTRO = `# The replica of this host. Start it in this folder: kvorum start
-`;
-
 function topologyOf(
   intro: string,
   cluster: string,
@@ -212,12 +285,14 @@ function topologyOf(
   { ca, cert, key }: TlsFiles,
   hosts: readonly Host[],
 ): string {
-  const lines = hosts.map((host) => {
-    const addresses = Object.entries(addressesOf(host)).map(([kind, address]) => {
+  const replicas = hosts.flatMap((host) => host.replicas);
+  const lines = replicas.map((replica) => {
+    const addresses = Object.entries(addressesOf(replica)).map(([kind, address]) => {
       if (typeof address === 'string') return `    ${kind}: "${address}"\n`;
       return `    ${kind}: { listen: "${address.listen}", advertise: "${address.advertise}" }\n`;
     });
-    return `  - id: ${host.id}\n${addresses.join('')}`;
+    const rack = replica.rack === undefined ? '' : `    rack: "${replica.rack}"\n`;
+    return `  - id: ${replica.id}\n${rack}${addresses.join('')}`;
   });
   return `${intro}# docs/configuration.md describes every option, docs/security.md the certificates.
 cluster: ${cluster}
@@ -236,17 +311,34 @@ repair: { auto: true, deadAfterMs: 600000 }
 replicas:
 ${lines.join('')}
 keyspaces:
-  default: { engine: raft }
+${keyspaceOf(hosts.length, replicas.length)}`;
+}
+
+/** More replicas than hosts share the work only if each holds a part of the keyspace. */
+function keyspaceOf(hosts: number, replicas: number): string {
+  if (replicas === hosts) return '  default: { engine: raft }\n';
+  // Each replica leads a partition. More would only shrink the batches, and a split adds them later.
+  const partitions = 2 ** Math.ceil(Math.log2(replicas));
+  return `  # The copies of a partition lie in different racks, which are the hosts. Give other keyspaces a replicationFactor too.
+  # The keys of one script or transaction, such as those of a job queue, need a common hash tag (docs/partitions.md).
+  default: { engine: raft, partitions: ${partitions}, replicationFactor: ${Math.min(COPIES, hosts)} }
 `;
+}
+
+/** The entries of the topology's list of replicas. */
+function entriesOf(hosts: readonly Host[]): object[] {
+  return hosts
+    .flatMap(({ replicas }) => replicas)
+    .map(({ id, rack, ...replica }) => ({ id, ...(rack !== undefined && { rack }), ...addressesOf(replica) }));
 }
 
 type Address = string | { readonly listen: string; readonly advertise: string };
 
 /**
- * A host's addresses. With a host name the replica listens on all interfaces, because the name may resolve differently
+ * A replica's addresses. With a host name the replica listens on all interfaces, because the name may resolve differently
  * on the host itself (127.0.1.1).
  */
-function addressesOf({ host, shift }: Pick<Host, 'host' | 'shift'>): Readonly<Record<string, Address>> {
+function addressesOf({ host, shift }: Pick<Replica, 'host' | 'shift'>): Readonly<Record<string, Address>> {
   const isName = isIP(host) === 0 && host !== 'localhost';
   const addresses = Object.entries(PORTS).map(([kind, first]): [string, Address] => {
     const port = first + shift;

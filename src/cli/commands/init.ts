@@ -1,9 +1,17 @@
 import { mkdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import { Command, Option } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
+import { REPLICAS_MAX } from '../../config/options.js';
 import { createAuthority } from '../../tls/issue.js';
-import { filesOfCluster, filesOfNewHosts, filesOfSuccessor, type Host } from '../host-folders.js';
+import {
+  filesOfCluster,
+  filesOfNewHosts,
+  filesOfSuccessor,
+  hostsOfCluster,
+  idsOf,
+  type Host,
+} from '../host-folders.js';
 import { printJson } from '../output/json.js';
 import { writeNew } from '../pem-files.js';
 import { AUTHORITY_DAYS, CERTIFICATE_DAYS, hostsOf, validFor } from './certs.js';
@@ -14,6 +22,7 @@ const LOST = 'lost';
 
 interface Flags {
   readonly hosts: string[];
+  readonly replicasPerHost?: number;
   readonly add?: boolean;
   readonly anew?: boolean;
   readonly cluster: string;
@@ -26,6 +35,11 @@ export function initCommand(): Command {
   return new Command('init')
     .description('Write a folder for each host of a new cluster, with its topology and certificates')
     .requiredOption('--hosts <list>', 'names or addresses under which the hosts reach each other', hostsOf)
+    .addOption(
+      new Option('--replicas-per-host <n>', 'use more cores: run this many replicas on each host (default: 1)')
+        .argParser(replicasPerHostOf)
+        .conflicts(['add', 'anew']),
+    )
     .option('--add', 'add the hosts to the cluster whose folders are here, or in --out')
     .addOption(
       new Option(
@@ -40,6 +54,7 @@ export function initCommand(): Command {
     .addHelpText(
       'after',
       '\nExamples:\n  $ kvorum init --hosts db1,db2,db3\n  $ kvorum init --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --cluster shop' +
+        '\n  $ kvorum init --hosts db1,db2,db3 --replicas-per-host 4' +
         '\n  $ cd shop && kvorum init --hosts 10.0.0.4 --add' +
         '\n  $ cd shop && kvorum init --hosts db1,db2,db4 --anew',
     )
@@ -50,23 +65,29 @@ export function initCommand(): Command {
       if (wantsJson(command)) {
         printJson({
           ...(isNew && { cluster: flags.cluster }),
-          folders: hosts.map(({ host, id }) => ({ host, folder: join(out, id) })),
+          folders: hosts.map((each) => ({ host: each.host, folder: join(out, each.id), replicas: idsOf(each) })),
         });
         return;
       }
       process.stdout.write(`${hosts.map(({ host, id }) => `${join(out, id)}  for ${host}`).join('\n')}\n`);
-      if (flags.anew === true) process.stderr.write(nextOfSuccessor(out));
-      else process.stderr.write(isNew ? nextOfNew(out, hosts.length) : nextOfAdded(hosts));
+      if (flags.anew === true) process.stderr.write(nextOfSuccessor(out, hosts));
+      else process.stderr.write(isNew ? nextOfNew(out, hosts) : nextOfAdded(hosts));
     });
 }
 
-function create({ cluster, days, force = false, hosts: names }: Flags, out: string): readonly Host[] {
+function replicasPerHostOf(text: string): number {
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= REPLICAS_MAX) return Number(text);
+  throw new InvalidArgumentError(`a whole number from 1 to ${REPLICAS_MAX}`);
+}
+
+function create(
+  { cluster, days, force = false, hosts: names, replicasPerHost = 1 }: Flags,
+  out: string,
+): readonly Host[] {
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(cluster)) {
     throw new KvorumError('usage', '--cluster takes a text of 1 to 64 characters A-Z a-z 0-9 _ -');
   }
-  const hosts = names.map((host, at) => {
-    return { id: `n${at + 1}`, host, shift: names.slice(0, at).filter((earlier) => earlier === host).length };
-  });
+  const hosts = hostsOfCluster(names, replicasPerHost);
   const authority = createAuthority(`${cluster} authority`, validFor(AUTHORITY_DAYS));
   writeNew(filesOfCluster(cluster, out, hosts, authority, validFor(days)), force);
   return hosts;
@@ -86,21 +107,28 @@ function succeed({ days, force = false, hosts: names }: Flags, out: string): rea
   return hosts;
 }
 
-function nextOfSuccessor(out: string): string {
+function nextOfSuccessor(out: string, hosts: readonly Host[]): string {
+  const domain = hasSeveral(hosts) ? 'no region' : 'no region or rack';
   return (
     `\nnext   copy each folder to its host, and start the replica in it:  kvorum start\n` +
     `       create an administrator on one of the hosts:  kvorum user create <name>\n` +
     `       then here, as that user:  kvorum restore <file>\n` +
     `apps   keep their certificates, and get their users and tokens back from the backup\n` +
-    `note   the replicas have new ids, and no region or rack; the folders of the lost hosts are in ${join(out, LOST)}\n`
+    `note   the replicas have new ids, and ${domain}; the folders of the lost hosts are in ${join(out, LOST)}\n`
   );
 }
 
-function nextOfNew(out: string, hosts: number): string {
-  const even =
-    hosts % 2 === 0
-      ? `\nnote   ${hosts} hosts survive no more failures than ${hosts - 1} do: an odd number is better\n`
-      : '';
+function hasSeveral(hosts: readonly Host[]): boolean {
+  return hosts.some(({ replicas }) => replicas.length > 1);
+}
+
+function nextOfNew(out: string, hosts: readonly Host[]): string {
+  const count = hosts.length;
+  // With several replicas per host a partition has three copies, on any greater number of hosts too.
+  const isEven = hasSeveral(hosts) ? count === 2 : count % 2 === 0;
+  const even = isEven
+    ? `\nnote   ${count} hosts survive no more failures than ${count - 1} do: an odd number is better\n`
+    : '';
   return (
     even +
     `\nnext   copy each folder to its host, and start the replica in it:  kvorum start\n` +
@@ -112,6 +140,12 @@ function nextOfNew(out: string, hosts: number): string {
 }
 
 function nextOfAdded(hosts: readonly Host[]): string {
-  const commands = hosts.map(({ id }) => `       kvorum member add ${id} --promote\n`);
-  return `\nnext   copy the folder to its host, and start the replica in it:  kvorum start\n       then here:\n${commands.join('')}`;
+  const commands = hosts.flatMap(idsOf).map((id) => `       kvorum member add ${id} --promote\n`);
+  const start = `copy the folder to its host, and start the replica in it:  kvorum start\n       then here:\n${commands.join('')}`;
+  if (!hasSeveral(hosts)) return `\nnext   ${start}`;
+  return (
+    `\nfirst  copy the new kvorum.yaml of each other host to it, and restart them one at a time: replicas read racks\n` +
+    `       from that file, and would otherwise put two copies of a partition on a new host\n` +
+    `next   ${start}       kvorum rebalance --wait\n`
+  );
 }

@@ -1,0 +1,72 @@
+import { X509Certificate } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { loadTopology } from '../../src/config/load.js';
+import { identityProblem } from '../../src/tls/identity.js';
+import { testDirectory } from '../fixtures/test-directory.js';
+import { run } from './program.js';
+
+t.test(
+  'kvorum init --replicas-per-host writes one folder per host, and --add and --anew keep the number',
+  async (t) => {
+    const parent = testDirectory(t);
+    const cwd = join(parent, 'shop');
+    const topologyIn = (folder: string) => loadTopology({ file: join(cwd, folder, 'kvorum.yaml') }).topology;
+    const listedIn = (folder: string): string[] =>
+      topologyIn(folder).replicas.map(({ id, peer, rack }) => `${id} ${rack} ${peer.advertise.port}`);
+
+    const args = ['--hosts', 'db1,db2.example.com,10.0.0.3', '--cluster', 'shop', '--replicas-per-host', '2'];
+    const made = await run(['init', ...args, '-o', 'json'], { cwd: parent });
+    t.same(JSON.parse(made.stdout).folders[2], { host: '10.0.0.3', folder: 'shop/n3', replicas: ['n3-1', 'n3-2'] });
+    const first = ['n1-1 db1 7101', 'n1-2 db1 7102', 'n2-1 db2_example_com 7101', 'n2-2 db2_example_com 7102'];
+    const listed = [...first, 'n3-1 10_0_0_3 7101', 'n3-2 10_0_0_3 7102'];
+    t.same([listedIn('.'), listedIn('n2')], [listed, listed]);
+    t.match(topologyIn('n2'), { local: ['n2-1', 'n2-2'], keyspaces: [{ partitions: 8, placement: { copies: 3 } }] });
+
+    t.match(await run(['certs', 'renew', 'n1/n1.crt'], { cwd }), { exit: 0 });
+    const certificate = new X509Certificate(readFileSync(join(cwd, 'n1/n1.crt')));
+    const ids = topologyIn('.').replicas.map(({ id }) => id as string);
+    const isProven = (id: string): boolean =>
+      identityProblem(certificate, { id, host: 'localhost', others: ids.filter((other) => other !== id) }) === null;
+    t.same(ids.filter(isProven), ['n1-1', 'n1-2'], 'a certificate proves the replicas of its host and no others');
+
+    const added = await run(['init', '--hosts', 'db4', '--add'], { cwd });
+    t.match(added, { stdout: 'n4  for db4\n', stderr: /restart.*add n4-1 --promote.*add n4-2 --promote.*rebalance/s });
+    t.same(listedIn('n1'), [...listed, 'n4-1 db4 7101', 'n4-2 db4 7102']);
+    t.same(topologyIn('n4').local, ['n4-1', 'n4-2']);
+
+    t.match(await run(['init', '--hosts', 'db1,db6,db7', '--anew'], { cwd }), { exit: 0, stdout: /^n5 {2}for db1\n/ });
+    t.same(listedIn('n7').slice(0, 3), ['n5-1 db1 7101', 'n5-2 db1 7102', 'n6-1 db6 7101']);
+    t.match(topologyIn('n7'), { local: ['n7-1', 'n7-2'], keyspaces: [{ partitions: 8 }] });
+  },
+);
+
+t.test('fewer than three hosts have a copy each, and one replica per host has no placement', async (t) => {
+  const cwd = testDirectory(t);
+  const topologyOf = async (out: string, ...args: string[]) => {
+    await run(['init', '--hosts', 'db1,db2', '--out', out, ...args], { cwd });
+    return loadTopology({ file: join(cwd, out, 'n1/kvorum.yaml') }).topology;
+  };
+  t.match((await topologyOf('two', '--replicas-per-host', '2')).keyspaces, [
+    { partitions: 4, placement: { copies: 2 } },
+  ]);
+  const { keyspaces, local, replicas } = await topologyOf('one', '--replicas-per-host', '1');
+  t.same(
+    [local, replicas[0]?.rack, keyspaces[0]?.partitions, keyspaces[0]?.placement],
+    [['n1'], undefined, 1, undefined],
+  );
+});
+
+t.test('a layout that cannot work is refused, and nothing is written', async (t) => {
+  const cwd = testDirectory(t);
+  for (const [args, stderr] of [
+    [['db1,DB1,db2', '--replicas-per-host', '2'], /DB1 repeats the name of another host/],
+    [['db1,db2,db3', '--replicas-per-host', '22'], /66 replicas, and can have at most 64/],
+    [['db1,db2,db3', '--replicas-per-host', '1.5'], /a whole number from 1 to 64/],
+    [['db4', '--replicas-per-host', '2', '--add'], /cannot be used with/],
+  ] as const) {
+    t.match(await run(['init', '--hosts', ...args], { cwd }), { exit: 2, stderr });
+  }
+  t.notOk(existsSync(join(cwd, 'kvorum')));
+});
