@@ -84,7 +84,8 @@ async function measureWarm(work: Work, loads: readonly Load[]): Promise<void> {
 function fromStart(spec: SystemSpec, load: Load, intervals: number, seconds: number): Promise<Metered<PeerSample>[]> {
   return withEntrants([spec], load.work, async ([entrant]) => {
     const samples: Metered<PeerSample>[] = [];
-    while (entrant !== undefined && samples.length < intervals) {
+    if (entrant === undefined) return samples;
+    while (samples.length < intervals) {
       const sample = await entrant.contender(load.work, load).run(seconds);
       process.stderr.write(`${load.id}, ${spec.name}: ${Math.round(sample.operationsPerSecond)}\n`);
       samples.push(sample);

@@ -91,7 +91,7 @@ export async function resolveTarget(request: TargetRequest): Promise<Target> {
   };
   const keyspace = keyspaceOf(target.keyspaces, request.keyspace);
   const endpoints = reached.flatMap(({ node, status }) => endpointOf(request.protocol, node, status));
-  const leads = request.leaderOnly && keyspace.partitions > 1 ? await ledPartitions(first.node, tls, keyspace) : null;
+  const leads = request.leaderOnly && keyspace.partitions > 1 ? await ledPartitions(first, tls, keyspace) : null;
   const found = chosen(endpoints, keyspace, request, first.status, leads);
   // If HTTP uses TLS, assume that the Redis protocol does too.
   const secure = first.node.startsWith('https:');
@@ -141,17 +141,31 @@ function replicasWithHttp({ replicas, tls }: Topology): string[] {
 
 /** Fetches the keyspace's placement, waiting briefly for partitions that are electing a leader. */
 async function ledPartitions(
-  node: string,
+  { node, status }: { readonly node: string; readonly status: Status },
   tls: TlsOptions | null,
   keyspace: TargetKeyspace,
 ): Promise<PlacementView | null> {
   checkHasLeaders(keyspace);
-  using client = clientOf(node, tls);
+  const placementAt = async (address: string): Promise<PlacementView | undefined> => {
+    using client = clientOf(address, tls);
+    return (await client.placement(keyspace.name))[0];
+  };
   for (let waitedMs = 0; ; waitedMs += ELECTION_POLL_MS) {
-    const [placement] = await client.placement(keyspace.name);
-    const partitions = placement?.partitions ?? [];
+    const placement = await placementAt(node);
+    if (placement === undefined) return null;
+    // A replica knows the leaders only of the partitions that it holds, so the holders of the others are asked.
+    const holders = new Set(placement.partitions.flatMap(({ leader, replicas }) => (leader === null ? replicas : [])));
+    const addresses = status.replicas.flatMap(({ http, id }) => (http !== null && holders.has(id) ? [http] : []));
+    const scheme = new URL(node).protocol.slice(0, -1);
+    const views = await Promise.all(
+      addresses.map((http) => placementAt(withScheme(http, scheme)).catch(() => undefined)),
+    );
+    const partitions = placement.partitions.map((own, at) => {
+      const leaders = [placement, ...views].map((view) => view?.partitions[at]?.leader);
+      return { ...own, leader: leaders.find((leader) => typeof leader === 'string') ?? null };
+    });
     const without = partitions.find(({ leader }) => leader === null);
-    if (without === undefined) return placement ?? null;
+    if (without === undefined) return { ...placement, partitions };
     if (waitedMs >= ELECTION_MS) throw noLeader(`Partition ${without.partition} of keyspace ${keyspace.name}`);
     await new Promise<void>((resolve) => void systemScheduler.after(ELECTION_POLL_MS, resolve));
   }
