@@ -112,8 +112,8 @@ t.test('a sweep ends with a table', async (t) => {
   t.equal(
     formatSweep(rows),
     `write-quorum  engine  ops/s  p50 us  p99 us  p99.9 us  max us  failed  unknown  valid  spread  CPU us  marks
-           1  raft        1     1.0     1.0       1.0     1.0       0        0  yes    +-7 %     21.0      -
-           2  raft        1       -       -         -       -       0        0  NO     +-7 %     21.0      -
+           1  raft        1     1.0     1.0       1.0     1.0       0        0  yes    +-7 %     21.0  -
+           2  raft        1       -       -         -       -       0        0  NO     +-7 %     21.0  -
 `,
   );
 });

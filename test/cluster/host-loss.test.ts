@@ -3,6 +3,7 @@ import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { connect } from '../../src/client/client.js';
+import { resolveTarget } from '../../src/lab/workload/targets.js';
 import { run, Server } from '../cli/program.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { eventually, PATIENCE_MS } from './eventually.js';
@@ -32,11 +33,20 @@ t.test(
     const client = connect({ nodes: hosts.flatMap((host) => [`https://${host}:8101`, `https://${host}:8102`]), tls });
     t.teardown(() => client.close());
 
-    const partitions = await eventually('a leader for each partition', 2 * PATIENCE_MS, async () => {
-      const found = (await client.placement('default'))[0]?.partitions ?? [];
-      return found.length > 0 && found.every(({ leader }) => leader !== null) ? found : undefined;
-    });
-    const folderOf = (id: string | null): string => id?.split('-')[0] ?? '';
+    // `kvorum bench --leader` must find the leaders also of partitions that the first replica does not hold.
+    const request = {
+      nodes: [`https://${hosts[0]}:8101`],
+      tls,
+      topology: null,
+      protocol: 'resp',
+      keyspace: null,
+    } as const;
+    const { endpoints } = await eventually('a leader for each partition', 2 * PATIENCE_MS, () =>
+      resolveTarget({ ...request, leaderOnly: true }),
+    );
+    t.equal(endpoints.flatMap(({ leads }) => leads?.partitions ?? []).length, 8);
+    const partitions = (await client.placement('default'))[0]?.partitions ?? [];
+    const folderOf = (id: string | undefined): string => id?.split('-')[0] ?? '';
     t.same(
       partitions.map(({ replicas }) => replicas.map(folderOf).toSorted()),
       Array.from({ length: 8 }, () => FOLDERS),
@@ -58,7 +68,7 @@ t.test(
     t.teardown(() => void (end = 0));
     await eventually('the first writes', 2 * PATIENCE_MS, async () => acknowledged.length >= WRITES || undefined);
 
-    const lost = folderOf(partitions[0]?.leader ?? null);
+    const lost = folderOf(endpoints[0]?.name);
     await servers[FOLDERS.indexOf(lost)]?.kill();
     rmSync(join(root, lost, 'data'), { recursive: true });
     end = next + WRITES;
