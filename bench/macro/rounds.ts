@@ -2,6 +2,7 @@
 // Options: `[--rounds 5] [--seconds 3]` of each figure, and `[--warmup 60]`, the limit of a warm-up in seconds.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isKvorumError } from '../../src/base/errors/error.js';
 import { meter, meterRun, type Metered, type MeteredRun, type Sample } from '../../src/lab/workload/meter.js';
 import type { LoadGenerator } from '../../src/lab/workload/run.js';
 import { hasWrites, type Endpoint, type WorkloadSettings } from '../../src/lab/workload/settings.js';
@@ -15,6 +16,7 @@ export const SECONDS = numberArgument('seconds', 3);
 const WARM_UP_LIMIT_SECONDS = numberArgument('warmup', 60);
 /** Servers count as quiet once they use at most `usMax` of CPU time within `pollMs`. */
 const QUIET = { pollMs: 100, usMax: 30_000, pollsMax: 30 } as const;
+const ELECTION = { pollMs: 100, pollsMax: 100 } as const;
 
 /** The processes of a system under load. */
 export interface Servers {
@@ -34,6 +36,18 @@ export interface Contender<T extends Sample> extends Servers {
 /** Each run has a seed of its own. A repeated sequence would touch fewer keys than the load names. */
 let seed = 0;
 
+/** Repeats `resolve` while a keyspace has no leader, so that one election does not end a long program. */
+async function afterElection(resolve: () => Promise<readonly Endpoint[]>): Promise<readonly Endpoint[]> {
+  for (let poll = 0; ; poll++) {
+    try {
+      return await resolve();
+    } catch (error) {
+      if (!isKvorumError(error) || error.code !== 'no_leader' || poll === ELECTION.pollsMax) throw error;
+      await sleep(ELECTION.pollMs);
+    }
+  }
+}
+
 /** A load of the generator. The endpoints are resolved for each run, because leaders move. */
 export function generated(
   name: string,
@@ -44,7 +58,7 @@ export function generated(
 ): Contender<MeteredRun> {
   const run = async (seconds: number): Promise<MeteredRun> => {
     const load = { ...settings, seconds, warmUpSeconds: 0, seed: ++seed };
-    const result = await meterRun(processClock(servers.pids), generator, load, await endpoints());
+    const result = await meterRun(processClock(servers.pids), generator, load, await afterElection(endpoints));
     if (result.errors[0] !== undefined) process.stderr.write(`${name}: ${result.errors[0].example}\n`);
     return result;
   };

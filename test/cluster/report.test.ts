@@ -134,8 +134,8 @@ t.test('kvorum report starts its clusters, measures, draws, and leaves nothing b
     '--value-bytes',
     '256,4096',
   ]);
+  t.match(ran.stdout, /W {2}expected ms/, ran.stderr);
   t.equal(ran.code, exitCodeFor(out), ran.stderr);
-  t.match(ran.stdout, /W {2}expected ms/);
   t.same(
     readdirSync(out).toSorted(),
     ['engines.png', 'perf_summary.json', 'quorum_vs_latency.png', 'replicas.png', 'value_sizes.png'],
@@ -159,6 +159,12 @@ t.test('kvorum report starts its clusters, measures, draws, and leaves nothing b
     t.ok(figures.count > 0 && figures.failed + figures.unknown === 0, `${engine}: ${JSON.stringify(figures)}`);
   }
   checkReplication(t, summary);
+  for (const { cost, spread, warmUp } of [...(summary.engines?.rows ?? []), ...(summary.replication?.rows ?? [])]) {
+    t.match(
+      { cost, spread, warmUp },
+      { cost: { serverUs: Number }, spread: { samples: 1 }, warmUp: { first: Object } },
+    );
+  }
   for (const name of ['quorum_vs_latency', 'engines', 'replicas', 'value_sizes'])
     checkPicture(t, join(out, `${name}.png`));
 });

@@ -57,7 +57,7 @@ async function contenderOf(entrant: Entrant, load: Load): Promise<Contender<Peer
   const closed = entrant.contender(load.work, load);
   if (load.isOpenLoop !== true) return closed;
   const { operationsPerSecond } = await closed.run(SECONDS);
-  return entrant.contender(load.work, load, Math.ceil(operationsPerSecond / 2));
+  return entrant.contender(load.work, load, Math.max(1, Math.ceil(operationsPerSecond / 2)));
 }
 
 /** Measures the warm rows of one kind of request. All systems run throughout, and only one has load at a time. */

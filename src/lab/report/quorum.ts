@@ -50,8 +50,8 @@ const LATE =
 const PARITY_WAIT_MS = 15_000;
 const PARITY_POLL_MS = 100;
 
-/** Enough requests in flight to reach the count of a warm-up over delayed links. */
-const WARM_UP_SHAPE = { clients: 50, pipeline: 16 } as const;
+/** The requests in flight per connection of a burst during the warm-up, which must reach its count over delayed links. */
+const WARM_UP_PIPELINE = 8;
 
 /**
  * The interval that keeps sequential writes independent. A write occupies the slowest link twice, with the entry and
@@ -140,7 +140,7 @@ export class QuorumSweep {
   async warmUp(): Promise<void> {
     const { say, settings, signal } = this.#request;
     const measuredSeconds = (settings.sequentialWrites * settings.spacingMs) / 1000;
-    const load = this.#settings(WARM_UP_SHAPE);
+    const load = this.#settings({ clients: settings.concurrentWrites, pipeline: WARM_UP_PIPELINE });
     const { isWarm, operations } = await (await this.#meter).warmUp(load, this.#target.endpoints, measuredSeconds);
     signal.throwIfAborted();
     say(`warm-up of ${operations} writes${isWarm ? '' : ', ended by its time limit'}`);
