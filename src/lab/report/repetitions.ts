@@ -14,7 +14,7 @@ export interface Repetition {
 /** Summarizes a load by its run with the median throughput. Valid runs are preferred, and among them undisturbed ones. */
 export function repeated(runs: readonly Repetition[], warmUp: WarmUp): Repeated {
   const valid = preferring(runs, ({ figures }) => figures.invalid.length === 0);
-  const calm = preferring(valid, ({ cost }) => cost.disturbance?.isDisturbed !== true);
+  const calm = preferring(valid, ({ cost }) => cost.disturbance?.isDisturbed === false);
   const sorted = calm.toSorted((one, other) => one.figures.operationsPerSecond - other.figures.operationsPerSecond);
   const { cost, figures } = assertDefined(sorted[sorted.length >> 1], 'a load runs at least once');
   const operationsPerSecondAll = runs.map((run) => run.figures.operationsPerSecond);
