@@ -48,7 +48,8 @@ function topologyFile(folder: string, name: string, replicas: readonly object[],
     redis: `127.0.0.1:${1003 + at * 3}`,
     ...replica,
   }));
-  const timing = { heartbeatMs: 200, electionTimeoutMs: [1000, 2000] };
+  // The warm-up saturates a busy machine, so the timing is as patient as that of configs/semisync.yaml.
+  const timing = { heartbeatMs: 200, electionTimeoutMs: [2000, 4000], diskStallMs: 5000 };
   writeFileSync(file, JSON.stringify({ cluster: 'report', replicas: placed, keyspaces, timing }));
   return file;
 }

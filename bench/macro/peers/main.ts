@@ -158,7 +158,7 @@ function coldRows(load: Load): Row[] {
 }
 
 function agedRows(load: Load): Row[] {
-  const shape = `${(AGED.intervals - 1) * AGED.seconds} to ${AGED.intervals * AGED.seconds} s, ${load.shape}`;
+  const shape = `${Math.round((AGED.intervals - 1) * AGED.seconds)} to ${Math.round(AGED.intervals * AGED.seconds)} s, ${load.shape}`;
   return rowsOf(load, (series) => ({ shape, '÷ first': share(series, youngest.get(series.name)) }));
 }
 
