@@ -69,6 +69,15 @@ t.test('one sound semisync copy is promoted with the floors of two damaged ones'
   t.same([violation, statistics.repair.groupsSetAside], [null, 2]);
 });
 
+t.test('a rebuilt semisync member that loses its manifest is rebuilt again, although its log is whole', async (t) => {
+  const loss = ['lose-disks-in-turn', { count: 3 }] as const;
+  const damage = { target: 'follower', file: 'manifest', how: 'delete', restartAfterMs: 0, isOfSystem: false };
+  const setting = { ...semisyncReading('strong'), clients: 0, everyMs: 4000, livenessMs: 5000 };
+  const knobs = { ...setting.knobs, retainBytes: 1_000_000 };
+  const { statistics, violation } = await runPlan(repairing([loss, ['damage', damage]], { ...setting, knobs }));
+  t.same([violation, statistics.repair.wipes, statistics.repair.groupsSetAside], [null, 3, 1]);
+});
+
 t.test('a disk that is brought back to restore the majority does not commit its own retirement', async (t) => {
   const plan = repairing([['lose-majority', { target: 'leader', durationMs: 3000 }]], { clients: 0 });
   const { statistics, violation } = await runPlan(plan);

@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../base/assert.js';
 import type { LogIndex, ReplicaId, Term } from '../../../base/brand.js';
-import type { KvorumError } from '../../../base/errors/error.js';
+import { KvorumError } from '../../../base/errors/error.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
@@ -456,7 +456,7 @@ function createCore(
   const leader = voters.includes(semisync.leader) ? semisync.leader : ([...voters].sort()[0] ?? self);
   const recovered = reconcile(group, log.recovered.get(group), store.mark);
   if (store.mark === null) applied.term = recovered.baseTerm;
-  return createSemisync({
+  const core = createSemisync({
     ...semisync,
     self,
     members: isFirst ? voters : [],
@@ -466,4 +466,8 @@ function createCore(
     recovered,
     ...(rejoin !== undefined && { floor: rejoin.floor, recovered: rejoining(recovered, rejoin, self, isFirst) }),
   });
+  // A rebuilt member has the initial membership only in its checkpoint, and would ignore every message without it.
+  if (store.mark === null && core.lastIndex > 0 && core.isIntact && core.members().latest.members === null)
+    throw new KvorumError('checkpoint_corrupt', `Group ${group}: the checkpoint with the membership is missing`);
+  return core;
 }
