@@ -19,6 +19,7 @@ import { dotsOf } from '../../../engines/leaderless/vector.js';
 import type { Membership } from '../../../engines/raft/membership.js';
 import { closingLevel } from '../../../kv/closing.js';
 import type { Storage } from '../../../storage/storage.js';
+import { isDamage } from '../../damage-errors.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
@@ -110,6 +111,8 @@ interface Work {
   allUpMs: number;
   /** Whether the children of cancelled splits have been deleted. */
   isDiscarded: boolean;
+  /** True once a copy has met damage. It may be in a child, which no peer can repair, so the children are copied anew. */
+  hasMetDamage: boolean;
   /** Whether the local members have applied the reopening after a cancelled split. */
   isReopened: boolean;
 }
@@ -177,7 +180,15 @@ export class Splitter {
     const isHeld = splitting?.isHeld === true;
     // A replica that restarts during the hold may already have reported `settled`, so it accepts no forwarded writes.
     const takesForwarded = isHeld && known?.isHeld === false;
-    const work = { revision, isHeld, takesForwarded, ...times, isDiscarded: false, isReopened: false };
+    const work = {
+      revision,
+      isHeld,
+      takesForwarded,
+      ...times,
+      isDiscarded: false,
+      hasMetDamage: false,
+      isReopened: false,
+    };
     this.#work.set(created, work);
     return work;
   }
@@ -277,7 +288,7 @@ export class Splitter {
     return true;
   }
 
-  /** Deletes the children of cancelled splits, once no step is writing them. */
+  /** Deletes the children of a cancelled split or a damaged copy, once no step is writing them. */
   #discard(record: PlacedRecord, work: Work): void {
     const { created } = record;
     if (work.isDiscarded || [...this.#steps.keys].some((key) => key.startsWith(`${created}/`))) return;
@@ -305,12 +316,18 @@ export class Splitter {
     const { self, store } = this.#options;
     const { created } = record;
     const hasReported = reports.copied.includes(self);
-    if (attemptOf(record) > 0 && !hasReported && !work.isDiscarded) return this.#discard(record, work);
+    const startsAnew = attemptOf(record) > 0 || work.hasMetDamage;
+    if (startsAnew && !hasReported && !work.isDiscarded) return this.#discard(record, work);
     // The hold would keep writes waiting until this replica's parents are rebuilt, and then copied in full.
     if (this.#isUnderRepair(record)) return void (work.copiedMs = null);
     const { copiedMs } = work;
     if (copiedMs === null || nowMs - copiedMs >= COPY_AGAIN_MS)
-      this.#steps.run(`${created}/copy`, () => this.#copyOwn(record, work));
+      this.#steps.run(`${created}/copy`, () =>
+        this.#copyOwn(record, work).catch((error: unknown) => {
+          work.hasMetDamage ||= isDamage(error);
+          throw error;
+        }),
+      );
     if (copiedMs !== null && !hasReported) this.#report(record, { kind: 'copied', by: self });
     else if (store.leads && this.#replicas !== null && this.awaited(record).length === 0) {
       this.#steps.run(`${created}`, () => store.replace(record, held(record)));

@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
 import { groupId, replicaId, revision, type GroupId } from '../../../../../src/base/brand.js';
+import { KvorumError } from '../../../../../src/base/errors/error.js';
 import { votersOnly } from '../../../../../src/engines/raft/membership.js';
 import { closingLevel } from '../../../../../src/kv/closing.js';
 import { childGroupsOf, type PlacedRecord } from '../../../../../src/replica/control/system/records.js';
@@ -144,4 +145,37 @@ t.test('a replica whose parent is being rebuilt keeps the split in its copy phas
   t.same(await checkTwice(), []);
   isWhole = true;
   t.same(await checkTwice(), ['copied']);
+});
+
+t.test('children that do not open are deleted, and copied anew', async (t) => {
+  const record = recordOf('raft', false);
+  const damaged = new Set(childGroupsOf(record, 0));
+  const reported: string[] = [];
+  const member = {
+    engine: 'raft',
+    reader: {},
+    withCheckpoint: () => Promise.resolve(),
+    forgetWritten: () => undefined,
+  };
+  const splitter = new Splitter({
+    self: VOTERS[0],
+    members: new Map([[groupId('likes~1', 0), member]]),
+    storage: {
+      groups: () => [...damaged],
+      checkpoint: (group: GroupId) => {
+        if (damaged.has(group)) throw new KvorumError('checkpoint_corrupt');
+        return { mark: null };
+      },
+      forget: async (group: GroupId) => damaged.delete(group),
+    },
+    store: {
+      persist: () => Promise.resolve(),
+      isCurrent: () => Promise.resolve(true),
+      report: async (_: PlacedRecord, { kind }: { kind: string }) => reported.push(kind),
+    },
+    logger: { warn: () => undefined },
+    clock: { monotonicMs: () => 0 },
+  } as unknown as SplitterOptions);
+  for (let checks = 0; checks < 4; checks++) await setImmediate(splitter.check([record], 0));
+  t.same([damaged.size, reported], [0, ['copied']]);
 });
