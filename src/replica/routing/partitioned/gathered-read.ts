@@ -10,6 +10,8 @@ import { UnderRepair } from '../../damage-errors.js';
 export interface ReadablePartition extends Pick<Keyspace, 'epoch' | 'isUnderRepair'> {
   /** The local member's applied state; null for a remote partition, whose fetched reader stays valid. */
   readonly reader: KvReader | null;
+  /** True once the local member has been closed, because its partition was dropped, moved away or split. */
+  readonly isClosed?: boolean;
 }
 
 /**
@@ -48,8 +50,9 @@ export class GatheredRead implements ReadWaiter {
     const readers = new Map<number, KvReader>();
     for (const [number, sent] of this.#sent) {
       const from = sent instanceof PartialReader ? undefined : this.#partitions.get(number);
-      // The member has answered earlier, and its store may be closed by now.
-      if (from?.isUnderRepair === true) return this.#waiter.onError(this.#token, new UnderRepair());
+      // The member has answered earlier, and its store may be closed by now. Routing repeats the read.
+      if (from?.isUnderRepair === true || from?.isClosed === true)
+        return this.#waiter.onError(this.#token, new UnderRepair());
       readers.set(number, from?.reader ?? sent);
     }
     this.#waiter.onReadable(this.#token, new MergedReader(readers, this.#partitionOf, this.#epochs));

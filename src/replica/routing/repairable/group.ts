@@ -304,6 +304,10 @@ export class RepairableGroup implements PartitionKeyspace {
     return !this.#isDirect;
   }
 
+  get isClosed(): boolean {
+    return this.#member?.closed === true;
+  }
+
   get expectsHandover(): boolean {
     return this.#options.replica.repair.expectsHandover(this.group);
   }
