@@ -206,7 +206,11 @@ export class Replica implements ReplicaView {
       dueMs: (nowMs) => this.#deadlines.dueMs(nowMs),
       send: (group, message) => this.#send(group, message),
       isRebuilding: (group) => this.repair.isRebuilding(group),
-      onJoinsLate: (group) => this.#guarded(() => this.repair.onJoinsLate(group)),
+      onJoinsLate: (group) =>
+        this.#guarded(() => {
+          this.#checkLevel(); // Repair needs the peer's feature level, and its digest may precede the next tick.
+          this.repair.onJoinsLate(group);
+        }),
       onFailed: (group, error) => {
         if (!this.repair.contain(group, error)) this.#fail(toKvorumError(error));
       },

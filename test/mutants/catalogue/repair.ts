@@ -146,6 +146,16 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'digest-before-level',
+    title: 'an empty leaderless replica needs no rebuild if the first digest precedes its rise to the feature level',
+    rule: 'M10',
+    engine: 'causal',
+    repair: true,
+    by: ['acknowledged-present'],
+    plan: 'test/regressions/digest-before-level.json',
+    edits: [{ file: 'src/replica/loop/replica.js', find: 'this.#checkLevel(); // Repair', replace: '// Repair' }],
+  },
+  {
     name: 'last-copy-set-aside',
     title: 'a damaged copy is set aside although no peer has a sound one',
     rule: 'none',
