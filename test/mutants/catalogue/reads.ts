@@ -52,6 +52,11 @@ export const READ_MUTANTS: readonly Mutant[] = [
         find: '    progress.ackedRound = message.readRound;',
         replace: '    progress.ackedRound = state.reads.lastRound;',
       },
+      {
+        file: 'src/engines/raft/read-index.js',
+        find: 'progress.promisedRound = message.readRound;',
+        replace: 'progress.promisedRound = state.reads.lastRound;',
+      },
     ],
   },
   {
