@@ -29,12 +29,10 @@ export class BusyClients {
   readonly wrong: string[] = [];
   readonly #cluster: TestCluster;
   readonly #running: Promise<void>[] = [];
-  readonly #writes: boolean;
   #isStopped = false;
 
-  constructor(cluster: TestCluster, keyspaces: Readonly<Record<string, KeyspaceSettings>>, writes: boolean) {
+  constructor(cluster: TestCluster, keyspaces: Readonly<Record<string, KeyspaceSettings>>) {
     this.#cluster = cluster;
-    this.#writes = writes;
     for (const id of cluster.ids) {
       for (const [database, [name, settings]] of Object.entries(keyspaces).entries()) {
         this.#start(`HTTP ${name} at ${id}`, (say) => this.#http(id, name, say));
@@ -70,7 +68,6 @@ export class BusyClients {
     };
     return this.#repeat(async (count) => {
       await expect(`${base}/${VICTIM}`, ({ value }) => value === coldValue(VICTIM));
-      if (!this.#writes) return;
       const own = `${base}/http-${id}`;
       const { status, text } = await this.#cluster.ask(id, 'PUT', own, { value: String(count) });
       if (status >= 300) say(`PUT: ${text}`);
@@ -91,9 +88,8 @@ export class BusyClients {
     const [own, counter, value] = [`redis-${id}`, `sum-${id}`, bulk(coldValue(VICTIM))];
     const hasLeader = engine === 'raft' || engine === 'semisync';
     await pipeline([['SELECT', String(database)], '+OK']);
-    if (this.#writes) await pipeline([['SET', counter, '0'], '+OK']);
+    await pipeline([['SET', counter, '0'], '+OK']);
     await this.#repeat(async (count) => {
-      if (!this.#writes) return pipeline([['GET', VICTIM], value], [['STRLEN', VICTIM], ':4200']);
       const sets = ['a', 'b', 'c'].map((letter): Exchange => [['SET', own, `${count}${letter}`], '+OK']);
       await pipeline(...sets, [['GET', own], bulk(`${count}c`)], [['GET', VICTIM], value]);
       await pipeline([['STRLEN', VICTIM], ':4200'], [['KEYS', 'cold-*'], `*${COLD_KEYS.length}\r\n`]);

@@ -55,8 +55,7 @@ async function repairs(
   const { cluster } = damaged;
   await damaged.flushed(copies);
   const rebuilt = await damaged.expectRebuilds(copies, state === 'stopped');
-  // A deleted table also holds the keys that the clients write. The apply of one may then stop halfway, as in `overwrites`.
-  const running = state === 'running' ? damaged.clients({ writes: harm !== 'deleted table' }) : null;
+  const running = state === 'running' ? damaged.clients() : null;
   if (running === null) for (const id of new Set(copies.map((copy) => copy.id))) await cluster.kill(id);
   for (const copy of copies) await damaged.harm(copy, harm);
   await cluster.startAll();

@@ -60,8 +60,8 @@ export class DamagedCluster {
     });
   }
 
-  clients({ writes = true } = {}): BusyClients {
-    return new BusyClients(this.cluster, this.#keyspaces, writes);
+  clients(): BusyClients {
+    return new BusyClients(this.cluster, this.#keyspaces);
   }
 
   /** The tables of a copy that hold the intact value of VICTIM. */
