@@ -15,7 +15,7 @@ export interface ServerTime {
 /** Reads the servers' CPU time; resolves to null if it is not available. */
 export type ServerClock = () => Promise<ServerTime | null>;
 
-/** What a measured interval took of the machine. */
+/** The CPU time per operation in a measured interval, and the disturbance by other processes. */
 export interface Cost {
   /** The CPU time of all servers per operation; null if unknown. */
   readonly serverUs: number | null;
