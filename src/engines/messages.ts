@@ -181,6 +181,21 @@ export interface DigestVerdict {
 
 export type DigestMessage = DigestRequest | DigestResponse | DigestVerdict;
 
+/** Asks for the results of a committed entry that the sender cannot apply (replica/groups/ordered/replays.ts). */
+export interface ReplayRequest {
+  readonly type: 'replayRequest';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly index: LogIndex;
+  readonly term: Term;
+}
+
+export interface ReplayResponse extends Omit<ReplayRequest, 'type'> {
+  readonly type: 'replayResponse';
+  /** The encoded results of the entry's commands; empty if the sender cannot replay the entry. */
+  readonly results: Uint8Array;
+}
+
 /** One group in a shared read round. `index` is the read index of a leader, or the commit index of a follower. */
 export interface GroupPosition {
   readonly group: GroupId;
@@ -224,7 +239,9 @@ export type EngineMessage =
   | DiskReport
   | IncarnationsMessage
   | RebuildMessage
-  | DigestMessage;
+  | DigestMessage
+  | ReplayRequest
+  | ReplayResponse;
 
 /** The replication protocols; the engines `lww` and `causal` share the leaderless one. */
 export type Protocol = 'raft' | 'semisync' | 'leaderless';
@@ -239,6 +256,8 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   appendResponse: WITH_LOG,
   snapshotChunk: WITH_LOG,
   snapshotChunkResponse: WITH_LOG,
+  replayRequest: WITH_LOG,
+  replayResponse: WITH_LOG,
   clockReport: [...WITH_LOG, ...LEADERLESS],
   heartbeat: RAFT,
   heartbeatResponse: RAFT,

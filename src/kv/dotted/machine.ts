@@ -10,11 +10,11 @@ import { DecodeError } from '../decode-error.js';
 import type { PageDigest } from '../page-digest.js';
 import type { KvBase } from '../records.js';
 import type { FrozenState } from '../records.js';
-import type { OperationStatus, ResultSink } from '../types.js';
+import type { KeyString, OperationStatus, ResultSink } from '../types.js';
 import { collect } from './collector.js';
 import { ConflictLog } from './conflict-log.js';
 import { digestOf } from './digest.js';
-import { DELETED, versionsOf, type DottedItem, type Write } from './item.js';
+import { DELETED, versionsOf, type DottedItem, type Version, type Write } from './item.js';
 import { itemsOfLeaves, repairItems } from './leaf-repair.js';
 import { LastWriter, Siblings, type Merge } from './merge.js';
 import { decodeDottedMeta, encodeDottedMeta, NO_META, type StoredMeta } from './meta.js';
@@ -66,6 +66,11 @@ export type DottedView = Pick<
  */
 export class DottedKv implements DottedStateMachine {
   readonly reader: DottedReader;
+  /**
+   * Decides whether a write is skipped whose key lookup has met damage; otherwise `apply` throws. The vector then covers
+   * a write that the items lack, so the state must be discarded, and serves only reads of its other keys meanwhile.
+   */
+  skips: (damage: KvorumError) => boolean = () => false;
   readonly #options: DottedOptions;
   readonly #origins: Origins;
   readonly #state: DottedState;
@@ -156,7 +161,6 @@ export class DottedKv implements DottedStateMachine {
 
   #applyCommands(payload: Uint8Array, context: BatchContext): number {
     const { write, dot, sink } = context;
-    const merge = this.#merge;
     try {
       const reader = new BatchReader(payload);
       const { source } = reader;
@@ -167,7 +171,7 @@ export class DottedKv implements DottedStateMachine {
           const key = latin1Slice(source, reader.keyStart, reader.keyEnd);
           const { valueStart: start, valueEnd: end } = reader;
           const counter = context.counter + position;
-          const existed = merge.take(key, { source, start, end, write, counter, expiresAtMs: 0 }, undefined);
+          const existed = this.#take(key, { source, start, end, write, counter, expiresAtMs: 0 }, undefined);
           sink?.onPut(position, !existed, counter as Revision, dot);
         } else {
           this.#applyCommand(reader.decode(), position, context);
@@ -176,6 +180,17 @@ export class DottedKv implements DottedStateMachine {
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       throw new InvariantViolation(`a logged batch does not decode: ${error.message}`, { cause: error });
+    }
+  }
+
+  /** A skipped write counts as replacing a value, since the filter of the damaged table has matched its key. */
+  #take(key: KeyString, version: Version, context: readonly Dot[] | undefined): boolean {
+    try {
+      return this.#merge.take(key, version, context);
+    } catch (error) {
+      if (!(error instanceof KvorumError) || error.code !== 'checkpoint_corrupt' || !this.skips(error)) throw error;
+      this.#state.unreadable.set(key, error);
+      return true;
     }
   }
 
@@ -192,7 +207,7 @@ export class DottedKv implements DottedStateMachine {
     const previous = sink !== null && operation.returnPrevious === true ? this.reader.get(operation.key) : undefined;
     const existed =
       operation.op === 'put'
-        ? this.#merge.take(
+        ? this.#take(
             operation.key,
             {
               source: operation.value,
@@ -204,7 +219,7 @@ export class DottedKv implements DottedStateMachine {
             },
             operation.context,
           )
-        : this.#merge.take(
+        : this.#take(
             operation.key,
             { source: DELETED, start: 0, end: 0, write, counter: revision, expiresAtMs: 0 },
             operation.context,
@@ -239,6 +254,7 @@ export class DottedKv implements DottedStateMachine {
   }
 
   openItems(have: Vector): ItemSource {
+    this.#state.checkComplete();
     return new PinnedItems(this.#state, this, have, this.#seen.copy());
   }
 
@@ -279,6 +295,7 @@ export class DottedKv implements DottedStateMachine {
   }
 
   root(): { readonly hash: string; readonly collectedTo: number } {
+    this.#state.checkComplete();
     return { hash: this.#state.leaves.root, collectedTo: this.#state.collectedTo };
   }
 
@@ -315,6 +332,7 @@ export class DottedKv implements DottedStateMachine {
   }
 
   freeze(): FrozenState {
+    this.#state.checkComplete();
     const records = this.#state.freeze();
     const { size, tombstones, tombstoneBytes, collectedTo } = this.#state;
     const meta = encodeDottedMeta({
@@ -349,6 +367,7 @@ export class DottedKv implements DottedStateMachine {
 
   digest(collectedTo = this.collectedTo): string {
     assert(collectedTo >= this.collectedTo, 'a digest cannot cover tombstones that were collected');
+    this.#state.checkComplete();
     return digestOf(this.#state, this.#vector, this.#counter, collectedTo);
   }
 }

@@ -43,21 +43,22 @@ export class StateReader implements DottedReader {
   }
 
   get(key: KeyString): Item | undefined {
-    const item = this.#state.items.find(key);
+    const item = this.#state.find(key);
     return item === null ? undefined : (readable(item, this.nowMs) ?? undefined);
   }
 
   has(key: KeyString): boolean {
-    const item = this.#state.items.find(key);
+    const item = this.#state.find(key);
     return item !== null && versionsOf(item).some((version) => isVisible(version, this.nowMs));
   }
 
   scan(options: ScanOptions): ScanPage {
+    this.#state.checkComplete();
     return scanLayers(this.#state.items, options, (item) => readable(item, this.nowMs));
   }
 
   version(key: KeyString): KeyVersion | null {
-    const item = this.#state.items.find(key);
+    const item = this.#state.find(key);
     if (item === null) return null;
     return { dots: versionsOf(item).map(dotOf), counter: item.counter };
   }

@@ -1,5 +1,6 @@
 import { varintSize } from '../../../native-like/bytes/index.js';
 import { assert } from '../../base/assert.js';
+import type { KvorumError } from '../../base/errors/error.js';
 import { Cache, type CacheBudget } from '../cache.js';
 import { allOf, Layers } from '../layers.js';
 import { ObjectMemtable } from '../memtable.js';
@@ -37,6 +38,8 @@ export class DottedState {
   readonly expiring: Layers<true>;
   readonly leaves = new LeafSums();
   readonly listeners = new Set<ChangeListener>();
+  /** The keys whose writes were skipped, each with the damage that its lookup has met. */
+  readonly unreadable = new Map<KeyString, KvorumError>();
   /** The time by which readers judge expiry. Stored items do not depend on it. */
   nowMs = 0;
   /** True if a value or a tombstone was removed since the last freeze. */
@@ -74,6 +77,18 @@ export class DottedState {
   /** The garbage collection horizon. Only tombstones and expiring values with higher counters are in the range hash. */
   get collectedTo(): number {
     return this.#collectedTo;
+  }
+
+  /** Looks up a key for a reader. Throws `checkpoint_corrupt`. */
+  find(key: KeyString): DottedItem | null {
+    const damage = this.unreadable.size === 0 ? undefined : this.unreadable.get(key);
+    if (damage !== undefined) throw damage;
+    return this.items.find(key);
+  }
+
+  /** Throws `checkpoint_corrupt` if a write was skipped. */
+  checkComplete(): void {
+    for (const damage of this.unreadable.values()) throw damage;
   }
 
   /** Replaces the key's current item `before` by `after`; null is no item. */

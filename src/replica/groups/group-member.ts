@@ -69,6 +69,11 @@ export interface GroupMember {
   reclaim(order: ReclaimOrder): Promise<void>;
   /** Aborts the maintenance that waits for the WAL, which has failed. */
   cancelMaintenance(): void;
+  /**
+   * Takes a state that lacks committed changes out of use: it is never stored, hashed or sent to a peer. The engine keeps
+   * running, so that the writes in flight complete. Reads that the state cannot serve get `refusal`.
+   */
+  halt(damage: KvorumError, refusal: KvorumError): void;
   /** Stops the member. Waiting requests that may have taken effect get `unknown`, the others `certain`. */
   stop(unknown: KvorumError, certain: KvorumError): void;
   close(): Promise<void>;

@@ -52,6 +52,8 @@ export interface MemberHost {
   onFailedAfterNotice(error: KvorumError): void;
   /** Reports damage, and returns whether other replicas are about to serve the group. */
   expectsHandover(group: GroupId, damage: KvorumError): boolean;
+  /** See MemberOptions.halts. */
+  halts(group: GroupId, error: unknown): boolean;
   /** Called when a raft or semisync group has appended or committed another membership. */
   onMembership(): void;
   /** The members of the cluster, which are also the members of its unplaced leaderless groups. */
@@ -146,6 +148,7 @@ export class MemberFactory {
       onReplayProgress: () => this.#options.onReplayProgress?.(),
       send: (message: EngineMessage) => this.#host.send(group, message),
       expectsHandover: (damage: KvorumError) => this.#host.expectsHandover(group, damage),
+      halts: (error: unknown) => this.#host.halts(group, error),
       onFailed: (error: unknown) => this.#host.onFailed(group, error),
       onChanged: (status: EngineStatus) => this.#options.onChanged(group, status),
       onMembership: () => this.#host.onMembership(),

@@ -179,7 +179,7 @@ export class Replica implements ReplicaView {
         this.#checkPeers();
         this.onRepairChanged();
       },
-      onStopped: () => this.#forwarding?.requests.releaseHeld(),
+      onHalted: () => this.#forwarding?.requests.releaseHeld(),
       onFailed: (error) => this.#fail(toKvorumError(error)),
     });
   }
@@ -215,6 +215,7 @@ export class Replica implements ReplicaView {
         if (!this.repair.contain(group, error)) this.#fail(toKvorumError(error));
       },
       expectsHandover: (group, damage) => this.repair.onDamaged(group, damage) && this.repair.expectsHandover(group),
+      halts: (group, error) => this.repair.halt(group, error),
       onFailedAfterNotice: (error) => this.#failAfterNotice(error),
       onMembership: () => this.#checkPeers(),
       clusterMembers: () => this.cluster.ids,

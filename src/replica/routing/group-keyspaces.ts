@@ -117,7 +117,7 @@ export class GroupKeyspaces {
   }
 
   /**
-   * The error for requests to a failed replica, to a member that a repair has stopped, or to a dropped group, which a
+   * The error for requests to a failed replica, to a member that a repair has halted, or to a dropped group, which a
    * connection may still have selected.
    */
   #failureOf(member: AnyMember): KvorumError | null {
@@ -125,7 +125,7 @@ export class GroupKeyspaces {
     const { group } = member;
     if (replica.failure !== null) return replica.failure;
     const current = replica.members.get(group);
-    if (current !== undefined) return current === member && !replica.repair.isStopped(group) ? null : new UnderRepair();
+    if (current !== undefined) return current === member && !replica.repair.isHalted(group) ? null : new UnderRepair();
     return new KvorumError('unknown_keyspace', `Keyspace ${parseGroupId(group).keyspace} was dropped`);
   }
 }

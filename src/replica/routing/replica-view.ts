@@ -22,7 +22,7 @@ export interface ReplicaView {
   readonly admission: Pick<ClusterAdmission, 'notBootstrapped' | 'open'>;
   readonly repair: Pick<
     Repair,
-    'damageOfLastCopy' | 'expectsHandover' | 'isDamaged' | 'isReplacement' | 'isStopped' | 'serves'
+    'damageOfLastCopy' | 'expectsHandover' | 'isDamaged' | 'isHalted' | 'isReplacement' | 'isStopped' | 'serves'
   >;
   /** Set by the keyspace table, which must follow when a member is replaced, or begins or ceases to serve. */
   onRepairChanged: () => void;

@@ -19,7 +19,7 @@ export function coldValue(key: string): string {
 /** The pause between the rounds of a client, which bounds the test's processor time. */
 const PAUSE_MS = 60;
 
-type Exchange = readonly [request: readonly string[], reply: string];
+export type Exchange = readonly [request: readonly string[], reply: string];
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 

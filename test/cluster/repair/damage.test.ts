@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap';
 import { IS_LONG } from '../../fixtures/effort.js';
-import { RawClient } from '../../fixtures/resp-wire.js';
+import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
 import { eventually, PATIENCE_MS } from '../eventually.js';
-import { coldValue, VICTIM } from './busy-clients.js';
+import { coldValue, VICTIM, type Exchange } from './busy-clients.js';
 import { DamagedCluster, type Copy, type Harm, type Keyspaces } from './damaged-cluster.js';
 
 const QUORUM = { reads: 'quorum', writes: 'quorum' };
@@ -70,17 +70,50 @@ async function repairs(
   }
 }
 
-/** The member has applied half of a committed write, so it cannot tell the outcome. It must still answer. */
-async function overwrites(t: Test, damaged: DamagedCluster): Promise<void> {
+/** Overwrites VICTIM amid other writes of one pipeline, and checks every reply. */
+async function overwritesInPipeline(t: Test, port: number, database: number, hasLeader: boolean): Promise<void> {
+  const redis = await RawClient.open(port);
+  t.teardown(() => redis.close());
+  const [value, counter] = [coldValue(VICTIM), `count{${VICTIM}}`];
+  const overwrite: readonly Exchange[] = hasLeader
+    ? [
+        [['INCR', counter], ':1'],
+        [['SET', VICTIM, value], '+OK'],
+        [['GET', counter], '$1\r\n1'],
+        [['SETNX', VICTIM, 'other'], ':0'],
+        [['INCR', `other-${counter}`], ':1'],
+        [['DEL', `other-${counter}`], ':1'],
+      ]
+    : [
+        [['SET', VICTIM, value], '+OK'],
+        [['SET', counter, '1'], '+OK'],
+      ];
+  const exchanges: readonly Exchange[] = [
+    ...overwrite,
+    [['GET', counter], '$1\r\n1'],
+    [['GET', VICTIM], `$${value.length}\r\n${value}`],
+  ];
+  await redis.ask('SELECT', String(database));
+  await redis.ask('DEL', counter);
+  redis.send(Buffer.concat(exchanges.map(([request]) => Buffer.from(encodeRequest(...request)))));
+  for (const [request, reply] of exchanges) t.equal(await redis.reply(), `${reply}\r\n`, request.slice(0, 2).join(' '));
+}
+
+/** A write is the first to meet the damage: over HTTP at a follower, and over the Redis protocol at the leader. */
+async function overwrites(t: Test, damaged: DamagedCluster, keyspaces: Keyspaces, role: Case[1]): Promise<void> {
   const { cluster } = damaged;
-  const copies = await damaged.copiesAt('follower');
+  const copies = await damaged.copiesAt(role);
   await damaged.flushed(copies);
   const rebuilt = await damaged.expectRebuilds(copies, false);
-  for (const copy of copies) {
+  for (const [database, copy] of copies.entries()) {
     const path = `/keyspaces/${copy.keyspace}/kv/${VICTIM}`;
+    const hasLeader = ['raft', 'semisync'].includes(keyspaces[copy.keyspace]?.engine ?? '');
     await damaged.harm(copy, 'flipped byte');
-    const { body, status } = await cluster.ask(copy.id, 'PUT', path, { value: coldValue(VICTIM) });
-    t.ok(status < 300 || body['code'] === 'outcome_unknown', `${copy.keyspace}: ${status}`);
+    if (role === 'leader') await overwritesInPipeline(t, cluster.replica(copy.id).redisPort, database, hasLeader);
+    else {
+      const { status, text } = await cluster.ask(copy.id, 'PUT', path, { value: coldValue(VICTIM) });
+      t.equal(status, 200, `${copy.keyspace}: ${text}`);
+    }
     t.equal((await cluster.ask(copy.id, 'GET', path)).status, 200);
   }
   await rebuilt();
@@ -103,7 +136,11 @@ for (const [layout, keyspaces] of Object.entries(LAYOUTS)) {
       const twice = spread.flatMap((sound) => ids.filter((id) => id !== sound.id).map((id) => ({ ...sound, id })));
       await t.test('each group at two of three replicas', (t) => repairs(t, damaged, twice, flipped));
     }
-    await t.test('a write that meets the damage stops only its member', (t) => overwrites(t, damaged));
+    for (const role of ['follower', 'leader'] as const) {
+      await t.test(`writes that meet the damage at a ${role} get their results`, (t) =>
+        overwrites(t, damaged, keyspaces, role),
+      );
+    }
   });
 }
 

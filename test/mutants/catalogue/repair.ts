@@ -4,6 +4,8 @@ import type { Mutant } from '../mutant.js';
 
 const PUTS = { put: 1, get: 0, append: 0, cas: 0, delete: 0, increment: 0 };
 const REPAIR = 'src/replica/control/repair';
+const ORDERED = 'src/replica/groups/ordered';
+const REPLAY_TEST = 'test/unit/replica/groups/ordered/replays.test.ts';
 const SEMISYNC_REJOIN = 'src/engines/semisync/rejoin.js';
 const RAFT_TEST = 'test/unit/engines/raft/lost-state.test.ts';
 const SEMISYNC_TEST = 'test/unit/engines/semisync/lost-state.test.ts';
@@ -154,6 +156,22 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     by: ['acknowledged-present'],
     plan: 'test/regressions/digest-before-level.json',
     edits: [{ file: 'src/replica/loop/replica.js', find: 'this.#checkLevel(); // Repair', replace: '// Repair' }],
+  },
+  {
+    name: 'halted-state-answers',
+    title: 'a halted member answers a write from a state that lacks earlier entries',
+    rule: 'none',
+    edits: [{ file: `${ORDERED}/ordered-writes.js`, find: 'if (member.state.damage !== null)', replace: 'if (false)' }],
+    test: REPLAY_TEST,
+  },
+  {
+    name: 'replay-of-another-term',
+    title: 'a replay applies an entry that the committed one has yet to replace',
+    rule: 'none',
+    edits: [
+      { file: `${ORDERED}/replays.js`, find: '(request.index) === request.term', replace: '(request.index) !== null' },
+    ],
+    test: REPLAY_TEST,
   },
   {
     name: 'last-copy-set-aside',

@@ -345,6 +345,10 @@ const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
   fc
     .record({ id: number, index, majority: replicas, differing: replicas })
     .map((fields) => ({ type: 'digestVerdict', ...ROUTE, ...fields }) as const),
+  fc.record({ index, term }).map((fields) => ({ type: 'replayRequest', ...ROUTE, ...fields }) as const),
+  fc
+    .record({ index, term, results: bytes })
+    .map((fields) => ({ type: 'replayResponse', ...ROUTE, ...fields }) as const),
 );
 
 export const anyEnvelope: fc.Arbitrary<WireEnvelope> = fc.record({

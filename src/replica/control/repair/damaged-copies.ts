@@ -31,6 +31,7 @@ export interface DamagedCopiesOptions extends Pick<RebuildsOptions, 'ask' | 'mem
   isPrepared(group: GroupId): boolean;
   /** Called when clients are to be served by other replicas, or by this one again. */
   onChanged(): void;
+  onHalted(): void;
   onStopped(group: GroupId): void;
   /** Sets the stopped member's data aside, and opens an empty member in its place. */
   replace(member: AnyMember): void;
@@ -50,6 +51,8 @@ interface Damage {
   isCovered: boolean;
   /** The time until which the repair of a peer's copy goes first. */
   yieldsUntilMs: number;
+  /** When the member's state was taken out of use; null while it serves its intact keys. */
+  haltedMs: number | null;
   isStopped: boolean;
   isReplacing: boolean;
 }
@@ -74,6 +77,10 @@ export class DamagedCopies {
     return this.#damaged.size > 0 && this.#damaged.has(group);
   }
 
+  isHalted(group: GroupId): boolean {
+    return this.#damaged.size > 0 && (this.#damaged.get(group)?.haltedMs ?? null) !== null;
+  }
+
   isStopped(group: GroupId): boolean {
     return this.#damaged.size > 0 && this.#damaged.get(group)?.isStopped === true;
   }
@@ -85,13 +92,13 @@ export class DamagedCopies {
 
   ofLastCopy(group: GroupId): KvorumError | null {
     const damage = this.#damaged.get(group);
-    return damage?.isStopped === true && damage.sound.size === 0 ? damage.error : null;
+    return this.isHalted(group) && damage?.sound.size === 0 ? damage.error : null;
   }
 
   /** Whether other replicas serve the group's clients. */
   hasLeft(group: GroupId): boolean {
     const damage = this.#damaged.get(group);
-    return damage !== undefined && (damage.leftMs !== null || damage.isStopped);
+    return damage !== undefined && (damage.leftMs !== null || damage.haltedMs !== null);
   }
 
   report(group: GroupId, error: KvorumError): Damage {
@@ -106,20 +113,30 @@ export class DamagedCopies {
       foundMs: clock.monotonicMs(),
       sound: new Set(),
       leftMs: null,
+      haltedMs: null,
       ...flags,
     };
     this.#damaged.set(group, damage);
     return damage;
   }
 
-  /** Stops a member that has met the damage halfway through its work, and so has no consistent state. */
-  stop(member: AnyMember, error: KvorumError): void {
+  /** Halts a member whose state lacks a committed change. It is stopped once its writes in flight are answered. */
+  halt(member: AnyMember, error: KvorumError): Damage {
     const damage = this.report(member.group, error);
+    if (damage.haltedMs !== null) return damage;
+    damage.haltedMs = this.#options.clock.monotonicMs();
+    this.#options.onChanged(); // Routing switches first, to take over the requests that the member refuses.
+    member.halt(error, new UnderRepair());
+    this.#options.onHalted();
+    return damage;
+  }
+
+  /** Stops a member, also one that an exception has interrupted at an unknown point. */
+  stop(member: AnyMember, error: KvorumError): void {
+    const damage = this.halt(member, error);
     if (damage.isStopped) return;
     damage.isStopped = true;
-    this.#options.onChanged(); // Routing switches first, to take over the requests that the member refuses.
     const certain = new UnderRepair();
-    member.cancelMaintenance();
     member.stop(new KvorumError('outcome_unknown', certain.message), certain);
     this.#options.onStopped(member.group);
   }
@@ -153,7 +170,7 @@ export class DamagedCopies {
   #onUnsound(damage: Damage, peer: ReplicaId): void {
     if (!damage.sound.delete(peer)) return;
     damage.isCovered = false;
-    if (damage.sound.size > 0 || damage.isStopped) return;
+    if (damage.sound.size > 0 || damage.haltedMs !== null) return;
     damage.leftMs = null;
     this.#options.onChanged();
   }
@@ -164,6 +181,7 @@ export class DamagedCopies {
       // The data of a group that was dropped, moved away or split is being deleted.
       if (member === undefined && !this.#options.isPrepared(group)) this.end(group);
       if (member === undefined || damage.isReplacing || !this.#options.repairs()) continue;
+      if (mayStop(member, damage, nowMs)) this.stop(member, damage.error);
       if (!mayGo(member, damage, nowMs)) this.#ask(member, damage, nowMs);
       else if (group === SYSTEM_GROUP) this.#options.abandon(damage.error.message);
       else {
@@ -176,12 +194,12 @@ export class DamagedCopies {
 
   #ask(member: AnyMember, { foundMs, id, isStopped, leftMs, sound }: Damage, nowMs: number): void {
     const successor = [...sound][Math.floor((nowMs - (leftMs ?? foundMs)) / SUCCESSOR_MS) % sound.size];
-    const leads = !isStopped && !isLeaderless(member) && coreOf(member)?.role === 'leader';
+    const leads = !isStopped && !isLeaderless(member) && isLeader(member);
     if (leads && member.engine === 'raft' && successor !== undefined)
       member.step({ type: 'transfer', target: successor });
     // A change of the semisync leader makes the outcome of its appended writes unknown.
     const awayMs = nowMs - (leftMs ?? nowMs);
-    const handsOver = leads && awayMs > 0 && (member.appliedIndex >= member.logEnd.index || awayMs >= DRAIN_MS);
+    const handsOver = leads && awayMs > 0 && (member.passedIndex >= member.logEnd.index || awayMs >= DRAIN_MS);
     const request = { id, isDamaged: true, needsFloor: false, lastIndex: 0 as LogIndex };
     this.#options.ask(member.group, (peer) => ({ ...request, handsOver: handsOver && peer === successor }));
   }
@@ -193,17 +211,26 @@ function keepsQuorumWrites({ core, kv }: LeaderlessMember, { sound }: Damage, do
   return 2 * sound.size >= core.members.length || [...kv.vector].every(([origin, seq]) => covers(has, { origin, seq }));
 }
 
+function isLeader(member: AnyMember): boolean {
+  return !isLeaderless(member) && coreOf(member)?.role === 'leader';
+}
+
+/** Whether a halted member has answered its writes and handed over its leadership, or has had the time for it. */
+function mayStop(member: AnyMember, { haltedMs, isStopped }: Damage, nowMs: number): boolean {
+  if (haltedMs === null || isStopped || (!isLeaderless(member) && member.writes.deferredEntries > 0)) return false;
+  return (isDrained(member) && !isLeader(member)) || nowMs - haltedMs >= DRAIN_MS;
+}
+
 /** Whether a damaged copy may be set aside now. */
 function mayGo(member: AnyMember, damage: Damage, nowMs: number): boolean {
-  const { isCovered, isStopped, leftMs, sound, yieldsUntilMs } = damage;
+  const { haltedMs, isCovered, isStopped, leftMs, sound, yieldsUntilMs } = damage;
   if (member.group === SYSTEM_GROUP && !isLeaderless(member)) {
     // A new incarnation is admitted only by a majority of intact members.
     return 2 * sound.size > member.memberships.committed.membership.voters.length;
   }
-  if (isStopped) return isLeaderless(member) ? isCovered : sound.size > 0;
+  if (haltedMs !== null) return isStopped && (isLeaderless(member) ? isCovered : sound.size > 0);
   if (!isCovered || leftMs === null || nowMs < Math.max(leftMs + NOTICE_MS, yieldsUntilMs)) return false;
-  if (!isLeaderless(member) && coreOf(member)?.role === 'leader') return false;
-  return isDrained(member) || nowMs - leftMs >= DRAIN_MS;
+  return !isLeader(member) && (isDrained(member) || nowMs - leftMs >= DRAIN_MS);
 }
 
 function isDrained(member: AnyMember): boolean {

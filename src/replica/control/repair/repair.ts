@@ -59,8 +59,8 @@ export interface RepairHost {
   wake(): void;
   /** Called when a member was replaced, or has begun or ceased to serve. */
   onChanged(): void;
-  /** Called when a damaged member was stopped. */
-  onStopped(): void;
+  /** Called when a damaged member was halted. */
+  onHalted(): void;
   onFailed(error: unknown): void;
 }
 
@@ -126,10 +126,8 @@ export class Repair {
       ...shared,
       repairs: () => this.isOn,
       isPrepared: (group) => host.system()?.records.some((each) => isChildOf(each, group)) === true,
-      onStopped: (group) => {
-        host.forget(group);
-        host.onStopped();
-      },
+      onHalted: () => host.onHalted(),
+      onStopped: (group) => host.forget(group),
       replace: (member) => void this.#replace(member).catch((error: unknown) => host.onFailed(error)),
       abandon: (reason) => host.onFailed(this.#abandon(reason)),
     });
@@ -189,6 +187,11 @@ export class Repair {
     return this.#damaged.has(group);
   }
 
+  /** Whether the member's state is out of use for its damage. A stopped member is halted too. */
+  isHalted(group: GroupId): boolean {
+    return this.#damaged.isHalted(group);
+  }
+
   /** Whether the member was stopped for its damage, and is not replaced yet. */
   isStopped(group: GroupId): boolean {
     return this.#damaged.isStopped(group);
@@ -200,7 +203,7 @@ export class Repair {
     return this.isOn && member !== undefined && this.#copiesOf(member) > 1 && !this.#damaged.isOverdue(group);
   }
 
-  /** The damage of a stopped member for which no peer has a sound copy; otherwise null. */
+  /** The damage of a halted member for which no peer has a sound copy; otherwise null. */
   damageOfLastCopy(group: GroupId): KvorumError | null {
     return this.#damaged.ofLastCopy(group);
   }
@@ -365,11 +368,24 @@ export class Repair {
     return this.isOn && (member === undefined || this.#copiesOf(member) > 1);
   }
 
-  /** Confines an error to the member of `group` if it is repairable damage; returns whether it did. */
+  /** The member of `group`, if its damage can be repaired without the rest of the replica. */
+  #replaceable(group: GroupId): AnyMember | undefined {
+    return group !== SYSTEM_GROUP && this.#repairs(group) ? this.#host.members.get(group) : undefined;
+  }
+
+  /** Halts the member of `group` if the error is repairable damage; returns whether it did. */
+  halt(group: GroupId, error: unknown): boolean {
+    const member = this.#replaceable(group);
+    if (member === undefined || !isDamage(error)) return false;
+    this.#damaged.halt(member, error);
+    this.#host.wake();
+    return true;
+  }
+
+  /** Like `halt`, for an exception after which the engine cannot go on: the member is stopped at once. */
   contain(group: GroupId, error: unknown): boolean {
-    const member = this.#host.members.get(group);
-    if (member === undefined || group === SYSTEM_GROUP || !isDamage(error)) return false;
-    if (!this.isOn || this.#copiesOf(member) < 2) return false;
+    const member = this.#replaceable(group);
+    if (member === undefined || !isDamage(error)) return false;
     this.#damaged.stop(member, error);
     this.#host.wake();
     return true;

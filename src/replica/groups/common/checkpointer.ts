@@ -374,7 +374,8 @@ export class Checkpointer implements Flushable {
     if (!this.tryLock()) return false;
     this.#running = task()
       .catch((error: unknown) => {
-        if (!this.#cancelled && !this.#pausesAfter(error)) this.#options.member.onFailed(error);
+        const { member } = this.#options;
+        if (!this.#cancelled && !this.#pausesAfter(error) && member.halts?.(error) !== true) member.onFailed(error);
       })
       .finally(() => {
         this.#running = null;

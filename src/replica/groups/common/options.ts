@@ -75,6 +75,11 @@ export interface MemberOptions {
   dueMs?(nowMs: number): number;
   /** Called every few milliseconds of a long entry, until the member has caught up. An exception stops the replica. */
   onReplayProgress?(): void;
+  /**
+   * Reports an exception that has interrupted a change of the state. Returns true if it is damage for which the repair
+   * has halted the member (GroupMember.halt); otherwise it must be thrown on.
+   */
+  halts?(error: unknown): boolean;
   send(message: EngineMessage): void;
   onFailed(error: unknown): void;
 }

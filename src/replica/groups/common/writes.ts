@@ -131,7 +131,12 @@ export abstract class Writes implements ResultSink {
   }
 
   get #sealedBatches(): number {
-    return this.table.size + this.#parked.count;
+    return this.table.size + this.#parked.count + this.deferredEntries;
+  }
+
+  /** The number of committed entries whose waiters are not answered yet, because the member is halted. */
+  get deferredEntries(): number {
+    return 0;
   }
 
   /** True if interleaved reads wait and no write is pending, so that the next turn can serve them. */
@@ -312,6 +317,12 @@ export abstract class Writes implements ResultSink {
     if (this.applying !== null) this.#options.pacer?.onAnswered(this.applying);
     this.applying = null;
     this.#reader = null;
+  }
+
+  /** Ends the answers to an entry that an exception has interrupted. Returns the first unanswered batch position. */
+  protected interruptAnswers(): number {
+    this.endAnswers();
+    return this.#answered;
   }
 
   onPut(at: number, created: boolean, revision: Parameters<ResultSink['onPut']>[2], dot?: Dot): void {

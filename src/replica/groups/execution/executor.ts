@@ -71,7 +71,7 @@ export interface ExecutorOptions {
   readonly self: ReplicaId;
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
-  readonly applied: Pick<AppliedState, 'index' | 'kv' | 'term'>;
+  readonly applied: Pick<AppliedState, 'damage' | 'index' | 'kv' | 'term'>;
   readonly time: Pick<TimeEntries, 'canStamp' | 'onAppended' | 'stamp' | 'take'>;
   readonly compressor: Pick<BatchCompressor, 'pack'>;
   /** The engine; null until the replica belongs to the group. */
@@ -254,7 +254,7 @@ export class Executor {
   #project(log: LeaderLog): Projection | null {
     const { applied, keepAlive } = this.#options;
     // A leader has applied all earlier terms, and installed its last snapshot, once it applies an entry of its own.
-    if (applied.term !== log.term || applied.index < this.#barrier) return null;
+    if (applied.term !== log.term || applied.index < this.#barrier || applied.damage !== null) return null;
     const projection = (this.#projection ??= new Projection(applied.kv.projectionBase, keepAlive));
     const first = indexAfter(Math.max(projection.index, applied.index) as LogIndex);
     for (let index = first; index <= log.lastIndex && projection.bytes < AHEAD_BYTES; index = indexAfter(index)) {

@@ -42,6 +42,9 @@ import type { ReclaimOrder } from '../common/log-retention.js';
  */
 export const VERIFY_MS = 5 * 60_000;
 
+/** The messages that a halted member ignores. Their senders time out, and turn to another member. */
+const NEED_WHOLE_STATE: ReadonlySet<EngineMessage['type']> = new Set(['fullSyncRequest', 'scrubItems', 'scrubLeaves']);
+
 /**
  * One replica's member of one leaderless group: the engine, its state machine, and the requests that wait for them. A
  * local write becomes the next batch of this replica's own origin log, and gossip replicates the logs of all origins.
@@ -89,6 +92,7 @@ export class LeaderlessMember implements GroupMember {
   /** The members that count in no quorum (`KeyspaceRecord.stranded`). */
   #stranded: readonly ReplicaId[] = [];
   #removed = false;
+  #isHalted = false;
   closed = false;
   #stopped = new KvorumError('draining', 'The replica stopped before it processed the request');
 
@@ -99,7 +103,10 @@ export class LeaderlessMember implements GroupMember {
     this.disks = options.disks === undefined ? null : new GroupDisks(options.disks, null);
     const kv = DottedKv.open(options.store, options.store.mark?.meta ?? null, options.state, options.cacheBudget);
     this.#kv = kv;
-    const { core, fresh } = openEngine(options, kv, (members) => this.#mayQuiesce(members));
+    const { core, fresh } = openEngine(options, kv, {
+      mayQuiesce: (members) => this.#mayQuiesce(members),
+      root: () => (this.#isHalted ? null : kv.root()),
+    });
     this.#core = core;
     this.#hasConfirmedWrites = !fresh;
     this.#empty = fresh;
@@ -143,8 +150,17 @@ export class LeaderlessMember implements GroupMember {
     this.scrubber = new Scrub({ timeoutMs: requestTimeoutMs, kv: () => kv, send, ...shared });
     const onCollected = (counter: number): void => this.#core.step({ type: 'collected', counter });
     this.#collector = new TombstoneCollector({ time: options.time, kv, onCollected, ...shared });
-    this.#transfers = new Transfers({ member: options, stats, kv, core, closed: () => this.closed, step });
+    this.#transfers = new Transfers({
+      member: options,
+      stats,
+      kv,
+      core,
+      closed: () => this.closed || this.#isHalted,
+      step,
+    });
     this.#applyRecovered();
+    // A merged full sync needs its checkpoint before any further write, and a halted member writes none.
+    kv.skips = (error) => !this.#transfers.finishing && options.halts?.(error) === true;
   }
 
   /** Replays the log after the checkpoint, before any client reads and before any message is sent. */
@@ -226,6 +242,7 @@ export class LeaderlessMember implements GroupMember {
     if (this.closed) return;
     const message = received as LeaderlessMessage | ClockMessage; // The handshake and placement ensure one engine per group.
     if (this.withholdsState && message.type === 'fullSyncRequest') return;
+    if (this.#isHalted && NEED_WHOLE_STATE.has(message.type)) return;
     if (message.type === 'gossipDigest' && !this.#met.has(message.from)) this.#meet(message);
     switch (message.type) {
       case 'gossipDelta':
@@ -362,7 +379,7 @@ export class LeaderlessMember implements GroupMember {
     this.#options.time.check();
     if (this.#core.quiescent) this.#tickQuiescent(nowMs);
     else if (ticks > 0) this.#tickActive(ticks, nowMs);
-    if (!this.#transfers.finishing) this.#collector.run(nowMs);
+    if (!this.#transfers.finishing && !this.#isHalted) this.#collect(nowMs);
     if (this.#core.hasEffects || this.#first !== null) this.#options.wake(); // Most ticks need no turn.
     const dueMs = this.#options.dueMs?.(nowMs) ?? nowMs;
     if (this.writes.pendingWrites > 0) this.writes.expire(dueMs);
@@ -373,6 +390,14 @@ export class LeaderlessMember implements GroupMember {
     this.#transfers.check(nowMs);
     this.scrubber.check(nowMs);
     this.#retryParked();
+  }
+
+  #collect(nowMs: number): void {
+    try {
+      this.#collector.run(nowMs);
+    } catch (error) {
+      if (this.#options.halts?.(error) !== true) throw error;
+    }
   }
 
   #tickActive(ticks: number, nowMs: number): void {
@@ -505,6 +530,7 @@ export class LeaderlessMember implements GroupMember {
   /** Compares range hashes with all live members; resolves to those that differ. */
   scrub(): Promise<readonly ReplicaId[]> {
     const { self } = this.#options;
+    if (this.#isHalted) return Promise.resolve([]);
     this.#options.wake(); // A scrub needs ticks for its retries and its timeout.
     return this.scrubber.run(this.#core.aliveMembers().filter((member) => member !== self));
   }
@@ -522,6 +548,13 @@ export class LeaderlessMember implements GroupMember {
   /** Whether every member is known to have `dot`. */
   isFullyReplicated(dot: Dot): boolean {
     return this.#core.coverage([dot]).length >= this.#core.members.length;
+  }
+
+  /** Writes to the other keys are still applied, so that those in flight get their answers. */
+  halt(): void {
+    this.#isHalted = true;
+    this.cancelMaintenance();
+    this.scrubber.stop();
   }
 
   /** Fails all waiting requests, and ignores events from now on. */

@@ -17,7 +17,7 @@ export interface OpenedEngine {
 export function openEngine(
   member: LeaderlessMemberOptions,
   kv: DottedKv,
-  mayQuiesce: LeaderlessOptions['mayQuiesce'],
+  { mayQuiesce, root }: Pick<LeaderlessOptions, 'mayQuiesce' | 'root'>,
 ): OpenedEngine {
   const { engine, group, identity, log, members, protocol, self } = member;
   const applied = new Map(kv.vector);
@@ -40,7 +40,7 @@ export function openEngine(
     members,
     sharesRounds: true,
     mayQuiesce,
-    root: () => kv.root(),
+    root,
     recovered: { origins, applied, appliedBoots, counter, collectedTo, retired: [...kv.retired] },
   };
   return { core: engine === 'lww' ? createLww(options) : createCausal(options), fresh };

@@ -1,4 +1,5 @@
 import type { LogIndex, Revision, Term } from '../../../base/brand.js';
+import type { KvorumError } from '../../../base/errors/error.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { CacheBudget } from '../../../kv/cache.js';
 import { KvStateMachine } from '../../../state-machine/index.js';
@@ -21,6 +22,10 @@ export class AppliedState {
   #onProgress: (() => void) | null = null;
   index: LogIndex;
   term: Term;
+  /** The damage that has halted the member. The state may then hold part of an entry, and is never changed again. */
+  damage: KvorumError | null = null;
+  /** The last entry that a halted member has taken from the queue. */
+  #skipped = 0 as LogIndex;
 
   /** Opens the state at the last checkpoint. `baseTerm` is the applied term if there is no checkpoint. */
   constructor(store: CheckpointStore, baseTerm: Term, cacheBudget?: CacheBudget) {
@@ -90,10 +95,20 @@ export class AppliedState {
     this.term = term;
   }
 
-  /** Applies one turn's share of the queued entries. `apply` must call `reached` for each. */
+  /** Notes that a halted member has passed an entry without applying it. */
+  skipped({ index }: Entry): void {
+    this.#skipped = index;
+  }
+
+  /** The last entry that was applied or skipped. */
+  get passedIndex(): LogIndex {
+    return this.#skipped > this.index ? this.#skipped : this.index;
+  }
+
+  /** Applies one turn's share of the queued entries. `apply` must call `reached` or `skipped` for each. */
   run(stats: MemberStats, apply: (entry: Entry) => void, mustWait: (entry: Entry) => boolean): void {
     const revisionBefore = this.revision;
-    stats.entriesApplied += this.#queue.run(this.index, apply, () => this.kv.work, mustWait);
+    stats.entriesApplied += this.#queue.run(this.passedIndex, apply, () => this.kv.work, mustWait);
     stats.commandsApplied += this.revision - revisionBefore;
   }
 

@@ -9,7 +9,7 @@ import {
 import { KvorumError } from '../../../base/errors/error.js';
 import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
-import type { EngineMessage } from '../../../engines/messages.js';
+import type { EngineMessage, ReplayRequest, ReplayResponse } from '../../../engines/messages.js';
 import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
 import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import { appliedBytes, BatchCompressor } from '../../../kv/compressed-batch.js';
@@ -32,6 +32,8 @@ import { CatchUp } from './catch-up.js';
 import { AppliedChanges } from './changes.js';
 import type { OrderedEffects, OrderedEngine, OrderedEvent, OrderedPersist } from './engine.js';
 import { atKnownLevel, GroupLevel } from './group-level.js';
+import type { HaltableMember } from './ordered-writes.js';
+import { Replays } from './replays.js';
 import { RevisionWaits } from './revision-waits.js';
 import type { ReceivedChunk } from './snapshot-receiver.js';
 import { TimeEntries } from './time-entries.js';
@@ -54,10 +56,15 @@ interface MemberWrites {
   readonly pendingBatches: number;
   /** True if interleaved reads need a turn to be served. */
   readonly hasReadsToHandOver: boolean;
+  readonly shownRevision: Revision;
+  readonly answeredIndex: LogIndex | null;
   sealIfDue(): void;
   retryParked(): void;
   applyEntry(entry: Entry, kv: KvStateMachine): void;
+  onReplayed(response: ReplayResponse): void;
+  onReplayDropped(request: ReplayRequest): void;
   expire(nowMs: number): void;
+  expireDeferred(nowMs: number): void;
   failAll(unknown: KvorumError, certain: KvorumError): void;
 }
 
@@ -92,6 +99,9 @@ export interface OrderedMemberOptions extends MemberOptions {
  * Invariants: entries are applied in log order and only once committed, clients see only applied state, and nothing is
  * applied while a snapshot replaces it.
  *
+ * Damage that an entry meets **halts** the member. To its engine it is then a member whose apply lags. It skips the
+ * committed entries, and takes the results of its own from a peer (deferred-answers.ts).
+ *
  * Subclasses add what is specific to an engine. `Extra` is the engine's additional fields in each snapshot chunk.
  */
 export abstract class OrderedMember<
@@ -115,6 +125,7 @@ export abstract class OrderedMember<
   protected readonly transfers: Transfers<Extra>;
   protected readonly compressor: BatchCompressor;
   protected readonly executor: Executor;
+  protected readonly haltable: HaltableMember;
   /** True once the member has stopped taking part in its group. */
   closed = false;
   withholdsState = false;
@@ -124,6 +135,7 @@ export abstract class OrderedMember<
   /** The advice to the operator in the error of a replica that has lost its log. */
   protected abstract readonly logLostAdvice: string;
   readonly #options: OrderedMemberOptions;
+  readonly #replays: Replays;
   readonly #catchUp = new CatchUp();
   #nextCheckMs = 0;
   #role = 'follower';
@@ -145,6 +157,13 @@ export abstract class OrderedMember<
     this.compressor = new BatchCompressor(stats, () => options.compresses?.(members()) === true);
     this.disks = this.#createDisks(options);
     this.executor = this.#createExecutor(options);
+    this.haltable = {
+      state: this.applied,
+      halts: (error) => options.halts?.(error) === true,
+      peers: () => this.peers,
+      send: (request) => options.send(request),
+    };
+    this.#replays = new Replays({ member: options, log: () => (this.withholdsState ? null : this.core) });
     this.sessions = new RevisionWaits(options.clock, options.sessionWaitMs);
     this.levels = new WriteLevels({
       clock: options.clock,
@@ -152,7 +171,7 @@ export abstract class OrderedMember<
       holders: () => this.holders(),
       leader: () => this.core?.leader ?? null,
       committedAt: () => this.committedAt(),
-      applying: () => indexAfter(this.applied.index),
+      applying: () => this.writes.answeredIndex ?? indexAfter(this.applied.index),
     });
     this.transfers = new Transfers<Extra>({
       member: options,
@@ -342,6 +361,16 @@ export abstract class OrderedMember<
     return this.applied.index;
   }
 
+  /** The last entry that was applied, or skipped by a halted member. */
+  get passedIndex(): LogIndex {
+    return this.applied.passedIndex;
+  }
+
+  /** The highest revision that clients have been shown, which at a halted member may be beyond its state. */
+  get shownRevision(): Revision {
+    return this.writes.shownRevision;
+  }
+
   /** The term of the last applied entry. */
   get appliedTerm(): Term {
     return this.applied.term;
@@ -392,7 +421,7 @@ export abstract class OrderedMember<
 
   get quiescent(): boolean {
     if (this.core?.quiescent !== true || this.levels.waiting > 0 || !this.applied.kv.isSettled) return false;
-    if (!this.executor.isIdle) return false;
+    if (!this.executor.isIdle || !this.#replays.isIdle || this.applied.damage !== null) return false;
     return this.writes.pendingBatches === 0 && this.reads.pendingBatches === 0 && this.sessions.waiting === 0;
   }
 
@@ -417,7 +446,14 @@ export abstract class OrderedMember<
     );
   }
 
-  abstract onMessage(message: EngineMessage): void;
+  onMessage(message: EngineMessage): void {
+    if (message.type === 'clockReport') this.time.onReport(message);
+    else if (message.type === 'replayResponse') this.writes.onReplayed(message);
+    else if (message.type !== 'replayRequest') this.onEngineMessage(message);
+    else if (!this.closed) this.#replays.onRequest(message);
+  }
+
+  protected abstract onEngineMessage(message: EngineMessage): void;
   abstract onPeerUp(peer: ReplicaId): void;
   abstract onPeerDown(peer: ReplicaId): void;
   abstract onRemoved(): void;
@@ -438,6 +474,7 @@ export abstract class OrderedMember<
    */
   onDropped(message: EngineMessage): void {
     if (message.type === 'snapshotChunk') this.transfers.onUnreachable(message.to);
+    else if (message.type === 'replayRequest') this.writes.onReplayDropped(message);
   }
 
   /** Voids leases and freshness bounds after a pause, before anything is served. */
@@ -449,15 +486,17 @@ export abstract class OrderedMember<
     const { core } = this;
     if (core !== null && !this.closed) this.#tickCore(core, ticks);
     this.transfers.check(nowMs, this.#installing);
-    this.applied.settle(this.hasCaughtUp, this.transfers.isStalled);
+    this.#unlessHalted(() => this.applied.settle(this.hasCaughtUp, this.transfers.isStalled));
+    if (!this.#replays.isIdle) this.#options.wake();
     if (!this.closed && this.#canApply) this.#options.wake(); // The flush that it waited for may be another group's.
     if (nowMs < this.#nextCheckMs && this.#options.pacer?.isSaturated === true) return;
     this.#nextCheckMs = nowMs + SATURATED_CHECK_MS;
-    this.time.tick(nowMs);
+    this.#unlessHalted(() => this.time.tick(nowMs));
     const dueMs = this.#options.dueMs?.(nowMs) ?? nowMs;
     this.executor.tick(dueMs);
     this.groupLevel.check();
     this.writes.expire(dueMs);
+    this.writes.expireDeferred(dueMs);
     if (this.writes.hasReadsToHandOver) this.#options.wake();
     this.reads.expire(dueMs);
     this.expire(dueMs);
@@ -465,6 +504,16 @@ export abstract class OrderedMember<
     this.sessions.expire(dueMs, this.revision);
     this.#catchUp.check(this.applied.index, core?.groupCommitIndex ?? null, nowMs);
     if ((core?.leader ?? null) !== null) this.#retryPostponed();
+  }
+
+  /** Runs background work on the state, and halts the member if it meets damage. */
+  #unlessHalted(work: () => void): void {
+    if (this.applied.damage !== null) return;
+    try {
+      work();
+    } catch (error) {
+      if (!this.haltable.halts(error)) throw error;
+    }
   }
 
   #tickCore(core: OrderedEngine<Event, Effects>, ticks: number): void {
@@ -534,6 +583,7 @@ export abstract class OrderedMember<
     this.#isReplaying = !this.hasCaughtUp;
     this.writes.applyEntry(entry, this.applied.kv);
     this.#isReplaying = false;
+    if (this.applied.damage !== null) return this.applied.skipped(entry);
     this.applied.reached(entry);
     this.time.onApplied();
     this.onEntryApplied(entry);
@@ -542,7 +592,7 @@ export abstract class OrderedMember<
     this.transfers.onApplied(entry);
   };
 
-  readonly #mustWait = (entry: Entry): boolean => this.transfers.mustWait(entry);
+  readonly #mustWait = (entry: Entry): boolean => this.applied.damage === null && this.transfers.mustWait(entry);
 
   /** True if a committed entry can be applied now. */
   get #canApply(): boolean {
@@ -556,12 +606,14 @@ export abstract class OrderedMember<
    */
   apply(): void {
     const { applied, core } = this;
+    this.#replays.work();
     if (this.closed || core === null || !this.#canApply) return;
     atKnownLevel(this.group, () => applied.run(this.stats, this.#applyEntry, this.#mustWait));
     if (!this.#installing) core.step({ type: 'applied', index: applied.index });
     this.executor.onApplied();
     this.groupLevel.check();
-    this.#serveWaiting();
+    if (applied.damage === null) this.#serveWaiting();
+    else this.levels.check();
     if (!applied.isIdle || core.hasEffects || this.writes.hasReadsToHandOver) this.#options.wake();
     this.transfers.checkpointIfDue();
   }
@@ -600,6 +652,7 @@ export abstract class OrderedMember<
 
   #onInstalled(mark: CheckpointMark, chunk: ReceivedChunk): void {
     if (this.closed) return;
+    if (this.applied.damage !== null) return this.#options.onFailed(this.applied.damage); // Stops the member.
     const { index, term } = mark;
     const replaces = this.replaces(chunk);
     if (index <= this.applied.index && !replaces) {
@@ -620,12 +673,20 @@ export abstract class OrderedMember<
     });
   }
 
+  halt(damage: KvorumError, refusal: KvorumError): void {
+    this.applied.damage = damage;
+    this.cancelMaintenance();
+    this.sessions.stop(refusal);
+    this.reads.failAll(refusal);
+  }
+
   /**
    * Stops the member and fails all waiting requests: writes that may have taken effect with `unknown`, other writes and
    * all reads with `certain`.
    */
   stop(unknown: KvorumError, certain: KvorumError): void {
     this.closed = true;
+    this.#replays.close();
     this.sessions.stop(certain);
     this.writes.failAll(unknown, certain);
     this.levels.failAll(unknown);
@@ -640,6 +701,7 @@ export abstract class OrderedMember<
 
   async close(): Promise<void> {
     this.closed = true;
+    this.#replays.close();
     await this.transfers.close();
   }
 }

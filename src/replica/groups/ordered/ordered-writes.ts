@@ -1,8 +1,9 @@
-import type { ReplicaId, Term } from '../../../base/brand.js';
+import type { LogIndex, ReplicaId, Revision, Term } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Entry } from '../../../engines/entry.js';
+import type { ReplayRequest, ReplayResponse } from '../../../engines/messages.js';
 import { uncompressBatch } from '../../../kv/compressed-batch.js';
-import type { Command, CommandResult } from '../../../kv/types.js';
+import type { Command, CommandResult, KvReader } from '../../../kv/types.js';
 import { BatchBuilder, type KvStateMachine } from '../../../state-machine/index.js';
 import type { WriteWaiter } from '../../router.js';
 import type { MemberStats } from '../common/stats.js';
@@ -11,6 +12,9 @@ import { Writes, type WritesOptions } from '../common/writes.js';
 import type { Declined, Executor } from '../execution/executor.js';
 import { readChunk, ReceiptAssembler, type Receipt } from '../execution/receipt.js';
 import { encodeRequest, needsLeader, withoutScriptRequests, withoutSentSources } from '../execution/request.js';
+import type { AppliedState } from './applied-state.js';
+import { DeferredAnswers, type UnappliedEntry } from './deferred-answers.js';
+import { NO_RESULTS, type EntryResult } from './entry-results.js';
 import type { TimeEntries } from './time-entries.js';
 
 /** Tickets share the engine's proposal ids with batches, whose ids never get this high. */
@@ -23,7 +27,39 @@ function patientUntilMs({ proposedMs, waiters }: WriteBatch): number {
   return proposedMs + waiters.reduce((longestMs, { patienceMs = 0 }) => Math.max(longestMs, patienceMs), 0);
 }
 
+/** The member, as its write path needs it after damage. */
+export interface HaltableMember {
+  readonly state: Pick<AppliedState, 'damage' | 'revision'>;
+  /** Halts the member if `error` is repairable damage; returns whether it did. */
+  halts(error: unknown): boolean;
+  peers(): readonly ReplicaId[];
+  send(request: ReplayRequest): void;
+}
+
+/** A state at `revision` whose keys cannot be read. A read that meets it is repeated at another replica. */
+function unreadableAt(revision: () => Revision, damage: unknown): KvReader {
+  const fail = (): never => {
+    throw damage;
+  };
+  return {
+    get: fail,
+    has: fail,
+    scan: fail,
+    elementsOf: fail,
+    get size() {
+      return fail();
+    },
+    get nowMs() {
+      return fail();
+    },
+    get revision() {
+      return revision();
+    },
+  };
+}
+
 export interface OrderedWritesOptions extends WritesOptions {
+  readonly member: HaltableMember;
   readonly self: ReplicaId;
   readonly stats: MemberStats;
   readonly time: Pick<TimeEntries, 'isReady' | 'isUsed'>;
@@ -40,7 +76,12 @@ export interface OrderedWritesOptions extends WritesOptions {
  * answer.
  */
 export abstract class OrderedWrites extends Writes {
+  /** The index of the entry whose deferred answers are being given; otherwise null. */
+  answeredIndex: LogIndex | null = null;
   readonly #options: OrderedWritesOptions;
+  readonly #deferred: DeferredAnswers;
+  /** The highest revision that a deferred answer has shown. */
+  #deferredRevision = 0;
   /** The hashes of the scripts in the open batch. */
   readonly #sources = new Set<string>();
   readonly #assembler = new ReceiptAssembler();
@@ -54,6 +95,16 @@ export abstract class OrderedWrites extends Writes {
   protected constructor(options: OrderedWritesOptions) {
     super(options, new BatchBuilder(true));
     this.#options = options;
+    const { clock, member, requestTimeoutMs, self } = options;
+    this.#deferred = new DeferredAnswers({
+      self,
+      clock,
+      requestTimeoutMs,
+      peers: () => member.peers(),
+      send: (request) => member.send(request),
+      answer: (entry, results) => this.#answerDeferred(entry, results),
+      countUnknown: () => this.countUnknown(),
+    });
   }
 
   /** Called when the leader's queue has refused a proposal before the engine saw it. */
@@ -119,8 +170,7 @@ export abstract class OrderedWrites extends Writes {
    * has timed out.
    */
   protected applyCommands(entry: Entry, kv: KvStateMachine, mine: WriteBatch | null): void {
-    if (mine !== null) return this.#applyOwn(entry.payload, kv, mine);
-    if (this.#lastTicket === 0) return kv.applyBatch(entry.payload, null);
+    if (mine !== null || this.#lastTicket === 0) return this.#applyBatch(entry, entry.payload, kv, mine);
     let { payload } = entry;
     let receipt = this.#options.executor.takeReceipt(entry);
     if (receipt === null && this.table.size > 0) {
@@ -128,8 +178,8 @@ export abstract class OrderedWrites extends Writes {
       receipt = this.#receiptIn(payload, kv);
     }
     const batch = receipt === null ? undefined : this.table.proposedAs(receipt.ticket);
-    if (receipt === null || batch === undefined) kv.applyBatch(payload, null);
-    else this.#applyEffects(payload, kv, batch, receipt);
+    if (receipt === null || batch === undefined) this.#applyBatch(entry, payload, kv, null);
+    else this.#applyEffects(entry, payload, kv, batch, receipt);
   }
 
   #receiptIn(payload: Uint8Array, { reader }: KvStateMachine): Receipt | null {
@@ -138,23 +188,87 @@ export abstract class OrderedWrites extends Writes {
     return this.#assembler.add(chunk, reader.onProgress);
   }
 
-  #applyEffects(payload: Uint8Array, kv: KvStateMachine, batch: WriteBatch, { answers, ticket }: Receipt): void {
+  #applyEffects(entry: Entry, payload: Uint8Array, kv: KvStateMachine, batch: WriteBatch, receipt: Receipt): void {
+    const { answers, ticket } = receipt;
     const { clock, requestTimeoutMs } = this.#options;
     const answered = batch.answered + answers.length;
     if (answered === batch.waiters.length) this.table.takeProposed(ticket);
     this.onEffective(batch);
     this.#answers = answers;
-    this.#applyOwn(payload, kv, batch);
+    this.#applyBatch(entry, payload, kv, batch);
     this.#answers = null;
     batch.answered = answered;
     this.table.prolong(batch.id, clock.monotonicMs(), requestTimeoutMs);
   }
 
-  #applyOwn(payload: Uint8Array, kv: KvStateMachine, batch: WriteBatch): void {
-    this.beginAnswers(batch, kv.reader);
-    kv.applyBatch(payload, this);
+  /** Applies the entry's commands and answers `batch`. From the first damaged block on, the answers are deferred. */
+  #applyBatch(entry: Entry, payload: Uint8Array, kv: KvStateMachine, batch: WriteBatch | null): void {
+    const { member, stats } = this.#options;
+    if (batch !== null) stats.proposalsCommitted++;
+    if (member.state.damage !== null) return batch === null ? undefined : this.#defer(entry, batch, batch.answered);
+    try {
+      if (batch === null) return kv.applyBatch(payload, null);
+      this.beginAnswers(batch, kv.reader);
+      kv.applyBatch(payload, this);
+      this.endAnswers();
+    } catch (error) {
+      if (!member.halts(error)) throw error;
+      if (batch !== null) this.#defer(entry, batch, this.interruptAnswers());
+    }
+  }
+
+  #defer({ index, term }: Entry, batch: WriteBatch, next: number): void {
+    const answers = this.#answers;
+    const waiters = answers === null ? batch.waiters : batch.waiters.slice(0, batch.answered + answers.length);
+    if (next < waiters.length) this.#deferred.add({ index, term, batch: { ...batch, waiters }, next, answers });
+  }
+
+  #answerDeferred({ answers, batch, index, next }: UnappliedEntry, results: readonly EntryResult[]): void {
+    this.answeredIndex = index;
+    this.#answers = answers;
+    this.beginAnswers(
+      batch,
+      unreadableAt(() => this.shownRevision, this.#options.member.state.damage),
+    );
+    for (const [at, result] of results.entries()) if (batch.answered + at >= next) this.#answerWith(at, result);
     this.endAnswers();
-    this.#options.stats.proposalsCommitted++;
+    this.#answers = this.answeredIndex = null;
+    this.#options.wake();
+  }
+
+  #answerWith(at: number, answer: EntryResult): void {
+    if (answer.kind === 'error') return this.onFailed(at, answer.error);
+    const { revision } = answer.kind === 'put' ? answer : answer.result;
+    this.#deferredRevision = Math.max(this.#deferredRevision, revision);
+    if (answer.kind === 'put') this.onPut(at, answer.created, revision);
+    else this.onResult(at, answer.result);
+  }
+
+  /** The highest revision that this member has shown to clients. */
+  get shownRevision(): Revision {
+    return Math.max(this.#options.member.state.revision, this.#deferredRevision) as Revision;
+  }
+
+  override get deferredEntries(): number {
+    return this.#deferred.size;
+  }
+
+  onReplayed(response: ReplayResponse): void {
+    this.#deferred.onResponse(response);
+  }
+
+  /** Stops waiting for a peer whose link has refused the request. */
+  onReplayDropped({ index, term, to }: ReplayRequest): void {
+    this.#deferred.onResponse({ from: to, index, term, results: NO_RESULTS });
+  }
+
+  expireDeferred(nowMs: number): void {
+    this.#deferred.settle(nowMs);
+  }
+
+  override failAll(unknown: KvorumError, certain: KvorumError): void {
+    this.#deferred.failAll(unknown);
+    super.failAll(unknown, certain);
   }
 
   override onResult(at: number, result: CommandResult): void {

@@ -94,6 +94,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     };
     this.writes = new WritePath({
       self: options.self,
+      member: this.haltable,
       prng: options.raft.prng,
       compressor: this.compressor,
       pacer: options.pacer,
@@ -208,8 +209,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     return this.#membership.change(request, timeoutMs);
   }
 
-  onMessage(received: EngineMessage): void {
-    if (received.type === 'clockReport') return this.time.onReport(received);
+  protected onEngineMessage(received: EngineMessage): void {
     const message = received as RaftMessage; // The handshake and the placement ensure that all members of a group run one engine.
     if (message.type === 'forwardProposal') {
       this.#onForward(message);
@@ -436,7 +436,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
 
   protected takeOutcomes(effects: RaftEffects): void {
     const { index } = this.applied;
-    this.writes.onOutcomes(effects.proposals, index);
+    this.writes.onOutcomes(effects.proposals, this.passedIndex);
     for (const outcome of effects.reads) this.reads.onOutcome(outcome, index);
     this.#membership.take(effects);
   }

@@ -111,6 +111,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     };
     this.writes = new WritePath({
       ...shared,
+      member: this.haltable,
       compressor: this.compressor,
       pacer: options.pacer,
       executor: this.executor,
@@ -252,8 +253,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     return this.#digests.at(index, timeoutMs);
   }
 
-  onMessage(received: EngineMessage): void {
-    if (received.type === 'clockReport') return this.time.onReport(received);
+  protected onEngineMessage(received: EngineMessage): void {
     const message = received as SemisyncMessage; // The replica delivers only messages of this group's engine.
     this.step({ type: 'message', message });
     if (message.type === 'snapshotChunkResponse') this.transfers.onResponse(message);
@@ -350,7 +350,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
 
   protected takeOutcomes(effects: SemisyncEffects): void {
     const { index } = this.applied;
-    this.writes.onOutcomes(effects.proposals, index);
+    this.writes.onOutcomes(effects.proposals, this.passedIndex);
     this.operators.onQuorumOutcomes(effects.quorumChanges);
     for (const outcome of effects.reads) this.reads.onOutcome(outcome, index);
     this.operators.onPromotions(effects.promotions);
@@ -419,6 +419,11 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
   protected failAll(unknown: KvorumError, certain: KvorumError): void {
     this.operators.failAll(unknown, certain);
     this.#members.failAll(unknown, certain);
+    this.#digests.stop();
+  }
+
+  override halt(damage: KvorumError, refusal: KvorumError): void {
+    super.halt(damage, refusal);
     this.#digests.stop();
   }
 

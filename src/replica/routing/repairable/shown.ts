@@ -11,7 +11,7 @@ import type { Keyspace, ReadOptions, RequestOptions, Seen } from '../../router.j
 import { mergeSeen } from '../position/position.js';
 
 export function shownByMember(member: AnyMember): Seen {
-  if (!isLeaderless(member)) return { revision: member.revision };
+  if (!isLeaderless(member)) return { revision: member.shownRevision };
   const { core, kv } = member;
   return { dots: dotsOf(kv.vector).filter(({ origin }) => !core.retired.includes(origin)) };
 }

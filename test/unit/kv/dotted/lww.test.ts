@@ -152,6 +152,35 @@ t.test('an expired key in a damaged block counts as live, and other errors are n
   t.equal(base.openRanges, 0);
 });
 
+t.test('a write that meets a damaged block is skipped on request, and its key stays unreadable', async (t) => {
+  const written = fresh();
+  new Writer('a', written).write(put('lost', 'old'), put('intact', 'old'));
+  const frozen = written.freeze();
+  const base = new MapBase();
+  base.flush(frozen);
+  const get = base.get.bind(base);
+  const damaged = t.capture(base, 'get', (key: string) => {
+    if (key.endsWith('lost')) throw new KvorumError('checkpoint_corrupt');
+    return get(key);
+  });
+  const writes = batch({ from: 'b', seq: 1, counter: 5, operations: [put('lost', 'new'), put('intact', 'new')] });
+  const damage = { code: 'checkpoint_corrupt' };
+  t.throws(() => DottedKv.open(base, frozen.meta, LWW).apply(writes, null), damage);
+
+  const kv = DottedKv.open(base, frozen.meta, LWW);
+  kv.skips = () => true;
+  const created: boolean[] = [];
+  kv.apply(writes, { onPut: (_at, isNew) => created.push(isNew), onResult: () => t.fail('a put') });
+  t.same(created, [false, false]);
+  t.equal(valueOf(kv, 'intact'), 'new');
+  damaged.restore();
+  t.throws(() => kv.reader.get('lost'), damage, 'the old value is not shown if the block becomes readable');
+  t.throws(() => kv.reader.version?.('lost'), damage);
+  t.throws(() => contents(kv), damage);
+  t.throws(() => kv.freeze(), damage, 'the state is never stored');
+  t.throws(() => kv.openItems(new Map()), damage, 'nor sent');
+});
+
 t.test('collecting in pieces ends, and rises as far as it came', async (t) => {
   const kv = fresh();
   const a = new Writer('a', kv);

@@ -18,7 +18,7 @@ function isSetAside(held: Readonly<Record<string, number>>): boolean {
     group,
     core: { members: ['n1', 'n2', 'n3'] },
     kv: { vector: new Map([[origin, 7]]) },
-    cancelMaintenance: () => undefined,
+    halt: () => undefined,
     stop: () => undefined,
   } as unknown as AnyMember;
   let [id, isReplaced] = [0, false];
@@ -32,6 +32,7 @@ function isSetAside(held: Readonly<Record<string, number>>): boolean {
     isPrepared: () => false,
     ask: (_group, fieldsFor) => ({ id } = fieldsFor(replicaId('n2'))),
     onChanged: () => undefined,
+    onHalted: () => undefined,
     onStopped: () => undefined,
     replace: () => (isReplaced = true),
     abandon: () => undefined,
@@ -55,6 +56,41 @@ t.test('a damaged leaderless copy stays while it may be the last holder of a quo
   t.equal(isSetAside({ n3: 6 }), false, 'the only sound peer lags');
   t.equal(isSetAside({ n3: 7 }), true, 'it has every write');
   t.equal(isSetAside({ n2: 6, n3: 6 }), true, 'the sound peers intersect every write quorum');
+});
+
+t.test('a halted member is stopped once it has answered its writes, and has handed over or had the time', async (t) => {
+  const isStopped = (role: string, deferredEntries: number, haltedForMs: number): boolean => {
+    const member = {
+      engine: 'semisync',
+      group,
+      core: { role },
+      writes: { pendingBatches: deferredEntries, deferredEntries },
+      reads: { pendingBatches: 0 },
+      sessions: { waiting: 0 },
+      levels: { waiting: 0 },
+      halt: () => undefined,
+      stop: () => undefined,
+    } as unknown as AnyMember;
+    const copies = new DamagedCopies({
+      members: new Map([[group, member]]),
+      clock: { monotonicMs: () => 0 },
+      prng: createPrng(1),
+      logger: silentLogger,
+      repairs: () => true,
+      ask: () => undefined,
+      onChanged: () => undefined,
+      onHalted: () => undefined,
+      onStopped: () => undefined,
+    } as unknown as DamagedCopiesOptions);
+    copies.halt(member, new KvorumError('checkpoint_corrupt'));
+    t.ok(copies.hasLeft(group), 'it serves no client');
+    copies.check(haltedForMs);
+    return copies.isStopped(group);
+  };
+  t.ok(isStopped('follower', 0, 0));
+  t.notOk(isStopped('follower', 1, 3000));
+  t.notOk(isStopped('leader', 0, 1999));
+  t.ok(isStopped('leader', 0, 2000));
 });
 
 t.test('the damage of a group ends when the replica gives the group up, with or without repair.auto', async (t) => {

@@ -153,8 +153,8 @@ export class Scope {
       },
       onTurn: (process) => {
         const member = process.memberOf(this.#group);
-        // Damage may have stopped the member halfway through an entry.
-        if (member !== null && process.served?.repair.isStopped(member.group) === true) return;
+        // Damage may have halted the member halfway through an entry.
+        if (member !== null && process.served?.repair.isHalted(member.group) === true) return;
         if (member !== null) {
           isOwn(process, member.group);
           present.add(process.id);

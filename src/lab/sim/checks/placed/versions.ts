@@ -20,6 +20,8 @@ const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> =
   digestRequest: 9,
   digestResponse: 9,
   digestVerdict: 9,
+  replayRequest: 9,
+  replayResponse: 9,
 };
 
 /** The highest closing level that release 0.2 applies. Higher ones reopen the groups of a cancelled split. */

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { logIndex, replicaId, term, type ReplicaId, type Term } from '../../../../../src/base/brand.js';
+import { logIndex, replicaId, revision, term, type ReplicaId, type Term } from '../../../../../src/base/brand.js';
 import { KvorumError } from '../../../../../src/base/errors/error.js';
 import { createPrng } from '../../../../../src/base/prng.js';
 import type { ProposalOutcome, RaftEvent } from '../../../../../src/engines/raft/events.js';
@@ -35,6 +35,12 @@ class Bench implements WriteWaiter {
     noLeader: () => new KvorumError('no_leader'),
     time: { isReady: () => true, isUsed: false },
     self: replicaId('n2'),
+    member: {
+      state: { damage: null, revision: revision(0) },
+      halts: () => false,
+      peers: () => [],
+      send: () => undefined,
+    },
     prng: createPrng(1),
     level: () => this.level,
     executor: {
