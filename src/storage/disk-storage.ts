@@ -61,6 +61,8 @@ export interface StorageOptions {
   readonly compresses?: boolean;
   /** The bytes per second at which the scrubber reads. Default: 0, which turns it off. */
   readonly scrubRateBytes?: number;
+  /** For the simulator: true during a read whose damage the replica must not learn of. */
+  readonly hidesDamage?: () => boolean;
   readonly fs?: FileSystem;
   /** Measures the disk of `fs`. By default only the real disk is measured, and others count as unbounded. */
   readonly measure?: () => SpaceLeft | null;
@@ -208,6 +210,7 @@ function openCheckpoints(
     logger,
     onFailed: (error) => failures.notify(error),
     onDamaged: (path, error, foundBy) => {
+      if (options.hidesDamage?.() === true) return;
       if (!isDirectoryGone(fs, dir)) damage.notify({ group: groupAt(path), error, foundBy });
       else if (foundBy === 'compaction') failures.notify(error);
     },

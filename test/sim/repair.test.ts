@@ -2,7 +2,7 @@ import t from 'tap';
 import { SIMULATED_ENGINES } from '../../src/lab/sim/plan/plan.js';
 import { runPlan } from '../../src/lab/sim/run.js';
 import type { Observer } from '../../src/lab/sim/world/types.js';
-import { DAMAGED_PAIR, PAIR, repairing, semisyncReading } from '../mutants/directed.js';
+import { DAMAGED_PAIR, PAIR, repairing, semisyncReading, type Setting } from '../mutants/directed.js';
 import { above, busy, testWorlds } from './sweep.js';
 
 for (const engine of SIMULATED_ENGINES) {
@@ -55,6 +55,39 @@ for (const setting of [{ engine: 'raft' as const }, { ...semisyncReading('strong
     const loss = ['lose-disk', { target: 'leader', loss: 'nothing', restartMs: 2 }] as const;
     const { statistics, violation } = await runPlan(repairing([loss], { ...setting, ...PAIR }));
     t.same([violation, statistics.repair.wipes], [null, 1]);
+  });
+}
+
+const WRITERS = {
+  keys: 60,
+  mix: { put: 8, get: 0, append: 0, cas: 1, delete: 1, increment: 0 },
+  operations: 40,
+  paddingBytes: 400,
+  thinkMeanMs: 8,
+  timeoutMs: 1500,
+  retry: 0,
+};
+
+for (const [setting, target] of [
+  [{ engine: 'raft' }, 'leader'],
+  [{ engine: 'raft' }, 'follower'],
+  [semisyncReading('strong'), 'leader'],
+] as readonly (readonly [Setting, string])[]) {
+  t.test(`writes that meet the damage at a ${setting.engine} ${target} get their results`, async (t) => {
+    const damage = { target, file: 'table', how: 'scatter', restartAfterMs: 600_000, isOfSystem: false };
+    const knobs = { cacheBytes: 0, scrubRateBytes: 20_000 };
+    const client = { ...setting.client, ...WRITERS };
+    let replays = 0;
+    const observer: Observer = { onMessage: (_process, _group, { type }) => type === 'replayResponse' && replays++ };
+    // In most worlds the scrubber or a compaction finds the damage first.
+    for (let seed = 1; seed <= 60; seed++) {
+      const plan = repairing([['damage', damage]], { ...setting, seed, knobs, client, clients: 6, everyMs: 1200 });
+      const nemeses = plan.nemeses.map((each) => ({ ...each, seed, atMs: 150 }));
+      const { statistics, violation } = await runPlan({ ...plan, nemeses }, { observers: [observer] });
+      t.same([violation, statistics.clients.unknown], [null, 0], `seed ${seed}`);
+      if (replays > 0) break;
+    }
+    t.ok(replays > 0, 'a peer has supplied results');
   });
 }
 

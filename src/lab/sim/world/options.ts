@@ -99,6 +99,8 @@ export interface Knobs {
   readonly deadAfterMs?: number;
   /** The option `repair.scrubRateBytes`, which also paces the comparison of copies. By default 0, unless `repairs` is set. */
   readonly scrubRateBytes?: number;
+  /** The option `storage.cacheBytes`. With 0, each lookup of a flushed key reads a table. */
+  readonly cacheBytes?: number;
   /** The number of regions, to which replicas are assigned round-robin; none if absent. */
   readonly regions?: number;
   /** The option `repair.auto`. Clients then reach the keyspace through the router, and leaderless ones write at quorum. */

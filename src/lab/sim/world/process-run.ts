@@ -32,6 +32,7 @@ import { monitorOf, watchDisk } from './disk/monitor.js';
 import type { Machine } from './machine.js';
 import { createLinks } from './network/links.js';
 import type { Network } from './network/network.js';
+import { isCheckerReading } from './damaged-reads.js';
 import { ObservedCheckpoint } from './observed-checkpoint.js';
 import type { Knobs, LeaderlessOptions } from './options.js';
 import { placedKeyspaces, replicasOf, withPubSub, type Served } from './served.js';
@@ -250,6 +251,7 @@ export function openDirectory(options: DirectoryOptions): Promise<Storage> {
     mintDirectoryId: () => newDirectoryId(prng),
     mintIncarnation: () => incarnationAt(machine.clock.wallMs(), prng.uint32()),
     runTuning: TINY_TUNING,
+    hidesDamage: isCheckerReading,
     wrapCheckpoint: (store, group) =>
       new ObservedCheckpoint(store, createPrng(runId).fork(`${self} ${group}`), {
         onWritten: (mark, installed, digest) => options.onCheckpoint(group, mark, installed, digest),

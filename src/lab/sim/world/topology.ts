@@ -77,7 +77,14 @@ export function makeTopology(ids: readonly ReplicaId[], knobs: Knobs, group: Gro
   const defaults = defaultsFor(ids, group, knobs.repairs === true);
   const topology = withSemisync(leaderless === undefined ? defaults : withLeaderless(defaults, leaderless), semisync);
   const { tickMs, heartbeatMs, electionTimeoutMs, diskStallMs, requestTimeoutMs } = knobs;
-  const { segmentBytes, checkpointBytes, retainBytes, leaseReads, regions } = knobs;
+  const {
+    segmentBytes,
+    checkpointBytes,
+    retainBytes,
+    cacheBytes = topology.storage.cacheBytes,
+    leaseReads,
+    regions,
+  } = knobs;
   const { scrubRateBytes = knobs.repairs === true ? topology.repair.scrubRateBytes : 0 } = knobs;
   return {
     ...topology,
@@ -85,7 +92,7 @@ export function makeTopology(ids: readonly ReplicaId[], knobs: Knobs, group: Gro
       replicas: topology.replicas.map((replica, at) => ({ ...replica, region: `r${at % regions}` })),
     }),
     timing: { ...topology.timing, tickMs, heartbeatMs, electionTimeoutMs, diskStallMs, requestTimeoutMs },
-    storage: { ...topology.storage, segmentBytes, checkpointBytes, retainBytes },
+    storage: { ...topology.storage, segmentBytes, checkpointBytes, retainBytes, cacheBytes },
     repair: { ...topology.repair, deadAfterMs: knobs.deadAfterMs ?? 0, scrubRateBytes },
     raft: { leaseReads, thrifty: knobs.thrifty === true },
   };

@@ -211,7 +211,7 @@ export interface SimDisk {
 
 export interface DamageTarget {
   readonly file: 'table' | 'manifest' | 'segment' | 'identity';
-  readonly how: 'flip' | 'delete';
+  readonly how: 'flip' | 'scatter' | 'delete';
   /** The group whose table or manifest is meant. */
   readonly group: GroupId;
 }

@@ -61,6 +61,8 @@ export function asSmallCluster(plan: Plan, seed: number, options: DrawOptions): 
   const settings = !isPlaced && { promotion, writeQuorum: pick(prng, [1, 1, 2, replicas - 1]) };
   return {
     ...grouped,
+    // Without a cache, writes meet damaged tables.
+    knobs: { ...grouped.knobs, ...(chance(prng, 0.5) && { cacheBytes: 0 }) },
     ...(semisync !== undefined && { semisync: { ...semisync, ...settings } }),
     placed,
     // Few requests keep a run cheap, and the pauses between them make them last through the rebuilds.

@@ -279,7 +279,7 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
     {
       target: TARGETS,
       file: ['table', 'table', 'table', 'manifest', 'segment', 'identity'],
-      how: ['flip', 'flip', 'delete'],
+      how: ['flip', 'scatter', 'delete'],
       restartAfterMs: [0, 0, 50, 1000, NEVER_MS],
       isOfSystem: [false, false, false, true],
     },

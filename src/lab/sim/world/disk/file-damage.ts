@@ -10,6 +10,9 @@ import { firstSeqOfName } from '../../../../storage/wal/format.js';
 import { partitionOfGroup } from '../group-names.js';
 import type { DamageTarget, FileDamage } from '../types.js';
 
+/** The distance between scattered flips. They hit every block, so that clients often meet one before the scrubber. */
+const SCATTER_BYTES = 1024;
+
 export interface DamagedDisk {
   readonly dir: string;
   /** The current file system, which each crash replaces. */
@@ -17,7 +20,7 @@ export interface DamagedDisk {
   provenBytes(segment: SimulatedInode): number;
 }
 
-/** Flips a bit in a durable file, or deletes it. Returns null if there is no such file. */
+/** Flips bits in a durable file, or deletes it. Returns null if there is no such file. */
 export function damageFile(disk: DamagedDisk, target: DamageTarget, prng: Prng): FileDamage | null {
   const fs = disk.fs();
   const files = [...fs.durable]
@@ -35,8 +38,8 @@ export function damageFile(disk: DamagedDisk, target: DamageTarget, prng: Prng):
     fs.replace(path, null);
     return { remains: () => false };
   }
-  const at = prng.between(0, bytes - 1);
-  file.flipBit(at, prng.between(0, 7));
+  const stepBytes = target.how === 'scatter' ? Math.min(SCATTER_BYTES, bytes) : bytes;
+  for (let at = prng.between(0, stepBytes - 1); at < bytes; at += stepBytes) file.flipBit(at, prng.between(0, 7));
   const damaged = file.content().subarray(0, bytes);
   return { remains: () => disk.fs().existsSync(path) && disk.fs().content(path).subarray(0, bytes).equals(damaged) };
 }
