@@ -30,6 +30,14 @@ export class ByteReader {
 
   /** Reads a varint, which must be a safe non-negative integer. */
   varint(): number {
+    // Tags and most lengths have one byte. This much is short enough for V8 to inline into every decoder.
+    const first = this.at < this.end ? (this.source[this.at] as number) : 0x80;
+    if (!(first < 0x80)) return this.#longVarint();
+    this.at++;
+    return first;
+  }
+
+  #longVarint(): number {
     let value: number;
     try {
       value = readVarint(this.source, this);

@@ -52,6 +52,17 @@ export class ByteWriter {
     this.at = writeVarint(this.buffer, this.at, value);
   }
 
+  /** Writes the tag of a protobuf field, and its value or length. */
+  head(tag: number, value: number): void {
+    if (tag <= 0xff && (value & 0x7f) === value && this.at + 2 <= this.buffer.length) {
+      this.buffer[this.at++] = tag;
+      this.buffer[this.at++] = value;
+      return;
+    }
+    this.byte(tag);
+    this.varint(value);
+  }
+
   /** Writes a signed 64-bit integer, little endian. */
   int64(value: bigint): void {
     assert(BigInt.asIntN(64, value) === value, 'the number fits 64 bits');

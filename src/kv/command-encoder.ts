@@ -95,8 +95,8 @@ function expirySize({ expiresAtMs, keepsExpiry, ttlMs }: Put): number {
 }
 
 function writeRelativeExpiry(writer: ByteWriter, { keepsExpiry, ttlMs }: Put): void {
-  if (ttlMs !== undefined) writeHead(writer, OPERATION.ttlMs, ttlMs);
-  if (keepsExpiry === true) writeHead(writer, OPERATION.keepsExpiry, 1);
+  if (ttlMs !== undefined) writer.head(OPERATION.ttlMs, ttlMs);
+  if (keepsExpiry === true) writer.head(OPERATION.keepsExpiry, 1);
 }
 
 function dotSize({ origin, seq }: Dot): number {
@@ -105,39 +105,34 @@ function dotSize({ origin, seq }: Dot): number {
 
 function writeContext(writer: ByteWriter, context: readonly Dot[]): void {
   for (const dot of context) {
-    writeHead(writer, OPERATION.context, dotSize(dot));
-    writeHead(writer, DOT.origin, dot.origin.length);
+    writer.head(OPERATION.context, dotSize(dot));
+    writer.head(DOT.origin, dot.origin.length);
     writer.text(dot.origin);
-    writeHead(writer, DOT.seq, dot.seq);
+    writer.head(DOT.seq, dot.seq);
   }
 }
 
-function writeHead(writer: ByteWriter, tag: number, length: number): void {
-  writer.byte(tag);
-  writer.varint(length);
-}
-
 function writeBytes(writer: ByteWriter, tag: number, bytes: Uint8Array): void {
-  writeHead(writer, tag, bytes.length);
+  writer.head(tag, bytes.length);
   writer.bytes(bytes, 0, bytes.length);
 }
 
 function writeText(writer: ByteWriter, tag: number, text: string): void {
-  writeHead(writer, tag, text.length);
+  writer.head(tag, text.length);
   writer.text(text);
 }
 
 function writeCondition(writer: ByteWriter, condition: Condition, tag: number): void {
-  writeHead(writer, tag, conditionSize(condition));
+  writer.head(tag, conditionSize(condition));
   switch (condition.kind) {
     case 'absent':
-      writeHead(writer, CONDITION.absent, 1);
+      writer.head(CONDITION.absent, 1);
       return;
     case 'present':
-      writeHead(writer, CONDITION.present, 1);
+      writer.head(CONDITION.present, 1);
       return;
     case 'revision':
-      writeHead(writer, CONDITION.revision, condition.revision);
+      writer.head(CONDITION.revision, condition.revision);
       return;
     case 'value':
       writeBytes(writer, CONDITION.value, condition.value);
@@ -146,18 +141,18 @@ function writeCondition(writer: ByteWriter, condition: Condition, tag: number): 
 
 function writeOperation(writer: ByteWriter, operation: Operation, tag: number, hasLeader: boolean): void {
   const kind = kindOf(operation, hasLeader);
-  writeHead(writer, tag, operationSize(operation, hasLeader));
-  if (kind !== 0) writeHead(writer, OPERATION.kind, kind);
-  writeHead(writer, OPERATION.key, operation.key.length);
+  writer.head(tag, operationSize(operation, hasLeader));
+  if (kind !== 0) writer.head(OPERATION.kind, kind);
+  writer.head(OPERATION.key, operation.key.length);
   writer.text(operation.key);
   if (operation.op === 'put' || operation.op === 'append') writeBytes(writer, OPERATION.value, operation.value);
   switch (operation.op) {
     case 'put':
     case 'delete':
       if (operation.condition !== undefined) writeCondition(writer, operation.condition, OPERATION.condition);
-      if (operation.returnPrevious === true) writeHead(writer, OPERATION.returnPrevious, 1);
+      if (operation.returnPrevious === true) writer.head(OPERATION.returnPrevious, 1);
       if (operation.op === 'put' && operation.expiresAtMs !== undefined) {
-        writeHead(writer, OPERATION.expiresAtMs, operation.expiresAtMs);
+        writer.head(OPERATION.expiresAtMs, operation.expiresAtMs);
       }
       if (operation.context !== undefined) writeContext(writer, operation.context);
       if (operation.op === 'put') writeRelativeExpiry(writer, operation);
@@ -167,7 +162,7 @@ function writeOperation(writer: ByteWriter, operation: Operation, tag: number, h
       writer.int64(operation.delta);
       return;
     case 'append':
-      writeHead(writer, OPERATION.maxBytes, operation.maxBytes);
+      writer.head(OPERATION.maxBytes, operation.maxBytes);
       return;
     case 'get': // Its key says all.
   }
@@ -249,8 +244,8 @@ function checkOperations(operations: readonly Operation[], keepsOneValue: boolea
 
 function writeMinRevision(writer: ByteWriter, revision: number): void {
   assert(Number.isSafeInteger(revision) && revision >= 1, 'a revision is a safe integer from 1');
-  writeHead(writer, BATCH.commands, 1 + varintSize(revision));
-  writeHead(writer, COMMAND.minRevision, revision);
+  writer.head(BATCH.commands, 1 + varintSize(revision));
+  writer.head(COMMAND.minRevision, revision);
 }
 
 function writeLevel(writer: ByteWriter, level: number): void {
@@ -259,9 +254,9 @@ function writeLevel(writer: ByteWriter, level: number): void {
 }
 
 function writeSession(writer: ByteWriter, clientId: Uint8Array, session: Session): void {
-  writeHead(writer, COMMAND.session, fieldSize(clientId.length) + 1 + varintSize(session.seq));
+  writer.head(COMMAND.session, fieldSize(clientId.length) + 1 + varintSize(session.seq));
   writeBytes(writer, SESSION.clientId, clientId);
-  writeHead(writer, SESSION.seq, session.seq);
+  writer.head(SESSION.seq, session.seq);
 }
 
 function callSize({ args, name, script }: CallRequest): number {
@@ -277,7 +272,7 @@ function guardSize({ condition, key }: Guard): number {
 
 function writeCall(writer: ByteWriter, call: CallRequest, onProgress?: () => void): void {
   const { args, name, script } = call;
-  writeHead(writer, COMMAND.calls, callSize(call));
+  writer.head(COMMAND.calls, callSize(call));
   writeText(writer, CALL.name, name);
   let count = 0;
   for (const argument of args) {
@@ -291,8 +286,8 @@ function writeCall(writer: ByteWriter, call: CallRequest, onProgress?: () => voi
 
 function writeGuard(writer: ByteWriter, guard: Guard): void {
   const { condition, key } = guard;
-  writeHead(writer, COMMAND.guards, guardSize(guard));
-  writeHead(writer, GUARD.key, key.length);
+  writer.head(COMMAND.guards, guardSize(guard));
+  writer.head(GUARD.key, key.length);
   writer.text(key);
   writeCondition(writer, condition, GUARD.condition);
 }
@@ -325,11 +320,11 @@ function writeTransaction(
   for (const guard of guards) writeGuard(writer, guard);
   for (const operation of otherwise) writeOperation(writer, operation, COMMAND.otherwise, hasLeader);
   if (calls === undefined) return;
-  writeHead(writer, COMMAND.keyBytes, calls.keyBytes);
-  writeHead(writer, COMMAND.valueBytes, calls.valueBytes);
-  if (calls.isPartition === true) writeHead(writer, COMMAND.isPartition, 1);
-  if (calls.isEffects === true) writeHead(writer, COMMAND.isEffects, 1);
-  if (calls.isForwarded === true) writeHead(writer, COMMAND.isForwarded, 1);
+  writer.head(COMMAND.keyBytes, calls.keyBytes);
+  writer.head(COMMAND.valueBytes, calls.valueBytes);
+  if (calls.isPartition === true) writer.head(COMMAND.isPartition, 1);
+  if (calls.isEffects === true) writer.head(COMMAND.isEffects, 1);
+  if (calls.isForwarded === true) writer.head(COMMAND.isForwarded, 1);
 }
 
 /**
@@ -357,12 +352,12 @@ export function writeCommand(writer: ByteWriter, command: Command, hasLeader: bo
     throw new KvorumError('request_too_large', detail);
   }
   writer.reserve(fieldSize(size));
-  writeHead(writer, BATCH.commands, size);
+  writer.head(BATCH.commands, size);
   const start = writer.at;
   if (level > 0) writeLevel(writer, level);
   for (const operation of command.operations) writeOperation(writer, operation, COMMAND.operations, hasLeader);
   if (session !== undefined && clientId !== null) writeSession(writer, clientId, session);
-  if (command.closes !== undefined) writeHead(writer, COMMAND.closes, command.closes);
+  if (command.closes !== undefined) writer.head(COMMAND.closes, command.closes);
   writeTransaction(writer, command, hasLeader, onProgress);
   assert(writer.at - start === size, 'a command is as long as its head states');
 }
