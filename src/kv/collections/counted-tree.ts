@@ -19,19 +19,22 @@ import {
   build,
   childCount,
   childId,
-  COUNT_BYTES,
+  countBefore,
   entryCount,
   entryFor,
   heightOf,
-  ID_BYTES,
   keyStartOf,
   nodeBytesMin,
   pack,
-  readUint,
+  readCount,
+  readId,
+  readShort,
   sizeOf,
   startOf,
   whole,
-  writeUint,
+  writeCount,
+  writeId,
+  writeShort,
   type Filling,
   type Node,
   type Part,
@@ -50,7 +53,20 @@ const SURCHARGE = { read: 120, searchedElement: 10, innerNode: 150, edit: 5, ins
 
 /** The first byte of an anchor, where a node has its height. */
 const ANCHOR_TAG = 0xff;
-const ANCHOR_BYTES = 2 + COUNT_BYTES + 4 * ID_BYTES + 4 * 2;
+/** The offsets of an anchor's fields: a height u8, a count u40, four ids u48 and four counts u16. */
+const ANCHOR = {
+  height: 1,
+  length: 2,
+  nextId: 7,
+  rootId: 13,
+  headId: 19,
+  tailId: 25,
+  headCount: 31,
+  headCounted: 33,
+  headPopped: 35,
+  tailCount: 37,
+} as const;
+const ANCHOR_BYTES = 39;
 /** The id of a small tree's only leaf. */
 const SOLE_LEAF = 0;
 
@@ -171,12 +187,13 @@ export class CountedTree {
     let visit = this.#root();
     while (heightOf(visit.node) > 0) {
       const entry = this.#entryCovering(visit.node, key);
-      let start = visit.start;
-      for (let before = 0; before < entry; before++) start = this.#endOfChild(visit, before, start);
+      const drift = entry > 0 && visit.start === 0 ? this.#headCount - this.#headCounted : 0;
+      const start = visit.start + countBefore(visit.node, entry) + drift;
       visit = this.#child(visit, entry, start);
     }
     const { node } = visit;
-    let [low, high] = [Math.max(0, -visit.start), visit.end - visit.start];
+    let low = Math.max(0, -visit.start);
+    let high = visit.end - visit.start;
     while (low < high) {
       const middle = (low + high) >> 1;
       if (this.#compare(node, startOf(node, middle), startOf(node, middle + 1), key, key.length) < 0) low = middle + 1;
@@ -210,7 +227,9 @@ export class CountedTree {
   edit(edits: readonly TreeEdit[]): void {
     const [first] = edits;
     if (first === undefined) return;
-    let [length, end, inserted] = [this.#length, 0, 0];
+    let length = this.#length;
+    let end = 0;
+    let inserted = 0;
     for (const { index, count, values } of edits) {
       assert(index >= end && count >= 0 && index + count <= this.#length, 'an edit of a tree is out of range');
       this.#collection.chargeLocal(SURCHARGE.edit);
@@ -331,7 +350,8 @@ export class CountedTree {
   /** The last child whose first element is not above `key`, or else the first child, whose separator may be stale. */
   #entryCovering(node: Node, key: Uint8Array): number {
     const keyLength = Math.min(key.length, this.#keyBytes);
-    let [low, high] = [0, entryCount(node) - 1];
+    let low = 0;
+    let high = entryCount(node) - 1;
     while (low < high) {
       const middle = (low + high + 1) >> 1;
       let order = this.#compare(node, keyStartOf(node, middle), startOf(node, middle + 1), key, keyLength);
@@ -547,35 +567,31 @@ export class CountedTree {
   }
 
   #readAnchor(anchor: Uint8Array): void {
-    let at = 1;
-    const read = (width: number): number => readUint(anchor, (at += width) - width, width);
-    this.#height = read(1);
-    this.#length = read(COUNT_BYTES);
-    this.#nextId = read(ID_BYTES);
-    this.#rootId = read(ID_BYTES);
-    this.#headId = read(ID_BYTES);
-    this.#tailId = read(ID_BYTES);
-    this.#headCount = read(2);
-    this.#headCounted = read(2);
-    this.#headPopped = read(2);
-    this.#tailCount = read(2);
+    this.#height = anchor[ANCHOR.height] as number;
+    this.#length = readCount(anchor, ANCHOR.length);
+    this.#nextId = readId(anchor, ANCHOR.nextId);
+    this.#rootId = readId(anchor, ANCHOR.rootId);
+    this.#headId = readId(anchor, ANCHOR.headId);
+    this.#tailId = readId(anchor, ANCHOR.tailId);
+    this.#headCount = readShort(anchor, ANCHOR.headCount);
+    this.#headCounted = readShort(anchor, ANCHOR.headCounted);
+    this.#headPopped = readShort(anchor, ANCHOR.headPopped);
+    this.#tailCount = readShort(anchor, ANCHOR.tailCount);
   }
 
   #writeAnchor(): void {
     const anchor = allocateRecord(ANCHOR_BYTES);
-    let at = 0;
-    const write = (width: number, value: number): void => writeUint(anchor, (at += width) - width, width, value);
-    write(1, ANCHOR_TAG);
-    write(1, this.#height);
-    write(COUNT_BYTES, this.#length);
-    write(ID_BYTES, this.#nextId);
-    write(ID_BYTES, this.#rootId);
-    write(ID_BYTES, this.#headId);
-    write(ID_BYTES, this.#tailId);
-    write(2, this.#headCount);
-    write(2, this.#headCounted);
-    write(2, this.#headPopped);
-    write(2, this.#tailCount);
+    anchor[0] = ANCHOR_TAG;
+    anchor[ANCHOR.height] = this.#height;
+    writeCount(anchor, ANCHOR.length, this.#length);
+    writeId(anchor, ANCHOR.nextId, this.#nextId);
+    writeId(anchor, ANCHOR.rootId, this.#rootId);
+    writeId(anchor, ANCHOR.headId, this.#headId);
+    writeId(anchor, ANCHOR.tailId, this.#tailId);
+    writeShort(anchor, ANCHOR.headCount, this.#headCount);
+    writeShort(anchor, ANCHOR.headCounted, this.#headCounted);
+    writeShort(anchor, ANCHOR.headPopped, this.#headPopped);
+    writeShort(anchor, ANCHOR.tailCount, this.#tailCount);
     this.#collection.set(this.#prefix, anchor);
   }
 }

@@ -100,11 +100,11 @@ export class MemberTable {
   }
 
   has(member: Uint8Array): boolean {
-    return this.#collection.get(this.subKeyOf(member)) !== null;
+    return this.recordOf(member) !== null;
   }
 
   get(member: Uint8Array): Uint8Array | null {
-    const record = this.#collection.get(this.subKeyOf(member));
+    const record = this.recordOf(member);
     if (record === null) return null;
     reading.at = 0;
     readVarint(record, reading);
@@ -112,9 +112,14 @@ export class MemberTable {
     return record.subarray(reading.at + memberBytes);
   }
 
+  /** The member's record, which ends with its value. Unlike the view of `get`, it moves no short array off the heap. */
+  recordOf(member: Uint8Array): Uint8Array | null {
+    return this.#collection.get(this.subKeyOf(member));
+  }
+
   /** The member's tag; null if the member is absent. */
   tagOf(member: Uint8Array): number | null {
-    const record = this.#collection.get(this.subKeyOf(member));
+    const record = this.recordOf(member);
     if (record === null) return null;
     reading.at = 0;
     return readVarint(record, reading);

@@ -88,8 +88,8 @@ export class SortedSet {
   }
 
   scoreOf(member: Uint8Array): number | null {
-    const value = this.#table.get(member);
-    return value === null ? null : decodeScore(value);
+    const record = this.#table.recordOf(member);
+    return record === null ? null : decodeScore(record, record.length - SCORE_BYTES);
   }
 
   rankOf(member: Uint8Array): number | null {
@@ -283,9 +283,9 @@ function encodeScore(score: number, target: Uint8Array): Uint8Array {
   return target;
 }
 
-function decodeScore(source: Uint8Array): number {
-  const flipped = (source[0] as number) < 0x80 ? 0xff : 0;
-  double.setUint8(0, (source[0] as number) ^ (flipped | 0x80));
-  for (let at = 1; at < SCORE_BYTES; at++) double.setUint8(at, (source[at] as number) ^ flipped);
+function decodeScore(source: Uint8Array, start = 0): number {
+  const flipped = (source[start] as number) < 0x80 ? 0xff : 0;
+  double.setUint8(0, (source[start] as number) ^ (flipped | 0x80));
+  for (let at = 1; at < SCORE_BYTES; at++) double.setUint8(at, (source[start + at] as number) ^ flipped);
   return double.getFloat64(0);
 }

@@ -24,8 +24,8 @@ export type Part = Uint8Array | Slice;
 /** The end from which `pack` fills nodes completely; 'evenly' leaves room in each node. */
 export type Filling = 'from-left' | 'from-right' | 'evenly';
 
-export const ID_BYTES = 6;
-export const COUNT_BYTES = 5;
+const ID_BYTES = 6;
+const COUNT_BYTES = 5;
 const SEPARATOR_AT = ID_BYTES + COUNT_BYTES;
 const OFFSET_BYTES = 2;
 /** The size of a node is this plus, for each entry, its bytes and OFFSET_BYTES. */
@@ -34,27 +34,45 @@ const OVERHEAD_BYTES = 1;
 const LOOP_COPY_BYTES = 48;
 const MEASURED_PART_WORK = 5;
 
-export function readUint(bytes: Uint8Array, at: number, width: number): number {
-  let value = 0;
-  for (let index = at; index < at + width; index++) value = value * 256 + (bytes[index] as number);
-  return value;
-}
-
-export function writeUint(bytes: Uint8Array, at: number, width: number, value: number): void {
-  let rest = value;
-  for (let index = at + width - 1; index >= at; index--) {
-    bytes[index] = rest;
-    rest = Math.floor(rest / 256);
-  }
-}
-
-function readShort(bytes: Uint8Array, at: number): number {
+export function readShort(bytes: Uint8Array, at: number): number {
   return ((bytes[at] as number) << 8) | (bytes[at + 1] as number);
 }
 
-function writeShort(bytes: Uint8Array, at: number, value: number): void {
+export function writeShort(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value >> 8;
   bytes[at + 1] = value;
+}
+
+function readWord(bytes: Uint8Array, at: number): number {
+  return ((readShort(bytes, at) << 16) | readShort(bytes, at + 2)) >>> 0;
+}
+
+function writeWord(bytes: Uint8Array, at: number, value: number): void {
+  writeShort(bytes, at, value >>> 16);
+  writeShort(bytes, at + 2, value & 0xffff);
+}
+
+/** The high bytes are nearly always 0, and then the result stays an integer that V8 does not box. */
+function joined(high: number, low: number): number {
+  return high === 0 ? low : high * 2 ** 32 + low;
+}
+
+export function readId(bytes: Uint8Array, at: number): number {
+  return joined(readShort(bytes, at), readWord(bytes, at + 2));
+}
+
+export function writeId(bytes: Uint8Array, at: number, id: number): void {
+  writeShort(bytes, at, Math.floor(id / 2 ** 32));
+  writeWord(bytes, at + 2, id);
+}
+
+export function readCount(bytes: Uint8Array, at: number): number {
+  return joined(bytes[at] as number, readWord(bytes, at + 1));
+}
+
+export function writeCount(bytes: Uint8Array, at: number, count: number): void {
+  bytes[at] = Math.floor(count / 2 ** 32);
+  writeWord(bytes, at + 1, count);
 }
 
 export function heightOf(node: Node): number {
@@ -74,11 +92,21 @@ export function startOf(node: Node, entry: number): number {
 }
 
 export function childId(node: Node, entry: number): number {
-  return readUint(node, startOf(node, entry), ID_BYTES);
+  return readId(node, startOf(node, entry));
 }
 
 export function childCount(node: Node, entry: number): number {
-  return readUint(node, startOf(node, entry) + ID_BYTES, COUNT_BYTES);
+  return readCount(node, startOf(node, entry) + ID_BYTES);
+}
+
+/** The sum of the counts of an inner node's first `entries` children. */
+export function countBefore(node: Node, entries: number): number {
+  const firstAt = startOf(node, 0) + ID_BYTES;
+  let count = entries > 0 ? readCount(node, firstAt) : 0;
+  for (let entry = 1; entry < entries; entry++) {
+    count += readCount(node, firstAt + readShort(node, OVERHEAD_BYTES + OFFSET_BYTES * entry));
+  }
+  return count;
 }
 
 /** The offset of an entry's key: the element in a leaf, the separator in an inner node. */
@@ -89,16 +117,12 @@ export function keyStartOf(node: Node, entry: number): number {
 /** Builds the parent's entry for `child`. Its separator is the first `keyBytes` of the child's first element. */
 export function entryFor(id: number, child: Node, keyBytes: number): Uint8Array {
   const entries = entryCount(child);
-  let count = entries;
-  if (heightOf(child) > 0) {
-    count = 0;
-    for (let entry = 0; entry < entries; entry++) count += childCount(child, entry);
-  }
+  const count = heightOf(child) > 0 ? countBefore(child, entries) : entries;
   const start = keyStartOf(child, 0);
   const end = Math.min(startOf(child, 1), start + keyBytes);
   const bytes = new Uint8Array(SEPARATOR_AT + end - start);
-  writeUint(bytes, 0, ID_BYTES, id);
-  writeUint(bytes, ID_BYTES, COUNT_BYTES, count);
+  writeId(bytes, 0, id);
+  writeCount(bytes, ID_BYTES, count);
   copy(child, start, end, bytes, SEPARATOR_AT);
   return bytes;
 }
@@ -149,7 +173,8 @@ export function build(height: number, parts: readonly Part[]): Node {
       continue;
     }
     const { node: source, from, to } = part;
-    const [start, end] = [startOf(source, from), startOf(source, to)];
+    const start = startOf(source, from);
+    const end = startOf(source, to);
     const shift = used - (start - startOf(source, 0));
     for (let entry = from + 1; entry < to; entry++, offsetAt += OFFSET_BYTES) {
       writeShort(node, offsetAt, readShort(source, OVERHEAD_BYTES + OFFSET_BYTES * entry) + shift);
