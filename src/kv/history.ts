@@ -1,9 +1,10 @@
 import { latin1Slice } from '../../native-like/bytes/index.js';
-import { assert, assertDefined } from '../base/assert.js';
+import { assert } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { LIMITS } from '../base/limits.js';
 import { BatchReader } from './batch-reader.js';
-import { summaryOf } from './collections/header.js';
+import { ChangeRows } from './change-rows.js';
+import { summarySize } from './collections/header.js';
 import type { Item, KeyNotice, KeyString, Operation } from './types.js';
 
 /** One command's change to one key. */
@@ -20,22 +21,8 @@ export interface Change {
 /** The origin of one revision's changes, from which keyspace events are named. */
 export type Cause = { readonly operations: readonly Operation[] } | { readonly events: readonly KeyNotice[] };
 
-type Changes = ReadonlyMap<KeyString, Item | null>;
-
-/** Consecutive revisions: the plain puts of one entry, or the single revision of another command. */
-interface Run {
-  /**
-   * The source of the run's changes: the entry's payload, the command's changes, or the key of its only change, which
-   * saves a Map.
-   */
-  readonly source: Uint8Array | Changes | KeyString;
-  /** The new item of a run whose `source` is a single key. */
-  readonly item: Item | null;
-  readonly first: Revision;
-  readonly bytes: number;
-  hasExpired: boolean;
-  cause: Cause | null;
-}
+/** The note on the last row of a revision that has removed expired keys. */
+const EXPIRED = 'expired';
 
 /**
  * The ring's fields for a plain put: the offset of its command in the payload, and the metadata that the payload lacks.
@@ -47,7 +34,7 @@ const VERSION = 2;
 const EXPIRES_AT_MS = 3;
 const NUMBERS = 4;
 const FIRST_CAPACITY = 16;
-/** Heap overhead of a change besides its key and value. */
+/** The memory of a change besides its key and value. */
 const CHANGE_BYTES = 128;
 /** Bytes of changes that may accumulate between two calls of `trim`: one request of the largest size. */
 const UNTRIMMED_BYTES_MAX = LIMITS.requestBytes;
@@ -63,9 +50,11 @@ export class ChangeHistory {
   /** The oldest retained revision; above `last` if the history is empty. */
   first: Revision;
   last: Revision;
-  /** The runs in revision order. Those before `#oldest` are trimmed. */
-  #runs: Run[] = [];
-  #oldest = 0;
+  /**
+   * One row for each change of a command, in revision order; the last one notes the revision's cause. A row without a
+   * key stands for a run of plain puts, whose payload is its source, or else for a revision without changes.
+   */
+  readonly #rows = new ChangeRows<Cause | typeof EXPIRED>();
   /** The log entry payload that the newest run of plain puts points into; null if the newest run is of another kind. */
   #payload: Uint8Array | null = null;
   /** The payload counted last in `bytes`. Other commands may split an entry's plain puts into several runs. */
@@ -102,7 +91,9 @@ export class ChangeHistory {
   /** Records a plain put, on the hot path. `start` is the offset of the command's field in `payload`. */
   put(payload: Uint8Array, start: number, createRevision: Revision, version: number, expiresAtMs: number): void {
     if (payload !== this.#payload) {
-      this.#begin(payload, null, payload === this.#counted ? 0 : payload.length);
+      const bytes = payload === this.#counted ? 0 : payload.length;
+      this.#rows.push(this.last + 1, bytes, null, payload);
+      this.#bytes += bytes;
       this.#payload = this.#counted = payload;
     }
     const at = this.#next() * NUMBERS;
@@ -128,16 +119,24 @@ export class ChangeHistory {
     }
   }
 
-  /** Records one revision. `committed` is retained and must not change. */
-  commit(committed: Changes): void {
-    const changes = withSummaries(committed);
-    const bytes = bytesOf(changes);
-    this.addedBytes += bytes;
-    if (changes.size === 1) for (const [key, item] of changes) this.#begin(key, item, bytes);
-    else this.#begin(changes, null, bytes);
+  /** Records one revision, which is the `modRevision` of its items. */
+  commit(changes: ReadonlyMap<KeyString, Item | null>): void {
+    if (changes.size === 0) this.#rows.push(this.last + 1, 0, null, null);
+    else changes.forEach(this.#addChange);
     this.#payload = null;
     this.#next();
   }
+
+  readonly #addChange = (item: Item | null, key: KeyString): void => {
+    let bytes = CHANGE_BYTES + key.length;
+    if (item === null) this.#rows.push(this.last + 1, bytes, key, null);
+    else {
+      bytes += item.type === undefined ? item.end - item.start : summarySize(item);
+      this.#rows.pushItem(this.last + 1, bytes, key, item);
+    }
+    this.#bytes += bytes;
+    this.addedBytes += bytes;
+  };
 
   /**
    * Asks the owner to trim if the history has grown too much: an entry may hold thousands of small commands that each
@@ -149,21 +148,24 @@ export class ChangeHistory {
 
   /** Marks the last revision as the removal of expired keys. */
   markExpired(): void {
-    const last = this.#runs.at(-1);
-    if (last !== undefined) last.hasExpired = true;
+    if (this.#rows.length > 0) this.#rows.setNote(this.#rows.length - 1, EXPIRED);
   }
 
   /** Records the cause of the last revision. */
   explain(cause: Cause): void {
-    const last = this.keepsCauses ? this.#runs.at(-1) : undefined;
-    if (last !== undefined) last.cause = cause;
+    if (this.keepsCauses && this.#rows.length > 0) this.#rows.setNote(this.#rows.length - 1, cause);
   }
 
   /** Returns the cause of a revision; null for a put without expiry, for an expiry, and if it was not kept. */
   causeOf(revision: Revision): Cause | null {
-    const { cause, source } = this.#runOf(revision);
+    const row = this.#lastRowOf(revision);
+    const source = this.#payloadAt(row);
+    if (source === null) {
+      const note = this.#rows.noteAt(row);
+      return note === EXPIRED ? null : note;
+    }
     const at = this.#slotOf(revision) * NUMBERS;
-    if (!(source instanceof Uint8Array) || this.#numbers[at + EXPIRES_AT_MS] === 0) return cause;
+    if (this.#numbers[at + EXPIRES_AT_MS] === 0) return null;
     const { item, key } = this.#putAt(source, at, revision);
     const { end, expiresAtMs = 0, start } = item;
     return { operations: [{ op: 'put', key, value: source.subarray(start, end), expiresAtMs }] };
@@ -179,11 +181,6 @@ export class ChangeHistory {
   jump(revision: Revision): void {
     this.last = revision;
     this.trim(0, 0);
-  }
-
-  #begin(source: Run['source'], item: Item | null, bytes: number): void {
-    this.#runs.push({ source, item, first: (this.last + 1) as Revision, bytes, hasExpired: false, cause: null });
-    this.#bytes += bytes;
   }
 
   #slotOf(revision: number): number {
@@ -211,21 +208,35 @@ export class ChangeHistory {
   /** The changes of a retained revision, in command order. */
   at(revision: Revision): readonly Change[] {
     assert(revision >= this.first && revision <= this.last, 'a revision that is read is in the history');
-    const { hasExpired, item: only, source } = this.#runOf(revision);
-    if (source instanceof Uint8Array) return [this.#putAt(source, this.#slotOf(revision) * NUMBERS, revision)];
-    const changes: Iterable<readonly [KeyString, Item | null]> = typeof source === 'string' ? [[source, only]] : source;
-    return Array.from(changes, ([key, item]) => ({ key, revision, item, ...(hasExpired && { hasExpired }) }));
+    const rows = this.#rows;
+    const last = this.#lastRowOf(revision);
+    const payload = this.#payloadAt(last);
+    if (payload !== null) return [this.#putAt(payload, this.#slotOf(revision) * NUMBERS, revision)];
+    const hasExpired = rows.noteAt(last) === EXPIRED;
+    const changes: Change[] = [];
+    for (let row = last; row >= 0 && rows.revisionAt(row) === revision; row--) {
+      const key = rows.keyAt(row);
+      const item = rows.itemAt(row);
+      if (key !== null) changes.push(hasExpired ? { key, revision, item, hasExpired } : { key, revision, item });
+    }
+    return changes.reverse();
   }
 
-  /** The run that contains `revision`. */
-  #runOf(revision: Revision): Run {
-    let low = this.#oldest;
-    for (let high = this.#runs.length - 1; low < high;) {
-      const middle = Math.ceil((low + high) / 2);
-      if ((this.#runs[middle]?.first ?? 0) <= revision) low = middle;
+  /** The last row that begins at or before `revision`. */
+  #lastRowOf(revision: Revision): number {
+    assert(this.#rows.length > 0, 'each revision has its changes');
+    let low = 0;
+    for (let high = this.#rows.length - 1; low < high;) {
+      const middle = (low + high + 1) >>> 1;
+      if (this.#rows.revisionAt(middle) <= revision) low = middle;
       else high = middle - 1;
     }
-    return assertDefined(this.#runs[low], 'each revision has its changes');
+    return low;
+  }
+
+  /** The payload of a row that stands for plain puts; null for any other. */
+  #payloadAt(row: number): Uint8Array | null {
+    return this.#rows.keyAt(row) === null ? this.#rows.sourceAt(row) : null;
   }
 
   #putAt(payload: Uint8Array, at: number, revision: Revision): Change & { readonly item: Item } {
@@ -250,35 +261,15 @@ export class ChangeHistory {
   trim(changesMax: number, bytesMax: number): void {
     this.#addedBytesAtTrim = this.addedBytes;
     this.first = Math.max(this.first, this.last + 1 - Math.floor(changesMax)) as Revision;
-    for (;;) {
-      const run = this.#runs[this.#oldest];
-      if (run === undefined) break;
-      const end = this.#runs[this.#oldest + 1]?.first ?? ((this.last + 1) as Revision);
-      if (end > this.first && this.#bytes <= bytesMax) break;
+    const rows = this.#rows;
+    while (rows.length > 0) {
+      // A revision loses all of its rows: the first one moves `first` past the others.
+      const end = Math.max(rows.revisionAt(0) + 1, rows.length > 1 ? rows.revisionAt(1) : this.last + 1);
+      if (end > this.first && this.#bytes <= bytesMax) return;
       this.first = Math.max(this.first, end) as Revision;
-      this.#bytes -= run.bytes;
-      this.#oldest++;
+      this.#bytes -= rows.bytesAt(0);
+      rows.shift();
     }
-    if (this.#oldest === this.#runs.length) this.#payload = this.#counted = null;
-    // Compacting only when half of the runs are trimmed moves each run once on average.
-    if (this.#oldest * 2 <= this.#runs.length) return;
-    this.#runs = this.#runs.slice(this.#oldest);
-    this.#oldest = 0;
+    this.#payload = this.#counted = null;
   }
-}
-
-/** Replaces the items of collections, whose packed records no watch shows and whose headers pin slabs. */
-function withSummaries(changes: Changes): Changes {
-  let copy: Map<KeyString, Item | null> | null = null;
-  for (const [key, item] of changes)
-    if (item?.type !== undefined) (copy ??= new Map(changes)).set(key, summaryOf(item));
-  return copy ?? changes;
-}
-
-function bytesOf(changes: Changes): number {
-  let bytes = 0;
-  for (const [key, item] of changes) {
-    bytes += CHANGE_BYTES + key.length + (item === null ? 0 : item.end - item.start);
-  }
-  return bytes;
 }

@@ -43,7 +43,7 @@ export function decodeHeader({ source, start }: ValueRef): Header & { readonly r
   return { id, length, fields, recordsAt: cursor.at };
 }
 
-/** The values of summaries by the collection's length, filled on demand: a history holds one for each change. */
+/** The values of summaries by the collection's length, filled on demand: a watch reads one for each change. */
 const SUMMARIES = Array.from<Uint8Array | undefined>({ length: 2 ** 14 });
 
 function encodeSummary(length: number): Uint8Array {
@@ -53,11 +53,14 @@ function encodeSummary(length: number): Uint8Array {
   return source;
 }
 
-/** A copy of a collection's item that has its length, but cannot be opened: no id, fields or records. */
-export function summaryOf(item: Item): Item {
-  const length = collectionLength(item);
-  const source = length < SUMMARIES.length ? (SUMMARIES[length] ??= encodeSummary(length)) : encodeSummary(length);
-  return { ...item, source, start: 0, end: source.length };
+/** A value that has a collection's length, but cannot be opened: no id, fields or records. */
+export function summaryOfLength(length: number): Uint8Array {
+  return length < SUMMARIES.length ? (SUMMARIES[length] ??= encodeSummary(length)) : encodeSummary(length);
+}
+
+/** The bytes of the summary of an item that is a collection. */
+export function summarySize(item: ValueRef): number {
+  return 2 + varintSize(collectionLength(item));
 }
 
 export function headerSize({ fields, id, length }: Header): number {

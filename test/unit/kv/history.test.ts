@@ -1,9 +1,10 @@
 import t from 'tap';
 import type { Revision } from '../../../src/base/brand.js';
 import { withTime } from '../../../src/kv/batch-time.js';
-import type { ChangeHistory } from '../../../src/kv/history.js';
+import { ChangeHistory } from '../../../src/kv/history.js';
+import { COLLECTION_TYPES, type Item } from '../../../src/kv/types.js';
 import type { Command, KeyString } from '../../../src/state-machine/index.js';
-import { batchOf, fresh, put, textOf } from './support.js';
+import { batchOf, bytes, fresh, put, textOf } from './support.js';
 import * as fc from '../../fixtures/fast-check.js';
 
 type Row = readonly [revision: number, key: string, value: string | null, created?: number, version?: number];
@@ -127,4 +128,54 @@ t.test('bytes are bounded as well', (t) => {
   t.ok(history.bytes <= 100_000 && history.bytes > 98_000, 'payloads are counted once');
   t.equal(history.last, 1000);
   t.end();
+});
+
+const FIRST = 1 as Revision;
+
+t.test('an item reads back as it was committed, a collection as its length', async (t) => {
+  const history = new ChangeHistory(0 as Revision);
+  const common = { createRevision: FIRST, modRevision: FIRST, version: 2 ** 40 };
+  const text = { source: bytes('-abc-'), start: 1, end: 4, ...common };
+  const header = { source: Uint8Array.of(9, 7, 0x80, 0x80, 1, 1, 5), start: 1, end: 7, ...common };
+  const summary = { source: Uint8Array.of(0, 0x80, 0x80, 1, 0), start: 0, end: 5, ...common };
+  const cases: readonly (readonly [given: Item | null, kept?: Item])[] = [
+    [text],
+    [{ ...text, isRaw: true }],
+    [{ ...text, expiresAtMs: Number.MAX_SAFE_INTEGER }],
+    [null],
+    ...COLLECTION_TYPES.map(
+      (type) =>
+        [
+          { ...header, type, expiresAtMs: 5 },
+          { ...summary, type, expiresAtMs: 5 },
+        ] as const,
+    ),
+  ];
+  history.commit(new Map(cases.map(([given], at) => [String(at), given])));
+  const expected = cases.map(([given, kept = given], at) => ({ key: String(at), revision: 1, item: kept }));
+  t.strictSame(history.at(FIRST), expected);
+  t.equal(history.bytes, cases.length * (128 + 1) + 3 * 3 + COLLECTION_TYPES.length * 5);
+});
+
+t.test('a revision is kept whole or not at all, with its cause', async (t) => {
+  const history = new ChangeHistory(0 as Revision);
+  const cause = { events: [] };
+  history.keepsCauses = true;
+  for (const count of [300, 0, 200, 1]) {
+    history.commit(new Map(Array.from({ length: count }, (_, at) => [String(at), null])));
+    if (count === 200) history.explain(cause);
+  }
+  history.trim(Infinity, history.bytes - 1);
+  const revisions = [2, 3, 4] as Revision[];
+  t.equal(history.first, 2);
+  t.same(
+    revisions.map((revision) => history.at(revision).length),
+    [0, 200, 1],
+  );
+  t.same(
+    revisions.map((revision) => history.causeOf(revision)),
+    [null, cause, null],
+  );
+  history.trim(1, Infinity);
+  t.same([history.first, history.bytes], [4, 128 + 1]);
 });
