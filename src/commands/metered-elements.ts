@@ -1,7 +1,7 @@
 import { InvariantViolation } from '../base/assert.js';
-import { SegmentedMap } from '../base/segmented-map.js';
+import { SmallMap } from '../base/small-map.js';
 import type { RecordRange, SubRecord } from '../kv/collections/collection.js';
-import { encodeNextId, ID_BYTES, NEXT_ID_KEY, nextIdOf } from '../kv/collections/elements.js';
+import { encodeNextId, idOf, NEXT_ID_KEY, nextIdOf } from '../kv/collections/elements.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
 import { Overlay } from '../kv/overlay.js';
@@ -11,6 +11,7 @@ import { STAGED_CHANGE_HEAP_BYTES, SURCHARGE, WORK, type Budget } from './budget
 export const ELEMENT_CHANGE_BYTES = 100;
 /** Bytes of a record for each further work unit: a tree node is mostly searched, not read whole. */
 const BYTES_PER_UNIT = 128;
+const NO_ID = -1;
 
 /** The element map (kv/collections/elements.ts) of a request that only reads. */
 export class MeteredElements implements ElementAccess {
@@ -63,10 +64,11 @@ export class MeteredElements implements ElementAccess {
 export class StagedElements extends MeteredElements {
   /** The memory of the staged changes. */
   bytes = 0;
-  readonly #changes = new SegmentedMap<string, Uint8Array | null>();
+  readonly #changes = new SmallMap<string, Uint8Array | null>();
   readonly #onWrite: () => void;
-  /** The prefixes of the collections with changes. A scan of another one, as in COPY, needs no index. */
-  readonly #changedIds = new Set<string>();
+  /** The ids of the collections with changes. A scan of another one, as in COPY, needs no index. */
+  #lastId = NO_ID;
+  #earlierIds: Set<number> | null = null;
   /** An ordered index of `#changes`, built by the first scan that needs it. */
   #indexed: Overlay<Uint8Array> | null = null;
   /** True if nothing was staged at the savepoint, so that no undo log is needed. */
@@ -90,7 +92,8 @@ export class StagedElements extends MeteredElements {
   }
 
   protected override above(start: string): readonly Overlay<Uint8Array>[] {
-    if (this.#changes.size === 0 || !this.#changedIds.has(start.slice(0, ID_BYTES))) return [];
+    const id = idOf(start);
+    if (this.#changes.size === 0 || (id !== this.#lastId && this.#earlierIds?.has(id) !== true)) return [];
     return [
       (this.#indexed ??= new Overlay(false, this.#changes, () => this.budget.chargeLocal(SURCHARGE.indexedChange))),
     ];
@@ -98,8 +101,8 @@ export class StagedElements extends MeteredElements {
 
   override set(key: string, value: Uint8Array | null): void {
     const staged = this.#changes.get(key);
-    if (staged === undefined) this.#changedIds.add(key.slice(0, ID_BYTES));
-    if (!this.#wasEmpty && !(this.#undo ??= new SegmentedMap()).has(key)) this.#undo.set(key, staged);
+    if (staged === undefined) this.#noteChanged(idOf(key));
+    if (!this.#wasEmpty && !(this.#undo ??= new SmallMap()).has(key)) this.#undo.set(key, staged);
     if (this.#indexed === null) this.#changes.set(key, value);
     else this.#indexed.set(key, value);
     const bytes = value?.length ?? 0;
@@ -107,6 +110,11 @@ export class StagedElements extends MeteredElements {
     this.#onWrite();
     if (staged === undefined) this.budget.retain(STAGED_CHANGE_HEAP_BYTES + key.length);
     this.budget.chargeStep(WORK.elementWrite + Math.floor(bytes / BYTES_PER_UNIT), SURCHARGE.elementWrite);
+  }
+
+  #noteChanged(id: number): void {
+    if (id !== this.#lastId && this.#lastId !== NO_ID) (this.#earlierIds ??= new Set()).add(this.#lastId);
+    this.#lastId = id;
   }
 
   /** Sets the savepoint for `rollBack`. */

@@ -2,7 +2,7 @@ import { assert, assertDefined } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { LIMITS } from '../base/limits.js';
 import { createPrng, type Prng } from '../base/prng.js';
-import { SegmentedMap } from '../base/segmented-map.js';
+import { SmallMap } from '../base/small-map.js';
 import type { Collection } from '../kv/collections/collection.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
 import { OpenCollection, type ElementAccess } from '../kv/collections/open-collection.js';
@@ -236,7 +236,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   readonly #below: KeysBelow;
   /** The revision that the staged changes get at the commit. */
   readonly #revision: Revision;
-  #changes: Changes = new SegmentedMap();
+  #changes: Changes = new SmallMap();
   #clears = false;
   /** An ordered index of `#changes`, built by the first scan. */
   #indexed: Overlay<Item> | null = null;
@@ -455,7 +455,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
     const staged = this.#changes.get(key);
     const savepoint = this.#savepoint;
     if (savepoint !== null && !savepoint.wasEmpty && savepoint.changes === this.#changes) {
-      savepoint.undo ??= new SegmentedMap();
+      savepoint.undo ??= new SmallMap();
       if (!savepoint.undo.has(key)) savepoint.undo.set(key, staged);
     }
     if (this.#indexed === null) this.#changes.set(key, item);
@@ -475,7 +475,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
 
   clear(): void {
     if (this.#sizeDelta + (this.#clears ? 0 : this.#below.size) === 0) return;
-    this.#replace(new SegmentedMap(), true);
+    this.#replace(new SmallMap(), true);
     this.writeCount++;
     this.#sizeDelta = this.#stagedBytes = 0;
   }
@@ -541,7 +541,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
 
   /** Undoes the whole transaction. */
   discard(): void {
-    this.#replace(new SegmentedMap(), false);
+    this.#replace(new SmallMap(), false);
     this.#elements = null;
     this.#sizeDelta = this.#stagedBytes = 0;
     this.#truncate({ messages: 0, events: 0, done: 0 });

@@ -42,6 +42,8 @@ export interface LayerCodec<T> {
 export class Layers<T, M extends Memtable<T> = Memtable<T>> {
   /** Called while a cursor skips a long run of tombstones, so that the replica keeps sending heartbeats. */
   onProgress: (() => void) | undefined;
+  /** The key of the last lookup. Writers share it, so a key that is read and then written is hashed once. */
+  readonly probe = new KeyProbe();
   #active: M;
   #frozen: M | null = null;
   /** The memtable of the last checkpoint, until the next freeze or until the cache budget evicts it. */
@@ -50,7 +52,6 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
   readonly #codec: LayerCodec<T>;
   readonly #Memtable: new (hidesBelow?: boolean) => M;
   readonly #cache: Cache<T> | null;
-  readonly #probe = new KeyProbe();
 
   constructor(base: KvBase, codec: LayerCodec<T>, memtable: new (hidesBelow?: boolean) => M, cache?: Cache<T>) {
     this.#base = base;
@@ -97,7 +98,7 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
   }
 
   #inMemory(key: KeyString): T | null | undefined {
-    const probe = this.#probe.setText(key);
+    const probe = this.probe.setText(key);
     const entry = this.#active.find(probe);
     return entry < 0 ? this.#inMemoryBelow(probe) : this.#active.valueAt(entry);
   }
@@ -148,7 +149,7 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
 
   /** Writes a key to the active memtable; a null value is a tombstone. */
   set(key: KeyString, value: T | null): void {
-    this.#active.set(this.#probe.setText(key), value);
+    this.#active.set(this.probe.setText(key), value);
     if (value !== null && this.#cache !== null) this.#active.writtenBytes += this.#cache.bytesOf(value);
   }
 

@@ -1,4 +1,4 @@
-import { KeyProbe } from '../../native-like/key-table/index.js';
+import type { KeyProbe } from '../../native-like/key-table/index.js';
 import { assert, assertDefined } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { isKvorumError } from '../base/errors/error.js';
@@ -98,8 +98,8 @@ export class KvState implements KvReader {
   onProgress: (() => void) | undefined;
   readonly #layers: Layers<Item, ItemMemtable>;
   readonly #expiries: Expiries;
-  /** The key that is being written. */
-  readonly #probe = new KeyProbe();
+  /** The key that is being written. Each lookup by key in the layers changes it. */
+  readonly #probe: KeyProbe;
   /** The number of stored keys, including expired ones that await removal. Keys with blind puts count once settled. */
   #keys: number;
   /** The number of keys with blind puts. */
@@ -127,6 +127,7 @@ export class KvState implements KvReader {
     assert(Number.isSafeInteger(size) && size >= 0, 'a state has a number of keys');
     const cache = cacheBudget && new Cache(cacheBudget, bytesOf);
     this.#layers = new Layers(base, ITEMS, ItemMemtable, cache);
+    this.#probe = this.#layers.probe;
     this.#layers.onProgress = () => this.onProgress?.();
     this.#expiries = new Expiries(base, this.#layers);
     this.elements = new ElementStore(base, this.#layers.onProgress, cacheBudget);
@@ -432,9 +433,7 @@ export class KvState implements KvReader {
     this.history?.settle({ createRevision, modRevision, version });
   }
 
-  /**
-   * Commits the changes of one command under the next revision. `changes` is retained and must not change.
-   */
+  /** Commits the changes of one command under the next revision. */
   commit({ changes, clears, elementChanges, sizeDelta }: CommandChanges): void {
     assert(changes.size > 0 || clears, 'a command that changes nothing takes no revision');
     assert(Math.abs(sizeDelta) <= changes.size, 'a change creates or deletes at most one key');
@@ -442,7 +441,7 @@ export class KvState implements KvReader {
     const deleted = clears ? this.#keysForHistory() : [];
     const firstNewId = this.elements.nextId;
     if (elementChanges.size > 0) this.elements.commit(elementChanges);
-    const orphans = this.elements.isUsed ? idsIn(firstNewId, this.elements.nextId) : null;
+    let orphans = firstNewId < this.elements.nextId ? idsIn(firstNewId, this.elements.nextId) : null;
     if (clears) {
       this.#hasDeletes = true;
       this.elements.release(FIRST_ID, firstNewId);
@@ -451,16 +450,16 @@ export class KvState implements KvReader {
       this.#keys = this.#blind = this.#settleAt = 0;
     }
     // Without expiring keys and unpacked collections, the old items need no second lookup.
-    const needsOld = orphans !== null || !this.#expiries.isEmpty;
+    const needsOld = this.elements.isUsed || !this.#expiries.isEmpty;
     this.#keys += sizeDelta;
     let count = 0;
-    for (const [key, item] of changes) {
+    changes.forEach((item, key) => {
       assert(item === null || item.modRevision === this.#revision, 'an item carries the revision of its command');
       const oldId = this.#write(key, item, needsOld);
-      if (oldId !== PACKED && oldId !== collectionId(item)) orphans?.add(oldId);
+      if (oldId !== PACKED && oldId !== collectionId(item)) (orphans ??= new Set()).add(oldId);
       if (++count % PROGRESS_CHANGES === 0) this.onProgress?.();
-    }
-    if (orphans !== null && orphans.size > 0) {
+    });
+    if (orphans !== null) {
       for (const item of changes.values()) orphans.delete(collectionId(item));
       for (const id of orphans) this.elements.release(id);
     }

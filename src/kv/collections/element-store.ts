@@ -1,4 +1,3 @@
-import { KeyProbe } from '../../../native-like/key-table/index.js';
 import { Cache, type CacheBudget } from '../cache.js';
 import { localError } from '../containment.js';
 import type { LayerCursor } from '../layer-cursor.js';
@@ -29,7 +28,6 @@ export class ElementStore implements ElementReader {
   /** True if the active memtable holds a tombstone. */
   hasDeletes = false;
   readonly #layers: Layers<Uint8Array, ElementMemtable>;
-  readonly #probe = new KeyProbe();
   #nextId: number;
   /** The first id of which the checkpoint has no record. */
   #firstUnflushedId: number;
@@ -87,17 +85,17 @@ export class ElementStore implements ElementReader {
   commit(changes: ElementChanges): void {
     const layers = this.#layers;
     let count = 0;
-    for (const [key, value] of changes) {
-      const { active } = layers;
-      const found = active.find(this.#probe.setText(key));
-      const growth = Math.max(0, (value?.length ?? 0) - (found < 0 ? 0 : (active.valueAt(found)?.length ?? 0)));
-      const entry = found < 0 ? active.add(this.#probe) : found;
+    changes.forEach((value, key) => {
+      const { active, probe } = layers;
+      const found = active.find(probe.setText(key));
+      const growth = Math.max(0, (value?.length ?? 0) - (found < 0 ? 0 : active.freedBytesAt(found)));
+      const entry = found < 0 ? active.add(probe) : found;
       active.store(entry, value);
       if (value === null) this.hasDeletes = true;
       active.writtenBytes += growth;
       this.valueBytes += found < 0 ? key.length + growth : growth;
       if (++count % PROGRESS_CHANGES === 0) layers.onProgress?.();
-    }
+    });
     if (changes.has(NEXT_ID_KEY)) this.#nextId = nextIdOf(this);
   }
 

@@ -23,6 +23,13 @@ export function prefixOf(id: number): string {
   return String.fromCharCode(high >>> 8, high & 0xff, id >>> 24, (id >>> 16) & 0xff, (id >>> 8) & 0xff, id & 0xff);
 }
 
+/** The id with which a key of the element map begins. */
+export function idOf(key: string): number {
+  let id = 0;
+  for (let at = 0; at < ID_BYTES; at++) id = id * 256 + key.charCodeAt(at);
+  return id;
+}
+
 export const NEXT_ID_KEY = prefixOf(0);
 
 const writer = new ByteWriter();

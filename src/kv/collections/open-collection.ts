@@ -52,6 +52,9 @@ export class OpenCollection implements Collection, Header {
   #packed: PackedRecords | null;
   /** The start of the collection's keys in the element map; empty while it is packed. */
   #prefix: string;
+  /** The last record that was read from the element map, and its key there: most writes follow a read. */
+  #readSubKey: SubKey | null = null;
+  #readKey = '';
 
   /** Opens the collection whose header is `value`, or with null an empty one. */
   constructor(elements: ElementAccess, key: KeyString, type: CollectionType, value: ValueRef | null) {
@@ -100,7 +103,10 @@ export class OpenCollection implements Collection, Header {
   }
 
   get(subKey: SubKey): Uint8Array | null {
-    if (this.#packed === null) return this.#elements.get(this.#prefix + subKey);
+    if (this.#packed === null) {
+      this.#readSubKey = subKey;
+      return this.#elements.get((this.#readKey = this.#prefix + subKey));
+    }
     this.#chargeSearch(this.#packed);
     return this.#packed.get(subKey);
   }
@@ -116,7 +122,9 @@ export class OpenCollection implements Collection, Header {
 
   #change(subKey: SubKey, value: Uint8Array | null): void {
     const packed = this.#packed;
-    if (packed === null) return this.#elements.set(this.#prefix + subKey, value);
+    // V8 flattens each new concatenation in its runtime, which costs more than the lookup.
+    if (packed === null)
+      return this.#elements.set(subKey === this.#readSubKey ? this.#readKey : this.#prefix + subKey, value);
     this.charge(PACKED_WORK);
     this.chargeLocal(PACKED_SURCHARGE);
     if (value !== null && value.length > PACKED_BYTES_MAX) {
@@ -153,6 +161,7 @@ export class OpenCollection implements Collection, Header {
   #takeId(owner: KeyString): void {
     this.id = this.#elements.allocate();
     this.#prefix = prefixOf(this.id);
+    this.#readSubKey = null;
     this.setOwner(owner);
   }
 

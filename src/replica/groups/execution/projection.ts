@@ -195,7 +195,7 @@ export class Projection {
     }
     let bytes = 0;
     let count = 0;
-    for (const [key, item] of changes) {
+    changes.forEach((item, key) => {
       if (++count % PROGRESS_CHANGES === 0) this.onProgress();
       // A queue rewrites the same header and tree nodes in every command, and the layer holds only the last version.
       const before = top.keys.items.get(key);
@@ -205,14 +205,15 @@ export class Projection {
         0,
         (item === null ? 0 : item.end - item.start) - (before?.type === undefined ? 0 : before.end - before.start),
       );
-    }
-    for (const [key, value] of hasChanges ? elementChanges : []) {
-      if (++count % PROGRESS_CHANGES === 0) this.onProgress();
-      const before = (top.elements ??= new Overlay()).items.get(key);
-      top.elements.set(key, value);
-      bytes +=
-        (before === undefined ? ELEMENT_CHANGE_BYTES : 0) + Math.max(0, (value?.length ?? 0) - (before?.length ?? 0));
-    }
+    });
+    if (hasChanges)
+      elementChanges.forEach((value, key) => {
+        if (++count % PROGRESS_CHANGES === 0) this.onProgress();
+        const before = (top.elements ??= new Overlay()).items.get(key);
+        top.elements.set(key, value);
+        bytes +=
+          (before === undefined ? ELEMENT_CHANGE_BYTES : 0) + Math.max(0, (value?.length ?? 0) - (before?.length ?? 0));
+      });
     top.sizeDelta += sizeDelta;
     this.revision++;
     this.hold(bytes);

@@ -2,7 +2,10 @@ import t from 'tap';
 import { KeyProbe } from '../../../../native-like/key-table/index.js';
 import { createPrng } from '../../../../src/base/prng.js';
 import { ElementMemtable } from '../../../../src/kv/collections/element-memtable.js';
+import { ElementStore } from '../../../../src/kv/collections/element-store.js';
+import { allocateRecord } from '../../../../src/kv/collections/record-slabs.js';
 import { retainedMemory } from '../../../fixtures/retained-memory.js';
+import { MapBase } from '../support.js';
 
 const probe = new KeyProbe();
 
@@ -52,3 +55,23 @@ for (const [perEntry, bytesMax] of [
     },
   );
 }
+
+t.test('tiny values that an entry overwrites share a block, whose dead versions count as memory', async (t) => {
+  const store = new ElementStore(new MapBase(), () => undefined);
+  const write = (count: number, byte: number): number => {
+    const before = store.valueBytes;
+    const changes = new Map(Array.from({ length: count }, (_, at) => [`key${at}`, allocateRecord(40).fill(byte)]));
+    store.commit(changes);
+    store.commit(changes);
+    store.detach();
+    return store.valueBytes - before;
+  };
+  write(100, 1);
+  const first = store.get('key0');
+  t.equal(write(100, 2), 100 * 40);
+  t.same([first?.[0], store.get('key0')?.[0]], [1, 2], 'a value that was read does not change');
+  t.equal(store.get('key0')?.buffer, store.get('key99')?.buffer);
+  t.equal(store.get('key0')?.buffer.byteLength, 1 + 100 * 40, 'the block is no slab');
+  t.same([write(2, 3), write(2, 4)], [2 * 40, 0], 'a few hot values leave nothing behind');
+  t.equal(store.get('key0')?.buffer.byteLength, 40);
+});
