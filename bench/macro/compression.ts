@@ -1,16 +1,19 @@
 import { Redis } from 'ioredis';
 import { sentPeerBytes, spawnTopology, type SpawnedCluster } from '../../src/lab/report/cluster.js';
 import type { Sample } from '../../src/lab/workload/meter.js';
+import { checkUsage } from '../arguments.js';
 import { endpointsOf, OUTPUT, serversOf } from './engine-load.js';
 import { print, type Row } from './output.js';
 import { writtenBytes } from './processes.js';
-import { alternate, looped, ROUNDS, warm, type Contender } from './rounds.js';
+import { alternate, looped, ROUND_OPTIONS, ROUNDS, warm, type Contender } from './rounds.js';
 import { cpuCell, marksCell } from './series.js';
 
 /**
  * The savings and cost of `storage.compression`: three replicas in one process, a keyspace with the engine raft, and a client that
- * writes with the Redis protocol. `node dist/bench/macro/compression.js`, with the options of rounds.ts.
+ * writes with the Redis protocol.
  */
+checkUsage(ROUND_OPTIONS);
+
 const IN_FLIGHT = 64;
 const KEYS = 10_000;
 /** The count of a warm-up with large values, which follows a whole one with small values. */

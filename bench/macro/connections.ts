@@ -10,17 +10,18 @@ import type { connect } from '../../src/client/client.js';
 import { freePorts } from '../../src/host/cluster.js';
 import { spawnTopology, type SpawnedCluster } from '../../src/lab/report/cluster.js';
 import { createAuthority, issue } from '../../src/tls/issue.js';
-import { argument } from './engine-load.js';
+import { argument, checkUsage } from '../arguments.js';
 import { median, print, type Row } from './output.js';
-import { alternate, looped, ROUNDS, warm } from './rounds.js';
+import { alternate, looped, ROUND_OPTIONS, ROUNDS, warm } from './rounds.js';
 import { cpuCell, formatSpread, marksCell, rateCell, spreadIn } from './series.js';
 
 /**
  * Two measurements on one replica. First, the time for one request on each of 200 new connections against 200 open
  * ones, while Redis clients keep the replica's turns long; new connections to the idle replica show what the handshakes alone cost. Second, the rate, processor time and connections of the
  * TypeScript client with 256 calls in flight. `--build` names another checkout, whose replica and client are measured.
- * `node dist/bench/macro/connections.js [--build <checkout>]`, with the options of rounds.ts.
  */
+checkUsage(`[--build <checkout>] ${ROUND_OPTIONS}`);
+
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const BUILD = resolve(argument('build') ?? ROOT);
 const CONNECTIONS = 200;

@@ -7,15 +7,17 @@ import { createPrng } from '../../src/base/prng.js';
 import { describeMachine } from '../../src/lab/workload/machine.js';
 import { HostProcess } from '../../test/cluster/host-process.js';
 import { ProxyNetwork, type Place } from '../../test/cluster/network.js';
+import { argument, checkUsage } from '../arguments.js';
 
 /**
  * Two sides of a leaderless cluster write while they are cut off from each other. When the cut heals: how long until all
  * replicas have everything, and how many bytes went over the links, against the bytes that differed?
- * `node dist/bench/macro/convergence.js [--keys 100000] [--replicas 3,7] [--engines lww,causal] [--json file]`
  *
  * Every replica is a process of its own; each link goes through a proxy that cuts it and counts its bytes. Nothing is
  * written after the cut heals.
  */
+checkUsage('[--keys 100000] [--replicas 3,7] [--engines lww,causal] [--json <file>]');
+
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const VALUE_BYTES = 256;
 const PIPELINE = 500;
@@ -33,11 +35,6 @@ interface Row {
   readonly differingBytes: number;
   readonly sentBytes: number;
   readonly afterwardsBytesPerSecond: number;
-}
-
-function argument(name: string, fallback: string): string {
-  const at = process.argv.indexOf(`--${name}`);
-  return at === -1 ? fallback : (process.argv[at + 1] ?? fallback);
 }
 
 function topologyOf(folder: string, network: ProxyNetwork, own: Place, engine: string, retainBytes: number): string {
@@ -190,10 +187,10 @@ function table(rows: readonly Row[]): string {
   return lines.join('\n');
 }
 
-const keys = Number(argument('keys', '100000'));
+const keys = Number(argument('keys') ?? 100_000);
 const rows: Row[] = [];
-for (const engine of argument('engines', 'lww,causal').split(',')) {
-  for (const replicas of argument('replicas', '3,7').split(',').map(Number)) {
+for (const engine of (argument('engines') ?? 'lww,causal').split(',')) {
+  for (const replicas of (argument('replicas') ?? '3,7').split(',').map(Number)) {
     for (const logs of ['kept', 'cut'] as const) {
       const row = await measure(engine, replicas, keys, logs);
       process.stderr.write(`${JSON.stringify(row)}\n`);
@@ -203,6 +200,6 @@ for (const engine of argument('engines', 'lww,causal').split(',')) {
 }
 const environment = { ...describeMachine(), valueBytes: VALUE_BYTES };
 process.stdout.write(`${table(rows)}\n\n${JSON.stringify(environment, null, 2)}\n`);
-const file = argument('json', '');
+const file = argument('json') ?? '';
 if (file !== '') writeFileSync(file, `${JSON.stringify({ environment, rows }, null, 2)}\n`);
 process.exit(0);

@@ -105,14 +105,3 @@ export function topologyOf(): string {
   const keyspaces = Object.fromEntries(CANDIDATES.map(({ keyspace, options }) => [keyspace, options]));
   return JSON.stringify({ cluster: 'engines', replicas, keyspaces });
 }
-
-export function argument(name: string): string | undefined {
-  const at = process.argv.indexOf(`--${name}`);
-  return at === -1 ? undefined : process.argv[at + 1];
-}
-
-export function numberArgument(name: string, otherwise: number): number {
-  const value = Number(argument(name) ?? otherwise);
-  if (!(value > 0)) throw new Error(`--${name} takes a positive number`);
-  return value;
-}

@@ -1,14 +1,16 @@
 // The cost of each engine: keyspaces of one three-replica cluster under the same load in turns, with an fsync before the
 // reply everywhere. Clients are at the keyspace's leader, and where there is none at the first replica.
-// `node dist/bench/macro/engines.js`, with the options of rounds.ts.
 
 import { spawnTopology } from '../../src/lab/report/cluster.js';
 import type { MeteredRun } from '../../src/lab/workload/meter.js';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
+import { checkUsage } from '../arguments.js';
 import { CANDIDATES, endpointsOf, OUTPUT, serversOf, settingsOf, SHAPES, topologyOf } from './engine-load.js';
 import { print, type Rates, type Row } from './output.js';
-import { alternate, generated, ROUNDS, SECONDS, warm, type Contender } from './rounds.js';
+import { alternate, generated, ROUND_OPTIONS, ROUNDS, SECONDS, warm, type Contender } from './rounds.js';
 import { cpuCell, latencyCell, marksCell, RATE, rateCell, spreadIn } from './series.js';
+
+checkUsage(ROUND_OPTIONS);
 
 await using cluster = await spawnTopology(topologyOf(), { delays: false, parent: OUTPUT });
 const generator = new LoadGenerator(1);

@@ -7,14 +7,16 @@ import { loadTopology } from '../../src/config/load.js';
 import { freePorts } from '../../src/host/cluster.js';
 import { Launcher } from '../../src/host/launcher.js';
 import type { SupervisedReplica } from '../../src/host/supervisor.js';
+import { checkUsage } from '../arguments.js';
 import { print } from './output.js';
 
 /**
  * How long after the death of the leader's thread the next write is acknowledged, at default timings.
- * `node dist/bench/macro/failover.js [kills]`
  */
+const [kills = 30] = checkUsage('[kills]');
+
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const KILLS = Number(process.argv[2] ?? 30);
+const KILLS = Number(kills);
 
 function leaderOf(replicas: readonly SupervisedReplica[]): SupervisedReplica | undefined {
   return replicas.find(({ roles }) => [...roles.values()].some(({ role }) => role === 'leader'));

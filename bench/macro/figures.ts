@@ -1,7 +1,6 @@
 // Runs the benchmarks that bench/README.md names in its `<!-- figures: program arguments -->` blocks, one after another,
 // and replaces the content of each block with the command and the tables that it printed. Then it writes the blocks
 // `run` and `agreement`, and the block `headline` of the project's README. Exits with 1 if equal workloads disagree.
-// `node dist/bench/macro/figures.js [peers/main idle …]`
 //
 // Results are kept per commit in .out/figures/, so a second call measures only the missing programs and those that it
 // names. The pages are written once every block has a result, so they never mix commits.
@@ -13,11 +12,14 @@ import { fileURLToPath } from 'node:url';
 import { disturbanceOf, type Disturbance } from '../../src/lab/workload/disturbance.js';
 import { describeMachine } from '../../src/lab/workload/machine.js';
 import { readMachineTime } from '../../src/lab/workload/meter.js';
+import { checkUsage } from '../arguments.js';
 import { agreementOf } from './agreement.js';
 import { OUTPUT } from './engine-load.js';
 import { headlineOf } from './headline.js';
 import { formatRows, type Rates, type Row } from './output.js';
 import { userUs } from './processes.js';
+
+const named = checkUsage('[programs such as peers/main or idle …]');
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const PAGES = ['bench/README.md', 'README.md'];
@@ -77,7 +79,6 @@ const results = new Map(existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8'
 
 const blocks = [...readFileSync(join(ROOT, 'bench/README.md'), 'utf8').matchAll(BLOCK)];
 const commands = blocks.map(([, , command = '']) => command).filter((command) => !DERIVED.includes(command));
-const named = process.argv.slice(2);
 const unknown = named.find((program) => !commands.some((command) => programOf(command) === program));
 if (unknown !== undefined) throw new Error(`No block runs ${unknown}`);
 const failed: string[] = [];

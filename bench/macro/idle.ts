@@ -4,16 +4,19 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { connect } from '../../src/client/client.js';
 import { spawnCluster, type SpawnedCluster } from '../../src/lab/report/cluster.js';
-import { argument } from './engine-load.js';
+import { argument, checkUsage } from '../arguments.js';
 import { median, print, type Row } from './output.js';
 import { processorUs } from './processes.js';
 
 /**
  * The processor time of a cluster without a client, after `--keys` writes to its default keyspace. With `--other`, a
  * cluster of that build runs beside it, and both are measured in the same seconds.
- * `node dist/bench/macro/idle.js [--other <folder of a build>] [--topology configs/geo.yaml] [--keys 200] [--ttl-ms 0]
- * [--settle 20] [--rounds 3] [--seconds 5]`
  */
+checkUsage(
+  '[--other <directory of a build>] [--topology configs/geo.yaml] [--keys 200] [--ttl-ms 0] ' +
+    '[--settle 20] [--rounds 3] [--seconds 5]',
+);
+
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const OTHER = argument('other');
 const TOPOLOGY = argument('topology') ?? join(ROOT, 'configs/geo.yaml');

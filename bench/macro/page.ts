@@ -6,17 +6,19 @@ import { createPrng } from '../../src/base/prng.js';
 import { spawnCluster, type SpawnedCluster } from '../../src/lab/report/cluster.js';
 import type { MergedSecond } from '../../src/lab/workload/merge.js';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
-import { argument, endpointsOf, serversOf, settingsOf, SHAPES, topologyOf } from './engine-load.js';
+import { argument, checkUsage } from '../arguments.js';
+import { endpointsOf, serversOf, settingsOf, SHAPES, topologyOf } from './engine-load.js';
 import { print, type Row } from './output.js';
 import { processorUs } from './processes.js';
-import { generated, warm } from './rounds.js';
+import { generated, warm, WARM_UP_OPTION } from './rounds.js';
 
 /**
  * The cost of an open web page to a busy cluster: throughput, and processor time of all three replicas per operation. One
  * load of pipelined reads and writes runs throughout, and /admin/live is read during one second of each pair of seconds.
  * The order within a pair is random, since checkpoints recur at a steady rate and would fall on one side.
- * `node dist/bench/macro/page.js [--pairs 30]`
  */
+checkUsage(`[--pairs 30] ${WARM_UP_OPTION}`);
+
 const PAIRS = Number(argument('pairs') ?? 30);
 /** The seconds, with an open stream, in which V8 compiles the code of the stream. The load is warm by then. */
 const WARM_UP_SECONDS = 4;

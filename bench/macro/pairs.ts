@@ -1,19 +1,20 @@
 // Each engine in this build and in another one, in turns. Other work on the machine changes CPU time less than it changes
 // rates. With this build as the other one, the result shows how much of a change is chance.
-// `node dist/bench/macro/pairs.js <directory of the other build> [--driver http] [--only default,semisync]`, with the
-// options of rounds.ts.
 
 import { resolve } from 'node:path';
 import { spawnTopology } from '../../src/lab/report/cluster.js';
 import type { MeteredRun } from '../../src/lab/workload/meter.js';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
-import { argument, CANDIDATES, endpointsOf, OUTPUT, serversOf, settingsOf, SHAPES, topologyOf } from './engine-load.js';
+import { argument, checkUsage } from '../arguments.js';
+import { CANDIDATES, endpointsOf, OUTPUT, serversOf, settingsOf, SHAPES, topologyOf } from './engine-load.js';
 import { print, type Row } from './output.js';
-import { alternate, generated, ROUNDS, SECONDS, warm, type Contender } from './rounds.js';
+import { alternate, generated, ROUND_OPTIONS, ROUNDS, SECONDS, warm, type Contender } from './rounds.js';
 import { CPU, cpuCell, marksCell, RATE, ratioCell } from './series.js';
 
-const [, , other] = process.argv;
-if (other === undefined) throw new Error('usage: pairs.js <directory of the other build>');
+const [other = ''] = checkUsage(
+  `<directory of the other build> [--driver http] [--only default,semisync] ${ROUND_OPTIONS}`,
+);
+
 /** Keyspaces separated by commas; without it, all engines. */
 const ONLY = argument('only')?.split(',');
 const DRIVER = argument('driver') === 'http' ? 'http' : 'resp';

@@ -3,18 +3,19 @@ import { spawnTopology, type SpawnedCluster } from '../../src/lab/report/cluster
 import type { MeteredRun } from '../../src/lab/workload/meter.js';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
 import { resolveTarget } from '../../src/lab/workload/targets.js';
-import { argument, OUTPUT, serversOf, settingsOf, SHAPES } from './engine-load.js';
+import { argument, checkUsage } from '../arguments.js';
+import { OUTPUT, serversOf, settingsOf, SHAPES } from './engine-load.js';
 import { print, type Rates, type Row } from './output.js';
 import { processorUs, residentMiB } from './processes.js';
-import { alternate, generated, SECONDS, warm, type Contender } from './rounds.js';
+import { alternate, generated, ROUND_OPTIONS, SECONDS, warm, type Contender } from './rounds.js';
 import { cpuCell, marksCell, RATE, rateCell, ratioCell, spreadIn } from './series.js';
 
 /**
  * The cost of idle raft groups (skipped with `--groups 1`), and the throughput of 64 partitions against that of one, on three
  * replicas in one process. `--only` selects the rows whose load and route contain a text.
- * `node dist/bench/macro/partitions.js [--groups 512] [--rest 30] [--idle 20] [--only 'write, 800 in flight, any']`, with the
- * options of rounds.ts.
  */
+checkUsage(`[--groups 512] [--rest 30] [--idle 20] [--only 'write, 800 in flight, any'] ${ROUND_OPTIONS}`);
+
 const GROUPS = Number(argument('groups') ?? 512);
 const REST_MS = Number(argument('rest') ?? 30) * 1000;
 const IDLE_MS = Number(argument('idle') ?? 20) * 1000;

@@ -1,11 +1,14 @@
 import { plan } from '../../src/cluster/planner/plan.js';
 import type { Candidate, Strategy } from '../../src/cluster/planner/types.js';
 import { replicaId } from '../../src/base/brand.js';
+import { checkUsage } from '../arguments.js';
 
 /**
- * The moves of each planner strategy when a replica joins or leaves, and the resulting balance: `node dist/bench/macro/placement.js`.
+ * The moves of each planner strategy when a replica joins or leaves, and the resulting balance.
  * The figures are the same on every machine, but for the time that a plan takes.
  */
+checkUsage('');
+
 const PARTITIONS = 1024;
 const COPIES = 3;
 const CHANGES = [

@@ -5,16 +5,19 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
 import { hasFlushed } from '../../src/lab/workload/servers.js';
-import { argument, settingsOf, SHAPES } from './engine-load.js';
+import { argument, checkUsage } from '../arguments.js';
+import { settingsOf, SHAPES } from './engine-load.js';
 import { print } from './output.js';
 import { kvorum } from './peers/systems.js';
 import { processorUs } from './processes.js';
-import { generated, warm } from './rounds.js';
+import { generated, warm, WARM_UP_OPTION } from './rounds.js';
 
 /**
  * Where the processor time of three raft replicas goes, the kernel and V8's threads included. Needs Linux perf, and the right to see the
- * kernel's stacks. `node dist/bench/macro/profile.js [--seconds 8]`
+ * kernel's stacks.
  */
+checkUsage(`[--seconds 8] ${WARM_UP_OPTION}`);
+
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const SECONDS = Number(argument('seconds') ?? 8);
 const run = promisify(execFile);

@@ -3,13 +3,14 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { percentilesOf } from '../../src/lab/workload/latency.js';
 import { growAndShrink, type Phase } from '../../test/cluster/moves/run.js';
-import { argument } from './engine-load.js';
+import { argument, checkUsage } from '../arguments.js';
 import { milliseconds, print, type Row } from './output.js';
 
 /**
  * 6 replicas in 3 regions become 8 and then 6 again while clients write and read: what moves, how long it takes, what the clients notice.
- * `node dist/bench/macro/rebalance.js [--engine lww] [--partitions 64] [--keys 5000] [--rate 120] [--seconds 5] [--delay 20]`
  */
+checkUsage('[--engine lww] [--partitions 64] [--keys 5000] [--rate 120] [--seconds 5] [--delay 20]');
+
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
 function rowOf({ moves, name, seconds, writes }: Phase): Row {

@@ -4,14 +4,15 @@ import { fileURLToPath } from 'node:url';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import { spawnCluster } from '../../src/lab/report/cluster.js';
 import { createLatencies, percentilesOf, recordMs } from '../../src/lab/workload/latency.js';
-import { argument } from './engine-load.js';
+import { argument, checkUsage } from '../arguments.js';
 import { milliseconds, print, type Row } from './output.js';
-import { looped, warm } from './rounds.js';
+import { looped, warm, WARM_UP_OPTION } from './rounds.js';
 
 /**
  * The latency of each consistency level on the cluster of configs/geo.yaml, whose regions are 40 ms apart: one client, one request at a time.
- * `node dist/bench/macro/regions.js [--requests 300] [--warmup 60]`
  */
+checkUsage(`[--requests 300] ${WARM_UP_OPTION}`);
+
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const REQUESTS = Number(argument('requests') ?? 300);
 const KEYS = 20;

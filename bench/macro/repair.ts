@@ -7,15 +7,16 @@ import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../src/host/cluster.js';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
 import type { WorkloadSettings } from '../../src/lab/workload/settings.js';
-import { argument } from './engine-load.js';
+import { argument, checkUsage } from '../arguments.js';
 import { median, print, type Row } from './output.js';
 import { directoryBytes, processorUs } from './processes.js';
 
 /**
  * The cost of self-repair in three processes: the rebuild of a wiped replica under load beside a plain copy of its files,
  * and paired runs with and without the scrubber and the comparison of copies.
- * `node dist/bench/macro/repair.js [--mib 1024] [--engine raft] [--rate 2000] [--rebuilds 3] [--pairs 3] [--seconds 10]`
  */
+checkUsage('[--mib 1024] [--engine raft] [--rate 2000] [--rebuilds 3] [--pairs 3] [--seconds 10]');
+
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const EXECUTABLE = fileURLToPath(new URL('../../src/cli/kvorum.cjs', import.meta.url));
 const MIB = 1024 * 1024;

@@ -9,7 +9,7 @@ import { connect } from '../../src/client/client.js';
 import { freePorts } from '../../src/host/cluster.js';
 import { LoadGenerator } from '../../src/lab/workload/run.js';
 import type { WorkloadSettings } from '../../src/lab/workload/settings.js';
-import { argument } from './engine-load.js';
+import { argument, checkUsage } from '../arguments.js';
 import { addKeys, hasCheckpoint } from './keys-on-disk.js';
 import { print, type Row } from './output.js';
 import { processorUs } from './processes.js';
@@ -17,12 +17,16 @@ import { processorUs } from './processes.js';
 /**
  * The cost of millions of keys: memory while keys of all parts of the keyspace are written, and a restart after kill -9, until every replica
  * listens and a linearizable read is answered. The keys are put into the checkpoints of stopped replicas.
- * `node dist/bench/macro/restart.js [1000000,5000000] [--replicas 3] [--engine raft] [--value 256] [--seconds 10] [--restarts 3] [--folder DIR]`
  * `--folder`: keeps the data there; a later call with the same last number goes on with it.
  */
+const [keyCounts = '1000000'] = checkUsage(
+  '[key counts such as 1000000,5000000] [--replicas 3] [--engine raft] [--value 256] [--seconds 10] ' +
+    '[--restarts 3] [--folder <directory>]',
+);
+
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const EXECUTABLE = fileURLToPath(new URL('../../src/cli/kvorum.cjs', import.meta.url));
-const STEPS = (/^\d/.test(process.argv[2] ?? '') ? (process.argv[2] ?? '') : '1000000').split(',').map(Number);
+const STEPS = keyCounts.split(',').map(Number);
 const REPLICAS = Number(argument('replicas') ?? 3);
 const VALUE_BYTES = Number(argument('value') ?? 256);
 const SECONDS = Number(argument('seconds') ?? 10);

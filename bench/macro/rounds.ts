@@ -1,5 +1,4 @@
 // The method that all comparisons share: a warm-up by count, then rounds in which the contenders take turns.
-// Options: `[--rounds 5] [--seconds 3]` of each figure, and `[--warmup 60]`, the limit of a warm-up in seconds.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isKvorumError } from '../../src/base/errors/error.js';
@@ -7,9 +6,14 @@ import { meter, meterRun, type Metered, type MeteredRun, type Sample } from '../
 import type { LoadGenerator } from '../../src/lab/workload/run.js';
 import { hasWrites, type Endpoint, type WorkloadSettings } from '../../src/lab/workload/settings.js';
 import { WARM_UP_STEP_SECONDS, warmUp } from '../../src/lab/workload/warm-up.js';
-import { numberArgument } from './engine-load.js';
+import { numberArgument } from '../arguments.js';
 import { processClock, processorUs } from './processes.js';
 import type { Series } from './series.js';
+
+/** The usage of a program that warms up: the limit of a warm-up, in seconds. */
+export const WARM_UP_OPTION = '[--warmup 60]';
+/** The usage of a program that also measures each figure in rounds. */
+export const ROUND_OPTIONS = `[--rounds 5] [--seconds 3] ${WARM_UP_OPTION}`;
 
 export const ROUNDS = numberArgument('rounds', 5);
 export const SECONDS = numberArgument('seconds', 3);

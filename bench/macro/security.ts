@@ -10,15 +10,18 @@ import { hasFlushed } from '../../src/lab/workload/servers.js';
 import type { WorkloadSettings } from '../../src/lab/workload/settings.js';
 import { resolveTarget } from '../../src/lab/workload/targets.js';
 import { createAuthority, issue } from '../../src/tls/issue.js';
-import { argument, OUTPUT, settingsOf, SHAPES } from './engine-load.js';
+import { argument, checkUsage } from '../arguments.js';
+import { OUTPUT, settingsOf, SHAPES } from './engine-load.js';
 import { print, type Rates, type Row } from './output.js';
-import { alternate, generated, ROUNDS, SECONDS, warm, type Contender } from './rounds.js';
+import { alternate, generated, ROUND_OPTIONS, ROUNDS, SECONDS, warm, type Contender } from './rounds.js';
 import { CPU, cpuCell, marksCell, RATE, ratioCell, spreadIn } from './series.js';
 
 /**
  * The cost of TLS and users: CPU time of all three replicas for each operation, without them, with TLS, and with TLS, client certificates and
- * a user whose rights are limited. The three take turns. `node dist/bench/macro/security.js [--driver resp]`, with the options of rounds.ts.
+ * a user whose rights are limited. The three take turns.
  */
+checkUsage(`[--driver resp] ${ROUND_OPTIONS}`);
+
 const DRIVERS = (['resp', 'http'] as const).filter((driver) => driver === (argument('driver') ?? driver));
 const VARIANTS = ['plain', 'TLS', 'TLS and a user'] as const;
 type Variant = (typeof VARIANTS)[number];

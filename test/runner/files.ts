@@ -36,6 +36,7 @@ const QUICK = {
     'cluster/sentinel',
     'cluster/watch',
     'cli/bench-output',
+    'cli/bench-usage',
     'cli/config',
     'cli/daily',
     'cli/wal',

@@ -1,19 +1,19 @@
 // Passes millions of jobs through one queue with a backlog, and compares its speed before and after with that of a new
 // queue. Then empties it, and waits for the disk space to come back. Linux only.
-// `node dist/bench/macro/peers/aged-queue.js [--jobs 10000000] [--backlog 500000] [--types list,zset,stream]`,
-// with the options of rounds.ts.
 
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import type { Sample } from '../../../src/lab/workload/meter.js';
-import { argument } from '../engine-load.js';
+import { argument, checkUsage } from '../../arguments.js';
 import { print, type Row } from '../output.js';
 import { anonymousMiB, directoryBytes } from '../processes.js';
-import { alternate, looped, warm, type Contender } from '../rounds.js';
+import { alternate, looped, ROUND_OPTIONS, warm, type Contender } from '../rounds.js';
 import { cpuCell, marksCell, RATE, rateCell, ratioCell } from '../series.js';
 import { withSystem } from './selection.js';
 import { kvorum, type RunningSystem } from './systems.js';
+
+checkUsage(`[--jobs 10000000] [--backlog 500000] [--types list,zset,stream] ${ROUND_OPTIONS}`);
 
 const JOBS = Number(argument('jobs') ?? 10_000_000);
 const BACKLOG = Number(argument('backlog') ?? 500_000);

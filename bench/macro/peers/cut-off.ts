@@ -1,16 +1,17 @@
 // The acknowledged BullMQ jobs that are lost when the primary is cut off from the other servers, while a producer still
 // reaches it: in Kvorum, and in Redis with Sentinel, with default options and with `min-replicas-to-write 1`.
-// `node dist/bench/macro/peers/cut-off.js [--rate 100] [--cut 45] [--program redis-server] [--down-after 30] [--max-lag 10]`.
-// Times are in seconds; the last two are Sentinel's `down-after-milliseconds` and Redis' `min-replicas-max-lag`, and are
+// Times are in seconds; `--down-after` and `--max-lag` set `down-after-milliseconds` and `min-replicas-max-lag`, which are
 // left at their defaults unless given. A quick look: `--cut 10 --down-after 4 --max-lag 2`.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Queue } from 'bullmq';
 import { Redis } from 'ioredis';
-import { argument } from '../engine-load.js';
+import { argument, checkUsage } from '../../arguments.js';
 import { print, type Row } from '../output.js';
 import { cuttableKvorum, cuttableRedis, type CuttableSystem } from './cuttable.js';
 import { withSystem } from './selection.js';
+
+checkUsage('[--rate 100] [--cut 45] [--program redis-server] [--down-after 30] [--max-lag 10]');
 
 const RATE = Number(argument('rate') ?? 100);
 const CUT_SECONDS = Number(argument('cut') ?? 45);

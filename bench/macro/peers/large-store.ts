@@ -1,20 +1,21 @@
 // Random SETs over millions of keys for minutes, then GETs of a store that is many times the read cache: rate, write
 // amplification, memory and disk space as the store grows. Linux only. The defaults need about 15 GiB of disk.
-// `node dist/bench/macro/peers/large-store.js [--seconds 300] [--intervals 5] [--keys 10000000] [--read-seconds 10]
-// [--only kvorum,valkey] [--other <directories of builds>]`
 
 import { percentilesOf } from '../../../src/lab/workload/latency.js';
 import { KEY_BYTES } from '../../../src/lab/workload/lanes/protocol.js';
 import { meterRun, type MeteredRun } from '../../../src/lab/workload/meter.js';
 import { LoadGenerator } from '../../../src/lab/workload/run.js';
 import { mixOfReads } from '../../../src/lab/workload/settings.js';
-import { argument, settingsOf } from '../engine-load.js';
+import { argument, checkUsage } from '../../arguments.js';
+import { settingsOf } from '../engine-load.js';
 import { milliseconds, print, type Row } from '../output.js';
 import { anonymousMiB, directoryBytes, processClock, writtenBytes } from '../processes.js';
-import { warm } from '../rounds.js';
+import { warm, WARM_UP_OPTION } from '../rounds.js';
 import { cpuCell, formatSpread, marksCell } from '../series.js';
-import { chosenSystems, withSystem } from './selection.js';
+import { chosenSystems, SYSTEM_OPTIONS, withSystem } from './selection.js';
 import { valkey, type RunningSystem, type SystemSpec } from './systems.js';
+
+checkUsage(`[--seconds 300] [--intervals 5] [--keys 10000000] [--read-seconds 10] ${SYSTEM_OPTIONS} ${WARM_UP_OPTION}`);
 
 const SECONDS = Number(argument('seconds') ?? 300);
 const INTERVALS = Number(argument('intervals') ?? 5);

@@ -1,13 +1,12 @@
 // Kvorum beside other builds of it, Valkey, Redis and etcd on one machine: three replicas each, fsync before the reply.
-// `node dist/bench/macro/peers/main.js [--rows core] [--other <directories of builds>] [--only kvorum,valkey]
-// [--minutes 5]`, and the options of rounds.ts. `--rows` takes ids and sets of loads.ts; `--minutes` is for `large`.
+// `--rows` takes ids and sets of loads.ts; `--minutes` is for `large`.
 
 import type { Metered } from '../../../src/lab/workload/meter.js';
 import { LoadGenerator } from '../../../src/lab/workload/run.js';
 import { spreadOf } from '../../../src/lab/workload/spread.js';
-import { argument, numberArgument } from '../engine-load.js';
+import { argument, checkUsage, numberArgument } from '../../arguments.js';
 import { print, type Rates, type Row } from '../output.js';
-import { alternate, inTurn, ROUNDS, SECONDS, warm, type Contender } from '../rounds.js';
+import { alternate, inTurn, ROUND_OPTIONS, ROUNDS, SECONDS, warm, type Contender } from '../rounds.js';
 import {
   CPU,
   cpuCell,
@@ -22,8 +21,10 @@ import {
 } from '../series.js';
 import { canRun, Entrant, type PeerSample } from './contenders.js';
 import { chosenLoads, PIPELINED, warmUpShapeOf, WRITE, type Load, type Work } from './loads.js';
-import { chosenSystems, withSystem } from './selection.js';
+import { chosenSystems, SYSTEM_OPTIONS, withSystem } from './selection.js';
 import { etcd, valkey, type SystemSpec } from './systems.js';
+
+checkUsage(`[--rows core] [--minutes 5] ${SYSTEM_OPTIONS} ${ROUND_OPTIONS}`);
 
 const LOADS = chosenLoads(argument('rows') ?? 'core');
 const SYSTEMS = chosenSystems([valkey, etcd]);

@@ -1,7 +1,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { argument, OUTPUT } from '../engine-load.js';
+import { argument } from '../../arguments.js';
+import { OUTPUT } from '../engine-load.js';
 import { etcd, kvorum, otherKvorum, redis, valkey, type RunningSystem, type SystemSpec } from './systems.js';
+
+/** The usage of a program that calls `chosenSystems`. */
+export const SYSTEM_OPTIONS = '[--only kvorum,valkey] [--other <directories of builds>]';
 
 /**
  * The builds of `--other`, and the installed systems that `--only` names. Without that option: this build and `peers`,
