@@ -205,10 +205,14 @@ export class DamagedCopies {
   }
 }
 
-/** Whether the sound peers intersect every write quorum, or the one that has reported `dots` has all of the member's writes. */
-function keepsQuorumWrites({ core, kv }: LeaderlessMember, { sound }: Damage, dots: readonly Dot[]): boolean {
+/**
+ * Whether the sound peers intersect every write quorum, or the one that has reported `dots` has all of the member's writes.
+ * A write in flight is in no vector yet, and may find its quorum among damaged copies alone.
+ */
+function keepsQuorumWrites({ core, kv, writes }: LeaderlessMember, { sound }: Damage, dots: readonly Dot[]): boolean {
+  if (2 * sound.size >= core.members.length) return true;
   const has = new Map(dots.map(({ origin, seq }) => [origin, seq]));
-  return 2 * sound.size >= core.members.length || [...kv.vector].every(([origin, seq]) => covers(has, { origin, seq }));
+  return writes.pendingBatches === 0 && [...kv.vector].every(([origin, seq]) => covers(has, { origin, seq }));
 }
 
 function isLeader(member: AnyMember): boolean {

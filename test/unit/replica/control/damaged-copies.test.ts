@@ -12,12 +12,13 @@ const group = groupId('default', 0);
 const origin = originOf(replicaId('n2'), '0000000000000001');
 
 /** Whether n1 sets aside a stopped leaderless copy with 7 writes, after sound peers have reported how many they hold. */
-function isSetAside(held: Readonly<Record<string, number>>): boolean {
+function isSetAside(held: Readonly<Record<string, number>>, pendingBatches = 0): boolean {
   const member = {
     engine: 'lww',
     group,
     core: { members: ['n1', 'n2', 'n3'] },
     kv: { vector: new Map([[origin, 7]]) },
+    writes: { pendingBatches },
     halt: () => undefined,
     stop: () => undefined,
   } as unknown as AnyMember;
@@ -55,6 +56,7 @@ function isSetAside(held: Readonly<Record<string, number>>): boolean {
 t.test('a damaged leaderless copy stays while it may be the last holder of a quorum write', async (t) => {
   t.equal(isSetAside({ n3: 6 }), false, 'the only sound peer lags');
   t.equal(isSetAside({ n3: 7 }), true, 'it has every write');
+  t.equal(isSetAside({ n3: 7 }, 1), false, 'but for one in flight');
   t.equal(isSetAside({ n2: 6, n3: 6 }), true, 'the sound peers intersect every write quorum');
 });
 
