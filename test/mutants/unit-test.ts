@@ -41,11 +41,13 @@ async function run(file: string, mutant: string | null, timeoutMs: number): Prom
   const compiled = fileURLToPath(new URL(`../../${file.replace(/\.ts$/, '.js')}`, import.meta.url));
   // The runner that started us speaks to its own tests by these.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('TAP')));
+  // tap names a test's directory after the test, and several mutants may run the same file at once.
+  const root = fileURLToPath(new URL(`../../../.out/mutants/${process.pid}`, import.meta.url));
   const child = spawn(
     process.execPath,
     ['--import', here('./register.js'), '--import', here('./witness.js'), compiled],
     {
-      env: { ...env, TAP: '1', KVORUM_MUTANT: mutant ?? undefined },
+      env: { ...env, TAP: '1', TAP_CWD: root, KVORUM_MUTANT: mutant ?? undefined },
       stdio: ['ignore', 'pipe', 'inherit', 'pipe'],
       timeout: timeoutMs,
       killSignal: 'SIGKILL',

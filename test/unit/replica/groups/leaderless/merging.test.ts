@@ -11,11 +11,18 @@ import { testDirectory } from '../../../../fixtures/test-directory.js';
 t.test('a full sync that is merged while the disk is busy with a batch that it contains (rules G5, R9)', async (t) => {
   const storage = { checkpointBytes: 256 * 1024, retainBytes: 0 };
   const cluster = await LeaderlessCluster.start({ replicas: 2, dir: testDirectory(t), storage });
-  t.teardown(() => cluster.close());
   const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
   const { log } = n2.storage;
   const append = log.append.bind(log);
   const held: (() => void)[] = [];
+  const release = (): void => {
+    log.append = append;
+    for (const done of held.splice(0)) done();
+  };
+  t.teardown(() => {
+    release(); // A replica does not close while an append is pending.
+    return cluster.close();
+  });
   let hasBatch = false;
   log.append = (records, sync, done) => {
     hasBatch ||= records.some(({ kind }) => kind === 'entry');
@@ -37,8 +44,7 @@ t.test('a full sync that is merged while the disk is busy with a batch that it c
   n2.member.onMessage(request);
   t.equal(opened.calls.length, 0, 'the merged state is not passed on before it is durable');
 
-  log.append = append;
-  for (const done of held) done();
+  release();
   await until('its end', () => n2.failure ?? (n2.member.stats.fullSyncsReceived === 1 ? true : undefined));
   t.equal(n2.failure, null, 'the batch is not applied a second time');
   t.match(await read(n2.keyspace, 'first'), { value: '1' });
