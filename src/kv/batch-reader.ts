@@ -6,6 +6,7 @@ import { decodeCommand, readLevel, type DecodedCommand } from './command-decoder
 import { BATCH, COMMAND, EXPIRING_PUT, OPERATION } from './command-fields.js';
 import { uncompressBatch } from './compressed-batch.js';
 import { DecodeError } from './decode-error.js';
+import { hasHints } from './lookup-hints.js';
 import type { Command } from './types.js';
 
 /** The result of `BatchReader.next`: a plain put, any other command, or the end of the batch. */
@@ -125,8 +126,9 @@ export class BatchReader {
   }
 }
 
-/** True if `payload` is a batch that can be applied; a leader checks forwarded batches with it. Never throws. */
+/** True if a leader may append a forwarded batch: it can be applied, and has no lookup hints yet. Never throws. */
 export function validateBatch(payload: Uint8Array): boolean {
+  if (hasHints(payload)) return false;
   let count = 0;
   try {
     const reader = new BatchReader(payload);

@@ -74,13 +74,3 @@ export function timeBatch(timeMs: number, lag = 0): Uint8Array {
 export function isTimeBatch(payload: Uint8Array): boolean {
   return payload.length === TIME_BYTES && hasTime(payload);
 }
-
-/** True if two batches hold the same commands, ignoring their timestamps. */
-export function sameCommands(a: Uint8Array, b: Uint8Array): boolean {
-  const startA = hasTime(a) ? TIME_BYTES : 0;
-  const startB = hasTime(b) ? TIME_BYTES : 0;
-  const length = a.length - startA;
-  if (length !== b.length - startB) return false;
-  for (let at = 0; at < length; at++) if (a[startA + at] !== b[startB + at]) return false;
-  return true;
-}

@@ -6,6 +6,7 @@ export const BATCH = {
   request: 0x22,
   receipt: 0x2a,
   tag: 0x30,
+  hints: 0x3a,
 } as const;
 export const COMMAND = {
   operations: 0x0a,

@@ -1,9 +1,10 @@
 import { readVarint, varintSize, writeVarint } from '../../native-like/bytes/index.js';
 import { Attempts, compressWell, uncompress, uncompressedBytes } from '../base/snappy/index.js';
 import { LIMITS } from '../base/limits.js';
-import { hasTime, sameCommands, TIME_BYTES } from './batch-time.js';
+import { hasTime, TIME_BYTES } from './batch-time.js';
 import { BATCH } from './command-fields.js';
 import { DecodeError } from './decode-error.js';
+import { proposedStart } from './lookup-hints.js';
 
 /**
  * The average command size below which a batch is not compressed, because compressing would cost more than applying it.
@@ -107,6 +108,16 @@ export function appliedBytes(entry: EntryLike): number {
   const { payload } = entry;
   if (!isCompressedEntry(entry)) return payload.length;
   return uncompressedBytes(blockOf(payload, hasTime(payload) ? TIME_BYTES : 0));
+}
+
+/** True if two batches hold the same commands, ignoring their timestamps and lookup hints. */
+export function sameCommands(a: Uint8Array, b: Uint8Array): boolean {
+  const startA = proposedStart(a);
+  const startB = proposedStart(b);
+  const length = a.length - startA;
+  if (length !== b.length - startB) return false;
+  for (let at = 0; at < length; at++) if (a[startA + at] !== b[startB + at]) return false;
+  return true;
 }
 
 /**

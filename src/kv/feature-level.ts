@@ -17,6 +17,9 @@ export const ADMISSION_LEVEL = 3;
 /** The feature level from which replicas are rebuilt from their peers: all members then take part in that protocol. */
 export const REPAIR_LEVEL = 3;
 
+/** The feature level from which the leader adds lookup hints: an older follower would not recognize its batch with them. */
+export const HINTS_LEVEL = 3;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = ADMISSION_LEVEL;
 

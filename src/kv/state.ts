@@ -14,6 +14,7 @@ import type { ChangeHistory } from './history.js';
 import { stageOf } from './closing.js';
 import { ItemMemtable } from './item-memtable.js';
 import { allOf, Layers, type LayerCodec } from './layers.js';
+import type { Hint, OldMetadata } from './lookup-hints.js';
 import { PROGRESS_CHANGES, type Overlay } from './overlay.js';
 import { decodeItem, encodeItem, PREFIX, PREFIX_END, type FrozenRecords, type KvBase, type KvMeta } from './records.js';
 import { scanLayers } from './scan.js';
@@ -34,6 +35,9 @@ const ESTIMATE_SETTLES = 2000;
 
 /** Shorter values do not count in `valueBytes`: the number of changes bounds their memory. */
 const COUNTED_VALUE_BYTES = 1024;
+
+/** Hints pay if about one in this many puts misses the memtables: a lookup there is that much cheaper than a block read. */
+const PUTS_PER_MISS_MAX = 64;
 
 /** The location of a put's key and value in its batch. */
 type PutBytes = Pick<BatchReader, 'source' | 'keyStart' | 'keyEnd' | 'valueStart' | 'valueEnd'>;
@@ -109,8 +113,12 @@ export class KvState implements KvReader {
   #largeValueBytes = 0;
   #hasDeletes = false;
   /** The counts of the frozen memtable, which apply again if its freeze is abandoned. */
-  #atFreeze = { largeValueBytes: 0, hasDeletes: false };
+  #atFreeze = { largeValueBytes: 0, hasDeletes: false, revision: 0 };
   #revision: Revision;
+  /** The memtables hold every change after this revision. */
+  #baseRevision: number;
+  /** The revision before the last put whose key was in no memtable. */
+  #missedAt = Number.NEGATIVE_INFINITY;
   #timeMs: number;
   #lag: number;
   /** The time of the entry being applied and its lag; 0 if it has none. */
@@ -132,7 +140,7 @@ export class KvState implements KvReader {
     this.#expiries = new Expiries(base, this.#layers);
     this.elements = new ElementStore(base, this.#layers.onProgress, cacheBudget);
     this.#keys = size;
-    this.#revision = revision;
+    this.#revision = this.#baseRevision = revision;
     this.#timeMs = this.#shownMs = timeMs;
     this.#lag = lag;
     this.closingLevel = closed;
@@ -336,21 +344,39 @@ export class KvState implements KvReader {
     return scanLayers({ cursor }, options, (item) => liveAt(timeMs, item));
   }
 
+  /** True if recent puts have needed the checkpoint, or a hint in its place. */
+  get needsHints(): boolean {
+    return this.#baseRevision > 0 && this.#revision - this.#missedAt <= PUTS_PER_MISS_MAX;
+  }
+
+  /** True if a key that no memtable has is still as it was at `revision`. */
+  acceptsHintsOf(revision: Revision): boolean {
+    return revision >= this.#baseRevision;
+  }
+
+  /** Looks up the key of a put for its hint. A collection gets none, since a put must also release its records. */
+  hintFor({ keyEnd, keyStart, source }: PutBytes): Hint {
+    const { active } = this.#layers;
+    const probe = this.#probe.setBytes(source, keyStart, keyEnd);
+    const found = active.find(probe);
+    const item = found < 0 ? this.#layers.metadataBelow(probe) : active.valueAt(found);
+    return item !== null && (item.type !== undefined || item.version < 0) ? undefined : item;
+  }
+
   /**
    * Applies a plain put whose command starts at offset `command` of its batch; the hot path. `expiresAtMs` is 0, or
    * after the state's time. Returns true if the key was absent.
    */
-  put(put: PutBytes, command: number, expiresAtMs: number): boolean {
+  put(put: PutBytes, command: number, expiresAtMs: number, hint?: Hint): boolean {
     const probe = this.#probe.setBytes(put.source, put.keyStart, put.keyEnd);
-    return this.#put(this.#layers.active.find(probe), put, command, expiresAtMs);
+    return this.#put(this.#layers.active.find(probe), put, command, expiresAtMs, hint);
   }
 
   /** `found` is the entry of the probe's key in the active memtable, or -1. */
-  #put(found: number, put: PutBytes, command: number, expiresAtMs: number): boolean {
+  #put(found: number, put: PutBytes, command: number, expiresAtMs: number, hint: Hint): boolean {
     const { active } = this.#layers;
-    const below = found < 0 ? this.#layers.metadataBelow(this.#probe) : null;
-    if (below?.type !== undefined) this.#release(below);
-    else if (found >= 0 && active.isCollectionAt(found)) this.#release(active.valueAt(found));
+    const below = found < 0 ? this.#takeOver(hint) : null;
+    if (found >= 0 && active.isCollectionAt(found)) this.#release(active.valueAt(found));
     const entry = found < 0 ? this.#add(below?.expiresAtMs ?? 0) : found;
     if (active.versionAt(entry) < 0) this.#settle(entry);
     const oldVersion = below === null ? active.versionAt(entry) : below.version;
@@ -369,6 +395,18 @@ export class KvState implements KvReader {
     return isNew;
   }
 
+  /** Returns the metadata of the probe's key below the active memtable, and releases its records if it has any. */
+  #takeOver(hint: Hint): OldMetadata | null {
+    let item = this.#layers.inMemoryBelow(this.#probe);
+    if (item === undefined) {
+      this.#missedAt = this.#revision;
+      if (hint !== undefined) return hint;
+      item = this.#layers.metadataStored(this.#probe.text);
+    }
+    if (item?.type !== undefined) this.#release(item);
+    return item;
+  }
+
   /** Deletes the records of a replaced item, if it has any. Its value must still be readable (Layers.metadataBelow). */
   #release(item: Item | null): void {
     const id = collectionId(item);
@@ -382,13 +420,13 @@ export class KvState implements KvReader {
   }
 
   /** Applies a plain put whose result nobody needs, and defers its lookup in the checkpoint if possible. */
-  putBlind(put: PutBytes, command: number): void {
+  putBlind(put: PutBytes, command: number, hint?: Hint): void {
     const { active } = this.#layers;
     const probe = this.#probe.setBytes(put.source, put.keyStart, put.keyEnd);
     const found = active.find(probe);
     const mayDefer = this.defers && this.#expiries.isEmpty;
-    if (!mayDefer || (found < 0 ? this.#layers.isChanged(probe) : active.versionAt(found) >= 0)) {
-      this.#put(found, put, command, 0);
+    if (!mayDefer || (found < 0 ? hint !== undefined || this.#layers.isChanged(probe) : active.versionAt(found) >= 0)) {
+      this.#put(found, put, command, 0, hint);
       return;
     }
     const before = found < 0 ? null : active.valueAt(found);
@@ -533,7 +571,7 @@ export class KvState implements KvReader {
 
   freeze(): FrozenRecords {
     assert(this.isSettled, 'blind puts are settled before a checkpoint');
-    this.#atFreeze = { largeValueBytes: this.#largeValueBytes, hasDeletes: this.#hasDeletes };
+    this.#atFreeze = { largeValueBytes: this.#largeValueBytes, hasDeletes: this.#hasDeletes, revision: this.#revision };
     this.#largeValueBytes = this.#settleAt = 0;
     this.#hasDeletes = false;
     const items = this.#layers.freeze();
@@ -541,6 +579,7 @@ export class KvState implements KvReader {
   }
 
   thaw(): void {
+    this.#baseRevision = this.#atFreeze.revision;
     this.#expiries.thaw();
     this.#layers.thaw();
     this.elements.thaw();

@@ -16,6 +16,26 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'hint-older-than-checkpoint',
+    title: 'a lookup hint is used although the checkpoint holds later changes',
+    rule: 'X2',
+    test: 'test/unit/kv/lookup-hints.test.ts',
+    edits: [{ file: 'src/kv/state.js', find: 'return revision >= this.#baseRevision;', replace: 'return true;' }],
+  },
+  {
+    name: 'hint-over-frozen-memtable',
+    title: 'a lookup hint is preferred to the memtable that is being flushed',
+    rule: 'X2',
+    test: 'test/unit/kv/lookup-hints.test.ts',
+    edits: [
+      {
+        file: 'src/kv/state.js',
+        find: 'let item = this.#layers.inMemoryBelow(this.#probe);',
+        replace: 'let item = hint === undefined ? this.#layers.inMemoryBelow(this.#probe) : undefined;',
+      },
+    ],
+  },
+  {
     name: 'stale-snapshot-installed',
     title: 'a snapshot older than what is applied is installed',
     rule: 'S5',

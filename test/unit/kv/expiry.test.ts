@@ -1,7 +1,8 @@
 import t from 'tap';
 import { closingLevel } from '../../../src/kv/closing.js';
 import { decodeMeta } from '../../../src/kv/records.js';
-import { sameCommands, timeBatch, timeOf, withTime } from '../../../src/kv/batch-time.js';
+import { timeBatch, timeOf, withTime } from '../../../src/kv/batch-time.js';
+import { sameCommands } from '../../../src/kv/compressed-batch.js';
 import { KvStateMachine, type Command, type KeyString, type Operation } from '../../../src/state-machine/index.js';
 import { keysOfRecords, metasOfParts, recordsOfPart } from '../../../src/kv/split.js';
 import { applyAll, batchOf, bytes, fresh, MapBase, put, textOf } from './support.js';

@@ -2,7 +2,7 @@ import type { LogIndex, ReplicaId, Term } from '../../../base/brand.js';
 import { assert } from '../../../base/assert.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import type { Entry } from '../../../engines/entry.js';
-import { sameCommands } from '../../../kv/batch-time.js';
+import { sameCommands } from '../../../kv/compressed-batch.js';
 import type { Level, WriteWaiter } from '../../router.js';
 import type { InterleavedReads } from './interleaved-reads.js';
 

@@ -180,7 +180,17 @@ export class Executor {
   }
 
   #submitPlain(proposal: Proposal): void {
-    this.#options.time.stamp(proposal.payload, (stamped) => proposal.submit(stamped));
+    const { payload } = proposal;
+    const log = this.#options.log();
+    const mayHint = log?.role === 'leader' && this.#isAppliedFrom(log);
+    const hinted = mayHint ? this.#options.applied.kv.withHints(payload) : payload;
+    this.#options.time.stamp(hinted, (stamped) => proposal.submit(stamped));
+  }
+
+  /** A leader has applied all earlier terms, and installed its last snapshot, once it applies an entry of its own. */
+  #isAppliedFrom(log: LeaderLog): boolean {
+    const { damage, term } = this.#options.applied;
+    return term === log.term && damage === null;
   }
 
   /**
@@ -253,8 +263,7 @@ export class Executor {
   /** Extends the projection to the end of the log. Returns null if entries must be applied first. */
   #project(log: LeaderLog): Projection | null {
     const { applied, keepAlive } = this.#options;
-    // A leader has applied all earlier terms, and installed its last snapshot, once it applies an entry of its own.
-    if (applied.term !== log.term || applied.index < this.#barrier || applied.damage !== null) return null;
+    if (!this.#isAppliedFrom(log) || applied.index < this.#barrier) return null;
     const projection = (this.#projection ??= new Projection(applied.kv.projectionBase, keepAlive));
     const first = indexAfter(Math.max(projection.index, applied.index) as LogIndex);
     for (let index = first; index <= log.lastIndex && projection.bytes < AHEAD_BYTES; index = indexAfter(index)) {

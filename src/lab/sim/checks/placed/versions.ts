@@ -3,7 +3,8 @@ import { RELEASE_0_3, CURRENT_RELEASE, type Release } from '../../../../base/rel
 import type { Entry } from '../../../../engines/entry.js';
 import type { EngineMessage } from '../../../../engines/messages.js';
 import { BatchReader } from '../../../../kv/batch-reader.js';
-import { levelOf } from '../../../../kv/feature-level.js';
+import { HINTS_LEVEL, levelOf } from '../../../../kv/feature-level.js';
+import { hasHints } from '../../../../kv/lookup-hints.js';
 import { ByteReader } from '../../../../kv/byte-reader.js';
 import { isRequest } from '../../../../replica/groups/execution/request.js';
 import { decodeRequest } from '../../../../replica/routing/forwarding/request.js';
@@ -95,6 +96,7 @@ function unknownInBatch(payload: Uint8Array, release: Release): string | null {
     head.take(head.varint());
     return unknownInBatch(payload.subarray(head.at), release);
   }
+  if (level < HINTS_LEVEL && hasHints(payload)) return 'lookup hints';
   for (const batch = new BatchReader(payload); batch.next() !== 'end';) {
     const command = batch.decode();
     if (levelOf(command) > level) return `a command of feature level ${levelOf(command)}`;

@@ -233,3 +233,32 @@ t.test('a follower gets the commit of each entry of its request without waiting 
   await Promise.all([submit(follower.keyspace, setOnce('10', 1)), run(follower.keyspace, COUNT)]);
   t.ok(cluster.clock.monotonicMs() - startMs < 50, 'no tick of virtual time was needed');
 });
+
+for (const at of ['leader', 'follower'] as const) {
+  t.test(`after a put at the ${at}, only the leader has read the old item`, async (t) => {
+    const cluster = await LocalCluster.start({ storage: { cacheBytes: 0 } });
+    t.teardown(() => cluster.close());
+    const nodes = { leader: await cluster.leader(), follower: await cluster.follower() };
+    const write = async (key: string): Promise<void> => {
+      await new Caller().put(nodes[at].keyspace, key, 'value');
+      await cluster.converged();
+    };
+    await run(nodes.leader.keyspace, call('mset', 'first', '1', 'stored', '1'));
+    await cluster.converged();
+    for (const { member } of cluster.running) await member.checkpointNow();
+    await write('first');
+    const readers: string[] = [];
+    for (const { id, member, storage } of cluster.running) {
+      const store = storage.checkpoint(member.group);
+      const get = store.get.bind(store);
+      store.get = (key) => {
+        readers.push(id);
+        return get(key);
+      };
+    }
+    await write('stored');
+    t.same(readers, [nodes.leader.id]);
+    await expectEqualStates(t, cluster);
+    t.equal(nodes.follower.member.reader.get('stored')?.version, 2);
+  });
+}
