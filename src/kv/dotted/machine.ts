@@ -183,14 +183,16 @@ export class DottedKv implements DottedStateMachine {
     }
   }
 
-  /** A skipped write counts as replacing a value, since the filter of the damaged table has matched its key. */
+  /** The first skipped write of a key counts as replacing a value, since the filter of the damaged table has matched its key. */
   #take(key: KeyString, version: Version, context: readonly Dot[] | undefined): boolean {
     try {
       return this.#merge.take(key, version, context);
     } catch (error) {
       if (!(error instanceof KvorumError) || error.code !== 'checkpoint_corrupt' || !this.skips(error)) throw error;
-      this.#state.unreadable.set(key, error);
-      return true;
+      const { unreadable } = this.#state;
+      const existed = unreadable.get(key)?.isDeleted !== true;
+      unreadable.set(key, { damage: error, isDeleted: version.source === DELETED });
+      return existed;
     }
   }
 

@@ -38,8 +38,8 @@ export class DottedState {
   readonly expiring: Layers<true>;
   readonly leaves = new LeafSums();
   readonly listeners = new Set<ChangeListener>();
-  /** The keys whose writes were skipped, each with the damage that its lookup has met. */
-  readonly unreadable = new Map<KeyString, KvorumError>();
+  /** The keys whose writes were skipped, each with the damage that its lookup has met and the kind of its last write. */
+  readonly unreadable = new Map<KeyString, { readonly damage: KvorumError; readonly isDeleted: boolean }>();
   /** The time by which readers judge expiry. Stored items do not depend on it. */
   nowMs = 0;
   /** True if a value or a tombstone was removed since the last freeze. */
@@ -81,14 +81,14 @@ export class DottedState {
 
   /** Looks up a key for a reader. Throws `checkpoint_corrupt`. */
   find(key: KeyString): DottedItem | null {
-    const damage = this.unreadable.size === 0 ? undefined : this.unreadable.get(key);
+    const damage = this.unreadable.size === 0 ? undefined : this.unreadable.get(key)?.damage;
     if (damage !== undefined) throw damage;
     return this.items.find(key);
   }
 
   /** Throws `checkpoint_corrupt` if a write was skipped. */
   checkComplete(): void {
-    for (const damage of this.unreadable.values()) throw damage;
+    for (const { damage } of this.unreadable.values()) throw damage;
   }
 
   /** Replaces the key's current item `before` by `after`; null is no item. */

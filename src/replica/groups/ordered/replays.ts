@@ -136,10 +136,10 @@ class Replay implements Flushable {
 
   /**
    * Queues the log up to the requested entries that it holds. An equal term proves that an entry and all before it are the
-   * committed ones. Returns false if the checkpoint or the compaction of the log has passed them.
+   * committed ones. Refuses those that the checkpoint has passed, and returns false if the log is compacted too far.
    */
   #enqueue(log: ReplayedLog): boolean {
-    if ((this.#requests[0]?.index ?? Infinity) <= this.#applied) return false;
+    while ((this.#requests[0]?.index ?? Infinity) <= this.#applied) this.#respond(NO_RESULTS);
     const { index, term } = this.#queued;
     if (this.lastRequested <= index) return true;
     if (log.termOf(index) === null || (index > 0 && log.termOf(index) !== term)) return false;

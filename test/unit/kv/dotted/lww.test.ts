@@ -173,6 +173,10 @@ t.test('a write that meets a damaged block is skipped on request, and its key st
   kv.apply(writes, { onPut: (_at, isNew) => created.push(isNew), onResult: () => t.fail('a put') });
   t.same(created, [false, false]);
   t.equal(valueOf(kv, 'intact'), 'new');
+  const rewrites = [{ op: 'delete', key: 'lost' } as const, put('lost', 'again')];
+  const sink = { onPut: (_at: number, isNew: boolean) => created.push(isNew), onResult: () => undefined };
+  kv.apply(batch({ from: 'b', seq: 2, counter: 7, operations: rewrites }), sink);
+  t.equal(created.at(-1), true, 'a skipped delete counts for the next write');
   damaged.restore();
   t.throws(() => kv.reader.get('lost'), damage, 'the old value is not shown if the block becomes readable');
   t.throws(() => kv.reader.version?.('lost'), damage);

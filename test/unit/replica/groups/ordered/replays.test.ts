@@ -14,6 +14,8 @@ import { Replays } from '../../../../../src/replica/groups/ordered/replays.js';
 import { WritePath } from '../../../../../src/replica/groups/raft/write-path.js';
 import { KvStateMachine } from '../../../../../src/state-machine/index.js';
 import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-checkpoint.js';
+import { Caller } from '../../../../fixtures/replica/caller.js';
+import { LocalCluster, until } from '../../../../fixtures/replica/local-cluster.js';
 import { batchOf, put, textOf } from '../../../kv/support.js';
 
 const [SELF, N2, N3] = [replicaId('n1'), replicaId('n2'), replicaId('n3')];
@@ -206,6 +208,26 @@ t.test('the outcome is unknown only if no peer can replay the entry', async (t) 
   compacted.held.first = 2;
   group.receive(compacted.run());
   t.same(group.answers, ['1 8', '2 outcome_unknown'], 'and n3 lacks the log');
+});
+
+t.test('a peer whose checkpoint has passed one requested entry still replays the next', async (t) => {
+  const group = await Group.create();
+  group.commit(increment('lost'));
+  group.commit(increment('lost'));
+  for (const peer of [N2, N3]) group.receive((await group.peer(peer, 2)).run());
+  t.same(group.answers, ['1 outcome_unknown', '2 43']);
+});
+
+t.test('a halted follower receives entries although its memtable is full', async (t) => {
+  const cluster = await LocalCluster.start();
+  t.teardown(() => cluster.close());
+  const [leader, { member }] = [await cluster.leader(), await cluster.follower()];
+  await cluster.converged();
+  Object.defineProperty(Reflect.get(member, 'transfers'), 'isStalled', { value: true });
+  member.halt(new KvorumError('checkpoint_corrupt'), new KvorumError('busy'));
+  await new Caller().put(leader.keyspace, 'key', 'value');
+  await until('that it has passed the entry', () => member.passedIndex === leader.member.appliedIndex || undefined);
+  t.ok(member.appliedIndex < member.passedIndex);
 });
 
 t.test('silent peers and malformed results end in an unknown outcome', async (t) => {
