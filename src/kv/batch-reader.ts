@@ -128,10 +128,10 @@ export class BatchReader {
 
 /** True if a leader may append a forwarded batch: it can be applied, and has no lookup hints yet. Never throws. */
 export function validateBatch(payload: Uint8Array): boolean {
-  if (hasHints(payload)) return false;
   let count = 0;
   try {
     const reader = new BatchReader(payload);
+    if (hasHints(reader.source)) return false;
     for (let form = reader.next(); form !== 'end'; form = reader.next()) {
       if (form === 'command' && !reader.matchExpiringPut()) reader.decode();
       count++;

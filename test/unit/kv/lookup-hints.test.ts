@@ -86,6 +86,7 @@ t.test('a batch with hints is the same batch to its proposer, and no leader take
     t.same(decodeBatch(entry), decodeBatch(batch));
     t.notOk(validateBatch(entry));
   }
+  t.notOk(validateBatch(compressBatch(flushed().kv.withHints(batchOf(set('a', 'x'.repeat(9000))))) as Uint8Array));
 });
 
 t.test('a leader adds no hints where they would not pay, or are not understood', async (t) => {

@@ -82,6 +82,8 @@ export interface ExecutorOptions {
   readonly isStalled?: () => boolean;
   /** Reports a damaged block, and returns whether another member is about to lead. */
   readonly expectsHandover?: ((damage: KvorumError) => boolean) | undefined;
+  /** True if the comparison of copies has found this one to differ from the majority. */
+  readonly isOutvoted: () => boolean;
   /** The limits of one request, which follow the heaps of the group's members. */
   readonly limits: () => BudgetLimits;
   /** The room on the members' disks. Without it no request is checked against it. */
@@ -182,7 +184,7 @@ export class Executor {
   #submitPlain(proposal: Proposal): void {
     const { payload } = proposal;
     const log = this.#options.log();
-    const mayHint = log?.role === 'leader' && this.#isAppliedFrom(log);
+    const mayHint = log?.role === 'leader' && this.#isAppliedFrom(log) && !this.#options.isOutvoted();
     const hinted = mayHint ? this.#options.applied.kv.withHints(payload) : payload;
     this.#options.time.stamp(hinted, (stamped) => proposal.submit(stamped));
   }

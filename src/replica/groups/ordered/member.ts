@@ -221,6 +221,7 @@ export abstract class OrderedMember<
       isStalled: () => this.transfers.isStalled || this.disks?.isCongested === true,
       disks: this.disks,
       expectsHandover: options.expectsHandover,
+      isOutvoted: () => this.withholdsState,
       limits: () =>
         limitsOf({
           timeMs: options.commandTimeMs ?? DEFAULT_POLICY.timeMs,
@@ -438,7 +439,8 @@ export abstract class OrderedMember<
 
   #receives({ entries, from }: AppendRequest): boolean {
     const { disks } = this;
-    if (this.transfers.isStalled) return false;
+    // A halted member never flushes again, but adds nothing to its memtable either.
+    if (this.transfers.isStalled && this.applied.damage === null) return false;
     if (disks === null || disks.rooms.areAmple) return true;
     return disks.receives(
       entries.reduce((sum, entry) => sum + appliedBytes(entry), 0),

@@ -243,7 +243,7 @@ for (const at of ['leader', 'follower'] as const) {
       await new Caller().put(nodes[at].keyspace, key, 'value');
       await cluster.converged();
     };
-    await run(nodes.leader.keyspace, call('mset', 'first', '1', 'stored', '1'));
+    await run(nodes.leader.keyspace, call('mset', 'first', '1', 'stored', '1', 'last', '1'));
     await cluster.converged();
     for (const { member } of cluster.running) await member.checkpointNow();
     await write('first');
@@ -260,5 +260,9 @@ for (const at of ['leader', 'follower'] as const) {
     t.same(readers, [nodes.leader.id]);
     await expectEqualStates(t, cluster);
     t.equal(nodes.follower.member.reader.get('stored')?.version, 2);
+    nodes.leader.member.withholdsState = true;
+    readers.length = 0;
+    await write('last');
+    t.equal(readers.length, 3, 'an outvoted leader gives no hints');
   });
 }
