@@ -52,7 +52,8 @@ t.test('a full sync that is merged while the disk is busy with a batch that it c
 
 for (const end of ['space returns', 'the replica stops', 'a minute has passed']) {
   t.test(`a merged full sync waits on a full disk until ${end}`, async (t) => {
-    const cluster = await LeaderlessCluster.start({ replicas: 2, storage: { retainBytes: 0 } });
+    const timing = { tickMs: 50, gossipMs: 500 }; // A virtual minute of the default ticks takes seconds of CPU time.
+    const cluster = await LeaderlessCluster.start({ replicas: 2, storage: { retainBytes: 0 }, timing });
     t.teardown(() => cluster.close());
     const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
     cluster.isolate('n2');
