@@ -126,12 +126,16 @@ t.test(
     let running = 0;
     let most = 0;
     const seen = new Set<GroupId>();
+    // On a slow machine the log would be cut while the writes still go on.
+    let endWrites = (): void => undefined;
+    const written = new Promise<void>((resolve) => (endWrites = resolve));
     for (const group of groups) {
       const store = storage.checkpoint(group);
       const write = store.write.bind(store);
       store.write = async (mark, changes) => {
         seen.add(group);
         most = Math.max(most, ++running);
+        await written;
         await write(mark, changes).finally(() => running--);
       };
     }
@@ -142,6 +146,7 @@ t.test(
     }
     const boundBytes = logBytesMax({ keyspaces: [{}, {}, {}], storage: SMALL }) + 2 * SMALL.segmentBytes;
     t.ok(storage.log.bytes > boundBytes, 'the log is too long by now');
+    endWrites();
     await until('that it was cut', () => (storage.log.bytes <= boundBytes ? true : undefined));
     t.equal(seen.size, partitions);
     t.ok(most <= 4, `${most} at a time`);
