@@ -1,4 +1,6 @@
 import t from 'tap';
+import { drawPlan } from '../../src/lab/sim/plan/draw/index.js';
+import { FAULT_CLASSES } from '../../src/lab/sim/plan/faults.js';
 import { SIMULATED_ENGINES } from '../../src/lab/sim/plan/plan.js';
 import { runPlan } from '../../src/lab/sim/run.js';
 import type { Observer } from '../../src/lab/sim/world/types.js';
@@ -90,6 +92,11 @@ for (const [setting, target] of [
     t.ok(replays > 0, 'a peer has supplied results');
   });
 }
+
+t.test('a child of a split does not wait for a batch that was lost before the split', async (t) => {
+  const plan = drawPlan(97_900_201, { engine: 'causal', splits: true, repair: true, faults: FAULT_CLASSES });
+  t.same((await runPlan(plan)).violation, null);
+});
 
 t.test('the survivor of two is elected although the damaged copy had a longer log', async (t) => {
   const { statistics, violation } = await runPlan(DAMAGED_PAIR);

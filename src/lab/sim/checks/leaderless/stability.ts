@@ -21,6 +21,8 @@ export class StabilityChecks implements Observer {
   readonly #members: LeaderlessCheckOptions['members'];
   readonly #collected = new Map<ReplicaId, number>();
   #collectedMax = 0;
+  /** All batches up to this counter were checked. A member that joins later starts from the collected state, without them. */
+  #checkedTo = 0;
 
   constructor(facts: LeaderlessFacts, members: LeaderlessCheckOptions['members']) {
     this.#facts = facts;
@@ -40,6 +42,7 @@ export class StabilityChecks implements Observer {
   }
 
   #onNew({ counter, dot }: KnownBatch): void {
+    this.#checkedTo = Math.min(this.#checkedTo, counter - 1);
     const announcement = (this.#announcements.get(dot.origin) ?? []).findLast(({ seq }) => seq < dot.seq);
     if (counter <= Math.max(announcement?.counter ?? 0, this.#collectedMax)) this.#facts.checkRollback(dot.origin);
     if (announcement !== undefined && counter <= announcement.counter) {
@@ -76,7 +79,9 @@ export class StabilityChecks implements Observer {
     this.#collected.set(id, collectedTo);
     if (collectedTo <= this.#collectedMax) return;
     this.#collectedMax = collectedTo;
+    if (collectedTo <= this.#checkedTo) return;
     this.#checkStable(process, collectedTo);
+    this.#checkedTo = collectedTo;
   }
 
   #checkStable(process: SimProcess, collectedTo: number): void {

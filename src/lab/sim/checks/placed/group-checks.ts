@@ -123,7 +123,10 @@ function leaderlessChecksOf(engine: 'lww' | 'causal', options: GroupChecksOption
   };
   parent?.leaderless?.each((batch) => truth.inherit(batch));
   const acknowledged = (): readonly Dot[] => [...(parent?.leaderless?.acknowledged() ?? []), ...own];
-  const whenLost = (listener: (dot: Dot) => void): void => checks.facts.whenLost(listener);
+  const whenLost = (listener: (dot: Dot) => void): void => {
+    for (const { dot } of batches) if (truth.isLost(dot)) listener(dot);
+    checks.facts.whenLost(listener);
+  };
   parent?.leaderless?.whenLost((dot) => {
     if (checks.facts.holders(dot).length === 0) truth.lose(dot);
   });

@@ -170,3 +170,16 @@ t.test('rule G6: a member that had it on a disk that was taken from it since cou
   );
   t.end();
 });
+
+t.test('rule G6: a member that joins after a collection is not expected to have what was collected', async (t) => {
+  const stage = new Stage().has('n1 n2 n3', batch(A, 1), batch(B, 1, { counter: 2 })).turn('n1', { collectedTo: 1 });
+  stage.join('n4').wipe('n1').start('n1');
+  t.equal(
+    Stage.broken(() => stage.turn('n1', { collectedTo: 1 })),
+    null,
+  );
+  t.equal(
+    Stage.broken(() => stage.turn('n1', { collectedTo: 2 })),
+    'collected-is-stable',
+  );
+});

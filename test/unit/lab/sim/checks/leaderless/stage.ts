@@ -80,10 +80,12 @@ export class Stage {
   constructor({ conflicts = 'lww', engine = 'causal' }: StageOptions = {}) {
     const members = (): ReplicaId[] => [...this.#processes.values()].map(({ id }) => id);
     this.checks = createLeaderlessChecks({ engine, conflicts, members });
-    for (const id of ['n1', 'n2', 'n3']) {
-      this.#processes.set(id, { id: id as ReplicaId, state: 'starting', failure: null, leaderless: null });
-      this.start(id).turn(id);
-    }
+    for (const id of ['n1', 'n2', 'n3']) this.join(id);
+  }
+
+  join(id: string): this {
+    this.#processes.set(id, { id: id as ReplicaId, state: 'starting', failure: null, leaderless: null });
+    return this.start(id).turn(id);
   }
 
   process(id: string): FakeProcess {
