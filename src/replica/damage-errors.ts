@@ -12,6 +12,11 @@ export function isDamage(error: unknown): error is KvorumError {
   return error instanceof KvorumError && error.code === 'checkpoint_corrupt';
 }
 
+/** The refusal of a replica that `failure` has stopped. After damage it sends the client to another replica. */
+export function refusalAfter(failure: KvorumError): KvorumError {
+  return isDamage(failure) ? new KvorumError('draining', failure.message) : failure;
+}
+
 /** Returns a caught error if it is damage, and throws any other one again. */
 export function asDamage(error: unknown): KvorumError {
   if (isDamage(error)) return error;

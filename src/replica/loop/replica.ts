@@ -1,7 +1,7 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
 import { assert, assertDefined } from '../../base/assert.js';
 import { systemClock, type Clock } from '../../base/clock.js';
-import { isKvorumError, KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { CAPABILITY, peerSupports } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { limitsOf } from '../../commands/budget.js';
@@ -16,6 +16,7 @@ import {
 } from '../../engines/messages.js';
 import type { Membership } from '../../engines/raft/membership.js';
 import type { Envelope, Transport } from '../../transport/transport.js';
+import { isDamage } from '../damage-errors.js';
 import { isLeaderless, MemberMap, type AnyMember } from '../groups/any-member.js';
 import type { ReplicaView } from '../routing/replica-view.js';
 import { DeadlineDelay } from './deadline-delay.js';
@@ -154,8 +155,7 @@ export class Replica implements ReplicaView {
       if (!this.repair.onDamaged(group, error) && foundBy === 'compaction') this.#fail(error);
     });
     options.storage.onFailed((cause) => {
-      const isDamage = isKvorumError(cause) && cause.code === 'checkpoint_corrupt';
-      this.#fail(isDamage ? cause : new KvorumError('storage_failed', cause.message, { cause }));
+      this.#fail(isDamage(cause) ? cause : new KvorumError('storage_failed', cause.message, { cause }));
     });
   }
 
@@ -635,7 +635,8 @@ export class Replica implements ReplicaView {
   #end(error: KvorumError): void {
     if (this.#closed) return;
     for (const member of this.members.values()) member.cancelMaintenance();
-    this.#stop(error);
+    // A proposed write may still commit, which an error such as `checkpoint_corrupt` would deny.
+    this.#stop(error.spec.retry === 'outcome-unknown' ? error : new KvorumError('outcome_unknown', error.message));
     this.#options.onFailed(error);
   }
 

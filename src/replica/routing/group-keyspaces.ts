@@ -17,7 +17,7 @@ import { SYSTEM_GROUP } from '../control/system/records.js';
 import { SYSTEM_CONFIG, SystemKeyspace, type SystemGroup } from '../control/system/system-group.js';
 import type { ReplicaView } from './replica-view.js';
 import type { AnyMember } from '../groups/any-member.js';
-import { UnderRepair } from '../damage-errors.js';
+import { refusalAfter, UnderRepair } from '../damage-errors.js';
 
 export interface GroupKeyspacesOptions {
   readonly topology: Topology;
@@ -123,7 +123,7 @@ export class GroupKeyspaces {
   #failureOf(member: AnyMember): KvorumError | null {
     const { replica } = this.#options;
     const { group } = member;
-    if (replica.failure !== null) return replica.failure;
+    if (replica.failure !== null) return refusalAfter(replica.failure);
     const current = replica.members.get(group);
     if (current !== undefined) return current === member && !replica.repair.isHalted(group) ? null : new UnderRepair();
     return new KvorumError('unknown_keyspace', `Keyspace ${parseGroupId(group).keyspace} was dropped`);

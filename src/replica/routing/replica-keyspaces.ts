@@ -11,6 +11,7 @@ import { cachedAtPeers } from './cached-scripts.js';
 import { MetadataBarrier } from './metadata-barrier.js';
 import { RemotePartition, type Forwarder } from './forwarding/index.js';
 import { IdentityProposer } from '../control/cluster-identity.js';
+import { refusalAfter } from '../damage-errors.js';
 import type { Keyspace, ReplicaInfo } from '../router.js';
 import type { SystemControl } from '../system-control.js';
 import { SYSTEM_GROUP } from '../control/system/records.js';
@@ -94,7 +95,10 @@ export class ReplicaKeyspaces {
           level: () => replica.level.current,
           expiryMs: (ttlMs) => replica.time.expiryMs(ttlMs),
           ...('conflicts' in config && { conflicts: config.conflicts }),
-          refusal: () => replica.failure ?? (options.draining() ? new KvorumError('draining') : this.admissionError()),
+          refusal: () => {
+            if (replica.failure !== null) return refusalAfter(replica.failure);
+            return options.draining() ? new KvorumError('draining') : this.admissionError();
+          },
         });
       },
     });

@@ -230,6 +230,17 @@ t.test('a halted follower receives entries although its memtable is full', async
   t.ok(member.appliedIndex < member.passedIndex);
 });
 
+t.test('without repair, a write that stops the replica has an unknown outcome', async (t) => {
+  const cluster = await LocalCluster.start();
+  t.teardown(() => cluster.close());
+  const leader = await cluster.leader();
+  leader.storage.checkpoint(leader.member.group).get = () => {
+    throw new KvorumError('checkpoint_corrupt');
+  };
+  t.match(await new Caller().put(leader.keyspace, 'key', 'value'), { code: 'outcome_unknown' });
+  t.equal(leader.failure?.code, 'checkpoint_corrupt');
+});
+
 t.test('silent peers and malformed results end in an unknown outcome', async (t) => {
   const group = await Group.create();
   group.commit(increment('lost'));
