@@ -2,7 +2,11 @@ import t from 'tap';
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { prepareScripts, runSampleScript } from '../../../src/host/script-warm-up.js';
-import { scriptCache, scriptRuntime } from '../../../src/lua/index.js';
+import { scriptCache, scriptLog, scriptRuntime } from '../../../src/lua/index.js';
+
+// The hook also gives this file a process of its own (runner/files.ts), whose Lua runtime has seen no script.
+const { logger } = scriptLog;
+t.teardown(() => void (scriptLog.logger = logger));
 
 /** Runs `prepareScripts` to its end, and returns the number of turns that it took. */
 function prepare(): number {
