@@ -2,6 +2,7 @@ import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
 import { hasTime, timeOf } from './batch-time.js';
 import { ByteReader } from './byte-reader.js';
+import { changesOf, ChangeSetReader, type KeyChange } from './change-set.js';
 import { decodeCommand, readLevel, type DecodedCommand } from './command-decoder.js';
 import { BATCH, COMMAND, EXPIRING_PUT, OPERATION } from './command-fields.js';
 import { uncompressBatch } from './compressed-batch.js';
@@ -77,6 +78,15 @@ export class BatchReader {
     return readLevel(this.#inner);
   }
 
+  /** Opens the current command if it is a change set, which stands for several commands and which `decode` refuses. */
+  changeSet(): ChangeSetReader | null {
+    const inner = this.#inner;
+    if (this.level() === 0 || !this.#matchByte(COMMAND.changeSet)) return null;
+    const start = inner.take(inner.varint());
+    if (!inner.done) throw new DecodeError('a change set beside other fields');
+    return new ChangeSetReader(inner.source, start, inner.at);
+  }
+
   decode(onProgress?: () => void): DecodedCommand {
     return decodeCommand(this.#batch.source, this.commandStart, this.commandEnd, onProgress);
   }
@@ -147,7 +157,8 @@ export function validateBatch(payload: Uint8Array): boolean {
 export function countCommands(payload: Uint8Array): number {
   let count = 0;
   try {
-    for (const reader = new BatchReader(payload); reader.next() !== 'end';) count++;
+    for (const reader = new BatchReader(payload); reader.next() !== 'end';)
+      count += reader.changeSet()?.commandCount ?? 1;
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     return 0;
@@ -155,8 +166,14 @@ export function countCommands(payload: Uint8Array): number {
   return count;
 }
 
+/** A command as tools show it. */
+export interface LoggedCommand extends Command {
+  /** The keys that a command of a change set has written, in place of its calls. */
+  readonly changes?: readonly KeyChange[];
+}
+
 export type DecodedBatch =
-  | { readonly ok: true; readonly commands: readonly Command[] }
+  | { readonly ok: true; readonly commands: readonly LoggedCommand[] }
   | { readonly ok: false; readonly reason: string };
 
 /**
@@ -164,10 +181,14 @@ export type DecodedBatch =
  * a reason, not an exception.
  */
 export function decodeBatch(payload: Uint8Array): DecodedBatch {
-  const commands: Command[] = [];
+  const commands: LoggedCommand[] = [];
   try {
     const reader = new BatchReader(payload);
-    while (reader.next() !== 'end') commands.push(asCommand(reader.decode()));
+    while (reader.next() !== 'end') {
+      const set = reader.changeSet();
+      if (set === null) commands.push(asCommand(reader.decode()));
+      else for (const changes of changesOf(set)) commands.push({ operations: [], level: reader.level(), changes });
+    }
   } catch (error) {
     if (error instanceof DecodeError) return { ok: false, reason: error.message };
     throw error;

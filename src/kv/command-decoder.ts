@@ -383,6 +383,8 @@ function decodeFields(reader: ByteReader, level: number, onProgress?: () => void
       isEffects = reader.varint() !== 0;
     } else if (tag === COMMAND.isForwarded) {
       isForwarded = reader.varint() !== 0;
+    } else if (tag === COMMAND.changeSet) {
+      throw new DecodeError('a change set in place of a command');
     } else {
       reader.skip(tag);
     }

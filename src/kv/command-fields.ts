@@ -21,8 +21,9 @@ export const COMMAND = {
   minRevision: 0x50,
   isEffects: 0x58,
   isForwarded: 0x60,
+  changeSet: 0x6a,
 } as const;
-export const REQUEST = { ticket: 0x08, skipped: 0x10 } as const;
+export const REQUEST = { ticket: 0x08, skipped: 0x10, readsAt: 0x18 } as const;
 export const RECEIPT = { ticket: 0x08, offset: 0x10, isLast: 0x18, answers: 0x22 } as const;
 export const CALL = { name: 0x0a, arguments: 0x12, sha: 0x1a, caller: 0x22 } as const;
 export const GUARD = { key: 0x0a, condition: 0x12 } as const;

@@ -20,6 +20,9 @@ export const REPAIR_LEVEL = 3;
 /** The feature level from which the leader adds lookup hints: an older follower would not recognize its batch with them. */
 export const HINTS_LEVEL = 3;
 
+/** The feature level from which the leader may log what commands have written as change sets (change-set.ts). */
+export const CHANGE_SET_LEVEL = 3;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = ADMISSION_LEVEL;
 

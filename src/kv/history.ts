@@ -122,12 +122,17 @@ export class ChangeHistory {
   /** Records one revision, which is the `modRevision` of its items. */
   commit(changes: ReadonlyMap<KeyString, Item | null>): void {
     if (changes.size === 0) this.#rows.push(this.last + 1, 0, null, null);
-    else changes.forEach(this.#addChange);
+    else changes.forEach(this.addChange);
+    this.endRevision();
+  }
+
+  /** Ends the revision whose changes `addChange` has recorded. */
+  endRevision(): void {
     this.#payload = null;
     this.#next();
   }
 
-  readonly #addChange = (item: Item | null, key: KeyString): void => {
+  readonly addChange = (item: Item | null, key: KeyString): void => {
     let bytes = CHANGE_BYTES + key.length;
     if (item === null) this.#rows.push(this.last + 1, bytes, key, null);
     else {

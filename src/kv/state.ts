@@ -4,6 +4,7 @@ import type { Revision } from '../base/brand.js';
 import { isKvorumError } from '../base/errors/error.js';
 import type { BatchReader } from './batch-reader.js';
 import { Cache, type CacheBudget } from './cache.js';
+import type { ChangeSetReader } from './change-set.js';
 import { ElementStore } from './collections/element-store.js';
 import { FIRST_ID, type ElementChanges } from './collections/elements.js';
 import { collectionId, PACKED } from './collections/header.js';
@@ -38,6 +39,9 @@ const COUNTED_VALUE_BYTES = 1024;
 
 /** Hints pay if about one in this many puts misses the memtables: a lookup there is that much cheaper than a block read. */
 const PUTS_PER_MISS_MAX = 64;
+
+/** The lookups in the checkpoint between two progress reports: a few milliseconds. */
+const PROGRESS_LOOKUPS = 256;
 
 /** The location of a put's key and value in its batch. */
 type PutBytes = Pick<BatchReader, 'source' | 'keyStart' | 'keyEnd' | 'valueStart' | 'valueEnd'>;
@@ -517,12 +521,68 @@ export class KvState implements KvReader {
     const entry = found < 0 ? this.#add(oldMs) : found;
     // The command took an expired key for absent, so its size delta counts the key again.
     if (oldMs > 0 && oldMs <= this.#timeMs) this.#countExpired();
+    this.#store(entry, key, item);
+    return oldId;
+  }
+
+  #store(entry: number, key: KeyString, item: Item | null): void {
+    const { active } = this.#layers;
     const bytes = item === null ? 0 : item.end - item.start;
     if (bytes >= COUNTED_VALUE_BYTES) this.#largeValueBytes += Math.max(0, bytes - active.valueBytesAt(entry));
     active.writtenBytes += key.length + bytes;
     active.store(entry, item);
     if (item === null) this.#hasDeletes = true;
-    return oldId;
+  }
+
+  /** Commits the commands of a change set at once, each under a revision of its own. Returns the revision after each. */
+  commitSet(set: ChangeSetReader): Revision[] {
+    const { elements, history } = this;
+    const { keys } = set;
+    if (set.usesTime) this.useTime();
+    const firstNewId = elements.nextId;
+    if (set.elements.size > 0) elements.commit(set.elements);
+    const orphans = idsIn(firstNewId, elements.nextId);
+    const entries = keys.map((_key, index) => this.#vacate(set, index, orphans));
+    const revisions: Revision[] = [];
+    for (let left = set.commandCount; left > 0; left--) {
+      const revision = (this.#revision + 1) as Revision;
+      if (set.readChanges(revision, history?.addChange)) {
+        this.#revision = revision;
+        history?.endRevision();
+        const events = set.readNotices(history?.keepsCauses === true);
+        if (events !== null) history?.explain({ events });
+      }
+      revisions.push(this.#revision);
+    }
+    for (let index = 0; index < keys.length; index++) {
+      const item = set.takeLastItem(index);
+      this.#store(entries[index] as number, keys[index] as KeyString, item);
+      if (item !== null) this.#keys++;
+      if (orphans.size > 0) orphans.delete(collectionId(item));
+    }
+    for (const id of orphans) elements.release(id);
+    return revisions;
+  }
+
+  /**
+   * Takes the old item of a change set's key out of the count, and adds its collection id to `orphans`. Returns the entry
+   * for the key's new item.
+   */
+  #vacate(set: ChangeSetReader, index: number, orphans: Set<number>): number {
+    const { active } = this.#layers;
+    if (index % PROGRESS_LOOKUPS === PROGRESS_LOOKUPS - 1) this.onProgress?.();
+    const probe = this.#probe.setText(set.keys[index] as KeyString);
+    const found = active.find(probe);
+    if (found >= 0 && active.versionAt(found) < 0) this.#settle(found);
+    const old = found < 0 ? this.#layers.metadataBelow(probe) : active.valueAt(found);
+    if (old !== null) {
+      const id = collectionId(old);
+      if (id !== PACKED) orphans.add(id);
+      if (liveAt(this.#timeMs, old) === null) this.expiredKeys++;
+      else set.setCreateRevision(index, old.createRevision);
+      this.#keys--;
+    }
+    return found < 0 ? this.#add(old?.expiresAtMs ?? 0) : found;
   }
 
   #countExpired(): void {

@@ -3,22 +3,24 @@
 // An entry is a batch of commands with the leader's time. A plain put, with or without a time to live, goes straight
 // from the payload into the memtable. Any other command is decoded, checked against its client session and guards, and
 // run in a transaction: operations by operations.ts, Redis calls by commands/execute.ts. Its staged changes are then
-// committed under one revision, or discarded. After its commands, each entry removes some expired keys.
+// committed under one revision, or discarded. A change set holds the records that several commands have written at the
+// leader, and is stored without running them. After its commands, each entry removes some expired keys.
 //
 // Invariant: the state and the results depend only on the entries and their order (rule X2), never on a local clock, a
 // cache or the timing of checkpoints. A command that fails does so on every replica; any other exception stops this
 // replica (kv/containment.ts).
 
-import { InvariantViolation } from '../base/assert.js';
+import { assert, InvariantViolation } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
 import { BatchReader } from '../kv/batch-reader.js';
 import { lagOf } from '../kv/batch-time.js';
-import { PROGRESS_WORK } from '../commands/budget.js';
+import { PROGRESS_WORK, WORK } from '../commands/budget.js';
 import { stageCalls } from '../commands/execute.js';
 import { EVENTS_MAX, type StagedTransaction } from '../commands/transaction.js';
 import type { CacheBudget } from '../kv/cache.js';
+import type { ChangeSetReader } from '../kv/change-set.js';
 import { givenClientId, sessionKey } from './client-ids.js';
 import type { DecodedCommand } from '../kv/command-decoder.js';
 import { isCompressed } from '../kv/compressed-batch.js';
@@ -128,7 +130,12 @@ export class KvStateMachine {
         const hint = hints?.next();
         if (form === 'command' && !this.#isExpiringPut(reader)) {
           checkLevel(reader.level());
-          this.#applyCommand(reader.decode(state.onProgress), position, sink);
+          const set = reader.changeSet();
+          if (set === null) this.#applyCommand(reader.decode(state.onProgress), position, sink);
+          else {
+            this.#applySet(set, reader.level(), position, sink);
+            position += set.commandCount - 1;
+          }
           state.history?.afterCommand();
         } else if (state.closed !== 0) sink?.onClosed?.(position);
         else if (form === 'put' && sink === null) state.putBlind(reader, start, hint);
@@ -197,6 +204,21 @@ export class KvStateMachine {
     }
   }
 
+  /** Applies a change set, whose first command is at `first`. The state is whole only after its last command. */
+  #applySet(set: ChangeSetReader, level: number, first: number, sink: ResultSink | null): void {
+    const state = this.#state;
+    assert(state.closed === 0, 'a leader executes no call in a closed group');
+    state.showAll();
+    state.level = Math.max(state.level, level);
+    const revisions = state.commitSet(set);
+    this.#addWork(WORK.write * set.changeCount + WORK.elementWrite * set.elements.size);
+    if (sink === null) return;
+    for (let at = 0; at < revisions.length; at++) {
+      const revision = revisions[at] as Revision;
+      sink.onResult(first + at, { revision, operations: NO_RESULTS, error: null, duplicate: false });
+    }
+  }
+
   #executeOnce(
     command: DecodedCommand,
     { client, seq }: { client: KeyString; seq: number },
@@ -251,16 +273,18 @@ export class KvStateMachine {
 
   /** Commits a transaction's changes and accounts for its work. Returns false if it has changed nothing. */
   #commit(tx: StagedTransaction): boolean {
-    const state = this.#state;
     const { budget, hasChanges } = tx;
-    if (hasChanges) state.commit(tx);
-    this.#work += budget.spent;
-    // Each budget reports only its own progress, and an entry may hold thousands of commands.
-    if (this.#work >= this.#progressAt) {
-      this.#progressAt = this.#work + PROGRESS_WORK;
-      state.onProgress?.();
-    }
+    if (hasChanges) this.#state.commit(tx);
+    this.#addWork(budget.spent);
     return hasChanges;
+  }
+
+  /** Each budget reports only its own progress, and an entry may hold thousands of commands. */
+  #addWork(work: number): void {
+    this.#work += work;
+    if (this.#work < this.#progressAt) return;
+    this.#progressAt = this.#work + PROGRESS_WORK;
+    this.#state.onProgress?.();
   }
 
   /**

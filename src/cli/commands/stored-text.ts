@@ -1,8 +1,10 @@
 import { isUtf8 } from 'node:buffer';
 import { decodeBatch as decodeOriginBatch } from '../../engines/leaderless/batch-codec.js';
-import { decodeBatch } from '../../kv/batch-reader.js';
+import { decodeBatch, type LoggedCommand } from '../../kv/batch-reader.js';
+import type { KeyChange } from '../../kv/change-set.js';
+import { collectionLength } from '../../kv/collections/header.js';
 import { levelOf } from '../../kv/feature-level.js';
-import type { CallRequest, Command, KeyString, Operation } from '../../kv/types.js';
+import type { CallRequest, KeyString, Operation } from '../../kv/types.js';
 import { visibleJson } from '../output/visible.js';
 
 type Put = Extract<Operation, { readonly op: 'put' }>;
@@ -16,18 +18,19 @@ export function bytesDocument(name: 'key' | 'value', source: Uint8Array): Record
 }
 
 /** Decodes a log entry's commands. Returns null if the payload is not a valid batch. */
-export function commandsOf(payload: Uint8Array, ofOrigin: boolean): readonly Command[] | null {
+export function commandsOf(payload: Uint8Array, ofOrigin: boolean): readonly LoggedCommand[] | null {
   const batch = ofOrigin ? decodeOriginBatch(payload)?.payload : payload;
   const decoded = batch === undefined ? null : decodeBatch(batch);
   return decoded?.ok === true ? decoded.commands : null;
 }
 
-export function commandDocument(command: Command): Record<string, unknown> {
-  const { calls, guards, operations, otherwise } = command;
+export function commandDocument(command: LoggedCommand): Record<string, unknown> {
+  const { calls, changes, guards, operations, otherwise } = command;
   return {
     ...(levelOf(command) > 0 && { feature_level: levelOf(command) }),
     operations: operations.map(operationDocument),
     ...(calls !== undefined && { calls: calls.list.map(callDocument) }),
+    ...(changes !== undefined && { changes: changes.map(changeDocument) }),
     ...(guards !== undefined && {
       guards: guards.map(({ condition, key }) => ({ if: condition.kind, ...keyDocument(key) })),
     }),
@@ -37,6 +40,17 @@ export function commandDocument(command: Command): Record<string, unknown> {
 
 function callDocument({ args, name }: CallRequest): Record<string, unknown> {
   return { name, arguments: args.map((argument) => bytesDocument('value', argument)) };
+}
+
+function changeDocument({ item, key }: KeyChange): Record<string, unknown> {
+  if (item === null) return { ...keyDocument(key), type: 'none' };
+  const { end, expiresAtMs, source, start, type } = item;
+  return {
+    ...keyDocument(key),
+    type: type ?? 'string',
+    ...(type === undefined ? bytesDocument('value', source.subarray(start, end)) : { length: collectionLength(item) }),
+    ...(expiresAtMs !== undefined && { expires_at_ms: expiresAtMs }),
+  };
 }
 
 function keyDocument(key: KeyString): Record<string, string> {
@@ -62,11 +76,21 @@ function expiryDocument({ expiresAtMs, keepsExpiry, ttlMs }: Put): Record<string
 const SHOWN_CHARS = 40;
 
 /** Formats a command, such as `put "a"="1"`. Long values are truncated; the JSON form has them whole. */
-export function commandText(command: Command): string {
-  const { calls, operations, otherwise = [] } = command;
+export function commandText(command: LoggedCommand): string {
+  const { calls, changes = [], operations, otherwise = [] } = command;
   const level = levelOf(command) > 0 ? [`feature level ${levelOf(command)}`] : [];
   const called = (calls?.list ?? []).map(({ args, name }) => [name, ...args.map(quoted)].join(' '));
-  return [...level, ...[...operations, ...otherwise].map(operationText), ...called].join(', ');
+  return [...level, ...[...operations, ...otherwise].map(operationText), ...called, ...changes.map(changeText)].join(
+    ', ',
+  );
+}
+
+function changeText({ item, key }: KeyChange): string {
+  const name = quoted(Buffer.from(key, 'latin1'));
+  if (item === null) return `deleted ${name}`;
+  const { end, expiresAtMs, source, start, type } = item;
+  const content = type === undefined ? quoted(source.subarray(start, end)) : `${type} of ${collectionLength(item)}`;
+  return `wrote ${name}=${content}${expiresAtMs === undefined ? '' : ` until ${instantText(expiresAtMs)}`}`;
 }
 
 function operationText(operation: Operation): string {

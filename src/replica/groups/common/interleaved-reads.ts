@@ -29,6 +29,11 @@ export class InterleavedReads {
     return this.#positions[this.#served] ?? -1;
   }
 
+  /** The distinct positions of the unserved reads. */
+  get positions(): number[] {
+    return [...new Set(this.#positions.slice(this.#served))];
+  }
+
   add(position: number, waiter: ReadWaiter, token: number): void {
     assert(position >= (this.#positions.at(-1) ?? 0), 'reads are added in the order of the batch');
     this.#positions.push(position);

@@ -84,6 +84,8 @@ export interface ExecutorOptions {
   readonly expectsHandover?: ((damage: KvorumError) => boolean) | undefined;
   /** True if the comparison of copies has found this one to differ from the majority. */
   readonly isOutvoted: () => boolean;
+  /** False if effects must always be logged as write commands. */
+  readonly logsChangeSets: () => boolean;
   /** The limits of one request, which follow the heaps of the group's members. */
   readonly limits: () => BudgetLimits;
   /** The room on the members' disks. Without it no request is checked against it. */
@@ -306,14 +308,19 @@ export class Executor {
     const { lag, timeMs } = time.take();
     const bytesMax = projection.bytes + SLICE_BYTES;
     projection.begin(timeMs);
-    const slice = new Slice(projection, writer, limits(), this.#admitter(projection, job.proposal.from));
+    const admit = this.#admitter(projection, job.proposal.from);
+    // Disk admission counts write commands, and the records of an outvoted copy must not replace those of the majority.
+    const allowsChangeSets = this.#options.logsChangeSets() && admit === undefined && !this.#options.isOutvoted();
+    const slice = new Slice(projection, writer, { limits: limits(), admit, allowsChangeSets });
     slice.sheds = this.#isOverdue(job);
     slice.refusesDamage = this.#damage !== null;
     this.#slices++;
     for (let at = job.done, next = commands[at]; next !== undefined; next = commands[++at]) {
       if (!slice.add(next, source) || !slice.isPredicted) break;
-      if (writer.at >= LIMITS.entryPayloadBytes || projection.bytes >= bytesMax || clock.monotonicMs() >= endMs) break;
+      if (slice.bytes >= LIMITS.entryPayloadBytes || projection.bytes >= bytesMax || clock.monotonicMs() >= endMs)
+        break;
     }
+    slice.end();
     const { answers } = slice;
     // Nothing runs before a large slice is applied, so its layer is dropped rather than held beside the applied copy.
     const isPredicted = slice.isPredicted && projection.bytes < bytesMax + AHEAD_BYTES;

@@ -11,6 +11,7 @@ import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { Calls, Command } from '../../../kv/types.js';
 import { scriptsFailure } from '../../../lua/index.js';
 import type { StagedRequest } from './disk-admission.js';
+import { Effects, effectsCommand } from './effects.js';
 import type { Projection } from './projection.js';
 import type { Answer } from './receipt.js';
 import { isScriptRequest, needsLeader, type RequestCommand } from './request.js';
@@ -18,6 +19,13 @@ import { isDamage } from '../../damage-errors.js';
 
 /** Decides whether the disks have room for a staged request with these replies. Returns its error, or null. */
 export type AdmitStaged = (tx: StagedRequest['tx'], replies: readonly Reply[]) => KvorumError | null;
+
+export interface SliceOptions {
+  readonly limits: BudgetLimits;
+  /** Absent while the disks have ample room. */
+  readonly admit?: AdmitStaged | undefined;
+  readonly allowsChangeSets: boolean;
+}
 
 /** Consecutive commands of a request, executed on the topmost layer of a projection. They become one entry. */
 export class Slice {
@@ -33,22 +41,42 @@ export class Slice {
   readonly #writer: ByteWriter;
   readonly #limits: BudgetLimits;
   readonly #admit: AdmitStaged | undefined;
+  readonly #effects: Effects;
 
-  /** The commands of the entry are encoded into `writer`. */
-  constructor(projection: Projection, writer: ByteWriter, limits: BudgetLimits, admit?: AdmitStaged) {
+  /** The commands of the entry are encoded into `writer`, which is complete after `end`. */
+  constructor(projection: Projection, writer: ByteWriter, { admit, allowsChangeSets, limits }: SliceOptions) {
     this.#admit = admit;
+    this.#effects = new Effects(writer, allowsChangeSets);
     this.#projection = projection;
     this.#writer = writer;
     this.#limits = limits;
   }
 
+  /** About the size of the entry so far. */
+  get bytes(): number {
+    return this.#effects.bytes;
+  }
+
   /** Executes a command with calls, or copies any other. Returns false if the entries ahead must be applied first. */
-  add({ command, end, start }: RequestCommand, source: Uint8Array): boolean {
+  add(command: RequestCommand, source: Uint8Array): boolean {
+    const isAdded = this.#add(command, source);
+    // A change set is applied at once, so a read in its middle would see the writes behind it.
+    if (command.precedesRead) this.end();
+    return isAdded;
+  }
+
+  /** Writes the effects that are pending. */
+  end(): void {
+    this.#effects.flush(this.#projection.usesTime);
+  }
+
+  #add({ command, end, start }: RequestCommand, source: Uint8Array): boolean {
     if ('callCount' in command) {
       this.answers.push(this.#refuse(command, command.callCount, new BudgetExceeded(heapReason(this.#limits)).message));
       return true;
     }
     if (needsLeader(command.calls)) return this.#execute(command, command.calls);
+    this.end();
     this.#writer.byte(BATCH.commands);
     this.#writer.varint(end - start);
     this.#writer.bytes(source, start, end);
@@ -67,7 +95,7 @@ export class Slice {
     }
     // No call runs. Applying the rest of the command gives the client its refusal.
     const refused = { ...nothing(calls), ...(guards && { guards }), ...(otherwise && { otherwise }) };
-    writeCommand(this.#writer, refused, true);
+    this.#write(refused);
     this.isPredicted = projection.addCommand({ ...refused, session: null });
     this.answers.push(null);
     return true;
@@ -86,15 +114,12 @@ export class Slice {
       return knowsRefusals ? this.#fail(calls, staged) : this.#refuse(calls, calls.list.length, lineOf(staged));
     }
     const { replies, tx } = staged;
-    const list = tx.done;
-    const { keyBytes, level = 0, valueBytes } = calls;
+    const { level = 0 } = calls;
     // A proposer below this level cannot read the refusal, and has judged the request by its arguments.
     const refusal = level >= ADMISSION_LEVEL ? (this.#admit?.(tx, replies) ?? null) : null;
     if (refusal !== null) return this.#fail(calls, refusal);
-    const effects = { list, keyBytes, valueBytes, level, isEffects: true };
     try {
-      const command = list.length === 0 ? nothing(calls) : { operations: [], calls: effects };
-      writeCommand(this.#writer, command, true, projection.onProgress);
+      if (!this.#effects.defer(tx, calls)) this.#write(effectsCommand(tx.done, calls));
     } catch (error) {
       if (!(error instanceof KvorumError)) throw error;
       return this.#refuse(calls, calls.list.length, lineOf(error));
@@ -107,6 +132,11 @@ export class Slice {
     return { replies, published };
   }
 
+  #write(command: Command): void {
+    this.end();
+    writeCommand(this.#writer, command, true, this.#projection.onProgress);
+  }
+
   #stage(calls: Calls): ReturnType<Projection['stage']> | KvorumError {
     try {
       return this.#projection.stage(calls, this.#limits);
@@ -117,13 +147,13 @@ export class Slice {
   }
 
   #fail(calls: Calls, refusal: KvorumError): Answer {
-    writeCommand(this.#writer, nothing(calls), true);
+    this.#write(nothing(calls));
     return { replies: [], published: [], refusal };
   }
 
   #refuse(at: Pick<Calls, 'level'>, callCount: number, error: string): Answer {
     const refusal = { error };
-    writeCommand(this.#writer, nothing(at), true);
+    this.#write(nothing(at));
     return { replies: Array.from({ length: callCount }, () => refusal), published: [] };
   }
 }
@@ -132,10 +162,7 @@ function lineOf({ message, spec }: KvorumError): string {
   return `${spec.resp} ${message}`;
 }
 
-/**
- * A command that changes nothing. Its commit proves that what the calls have read is committed, and that the leader still
- * led.
- */
+/** A command that changes nothing, in place of calls that were refused. */
 function nothing({ level = 0 }: Pick<Calls, 'level'>): Pick<Command, 'level' | 'operations'> {
   return { operations: [], level };
 }

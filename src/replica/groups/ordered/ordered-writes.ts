@@ -149,7 +149,7 @@ export abstract class OrderedWrites extends Writes {
     this.table.propose(batch, leader, term, id);
     executor.propose({
       from: self,
-      payload: isRequest ? encodeRequest(id, batch.answered, batch.payload) : batch.payload,
+      payload: isRequest ? encodeRequest(id, batch.answered, batch.payload, batch.reads?.positions) : batch.payload,
       submit: (payload) => this.#options.step({ type: 'propose', id, payload }),
       decline: (reason) => this.onDeclined(id, reason),
     });

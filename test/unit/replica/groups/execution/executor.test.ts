@@ -266,3 +266,22 @@ for (const at of ['leader', 'follower'] as const) {
     t.equal(readers.length, 3, 'an outvoted leader gives no hints');
   });
 }
+
+for (const at of ['leader', 'follower'] as const) {
+  t.test(`scripts at the ${at} are logged as change sets, unless the leader is outvoted`, async (t) => {
+    const { cluster, ...nodes } = await started(t);
+    const node = nodes[at];
+    const answers = [
+      run(node.keyspace, COUNT),
+      run(node.keyspace, COUNT),
+      readInOrder(node),
+      run(node.keyspace, COUNT),
+    ];
+    t.same(await Promise.all(answers), ['1', '2', '2', '3']);
+    await expectEqualStates(t, cluster);
+    t.notMatch(logOf(node), /incr(?!by)/, 'the log has the event incrby, and no command');
+    nodes.leader.member.withholdsState = true;
+    t.equal(await run(node.keyspace, COUNT), '4');
+    t.match(logOf(node), /incr(?!by)/);
+  });
+}
