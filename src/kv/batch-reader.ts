@@ -1,7 +1,8 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
-import { hasTime, timeOf } from './batch-time.js';
+import { hasTime, TIME_BYTES, timeOf } from './batch-time.js';
 import { ByteReader } from './byte-reader.js';
+import { copyBytes } from './byte-writer.js';
 import { changesOf, ChangeSetReader, type KeyChange } from './change-set.js';
 import { decodeCommand, readLevel, type DecodedCommand } from './command-decoder.js';
 import { BATCH, COMMAND, EXPIRING_PUT, OPERATION } from './command-fields.js';
@@ -134,6 +135,22 @@ export class BatchReader {
     this.valueEnd = inner.at += valueBytes;
     return true;
   }
+}
+
+/**
+ * Uncompresses a batch, and drops its receipt if that is the larger part. Values are views of their batch, and a short
+ * one would otherwise pin megabytes of replies in the history and the memtable, where only its own bytes count.
+ */
+export function withoutLargeReceipt(payload: Uint8Array): Uint8Array {
+  const batch = uncompressBatch(payload);
+  const start = hasTime(batch) ? TIME_BYTES : 0;
+  if (batch[start] !== BATCH.receipt) return batch;
+  const reader = new ByteReader(batch, start + 1);
+  reader.take(reader.varint());
+  if (2 * reader.at <= batch.length) return batch;
+  const rest = new Uint8Array(start + batch.length - reader.at);
+  copyBytes(rest, copyBytes(rest, 0, batch, 0, start), batch, reader.at, batch.length);
+  return rest;
 }
 
 /** True if a leader may append a forwarded batch: it can be applied, and has no lookup hints yet. Never throws. */

@@ -16,6 +16,7 @@
 import { latin1Slice } from '../../native-like/bytes/index.js';
 import type { Revision } from '../base/brand.js';
 import { ByteReader } from './byte-reader.js';
+import { copyBytes } from './byte-writer.js';
 import type { ElementChanges } from './collections/elements.js';
 import { VIEW_BYTES_MAX } from './collections/record-slabs.js';
 import { DecodeError } from './decode-error.js';
@@ -117,10 +118,16 @@ export class ChangeSetReader {
       (flags & FLAG.created) !== 0 || createdBefore === 0 ? modRevision : (createdBefore as Revision);
     const version = reader.varint();
     const expiresAtMs = (flags & FLAG.expires) === 0 ? 0 : reader.varint();
-    const start = reader.take(reader.varint());
-    const { at: end, source } = reader;
     const type = kind < KIND.collection ? null : COLLECTION_TYPES[kind - KIND.collection];
     if (type === undefined || version === 0) throw new DecodeError('an unknown kind of change');
+    let start = reader.take(reader.varint());
+    let { at: end, source } = reader;
+    if (type === null) {
+      // The history charges a string for its own bytes, so it must not pin the entry.
+      source = new Uint8Array(end - start);
+      end = copyBytes(source, 0, reader.source, start, end);
+      start = 0;
+    }
     const item: OwnItem =
       expiresAtMs === 0
         ? { source, start, end, createRevision, modRevision, version }

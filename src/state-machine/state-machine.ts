@@ -14,7 +14,7 @@ import { assert, InvariantViolation } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
-import { BatchReader } from '../kv/batch-reader.js';
+import { BatchReader, withoutLargeReceipt } from '../kv/batch-reader.js';
 import { lagOf } from '../kv/batch-time.js';
 import { PROGRESS_WORK, WORK } from '../commands/budget.js';
 import { stageCalls } from '../commands/execute.js';
@@ -117,7 +117,7 @@ export class KvStateMachine {
   applyBatch(payload: Uint8Array, sink: ResultSink | null): void {
     const state = this.#state;
     try {
-      const reader = new BatchReader(payload);
+      const reader = new BatchReader(withoutLargeReceipt(payload));
       state.begin(reader.timeMs, lagOf(payload));
       const hints = this.#hintsOf(payload);
       for (let position = 0; ; position++) {

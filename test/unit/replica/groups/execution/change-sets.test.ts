@@ -10,6 +10,7 @@ import { withTime } from '../../../../../src/kv/batch-time.js';
 import { ByteWriter } from '../../../../../src/kv/byte-writer.js';
 import type { Command } from '../../../../../src/kv/types.js';
 import { Projection } from '../../../../../src/replica/groups/execution/projection.js';
+import { withReceipt } from '../../../../../src/replica/groups/execution/receipt.js';
 import { decodeRequest, encodeRequest } from '../../../../../src/replica/groups/execution/request.js';
 import { Slice } from '../../../../../src/replica/groups/execution/slice.js';
 import { KvStateMachine, type FrozenState } from '../../../../../src/state-machine/index.js';
@@ -222,6 +223,20 @@ t.test('a read between two commands sees the first and not the second', async (t
   };
   kv.applyBatch(new Leader().execute([count, count, count, count, count], START_MS, [1, 3]), { onPut() {}, onResult });
   t.same(seen, ['1', '3', '3', '5', '5']);
+});
+
+t.test('a short value in the history pins neither the records nor the replies of its entry', async (t) => {
+  const pinnedBy = (entry: Uint8Array): number => {
+    const { kv } = new Member();
+    const history = kv.keepHistory();
+    kv.applyBatch(entry, null);
+    return history.at(history.first)[0]?.item?.source.buffer.byteLength ?? Number.NaN;
+  };
+  const write = multi(['set', 'k', 'short']);
+  t.equal(pinnedBy(new Leader().execute([write, multi(['hset', 'h', 'f', 'x'.repeat(20_000)])])), 5);
+  const answers = [{ replies: [new Uint8Array(200_000)], published: [] }];
+  const [entry] = withReceipt({ ticket: 1, answers }, batchOf(write), new ByteWriter());
+  t.ok(entry !== undefined && pinnedBy(withTime(entry, START_MS)) < 100);
 });
 
 const SAMPLE = [
