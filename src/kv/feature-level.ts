@@ -6,7 +6,8 @@
  * - 0: releases up to 4495295b. Every replica runs a script from its source in the log.
  * - 1: scripts run at the leader, calls have a budget, Lua has 64-bit integers, and loaded scripts are replicated.
  * - 2: collections.
- * - 3: the leader executes all calls under its own policy, and replicas apply their effects without a budget.
+ * - 3: the leader executes all calls under its own policy, and replicas apply their effects without a budget,
+ *   or store them as records.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
