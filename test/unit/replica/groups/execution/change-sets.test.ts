@@ -34,7 +34,7 @@ class Member {
   #frozen: FrozenState | null = null;
 
   /** Applies an entry. Returns what clients, watches and subscribers to keyspace events get from it. */
-  apply(entry: Uint8Array): unknown {
+  apply(entry: Uint8Array, showsRaw: boolean): unknown {
     const history = this.kv.keepHistory();
     history.keepsCauses = true;
     const { last } = history;
@@ -43,8 +43,8 @@ class Member {
     for (let at = Math.max(last + 1, history.first) as Revision; at <= history.last; at++) {
       const items = history.at(at).map(({ item, key }) => {
         if (item === null) return [key, null];
-        const { end, source, start, ...metadata } = item;
-        return [key, Buffer.from(source.subarray(start, end)), metadata];
+        const { end, isRaw, source, start, ...metadata } = item;
+        return [key, Buffer.from(source.subarray(start, end)), metadata, showsRaw && isRaw];
       });
       const cause = history.causeOf(at);
       changes.push([at, items, cause !== null && 'events' in cause ? cause.events : null]);
@@ -152,6 +152,8 @@ t.test('change sets give the states, revisions, changes and events that the writ
     const [leader, plainLeader] = [new Leader(), new Leader(false)];
     const [follower, plain, replaying] = [new Member(), new Member(), new Member()];
     let timeMs = START_MS;
+    // A checkpoint does not keep `isRaw`.
+    const inMemory = seed % 4 === 0;
     t.doesNotThrow(() => {
       for (let step = 0; step < 40; step++, timeMs += prng.between(0, 6)) {
         const commands = Array.from({ length: prng.between(1, 8) }, () => drawCommand(prng, timeMs));
@@ -166,12 +168,12 @@ t.test('change sets give the states, revisions, changes and events that the writ
         ok(entry.length <= 2 * plainEntry.length + 16 * commands.length, 'the size of the entry is bounded');
         deepStrictEqual(countCommands(entry), commands.length);
         for (const isSet of changeSetsIn(entry)) kinds[isSet ? 'sets' : 'others']++;
-        deepStrictEqual(follower.apply(entry), plain.apply(plainEntry), `step ${step}`);
+        deepStrictEqual(follower.apply(entry, inMemory), plain.apply(plainEntry, inMemory), `step ${step}`);
         deepStrictEqual(follower.kv.digest(), plain.kv.digest(), `step ${step}`);
         replaying.kv.applyBatch(entry, null);
         leader.apply(pick(prng, [0, 0, 1, 3]));
         plainLeader.apply();
-        if (prng.between(0, 3) === 0) follower.advanceCheckpoint(false);
+        if (prng.between(0, 3) === 0 && !inMemory) follower.advanceCheckpoint(false);
         if (prng.between(0, 5) === 0) replaying.advanceCheckpoint(true);
       }
       leader.apply();
