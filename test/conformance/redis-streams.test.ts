@@ -119,7 +119,10 @@ const TIMESTAMP = /^:\d{13}\r\n$/;
 function withoutTimes(reply: Tree): Tree {
   if (TIMESTAMP.test(reply.head)) return MASKED;
   const { head, items } = reply;
-  const masked = items.map((item, at) => (VARYING_FIELD.test(items[at - 1]?.head ?? '') ? MASKED : withoutTimes(item)));
+  // Redis keeps the empty node that an exact trim leaves if the node's last entry was deleted before.
+  const isEmpty = items.some((item, at) => item.head === '$6\r\nlength\r\n' && items[at + 1]?.head === ':0\r\n');
+  const varies = (field = ''): boolean => VARYING_FIELD.test(field) || (isEmpty && field.includes('radix-tree-keys'));
+  const masked = items.map((item, at) => (varies(items[at - 1]?.head) ? MASKED : withoutTimes(item)));
   // The order of a map that has passed through a script is undefined.
   return head.startsWith('%') ? sorted({ head, items: masked }, 2) : { head, items: masked };
 }
