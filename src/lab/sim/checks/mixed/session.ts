@@ -16,6 +16,8 @@ export interface SessionCheckOptions {
   readonly ledger: Pick<Ledger, 'misses'>;
   /** Whether the system group has committed the drop of `history`. */
   isDropped(history: HistoryId): boolean;
+  /** Whether the replica has lost its data directory in this run. */
+  wasEmptied(id: string): boolean;
 }
 
 /**
@@ -78,9 +80,11 @@ export class SessionCheck {
     this.saw(history, key, revision);
   }
 
-  /** Checks a `causal_history_lost` response. These worlds destroy no disks, so only a drop justifies it. */
-  refused({ history }: Pick<Past, 'history'>, detail: string): void {
+  /** Checks a `causal_history_lost` response. `origins` are the replicas whose leaderless writes it names as missing. */
+  refused({ history }: Pick<Past, 'history'>, detail: string, origins: readonly string[] = []): void {
     if (history !== null && this.#options.isDropped(history)) return;
+    // Latent damage can cost a replica its directory, with writes that a session has read and no peer has received.
+    if (history !== null && origins.length > 0 && origins.every((id) => this.#options.wasEmptied(id))) return;
     throw new Violation('true-refusal', `${this.#options.client} is told that its history is lost: ${detail}`);
   }
 

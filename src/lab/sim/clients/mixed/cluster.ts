@@ -54,6 +54,7 @@ export class Cluster {
   isDraining = false;
   readonly #options: ClusterOptions;
   readonly #clocks: ClockLimits;
+  readonly #emptied = new Set<string>();
   #upgradedAtMs = Number.POSITIVE_INFINITY;
 
   constructor(options: ClusterOptions) {
@@ -76,9 +77,12 @@ export class Cluster {
     return forwardTo([
       this.clientNetwork.observer,
       this.#clocks,
-      { onTurn: () => this.#clocks.note(this.nowMs, leads) },
+      { onTurn: () => this.#clocks.note(this.nowMs, leads), onWiped: ({ id }) => void this.#emptied.add(id) },
     ]);
   }
+
+  /** Whether the replica has lost its data directory in this run. */
+  readonly wasEmptied = (id: string): boolean => this.#emptied.has(id);
 
   /** Whether a replica may have lacked a feature at `calledMs`: the level had not yet risen on all of them. */
   mayBeOldAt(calledMs: number): boolean {

@@ -55,7 +55,8 @@ export class Connection {
     this.name = name;
     this.#cluster = cluster;
     this.#prng = prng;
-    this.#check = new SessionCheck({ client: name, ledger: cluster.ledger, isDropped: cluster.isDropped });
+    const { isDropped, ledger, wasEmptied } = cluster;
+    this.#check = new SessionCheck({ client: name, ledger, isDropped, wasEmptied });
   }
 
   read(level: ReadLevel, keys: readonly string[], options: CallOptions = {}): Promise<Done> {
@@ -197,7 +198,8 @@ export class Connection {
     // A re-created keyspace does not know the client's sequence numbers.
     if (error.code !== 'session_evicted') this.checkRefusal(error);
     if (error.code !== 'causal_history_lost') return;
-    this.#check.refused(past, error.message);
+    const missing = (error.extra?.['missing'] ?? []) as readonly { readonly replica: string }[];
+    this.#check.refused(past, error.message, this.#cluster.isOrdered ? [] : missing.map(({ replica }) => replica));
     this.#cluster.statistics.mixed.historiesRefused++;
     this.#tokens = [];
     this.#check.forget();

@@ -40,7 +40,12 @@ t.test('a revision of a key has one value in each history', async (t) => {
 
 t.test('a session reads its writes, in its own history, or is refused with a true reason', async (t) => {
   const dropped = new Set<number>();
-  const session = new SessionCheck({ client: 'c', ledger: new Ledger(true), isDropped: (id) => dropped.has(id) });
+  const session = new SessionCheck({
+    client: 'c',
+    ledger: new Ledger(true),
+    isDropped: (id) => dropped.has(id),
+    wasEmptied: (id) => id === 'n1',
+  });
   breaks(t, 'true-refusal', () => session.refused(session.before([]), ''), 'a session that has seen nothing');
   t.ok(session.enter(1));
   session.wrote(session.before(['k']), 1, 'k', 5);
@@ -52,6 +57,8 @@ t.test('a session reads its writes, in its own history, or is refused with a tru
   breaks(t, 'session-reads', () => session.read(session.before(['k']), 1, 'k', at(6)), 'reads go back');
   breaks(t, 'position-names-history', () => session.served(past, 2), 'a keyspace that was created again');
   breaks(t, 'true-refusal', () => session.refused(past, ''), 'its keyspace exists');
+  breaks(t, 'true-refusal', () => session.refused(past, '', ['n1', 'n2']), 'writes of a replica that has its disk');
+  t.doesNotThrow(() => session.refused(past, '', ['n1']), 'writes of a replica that has lost its disk');
   dropped.add(1);
   t.doesNotThrow(() => session.refused(past, ''), 'its keyspace was dropped');
   session.forget();
