@@ -180,9 +180,13 @@ export function failOrForward(
   else exchange.fail(new KvorumError(error.code, error.message, { extra: leaderMembers(exchange.router, group) }));
 }
 
-/** Returns a partition that the named replica leads, or else the keyspace: partitions may have different leaders. */
-function groupLedBy(keyspace: Keyspace, leader: unknown): Keyspace {
-  return keyspace.partitions?.groups.find((group) => group.leader()?.id === leader) ?? keyspace;
+/**
+ * Returns a partition that the named replica leads, or else the keyspace: partitions may have different leaders. One
+ * that this replica holds is preferred, because a remote partition does not know its leader's address.
+ */
+export function groupLedBy(keyspace: Keyspace, leader: unknown): Keyspace {
+  const led = keyspace.partitions?.groups.filter((group) => group.leader()?.id === leader) ?? [];
+  return led.find((group) => group.leader()?.http !== null) ?? led[0] ?? keyspace;
 }
 
 /** Forwards to the known leader, and returns whether it did. A request is forwarded only once. */
