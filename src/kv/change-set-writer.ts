@@ -6,7 +6,7 @@ import { BATCH, COMMAND, LEVEL_PREFIX } from './command-fields.js';
 import type { CommandChanges } from './state.js';
 import { COLLECTION_TYPES, type Item, type KeyEvent, type KeyNotice, type KeyString } from './types.js';
 
-/** What one command has staged. */
+/** The staged items, element records and keyspace events of one command. */
 export interface StagedChanges extends Pick<CommandChanges, 'changes' | 'elementChanges'> {
   readonly events: readonly KeyNotice[] | null;
 }
