@@ -5,6 +5,7 @@ import { checkedUsers } from './access.js';
 import { ChunkSequence } from './chunks.js';
 import {
   COLLECTIONS_MAGIC,
+  FIELD_EXPIRY_MAGIC,
   INCREMENT_MAGIC,
   MAGIC,
   readDocument,
@@ -22,6 +23,8 @@ export interface PartSummary extends PartHead {
   readonly unchanged?: number;
   /** How many of the keys are collections; absent if none is. */
   readonly collections?: number;
+  /** How many hash fields have an expiry; absent if none has. */
+  readonly expiring_fields?: number;
 }
 
 /** Validates that a sequence of frames forms complete parts. */
@@ -42,7 +45,7 @@ export class PartChecker {
     if ((kind === FRAME.part) !== (this.#head === null)) throw damaged('has a frame out of place', offset);
     if (kind === FRAME.part) {
       this.#head = readDocument<PartHead>(frame, ['keyspace', 'engine', 'partition', 'partitions', 'revision']);
-      this.#keys = this.#collections = 0;
+      this.#keys = this.#collections = this.#chunks.expiringFields = 0;
     } else if (kind === FRAME.items) this.#count(frame);
     else if (kind === FRAME.partEnd) return this.#end(frame);
     else if (kind < FRAME.unchanged || this.#head?.since === undefined)
@@ -61,6 +64,7 @@ export class PartChecker {
       keys,
       ...(unchanged !== undefined && { unchanged }),
       ...(this.#collections > 0 && { collections: this.#collections }),
+      ...(this.#chunks.expiringFields > 0 && { expiring_fields: this.#chunks.expiringFields }),
     };
     this.#head = null;
     return summary;
@@ -187,9 +191,9 @@ function checkParts(keyspace: string, parts: readonly PartSummary[]): void {
 
 function checkMagic(start: Buffer): void {
   const found = start.toString('latin1', 0, MAGIC.length);
-  if ([MAGIC, INCREMENT_MAGIC, COLLECTIONS_MAGIC].includes(found)) return;
+  if ([MAGIC, INCREMENT_MAGIC, COLLECTIONS_MAGIC, FIELD_EXPIRY_MAGIC].includes(found)) return;
   const format = /^KVORUM-BACKUP (\S+)/.exec(found)?.[1];
   if (format === undefined || found.length < MAGIC.length)
     throw damaged('is not a Kvorum backup file: its header is missing');
-  throw damaged(`has format ${format}, which a later version of Kvorum reads; this one reads formats 1 to 3`);
+  throw damaged(`has format ${format}, which a later version of Kvorum reads; this one reads formats 1 to 4`);
 }

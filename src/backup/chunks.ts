@@ -1,5 +1,5 @@
 /** Collections in a stream of backup items: cutting elements into chunks, and checking that no chunk is missing. */
-import { ChunkBuilder, elementsOf, StreamOrder, type Element } from '../kv/collections/chunk.js';
+import { ChunkBuilder, elementsOf, isExpiringField, StreamOrder, type Element } from '../kv/collections/chunk.js';
 import type { CollectionType, KeyString } from '../kv/types.js';
 import type { BackupItem } from './items.js';
 
@@ -39,6 +39,8 @@ const CUT_OFF = 'a collection without its last chunk';
 
 /** Checks that the collections among a sequence of items are complete and can be loaded. */
 export class ChunkSequence {
+  /** The number of hash fields with an expiry that it has seen. */
+  expiringFields = 0;
   /** The collection that has further chunks to come. */
   #open: { readonly key: KeyString; readonly type: CollectionType; readonly order: StreamOrder; next: number } | null =
     null;
@@ -56,6 +58,7 @@ export class ChunkSequence {
     for (const element of elements) {
       const problem = open.order.problemOf(element);
       if (problem !== null) return problem;
+      if (isExpiringField(element)) this.expiringFields++;
     }
     return null;
   }

@@ -8,6 +8,8 @@ export const MAGIC = 'KVORUM-BACKUP 1\n';
 export const INCREMENT_MAGIC = 'KVORUM-BACKUP 2\n';
 /** The first 16 bytes of a backup, full or incremental, that holds collections. */
 export const COLLECTIONS_MAGIC = 'KVORUM-BACKUP 3\n';
+/** The first 16 bytes of a backup, full or incremental, that holds expiring hash fields. */
+export const FIELD_EXPIRY_MAGIC = 'KVORUM-BACKUP 4\n';
 
 /** The settings needed to recreate a keyspace. */
 export interface KeyspaceSettings {

@@ -43,7 +43,7 @@ export const RELEASE_0_4: Release = {
   commit: null,
   protocol: 9,
   level: 3,
-  formats: { ...RELEASE_0_3.formats, checkpoint: 4 },
+  formats: { ...RELEASE_0_3.formats, checkpoint: 4, backup: 4 },
 };
 
 /** All versions, oldest first. */

@@ -31,6 +31,8 @@ export interface BackupOptions extends CallOptions {
   readonly history?: string | undefined;
   /** True if the caller reads backup format 3. Otherwise a partition that holds a collection is refused. */
   readonly collections?: boolean | undefined;
+  /** True if the caller reads backup format 4. Otherwise a partition that holds an expiring hash field is refused. */
+  readonly expiringFields?: boolean | undefined;
 }
 
 export interface RestoreOptions extends CallOptions {
@@ -108,18 +110,32 @@ export class AdminClient {
    * sent.
    */
   async openBackup(keyspace: string, options: BackupOptions = {}): Promise<AsyncIterable<Uint8Array>> {
-    checkOptions('openBackup', options, [...CALL, 'collections', 'history', 'since']);
-    const { collections, history, since, ...call } = options;
-    const path = `/admin/backup${query({ keyspace, since, history, collections: collections === true ? 'true' : undefined })}`;
+    checkOptions('openBackup', options, [...CALL, 'collections', 'expiringFields', 'history', 'since']);
+    const { collections, expiringFields, history, since, ...call } = options;
+    const reads = {
+      collections: collections === true ? 'true' : undefined,
+      expiring_fields: expiringFields === true ? 'true' : undefined,
+    };
+    const path = `/admin/backup${query({ keyspace, since, history, ...reads })}`;
     return await this.requests.open(path, { timeoutMs: CHECKPOINT_MS, ...call });
   }
 
   /** Tells whether a backup of a keyspace, or of one partition (`orders/3`), would hold a collection. */
   async holdsCollections(keyspace: string, options: CallOptions = {}): Promise<boolean> {
     checkOptions('holdsCollections', options, CALL);
+    return (await this.backupContents(keyspace, options)).collections;
+  }
+
+  /** Tells what a backup of a keyspace, or of one partition, would hold besides strings. It decides the backup's format. */
+  async backupContents(
+    keyspace: string,
+    options: CallOptions = {},
+  ): Promise<{ readonly collections: boolean; readonly expiringFields: boolean }> {
+    checkOptions('backupContents', options, CALL);
     const path = `/admin/backup/collections${query({ keyspace })}`;
     const answer = await json(await this.requests.open(path, { timeoutMs: CHECKPOINT_MS, ...options }));
-    return (answer as Body)['collections'] === true;
+    const { collections, expiring_fields: expiringFields } = answer as Body;
+    return { collections: collections === true, expiringFields: expiringFields === true };
   }
 
   /** Writes the items of one backup frame. Idempotent. */

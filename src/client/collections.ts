@@ -11,6 +11,8 @@ export interface HashElement {
   readonly fieldBytes: Uint8Array;
   readonly value: string | null;
   readonly valueBytes: Uint8Array;
+  /** The expiry of a hash field in milliseconds since 1970; absent if it has none. */
+  readonly expiresAtMs?: number;
 }
 
 export interface ListElement {
@@ -65,7 +67,8 @@ function toValue(body: Body): Pick<HashElement, 'value' | 'valueBytes'> {
 
 function toField(body: Body): HashElement {
   const { bytes, text } = memberBytes(body, 'field');
-  return { field: text, fieldBytes: bytes, ...toValue(body) };
+  const { expires_at_ms: expiresAtMs } = body;
+  return { field: text, fieldBytes: bytes, ...toValue(body), ...(typeof expiresAtMs === 'number' && { expiresAtMs }) };
 }
 
 function toMember(body: Body): SetElement {

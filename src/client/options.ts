@@ -73,6 +73,7 @@ const KINDS = {
   after: TEXT,
   all: FLAG,
   collections: FLAG,
+  expiringFields: FLAG,
   consistency: TEXT,
   context: TEXT,
   cursor: TEXT,

@@ -11,11 +11,20 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { assertDefined } from '../base/assert.js';
 import { addElements, readChunk, type ChunkCursor } from '../kv/collections/chunk-copy.js';
-import { elementsOf, isWhole, sizeProblemOf, type CollectionChunk, type Element } from '../kv/collections/chunk.js';
+import {
+  elementsOf,
+  isExpiringField,
+  isWhole,
+  sizeProblemOf,
+  type CollectionChunk,
+  type Element,
+} from '../kv/collections/chunk.js';
 import type { Collection } from '../kv/collections/collection.js';
+import { hasOnlyExpiredFields, suspendFieldExpiry } from '../kv/collections/field-expiry.js';
 import { uint64 } from '../kv/collections/stream-id.js';
 import { CommandAborted } from '../kv/containment.js';
 import { DecodeError } from '../kv/decode-error.js';
+import { FIELD_EXPIRY_LEVEL } from '../kv/feature-level.js';
 import { COLLECTION_TYPES, type CallRequest, type CollectionType, type KeyString } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import { defineCommands, type Arguments } from './definition.js';
@@ -85,6 +94,12 @@ function load(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): Load
   if (index !== next) return index < next ? 'staged' : 'lost';
   add(tx, collection, chunk);
   if (isStaged) collection.setField(LOAD_FIELD, isLast ? id : index + 1);
+  // A staged hash must outlive its fields, since later chunks may bring more.
+  if (!isLast) suspendFieldExpiry(collection);
+  else if (hasOnlyExpiredFields(collection)) {
+    if (isStaged) remove(tx, staging);
+    return 'expired';
+  }
   tx.store(collection);
   if (!isLast) {
     tx.setExpiry(staging, tx.nowMs + STAGING_MS);
@@ -103,6 +118,9 @@ function add(tx: Transaction, collection: Collection, chunk: CollectionChunk): v
   for (const element of elements) {
     const problem = sizeProblemOf(element, tx.valueBytes);
     if (problem !== null) throw new CommandAborted(`ERR The chunk has ${problem}`);
+    if (tx.level < FIELD_EXPIRY_LEVEL && isExpiringField(element)) {
+      throw new CommandAborted(`ERR Expiring hash fields need feature level ${FIELD_EXPIRY_LEVEL}`);
+    }
   }
   addElements(collection, elements);
 }

@@ -13,7 +13,7 @@ import type { Counted, DumpedCollection } from './algorithms/dump.js';
 import { RDB_WORK } from './algorithms/rdb.js';
 import { OPERAND_HEAP_BYTES } from './members.js';
 
-function counted<T>({ length }: Collection, pages: Iterable<Iterable<T>>): Counted<T> {
+function counted<T>({ length }: Pick<Collection, 'length'>, pages: Iterable<Iterable<T>>): Counted<T> {
   return {
     length,
     *[Symbol.iterator]() {
@@ -27,7 +27,10 @@ export function dumpedOf(collection: Collection): DumpedCollection {
   const { type } = collection;
   if (type === 'list') return { type, elements: counted(collection, [new List(collection).elements()]) };
   if (type === 'set') return { type, elements: counted(collection, new MemberSet(collection).pages()) };
-  if (type === 'hash') return { type, elements: counted(collection, new Hash(collection).pages()) };
+  if (type === 'hash') {
+    const hash = new Hash(collection);
+    return { type, elements: counted(hash, hash.pages()) };
+  }
   if (type === 'zset') return { type, elements: counted(collection, [new SortedSet(collection).entries()]) };
   const stream = new Stream(collection);
   const { entriesAdded, lastId, maxDeletedId } = stream;

@@ -25,7 +25,9 @@ export const ELEMENT_PAGE_CALL = 'element-page';
 
 /** The element of each type, as a reply. The fields of a stream entry alternate with their values. */
 export type Rows = {
-  readonly hash: readonly [field: Uint8Array, value: Uint8Array];
+  readonly hash:
+    | readonly [field: Uint8Array, value: Uint8Array]
+    | readonly [field: Uint8Array, value: Uint8Array, expiresAtMs: number];
   readonly set: readonly [member: Uint8Array];
   readonly zset: readonly [member: Uint8Array, score: { readonly double: number }];
   readonly list: readonly [index: number, value: Uint8Array];
@@ -66,7 +68,9 @@ function taken<T, Row extends Reply>(
 
 const READERS: { readonly [Type in CollectionType]: PageReader<Rows[Type]> } = {
   hash: fromNumber((collection, from, limit) =>
-    scanned(new Hash(collection).page(from, limit), ({ member, value }) => [member, value] as const),
+    scanned(new Hash(collection).page(from, limit), ({ expiresAtMs, member, value }): Rows['hash'] =>
+      expiresAtMs === undefined ? [member, value] : [member, value, expiresAtMs],
+    ),
   ),
   set: fromNumber((collection, from, limit) =>
     scanned(new MemberSet(collection).page(from, limit), ({ member }) => [member] as const),
@@ -139,7 +143,7 @@ export function readElementPage(reader: KvReader, args: Arguments): Reply {
     const next = position === null ? null : latin1ToBytes(prefix + position);
     return [
       latin1ToBytes(collection.type),
-      collection.length,
+      collection.type === 'hash' ? new Hash(collection).length : collection.length,
       createRevision,
       modRevision,
       version,

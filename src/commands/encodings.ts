@@ -2,6 +2,7 @@
  * The encodings that Redis would use for values. They say nothing about the storage here, but applications and
  * test suites ask for them. Redis never converts back to a compact encoding, hence the high-water marks in the header.
  */
+import { EXPIRY_FIELD } from '../kv/collections/field-expiry.js';
 import { decodeHeader } from '../kv/collections/header.js';
 import { parseInt64 } from '../kv/integer.js';
 import type { CollectionType, Item } from '../kv/types.js';
@@ -38,7 +39,9 @@ function collectionEncoding(item: Item, type: CollectionType, limitOf: LimitOf):
   if (type === 'list') return 'quicklist';
   if (type === 'stream') return 'stream';
   // A set counts only members that are not integers in `longest`.
-  const [mostElements = 0, longest = 0] = decodeHeader(item).fields;
+  const { fields } = decodeHeader(item);
+  const [mostElements = 0, longest = 0] = fields;
+  if (type === 'hash' && fields[EXPIRY_FIELD.wasUsed] === 1) return 'hashtable';
   if (type === 'set')
     return longest === 0 && mostElements <= limitOf('set-max-intset-entries') ? 'intset' : 'hashtable';
   const isCompact =

@@ -53,7 +53,7 @@ export function expiryOf(
 const CONDITIONS: ReadonlySet<string> = new Set(['nx', 'xx', 'gt', 'lt']);
 const NO_CONDITIONS: ReadonlySet<string> = new Set();
 
-function parseConditions(args: Arguments): ReadonlySet<string> | ErrorReply {
+export function parseConditions(args: Arguments): ReadonlySet<string> | ErrorReply {
   const given = new Set<string>();
   for (const argument of args) {
     const word = wordOf(argument);
@@ -70,7 +70,7 @@ function parseConditions(args: Arguments): ReadonlySet<string> | ErrorReply {
 }
 
 /** Evaluates NX, XX, GT and LT. A key without an expiry has an infinite time to live. */
-function areMet(conditions: ReadonlySet<string>, current: number | undefined, next: number): boolean {
+export function areMet(conditions: ReadonlySet<string>, current: number | undefined, next: number): boolean {
   if (conditions.has('nx') && current !== undefined) return false;
   if (conditions.has('xx') && current === undefined) return false;
   if (conditions.has('gt') && (current === undefined || next <= current)) return false;
@@ -119,7 +119,7 @@ function expiry(unit: 1 | 1000, relative: boolean): Run {
   };
 }
 
-const CONDITION = optional(oneOf('condition', [word('NX'), word('XX'), word('GT'), word('LT')]));
+export const CONDITION = optional(oneOf('condition', [word('NX'), word('XX'), word('GT'), word('LT')]));
 
 export const EXPIRY_COMMANDS = defineCommands('generic', [
   {

@@ -1,9 +1,10 @@
-/** The commands on hashes. */
+/** The commands on hashes. Those for the expiry of fields are in hash-expiry.ts. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { Hash } from '../kv/collections/hash.js';
 import type { Entry } from '../kv/collections/member-table.js';
 import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import { integerBytes, isInt64 } from '../kv/integer.js';
+import type { KeyEvent } from '../kv/types.js';
 import { addLongDoubles, formatLongDouble } from './algorithms/long-double.js';
 import { integerOf, stringOf } from './arguments.js';
 import { defineCommands, type Arguments, type Run } from './definition.js';
@@ -14,13 +15,25 @@ import { block, double, integer, key, multiple, optional, stored, string, VALUE,
 import type { Transaction } from './transaction.js';
 
 /** Opens the hash that the first argument names; null if the key is absent. */
-function open(tx: Transaction, args: Arguments): Hash | null {
+export function openHash(tx: Transaction, args: Arguments): Hash | null {
   const collection = tx.collection(stringOf(args[0]), 'hash');
   return collection === null ? null : new Hash(collection);
 }
 
-function create(tx: Transaction, args: Arguments): Hash {
+export function createHash(tx: Transaction, args: Arguments): Hash {
   return new Hash(tx.create(stringOf(args[0]), 'hash'));
+}
+
+const FIELDS_EXPIRED: KeyEvent = { type: 'h', name: 'hexpired' };
+
+/**
+ * Ends a write to a hash. It first reclaims more expired fields than the call can have added, so that their removal keeps
+ * up with any load.
+ */
+export function storeHash(tx: Transaction, args: Arguments, hash: Hash, event: string): void {
+  hash.reclaim(args.length);
+  if (hash.reclaimed > 0 && event !== FIELDS_EXPIRED.name) tx.notify(FIELDS_EXPIRED, hash.collection.key);
+  tx.store(hash.collection, event);
 }
 
 /** The value of the field that the second argument names. */
@@ -28,45 +41,46 @@ function valueIn(hash: Hash | null, args: Arguments): Uint8Array | null {
   return hash === null ? null : hash.get(args[1] as Uint8Array);
 }
 
-/** Sets the field that the second argument names, in a hash that may not exist yet. */
+/** Sets the field that the second argument names, in a hash that may not exist yet. The field keeps its expiry. */
 function storeField(tx: Transaction, args: Arguments, found: Hash | null, value: Uint8Array, event: string): void {
-  const hash = found ?? create(tx, args);
-  hash.set(args[1] as Uint8Array, value);
-  tx.store(hash.collection, event);
+  const hash = found ?? createHash(tx, args);
+  const field = args[1] as Uint8Array;
+  hash.set(field, value, hash.expiryOf(field));
+  storeHash(tx, args, hash, event);
 }
 
 function setFields(command: 'hset' | 'hmset'): Run {
   return (tx, args) => {
     if (args.length % 2 === 0) return wrongArity(command);
-    const hash = open(tx, args) ?? create(tx, args);
-    const before = hash.length;
-    for (let at = 1; at < args.length; at += 2) hash.set(args[at] as Uint8Array, args[at + 1] as Uint8Array);
-    const added = hash.length - before;
-    tx.store(hash.collection, 'hset');
+    const hash = openHash(tx, args) ?? createHash(tx, args);
+    let added = 0;
+    for (let at = 1; at < args.length; at += 2)
+      if (hash.set(args[at] as Uint8Array, args[at + 1] as Uint8Array)) added++;
+    storeHash(tx, args, hash, 'hset');
     return command === 'hset' ? added : OK;
   };
 }
 
 const hsetnx: Run = (tx, args) => {
-  const hash = open(tx, args);
+  const hash = openHash(tx, args);
   if (hash?.has(args[1] as Uint8Array) === true) return 0;
   storeField(tx, args, hash, args[2] as Uint8Array, 'hset');
   return 1;
 };
 
 const hdel: Run = (tx, args) => {
-  const hash = open(tx, args);
+  const hash = openHash(tx, args);
   if (hash === null) return 0;
   let deleted = 0;
   for (let at = 1; at < args.length; at++) if (hash.delete(args[at] as Uint8Array)) deleted++;
-  if (deleted > 0) tx.store(hash.collection, 'hdel');
+  if (deleted > 0) storeHash(tx, args, hash, 'hdel');
   return deleted;
 };
 
 const hincrby: Run = (tx, args) => {
   const delta = integerOf(args[2]);
   if (delta === null) return NOT_AN_INTEGER;
-  const hash = open(tx, args);
+  const hash = openHash(tx, args);
   const before = valueIn(hash, args);
   const value = before === null ? 0n : integerOf(before);
   if (value === null) return { error: 'ERR hash value is not an integer' };
@@ -80,7 +94,7 @@ const hincrbyfloat: Run = (tx, args) => {
   const delta = parseFloatOperand(tx, stringOf(args[2]));
   if (delta === null) return NOT_A_FLOAT;
   if (delta === 'infinite') return { error: 'ERR value is NaN or Infinity' };
-  const hash = open(tx, args);
+  const hash = openHash(tx, args);
   const before = valueIn(hash, args);
   const value = parseFloatOperand(tx, before === null ? '0' : stringOf(before));
   if (value === null) return { error: 'ERR hash value is not a float' };
@@ -96,20 +110,20 @@ const valueOf = ({ value }: Entry): Uint8Array => value;
 const pairOf = ({ member, value }: Entry): readonly [Uint8Array, Uint8Array] => [member, value];
 
 const hmget: Run = (tx, args) => {
-  const hash = open(tx, args);
+  const hash = openHash(tx, args);
   return collect(tx, [args.slice(1)], (field) => (hash === null ? null : hash.get(field)));
 };
 
 const hgetall: Run = (tx, args) => {
-  const map = collect(tx, open(tx, args)?.pages() ?? [], pairOf);
+  const map = collect(tx, openHash(tx, args)?.pages() ?? [], pairOf);
   return isError(map) ? map : { map };
 };
 
 const hrandfield: Run = (tx, args) => {
-  if (args.length === 1) return randomMembers(tx, open(tx, args), -1)[0]?.member ?? null;
+  if (args.length === 1) return randomMembers(tx, openHash(tx, args), -1)[0]?.member ?? null;
   const request = parseRandomCount(args, 'withvalues');
   if (isError(request)) return request;
-  const entries = randomMembers(tx, open(tx, args), request.count);
+  const entries = randomMembers(tx, openHash(tx, args), request.count);
   if (!request.withValues) return mapMetered(entries, tx.budget, HEAP.slot, fieldOf);
   return { pairs: mapMetered(entries, tx.budget, HEAP.object, pairOf) };
 };
@@ -186,7 +200,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     summary: 'Return a field of a hash',
     flags: ['readonly', 'fast'],
     arguments: [key('RO access'), FIELD],
-    run: (tx, args) => valueIn(open(tx, args), args),
+    run: (tx, args) => valueIn(openHash(tx, args), args),
   },
   {
     name: 'hmget',
@@ -204,7 +218,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     summary: 'Tell whether a hash has a field',
     flags: ['readonly', 'fast'],
     arguments: [key('RO'), FIELD],
-    run: (tx, args) => Number(open(tx, args)?.has(args[1] as Uint8Array) === true),
+    run: (tx, args) => Number(openHash(tx, args)?.has(args[1] as Uint8Array) === true),
   },
   {
     name: 'hstrlen',
@@ -213,7 +227,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     summary: 'Return the length of a value in a hash',
     flags: ['readonly', 'fast'],
     arguments: [key('RO'), FIELD],
-    run: (tx, args) => valueIn(open(tx, args), args)?.length ?? 0,
+    run: (tx, args) => valueIn(openHash(tx, args), args)?.length ?? 0,
   },
   {
     name: 'hlen',
@@ -222,7 +236,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     summary: 'Count the fields of a hash',
     flags: ['readonly', 'fast'],
     arguments: [key('RO')],
-    run: (tx, args) => open(tx, args)?.length ?? 0,
+    run: (tx, args) => openHash(tx, args)?.length ?? 0,
   },
   {
     name: 'hgetall',
@@ -242,7 +256,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     flags: ['readonly'],
     arguments: [key('RO access')],
     work: 'value',
-    run: (tx, args) => collect(tx, open(tx, args)?.pages() ?? [], fieldOf),
+    run: (tx, args) => collect(tx, openHash(tx, args)?.pages() ?? [], fieldOf),
   },
   {
     name: 'hvals',
@@ -252,7 +266,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     flags: ['readonly'],
     arguments: [key('RO access')],
     work: 'value',
-    run: (tx, args) => collect(tx, open(tx, args)?.pages() ?? [], valueOf),
+    run: (tx, args) => collect(tx, openHash(tx, args)?.pages() ?? [], valueOf),
   },
   {
     name: 'hrandfield',
@@ -270,8 +284,8 @@ export const HASH_COMMANDS = defineCommands('hash', [
     since: '2.8.0',
     summary: 'Iterate over the fields of a hash',
     flags: ['readonly'],
-    arguments: SCAN_ARGUMENTS,
+    arguments: [...SCAN_ARGUMENTS, optional(word('NOVALUES'))],
     work: 'value',
-    run: (tx, args) => scanMembers(tx, args, () => open(tx, args), valueOf),
+    run: (tx, args) => scanMembers(tx, args, () => openHash(tx, args), { option: 'novalues', of: valueOf }),
   },
 ]);

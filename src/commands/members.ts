@@ -67,30 +67,55 @@ export interface Scannable<T> {
   page(cursor: number, count: number): EntryPage<T>;
 }
 
-/** Parses the cursor and options of SCAN, without TYPE. */
-function parseMemberScan(args: Arguments): ScanRequest | ErrorReply {
-  const typeAt = args.findIndex((argument, at) => at % 2 === 1 && wordOf(argument) === 'type');
-  if (typeAt === -1) return parseScan(args);
-  const before = parseScan(args.slice(0, typeAt));
-  return isError(before) ? before : SYNTAX_ERROR;
+/** The options that leave the values out of a page, with the command that has each. */
+const OMITTING = { novalues: 'HSCAN', noscores: 'ZSCAN' } as const;
+/** The feature level that introduced those options. */
+const OMITTING_LEVEL = 3;
+
+/** The string that follows each member in a page, unless the call has `option`. */
+export interface ScannedValues<T> {
+  readonly option: keyof typeof OMITTING;
+  readonly of: (entry: T) => Uint8Array;
+}
+
+/** Parses the cursor and options of SCAN, without TYPE, and with the command's option that omits values. */
+function parseMemberScan(
+  tx: Transaction,
+  args: Arguments,
+  own: keyof typeof OMITTING | undefined,
+): (ScanRequest & { readonly omitsValues: boolean }) | ErrorReply {
+  const shared = args.slice(0, 1);
+  let omitsValues = false;
+  let refusal: ErrorReply | null = null;
+  for (let at = 1; at < args.length && refusal === null; at++) {
+    const word = wordOf(args[at]);
+    if (word === 'type') refusal = SYNTAX_ERROR;
+    else if ((word !== 'novalues' && word !== 'noscores') || tx.level < OMITTING_LEVEL)
+      shared.push(...args.slice(at, ++at + 1));
+    else if (word === own) omitsValues = true;
+    else refusal = { error: `ERR ${word.toUpperCase()} option can only be used in ${OMITTING[word]}` };
+  }
+  const request = parseScan(shared);
+  return isError(request) ? request : (refusal ?? { ...request, omitsValues });
 }
 
 /**
  * Runs HSCAN, SSCAN or ZSCAN. Redis checks the cursor, then the key, and the options only if the key exists, so `open`
- * is called in between. `valueOf` gives the string that follows each member in the reply.
+ * is called in between.
  */
 export function scanMembers<T extends { readonly member: Uint8Array }>(
   tx: Transaction,
   args: Arguments,
   open: () => Scannable<T> | null,
-  valueOf?: (entry: T) => Uint8Array,
+  values?: ScannedValues<T>,
 ): Reply {
   const start = parseScan(args.slice(1, 2));
   if (isError(start)) return start;
   const collection = open();
   if (collection === null) return [latin1ToBytes('0'), []];
-  const request = parseMemberScan(args.slice(1));
+  const request = parseMemberScan(tx, args.slice(1), values?.option);
   if (isError(request)) return request;
+  const valueOf = request.omitsValues ? undefined : values?.of;
   const count = Number(request.count < SCAN_COUNT_MAX ? request.count : SCAN_COUNT_MAX);
   const { cursor, entries } = collection.page(request.cursor, count);
   const matches = meteredMatcher(tx, request.pattern);

@@ -16,9 +16,11 @@ const NO_ID = -1;
 /** The element map (kv/collections/elements.ts) of a request that only reads. */
 export class MeteredElements implements ElementAccess {
   readonly budget: Budget;
+  readonly nowMs: () => number;
   protected readonly below: ElementReader;
 
-  constructor(below: ElementReader, budget: Budget) {
+  constructor(below: ElementReader, budget: Budget, nowMs: () => number) {
+    this.nowMs = nowMs;
     this.below = below;
     this.budget = budget;
   }
@@ -77,8 +79,8 @@ export class StagedElements extends MeteredElements {
   #undo: Map<string, Uint8Array | null | undefined> | null = null;
   #savedBytes = 0;
 
-  constructor(below: ElementReader, budget: Budget, onWrite: () => void) {
-    super(below, budget);
+  constructor(below: ElementReader, budget: Budget, nowMs: () => number, onWrite: () => void) {
+    super(below, budget, nowMs);
     this.#onWrite = onWrite;
   }
 

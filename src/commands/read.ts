@@ -61,7 +61,8 @@ export class ReadTransaction extends MeteredReads implements Transaction {
   }
 
   protected elementsOf(key: KeyString): ElementAccess {
-    return new MeteredElements(this.#reader.elementsOf?.(key) ?? NOT_LOCAL, this.budget);
+    const nowMs = (): number => this.#reader.expiryTimeOf?.(key) ?? this.nowMs;
+    return new MeteredElements(this.#reader.elementsOf?.(key) ?? NOT_LOCAL, this.budget, nowMs);
   }
 
   get(key: KeyString): Item | null {

@@ -197,10 +197,11 @@ const zscan: Run = (tx, args) => {
     isListpack = set?.isListpack === true;
     return set;
   };
-  return scanMembers(tx, args, open, ({ score }) => {
+  const of = ({ score }: { readonly score: number }): Uint8Array => {
     const isInteger = isListpack && Number.isInteger(score) && Math.abs(score) <= LISTPACK_INTEGER_MAX;
     return latin1ToBytes(isInteger ? String(BigInt(score)) : formatDouble(score));
-  });
+  };
+  return scanMembers(tx, args, open, { option: 'noscores', of });
 };
 
 const SOURCE = key('RO access');
@@ -341,7 +342,7 @@ export const SORTED_SET_COMMANDS = defineCommands('sorted-set', [
     since: '2.8.0',
     summary: 'Incrementally iterate the members and scores of a sorted set',
     flags: ['readonly'],
-    arguments: SCAN_ARGUMENTS,
+    arguments: [...SCAN_ARGUMENTS, optional(word('NOSCORES'))],
     work: 'value',
     run: zscan,
   },

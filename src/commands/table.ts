@@ -12,6 +12,8 @@ import type { Arguments, CallSpec } from './definition.js';
 import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRY_COMMANDS } from './expiry.js';
 import { argumentsAt, arityMatches, keyArguments, type ArgumentList, type KeySpec } from './facts.js';
+import { HASH_EXPIRY_COMMANDS } from './hash-expiry.js';
+import { RECLAIM_COMMANDS } from './hash-reclaim.js';
 import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
 import { KEY_COMMANDS } from './keys.js';
@@ -33,6 +35,7 @@ const SPECS = [
   ...KEY_COMMANDS,
   ...EXPIRY_COMMANDS,
   ...HASH_COMMANDS,
+  ...HASH_EXPIRY_COMMANDS,
   ...SET_COMMANDS,
   ...HYPERLOGLOG_COMMANDS,
   ...LIST_COMMANDS,
@@ -50,7 +53,9 @@ type CallTable = Pick<ReadonlyMap<string, CallSpec>, 'get'>;
 export const CALLS: ReadonlyMap<string, CallSpec> = new Map(SPECS.map((spec) => [spec.name, spec]));
 assert(CALLS.size === SPECS.length, 'command names are unique');
 
-const INTERNAL_CALLS: ReadonlyMap<string, CallSpec> = new Map(CHUNK_COMMANDS.map((spec) => [spec.name, spec]));
+const INTERNAL_CALLS: ReadonlyMap<string, CallSpec> = new Map(
+  [...CHUNK_COMMANDS, ...RECLAIM_COMMANDS].map((spec) => [spec.name, spec]),
+);
 
 /** CALLS, and the internal calls that only a replica issues: neither clients nor scripts can name those. */
 export const ALL_CALLS: CallTable = { get: (name) => CALLS.get(name) ?? INTERNAL_CALLS.get(name) };

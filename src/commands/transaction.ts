@@ -5,6 +5,8 @@ import { createPrng, type Prng } from '../base/prng.js';
 import { SmallMap } from '../base/small-map.js';
 import type { Collection } from '../kv/collections/collection.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
+import { firstFieldExpiryOf, hasOnlyExpiredFields } from '../kv/collections/field-expiry.js';
+import { copyLiveFields, Hash } from '../kv/collections/hash.js';
 import { OpenCollection, type ElementAccess } from '../kv/collections/open-collection.js';
 import { CHANGE_BYTES, Overlay } from '../kv/overlay.js';
 import type {
@@ -321,7 +323,12 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   }
 
   protected elementsOf(): StagedElements {
-    return (this.#elements ??= new StagedElements(this.#below.elements, this.budget, () => this.#onWrite()));
+    return (this.#elements ??= new StagedElements(
+      this.#below.elements,
+      this.budget,
+      () => this.nowMs,
+      () => this.#onWrite(),
+    ));
   }
 
   get(key: KeyString): Item | null {
@@ -356,7 +363,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   store(collection: Collection, event?: string): void {
     assert(collection instanceof OpenCollection, 'a stored collection was opened by a transaction');
     const { isNew, key, length, type } = collection;
-    const isEmpty = length === 0 && type !== 'stream';
+    const isEmpty = length === 0 ? type !== 'stream' : hasOnlyExpiredFields(collection);
     if (!isEmpty) {
       const value = collection.encode();
       this.#write(key, value, value.length, isNew ? null : (this.#current(key)?.expiresAtMs ?? null), type);
@@ -382,10 +389,18 @@ export class StagedTransaction extends MeteredReads implements Transaction {
 
   copy(from: KeyString, to: KeyString): void {
     const item = this.#existing(from);
-    const { type } = item;
-    const value =
-      type === undefined ? valueOf(item) : new OpenCollection(this.elementsOf(), from, type, item).encodeCopy(to, item);
+    const value = item.type === undefined ? valueOf(item) : this.#encodeCopy(from, item, item.type, to);
     this.#putLike(item, to, value, item.expiresAtMs ?? null);
+  }
+
+  #encodeCopy(from: KeyString, item: Item, type: CollectionType, to: KeyString): Uint8Array {
+    const source = new OpenCollection(this.elementsOf(), from, type, item);
+    const firstMs = firstFieldExpiryOf(item);
+    if (firstMs === 0 || firstMs > this.nowMs) return source.encodeCopy(to, item);
+    // Millions of expired fields may await their removal.
+    const copy = new OpenCollection(this.elementsOf(), to, type, null);
+    copyLiveFields(new Hash(source), new Hash(copy));
+    return copy.encode();
   }
 
   #existing(key: KeyString): Item {

@@ -1,7 +1,8 @@
 import { KeyProbe } from '../../native-like/key-table/index.js';
 import { assertDefined } from '../base/assert.js';
 import { localError } from './containment.js';
-import type { ItemMemtable } from './item-memtable.js';
+import type { ExpiryHeap } from './expiry-heap.js';
+import type { ItemMemtable, MarkChange } from './item-memtable.js';
 import type { Layers } from './layers.js';
 import { MARK_RECORD, markKey, parseMark } from './marks.js';
 import { PROGRESS_CHANGES } from './overlay.js';
@@ -20,8 +21,32 @@ export interface Expiry {
   readonly atMs: number;
 }
 
+/** The records and the memtable structures of one index. */
+interface Subject {
+  readonly prefix: string;
+  readonly prefixEnd: string;
+  heapOf(memtable: ItemMemtable): ExpiryHeap;
+  marksOf(memtable: ItemMemtable): Iterable<MarkChange>;
+}
+
+/** Keys, by the time from which they are absent. */
+export const KEY_EXPIRIES: Subject = {
+  prefix: PREFIX.expiry,
+  prefixEnd: PREFIX_END.expiry,
+  heapOf: (memtable) => memtable.expiring,
+  marksOf: (memtable) => memtable.keyMarks(),
+};
+
+/** Hashes, by the first expiry of a stored field. */
+export const FIELD_EXPIRIES: Subject = {
+  prefix: PREFIX.fieldExpiry,
+  prefixEnd: PREFIX_END.fieldExpiry,
+  heapOf: (memtable) => memtable.expiringFields,
+  marksOf: (memtable) => memtable.fieldMarks(),
+};
+
 /**
- * The expiry index: the expiring keys in the order of their times, and then of their bytes.
+ * An expiry index: the expiring keys in the order of their times, and then of their bytes.
  *
  * The checkpoint has one mark per expiring key. A memtable has a heap of its expiring entries instead, and supersedes
  * the marks of its keys. Marks are derived from the entries at the next checkpoint, so renewing an expiry writes none.
@@ -29,6 +54,7 @@ export interface Expiry {
 export class Expiries {
   readonly #base: KvBase;
   readonly #layers: Layers<Item, ItemMemtable>;
+  readonly #subject: Subject;
   readonly #probe = new KeyProbe();
   /** The next stored marks, the earliest one last. All stored marks before them are superseded. */
   #page: Expiry[] = [];
@@ -39,7 +65,8 @@ export class Expiries {
   #later: { readonly fromMs: number; readonly first: Expiry | null } | null = null;
   #skipped = 0;
 
-  constructor(base: KvBase, layers: Layers<Item, ItemMemtable>) {
+  constructor(base: KvBase, layers: Layers<Item, ItemMemtable>, subject: Subject) {
+    this.#subject = subject;
     this.#base = base;
     this.#layers = layers;
   }
@@ -52,7 +79,12 @@ export class Expiries {
   /** The earliest expiry in the memtables; Infinity if there is none. */
   get #firstChangedMs(): number {
     const { active, frozen } = this.#layers;
-    return frozen === null ? active.expiring.firstMs : Math.min(active.expiring.firstMs, frozen.expiring.firstMs);
+    const { firstMs } = this.#heapOf(active);
+    return frozen === null ? firstMs : Math.min(firstMs, this.#heapOf(frozen).firstMs);
+  }
+
+  #heapOf(memtable: ItemMemtable): ExpiryHeap {
+    return this.#subject.heapOf(memtable);
   }
 
   /** True if a key expires at or before `timeMs`. */
@@ -63,15 +95,32 @@ export class Expiries {
   /** The key that expires first, if it does so at or before `timeMs`; otherwise null. */
   firstUntil(timeMs: number): Expiry | null {
     const { active, frozen } = this.#layers;
-    const first = earlier(this.#firstStored(timeMs), active, timeMs);
-    return frozen === null ? first : earlier(first, frozen, timeMs);
+    const first = earlier(this.#firstStored(timeMs), this.#heapOf(active), timeMs);
+    return frozen === null ? first : earlier(first, this.#heapOf(frozen), timeMs);
+  }
+
+  /** Up to `limit` keys that expire at or before `timeMs`, and at least one if there is any. The choice is local. */
+  listUntil(timeMs: number, limit: number): KeyString[] {
+    const { active, frozen } = this.#layers;
+    const keys: KeyString[] = [];
+    if (this.#firstStored(timeMs) !== null) {
+      for (const mark of this.#page.slice(-limit).reverse()) {
+        if (mark.atMs <= timeMs && !this.#isSuperseded(mark)) keys.push(mark.key);
+      }
+    }
+    if (frozen !== null) this.#heapOf(frozen).listUntil(timeMs, limit, keys);
+    this.#heapOf(active).listUntil(timeMs, limit, keys);
+    return keys;
   }
 
   /** The earliest expiry after `timeMs`; null if there is none. */
   after(timeMs: number): number | null {
     const { active, frozen } = this.#layers;
     const none = Number.POSITIVE_INFINITY;
-    const changedMs = Math.min(active.expiring.after(timeMs), frozen?.expiring.after(timeMs) ?? none);
+    const changedMs = Math.min(
+      this.#heapOf(active).after(timeMs),
+      frozen === null ? none : this.#heapOf(frozen).after(timeMs),
+    );
     const first = this.#firstStored(changedMs);
     const stored = first === null || first.atMs > timeMs ? first : this.#storedAfter(timeMs);
     const atMs = Math.min(changedMs, stored?.atMs ?? none);
@@ -122,9 +171,10 @@ export class Expiries {
 
   /** Reads the stored marks from `from` up to the first one that `isLast` accepts, and returns that; else null. */
   #seek(from: KeyString, isLast: (mark: Expiry) => boolean): Expiry | null {
+    const { prefix, prefixEnd } = this.#subject;
     try {
-      for (const [record] of this.#base.range(PREFIX.expiry + from, PREFIX_END.expiry)) {
-        const { key, number: atMs } = parseMark(record.slice(PREFIX.expiry.length));
+      for (const [record] of this.#base.range(prefix + from, prefixEnd)) {
+        const { key, number: atMs } = parseMark(record.slice(prefix.length));
         const mark = { key, atMs };
         if (isLast(mark)) return mark;
       }
@@ -138,12 +188,13 @@ export class Expiries {
   supersede(probe: KeyProbe): void {
     const { frozen } = this.#layers;
     const entry = frozen?.find(probe) ?? -1;
-    if (entry >= 0) frozen?.expiring.set(entry, 0);
+    if (frozen !== null && entry >= 0) this.#heapOf(frozen).set(entry, 0);
   }
 
   /** Called when all keys are deleted. */
   clear(): void {
-    this.#layers.frozen?.expiring.clear();
+    const { frozen } = this.#layers;
+    if (frozen !== null) this.#heapOf(frozen).clear();
     this.#page = [];
     this.#horizon = this.#later = null;
   }
@@ -151,39 +202,38 @@ export class Expiries {
   /** The changes that the frozen memtable makes to the stored marks. */
   frozenMarks(): FrozenRecords {
     const frozen = assertDefined(this.#layers.frozen, 'marks are derived from a frozen memtable');
-    return { dropped: frozen.hidesBelow ? [[PREFIX.expiry, PREFIX_END.expiry]] : [], changes: () => marksOf(frozen) };
+    const subject = this.#subject;
+    return {
+      dropped: frozen.hidesBelow ? [[subject.prefix, subject.prefixEnd]] : [],
+      changes: () => marksOf(frozen, subject),
+    };
   }
 
   /** Called when the checkpoint holds the marks of the frozen memtable, before that is dropped. */
   thaw(): void {
     const frozen = assertDefined(this.#layers.frozen, 'only a frozen state thaws');
-    const first = earlier(this.#page.at(-1) ?? null, frozen, Number.MAX_SAFE_INTEGER);
+    const first = earlier(this.#page.at(-1) ?? null, this.#heapOf(frozen), Number.MAX_SAFE_INTEGER);
     const from = first && markKey(first.atMs, first.key);
     if (from !== null && (this.#horizon === null || from < this.#horizon)) this.#horizon = from;
-    frozen.expiring.clear();
+    this.#heapOf(frozen).clear();
     this.#page = [];
     this.#pageMarks = PAGE_MARKS_MIN;
     this.#later = null;
   }
 }
 
-/** The earlier of `other` and the first expiry of `memtable`, which counts only up to `untilMs`. */
-function earlier(other: Expiry | null, { expiring }: ItemMemtable, untilMs: number): Expiry | null {
+/** The earlier of `other` and the first expiry of a heap, which counts only up to `untilMs`. */
+function earlier(other: Expiry | null, expiring: ExpiryHeap, untilMs: number): Expiry | null {
   const atMs = expiring.firstMs;
   if (atMs > (other?.atMs ?? untilMs)) return other;
   const key = expiring.firstKey;
   return other !== null && other.atMs === atMs && other.key < key ? other : { key, atMs };
 }
 
-/** Dead entries count, too: a dropped range of keys does not cover their marks. */
-function* marksOf(memtable: ItemMemtable): Generator<KvChange> {
-  const { keys } = memtable;
-  for (let entry = 0; entry < keys.size; entry++) {
-    const oldMs = memtable.expiryBelowAt(entry);
-    const newMs = memtable.expiryAt(entry);
-    if (oldMs === newMs) continue;
-    const key = keys.keyAt(entry);
-    if (oldMs > 0) yield [PREFIX.expiry + markKey(oldMs, key), null];
-    if (newMs > 0) yield [PREFIX.expiry + markKey(newMs, key), MARK_RECORD];
+function* marksOf(memtable: ItemMemtable, subject: Subject): Generator<KvChange> {
+  for (const [entry, oldMs, newMs] of subject.marksOf(memtable)) {
+    const key = memtable.keys.keyAt(entry);
+    if (oldMs > 0) yield [subject.prefix + markKey(oldMs, key), null];
+    if (newMs > 0) yield [subject.prefix + markKey(newMs, key), MARK_RECORD];
   }
 }

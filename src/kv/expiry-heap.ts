@@ -49,6 +49,14 @@ export class ExpiryHeap {
     return atMs > timeMs ? atMs : Math.min(this.#afterFrom(2 * at + 1, timeMs), this.#afterFrom(2 * at + 2, timeMs));
   }
 
+  /** Adds keys that expire at or before `timeMs` to `keys`, in no particular order, until it has `limit`. */
+  listUntil(timeMs: number, limit: number, keys: string[], at = 0): void {
+    if (at >= this.#size || keys.length >= limit || (this.#times[at] as number) > timeMs) return;
+    keys.push(this.#keys.keyAt(this.#entries[at] as number));
+    this.listUntil(timeMs, limit, keys, 2 * at + 1);
+    this.listUntil(timeMs, limit, keys, 2 * at + 2);
+  }
+
   /** Sets the expiry of an entry; 0 removes the entry from the heap. */
   set(entry: number, atMs: number): void {
     const at = entry < this.#positions.length ? (this.#positions[entry] as number) - 1 : -1;

@@ -24,6 +24,9 @@ export const HINTS_LEVEL = 3;
 /** The feature level from which the leader may log what commands have written as change sets (change-set.ts). */
 export const CHANGE_SET_LEVEL = 3;
 
+/** The feature level from which the fields of a hash may expire. */
+export const FIELD_EXPIRY_LEVEL = 3;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = ADMISSION_LEVEL;
 

@@ -5,7 +5,7 @@ import { LIMITS } from '../base/limits.js';
 import { BatchReader } from './batch-reader.js';
 import { ChangeRows } from './change-rows.js';
 import { summarySize } from './collections/header.js';
-import type { Item, KeyNotice, KeyString, Operation } from './types.js';
+import type { Item, KeyEvent, KeyNotice, KeyString, Operation } from './types.js';
 
 /** One command's change to one key. */
 export interface Change {
@@ -21,8 +21,14 @@ export interface Change {
 /** The origin of one revision's changes, from which keyspace events are named. */
 export type Cause = { readonly operations: readonly Operation[] } | { readonly events: readonly KeyNotice[] };
 
-/** The note on the last row of a revision that has removed expired keys. */
-const EXPIRED = 'expired';
+/** The note on the last row of a revision that has removed keys: they have expired, or the last of their fields. */
+export type Expired = 'keys' | 'fields';
+
+/** The keyspace events of a hash whose last field has expired. */
+const EMPTIED: readonly KeyEvent[] = [
+  { type: 'h', name: 'hexpired' },
+  { type: 'g', name: 'del' },
+];
 
 /**
  * The ring's fields for a plain put: the offset of its command in the payload, and the metadata that the payload lacks.
@@ -54,7 +60,7 @@ export class ChangeHistory {
    * One row for each change of a command, in revision order; the last one notes the revision's cause. A row without a
    * key stands for a run of plain puts, whose payload is its source, or else for a revision without changes.
    */
-  readonly #rows = new ChangeRows<Cause | typeof EXPIRED>();
+  readonly #rows = new ChangeRows<Cause | Expired>();
   /** The log entry payload that the newest run of plain puts points into; null if the newest run is of another kind. */
   #payload: Uint8Array | null = null;
   /** The payload counted last in `bytes`. Other commands may split an entry's plain puts into several runs. */
@@ -152,8 +158,8 @@ export class ChangeHistory {
   }
 
   /** Marks the last revision as the removal of expired keys. */
-  markExpired(): void {
-    if (this.#rows.length > 0) this.#rows.setNote(this.#rows.length - 1, EXPIRED);
+  markExpired(expired: Expired): void {
+    if (this.#rows.length > 0) this.#rows.setNote(this.#rows.length - 1, expired);
   }
 
   /** Records the cause of the last revision. */
@@ -161,13 +167,14 @@ export class ChangeHistory {
     if (this.keepsCauses && this.#rows.length > 0) this.#rows.setNote(this.#rows.length - 1, cause);
   }
 
-  /** Returns the cause of a revision; null for a put without expiry, for an expiry, and if it was not kept. */
+  /** Returns the cause of a revision; null for a put without expiry, for expired keys, and if it was not kept. */
   causeOf(revision: Revision): Cause | null {
     const row = this.#lastRowOf(revision);
     const source = this.#payloadAt(row);
     if (source === null) {
       const note = this.#rows.noteAt(row);
-      return note === EXPIRED ? null : note;
+      if (note !== 'fields') return note === 'keys' ? null : note;
+      return { events: this.at(revision).flatMap(({ key }) => EMPTIED.map((event): KeyNotice => [event, key])) };
     }
     const at = this.#slotOf(revision) * NUMBERS;
     if (this.#numbers[at + EXPIRES_AT_MS] === 0) return null;
@@ -217,7 +224,7 @@ export class ChangeHistory {
     const last = this.#lastRowOf(revision);
     const payload = this.#payloadAt(last);
     if (payload !== null) return [this.#putAt(payload, this.#slotOf(revision) * NUMBERS, revision)];
-    const hasExpired = rows.noteAt(last) === EXPIRED;
+    const hasExpired = typeof rows.noteAt(last) === 'string';
     const changes: Change[] = [];
     for (let row = last; row >= 0 && rows.revisionAt(row) === revision; row--) {
       const key = rows.keyAt(row);

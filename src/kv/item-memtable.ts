@@ -1,5 +1,6 @@
 import type { KeyProbe } from '../../native-like/key-table/index.js';
 import type { Revision } from '../base/brand.js';
+import { endOf, firstFieldExpiryOf } from './collections/field-expiry.js';
 import { detach } from './collections/record-slabs.js';
 import { ExpiryHeap } from './expiry-heap.js';
 import { Memtable } from './memtable.js';
@@ -16,9 +17,16 @@ const EXPIRES_AT_MS = 3;
 const EXPIRY_BELOW_MS = 4;
 const START = 10;
 const END = 11;
-const IS_RAW = 12;
+/** RAW, HAS_EXPIRING_FIELDS or 0. */
+const TRAIT = 12;
 /** The position of a collection's type in COLLECTION_TYPES plus 1; 0 for a string or a tombstone. */
 const TYPE = 13;
+
+const RAW = 1;
+const HAS_EXPIRING_FIELDS = 2;
+
+/** The change of an entry's mark in an expiry index: its time in the layers below and now, or 0 for none. */
+export type MarkChange = readonly [entry: number, oldMs: number, newMs: number];
 
 const NO_FLOATS = new Float64Array(0);
 const NO_INTEGERS = new Int32Array(0);
@@ -31,11 +39,15 @@ const FIRST_ROWS = 8;
 export class ItemMemtable extends Memtable<Item> {
   /** The entries that expire, unless a later memtable has changed their keys. */
   readonly expiring = new ExpiryHeap(this.keys);
+  /** Likewise the hashes with expiring fields, by their first expiry. */
+  readonly expiringFields = new ExpiryHeap(this.keys);
   protected readonly entryBytes = ROW_BYTES;
   /** The buffer that holds each entry's value: usually the payload of a log entry. */
   readonly #sources: (Uint8Array | null)[] = [];
   /** The entries whose values may be views of slabs. */
   readonly #inSlabs = new Set<number>();
+  /** The first field expiry in the layers below, or 0, of each entry that has or has had expiring fields. */
+  readonly #fieldsBelowMs = new Map<number, number>();
   #floats = NO_FLOATS;
   #integers = NO_INTEGERS;
   /** The number of items that commands have stored. Unlike plain puts, each may bring a buffer of its own. */
@@ -45,9 +57,10 @@ export class ItemMemtable extends Memtable<Item> {
     return Math.min(this.#stored, this.keys.size);
   }
 
-  /** `expiryBelowMs` is the expiry of the key's item in the layers below, whose mark the next checkpoint deletes. */
-  override add(probe: KeyProbe, expiryBelowMs = 0): number {
+  /** The times are those of the marks that the key has in the layers below, which the next checkpoint deletes. */
+  override add(probe: KeyProbe, expiryBelowMs = 0, fieldsBelowMs = 0): number {
     const entry = super.add(probe);
+    if (fieldsBelowMs > 0) this.#fieldsBelowMs.set(entry, fieldsBelowMs);
     if (entry * FLOATS === this.#floats.length) {
       const floats = new Float64Array(Math.max(FIRST_ROWS, 2 * entry) * FLOATS);
       floats.set(this.#floats);
@@ -67,8 +80,27 @@ export class ItemMemtable extends Memtable<Item> {
     return this.#floats[entry * FLOATS + VERSION] as number;
   }
 
+  /** The time from which the entry's key is absent (`endOf`); 0 for never. */
   expiryAt(entry: number): number {
+    if (this.#integers[entry * INTEGERS + TRAIT] === HAS_EXPIRING_FIELDS) return endOf(this.valueAt(entry));
     return this.#floats[entry * FLOATS + EXPIRES_AT_MS] as number;
+  }
+
+  /** The changes to the marks of keys. Dead entries count, too: a dropped range of keys does not cover their marks. */
+  *keyMarks(): Generator<MarkChange> {
+    for (let entry = 0; entry < this.keys.size; entry++) {
+      const oldMs = this.expiryBelowAt(entry);
+      const newMs = this.expiryAt(entry);
+      if (oldMs !== newMs) yield [entry, oldMs, newMs];
+    }
+  }
+
+  /** The changes to the marks of hashes with expiring fields. */
+  *fieldMarks(): Generator<MarkChange> {
+    for (const [entry, oldMs] of this.#fieldsBelowMs) {
+      const newMs = firstFieldExpiryOf(this.valueAt(entry));
+      if (oldMs !== newMs) yield [entry, oldMs, newMs];
+    }
   }
 
   expiryBelowAt(entry: number): number {
@@ -98,7 +130,7 @@ export class ItemMemtable extends Memtable<Item> {
       expiresAtMs === 0
         ? { source, start, end, createRevision, modRevision, version }
         : { source, start, end, createRevision, modRevision, version, expiresAtMs };
-    if (integers[entry * INTEGERS + IS_RAW] === 1) item.isRaw = true;
+    if (integers[entry * INTEGERS + TRAIT] === RAW) item.isRaw = true;
     const type = integers[entry * INTEGERS + TYPE] as number;
     if (type !== 0) item.type = COLLECTION_TYPES[type - 1] as CollectionType;
     return item;
@@ -113,10 +145,16 @@ export class ItemMemtable extends Memtable<Item> {
     this.#stored++;
     this.setValue(entry, item.source, item.start, item.end);
     this.setMetadata(entry, item.createRevision, item.modRevision, item.version, item.expiresAtMs ?? 0);
-    if (item.isRaw === true) this.#integers[entry * INTEGERS + IS_RAW] = 1;
+    if (item.isRaw === true) this.#integers[entry * INTEGERS + TRAIT] = RAW;
     if (item.type === undefined) return;
     this.#integers[entry * INTEGERS + TYPE] = COLLECTION_TYPES.indexOf(item.type) + 1;
     this.#inSlabs.add(entry);
+    const firstMs = firstFieldExpiryOf(item);
+    if (firstMs === 0) return;
+    this.#integers[entry * INTEGERS + TRAIT] = HAS_EXPIRING_FIELDS;
+    this.expiringFields.set(entry, firstMs);
+    this.expiring.set(entry, endOf(item));
+    if (!this.#fieldsBelowMs.has(entry)) this.#fieldsBelowMs.set(entry, 0);
   }
 
   /** Copies the headers that were stored since the last call out of their slabs (collections/record-slabs.ts). */
@@ -130,10 +168,14 @@ export class ItemMemtable extends Memtable<Item> {
 
   setValue(entry: number, source: Uint8Array | null, start: number, end: number): void {
     const integers = this.#integers;
+    if (integers[entry * INTEGERS + TRAIT] === HAS_EXPIRING_FIELDS) {
+      this.expiringFields.set(entry, 0);
+      this.expiring.set(entry, 0);
+    }
     this.#sources[entry] = source;
     integers[entry * INTEGERS + START] = start;
     integers[entry * INTEGERS + END] = end;
-    integers[entry * INTEGERS + IS_RAW] = 0;
+    integers[entry * INTEGERS + TRAIT] = 0;
     integers[entry * INTEGERS + TYPE] = 0;
   }
 
@@ -148,7 +190,8 @@ export class ItemMemtable extends Memtable<Item> {
   }
 
   protected override copy(probe: KeyProbe, later: this, entry: number): void {
-    const own = this.find(probe);
-    this.store(own < 0 ? this.add(probe, later.expiryBelowAt(entry)) : own, later.valueAt(entry));
+    let own = this.find(probe);
+    if (own < 0) own = this.add(probe, later.expiryBelowAt(entry), later.#fieldsBelowMs.get(entry));
+    this.store(own, later.valueAt(entry));
   }
 }

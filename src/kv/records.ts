@@ -13,7 +13,8 @@ import { COLLECTION_TYPES, type Item, type KeyString } from './types.js';
  *   'd' key        varint createRevision | varint modRevision | varint version | value bytes to the end
  *                  of a key that expires: 0 | varint time, then the same
  *                  of a collection: 0 | 0 | varint type (COLLECTION_TYPES), then one of these; the value is its header
- *   'e' time key   0: the key expires at `time` (milliseconds since 1970, 8 bytes, big endian)
+ *   'e' time key   0: the key, or its last field, expires at `time` (milliseconds since 1970, 8 bytes, big endian)
+ *   'f' time key   0: the first field of the hash `key` expires at `time`
  *   'm' id ...     the records of unpacked collections (collections/elements.ts)
  *   's' client id  varint touched | varint seq | varint digest | result (result-codec.ts) to the end
  *   'x' client id  varint evicted: the session was evicted as the evicted-th one
@@ -26,9 +27,16 @@ import { COLLECTION_TYPES, type Item, type KeyString } from './types.js';
  *
  * The lowest format that fits is written, so that older versions can read it.
  */
-export const PREFIX = { data: 'd', expiry: 'e', element: 'm', session: 's', evicted: 'x' } as const;
+export const PREFIX = { data: 'd', expiry: 'e', fieldExpiry: 'f', element: 'm', session: 's', evicted: 'x' } as const;
 /** The exclusive end of each prefix's range. */
-export const PREFIX_END = { data: 'e', expiry: 'f', element: 'n', session: 't', evicted: 'y' } as const;
+export const PREFIX_END = {
+  data: 'e',
+  expiry: 'f',
+  fieldExpiry: 'g',
+  element: 'n',
+  session: 't',
+  evicted: 'y',
+} as const;
 
 /** Read access to the last durable checkpoint; implemented by CheckpointReader in storage. */
 export interface KvBase {

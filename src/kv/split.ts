@@ -71,6 +71,7 @@ export function keysOfRecords(base: KvBase): KeyOfRecord {
   return (record) => {
     if (record.startsWith(PREFIX.data)) return record.slice(PREFIX.data.length);
     if (record.startsWith(PREFIX.expiry)) return parseMark(record.slice(PREFIX.expiry.length)).key;
+    if (record.startsWith(PREFIX.fieldExpiry)) return parseMark(record.slice(PREFIX.fieldExpiry.length)).key;
     if (!record.startsWith(PREFIX.element)) return null;
     if (ownerRecord === '' || !record.startsWith(ownerRecord)) {
       ownerRecord = record.slice(0, OWNER_BYTES);

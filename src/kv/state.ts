@@ -7,11 +7,12 @@ import { Cache, type CacheBudget } from './cache.js';
 import type { ChangeSetReader } from './change-set.js';
 import { ElementStore } from './collections/element-store.js';
 import { FIRST_ID, type ElementChanges } from './collections/elements.js';
+import { endOf, firstFieldExpiryOf, isExpired } from './collections/field-expiry.js';
 import { collectionId, PACKED } from './collections/header.js';
 import { renewSlabs } from './collections/record-slabs.js';
 import { localError } from './containment.js';
-import { Expiries } from './expiries.js';
-import type { ChangeHistory } from './history.js';
+import { Expiries, FIELD_EXPIRIES, KEY_EXPIRIES } from './expiries.js';
+import type { ChangeHistory, Expired } from './history.js';
 import { stageOf } from './closing.js';
 import { ItemMemtable } from './item-memtable.js';
 import { allOf, Layers, type LayerCodec } from './layers.js';
@@ -70,7 +71,7 @@ function idsIn(from: number, to: number): Set<number> {
 }
 
 function liveAt(timeMs: number, item: Item | null): Item | null {
-  return item?.expiresAtMs !== undefined && item.expiresAtMs <= timeMs ? null : item;
+  return isExpired(item, timeMs) ? null : item;
 }
 
 /**
@@ -80,7 +81,7 @@ function liveAt(timeMs: number, item: Item | null): Item | null {
  * value pins a whole payload, but only until its memtable is dropped.
  *
  * Only entries advance the time (rule X2). A key that has expired by the last entry's time is absent for all commands,
- * and is removed a little later.
+ * and is removed a little later. So is a hash whose last field has expired.
  *
  * Whatever replaces or removes the item of an unpacked collection releases its records, unless the same command gives
  * them to another key.
@@ -106,6 +107,7 @@ export class KvState implements KvReader {
   onProgress: (() => void) | undefined;
   readonly #layers: Layers<Item, ItemMemtable>;
   readonly #expiries: Expiries;
+  readonly #fieldExpiries: Expiries;
   /** The key that is being written. Each lookup by key in the layers changes it. */
   readonly #probe: KeyProbe;
   /** The number of stored keys, including expired ones that await removal. Keys with blind puts count once settled. */
@@ -141,7 +143,8 @@ export class KvState implements KvReader {
     this.#layers = new Layers(base, ITEMS, ItemMemtable, cache);
     this.#probe = this.#layers.probe;
     this.#layers.onProgress = () => this.onProgress?.();
-    this.#expiries = new Expiries(base, this.#layers);
+    this.#expiries = new Expiries(base, this.#layers, KEY_EXPIRIES);
+    this.#fieldExpiries = new Expiries(base, this.#layers, FIELD_EXPIRIES);
     this.elements = new ElementStore(base, this.#layers.onProgress, cacheBudget);
     this.#keys = size;
     this.#revision = this.#baseRevision = revision;
@@ -200,11 +203,12 @@ export class KvState implements KvReader {
     return this.#largeValueBytes + this.elements.valueBytes;
   }
 
-  /** An upper estimate of the bytes that flushing the memtables writes. A key that expires is written twice. */
+  /** An upper estimate of the bytes that flushing the memtables writes. Each mark repeats its key. */
   get flushBytes(): number {
     const { active, flushBytes, frozen } = this.#layers;
     const keyBytes = active.keys.keyBytes + (frozen?.keys.keyBytes ?? 0);
-    return flushBytes + (this.#expiries.isEmpty ? 0 : keyBytes) + this.elements.flushBytes;
+    const marks = Number(!this.#expiries.isEmpty) + Number(!this.#fieldExpiries.isEmpty);
+    return flushBytes + marks * keyBytes + this.elements.flushBytes;
   }
 
   /** True if the active memtables hold the tombstone of a key or an element. */
@@ -227,9 +231,26 @@ export class KvState implements KvReader {
     return this.#timeMs === 0 ? clockMs : Math.max(this.#shownMs, clockMs ?? 0);
   }
 
-  /** The earliest expiry of a live key; null if there is none. */
+  /**
+   * The earliest expiry of a live key or field; null if there is none. The index does not know the next expiry of a hash
+   * with expired fields, so until they are reclaimed it is taken to be the next millisecond.
+   */
   get nextExpiryMs(): number | null {
-    return this.#expiries.after(this.#timeMs);
+    const timeMs = this.#timeMs;
+    const keyMs = this.#expiries.after(timeMs);
+    if (this.#fieldExpiries.isEmpty) return keyMs;
+    const fieldMs = this.#fieldExpiries.hasUntil(timeMs) ? timeMs + 1 : this.#fieldExpiries.after(timeMs);
+    return keyMs === null ? fieldMs : Math.min(keyMs, fieldMs ?? keyMs);
+  }
+
+  /** Up to `limit` hashes with expired fields that await their removal. The choice differs between replicas. */
+  hashesWithExpiredFields(limit: number): readonly KeyString[] {
+    return this.#fieldExpiries.hasUntil(this.#timeMs) ? this.#fieldExpiries.listUntil(this.#timeMs, limit) : [];
+  }
+
+  /** True if a key or a field has an expiry. */
+  get #hasExpiries(): boolean {
+    return !this.#expiries.isEmpty || !this.#fieldExpiries.isEmpty;
   }
 
   /** True if expired keys await removal. */
@@ -295,6 +316,10 @@ export class KvState implements KvReader {
     return this.elements;
   }
 
+  expiryTimeOf(): number {
+    return this.#shownMs;
+  }
+
   has(key: KeyString): boolean {
     return this.#expiries.isEmpty ? this.#layers.has(key) : this.find(key) !== null;
   }
@@ -320,7 +345,7 @@ export class KvState implements KvReader {
    */
   countsExpired(key: KeyString): boolean {
     if (this.level === 0 || !this.hasExpired) return false;
-    return (this.findAt(key, 0)?.expiresAtMs ?? Number.POSITIVE_INFINITY) <= this.#timeMs;
+    return isExpired(this.findAt(key, 0), this.#timeMs);
   }
 
   /** Scans with the uncommitted changes of `above` applied. */
@@ -381,10 +406,10 @@ export class KvState implements KvReader {
     const { active } = this.#layers;
     const below = found < 0 ? this.#takeOver(hint) : null;
     if (found >= 0 && active.isCollectionAt(found)) this.#release(active.valueAt(found));
-    const entry = found < 0 ? this.#add(below?.expiresAtMs ?? 0) : found;
+    const entry = found < 0 ? this.#addOver(below) : found;
     if (active.versionAt(entry) < 0) this.#settle(entry);
     const oldVersion = below === null ? active.versionAt(entry) : below.version;
-    const oldMs = below === null ? active.expiryAt(entry) : (below.expiresAtMs ?? 0);
+    const oldMs = below === null ? active.expiryAt(entry) : active.expiryBelowAt(entry);
     const hasExpired = oldMs > 0 && oldMs <= this.#timeMs;
     const isNew = oldVersion === 0 || hasExpired;
     const modRevision = (this.#revision = (this.#revision + 1) as Revision);
@@ -417,10 +442,16 @@ export class KvState implements KvReader {
     if (id !== PACKED) this.elements.release(id);
   }
 
-  /** Adds an entry for the probe's key, whose item in the layers below expires at `belowMs`, or 0 if it does not. */
-  #add(belowMs: number): number {
+  /** Adds an entry for the probe's key, which has the item `below` in the layers below. */
+  #addOver(below: OldMetadata | null): number {
+    return this.#add(endOf(below), firstFieldExpiryOf(below));
+  }
+
+  /** Adds an entry for the probe's key, whose marks in the layers below have these times, or 0. */
+  #add(belowMs: number, fieldsBelowMs = 0): number {
     if (belowMs > 0) this.#expiries.supersede(this.#probe);
-    return this.#layers.active.add(this.#probe, belowMs);
+    if (fieldsBelowMs > 0) this.#fieldExpiries.supersede(this.#probe);
+    return this.#layers.active.add(this.#probe, belowMs, fieldsBelowMs);
   }
 
   /** Applies a plain put whose result nobody needs, and defers its lookup in the checkpoint if possible. */
@@ -428,7 +459,7 @@ export class KvState implements KvReader {
     const { active } = this.#layers;
     const probe = this.#probe.setBytes(put.source, put.keyStart, put.keyEnd);
     const found = active.find(probe);
-    const mayDefer = this.defers && this.#expiries.isEmpty;
+    const mayDefer = this.defers && !this.#hasExpiries;
     if (!mayDefer || (found < 0 ? hint !== undefined || this.#layers.isChanged(probe) : active.versionAt(found) >= 0)) {
       this.#put(found, put, command, 0, hint);
       return;
@@ -489,10 +520,11 @@ export class KvState implements KvReader {
       this.elements.release(FIRST_ID, firstNewId);
       this.#layers.drop('', null);
       this.#expiries.clear();
+      this.#fieldExpiries.clear();
       this.#keys = this.#blind = this.#settleAt = 0;
     }
-    // Without expiring keys and unpacked collections, the old items need no second lookup.
-    const needsOld = this.elements.isUsed || !this.#expiries.isEmpty;
+    // Without expiries and unpacked collections, the old items need no second lookup.
+    const needsOld = this.elements.isUsed || this.#hasExpiries;
     this.#keys += sizeDelta;
     let count = 0;
     changes.forEach((item, key) => {
@@ -516,9 +548,9 @@ export class KvState implements KvReader {
     const probe = this.#probe.setText(key);
     const found = active.find(probe);
     const below = found < 0 && needsOld ? this.#layers.metadataBelow(probe) : null;
-    const oldMs = found >= 0 ? active.expiryAt(found) : (below?.expiresAtMs ?? 0);
+    const oldMs = found >= 0 ? active.expiryAt(found) : endOf(below);
     const oldId = collectionId(found >= 0 && active.isCollectionAt(found) ? active.valueAt(found) : below);
-    const entry = found < 0 ? this.#add(oldMs) : found;
+    const entry = found < 0 ? this.#addOver(below) : found;
     // The command took an expired key for absent, so its size delta counts the key again.
     if (oldMs > 0 && oldMs <= this.#timeMs) this.#countExpired();
     this.#store(entry, key, item);
@@ -582,7 +614,7 @@ export class KvState implements KvReader {
       else set.setCreateRevision(index, old.createRevision);
       this.#keys--;
     }
-    return found < 0 ? this.#add(old?.expiresAtMs ?? 0) : found;
+    return found < 0 ? this.#addOver(old) : found;
   }
 
   #countExpired(): void {
@@ -598,28 +630,36 @@ export class KvState implements KvReader {
   }
 
   /**
-   * Removes up to `limit` expired keys, earliest first, under one revision. Every member removes the same keys at the
-   * same log position.
+   * Removes up to `limit` expired keys, earliest first: those with an expiry of their own under one revision, and hashes
+   * whose last field has expired under another. Every member removes the same keys at the same log position.
    */
   removeExpired(limit: number): void {
     if (!this.hasExpired || this.closed !== 0) return;
     const { active } = this.#layers;
     const removed = new Map<KeyString, null>();
-    while (removed.size < limit) {
+    const emptied = new Map<KeyString, null>();
+    const needsOld = this.elements.isUsed || !this.#fieldExpiries.isEmpty;
+    for (let count = 1; count <= limit; count++) {
       const first = this.#expiries.firstUntil(this.#timeMs);
       if (first === null) break;
       const found = active.find(this.#probe.setText(first.key));
-      if (this.elements.isUsed)
-        this.#release(found < 0 ? this.#layers.metadataBelow(this.#probe) : active.valueAt(found));
-      active.store(found < 0 ? this.#add(first.atMs) : found, null);
+      const old = !needsOld ? null : found < 0 ? this.#layers.metadataBelow(this.#probe) : active.valueAt(found);
+      this.#release(old);
+      active.store(found < 0 ? this.#add(first.atMs, firstFieldExpiryOf(old)) : found, null);
       this.#countExpired();
-      removed.set(first.key, null);
-      if (removed.size % PROGRESS_CHANGES === 0) this.onProgress?.();
+      (old === null || old.expiresAtMs === first.atMs ? removed : emptied).set(first.key, null);
+      if (count % PROGRESS_CHANGES === 0) this.onProgress?.();
     }
-    this.#revision = (this.#revision + 1) as Revision;
     this.#hasDeletes = true;
-    this.history?.commit(removed);
-    this.history?.markExpired();
+    this.#commitRemoval(removed, 'keys');
+    this.#commitRemoval(emptied, 'fields');
+  }
+
+  #commitRemoval(keys: ReadonlyMap<KeyString, null>, expired: Expired): void {
+    if (keys.size === 0) return;
+    this.#revision = (this.#revision + 1) as Revision;
+    this.history?.commit(keys);
+    this.history?.markExpired(expired);
   }
 
   /** Lists all keys as deletions for the history; null if there is no history or there are too many. */
@@ -635,12 +675,13 @@ export class KvState implements KvReader {
     this.#largeValueBytes = this.#settleAt = 0;
     this.#hasDeletes = false;
     const items = this.#layers.freeze();
-    return allOf([items, this.#expiries.frozenMarks(), this.elements.freeze()]);
+    return allOf([items, this.#expiries.frozenMarks(), this.#fieldExpiries.frozenMarks(), this.elements.freeze()]);
   }
 
   thaw(): void {
     this.#baseRevision = this.#atFreeze.revision;
     this.#expiries.thaw();
+    this.#fieldExpiries.thaw();
     this.#layers.thaw();
     this.elements.thaw();
   }

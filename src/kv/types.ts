@@ -291,6 +291,8 @@ export interface KvReader {
   scan(options: ScanOptions): ScanPage;
   /** The element map with the records of a key's collection; absent or undefined unless the partition is local. */
   elementsOf?(key: KeyString): ElementReader | undefined;
+  /** The time by which the key and its fields are judged, which may be before `nowMs`; absent like `elementsOf`. */
+  expiryTimeOf?(key: KeyString): number | undefined;
   /** The number of keys. */
   readonly size: number;
   /** An estimate of the number of keys, in bounded time. Absent where `size` is always fast. */

@@ -206,6 +206,8 @@ export interface StateCopy {
   next(maxBytes: number): readonly (BackupItem | CopiedCollection)[] | null;
   /** Searches the keys for a collection in steps of bounded time, and returns whether there is one. */
   searchCollections(): Iterator<void, boolean>;
+  /** True if a hash field has an expiry. */
+  hasExpiringFields(): boolean;
   close(): void;
 }
 

@@ -1,3 +1,4 @@
+import { isExpired } from '../kv/collections/field-expiry.js';
 import { PageHasher, preparePage, type PageDigest } from '../kv/page-digest.js';
 import type { KvState } from '../kv/state.js';
 import { hashItem } from './state-digest.js';
@@ -19,7 +20,7 @@ export function digestPage(state: KvState, start: string): PageDigest | null {
   const isInElements = start.startsWith(ELEMENTS);
   if (!isInElements) {
     const next = hasher.walk(layers, start.slice(1), (key, item) => {
-      if (item.expiresAtMs === undefined || item.expiresAtMs > timeMs) hashItem(hasher, key, item);
+      if (!isExpired(item, timeMs)) hashItem(hasher, key, item);
       return item.end - item.start;
     });
     if (next !== null) return hasher.page(ITEMS + next);

@@ -18,6 +18,7 @@ import { BatchReader, withoutLargeReceipt } from '../kv/batch-reader.js';
 import { lagOf } from '../kv/batch-time.js';
 import { PROGRESS_WORK, WORK } from '../commands/budget.js';
 import { stageCalls } from '../commands/execute.js';
+import { reclaimCommand } from '../commands/hash-reclaim.js';
 import { EVENTS_MAX, type StagedTransaction } from '../commands/transaction.js';
 import type { CacheBudget } from '../kv/cache.js';
 import type { ChangeSetReader } from '../kv/change-set.js';
@@ -428,9 +429,15 @@ export class KvStateMachine {
     return this.#state.valueBytes;
   }
 
-  /** The earliest expiry of a live key; null if there is none. */
+  /** The earliest expiry of a live key or field; null if there is none. */
   get nextExpiryMs(): number | null {
     return this.#state.nextExpiryMs;
+  }
+
+  /** A command that reclaims some expired hash fields; null if there are none, or the group is closed. */
+  reclaimCommand(): Command | null {
+    const state = this.#state;
+    return state.closed === 0 ? reclaimCommand((limit) => state.hashesWithExpiredFields(limit)) : null;
   }
 
   /** True if expired keys await removal by the next entries. */

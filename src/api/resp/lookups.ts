@@ -79,6 +79,10 @@ export class Lookups implements KvReader {
     return this.#inner.elementsOf?.(key);
   }
 
+  expiryTimeOf(key: KeyString): number | undefined {
+    return this.#inner.expiryTimeOf?.(key);
+  }
+
   scan(options: ScanOptions): ScanPage {
     return this.#inner.scan(options);
   }

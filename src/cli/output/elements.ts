@@ -35,6 +35,7 @@ export function elementJson(element: Element): Record<string, unknown> {
     ...('index' in element && { index: element.index }),
     ...('field' in element && bytesMembers('field', element.field, element.fieldBytes)),
     ...('value' in element && bytesMembers('value', element.value, element.valueBytes)),
+    ...('expiresAtMs' in element && { expires_at_ms: element.expiresAtMs }),
     ...('member' in element && bytesMembers('member', element.member, element.memberBytes)),
     ...('score' in element && { score: doubleJson(element.score) }),
   };

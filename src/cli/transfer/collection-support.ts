@@ -1,6 +1,7 @@
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { COLLECTIONS_LEVEL } from '../../commands/table.js';
+import { FIELD_EXPIRY_LEVEL } from '../../kv/feature-level.js';
 
 export function hasLeader({ engine }: Pick<KeyspaceView, 'engine'>): boolean {
   return engine !== 'lww' && engine !== 'causal';
@@ -30,7 +31,7 @@ export class CollectionSupport {
   }
 
   /** Says why a keyspace cannot hold collections; null if it can. A missing one is taken to have a leader. */
-  refusal(name: string): CollectionRefusal | null {
+  refusal(name: string, hasExpiringFields = false): CollectionRefusal | null {
     const view = this.#keyspaces.find(({ keyspace }) => keyspace === name);
     if (view !== undefined && !hasLeader(view)) {
       const able = this.#keyspaces.filter(hasLeader).map(({ keyspace }) => keyspace);
@@ -38,8 +39,12 @@ export class CollectionSupport {
       const reason = `the engine ${view.engine} of keyspace ${name} holds only strings (${remedy})`;
       return { code: 'unsupported_by_engine', reason };
     }
-    if (this.#level >= COLLECTIONS_LEVEL) return null;
-    const reason = `the cluster holds only strings below feature level ${COLLECTIONS_LEVEL} (upgrade and start all replicas)`;
+    if (this.#level >= (hasExpiringFields ? FIELD_EXPIRY_LEVEL : COLLECTIONS_LEVEL)) return null;
+    const lack =
+      this.#level < COLLECTIONS_LEVEL
+        ? `only strings below feature level ${COLLECTIONS_LEVEL}`
+        : `no expiring hash fields below feature level ${FIELD_EXPIRY_LEVEL}`;
+    const reason = `the cluster holds ${lack} (upgrade and start all replicas)`;
     return { code: 'unsupported_operation', reason };
   }
 }

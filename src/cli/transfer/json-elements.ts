@@ -42,7 +42,11 @@ export function elementJson(element: Element): unknown {
   const { kind } = element;
   switch (kind) {
     case 'field':
-      return [bytesJson(element.field), bytesJson(element.value)];
+      return [
+        bytesJson(element.field),
+        bytesJson(element.value),
+        ...(element.expiresAtMs === undefined ? [] : [element.expiresAtMs]),
+      ];
     case 'value':
       return bytesJson(element.value);
     case 'scored':
@@ -104,15 +108,24 @@ export class ElementParser {
     if (this.#type === 'stream')
       return this.#ofStream(isObject(json) ? json : this.#wrong(json, 'an object with "kind"'));
     if (this.#type === 'list' || this.#type === 'set') return { kind: 'value', value: this.#bytes(json) };
-    const pair = this.#type === 'hash' ? '[field, value]' : '[member, score]';
-    const [first, second] = Array.isArray(json) && json.length === 2 ? (json as unknown[]) : this.#wrong(json, pair);
-    if (this.#type === 'hash') return { kind: 'field', field: this.#bytes(first), value: this.#bytes(second) };
+    if (this.#type === 'hash') return this.#field(json);
+    const [first, second] =
+      Array.isArray(json) && json.length === 2 ? (json as unknown[]) : this.#wrong(json, '[member, score]');
     const score = typeof second === 'number' ? second : NAMED_SCORES.get(second);
     return {
       kind: 'scored',
       member: this.#bytes(first),
       score: score ?? this.#wrong(second, 'a number, "inf" or "-inf"'),
     };
+  }
+
+  #field(json: unknown): Element {
+    const isField = Array.isArray(json) && (json.length === 2 || json.length === 3);
+    const [field, value, atMs = null] = isField ? (json as unknown[]) : this.#wrong(json, '[field, value]');
+    const element = { kind: 'field', field: this.#bytes(field), value: this.#bytes(value) } as const;
+    if (atMs === null) return element;
+    if (Number.isSafeInteger(atMs) && Number(atMs) > 0) return { ...element, expiresAtMs: Number(atMs) };
+    return this.#wrong(atMs, "a field's expiry in milliseconds since 1970");
   }
 
   #ofStream(json: Fields): Element {

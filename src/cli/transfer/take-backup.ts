@@ -3,7 +3,14 @@ import { createHash } from 'node:crypto';
 import { systemClock } from '../../base/clock.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { PartChecker, type PartSummary } from '../../backup/checker.js';
-import { COLLECTIONS_MAGIC, INCREMENT_MAGIC, MAGIC, type BackupHead, type PartEnd } from '../../backup/documents.js';
+import {
+  COLLECTIONS_MAGIC,
+  FIELD_EXPIRY_MAGIC,
+  INCREMENT_MAGIC,
+  MAGIC,
+  type BackupHead,
+  type PartEnd,
+} from '../../backup/documents.js';
 import { damaged, FRAME, FrameDecoder, sealJson, type Frame } from '../../backup/frames.js';
 import { PartIncrement, type EarlierPart } from '../../backup/increment.js';
 import { keyspaceIn, type ClusterSettings } from '../../backup/settings.js';
@@ -61,8 +68,7 @@ export async function takeBackup(
     bytes += piece.length;
     await target.write(piece);
   };
-  const magic = earlier === null ? MAGIC : INCREMENT_MAGIC;
-  await write(Buffer.from((await holdCollections(client, keyspaces)) ? COLLECTIONS_MAGIC : magic));
+  await write(Buffer.from(await magicOf(client, keyspaces, earlier === null ? MAGIC : INCREMENT_MAGIC)));
   const head: BackupHead = {
     cluster,
     version: VERSION,
@@ -126,20 +132,23 @@ async function askForPart<T>(client: KvorumClient, name: string, request: () => 
   }
 }
 
-/** Whether a keyspace holds a collection. The format version precedes the keys, and a pipe cannot be rewritten. */
-async function holdCollections(client: KvorumClient, keyspaces: readonly KeyspaceView[]): Promise<boolean> {
+/** Asks for the lowest format that holds the keyspaces: its number precedes the keys, and a pipe cannot be rewritten. */
+async function magicOf(client: KvorumClient, keyspaces: readonly KeyspaceView[], ofStrings: string): Promise<string> {
+  let magic = ofStrings;
   try {
     for (const { keyspace, partitions } of keyspaces.filter(hasLeader)) {
       for (let partition = 0; partition < partitions; partition++) {
         const name = partName(keyspace, partition, partitions);
-        if (await askForPart(client, name, () => client.holdsCollections(name))) return true;
+        const { collections, expiringFields } = await askForPart(client, name, () => client.backupContents(name));
+        if (expiringFields) return FIELD_EXPIRY_MAGIC;
+        if (collections) magic = COLLECTIONS_MAGIC;
       }
     }
   } catch (error) {
     // A cluster with a replica that lacks the route is below the feature level of collections.
     if (!isKvorumError(error) || error.code !== 'route_not_found') throw error;
   }
-  return false;
+  return magic;
 }
 
 /** Whether two keyspaces of one name are known to be of different clusters or creations. */
@@ -202,7 +211,9 @@ export async function* readPart(
   const decoder = new FrameDecoder();
   const checker = new PartChecker();
   let summary: PartSummary | null = null;
-  const chunks = await askForPart(client, name, () => client.openBackup(name, { ...options, collections: true }));
+  const chunks = await askForPart(client, name, () =>
+    client.openBackup(name, { ...options, collections: true, expiringFields: true }),
+  );
   try {
     for await (const chunk of chunks) {
       for (const frame of decoder.read(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length))) {

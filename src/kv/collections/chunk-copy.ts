@@ -12,7 +12,7 @@ import {
   type Element,
 } from './chunk.js';
 import type { Collection } from './collection.js';
-import { Hash } from './hash.js';
+import { Hash, type HashEntry } from './hash.js';
 import { List } from './list.js';
 import { ELEMENT_BYTES_MAX_FIELD, LENGTH_MAX_FIELD, raiseHighWaterMarks, type EntryPage } from './member-table.js';
 import { MemberSet } from './set.js';
@@ -36,13 +36,17 @@ const SECTION = { entries: 0, counters: 1, group: 2, consumers: 3, pending: 4 } 
 /** The fewest members in a page of a hash or set, so that one long member does not cost a scan for each short one. */
 const PAGE_MEMBERS_MIN = 8;
 
-/** Reads the chunk that begins at `cursor`, and returns it with the cursor of the next one; null after the last. */
+/**
+ * Reads the chunk that begins at `cursor`, and returns it with the cursor of the next one; null after the last. Expired
+ * fields are included, so that a cursor stays valid while time passes, unless `isTimeFixed` is set.
+ */
 export function readChunk(
   collection: Collection,
   cursor: ChunkCursor,
+  isTimeFixed = false,
 ): { readonly elements: Uint8Array; readonly next: ChunkCursor | null } {
   const builder = new ChunkBuilder();
-  for (const [element, next] of elementsFrom(collection, cursor)) {
+  for (const [element, next] of elementsFrom(collection, cursor, isTimeFixed)) {
     if (!builder.add(element)) return { elements: builder.take(), next };
   }
   return { elements: builder.take(), next: null };
@@ -53,19 +57,19 @@ export function* chunksOf(open: () => Collection, expiresAtMs: number | null): G
   let cursor: ChunkCursor | null = [];
   for (let index = 0; cursor !== null; index++) {
     const collection = open();
-    const { elements, next } = readChunk(collection, cursor);
+    const { elements, next } = readChunk(collection, cursor, true);
     yield { type: collection.type, index, isLast: next === null, expiresAtMs, elements };
     cursor = next;
   }
 }
 
-function elementsFrom(collection: Collection, cursor: ChunkCursor): Placed {
+function elementsFrom(collection: Collection, cursor: ChunkCursor, isTimeFixed: boolean): Placed {
   switch (collection.type) {
     case 'hash': {
-      const hash = new Hash(collection);
+      const hash = new Hash(collection, isTimeFixed ? undefined : 0);
       const page = (from: number, count: number): ReturnType<Hash['page']> =>
         hash.isOrdered ? { entries: hash.all(), cursor: 0 } : hash.page(from, count);
-      return paged(collection, cursor, page, ({ member, value }) => ({ kind: 'field', field: member, value }));
+      return paged(collection, cursor, page, fieldElement);
     }
     case 'set': {
       const set = new MemberSet(collection);
@@ -84,6 +88,10 @@ function elementsFrom(collection: Collection, cursor: ChunkCursor): Placed {
     default:
       return unreachable(collection.type);
   }
+}
+
+function fieldElement({ expiresAtMs, member, value }: HashEntry): Element {
+  return { kind: 'field', field: member, value, ...(expiresAtMs !== undefined && { expiresAtMs }) };
 }
 
 function* indexed({ length }: Collection, [first = 0]: ChunkCursor, at: (index: number) => Element): Placed {
@@ -157,8 +165,8 @@ export function addElements(collection: Collection, elements: readonly Element[]
   else if (collection.type === 'zset') addScored(collection, ofKind(elements, 'scored'));
   else if (collection.type === 'stream') addToStream(new Stream(collection), elements);
   else {
-    const hash = new Hash(collection);
-    for (const { field, value } of ofKind(elements, 'field')) hash.set(field, value);
+    const hash = new Hash(collection, 0);
+    for (const { expiresAtMs, field, value } of ofKind(elements, 'field')) hash.set(field, value, expiresAtMs);
   }
 }
 

@@ -42,7 +42,8 @@ type StreamElement =
     };
 
 export type Element =
-  | { readonly kind: 'field'; readonly field: Uint8Array; readonly value: Uint8Array }
+  /** A field of a hash. `expiresAtMs` is a positive safe integer, in milliseconds since 1970. */
+  | { readonly kind: 'field'; readonly field: Uint8Array; readonly value: Uint8Array; readonly expiresAtMs?: number }
   /** An element of a list, or a member of a set. */
   | { readonly kind: 'value'; readonly value: Uint8Array }
   | { readonly kind: 'scored'; readonly member: Uint8Array; readonly score: number }
@@ -67,6 +68,8 @@ export function isWhole({ index, isLast }: CollectionChunk): boolean {
 /** The first byte of a stream's element is its kind's position here. */
 const STREAM_KINDS: readonly Element['kind'][] = ['entry', 'counters', 'group', 'consumer', 'pending'];
 const KIND_OF = { hash: 'field', list: 'value', set: 'value', zset: 'scored' } as const;
+/** Stands before the expiry that precedes a field. No field is this long, so readers that predate expiries refuse it. */
+const EXPIRY_MARK = 2 ** 28 - 1;
 const SCORE = new DataView(new ArrayBuffer(8));
 const SCORE_BYTES = new Uint8Array(SCORE.buffer);
 
@@ -100,6 +103,9 @@ export class ChunkBuilder {
     if (element.kind === 'entry') {
       this.#id(element.id);
       writer.varint(element.fields.length);
+    } else if (element.kind === 'field' && element.expiresAtMs !== undefined) {
+      writer.varint(EXPIRY_MARK);
+      writer.varint(element.expiresAtMs);
     }
     for (const bytes of stringsOf(element)) {
       writer.varint(bytes.length);
@@ -173,7 +179,7 @@ function readElement(reader: ByteReader, kind: Element['kind'] | undefined): Ele
   if (kind === undefined) throw new DecodeError('an unknown kind of element');
   switch (kind) {
     case 'field':
-      return { kind, field: readBytes(reader), value: readBytes(reader) };
+      return readField(reader);
     case 'value':
       return { kind, value: readBytes(reader) };
     case 'scored': {
@@ -200,8 +206,25 @@ function readElement(reader: ByteReader, kind: Element['kind'] | undefined): Ele
   }
 }
 
-function readBytes(reader: ByteReader): Uint8Array {
-  const start = reader.take(reader.varint());
+function readField(reader: ByteReader): Element {
+  const first = reader.varint();
+  if (first !== EXPIRY_MARK) return { kind: 'field', field: readBytes(reader, first), value: readBytes(reader) };
+  const expiresAtMs = reader.varint();
+  if (expiresAtMs === 0) throw new DecodeError('an impossible expiry of a field');
+  return { kind: 'field', field: readBytes(reader), value: readBytes(reader), expiresAtMs };
+}
+
+export function isExpiringField(element: Element): boolean {
+  return element.kind === 'field' && element.expiresAtMs !== undefined;
+}
+
+/** True if the chunk has a field with an expiry. Throws DecodeError. */
+export function hasExpiringFields(chunk: Pick<CollectionChunk, 'elements' | 'type'>): boolean {
+  return chunk.type === 'hash' && elementsOf(chunk).some(isExpiringField);
+}
+
+function readBytes(reader: ByteReader, length = reader.varint()): Uint8Array {
+  const start = reader.take(length);
   return reader.source.subarray(start, reader.at);
 }
 

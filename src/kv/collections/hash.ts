@@ -1,9 +1,12 @@
 /**
  * A hash is a MemberTable from fields to values. While the hash is small, each field's tag is its ordinal of insertion:
- * Redis keeps a small hash in that order, and applications have come to rely on it.
+ * Redis keeps a small hash in that order, and applications have come to rely on it. Fields with an expiry lie in a
+ * second table (expiring-fields.ts), and are absent for all methods once they have expired.
  */
 import type { Prng } from '../../base/prng.js';
 import type { Collection } from './collection.js';
+import { ExpiringFields, type ExpiringEntry } from './expiring-fields.js';
+import { EXPIRY_FIELD } from './field-expiry.js';
 import {
   ELEMENT_BYTES_MAX_FIELD,
   LENGTH_MAX_FIELD,
@@ -12,6 +15,8 @@ import {
   type Entry,
   type EntryPage,
 } from './member-table.js';
+import { expectRecords, HEAP, mapMetered } from './meter.js';
+import { sampleIndexes } from './sampling.js';
 
 const TABLE_PREFIX = 0;
 /** The header field with the next ordinal. */
@@ -22,65 +27,165 @@ const LISTPACK_BYTES_MAX = 64;
 /** The limit for the bytes that are read at once to restore the order of insertion. */
 const ORDERED_BYTES_MAX = 8 * 1024 * 1024;
 
+export interface HashEntry extends Entry {
+  /** The field's expiry in milliseconds since 1970; absent if the field is persistent. */
+  readonly expiresAtMs?: number;
+}
+
+/** The time by which the fields of an opened hash expire. It reads the collection's time only if a field depends on it. */
+function timeOf(collection: Collection): number {
+  if (collection.field(EXPIRY_FIELD.firstMs) === 0) return 0;
+  const lastMs = collection.field(EXPIRY_FIELD.lastMs);
+  // A hash that was found has a live field, although a state fetched from another replica may have a later time.
+  return lastMs === 0 ? collection.nowMs : Math.min(collection.nowMs, lastMs - 1);
+}
+
 export class Hash {
   readonly collection: Collection;
+  /** The number of expired fields that this handle has deleted or overwritten. */
+  reclaimed = 0;
+  /** The persistent fields. */
   readonly #table: MemberTable;
+  /** Null while no field has an expiry. */
+  #expiring: ExpiringFields | null;
 
-  constructor(collection: Collection) {
+  /** With a `nowMs` of 0, the handle shows all stored fields, expired or not. */
+  constructor(collection: Collection, nowMs?: number) {
     this.collection = collection;
     this.#table = new MemberTable(collection, TABLE_PREFIX);
+    const hasExpiries = collection.field(EXPIRY_FIELD.count) > 0;
+    this.#expiring = hasExpiries ? new ExpiringFields(collection, nowMs ?? timeOf(collection)) : null;
   }
 
+  /** The number of live fields. `Collection.length` also counts the expired ones that await their removal. */
   get length(): number {
-    return this.collection.length;
+    return this.collection.length - (this.#expiring?.expired ?? 0);
+  }
+
+  /** True if a stored field has an expiry. */
+  get hasExpiries(): boolean {
+    return (this.#expiring?.stored ?? 0) > 0;
   }
 
   has(field: Uint8Array): boolean {
-    return this.#table.has(field);
+    return this.#table.has(field) || this.#liveExpiring(field) !== null;
   }
 
   get(field: Uint8Array): Uint8Array | null {
-    return this.#table.get(field);
+    return this.#table.get(field) ?? this.#liveExpiring(field)?.value ?? null;
   }
 
-  /** Returns true if the field is new. */
-  set(field: Uint8Array, value: Uint8Array): boolean {
+  /** A live field with its expiry. */
+  find(field: Uint8Array): HashEntry | null {
+    return this.#liveExpiring(field) ?? this.#table.entryAt(this.#table.subKeyOf(field));
+  }
+
+  /** The expiry of a field; undefined if it is persistent or absent. */
+  expiryOf(field: Uint8Array): number | undefined {
+    return this.#liveExpiring(field)?.expiresAtMs;
+  }
+
+  #liveExpiring(field: Uint8Array): ExpiringEntry | null {
+    const entry = this.#expiring?.find(field) ?? null;
+    return entry !== null && this.#expiring?.isLive(entry) === true ? entry : null;
+  }
+
+  /** Sets a field and its expiry; without `expiresAtMs` it is persistent. Returns true if the field is new. */
+  set(field: Uint8Array, value: Uint8Array, expiresAtMs?: number): boolean {
     const { collection } = this;
-    const ordinal = this.#table.tagOf(field);
-    if (ordinal === null) collection.length++;
+    if (expiresAtMs !== undefined) this.#expiring ??= new ExpiringFields(collection, 0);
+    const expiring = this.#expiring;
+    const persistentTag = this.#table.tagOf(field);
+    const before = persistentTag === null && expiring !== null ? expiring.find(field) : null;
+    let ordinal = persistentTag;
+    if (before === null) collection.length += Number(ordinal === null);
+    else if (expiring?.isLive(before) === true) ordinal = before.tag;
+    else this.reclaimed++;
     raiseHighWaterMarks(collection, Math.max(field.length, value.length));
-    this.#table.set(field, value, ordinal ?? this.#nextOrdinal());
+    const tag = ordinal ?? this.#nextOrdinal();
+    if (expiresAtMs === undefined) {
+      this.#table.set(field, value, tag);
+      if (before !== null) expiring?.delete(before);
+    } else {
+      if (persistentTag !== null) this.#table.delete(field);
+      expiring?.put({ member: field, value, tag, expiresAtMs }, before);
+    }
+    expiring?.summarize();
     return ordinal === null;
   }
 
   /** Returns false if the field was absent. */
   delete(field: Uint8Array): boolean {
-    if (!this.#table.has(field)) return false;
-    this.#table.delete(field);
+    if (this.#table.has(field)) this.#table.delete(field);
+    else {
+      const entry = this.#liveExpiring(field);
+      if (entry === null) return false;
+      this.#expiring?.delete(entry);
+    }
     this.collection.length--;
+    this.#expiring?.summarize();
     return true;
   }
 
-  /** Yields all fields in bounded pages: those of a small hash in one page, in the order of insertion. */
-  *pages(): Generator<readonly Entry[]> {
-    if (this.isOrdered) yield this.all();
-    else yield* this.#table.pages();
+  /** Deletes up to `limit` expired fields, and adds their number to `reclaimed`. */
+  reclaim(limit: number): void {
+    const count = this.#expiring?.reclaim(limit) ?? 0;
+    if (count === 0) return;
+    this.reclaimed += count;
+    this.collection.length -= count;
+    this.#expiring?.summarize();
   }
 
-  all(): Entry[] {
-    const entries = this.#table.all();
+  /** Yields all fields in bounded pages: those of a small hash in one page, in the order of insertion. */
+  *pages(): Generator<readonly HashEntry[]> {
+    if (this.isOrdered) yield this.all();
+    else {
+      if (this.#persistent > 0) yield* this.#table.pages();
+      yield* this.#expiring?.pages() ?? [];
+    }
+  }
+
+  all(): HashEntry[] {
+    const entries: HashEntry[] = this.#persistent > 0 ? this.#table.all() : [];
+    for (const page of this.#expiring?.pages() ?? []) for (const entry of page) entries.push(this.#table.kept(entry));
     return this.isOrdered ? entries.sort(byOrdinal) : entries;
   }
 
-  /** Reads a page of HSCAN. A small hash is one page, in the order of insertion. */
-  page(cursor: number, count: number): EntryPage {
-    const isListpack = this.collection.field(ELEMENT_BYTES_MAX_FIELD) <= LISTPACK_BYTES_MAX;
-    const isWhole = this.isOrdered && (isListpack || (cursor === 0 && this.length <= count));
-    return isWhole ? { entries: this.all(), cursor: 0 } : this.#table.page(cursor, count);
+  /** The number of persistent fields. A table without any may still hold many tombstones, so it is not scanned. */
+  get #persistent(): number {
+    return this.collection.length - (this.#expiring?.stored ?? 0);
   }
 
-  sample(random: Prng, count: number, isDistinct: boolean): Entry[] {
-    return this.#table.sample(random, count, isDistinct);
+  /** Reads a page of HSCAN. A small hash is one page, in the order of insertion. */
+  page(cursor: number, count: number): EntryPage<HashEntry> {
+    const isListpack = this.collection.field(ELEMENT_BYTES_MAX_FIELD) <= LISTPACK_BYTES_MAX;
+    const isWhole = this.isOrdered && (isListpack || (cursor === 0 && this.length <= count));
+    if (isWhole) return { entries: this.all(), cursor: 0 };
+    if (this.#expiring === null) return this.#table.page(cursor, count);
+    if (this.#persistent === 0) return this.#expiring.page(cursor, count);
+    const half = Math.ceil(count / 2);
+    return this.#merged([this.#table.page(cursor, half), this.#expiring.page(cursor, half)]);
+  }
+
+  /** Cuts the pages of both tables at the nearer cursor. A field has the same position in both, so it may change tables. */
+  #merged(pages: readonly EntryPage<HashEntry>[]): EntryPage<HashEntry> {
+    const end = Math.min(...pages.map(({ cursor }) => (cursor === 0 ? Infinity : cursor)));
+    const entries = pages.flatMap((page) =>
+      page.cursor === end ? page.entries : page.entries.filter(({ member }) => this.#table.positionOf(member) < end),
+    );
+    return { entries, cursor: end === Infinity ? 0 : end };
+  }
+
+  sample(random: Prng, count: number, isDistinct: boolean): HashEntry[] {
+    const expiring = this.#expiring;
+    if (expiring === null) return this.#table.sample(random, count, isDistinct);
+    const persistent = this.#persistent;
+    const ranks = sampleIndexes(random, this.length, count, isDistinct, this.collection);
+    const fromTable = ranks.filter((rank) => rank < persistent).length;
+    const drawn = fromTable === 0 ? [] : this.#table.sample(random, fromTable, isDistinct, persistent);
+    return mapMetered(ranks, this.collection, HEAP.slot, (rank) =>
+      rank < persistent ? (drawn.pop() as Entry) : this.#table.kept(expiring.at(rank - persistent)),
+    );
   }
 
   /** True while `all` returns the fields in the order of insertion. */
@@ -96,6 +201,14 @@ export class Hash {
     const ordinal = collection.field(ORDINAL_FIELD);
     collection.setField(ORDINAL_FIELD, ordinal + 1);
     return ordinal;
+  }
+}
+
+/** Fills an empty hash with the live fields of `source`. */
+export function copyLiveFields(source: Hash, target: Hash): void {
+  expectRecords(target.collection, source.length);
+  for (const page of source.pages()) {
+    for (const { expiresAtMs, member, value } of page) target.set(member, value, expiresAtMs);
   }
 }
 

@@ -33,6 +33,16 @@ export function collectionLength({ source, start }: ValueRef): number {
   return readVarint(source, cursor);
 }
 
+/** One field of a collection's header; 0 if it is not set. */
+export function headerField({ source, start }: ValueRef, index: number): number {
+  cursor.at = start;
+  readVarint(source, cursor);
+  readVarint(source, cursor);
+  if (index >= readVarint(source, cursor)) return 0;
+  for (let at = 0; at < index; at++) readVarint(source, cursor);
+  return readVarint(source, cursor);
+}
+
 /** Decodes a header, and returns it with the offset of the packed records. */
 export function decodeHeader({ source, start }: ValueRef): Header & { readonly recordsAt: number } {
   cursor.at = start;

@@ -117,6 +117,20 @@ export class MemberTable {
     return this.#collection.get(this.subKeyOf(member));
   }
 
+  /** The entry with a sub-key; null if there is none. */
+  entryAt(subKey: SubKey): Entry | null {
+    const record = this.#collection.get(subKey);
+    if (record === null) return null;
+    this.#collection.chargeLocal(SURCHARGE.element);
+    return entryOf([subKey, record]);
+  }
+
+  /** The member's position, whether or not it is in the table. */
+  positionOf(member: Uint8Array): number {
+    this.#collection.chargeLocal(SURCHARGE.element);
+    return uint32At(this.subKeyOf(member), 1);
+  }
+
   /** The member's tag; null if the member is absent. */
   tagOf(member: Uint8Array): number | null {
     const record = this.recordOf(member);
@@ -188,20 +202,20 @@ export class MemberTable {
 
   all(): Entry[] {
     const entries: Entry[] = [];
-    for (const page of this.pages()) for (const entry of page) entries.push(this.#kept(entry));
+    for (const page of this.pages()) for (const entry of page) entries.push(this.kept(entry));
     return entries;
   }
 
-  #kept(entry: Entry): Entry {
+  /** Charges for an entry that stays in memory until the call ends. */
+  kept<T extends Entry>(entry: T): T {
     chargeKept(this.#collection, entry.member.length + entry.value.length, ENTRY_HEAP_BYTES);
     return entry;
   }
 
-  /** Draws `count` members, each member with equal probability. Distinct members need `count <= length`. */
-  sample(random: Prng, count: number, isDistinct: boolean): Entry[] {
-    const { length } = this.#collection;
+  /** Draws `count` of the table's `length` members, each with equal probability. Distinct ones need `count <= length`. */
+  sample(random: Prng, count: number, isDistinct: boolean, length = this.#collection.length): Entry[] {
     const readsWhole = length <= Math.max(WHOLE_MEMBERS_PER_WINDOW * Math.min(count, SAMPLE_WINDOWS), 3 * count);
-    const drawn = readsWhole ? null : this.#sampleWindows(random, count, isDistinct);
+    const drawn = readsWhole ? null : this.#sampleWindows(random, count, isDistinct, length);
     return drawn ?? this.#atRanks(sampleIndexes(random, length, count, isDistinct, this.#collection));
   }
 
@@ -216,7 +230,7 @@ export class MemberTable {
     let rank = 0;
     for (const page of this.pages()) {
       for (const entry of page) {
-        if (wanted.has(rank)) wanted.set(rank, this.#kept(entry));
+        if (wanted.has(rank)) wanted.set(rank, this.kept(entry));
         rank++;
       }
     }
@@ -228,12 +242,12 @@ export class MemberTable {
    * seats, of which the window's members occupy the first. The member that follows a random position would not do: its
    * probability is proportional to the gap before it. Returns null if the positions are too clustered.
    */
-  #sampleWindows(random: Prng, count: number, isDistinct: boolean): Entry[] | null {
+  #sampleWindows(random: Prng, count: number, isDistinct: boolean, length: number): Entry[] | null {
     const draws = Math.ceil(count / SAMPLE_WINDOWS);
     const mean = Math.max(WINDOW_MEMBERS, draws);
     // The members of a window are Poisson distributed, and exceed the seats less than once in a million windows.
     const seats = Math.ceil(mean + 6 * Math.sqrt(mean));
-    const windows = Math.ceil(this.#collection.length / mean);
+    const windows = Math.ceil(length / mean);
     const boundary = (window: number): SubKey => this.#startOf(Math.floor((window / windows) * POSITIONS));
     const drawn: Entry[] = [];
     const seen = new SegmentedMap<SubKey, true>();
@@ -245,7 +259,7 @@ export class MemberTable {
         const record = records[seat];
         if (record === undefined || drawn.length === count || seen.has(record[0])) continue;
         if (isDistinct) seen.set(record[0], true);
-        drawn.push(this.#kept(entryOf(record)));
+        drawn.push(this.kept(entryOf(record)));
         misses = -1;
       }
     }

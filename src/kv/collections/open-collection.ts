@@ -29,6 +29,8 @@ const COPIED_PAGE = { limit: 1000, maxBytes: 4 * 1024 * 1024 } as const;
 /** The element map (elements.ts) as one request sees it. All methods charge the request's budget. */
 export interface ElementAccess {
   readonly budget: Meter;
+  /** See Collection.nowMs. */
+  nowMs(): number;
   get(key: string): Uint8Array | null;
   scan(range: ElementScan): readonly SubRecord[];
   /** Writes a record; null deletes it. */
@@ -69,6 +71,10 @@ export class OpenCollection implements Collection, Header {
     this.#elements = elements;
     this.#packed = id === PACKED ? new PackedRecords(source, recordsAt, end) : null;
     this.#prefix = id === PACKED ? '' : prefixOf(id);
+  }
+
+  get nowMs(): number {
+    return this.#elements.nowMs();
   }
 
   field(index: number): number {
@@ -201,7 +207,7 @@ export class OpenCollection implements Collection, Header {
   }
 }
 
-/** Opens a collection of a checkpoint for reading, without a budget. `item` is the checkpoint's item of `key`. */
+/** Opens the checkpoint's `item` of `key` for reading, without a budget. Expired fields are included. */
 export function collectionIn(base: KvBase, key: KeyString, item: Item): Collection {
   const elements: ElementAccess = {
     get: (record) => base.get(PREFIX.element + record) ?? null,
@@ -216,6 +222,7 @@ export function collectionIn(base: KvBase, key: KeyString, item: Item): Collecti
     set: refuseWrite,
     allocate: refuseWrite,
     budget: UNMETERED,
+    nowMs: () => 0,
   };
   return new OpenCollection(elements, key, assertDefined(item.type, 'the item is a collection'), item);
 }

@@ -4,8 +4,9 @@ import { HASH_SLOTS, hashTag, partitionOf } from '../../base/hash-slot.js';
 import { loadCall, type LoadOutcome, type LoadTarget } from '../../commands/chunks.js';
 import { isError } from '../../commands/replies.js';
 import { COLLECTIONS_LEVEL } from '../../commands/table.js';
-import { isWhole, type CollectionChunk } from '../../kv/collections/chunk.js';
-import type { CollectionType, Command, CommandResult, KeyString } from '../../kv/types.js';
+import { hasExpiringFields, isWhole, type CollectionChunk } from '../../kv/collections/chunk.js';
+import { FIELD_EXPIRY_LEVEL } from '../../kv/feature-level.js';
+import type { Command, CommandResult, KeyString } from '../../kv/types.js';
 import type { Keyspace, Router } from '../router.js';
 
 const STAGING_PREFIX = 'kvorum:loading:';
@@ -56,15 +57,25 @@ export function loadOutcomeOf({ replies }: CommandResult, shown: string): Exclud
     : status;
 }
 
-/** The error with which a keyspace refuses a collection, or null. */
-export function collectionsRefusal(router: Router, keyspace: Keyspace, type: CollectionType): KvorumError | null {
+/** The error with which a keyspace refuses these chunks, or null. Throws DecodeError. */
+export function collectionsRefusal(
+  router: Router,
+  keyspace: Keyspace,
+  chunks: readonly Pick<CollectionChunk, 'elements' | 'type'>[],
+): KvorumError | null {
+  const type = chunks[0]?.type;
+  if (type === undefined) return null;
   if (!keyspace.can.order) {
     const detail = `The engine ${keyspace.engine} of keyspace ${keyspace.name} cannot hold a ${type}: use a raft or semisync keyspace`;
     return new KvorumError('unsupported_by_engine', detail);
   }
-  const { current = COLLECTIONS_LEVEL, waitsFor = [] } = router.featureLevel ?? {};
-  if (current >= COLLECTIONS_LEVEL) return null;
-  const detail = `A ${type} needs feature level ${COLLECTIONS_LEVEL}, and the cluster is at ${current}`;
+  const { current = Infinity, waitsFor = [] } = router.featureLevel ?? {};
+  if (current >= FIELD_EXPIRY_LEVEL) return null;
+  const [what, level] = chunks.some(hasExpiringFields)
+    ? ['hash with expiring fields', FIELD_EXPIRY_LEVEL]
+    : [type, COLLECTIONS_LEVEL];
+  if (current >= level) return null;
+  const detail = `A ${what} needs feature level ${level}, and the cluster is at ${current}`;
   // A level that waits for no member is about to rise.
   if (waitsFor.length === 0) return new KvorumError('busy', detail);
   return new KvorumError('unsupported_operation', `${detail}. Down or older: ${waitsFor.join(', ')}`);

@@ -63,6 +63,16 @@ export const COLLECTION_CALLS = {
   `),
 } as const;
 
+/** Calls on the hash `a`, from feature level 3 on. Each entry passes 7 ms, so fields expire between them. */
+export const FIELD_EXPIRY_CALLS = callsOf(`
+  HEXPIRE a 100 FIELDS 2 m1 none; HPEXPIRE a 20 NX FIELDS 3 m1 m2 m3; HEXPIREAT a 1900000000 GT FIELDS 2 m1 m4
+  HPEXPIREAT a 1 FIELDS 1 m5; HTTL a FIELDS 3 m1 m2 m4; HPTTL a FIELDS 1 m1; HEXPIRETIME a FIELDS 1 m1; HPEXPIRETIME a FIELDS 1 m1
+  HLEN a; HGETALL a; HRANDFIELD a -5; HSCAN a 0 COUNT 20 NOVALUES; HINCRBY a m1 1; COPY a c; HSET a m2 new; HPERSIST a FIELDS 2 m1 m4
+  HGETEX a PX 10 FIELDS 2 m6 m7; HGETEX a PERSIST FIELDS 1 m6; HSETEX a FNX EX 100 FIELDS 2 LONG 1 f LONG; HDEL a LONG
+  HSETEX a FXX KEEPTTL FIELDS 1 f 2; HGETDEL a FIELDS 2 m8 none; OBJECT ENCODING a; HSETEX d PX 5 FIELDS 1 f 1; RPUSH d x
+  HSETEX e PX 5 FIELDS 1 f 1; EXISTS e; ZADD z 1 m; ZSCAN z 0 NOSCORES; HPEXPIRE a 5 FIELDS 3 m9 m10 m11
+`);
+
 /** Calls that take a collection of any type in the key `a`. */
 export const WHOLE_KEY_CALLS = callsOf(`
   TYPE a; OBJECT ENCODING a; GET a; COPY a copy; RENAME copy b; PEXPIRE b 10; SCAN 0; DBSIZE; COPY a copy; SET copy text

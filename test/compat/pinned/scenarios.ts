@@ -5,7 +5,14 @@ import { createPrng } from '../../../src/base/prng.js';
 import type { ReadChunk, ReadPlace } from '../../../src/commands/chunks.js';
 import { COLLECTION_TYPES, type CollectionType } from '../../../src/kv/types.js';
 import { drawCommands, FAMILIES, type Words } from '../../fixtures/call-commands.js';
-import { callsOf, COLLECTION_CALLS, HYPERLOGLOG_CALLS, STRING_CALLS, WHOLE_KEY_CALLS } from './calls.js';
+import {
+  callsOf,
+  COLLECTION_CALLS,
+  FIELD_EXPIRY_CALLS,
+  HYPERLOGLOG_CALLS,
+  STRING_CALLS,
+  WHOLE_KEY_CALLS,
+} from './calls.js';
 import { callOf, START_MS, VALUE_BYTES, type Recorder } from './recorder.js';
 
 export interface Scenario {
@@ -88,6 +95,20 @@ function collectionScenarios(type: CollectionType): readonly Scenario[] {
   return [...sized, { name: `a growing ${type}`, levels: [2, Infinity], record: growing }];
 }
 
+function expiringFields(log: Recorder): void {
+  for (const count of Object.values(SIZES)) {
+    fill(log, 'hash', count);
+    log.multi(...times(count / 2, (at) => ['HPEXPIRE', 'b', String(7 * (at % 90)), 'FIELDS', '1', `m${2 * at}`]));
+    for (const words of FIELD_EXPIRY_CALLS) log.multi(words);
+    copyInChunks(log);
+    for (const limit of ['2', '4096'])
+      log.entry(log.command([callOf(['hash.reclaim', limit, 'a', 'z', 'b', 'loaded'])]));
+    log.nowMs += 1000;
+    log.entry();
+    log.multi(['FLUSHDB']);
+  }
+}
+
 /** Hashes whose sizes differ by one byte, on both sides of the packing bound. */
 function packingBound(log: Recorder): void {
   log.multi(...times(64, (at) => ['HSET', `h${at}`, 'f', 'v'.repeat(4050 + at)]));
@@ -168,6 +189,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'strings and keys', levels: [1, Infinity], record: strings },
   { name: 'drawn calls', levels: [1, Infinity], record: drawn },
   ...COLLECTION_TYPES.flatMap(collectionScenarios),
+  { name: 'expiring hash fields', levels: [3, Infinity], record: expiringFields },
   { name: 'the packing bound', levels: [2, Infinity], record: packingBound },
   {
     name: 'HyperLogLog',

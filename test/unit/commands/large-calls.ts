@@ -35,6 +35,11 @@ export const LARGE_CALLS: readonly string[] = `
   hincrby hash new 1; hincrbyfloat hash new 1.5; hget hash <big>; hmget hash <members>; hexists hash new
   hstrlen hash new; hlen hash; hgetall hash; hkeys hash; hvals hash; hrandfield hash -<n> withvalues
   hrandfield hash <most>; hrandfield hash <n>; hrandfield hash <tenth>; hscan hash 0 count <n> match *1*
+  hexpire hash 100 fields <n> <members>; hpexpire volatile 0 fields <n> <members>; hexpireat volatile 9999999999 gt fields <n> <members>
+  hpexpireat hash 1 fields <n> <members>; hpersist volatile fields <n> <members>; httl volatile fields <n> <members>
+  hpttl hash fields <n> <members>; hexpiretime new fields <n> <members>; hpexpiretime volatile fields <n> <members>
+  hgetex volatile ex 100 fields <n> <members>; hgetdel volatile fields <n> <members>; hgetall volatile
+  hsetex new fnx ex 100 fields <halfCount> <newPairs>; hrandfield volatile <most>; hscan volatile 0 count <n> novalues
   sadd new <members>; sadd set <big>; srem set <members>; smove set set2 m1; spop set <most>; spop set <n>; scard set
   sismember set <big>; smismember set <members>; smismember new <members>; smembers set; srandmember set -<n>
   srandmember set <most>; srandmember tiny -<n>; sscan set 0 count <n>; sinter set set2; sinter <keysAbsent>
@@ -133,6 +138,7 @@ export class LargeKeys {
     this.#filled.add(key);
     if (key === '<keys>') this.#addAll('mset', [], (n) => [`key:m${n}`, String(n)]);
     else if (key === 'hash') this.#addAll('hset', [key], (n) => [`m${n}`, `value ${n}`]);
+    else if (key === 'volatile') this.#fillVolatile();
     else if (key === 'set') this.#addAll('sadd', [key], (n) => `m${n}`);
     else if (key === 'set2') this.#addAll('sadd', [key], (n) => `m${2 * n}`);
     else if (key === 'zset') this.#addAll('zadd', [key], (n) => [String(n / 7), `m${n}`]);
@@ -144,6 +150,15 @@ export class LargeKeys {
     else if (['big', 'half', 'zeros', 'digits', 'text', 'text2'].includes(key)) {
       this.#run('set', key, this.#expand(`<${key}>`));
     }
+  }
+
+  /** A hash whose fields expire at several times in the future, but for one. */
+  #fillVolatile(): void {
+    for (let from = 0; from < this.#length; from += FILLED_AT_ONCE) {
+      const pairs = this.#order.slice(from, from + FILLED_AT_ONCE).flatMap((n) => [`m${n}`, `value ${n}`]);
+      this.#run('hsetex', 'volatile', 'px', String(1000 + from), 'fields', String(pairs.length / 2), pairs);
+    }
+    this.#run('hset', 'volatile', 'persistent', 'value');
   }
 
   /** The group `idle` has read nothing, and `busy` has every entry pending. */
@@ -162,7 +177,13 @@ export class LargeKeys {
     if (name === undefined) return [word];
     if (name.startsWith('dump:')) return [this.#run('dump', name.slice('dump:'.length)) as Uint8Array];
     const length = this.#length;
-    const count = { n: length, most: length - 1, quarter: length >> 2, tenth: Math.floor(length / 10) }[name];
+    const count = {
+      n: length,
+      most: length - 1,
+      halfCount: length >> 1,
+      quarter: length >> 2,
+      tenth: Math.floor(length / 10),
+    }[name];
     return count === undefined ? this.#generate(name) : [`${sign}${count}`];
   }
 

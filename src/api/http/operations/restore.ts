@@ -26,8 +26,11 @@ export function restoreItems(
   const { router } = exchange;
   const nowMs = router.nowMs();
   for (const item of items) check(keyspace, item, load);
-  const type = items.find(({ chunk }) => chunk !== undefined)?.chunk?.type;
-  const refusal = type === undefined ? null : collectionsRefusal(router, keyspace, type);
+  const refusal = collectionsRefusal(
+    router,
+    keyspace,
+    items.flatMap(({ chunk }) => chunk ?? []),
+  );
   if (refusal !== null) throw refusal;
   exchange.isRepeatable = true;
   if (forwardedToLeader(exchange, keyspace, 'write')) return;

@@ -42,6 +42,9 @@ const HISTORY = queryText('history', { description: 'The history that the base b
 const COLLECTIONS = queryFlag('collections', {
   description: 'The client reads backup format 3. Without it, a partition that holds a collection is refused',
 });
+const EXPIRING_FIELDS = queryFlag('expiring_fields', {
+  description: 'The client reads backup format 4. Without it, a partition that holds an expiring hash field is refused',
+});
 const LOAD = inQuery(
   integer('load', {
     minimum: 1,
@@ -78,29 +81,44 @@ function withCopy(exchange: Exchange, keyspace: Keyspace, use: (copy: StateCopy,
   else group.read('linearizable', reading, 0);
 }
 
-function backup(exchange: Exchange, keyspace: Keyspace, earlier: EarlierEnd | null, readsCollections: boolean): void {
+/** What a snapshot holds besides strings, or which of that a client reads. */
+interface Contents {
+  readonly collections: boolean;
+  readonly expiring_fields: boolean;
+}
+
+function backup(exchange: Exchange, keyspace: Keyspace, earlier: EarlierEnd | null, reads: Contents): void {
   withCopy(exchange, keyspace, (copy, place) => {
-    const checked = readsCollections ? Promise.resolve() : refuseCollections(exchange, copy, place);
-    exchange.later(checked, () => streamBackup(exchange, place, copy, earlier));
+    exchange.later(refuseUnread(exchange, copy, place, reads), () => streamBackup(exchange, place, copy, earlier));
   });
 }
 
-/** Rejects, and closes the copy, if it holds a collection. An older client would take its chunks for damage. */
-async function refuseCollections(exchange: Exchange, copy: StateCopy, { keyspace }: PartPlace): Promise<void> {
-  try {
-    if (!(await holdsCollections(exchange, copy))) return;
-    const detail = `Keyspace ${keyspace} holds hashes, lists, sets, sorted sets or streams, which this client cannot copy: upgrade it, or ask with collections=true`;
+/** Rejects, and closes the copy, if it holds what the client does not read. An older client would take that for damage. */
+async function refuseUnread(exchange: Exchange, copy: StateCopy, place: PartPlace, reads: Contents): Promise<void> {
+  const refuse = (what: string, flag: keyof Contents): never => {
+    const detail = `Keyspace ${place.keyspace} holds ${what}, which this client cannot copy: upgrade it, or ask with ${flag}=true`;
     throw new KvorumError('unsupported_operation', detail);
+  };
+  try {
+    if (!reads.collections && (await holdsCollections(exchange, copy))) {
+      refuse('hashes, lists, sets, sorted sets or streams', 'collections');
+    }
+    if (!reads.expiring_fields && copy.hasExpiringFields()) refuse('expiring hash fields', 'expiring_fields');
   } catch (error) {
     copy.close();
     throw error;
   }
 }
 
+async function contentsOf(exchange: Exchange, copy: StateCopy): Promise<Contents> {
+  const expiring = copy.hasExpiringFields();
+  return { collections: expiring || (await holdsCollections(exchange, copy)), expiring_fields: expiring };
+}
+
 function probe(exchange: Exchange, keyspace: Keyspace): void {
   withCopy(exchange, keyspace, (copy) => {
-    const found = holdsCollections(exchange, copy).finally(() => copy.close());
-    exchange.later(found, (collections) => exchange.json(200, { collections }));
+    const found = contentsOf(exchange, copy).finally(() => copy.close());
+    exchange.later(found, (contents) => exchange.json(200, contents));
   });
 }
 
@@ -126,24 +144,33 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
     description:
       'A part of a backup file, as src/backup/FORMAT.md describes it. It is whole when it ends with the frame that says so. ' +
       'The backup holds every write acknowledged before the request. Of a leaderless keyspace it holds the local state of this replica.',
-    fields: { keyspace: KEYSPACE, since: SINCE, history: HISTORY, collections: COLLECTIONS },
+    fields: {
+      keyspace: KEYSPACE,
+      since: SINCE,
+      history: HISTORY,
+      collections: COLLECTIONS,
+      expiringFields: EXPIRING_FIELDS,
+    },
     response: part.responses([400, 404, 503], {
       200: { description: 'Frames', content: { [BYTES]: { schema: { type: 'string', format: 'binary' } } } },
       307: part.json('A replica that holds the partition', { location: part.TEXT }),
     }),
-    handle: (exchange, { collections, history, keyspace, since }) =>
-      backup(exchange, keyspace, since === undefined ? null : { revision: since, history }, collections),
+    handle: (exchange, { collections, expiringFields, history, keyspace, since }) =>
+      backup(exchange, keyspace, since === undefined ? null : { revision: since, history }, {
+        collections,
+        expiring_fields: expiringFields,
+      }),
   }),
   route('GET', '/admin/backup/collections', {
     id: 'holdsCollections',
     needs: 'admin',
     tag: 'admin',
-    summary: 'Whether a backup of a keyspace, or of one partition, would hold a collection',
+    summary: 'Whether a backup of a keyspace, or of one partition, would hold a collection, or an expiring hash field',
     description:
       'It decides the format version of a backup file. The replica reads the keys up to the first collection.',
     fields: { keyspace: KEYSPACE },
     response: part.responses([400, 404, 503], {
-      200: part.json('The result of the search', { collections: part.FLAG }),
+      200: part.json('The result of the search', { collections: part.FLAG, expiring_fields: part.FLAG }),
       307: part.json('A replica that holds the partition', { location: part.TEXT }),
     }),
     handle: (exchange, { keyspace }) => probe(exchange, keyspace),

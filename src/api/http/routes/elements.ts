@@ -34,8 +34,9 @@ const FIELDS = {
 /** Longer than any cursor that a replica issues. */
 const CURSOR_BYTES_MAX = 64;
 
-function fieldJson([field, value]: Rows['hash']): string {
-  return `{${bytesMembers('field', field)},${bytesMembers('value', value)}}`;
+function fieldJson([field, value, expiresAtMs]: Rows['hash']): string {
+  const expiry = expiresAtMs === undefined ? '' : `,"expires_at_ms":${expiresAtMs}`;
+  return `{${bytesMembers('field', field)},${bytesMembers('value', value)}${expiry}}`;
 }
 
 const ELEMENT_JSON: { readonly [Type in CollectionType]: (row: Rows[Type]) => string } = {
@@ -94,6 +95,7 @@ const FIELD_AND_VALUE = { ...bytesFields('field', 'Of a hash'), ...bytesFields('
 
 const ELEMENT = part.object({
   ...FIELD_AND_VALUE,
+  expires_at_ms: { ...part.COUNT, description: 'Of a hash field that expires: milliseconds since 1970' },
   ...bytesFields('member', 'Of a set or sorted set'),
   score: { type: ['number', 'string'], description: 'Of a sorted set; the string inf or -inf if it is infinite' },
   index: { ...part.COUNT, description: 'Of a list' },

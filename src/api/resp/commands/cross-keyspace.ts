@@ -150,7 +150,7 @@ async function copyCollection(route: Route, quietMs: number): Promise<Copied> {
   let chunk = await chunkAt(route, null);
   if (chunk === null) return 'changed';
   const { type } = chunk;
-  const refusal = collectionsRefusal(router, to, type);
+  const refusal = collectionsRefusal(router, to, [chunk]);
   if (refusal !== null) throw refusal;
   const load = new CollectionLoad(router, to, { key: target, id: randomInt(1, LOAD_ID_MAX), replaces });
   let mayBeStaged = false;

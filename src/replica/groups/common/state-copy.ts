@@ -15,12 +15,17 @@ import { SnapshotChunkReader } from '../../../storage/checkpoint/snapshot-chunks
 import type { SnapshotSource } from '../../../storage/storage.js';
 import type { CopiedCollection, StateCopy } from '../../group-admin.js';
 
-const NO_COLLECTIONS: StateCopy['searchCollections'] = () => ({ next: () => ({ done: true, value: false }) });
+type Contents = Pick<StateCopy, 'hasExpiringFields' | 'searchCollections'>;
+
+const ONLY_STRINGS: Contents = {
+  searchCollections: () => ({ next: () => ({ done: true, value: false }) }),
+  hasExpiringFields: () => false,
+};
 const EMPTY: Omit<StateCopy, 'history'> = {
   revision: 0,
   keys: 0,
   next: () => null,
-  searchCollections: NO_COLLECTIONS,
+  ...ONLY_STRINGS,
   close: () => undefined,
 };
 /** The bounds of one step of the search for a collection, which takes a few milliseconds. */
@@ -28,7 +33,7 @@ const SEARCH_STEP = { keys: 4096, bytes: 4 * 1024 * 1024 } as const;
 
 type Copied = BackupItem | CopiedCollection;
 type Decode = (key: KeyString, record: Uint8Array) => Copied | null;
-type CopyFacts = Pick<StateCopy, 'history' | 'keys' | 'revision' | 'searchCollections'>;
+type CopyFacts = Pick<StateCopy, 'history' | 'keys' | 'revision'> & Contents;
 
 export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): StateCopy {
   // The history ignores the suffix that a moved partition has on each replica (`….2/0`). A recreated keyspace has other
@@ -39,14 +44,24 @@ export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): St
   if (source === null) return { ...EMPTY, history };
   const { level = 0, revision, size } = decodeMeta(source.mark.meta);
   const base = assertDefined(source.reader, 'a snapshot of pairs has a reader');
-  const searchCollections = level < COLLECTIONS_LEVEL ? NO_COLLECTIONS : () => search(base);
-  return new RecordCopy(source, { revision, keys: size, history, searchCollections }, PREFIX.data, (key, record) => {
+  const contents = level < COLLECTIONS_LEVEL ? ONLY_STRINGS : contentsOf(base);
+  return new RecordCopy(source, { revision, keys: size, history, ...contents }, PREFIX.data, (key, record) => {
     const item = decodeItem(key, record);
     const { end, expiresAtMs = null, modRevision, source: bytes, start, type } = item;
     if (type === undefined) return { key, revision: modRevision, values: [{ source: bytes, start, end, expiresAtMs }] };
     const chunks = (): Iterable<CollectionChunk> => chunksOf(() => collectionIn(base, key, item), expiresAtMs);
     return { key, revision: modRevision, type, expiresAtMs, chunks };
   });
+}
+
+function contentsOf(base: KvBase): Contents {
+  return {
+    searchCollections: () => search(base),
+    hasExpiringFields() {
+      const [mark] = base.range(PREFIX.fieldExpiry, PREFIX_END.fieldExpiry);
+      return mark !== undefined;
+    },
+  };
 }
 
 /** No cursor stays open between two steps, since the store may be closed meanwhile. */
@@ -74,7 +89,7 @@ export function copyOfLeaderless(source: SnapshotSource | null): StateCopy {
   if (source === null) return { ...EMPTY, history: '' };
   const { counter, origins, size } = decodeDottedMeta(source.mark.meta);
   const records = itemRecords(new Origins(origins));
-  const facts = { revision: counter, keys: size, history: '', searchCollections: NO_COLLECTIONS };
+  const facts = { revision: counter, keys: size, history: '', ...ONLY_STRINGS };
   return new RecordCopy(source, facts, records.prefix, (key, record) => itemOf(key, records.decode(key, record)));
 }
 
@@ -93,6 +108,7 @@ class RecordCopy implements StateCopy {
   readonly keys: number;
   readonly history: string;
   readonly searchCollections: StateCopy['searchCollections'];
+  readonly hasExpiringFields: StateCopy['hasExpiringFields'];
   readonly #source: SnapshotSource;
   readonly #reader = new SnapshotChunkReader();
   readonly #prefix: string;
@@ -101,7 +117,7 @@ class RecordCopy implements StateCopy {
 
   constructor(
     source: SnapshotSource,
-    { history, keys, revision, searchCollections }: CopyFacts,
+    { hasExpiringFields, history, keys, revision, searchCollections }: CopyFacts,
     prefix: string,
     decode: Decode,
   ) {
@@ -110,6 +126,7 @@ class RecordCopy implements StateCopy {
     this.keys = keys;
     this.history = history;
     this.searchCollections = searchCollections;
+    this.hasExpiringFields = hasExpiringFields;
     this.#prefix = prefix;
     this.#decode = decode;
   }

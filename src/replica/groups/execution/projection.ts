@@ -6,6 +6,7 @@ import { ELEMENT_CHANGE_BYTES } from '../../../commands/metered-elements.js';
 import type { StagedTransaction } from '../../../commands/transaction.js';
 import { BatchReader } from '../../../kv/batch-reader.js';
 import type { ElementReader } from '../../../kv/collections/elements.js';
+import { isExpired } from '../../../kv/collections/field-expiry.js';
 import { renewSlabs } from '../../../kv/collections/record-slabs.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { CommandFailure, contained } from '../../../kv/containment.js';
@@ -255,7 +256,7 @@ export class Projection {
   }
 
   #isExpired(item: Item | null): boolean {
-    return item?.expiresAtMs !== undefined && item.expiresAtMs <= this.#top.timeMs;
+    return isExpired(item, this.#top.timeMs);
   }
 
   /** The item of a key, expired or not, after the oldest `layers` layers. */

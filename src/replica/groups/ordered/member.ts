@@ -267,6 +267,7 @@ export abstract class OrderedMember<
         if (!this.executor.holdsEffects) this.step({ type: 'propose', id: OWN_PROPOSAL, payload });
       },
       hasAppliedLog: () => this.#leadsAppliedLog(),
+      isStalled: () => this.transfers.isStalled,
       logsLag: () => this.groupLevel.current >= ADMISSION_LEVEL,
       lastIndex: () => this.core?.lastIndex ?? 0,
       peers: () => this.memberships.latest.membership.voters,

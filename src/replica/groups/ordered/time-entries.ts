@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { ClockMessage } from '../../../engines/messages.js';
+import { BatchBuilder } from '../../../kv/batch-builder.js';
 import { hasTime, lagCodeOf, lagMsOf, timeBatch, withTime, type Stamp } from '../../../kv/batch-time.js';
 import { AGREE_MS, clockReport } from '../common/agreed-time.js';
 import { GroupTime, type GroupTimeOptions } from './group-time.js';
@@ -26,6 +27,8 @@ export interface TimeEntriesOptions extends GroupTimeOptions {
   append(payload: Uint8Array): void;
   /** True for a leader that has applied all entries of its predecessors. */
   hasAppliedLog(): boolean;
+  /** True during a write stall. */
+  isStalled(): boolean;
   /** The voters of the group, which may include this member. */
   peers(): readonly ReplicaId[];
   send(message: ClockMessage): void;
@@ -33,7 +36,8 @@ export interface TimeEntriesOptions extends GroupTimeOptions {
 
 /**
  * Puts timestamps into a group's log once a command has needed the time. The leader stamps each batch, and appends a
- * timestamp-only entry when a key has expired and nothing else is written.
+ * timestamp-only entry when a key has expired and nothing else is written. It also logs the removal of expired hash
+ * fields, as a command, so that its projection follows the removal like any other write.
  */
 export class TimeEntries {
   readonly #options: TimeEntriesOptions;
@@ -41,6 +45,9 @@ export class TimeEntries {
   /** The highest timestamp that this leader has appended, whether or not it is applied. */
   #stampedMs = 0;
   #stampAtMs = 0;
+  /** The index of the last entry with which this leader reclaims fields. */
+  #reclaimIndex = 0;
+  #builder: BatchBuilder | null = null;
   #exchangeAtMs = 0;
   /** The monotonic time at which the peers' clocks were first requested. */
   #askedMs: number | null = null;
@@ -58,7 +65,7 @@ export class TimeEntries {
     return this.#options.state.kv.timeMs > 0 || this.#stampedMs > 0;
   }
 
-  /** True if any key has an expiry, including expired keys that are not removed yet. */
+  /** True if any key or field has an expiry, including expired keys that are not removed yet. */
   get hasExpiries(): boolean {
     const { kv } = this.#options.state;
     return this.isUsed && (kv.nextExpiryMs !== null || kv.hasExpired);
@@ -176,14 +183,28 @@ export class TimeEntries {
     if (!this.hasExpiries) return;
     const { hasExpired, lag, nextExpiryMs, timeMs } = this.#options.state.kv;
     this.#askAsLeader(atMs);
+    if (!this.#options.leads()) return;
+    this.#reclaimFields();
     // Only one timestamp entry is in flight at a time.
-    if (!this.#options.leads() || timeMs < this.#stampedMs) return;
+    if (timeMs < this.#stampedMs) return;
     const isDue = atMs >= this.#stampAtMs && nextExpiryMs !== null && nextExpiryMs <= this.#time.nowMs();
     // A lag that the log overstates would be deducted from the next downtime.
     const isOverstated = lagMsOf(lag) > AGREE_MS && lagMsOf(lag) > 2 * this.#time.currentLagMs() + AGREE_MS;
     if (!hasExpired && !isDue && !isOverstated) return;
     this.#stampAtMs = atMs + STAMP_MS;
     this.#stampAlone();
+  }
+
+  /** Appends an entry that reclaims expired fields, once the last such entry is applied. */
+  #reclaimFields(): void {
+    const options = this.#options;
+    if (options.state.index < this.#reclaimIndex || options.isStalled() || !options.hasAppliedLog()) return;
+    const command = options.state.kv.reclaimCommand();
+    if (command === null) return;
+    const builder = (this.#builder ??= new BatchBuilder(true));
+    builder.addCommand(command);
+    this.stamp(builder.take(), (stamped) => options.append(stamped));
+    this.#reclaimIndex = options.lastIndex();
   }
 
   /**
@@ -221,7 +242,7 @@ export class TimeEntries {
    * commits, and before it serves a read.
    */
   forget(): void {
-    this.#stampedMs = 0;
+    this.#stampedMs = this.#reclaimIndex = 0;
     this.#time.forget();
     const nowMs = this.#options.clock.monotonicMs();
     this.#askUntilMs = nowMs + LEADER_ASKS_MS_MAX;

@@ -56,6 +56,10 @@ export class MergedReader implements KvReader {
     return this.#of(key)?.elementsOf?.(key);
   }
 
+  expiryTimeOf(key: KeyString): number | undefined {
+    return this.#of(key)?.expiryTimeOf?.(key);
+  }
+
   version(key: KeyString): KeyVersion | null {
     return this.#of(key)?.version?.(key) ?? null;
   }

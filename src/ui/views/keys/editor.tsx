@@ -112,7 +112,7 @@ function CollectionView(props: CollectionViewProps): JSX.Element {
   return (
     <div class="stack">
       <KeyFacts name={key} item={base} leftMs={leftMs} hasVersions={false} />
-      <Elements key={collection.type} source={source} name={key} type={collection.type} state={state} />
+      <Elements key={collection.type} source={source} name={key} type={collection.type} state={state} nowMs={nowMs} />
       {failure instanceof Conflict && (
         <Notice tone="warn" title="The key was changed meanwhile">
           Nothing was deleted.

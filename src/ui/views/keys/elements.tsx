@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Empty, Loading, Notice, Pager } from '../../components/parts.js';
-import { formatCount, plural } from '../../format.js';
+import { formatCount, formatDuration, plural, UNKNOWN } from '../../format.js';
 import { toProblem, type Problem } from '../../shell/http.js';
 import { escape, preview } from './bytes.js';
 import { listElements, type Collection, type ElementPage, type Item, type Source } from './requests.js';
@@ -38,10 +38,11 @@ interface ElementsProps {
   readonly type: Collection['type'];
   /** The key's state. When it changes, the page is read again. */
   readonly state: string;
+  readonly nowMs: number;
 }
 
 /** Shows the elements of a collection, a page at a time. */
-export function Elements({ name, source, state, type }: ElementsProps): JSX.Element {
+export function Elements({ name, nowMs, source, state, type }: ElementsProps): JSX.Element {
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const cursor = cursors.at(-1) ?? null;
   const [loaded, setLoaded] = useState<{ cursor: string | null; page?: ElementPage; problem?: Problem } | null>(null);
@@ -64,7 +65,9 @@ export function Elements({ name, source, state, type }: ElementsProps): JSX.Elem
       )}
       {problem === undefined && page === undefined && <Loading label="Reading the elements" />}
       {page?.rows.length === 0 && <Empty icon="layers" title="No elements" />}
-      {page !== undefined && page.rows.length > 0 && <ElementTable key={cursor} page={page} type={type} />}
+      {page !== undefined && page.rows.length > 0 && (
+        <ElementTable key={cursor} page={page} type={type} nowMs={nowMs} />
+      )}
       {(next !== null || cursor !== null) && (
         <Pager
           onPrevious={cursor === null ? null : () => setCursors(cursors.slice(0, -1))}
@@ -77,7 +80,17 @@ export function Elements({ name, source, state, type }: ElementsProps): JSX.Elem
   );
 }
 
-function ElementTable({ page, type }: { readonly page: ElementPage; readonly type: Collection['type'] }): JSX.Element {
+/** The time to live of a key or a field. */
+export function timeLeftText(expiresAtMs: number | null, nowMs: number): string {
+  return expiresAtMs === null ? UNKNOWN : expiresAtMs > nowMs ? formatDuration(expiresAtMs - nowMs) : 'expired';
+}
+
+function ElementTable({
+  nowMs,
+  page,
+  type,
+}: Pick<ElementsProps, 'nowMs' | 'type'> & { readonly page: ElementPage }): JSX.Element {
+  const hasExpiries = page.rows.some(({ expiresAtMs }) => expiresAtMs !== null);
   return (
     <table class={`elements-table ${type}`} aria-label="Elements">
       <thead>
@@ -85,10 +98,11 @@ function ElementTable({ page, type }: { readonly page: ElementPage; readonly typ
           {TYPES[type].columns.map((column) => (
             <th key={column}>{column}</th>
           ))}
+          {hasExpiries && <th class="expiry">Expires in</th>}
         </tr>
       </thead>
       <tbody>
-        {page.rows.map(({ label, strings }, at) => (
+        {page.rows.map(({ expiresAtMs, label, strings }, at) => (
           <tr key={at}>
             {label !== null && <td class="bytes">{label}</td>}
             {type === 'stream' ? (
@@ -100,6 +114,7 @@ function ElementTable({ page, type }: { readonly page: ElementPage; readonly typ
                 </td>
               ))
             )}
+            {hasExpiries && <td>{timeLeftText(expiresAtMs, nowMs)}</td>}
           </tr>
         ))}
       </tbody>

@@ -4,13 +4,13 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { KeyspaceView } from '../../../observe/cluster-view.js';
 import { Icon } from '../../components/icon.js';
 import { Badge, Card, Empty, Loading, Notice, PageHeader, Pager, Scroll } from '../../components/parts.js';
-import { formatBytes, formatCount, formatDuration, formatTime, plural, UNKNOWN } from '../../format.js';
+import { formatBytes, formatCount, formatTime, plural, UNKNOWN } from '../../format.js';
 import type { ViewProps } from '../../shell/app.js';
 import { toProblem, type Problem } from '../../shell/http.js';
 import { linkTo, navigate, type Parameters } from '../../shell/location.js';
 import { preview } from './bytes.js';
 import { KeyEditor } from './editor.js';
-import { lengthText, typeName } from './elements.js';
+import { lengthText, timeLeftText, typeName } from './elements.js';
 import { useFollowing, type Following } from './follow.js';
 import { countKeys, listKeys, type Count, type Item, type Page, type Source } from './requests.js';
 import { prefixesWith } from './rights.js';
@@ -352,9 +352,7 @@ function KeyTable({
               )}
               <td class="number optional">{collection === null ? formatBytes(value.length) : UNKNOWN}</td>
               <td class="number optional">{revision}</td>
-              <td class="number">
-                {expiresAtMs === null ? UNKNOWN : expiresAtMs > nowMs ? formatDuration(expiresAtMs - nowMs) : 'expired'}
-              </td>
+              <td class="number">{timeLeftText(expiresAtMs, nowMs)}</td>
             </tr>
           ))}
         </tbody>

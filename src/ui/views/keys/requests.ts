@@ -143,6 +143,7 @@ interface FieldJson extends ValueJson {
 interface ElementJson extends FieldJson {
   readonly member?: string | null;
   readonly member_base64?: string;
+  readonly expires_at_ms?: number;
   readonly index?: number;
   readonly score?: number | string;
   readonly id?: string;
@@ -154,6 +155,8 @@ export interface ElementRow {
   readonly label: string | null;
   /** The member, the value, or fields in alternation with their values. */
   readonly strings: readonly Uint8Array[];
+  /** The expiry of a hash field; null if there is none. */
+  readonly expiresAtMs: number | null;
 }
 
 export interface ElementPage {
@@ -175,7 +178,11 @@ export async function listElements(source: Source, key: string, cursor: string |
   const page = await request<{ elements: readonly ElementJson[]; next_cursor: string | null }>('GET', path);
   const rows = page.elements.map((json) => {
     const label = json.index ?? json.score ?? json.id;
-    return { label: label === undefined ? null : String(label), strings: stringsOf(json) };
+    return {
+      label: label === undefined ? null : String(label),
+      strings: stringsOf(json),
+      expiresAtMs: json.expires_at_ms ?? null,
+    };
   });
   return { rows, nextCursor: page.next_cursor };
 }

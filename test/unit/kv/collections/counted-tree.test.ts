@@ -10,6 +10,7 @@ import { effort, FIRST_SEED } from '../../../fixtures/effort.js';
 class Records implements Collection {
   readonly key = 'key';
   readonly type = 'list';
+  readonly nowMs = 0;
   readonly chargeLocal = UNMETERED.chargeLocal;
   readonly hold = UNMETERED.hold;
   readonly expect = UNMETERED.expect;

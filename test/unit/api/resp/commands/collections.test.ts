@@ -22,6 +22,18 @@ t.test('a leaderless keyspace refuses every command of collections, and names a 
   for (const words of EVERY_CALL) t.match(await client.ask(...words), refusal, words.join(' '));
 });
 
+t.test('below feature level 3 no field gets an expiry', async (t) => {
+  const { expect } = await openRespSession(t, { featureLevel: 2 });
+  const refusal = /^-ERR H[A-Z]+ needs feature level 3, and the cluster is at level 2: /;
+  await expect([
+    ['HSET h f v', ':1\r\n'],
+    ['HEXPIRE h 10 FIELDS 1 f', refusal],
+    ['HSETEX h EX 10 FIELDS 1 f v', refusal],
+    [`EVAL ${CALL} 0 HGETEX h EX 10 FIELDS 1 f`, refusal],
+    ['OBJECT ENCODING h', '$8\r\nlistpack\r\n'],
+  ]);
+});
+
 t.test('below feature level 2 the commands are refused alone, in MULTI and in scripts', async (t) => {
   const { client, expect } = await openRespSession(t, { featureLevel: 1 });
   const refusal = /^-ERR [A-Z]+ needs feature level 2, and the cluster is at level 1: /;

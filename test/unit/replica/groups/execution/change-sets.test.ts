@@ -116,6 +116,8 @@ function drawWords(prng: Prng, nowMs: number): Words {
     ['hset', 'h', member, value],
     ['hset', 'h', member, value],
     ['hdel', 'h', member],
+    ['hsetex', pick(prng, ['h', 'h', 'other']), 'px', String(prng.between(1, 20)), 'fields', '1', member, value],
+    ['hpexpire', 'h', String(prng.between(1, 9)), 'fields', '3', member, 'm0', 'light'],
     ['rpush', 'l', value, member],
     ['lpop', 'l', '2'],
     ['lmove', 'l', 'other', 'left', 'right'],
@@ -159,6 +161,8 @@ t.test('change sets give the states, revisions, changes and events that the writ
         const commands = Array.from({ length: prng.between(1, 8) }, () => drawCommand(prng, timeMs));
         const isPlain = step % 5 === 4;
         if (isPlain) commands.splice(0, 8, set('a'), set('n'), multi(['hset', 'h', 'light', 'v']));
+        const reclaim = isPlain ? leader.member.kv.reclaimCommand() : null;
+        if (reclaim !== null) commands.unshift(reclaim);
         // A run that only reads the time leaves it in the state after a change set, and not after write commands.
         if (step === 0) commands.unshift(multi(['set', 'clock', '1', 'px', '1']));
         const [entry, plainEntry] = [leader, plainLeader].map((each) =>

@@ -46,6 +46,7 @@ class Bench {
       leads: () => this.leads,
       append: (payload) => this.append(payload),
       hasAppliedLog: () => this.hasAppliedLog,
+      isStalled: () => false,
       logsLag: () => this.logsLag,
       lastIndex: () => this.appended,
       peers: () => IDS,

@@ -1,0 +1,350 @@
+/** The commands that set and read the expiry of hash fields. Their replies and errors are those of Valkey 9.1. */
+import type { Hash, HashEntry } from '../kv/collections/hash.js';
+import { HEAP, mapMetered } from '../kv/collections/meter.js';
+import { CommandAborted } from '../kv/containment.js';
+import { FIELD_EXPIRY_LEVEL } from '../kv/feature-level.js';
+import type { KeyEvent } from '../kv/types.js';
+import { integerOf, LLONG_MAX, wordOf } from './arguments.js';
+import { defineCommands, type Arguments, type Definition, type Run } from './definition.js';
+import {
+  areMet,
+  CONDITION,
+  EXPIRY_OPTIONS,
+  EXPIRY_UNITS,
+  parseConditions,
+  toExpiry,
+  type ExpiryUnit,
+} from './expiry.js';
+import { createHash, openHash, storeHash } from './hashes.js';
+import { collect } from './members.js';
+import { invalidExpiry, isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply } from './replies.js';
+import { block, integer, key, multiple, oneOf, optional, stored, string, unixTime, VALUE, word } from './syntax.js';
+import type { Argument } from './syntax.js';
+import type { Transaction } from './transaction.js';
+
+const WRONG_COUNT: ErrorReply = {
+  error: 'ERR numfields should be greater than 0 and match the provided number of fields',
+};
+const EXPIRY_SET: KeyEvent = { type: 'h', name: 'hexpire' };
+
+/** The replies for one field. */
+const FIELD = { absent: -2, persistent: -1, unmet: 0, changed: 1, deleted: 2 } as const;
+
+interface FieldsCall<Options> {
+  readonly options: Options;
+  /** The fields, or for HSETEX the fields alternating with their values. */
+  readonly fields: Arguments;
+}
+
+/**
+ * Parses `[option …] FIELDS count field …` from position `from` on, with `width` arguments for each field. As in Redis 8,
+ * the options may also follow the fields.
+ */
+function parseFields<Options extends object>(
+  args: Arguments,
+  from: number,
+  width: 1 | 2,
+  parseOptions: (words: Arguments) => Options | ErrorReply,
+): FieldsCall<Options> | ErrorReply {
+  let at = from;
+  while (at < args.length - 1 && wordOf(args[at]) !== 'fields') at++;
+  if (at >= args.length - 1) return WRONG_COUNT;
+  const leading = args.slice(from, at);
+  const count = integerOf(args[at + 1]);
+  const end = at + 2 + width * Number(count ?? 0);
+  const isCounted = count !== null && count > 0n && end <= args.length;
+  if (isCounted) {
+    const options = parseOptions([...leading, ...args.slice(end)]);
+    if (!isError(options)) return { options, fields: args.slice(at + 2, end) };
+  }
+  const options = parseOptions(leading);
+  return isError(options) ? options : count === null ? NOT_AN_INTEGER : WRONG_COUNT;
+}
+
+/** Parses `key FIELDS count field …`. */
+function parsePlainFields(args: Arguments): Arguments | ErrorReply {
+  if (wordOf(args[1]) !== 'fields') return SYNTAX_ERROR;
+  const count = integerOf(args[2]);
+  if (count === null) return NOT_AN_INTEGER;
+  return count === BigInt(args.length - 3) ? args.slice(3) : WRONG_COUNT;
+}
+
+interface GivenExpiry {
+  readonly argument: Uint8Array | undefined;
+  readonly unit: ExpiryUnit;
+}
+
+/** Converts an expiry to milliseconds since 1970. Unlike that of SET, it may be 0. */
+function timeOf(tx: Transaction, { argument, unit }: GivenExpiry, command: string): number | ErrorReply {
+  const given = integerOf(argument);
+  if (given === null) return NOT_AN_INTEGER;
+  const atMs = given * unit.milliseconds + (unit.relative ? BigInt(tx.nowMs) : 0n);
+  return given < 0n || atMs > LLONG_MAX ? invalidExpiry(command) : toExpiry(atMs);
+}
+
+interface Options {
+  /** The option of each group that was given, in lower case. */
+  readonly chosen: ReadonlyMap<string, string>;
+  readonly expiry: GivenExpiry | null;
+}
+
+/** The options of HGETEX and HSETEX besides the expiries, each with its group. The options of a group exclude each other. */
+const GET_GROUPS: ReadonlyMap<string, string> = new Map([['persist', 'expiry']]);
+const SET_GROUPS: ReadonlyMap<string, string> = new Map([
+  ['keepttl', 'expiry'],
+  ['nx', 'key'],
+  ['xx', 'key'],
+  ['fnx', 'fields'],
+  ['fxx', 'fields'],
+]);
+
+function parseOptions(words: Arguments, groups: ReadonlyMap<string, string>): Options | ErrorReply {
+  const chosen = new Map<string, string>();
+  let expiry: GivenExpiry | null = null;
+  for (let at = 0; at < words.length; at++) {
+    const option = wordOf(words[at]);
+    const unit = EXPIRY_UNITS.get(option);
+    const group = unit === undefined ? groups.get(option) : 'expiry';
+    if (group === undefined || (chosen.get(group) ?? option) !== option) return SYNTAX_ERROR;
+    chosen.set(group, option);
+    if (unit === undefined) continue;
+    if (++at === words.length) return SYNTAX_ERROR;
+    expiry = { argument: words[at], unit };
+  }
+  return { chosen, expiry };
+}
+
+/** Gives a live field a new expiry, or deletes it if that has passed. Returns the reply for the field. */
+function expireField(tx: Transaction, hash: Hash, { member, value }: HashEntry, atMs: number): number {
+  if (atMs <= tx.nowMs) {
+    hash.delete(member);
+    return FIELD.deleted;
+  }
+  hash.set(member, value, atMs);
+  return FIELD.changed;
+}
+
+function expiryEvent(tx: Transaction, atMs: number): string {
+  return atMs <= tx.nowMs ? 'hexpired' : 'hexpire';
+}
+
+/** Replies with a number for each field: the result of `replyOf` if it exists. */
+function eachField(
+  tx: Transaction,
+  hash: Hash | null,
+  fields: Arguments,
+  replyOf: (entry: HashEntry, hash: Hash) => number,
+): number[] {
+  return mapMetered(fields, tx.budget, HEAP.slot, (field) => {
+    const entry = hash?.find(field) ?? null;
+    return hash === null || entry === null ? FIELD.absent : replyOf(entry, hash);
+  });
+}
+
+function expire(command: string, unit: ExpiryUnit): Run {
+  return (tx, args) => {
+    const call = parseFields(args, 2, 1, parseConditions);
+    if (isError(call)) return call;
+    const atMs = timeOf(tx, { argument: args[1], unit }, command);
+    if (isError(atMs)) return atMs;
+    const hash = openHash(tx, args);
+    const replies = eachField(tx, hash, call.fields, (entry, opened) =>
+      areMet(call.options, entry.expiresAtMs, atMs) ? expireField(tx, opened, entry, atMs) : FIELD.unmet,
+    );
+    if (hash !== null && replies.some((reply) => reply > 0)) storeHash(tx, args, hash, expiryEvent(tx, atMs));
+    return replies;
+  };
+}
+
+function persistField({ expiresAtMs, member, value }: HashEntry, hash: Hash): number {
+  if (expiresAtMs === undefined) return FIELD.persistent;
+  hash.set(member, value);
+  return FIELD.changed;
+}
+
+const hpersist: Run = (tx, args) => {
+  const fields = parsePlainFields(args);
+  if (isError(fields)) return fields;
+  const hash = openHash(tx, args);
+  const replies = eachField(tx, hash, fields, persistField);
+  if (hash !== null && replies.includes(FIELD.changed)) storeHash(tx, args, hash, 'hpersist');
+  return replies;
+};
+
+function timeToLive({ milliseconds, relative }: ExpiryUnit): Run {
+  return (tx, args) => {
+    const fields = parsePlainFields(args);
+    if (isError(fields)) return fields;
+    return eachField(tx, openHash(tx, args), fields, ({ expiresAtMs }) => {
+      if (expiresAtMs === undefined) return FIELD.persistent;
+      // A field that has expired since the last log entry is still visible, so the remaining time can be negative.
+      const timeMs = relative ? Math.max(0, Math.round(expiresAtMs - tx.nowMs)) : expiresAtMs;
+      return milliseconds === 1n ? timeMs : Math.floor((timeMs + 500) / 1000);
+    });
+  };
+}
+
+/**
+ * Replies with the values of fields, and passes each existing one to `change`, which returns whether it has changed the
+ * hash. The hash is stored with `event` if any has.
+ */
+function takeValues(
+  tx: Transaction,
+  args: Arguments,
+  hash: Hash | null,
+  { change, event, fields }: { fields: Arguments; event: string; change: (entry: HashEntry, hash: Hash) => boolean },
+): (Uint8Array | null)[] {
+  let changes = 0;
+  const values = collect(tx, [fields], (field) => {
+    const entry = hash?.find(field) ?? null;
+    if (hash !== null && entry !== null && change(entry, hash)) changes++;
+    return entry?.value ?? null;
+  });
+  // An error reply would keep the records that are staged by now.
+  if (isError(values)) throw new CommandAborted(values.error);
+  if (hash !== null && changes > 0) storeHash(tx, args, hash, event);
+  return values;
+}
+
+const hgetex: Run = (tx, args) => {
+  const call = parseFields(args, 1, 1, (words) => parseOptions(words, GET_GROUPS));
+  if (isError(call)) return call;
+  const { chosen, expiry } = call.options;
+  const hash = openHash(tx, args);
+  const atMs = expiry === null ? null : timeOf(tx, expiry, 'hgetex');
+  if (isError(atMs)) return atMs;
+  return takeValues(tx, args, hash, {
+    fields: call.fields,
+    event: atMs === null ? 'hpersist' : expiryEvent(tx, atMs),
+    change: (entry, opened) =>
+      atMs === null
+        ? chosen.has('expiry') && persistField(entry, opened) === FIELD.changed
+        : expireField(tx, opened, entry, atMs) > 0,
+  });
+};
+
+const hgetdel: Run = (tx, args) => {
+  const fields = parsePlainFields(args);
+  if (isError(fields)) return fields;
+  const change = ({ member }: HashEntry, hash: Hash): boolean => hash.delete(member);
+  return takeValues(tx, args, openHash(tx, args), { fields, event: 'hdel', change });
+};
+
+/** Evaluates NX and XX, which concern the key, and FNX and FXX, which concern all fields. */
+function maySet(hash: Hash | null, { fields, options }: FieldsCall<Options>): boolean {
+  if (options.chosen.get('key') === (hash === null ? 'xx' : 'nx')) return false;
+  const condition = options.chosen.get('fields');
+  if (condition === undefined) return true;
+  return fields.every((field, at) => at % 2 === 1 || (hash?.has(field) === true) === (condition === 'fxx'));
+}
+
+const hsetex: Run = (tx, args) => {
+  const call = parseFields(args, 1, 2, (words) => parseOptions(words, SET_GROUPS));
+  if (isError(call)) return call;
+  const { fields, options } = call;
+  const found = openHash(tx, args);
+  const atMs = options.expiry === null ? undefined : timeOf(tx, options.expiry, 'hsetex');
+  if (isError(atMs)) return atMs;
+  if (!maySet(found, call)) return 0;
+  if (atMs !== undefined && atMs <= tx.nowMs) {
+    const deleted = fields.filter((field, at) => at % 2 === 0 && found?.delete(field) === true);
+    if (found !== null && deleted.length > 0) storeHash(tx, args, found, 'hexpired');
+    return 1;
+  }
+  const hash = found ?? createHash(tx, args);
+  const keepsExpiry = options.chosen.get('expiry') === 'keepttl';
+  for (let at = 0; at < fields.length; at += 2) {
+    const field = fields[at] as Uint8Array;
+    hash.set(field, fields[at + 1] as Uint8Array, keepsExpiry ? hash.expiryOf(field) : atMs);
+  }
+  storeHash(tx, args, hash, 'hset');
+  if (atMs !== undefined) tx.notify(EXPIRY_SET, hash.collection.key);
+  return 1;
+};
+
+function fieldsOf(each: Argument): Argument {
+  return block('fields', [integer('numfields'), multiple(each)], 'FIELDS');
+}
+
+const FIELDS = fieldsOf(string('field'));
+const SINCE_7_4 = { level: FIELD_EXPIRY_LEVEL, since: '7.4.0' } as const;
+const SINCE_8_0 = { level: FIELD_EXPIRY_LEVEL, since: '8.0.0' } as const;
+
+/** The four units, each with the command that sets an expiry in it, the one that reads it, and its argument. */
+const UNITS: readonly (readonly [unit: ExpiryUnit, set: string, read: string, argument: Argument])[] = [
+  [{ milliseconds: 1000n, relative: true }, 'hexpire', 'httl', integer('seconds')],
+  [{ milliseconds: 1n, relative: true }, 'hpexpire', 'hpttl', integer('milliseconds')],
+  [{ milliseconds: 1000n, relative: false }, 'hexpireat', 'hexpiretime', unixTime('unix-time-seconds')],
+  [{ milliseconds: 1n, relative: false }, 'hpexpireat', 'hpexpiretime', unixTime('unix-time-milliseconds')],
+];
+
+const UNIT_DEFINITIONS = UNITS.flatMap(([unit, set, read, argument]): Definition[] => {
+  const quantity = unit.relative ? 'time to live' : 'expiry';
+  const form = `${unit.relative ? '' : 'as a Unix time '}in ${unit.milliseconds === 1n ? 'milliseconds' : 'seconds'}`;
+  return [
+    {
+      ...SINCE_7_4,
+      name: set,
+      summary: `Set the ${quantity} of hash fields ${form}`,
+      flags: ['write', 'fast'],
+      arguments: [key('RW update'), argument, CONDITION, FIELDS],
+      work: 'value',
+      run: expire(set, unit),
+    },
+    {
+      ...SINCE_7_4,
+      name: read,
+      summary: `Return the ${quantity} of hash fields ${form}`,
+      flags: ['readonly', 'fast'],
+      arguments: [key('RO access'), FIELDS],
+      run: timeToLive(unit),
+    },
+  ];
+});
+
+export const HASH_EXPIRY_COMMANDS = defineCommands('hash', [
+  ...UNIT_DEFINITIONS,
+  {
+    ...SINCE_7_4,
+    name: 'hpersist',
+    summary: 'Remove the expiry of hash fields',
+    flags: ['write', 'fast'],
+    arguments: [key('RW update'), FIELDS],
+    work: 'value',
+    run: hpersist,
+  },
+  {
+    ...SINCE_8_0,
+    name: 'hgetex',
+    summary: 'Return fields of a hash, and set or remove their expiry',
+    flags: ['write', 'fast'],
+    arguments: [key('RW access update'), optional(oneOf('expiration', [...EXPIRY_OPTIONS, word('PERSIST')])), FIELDS],
+    work: 'value',
+    run: hgetex,
+  },
+  {
+    ...SINCE_8_0,
+    name: 'hgetdel',
+    removes: 'only',
+    summary: 'Return fields of a hash, and delete them',
+    flags: ['write', 'fast'],
+    arguments: [key('RW access delete'), FIELDS],
+    work: 'value',
+    run: hgetdel,
+  },
+  {
+    ...SINCE_8_0,
+    name: 'hsetex',
+    summary: 'Set fields of a hash with their expiry',
+    flags: ['write', 'denyoom', 'fast'],
+    arguments: [
+      key('RW update'),
+      optional(oneOf('key-condition', [word('NX'), word('XX')])),
+      optional(oneOf('fields-condition', [word('FNX'), word('FXX')])),
+      optional(oneOf('expiration', [...EXPIRY_OPTIONS, word('KEEPTTL')])),
+      fieldsOf(block('field_value', [stored('field'), VALUE])),
+    ],
+    isLight: true,
+    run: hsetex,
+  },
+]);
