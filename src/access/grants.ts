@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { isKeyspaceOrLike } from '../base/databases.js';
 
 /** The roles in ascending order; each includes the rights of those before it. */
 export const ROLES = ['read', 'write', 'admin'] as const;
@@ -23,8 +24,13 @@ export interface KeyRights {
   readonly writePrefixes: readonly string[];
 }
 
+/** The grants that apply to a keyspace. Those for the default keyspace also cover the undeclared databases. */
+export function grantsIn(grants: readonly Grant[], keyspace: string): readonly Grant[] {
+  return grants.filter((grant) => isKeyspaceOrLike(keyspace, grant.keyspace ?? keyspace));
+}
+
 export function rightsIn(grants: readonly Grant[], keyspace: string): KeyRights {
-  const here = grants.filter((grant) => grant.keyspace === undefined || grant.keyspace === keyspace);
+  const here = grantsIn(grants, keyspace);
   const writing = here.filter(({ role }) => role !== 'read');
   return {
     reads: here.some(({ prefix }) => prefix === undefined),

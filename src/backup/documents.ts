@@ -35,6 +35,8 @@ export interface BackupHead {
   readonly protected?: boolean;
   /** All users and tokens, even in an incremental backup; absent if they were excluded. */
   readonly access?: SavedAccess;
+  /** The values of CONFIG SET; absent if there were none. */
+  readonly redis?: ClusterSettings['redis'];
 }
 
 /** Header of a part: one replica's point-in-time copy of one partition. */

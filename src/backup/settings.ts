@@ -6,6 +6,8 @@ export type KeyspaceOptions = Readonly<Record<string, string | number | boolean>
 
 export interface SavedKeyspace {
   readonly options: KeyspaceOptions;
+  /** The Redis database number; absent up to release 0.3. */
+  readonly database?: number;
   /** Identifies the cluster and this creation of the keyspace; absent if the replica does not know it. */
   readonly lineage?: string;
 }
@@ -20,13 +22,15 @@ export interface SavedAccess extends SavedUsers {
 /** Users, tokens and keyspace options: the answer of GET /admin/backup/settings. */
 export interface ClusterSettings {
   readonly keyspaces: Readonly<Record<string, SavedKeyspace>>;
+  /** The values of CONFIG SET; absent if there are none. */
+  readonly redis?: Readonly<Record<string, string>>;
   /** True if the cluster requires authentication. */
   readonly protected: boolean;
   readonly access: SavedAccess;
 }
 
-/** The options from which `keyspaceFrom` makes this configuration again. */
-export function optionsOf({ name: _name, placement, ...config }: KeyspaceConfig): KeyspaceOptions {
+/** The options from which `keyspaceFrom` makes this configuration again, apart from its database number. */
+export function optionsOf({ database: _database, name: _name, placement, ...config }: KeyspaceConfig): KeyspaceOptions {
   const options = {
     ...config,
     ...(placement !== undefined && {

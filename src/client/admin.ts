@@ -1,6 +1,7 @@
 import { json } from 'node:stream/consumers';
 import type { SavedUsers } from '../backup/access.js';
 import type { ClusterSettings } from '../backup/settings.js';
+import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import type { Body } from './answers.js';
 import { percentEncode, toBytes } from './bytes.js';
 import type { MemberChangeOptions, MembersChanged, MembersView, NewMember } from './members.js';
@@ -90,6 +91,28 @@ export class AdminClient {
     checkOptions('keyspaces', options, CALL);
     const { keyspaces } = await this.#ask('/admin/keyspaces', options);
     return keyspaces as readonly KeyspaceView[];
+  }
+
+  /**
+   * Returns the keyspace of a Redis database number. An unwritten database from 1 to 15 is created, as by its first
+   * write. Rejects with `unknown_keyspace` for another number that no keyspace has.
+   */
+  async database(database: number, options: CallOptions = {}): Promise<KeyspaceView> {
+    checkOptions('database', options, CALL);
+    // Older replicas number the keyspaces of the topology by position.
+    const known = (await this.keyspaces(options)).find(
+      (view, at) => (view.database ?? (view.created ? null : at)) === database,
+    );
+    if (known !== undefined) return known;
+    // The request is idempotent, so it is retried on any replica like a read.
+    const request = { kind: 'read', method: 'POST', path: '/admin/databases', body: { database } } as const;
+    try {
+      return (await this.requests.call(request, { timeoutMs: CREATE_MS, ...options })) as unknown as KeyspaceView;
+    } catch (error) {
+      if (!isKvorumError(error) || error.code !== 'route_not_found') throw error;
+      const detail = `Database ${database} is not in the topology, and the replica runs an older version: upgrade all replicas`;
+      throw new KvorumError('unsupported_operation', detail);
+    }
   }
 
   /** Creates a keyspace on every replica. `settings`: as under `keyspaces.<name>` in a topology file. */

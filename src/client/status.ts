@@ -117,9 +117,11 @@ export interface CertificateView {
 /** A keyspace in GET /admin/keyspaces. */
 export interface KeyspaceView {
   readonly keyspace: string;
+  /** The Redis database number. Older replicas omit the field. */
+  readonly database?: number;
   readonly engine: string;
   readonly partitions: number;
-  /** Whether the keyspace was created at run time rather than listed in the topology. */
+  /** Whether an operator has created the keyspace; false for those of the topology, and for undeclared databases. */
   readonly created: boolean;
   /** Whether this keyspace serves requests that name none. */
   readonly default: boolean;

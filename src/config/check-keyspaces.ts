@@ -27,10 +27,27 @@ export function checkKeyspaces(context: CheckContext): void {
     else if (engine === 'semisync') checkSemisync(context, name);
     else if (engine !== null) checkLeaderless(context, name, engine);
   }
+  checkDatabases(context, all);
   if (all.length < 2 || all.includes('default')) return;
   const { at, excerpt } = context.source.locate(['keyspaces'], 'key');
   const message = `none of the ${all.length} keyspaces is named "default": /kv and Redis database 0 need one; rename one of ${all.join(', ')}`;
   context.reporter.report('error', at, message, excerpt);
+}
+
+/** Requires that stated database numbers differ, and that 0 belongs to the default keyspace. */
+function checkDatabases(context: CheckContext, all: readonly string[]): void {
+  const defaultKeyspace = all.includes('default') ? 'default' : all[0];
+  const owners = new Map<unknown, string | undefined>([[0, defaultKeyspace]]);
+  for (const name of all) {
+    const given = givenOf(context, name, 'database');
+    if (given === null) continue;
+    const owner = owners.get(given.value) ?? name;
+    const read = `${given.path} is ${show(given.value)}`;
+    if (owner !== name) report(context, 'error', given, `${read}, which is the number of keyspace ${owner}`);
+    else if (name === defaultKeyspace && given.value !== 0)
+      report(context, 'error', given, `${read}, but the default keyspace is database 0: leave it out`);
+    owners.set(given.value, owner);
+  }
 }
 
 /** Requires a power of two, so that partitions can be halved and hash slots divide evenly. */

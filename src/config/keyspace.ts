@@ -1,3 +1,4 @@
+import { DATABASE_MAX } from '../base/databases.js';
 import { KvorumError } from '../base/errors/error.js';
 import { formatAddress } from './address.js';
 import { isConfigError } from './errors.js';
@@ -12,7 +13,7 @@ import type { KeyspaceConfig, Topology } from './topology.js';
 export function keyspaceFrom(
   { cluster, raft, replicas }: Topology,
   name: string,
-  options: Readonly<Record<string, Json>>,
+  { database, ...options }: Readonly<Record<string, Json>>,
 ): KeyspaceConfig {
   const text = JSON.stringify({
     cluster,
@@ -31,11 +32,18 @@ export function keyspaceFrom(
   });
   try {
     const [config] = loadTopology({ text }).topology.keyspaces;
-    if (config !== undefined) return config;
+    if (config !== undefined) return database === undefined ? config : { ...config, database: checked(name, database) };
   } catch (error) {
     if (!isConfigError(error)) throw error;
     const wrong = error.diagnostics.filter(({ severity }) => severity === 'error').map(({ message }) => message);
     throw new KvorumError('bad_request', wrong.join('; '));
   }
   throw new KvorumError('bad_request', 'No options were given');
+}
+
+/** Checks a database number apart from the other options, since the only keyspace of a topology must be database 0. */
+function checked(name: string, database: Json): number {
+  if (typeof database === 'number' && Number.isInteger(database) && database > 0 && database <= DATABASE_MAX)
+    return database;
+  throw new KvorumError('bad_request', `keyspaces.${name}.database must be a whole number from 1 to ${DATABASE_MAX}`);
 }

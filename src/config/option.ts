@@ -17,6 +17,7 @@ export type OptionScope =
   | 'auth'
   | 'network'
   | 'api'
+  | 'redis'
   | 'repair'
   | 'supervisor'
   | 'log';

@@ -1,4 +1,6 @@
+import { DATABASE_MAX } from '../base/databases.js';
 import type { OptionScope, OptionSpec } from './option.js';
+import { REDIS_OPTIONS } from './redis-options.js';
 import { SERVER_OPTIONS } from './server-options.js';
 import { TLS_OPTIONS } from './tls-options.js';
 import { CONFLICTS, ENGINES_AVAILABLE, PROMOTIONS, READS, WRITE_LEVELS } from './topology.js';
@@ -156,6 +158,19 @@ export const OPTIONS: readonly OptionSpec[] = [
       'accepts writes, even when isolated; among concurrent writes to a key the last wins (by Lamport clock, ' +
       'then by replica) and the others are discarded. `causal`: like `lww`, but no replica shows a write before ' +
       'everything its author had seen.',
+  },
+  {
+    path: 'keyspaces.*.database',
+    scope: 'keyspace',
+    type: 'integer',
+    min: 0,
+    max: DATABASE_MAX,
+    defaultDoc:
+      '`0` for the default keyspace; its position among the others at the first start; the next free number from 16 ' +
+      'if it is added later, and from 64 if it is created at run time',
+    doc:
+      'The Redis database number. A keyspace keeps its first number, and a number its first keyspace, whatever the ' +
+      'file says later. `kvorum start` shows the numbers.',
   },
   {
     path: 'keyspaces.*.reads',
@@ -326,6 +341,7 @@ export const OPTIONS: readonly OptionSpec[] = [
   },
   ...TLS_OPTIONS,
   ...SERVER_OPTIONS,
+  ...REDIS_OPTIONS,
 ];
 
 /** Title and introduction of each section of docs/configuration.md, in page order. */
@@ -364,6 +380,12 @@ export const SCOPES: Readonly<Record<OptionScope, { readonly title: string; read
       'first one with these options. A cluster without users allows everything to everyone.',
   },
   api: { title: 'Client interfaces', doc: 'HTTP and the Redis protocol.' },
+  redis: {
+    title: 'Redis settings',
+    doc:
+      'The settings of redis.conf that have an effect here. `CONFIG SET` overrides an option until the topology gives ' +
+      'it another value (docs/redis.md). Give every replica the same values.',
+  },
   repair: {
     title: 'Repair',
     doc: 'What the cluster does by itself about lost disks, damaged files and dead replicas.',

@@ -45,6 +45,7 @@ export function buildTopology(values: ResolvedValues, file: string | null, dataD
     network: section(values, 'network'),
     auth: section(values, 'auth'),
     api: section(values, 'api'),
+    redis: section(values, 'redis'),
     repair: section(values, 'repair'),
     supervisor: section(values, 'supervisor'),
     log: section(values, 'log'),
@@ -69,8 +70,10 @@ function buildReplica(values: ResolvedValues, name: string): ReplicaConfig {
 function buildKeyspace(values: ResolvedValues, name: string): KeyspaceConfig {
   const given = (option: string): Json => valueOf(values, `keyspaces.${name}.${option}`);
   const hashSeed = given('hashSeed') as number | null;
+  const database = given('database') as number | null;
   const base = {
     name,
+    ...(database !== null && { database }),
     partitions: given('partitions') as number,
     ...(hashSeed !== null && { hashSeed }),
     ...placementOf(given),
@@ -152,6 +155,7 @@ type Section =
   | 'auth'
   | 'network'
   | 'api'
+  | 'redis'
   | 'repair'
   | 'supervisor'
   | 'log';

@@ -36,6 +36,7 @@ export interface Topology {
   readonly network: NetworkConfig;
   readonly auth: AuthConfig;
   readonly api: ApiConfig;
+  readonly redis: RedisConfig;
   readonly repair: RepairConfig;
   readonly supervisor: SupervisorConfig;
   readonly log: LogConfig;
@@ -119,6 +120,8 @@ export const CONFLICTS = ['lww', 'siblings'] as const;
 
 interface KeyspaceBase {
   readonly name: string;
+  /** The Redis database number that the keyspace states; absent if the cluster chooses it. */
+  readonly database?: number;
   /** The initial number of partitions, each replicated by its own group. Fixed once the keyspace has data. */
   readonly partitions: number;
   /** Seed of the XXH64 that gives the partition of a key; absent: the hash slots of Redis Cluster do. */
@@ -270,6 +273,20 @@ export interface ApiConfig {
   readonly redirect: boolean;
   /** Whether each replica answers Redis clients as a Redis Cluster node. */
   readonly redisCluster: boolean;
+}
+
+/** The initial values of Redis settings (redis-options.ts); null where the topology gives none. */
+export interface RedisConfig {
+  readonly notifyKeyspaceEvents: string | null;
+  readonly maxmemoryBytes: number | null;
+  readonly slowlogLogSlowerThanMicros: number | null;
+  readonly slowlogMaxLen: number | null;
+  readonly latencyMonitorThresholdMs: number | null;
+  readonly hashMaxListpackEntries: number | null;
+  readonly hashMaxListpackValue: number | null;
+  readonly setMaxIntsetEntries: number | null;
+  readonly zsetMaxListpackEntries: number | null;
+  readonly zsetMaxListpackValue: number | null;
 }
 
 export interface RepairConfig {

@@ -32,6 +32,12 @@ export interface GroupRole {
   readonly leader: string | null;
 }
 
+export interface DatabaseSummary {
+  readonly database: number;
+  readonly keyspace: string;
+  readonly engine: string;
+}
+
 export type HostToReplica =
   /** Liveness probe, answered with `pong`. */
   | { readonly type: 'ping' }
@@ -48,6 +54,8 @@ export type ReplicaToHost =
   | { readonly type: 'pong' }
   /** The replica is listening; its groups may not have leaders yet. */
   | { readonly type: 'ready'; readonly endpoints: ReplicaEndpoints; readonly recovered: RecoverySummary | null }
+  /** The Redis databases, as far as the replica knows them when it starts and when it begins to serve. */
+  | { readonly type: 'databases'; readonly databases: readonly DatabaseSummary[] }
   /** The roles that changed since the last message. */
   | { readonly type: 'roles'; readonly roles: readonly GroupRole[] }
   /**

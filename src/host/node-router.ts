@@ -4,6 +4,7 @@ import { Quota } from '../access/quota.js';
 import type { User } from '../access/users.js';
 import { parseGroupId, type GroupId, type ReplicaId } from '../base/brand.js';
 import { assertDefined } from '../base/assert.js';
+import { databaseName, DATABASES } from '../base/databases.js';
 import type { KvorumError } from '../base/errors/error.js';
 import { httpUrl } from '../config/address.js';
 import type { HostPort, KeyspaceConfig, Topology } from '../config/topology.js';
@@ -19,6 +20,7 @@ import type { SessionTokens } from '../replica/session-tokens.js';
 import type { Storage } from '../storage/storage.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { PeerLinkStatus, Transport } from '../transport/transport.js';
+import type { DatabaseSummary } from './messages.js';
 import { groupChecks, repairChecks } from './readiness.js';
 import { ReplicaAccess } from './replica-access.js';
 
@@ -174,6 +176,21 @@ export class NodeRouter implements Router {
 
   get databases(): readonly (Keyspace | undefined)[] {
     return this.#keyspaces.table.databases;
+  }
+
+  database(number: number): Keyspace | KvorumError | undefined {
+    return this.#keyspaces.table.database(number);
+  }
+
+  /** The Redis databases in the order of their numbers, for the banner. */
+  describeDatabases(): readonly DatabaseSummary[] {
+    const { table } = this.#keyspaces;
+    return Array.from({ length: Math.max(DATABASES, table.databases.length) }).flatMap((_, database) => {
+      const keyspace = table.databases[database];
+      if (keyspace === undefined && (database >= DATABASES || table.refusalOf(database) !== null)) return [];
+      const { engine, name } = keyspace ?? this.defaultKeyspace;
+      return { database, keyspace: keyspace === undefined ? databaseName(name, database) : name, engine };
+    });
   }
 
   get replicas(): readonly ReplicaInfo[] {

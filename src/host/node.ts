@@ -24,6 +24,7 @@ import { PubSub } from '../replica/streams/pubsub/pubsub.js';
 import { PubSubTransport } from '../replica/streams/pubsub/transport.js';
 import { leaderWaitMsOf } from '../replica/groups/common/parked.js';
 import { Replica } from '../replica/loop/replica.js';
+import { redisSettingsOf } from '../config/redis-options.js';
 import { SYSTEM_GROUP } from '../replica/control/system/records.js';
 import { openRepairing, RestartToRepair } from '../replica/control/repair/directory.js';
 import type { StorageOptions } from '../storage/disk-storage.js';
@@ -315,7 +316,8 @@ async function startResp(
   const tls = router.certificates?.redis ?? null;
   const { connectionsMax, redirect: redirects, redisCluster: isCluster } = topology.api;
   const api = { connectionsMax, redirects, isCluster, leaderWaitMs: leaderWaitMsOf(topology.timing) };
-  return createRespServer(router, { host, port, logger, tls, ...shared, ...api });
+  const settings = redisSettingsOf(topology.redis);
+  return createRespServer(router, { host, port, logger, tls, settings, ...shared, ...api });
 }
 
 interface Parts {

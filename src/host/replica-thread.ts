@@ -80,7 +80,10 @@ class ReplicaThread {
     this.#obey(node);
     if (this.#ending !== null) return;
     this.#send({ type: 'ready', endpoints: node.endpoints, recovered: node.recovered });
-    reportWaiting(node, (reason) => this.#send({ type: 'waiting', reason }));
+    reportWaiting(node, (reason) => {
+      this.#send({ type: 'databases', databases: node.router.describeDatabases() });
+      this.#send({ type: 'waiting', reason });
+    });
     prepareScripts(systemScheduler, this.#logger);
   }
 

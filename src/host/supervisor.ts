@@ -7,7 +7,14 @@ import type { Scheduler } from '../base/scheduler.js';
 import type { Topology } from '../config/topology.js';
 import { isMachineCode } from '../storage/machine-failure.js';
 import { heapAdvice, oldSpaceBytes, threadLimits, type HeapSizes } from './heap.js';
-import type { GroupRole, HostToReplica, ReplicaEndpoints, ReplicaStart, ReplicaToHost } from './messages.js';
+import type {
+  DatabaseSummary,
+  GroupRole,
+  HostToReplica,
+  ReplicaEndpoints,
+  ReplicaStart,
+  ReplicaToHost,
+} from './messages.js';
 import { ThreadWatch } from './thread-watch.js';
 
 const MIB = 1024 * 1024;
@@ -51,6 +58,7 @@ export class SupervisedReplica {
   readonly roles = new Map<string, GroupRole>();
   restarts = 0;
   endpoints: ReplicaEndpoints | null = null;
+  databases: readonly DatabaseSummary[] = [];
   error: KvorumError | null = null;
   /** The reason why the replica does not serve yet; null if it serves or has not reported. */
   waitingFor: string | null = null;
@@ -141,6 +149,9 @@ export class SupervisedReplica {
       case 'roles':
         for (const role of message.roles) this.roles.set(role.group, role);
         this.#options.events.onChanged(this);
+        return;
+      case 'databases':
+        this.databases = message.databases;
         return;
       case 'waiting':
         this.waitingFor = message.reason;

@@ -180,6 +180,8 @@ export interface Keyspace {
   readonly name: string;
   /** The keyspace's name in session tokens, which includes the layout after a split; defaults to `name`. */
   readonly scope?: string | undefined;
+  /** Set while the keyspace is an undeclared database that, as far as known here, has never been written. */
+  readonly unwritten?: Unwritten | undefined;
   /** The keyspace's history and layout; absent for a single partition and for the system group. */
   readonly lineage?: KeyspaceLineage | undefined;
   readonly engine: EngineName;
@@ -227,6 +229,12 @@ export interface Keyspace {
   readonly admin: GroupAdmin | null;
   /** The current leader as far as known here; always null in a leaderless keyspace. */
   leader(): { readonly id: ReplicaId; readonly http: string | null; readonly isSelf: boolean } | null;
+}
+
+export interface Unwritten {
+  readonly database: number;
+  /** The default keyspace, whose replication the database will have, and shows meanwhile. */
+  readonly like: Keyspace;
 }
 
 /** The partitions of a keyspace whose keys are spread over several groups. */

@@ -1,6 +1,7 @@
 import type { AccessControl } from '../access/access-control.js';
 import type { Quota } from '../access/quota.js';
 import type { ReplicaId } from '../base/brand.js';
+import type { KvorumError } from '../base/errors/error.js';
 import type { KeyspaceConfig } from '../config/topology.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { PeerLinkStatus } from '../transport/transport.js';
@@ -82,6 +83,11 @@ export interface Router {
   configOf(name: string): KeyspaceConfig | undefined;
   /** The keyspaces by Redis database number, with gaps. If absent, the default keyspace is 0 and the others follow. */
   readonly databases?: readonly (Keyspace | undefined)[];
+  /**
+   * The keyspace of a Redis database number, which may be an unwritten database. Returns the reason if a number below
+   * DATABASES has none, and undefined for higher numbers. If absent, only `databases` exist.
+   */
+  database?(number: number): Keyspace | KvorumError | undefined;
   /** Cluster management; absent without a system group, when only the topology's keyspaces exist. */
   readonly system?: SystemControl;
   /** The keyspace that `/kv/…` and Redis database 0 use. */

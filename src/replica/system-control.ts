@@ -1,6 +1,6 @@
 import type { Grant } from '../access/grants.js';
 import type { KnownUsers, Token, User } from '../access/users.js';
-import type { ReplicaId } from '../base/brand.js';
+import type { ReplicaId, Revision } from '../base/brand.js';
 import type { Capability } from '../base/releases.js';
 import type { Move, Violation } from '../cluster/planner/types.js';
 import type { Json } from '../config/option.js';
@@ -37,8 +37,10 @@ export interface SystemControl {
   readonly group: Keyspace;
   /** Members that are down, or lack the capability. */
   lacking(capability: Capability): readonly ReplicaId[];
-  /** Whether the keyspace was created at run time. */
+  /** Whether an operator has created the keyspace at run time. */
   isCreated(name: string): boolean;
+  readonly databases: DatabaseControl;
+  readonly settings: SettingControl;
   readonly placement: PlacementControl;
   readonly users: UserControl;
   readonly scripts: ScriptControl;
@@ -64,6 +66,44 @@ export interface ScriptControl {
   load(script: Script): Promise<void> | null;
   /** Deletes all scripts; resolves when no connected replica knows any. Rejects if the system group has no quorum. */
   flush(): Promise<void>;
+}
+
+/** The Redis databases that nobody has declared, and the numbers of all keyspaces. */
+export interface DatabaseControl {
+  /** Resolves when the topology's keyspaces have their final numbers, or there is no quorum. Null: no need to wait. */
+  settle(): Promise<void> | null;
+  /** Resolves when this replica has the database's keyspace, if its creation was acknowledged anywhere. */
+  confirm(database: number): Promise<void>;
+  /**
+   * Creates the keyspace of an unwritten database; resolves when this replica serves it. Rejects with no_leader, or
+   * unsupported_operation during a rolling upgrade.
+   */
+  create(database: number): Promise<void>;
+}
+
+/** The values of CONFIG SET, for the whole cluster. */
+export interface SettingControl {
+  /** Whether values are stored, which begins when all replicas are upgraded. */
+  readonly isEnabled: boolean;
+  /** The values that this replica has applied, by the name of their setting. */
+  readonly stored: ReadonlyMap<string, StoredSetting>;
+  /** Calls `listener` when `stored` has changed; returns a function that unsubscribes. */
+  listen(listener: () => void): () => void;
+  /** Stores all changes, or none if an `ifRevision` is outdated. Resolves when every connected replica has them. */
+  store(changes: readonly SettingChange[]): Promise<boolean>;
+}
+
+export interface StoredSetting {
+  readonly value: string;
+  /** The value that the topology gave when this one was set; null if it gave none. */
+  readonly overrides: string | null;
+  readonly revision: Revision;
+}
+
+export interface SettingChange extends Omit<StoredSetting, 'revision'> {
+  readonly name: string;
+  /** The revision that the stored value must have; null if there must be none. */
+  readonly ifRevision?: Revision | null;
 }
 
 export interface SplitProgress {

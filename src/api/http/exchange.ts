@@ -9,6 +9,7 @@ import { withoutTokens } from '../../access/secrets.js';
 import { KvorumError, isKvorumError, toKvorumError } from '../../base/errors/error.js';
 import type { Acknowledged, Keyspace, Router } from '../../replica/router.js';
 import { SessionScope } from '../../replica/routing/session/scope.js';
+import { keyspaceOrDatabase } from '../databases.js';
 import { CHUNKED_ACTIONS, type AuditedAction } from './middleware/audit.js';
 import { holderOf, UNCOUNTED_BYTES, type StreamBudgets } from './middleware/buffer-budget.js';
 import { percentDecode } from './format/bytes.js';
@@ -115,7 +116,7 @@ export class Exchange {
   /** Returns the keyspace in the path, or the default one. Throws unknown_keyspace. */
   keyspace(): Keyspace {
     const name = this.parameter('keyspace');
-    return name === undefined ? this.router.defaultKeyspace : known(this.router.keyspace(name), name);
+    return name === undefined ? this.router.defaultKeyspace : known(keyspaceOrDatabase(this.router, name), name);
   }
 
   /** Looks up a keyspace by name, or one partition by `<keyspace>/<partition>`. */

@@ -5,6 +5,7 @@
 // refused request has no effect.
 
 import type { Keyspace } from '../../replica/router.js';
+import { prepareUnwritten } from '../databases.js';
 import { refusedWithoutOrder } from '../leaderless.js';
 import { checkNeed, checkUse, type Need, type Used } from './middleware/authorize.js';
 import { detailsOf } from './middleware/audit.js';
@@ -86,6 +87,8 @@ interface Declaration<F> extends Shared {
    * Makes leaderless keyspaces refuse the route. The text begins the error message, and says why a leader is needed.
    */
   readonly needsOrder?: string;
+  /** Makes the route create an unwritten database although it only reads. */
+  readonly needsGroups?: true;
   /** The write honours If-Match and If-None-Match; other writes refuse them. */
   readonly conditional?: true;
   /** Turns off the check for misspelt parameters and members. */
@@ -170,9 +173,32 @@ export function route<const F extends Fields = Fields>(
         };
         exchange.checkRights();
       }
-      handle(exchange, values as ValuesOf<F>, keyspace);
+      const run = (): void => handle(exchange, values as ValuesOf<F>, keyspace);
+      if (keyspace.unwritten === undefined || perKeyspace !== true) return run();
+      const kinds = [declared.uses?.(values as ValuesOf<F>) ?? {}].flat().map(({ kind }: Used) => kind ?? needs);
+      runUnwritten(exchange, keyspace, kinds.includes('write') || declared.needsGroups === true, run);
     },
   };
+}
+
+/** The socket timeout of a request that waits for the system group, and for the first leaders of a database. */
+const UNWRITTEN_MS = 25_000;
+
+/** Runs a request to an unwritten database once that is created, or known to be still empty. */
+function runUnwritten(exchange: Exchange, keyspace: Keyspace, creates: boolean, run: () => void): void {
+  const asked = exchange.query.get('consistency') ?? keyspace.defaultConsistency;
+  // A session may have written through another replica.
+  const preparing = prepareUnwritten(
+    exchange.router,
+    keyspace,
+    creates,
+    exchange.sessionHeader === null ? asked : 'all',
+  );
+  exchange.extendTimeout(UNWRITTEN_MS);
+  exchange.later(preparing ?? Promise.resolve(), () => {
+    exchange.checkRights();
+    run();
+  });
 }
 
 function requestSchema(fields: readonly Described[], bodyIs: 'optional' | 'value' | undefined): Partial<RouteSchema> {

@@ -1,4 +1,4 @@
-import type { Grant, Role } from '../../access/grants.js';
+import { grantsIn, type Grant, type Role } from '../../access/grants.js';
 import type { User } from '../../access/users.js';
 
 /**
@@ -159,7 +159,7 @@ const COMMANDS: Readonly<Record<Role, string>> = {
 
 /** A user's rights in one keyspace as Redis selectors. A command is allowed if any selector allows it. */
 export function selectorsOf({ grants }: Pick<User, 'grants'>, keyspace: string): readonly [Selector, ...Selector[]] {
-  const here = grants.filter((grant) => grant.keyspace === undefined || grant.keyspace === keyspace);
+  const here = grantsIn(grants, keyspace);
   const found = (['admin', 'write', 'read'] as const).flatMap((role) => {
     const own = here.filter((grant) => grant.role === role);
     if (own.length === 0) return [];

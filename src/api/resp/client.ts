@@ -2,6 +2,8 @@ import type { AccessControl } from '../../access/access-control.js';
 import type { Principal } from '../../access/principal.js';
 import type { Quota } from '../../access/quota.js';
 import type { Clock } from '../../base/clock.js';
+import { parseDatabaseName } from '../../base/databases.js';
+import type { KvorumError } from '../../base/errors/error.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { Semaphore } from '../../base/semaphore.js';
 import type { Shares } from '../../base/shares.js';
@@ -11,10 +13,12 @@ import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import type { FailedLogin } from '../logins.js';
 import type { ArgumentHeap } from './argument-heap.js';
 import type { CommandTimes } from './command-times.js';
+import type { DatabaseGate } from './database-gate.js';
 import type { Denials } from './denials.js';
 import type { ExpiringKeys } from './expiring-keys.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
 import type { AccessTimes } from './access-times.js';
+import type { LastingSettings } from './lasting-settings.js';
 import type { RespLimits } from './limits.js';
 import type { MemoryCap } from './memory.js';
 import type { Monitors } from './monitors.js';
@@ -60,6 +64,7 @@ export interface ServerView {
   readonly pubsub: PubSub;
   readonly blockedCalls: BlockedCalls;
   readonly settings: Settings;
+  readonly lastingSettings: LastingSettings;
   readonly memoryCap: MemoryCap;
   readonly accessTimes: AccessTimes;
   readonly times: CommandTimes;
@@ -83,8 +88,10 @@ export interface ServerView {
   /** The replica answers as a node of Redis Cluster, for the keys of its shard (option api.redisCluster). */
   readonly isCluster: boolean;
   readonly stats: ServerStats;
-  /** Keyspaces by database number: the default one is 0, the others follow in topology order; there are gaps. */
+  /** Keyspaces by database number, with gaps. Unwritten databases are not among them. */
   readonly databases: readonly (Keyspace | undefined)[];
+  /** As `Router.database`. */
+  database(number: number): Keyspace | KvorumError | undefined;
   readonly scans: ScanCursors;
   readonly expiring: ExpiringKeys;
   readonly access: AccessControl;
@@ -148,6 +155,9 @@ export interface Client extends PushTarget {
   libName: string;
   libVersion: string;
   database: number;
+  /** The keyspace of `database` at the time of SELECT. */
+  readonly keyspace: Keyspace;
+  readonly gate: DatabaseGate;
   noEvict: boolean;
   /** The connection has sent MONITOR. */
   monitoring: boolean;
@@ -167,6 +177,8 @@ export interface Client extends PushTarget {
   readonly closed: boolean;
   /** Holds back all replies until the other replicas know the connection's subscriptions. */
   announceSubscriptions(): void;
+  /** Holds back all replies and later commands until `work` has resolved; it must not reject. */
+  holdReplies(work: Promise<void>): void;
   /** The connection reads no more commands, and closes after sending its pending replies. */
   closing: boolean;
   /** The connection closes immediately, without a reply. */
@@ -189,13 +201,15 @@ export function shareName({ address, principal }: Client): string {
   return principal.user === null ? `address ${hostIn(address)}` : `user ${principal.user}`;
 }
 
-/** The keyspace that the connection has selected. */
-export function keyspaceOf(client: Client): Keyspace {
-  return client.server.databases[client.database] ?? client.server.router.defaultKeyspace;
+/** The keyspace that the connection has selected. A dropped one has no status, so the default keyspace stands in. */
+export function keyspaceOf({ keyspace, server }: Client): Keyspace {
+  return keyspace.lineage?.ended ? server.router.defaultKeyspace : keyspace;
 }
 
 /** Resolves a database number or keyspace name to a database number. Returns -1 for an unknown name. */
 export function databaseNamed(databases: ServerView['databases'], text: string): number {
   if (/^(0|[1-9]\d{0,8})$/.test(text)) return Number(text);
-  return databases.findIndex((keyspace) => keyspace?.name === text);
+  const undeclared = parseDatabaseName(text);
+  const isUnwritten = undeclared !== null && undeclared.like === databases[0]?.name && !databases[undeclared.database];
+  return isUnwritten ? undeclared.database : databases.findIndex((keyspace) => keyspace?.name === text);
 }

@@ -6,16 +6,17 @@ import type { Principal } from '../../access/principal.js';
 import { quotaName } from '../../access/quota.js';
 import { requestHold } from '../../base/accept-drain.js';
 import { assert } from '../../base/assert.js';
-import type { KvorumError } from '../../base/errors/error.js';
+import { KvorumError } from '../../base/errors/error.js';
 import type { Reply } from '../../commands/types.js';
 import type { CommandResult, KvReader } from '../../kv/types.js';
 import type { Keyspace, ReadWaiter, WriteWaiter, RequestOptions } from '../../replica/router.js';
 import type { BufferHolder, BufferPool } from './buffer-pool.js';
-import { addressText, keyspaceOf, type Client, type ClientBuffers, type ServerView } from './client.js';
+import { addressText, type Client, type ClientBuffers, type ServerView } from './client.js';
 import { lingeringClose } from './lingering-close.js';
 import { GET } from './commands/calls.js';
 import type { WritePlan } from './commands/command.js';
 import type { DataCommands } from './data-commands.js';
+import { DatabaseGate } from './database-gate.js';
 import { descriptorOf } from './direct-socket.js';
 import { Dispatcher } from './dispatcher.js';
 import { LOGIN_PAUSE_BYTES } from './limits.js';
@@ -92,6 +93,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   matchSteps = 0;
   /** The selected keyspace. */
   keyspace: Keyspace;
+  readonly gate = new DatabaseGate(this);
   readonly subscriber: ClientSubscriber;
   readonly replies: ReplyQueue;
   readonly request: Request;
@@ -108,7 +110,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #revokedBefore = 0;
   /** The pool to which the connection's buffers are charged, or null if it holds none. */
   #pool: BufferPool | null = null;
-  /** New subscriptions have yet to be announced to the peers. `#announcing` counts unacknowledged announcements. */
+  /** New subscriptions have yet to be announced to the peers. `#announcing` counts the waits for peers. */
   #isAnnouncementDue = false;
   #announcing = 0;
   #isHeapCounted = false;
@@ -188,9 +190,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   set database(number: number) {
+    const keyspace = this.server.database(number);
+    assert(keyspace !== undefined && !(keyspace instanceof KvorumError), 'the selected database exists');
     this.#data.repeated.beforeSelect();
     this.#database = number;
-    this.keyspace = keyspaceOf(this);
+    this.keyspace = keyspace;
+    this.gate.onSelected();
   }
 
   get replyMode(): ReplyMode {
@@ -478,6 +483,11 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   announceSubscriptions(): void {
     this.#isAnnouncementDue = true;
+  }
+
+  holdReplies(work: Promise<void>): void {
+    this.#announcing++;
+    void work.then(() => this.#onAnnounced());
   }
 
   /** True while replies have to wait for the peers. */

@@ -17,7 +17,7 @@ import type {
   WriteCommand,
 } from './commands/command.js';
 import { refusedWhileSubscribed } from './commands/pubsub.js';
-import { enqueue, isQueued, refusedInTransaction } from './commands/transactions.js';
+import { endTransaction, enqueue, isQueued, refusedInTransaction } from './commands/transactions.js';
 import { DataCommands, type DispatchedConnection } from './data-commands.js';
 import { Refusal, wrongArity } from './replies.js';
 import { refusedTo } from './rights.js';
@@ -49,7 +49,7 @@ export class Dispatcher {
 
   /** True while an asynchronous command is in progress, and no other may start. */
   get isHeld(): boolean {
-    return this.#isHeld || this.data.isHeld;
+    return this.#isHeld || this.data.isHeld || this.#connection.gate.isHeld;
   }
 
   /** True while the connection is blocked in WAIT. */
@@ -95,7 +95,7 @@ export class Dispatcher {
         return false;
       } else if (isQueued(connection, command)) {
         this.#queue(command, nowMs);
-      } else if (!this.#run(command, nowMs)) {
+      } else if (!(connection.gate.isOpen ? this.#run(command, nowMs) : this.#runPastGate(command, nowMs))) {
         return false;
       } else if (server.monitors.active) {
         server.monitors.show(command, request, connection);
@@ -209,6 +209,18 @@ export class Dispatcher {
     }
     this.#abort(refusal);
     connection.replies.refuse(command, refusal, nowMs, true);
+  }
+
+  #runPastGate(command: RespCommand, nowMs: number): boolean {
+    const connection = this.#connection;
+    const verdict = connection.gate.check(command);
+    if (typeof verdict === 'boolean') return verdict && this.#run(command, nowMs);
+    const isExec = command.name === 'exec' && connection.transaction !== null;
+    if (isExec) endTransaction(connection);
+    const discarded = `EXECABORT Transaction discarded because of: ${verdict.message}`;
+    this.#abort();
+    connection.replies.refuse(command, isExec ? new Refusal(discarded, verdict.code) : verdict, nowMs, true);
+    return true;
   }
 
   #run(command: RespCommand, nowMs: number): boolean {

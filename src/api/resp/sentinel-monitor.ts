@@ -4,6 +4,7 @@
 import { Buffer } from 'node:buffer';
 import type { ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
+import { isKeyspaceOrLike } from '../../base/databases.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { isSentinelEvent } from '../../base/sentinel-events.js';
 import type { Keyspace, Router } from '../../replica/router.js';
@@ -329,15 +330,15 @@ export class SentinelMonitor {
    */
   #dismissNamedClients({ name }: Keyspace): void {
     for (const client of this.#host.clients()) {
-      if (client.keyspace.name !== name || client.name === '' || client.subscriber.active) continue;
+      if (!isKeyspaceOrLike(client.keyspace.name, name) || client.name === '' || client.subscriber.active) continue;
       if (!isSentinelClient(client)) client.dismiss();
     }
   }
 
-  /** Closes the keyspace's connections, as Sentinel does with those of a master that it demotes. */
+  /** Closes the connections of a keyspace and its undeclared databases, as Sentinel does with those of a master that it demotes. */
   #disconnectClients({ name }: Keyspace): void {
     for (const client of this.#host.clients()) {
-      if (client.keyspace.name === name && !isSentinelClient(client)) client.kill();
+      if (isKeyspaceOrLike(client.keyspace.name, name) && !isSentinelClient(client)) client.kill();
     }
   }
 }

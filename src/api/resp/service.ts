@@ -2,6 +2,7 @@ import { AccessControl } from '../../access/access-control.js';
 import type { Quota } from '../../access/quota.js';
 import { assert } from '../../base/assert.js';
 import { systemClock, type Clock } from '../../base/clock.js';
+import type { KvorumError } from '../../base/errors/error.js';
 import { silentLogger, type Logger } from '../../base/logger.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { Semaphore } from '../../base/semaphore.js';
@@ -22,6 +23,7 @@ import { Denials } from './denials.js';
 import { describeClient } from './describe-client.js';
 import { countExpired, ExpiringKeys } from './expiring-keys.js';
 import { AccessTimes } from './access-times.js';
+import { LastingSettings } from './lasting-settings.js';
 import { LARGE_LISTINGS_MAX, PROTOCOL_LIMITS, RESP_LIMITS, type RespLimits } from './limits.js';
 import { Lookups } from './lookups.js';
 import { MemoryCap } from './memory.js';
@@ -84,6 +86,7 @@ export class RespService implements ConnectionHost {
   readonly largeListings = new Semaphore(LARGE_LISTINGS_MAX);
   readonly scans = new ScanCursors();
   readonly settings = new Settings();
+  readonly lastingSettings: LastingSettings;
   readonly memoryCap = new MemoryCap(this.settings);
   readonly times = new CommandTimes(this.settings);
   readonly monitors = new Monitors();
@@ -97,6 +100,7 @@ export class RespService implements ConnectionHost {
   readonly denials = new Denials(describeClient);
   readonly failedLogin: FailedLogin;
   readonly #stopWatching: () => void;
+  readonly #stopListening: (() => void) | undefined;
   /** The traffic of connections that have been closed. */
   #receivedBytes = 0;
   #sentBytes = 0;
@@ -134,6 +138,8 @@ export class RespService implements ConnectionHost {
     this.#databases = [defaultKeyspace, ...router.keyspaces.filter((keyspace) => keyspace !== defaultKeyspace)];
     this.host = options.host;
     this.port = options.port;
+    this.lastingSettings = new LastingSettings(this, options.settings ?? new Map());
+    this.#stopListening = defaultKeyspace.lineage?.listen(() => this.#onMetadataChanged());
   }
 
   onMiss(key: string, database: number): void {
@@ -150,6 +156,18 @@ export class RespService implements ConnectionHost {
 
   get databases(): readonly (Keyspace | undefined)[] {
     return this.router.databases ?? this.#databases;
+  }
+
+  database(number: number): Keyspace | KvorumError | undefined {
+    return this.router.database?.(number) ?? this.databases[number];
+  }
+
+  /** Disconnects the clients of an unwritten database that a keyspace has stated, or of a number that was not final. */
+  #onMetadataChanged(): void {
+    for (const connection of this.#connections) {
+      const { database, keyspace } = connection;
+      if (database !== 0 && !keyspace.lineage?.ended && this.database(database) !== keyspace) connection.dismiss();
+    }
   }
 
   /** CONFIG RESETSTAT resets the counters. As in Redis, gauges keep their values. */
@@ -265,6 +283,8 @@ export class RespService implements ConnectionHost {
 
   #stop(): void {
     this.#stopWatching();
+    this.#stopListening?.();
+    this.lastingSettings.stop();
     this.notifications.stop();
     this.sentinel.stop();
     this.blockedCalls.close();

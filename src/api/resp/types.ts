@@ -30,6 +30,8 @@ export interface RespServerOptions {
   readonly pubsub?: PubSub;
   /** The replica's blocked calls, which the server closes with its port. By default it has its own. */
   readonly blockedCalls?: BlockedCalls;
+  /** The initial values of settings, by their names in CONFIG SET (options redis.*). */
+  readonly settings?: ReadonlyMap<string, string>;
   /** Overrides of RESP_LIMITS. */
   readonly limits?: Partial<RespLimits>;
 }

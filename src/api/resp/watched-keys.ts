@@ -64,7 +64,19 @@ export class WatchedKeys {
   readonly #followed = new Map<ChangeFeed, Followed>();
 
   /** Starts observing a key, and returns the function that stops it. */
-  watch({ feed, partitions }: Keyspace, key: KeyString, watcher: Watcher): () => void {
+  watch(keyspace: Keyspace, key: KeyString, watcher: Watcher): () => void {
+    const { lineage, unwritten } = keyspace;
+    if (unwritten === undefined || lineage === undefined) return this.#follow(keyspace, key, watcher);
+    // The groups of a database are opened before they apply its first write.
+    let stop = lineage.listen(() => {
+      if (keyspace.unwritten !== undefined) return;
+      stop();
+      stop = this.#follow(keyspace, key, watcher);
+    });
+    return () => stop();
+  }
+
+  #follow({ feed, partitions }: Keyspace, key: KeyString, watcher: Watcher): () => void {
     const feeds = (partitions?.groups.map((group) => group.feed) ?? [feed]).filter((each) => each !== undefined);
     for (const each of feeds) {
       let followed = this.#followed.get(each);

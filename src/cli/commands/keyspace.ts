@@ -1,4 +1,5 @@
 import { Command } from 'commander';
+import { parseDatabaseName } from '../../base/databases.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { printJson } from '../output/json.js';
@@ -13,6 +14,7 @@ const CREATE_MS = 20_000;
 const SPLIT_MS = 600_000;
 
 interface CreateFlags {
+  readonly database?: number;
   readonly engine?: string;
   readonly partitions?: number;
   readonly set?: readonly string[];
@@ -37,12 +39,17 @@ function listCommand(): Command {
     .action(async (_flags: unknown, command: Command) => {
       const keyspaces = await clientOf(command).keyspaces();
       if (wantsJson(command)) printJson(keyspaces);
-      else printTable(['keyspace', 'engine', 'partitions', 'from'], keyspaces.map(rowOf));
+      else printTable(['keyspace', 'engine', 'partitions', 'from', 'database'], keyspaces.map(rowOf));
     });
 }
 
-function rowOf({ created, engine, keyspace, partitions }: KeyspaceView): string[] {
-  return [keyspace, engine, String(partitions), created ? 'kvorum keyspace create' : 'the topology'];
+function rowOf({ created, database, engine, keyspace, partitions }: KeyspaceView): string[] {
+  const from = created
+    ? 'kvorum keyspace create'
+    : parseDatabaseName(keyspace) === null
+      ? 'the topology'
+      : 'its first write';
+  return [keyspace, engine, String(partitions), from, String(database ?? '-')];
 }
 
 function createCommand(): Command {
@@ -50,14 +57,20 @@ function createCommand(): Command {
     .argument('<name>')
     .option('--engine <name>', 'raft, semisync, causal or lww', 'raft')
     .option('--partitions <n>', 'number of partitions, a power of two', wholeNumber)
+    .option('--database <n>', 'Redis database number; by default the next free one from 64', wholeNumber)
     .option('--set <option=value>', 'any other option of keyspaces in docs/configuration.md', collect)
     .addHelpText(
       'after',
       '\nExamples:\n  $ kvorum keyspace create carts --engine causal\n  $ kvorum keyspace create orders --partitions 16\n' +
         '  $ kvorum keyspace create feed --engine semisync --set writeQuorum=2',
     )
-    .action(async (name: string, { engine, partitions, set = [] }: CreateFlags, command: Command) => {
-      const settings = { engine, ...(partitions === undefined ? {} : { partitions }), ...settingsOf(set) };
+    .action(async (name: string, { database, engine, partitions, set = [] }: CreateFlags, command: Command) => {
+      const settings = {
+        engine,
+        ...(database !== undefined && { database }),
+        ...(partitions !== undefined && { partitions }),
+        ...settingsOf(set),
+      };
       const created = await clientOf(command, CREATE_MS).createKeyspace(name, settings);
       if (wantsJson(command)) printJson(created);
       else process.stdout.write(`keyspace ${created.keyspace} created (engine ${created.engine})\n`);

@@ -1,9 +1,11 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseGroupId } from '../../base/brand.js';
+import { parseDatabaseName } from '../../base/databases.js';
 import { formatAddress } from '../../config/address.js';
 import type { TlsPortConfig, Topology } from '../../config/topology.js';
 import { groupsWithLeader } from '../../cluster/placement.js';
+import type { DatabaseSummary } from '../../host/messages.js';
 import type { SupervisedReplica } from '../../host/supervisor.js';
 import { VERSION } from '../../version.js';
 import { formatTable } from './table.js';
@@ -48,7 +50,35 @@ export function formatEndpoints(
       : [`not serving yet, after ${seconds(tookMs)}: ${waitingFor}`];
   const table = formatTable(['replica', 'role', 'peer', 'http', 'redis'], rows);
   const header = `kvorum ${VERSION} · cluster ${topology.cluster} · ${count} · ${engines} · ${data}`;
-  return [header, '', table, '', ...state, 'stop  Ctrl-C', ''].join('\n');
+  return [header, '', table, '', ...databaseLines(topology, databasesOf(replicas)), ...state, 'stop  Ctrl-C', ''].join(
+    '\n',
+  );
+}
+
+function databasesOf(replicas: readonly SupervisedReplica[]): readonly DatabaseSummary[] {
+  return replicas.find(({ databases }) => databases.length > 0)?.databases ?? [];
+}
+
+/** Shows the engine of each Redis database number, and the stated numbers that their keyspaces did not get. */
+export function databaseLines(
+  { keyspaces }: Pick<Topology, 'keyspaces'>,
+  databases: readonly DatabaseSummary[],
+): readonly string[] {
+  const runs: { readonly first: number; last: number; readonly text: string }[] = [];
+  for (const { database, engine, keyspace } of databases) {
+    const like = parseDatabaseName(keyspace)?.like;
+    const text = `${like === undefined ? keyspace : `like ${like}`} (${engine})`;
+    const run = runs.at(-1);
+    if (run?.text === text && run.last === database - 1) run.last = database;
+    else runs.push({ first: database, last: database, text });
+  }
+  const shown = runs.map(({ first, last, text }) => `${first === last ? first : `${first}-${last}`} ${text}`);
+  const warnings = keyspaces.flatMap(({ database: stated, name }) => {
+    const number = databases.find(({ keyspace }) => keyspace === name)?.database;
+    if (stated === undefined || number === undefined || number === stated) return [];
+    return `warning: keyspace ${name} is database ${number}, not ${stated}: numbers that are given out never change`;
+  });
+  return shown.length === 0 ? [] : [`databases  ${shown.join(', ')}`, ...warnings, ''];
 }
 
 /** The lines that follow the banner once a cluster that had to wait is serving. */
@@ -72,6 +102,7 @@ export function endpointsDocument(
     data_dir: topology.memory ? null : topology.dataDir,
     ready_ms: Math.round(tookMs),
     waiting_for: waitingFor,
+    databases: databasesOf(replicas),
     replicas: replicas.map((replica) => ({ id: replica.id, role: roleOf(topology, replica), ...replica.endpoints })),
   };
 }

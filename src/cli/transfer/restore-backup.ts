@@ -5,6 +5,7 @@ import type { RestoredItems } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import { itemsOf, type BackupChain } from './backup-chain.js';
 import { CollectionSupport } from './collection-support.js';
+import { compareNumbers, compareRedisSettings, createDatabases } from './restore-databases.js';
 import {
   alignKeyspace,
   createKeyspace,
@@ -52,8 +53,9 @@ export async function restoreBackup(
   login: RestoreLogin,
   options: RestoreOptions,
 ): Promise<Restored> {
-  const { bump, isWhole, names, overwrite, warn } = options;
+  const { bump, isWhole, overwrite, warn } = options;
   const { summary } = chain;
+  const names = await createDatabases(login.client(), options.names);
   const target = await settingsOf(login.client());
   if (options.keys) await checkCollections(login.client(), summary, names);
   const existing = (await login.client().keyspaces()).map(({ keyspace }) => keyspace);
@@ -72,17 +74,22 @@ export async function restoreBackup(
     if (!target.protected && plan.users.length > 0) options.onProtected();
     const client = login.client();
     const revisions: [string, number][] = [];
+    const numbers = new Map<string, number>();
     for (const [saved, name] of names) {
       const known = keyspaceIn(target.keyspaces, name);
       const present = known && { ...known, revision: (await login.client(name).scan({ limit: 1 })).revision };
       const wanted = savedOptions(summary, saved);
+      const database = saved === name ? keyspaceIn(summary.settings, saved)?.database : undefined;
+      if (database !== undefined) numbers.set(name, database);
       if (existing.includes(name)) await alignKeyspace(client, name, wanted, present?.options, !filled.has(name), warn);
-      else await createKeyspace(client, name, wanted, warn);
+      else await createKeyspace(client, name, database === undefined ? wanted : { ...wanted, database }, warn);
       const revision = revisionAfter(summary, saved, present, { bump, nowMs: systemClock.wallMs() });
       if (revision !== null && (await raiseRevision(client, name, revision, warn))) revisions.push([name, revision]);
     }
+    await compareNumbers(client, numbers, warn);
+    if (isWhole) compareRedisSettings(summary.redis, target.redis, warn);
     return {
-      ...(options.keys ? await restoreKeys(chain, client, options) : { keys: 0, expired: 0 }),
+      ...(options.keys ? await restoreKeys(chain, client, { ...options, names }) : { keys: 0, expired: 0 }),
       created: [...names.values()].filter((name) => !existing.includes(name)),
       users: plan.users.map(({ name }) => name),
       tokens: plan.tokens.length,

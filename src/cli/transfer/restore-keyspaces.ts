@@ -55,6 +55,10 @@ export async function createKeyspace(
   } catch (error) {
     if (!isKvorumError(error)) throw error;
     if (error.code === 'keyspace_exists') return; // The response to an earlier attempt was lost.
+    const { database, ...unnumbered } = options;
+    // The number is taken, or the cluster is being upgraded. `compareNumbers` warns of the one that the keyspace gets.
+    if (database !== undefined && /database/i.test(error.message))
+      return await createKeyspace(client, name, unnumbered, warn);
     const given = CLUSTER_BOUND.filter((option) => option in options);
     const refused = given.find((option) => new RegExp(`\\b${name}\\.${option}\\b`).test(error.message)) ?? given[0];
     if (error.code !== 'bad_request' || refused === undefined) throw error;

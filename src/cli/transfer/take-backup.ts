@@ -59,7 +59,7 @@ export async function takeBackup(
       `The earlier backup is of cluster ${earlier.cluster}, this one is ${cluster}`,
     );
   }
-  const { access, keyspaces: settings, protected: isProtected } = await settingsOf(client);
+  const { access, keyspaces: settings, protected: isProtected, redis } = await settingsOf(client);
   const keyspaces = await namedKeyspaces(client, names);
   const hash = createHash('sha256');
   let bytes = 0;
@@ -80,6 +80,7 @@ export async function takeBackup(
         Object.entries(settings).filter(([name]) => names.length === 0 || names.includes(name)),
       ),
     }),
+    ...(redis !== undefined && { redis }),
     protected: isProtected,
     ...(users && access !== undefined && { access }),
   };

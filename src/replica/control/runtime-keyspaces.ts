@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { ReplicaId } from '../../base/brand.js';
 import { systemClock, type Clock } from '../../base/clock.js';
+import { parseDatabaseName } from '../../base/databases.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { CAPABILITY, type Capability } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
@@ -13,11 +14,15 @@ import { scriptCache } from '../../lua/index.js';
 import type { ClusterLevelView, Keyspace } from '../router.js';
 import type { SplitProgress, SystemControl } from '../system-control.js';
 import type { ClusterMembers } from './cluster-members.js';
+import { Databases } from './databases.js';
+import { StoredSettings } from './stored-settings.js';
+import { claim, release } from './system/database-numbers.js';
 import { candidatesOf, firstPlacement } from './system/first-placement.js';
 import {
   attemptOf,
   cancelledSplitOf,
   creation,
+  isDroppable,
   removal,
   replacement,
   type KeyspaceRecord,
@@ -63,6 +68,8 @@ export interface RuntimeKeyspacesOptions {
 
 /** Creates, drops and splits keyspaces at run time, by changing their records in the system group. */
 export class RuntimeKeyspaces implements SystemControl {
+  readonly databases: Databases;
+  readonly settings: StoredSettings;
   readonly placement: PlacementControl;
   readonly users: UserControl;
   readonly scripts: LoadedScripts;
@@ -77,6 +84,12 @@ export class RuntimeKeyspaces implements SystemControl {
     this.#scheduler = options.scheduler ?? systemScheduler;
     const submit = (operations: readonly Operation[]): Promise<CommandResult> => this.#submit(operations);
     const until = (condition: () => boolean): Promise<void> => this.#until(condition);
+    const create = async (config: KeyspaceConfig): Promise<void> => {
+      await this.#record(config, 'database');
+      await Promise.all([this.#ready(config.name), options.awaitPropagation()]);
+    };
+    this.databases = new Databases({ ...options, until, create, catchUp: () => this.#catchUp() });
+    this.settings = new StoredSettings({ ...options, member: options.group.member, level: options.replica.level });
     this.placement = new PlacementControl({ ...options, clock: this.#clock, submit, until });
     this.scripts = new LoadedScripts({
       store: options.store,
@@ -101,39 +114,44 @@ export class RuntimeKeyspaces implements SystemControl {
   }
 
   isCreated(name: string): boolean {
-    return this.#options.group.records.some(
-      ({ config, database }) => config.name === name && database >= KEYSPACES_MAX,
-    );
+    return this.#options.group.records.some((record) => record.config.name === name && isDroppable(record));
   }
 
   async create(name: string, options: Readonly<Record<string, Json>>): Promise<Keyspace> {
     if (this.#options.keyspace(name) !== undefined) throw exists(name);
     const config = keyspaceFrom(this.#options.topology, name, options);
     if (config.hashSeed !== undefined) this.#requireAll(CAPABILITY.hashSeed); // Older replicas would ignore the seed.
-    await this.#record(config, null);
+    await this.#record(config, 'created');
     const created = await this.#ready(name);
     await this.#options.awaitPropagation();
     return created;
   }
 
-  /** Creates the record of a keyspace. A null `database` selects the next free Redis database number. */
-  async #record(config: KeyspaceConfig, database: number | null): Promise<void> {
+  /**
+   * Creates the record of a keyspace, and claims its Redis database number unless it is of the topology. Only a keyspace
+   * that an operator creates must not exist yet.
+   */
+  async #record(config: KeyspaceConfig, origin: 'created' | 'database' | 'topology'): Promise<void> {
     const { name } = config;
     const { group, replica, topology } = this.#options;
     for (let attempt = 1; ; attempt++) {
+      if (origin !== 'topology') await this.databases.prepare();
       if (group.records.some((record) => record.config.name === name)) {
-        if (database === null) throw exists(name);
+        if (origin === 'created') throw exists(name);
         return;
       }
       const membership = replica.cluster.committed;
       if (!membership?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
       const placement = firstPlacement(config, candidatesOf(membership, topology, group.drained));
-      const record: KeyspaceRecord = { config, membership, database: database ?? this.#freeDatabase(), ...placement };
-      const { operations } = await this.#submit(creation(record));
+      const database = origin === 'topology' ? this.#positionOf(name) : this.databases.numberFor(config);
+      const isCreated = origin === 'created' && database < KEYSPACES_MAX;
+      const record: KeyspaceRecord = { config, membership, database, ...placement, ...(isCreated && { isCreated }) };
+      const claims = origin === 'topology' ? [] : [claim(group.claims, database, name)];
+      const { operations } = await this.#submit([...creation(record), ...claims]);
       if (operations[0]?.status === 'created') return;
       if (attempt === ATTEMPTS_MAX)
         throw new KvorumError('busy', 'Other keyspaces are being created concurrently: try again');
-      await this.#until(() => this.#freeDatabase() !== record.database || this.#options.keyspace(name) !== undefined);
+      await this.#until(() => group.isFollowed);
     }
   }
 
@@ -142,18 +160,17 @@ export class RuntimeKeyspaces implements SystemControl {
    */
   placeFirst(): void {
     const { group, topology } = this.#options;
-    const missing = topology.keyspaces.findIndex(
+    const config = topology.keyspaces.find(
       ({ name, placement }) => placement !== undefined && !group.records.some(({ config }) => config.name === name),
     );
-    const config = topology.keyspaces[missing];
     if (config === undefined || this.#placing || group.member.raft.role !== 'leader') return;
     this.#placing = true;
-    void this.#place(config, missing);
+    void this.#place(config);
   }
 
   /** Records one initial placement. A failure is retried at the next call of `placeFirst`. */
-  async #place(config: KeyspaceConfig, database: number): Promise<void> {
-    await this.#record(config, database).catch(() => undefined);
+  async #place(config: KeyspaceConfig): Promise<void> {
+    await this.#record(config, 'topology').catch(() => undefined);
     this.#placing = false;
   }
 
@@ -179,12 +196,16 @@ export class RuntimeKeyspaces implements SystemControl {
 
   async drop(name: string): Promise<void> {
     const record = this.#find(name);
-    if (record === undefined || record.database < KEYSPACES_MAX) {
+    if (record === undefined || !isDroppable(record)) {
       if (this.#options.keyspace(name) === undefined) throw unknown(name);
-      const detail = `Keyspace ${name} is defined in the topology: remove it from the file of every replica, and restart them`;
+      const detail =
+        parseDatabaseName(name) === null
+          ? `Keyspace ${name} is defined in the topology: remove it from the file of every replica, and restart them`
+          : `Keyspace ${name} is one of the databases that always exist: empty it with FLUSHDB`;
       throw new KvorumError('unsupported_operation', detail);
     }
-    await this.#change(name, (now) => (now?.created === record.created ? removal(now) : null));
+    const released = this.databases.isEnabled ? [] : [release(record.database)];
+    await this.#change(name, (now) => (now?.created === record.created ? [...removal(now), ...released] : null));
     await this.#options.awaitPropagation();
   }
 
@@ -313,19 +334,14 @@ export class RuntimeKeyspaces implements SystemControl {
 
   /** Creates the first record of a topology keyspace that every replica holds, with a split begun. */
   #adoption(config: KeyspaceConfig, mayRollBack: boolean): readonly Operation[] {
-    const { replica, topology } = this.#options;
-    const membership = replica.cluster.committed;
+    const membership = this.#options.replica.cluster.committed;
     if (!membership?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
-    const database = topology.keyspaces.findIndex(({ name }) => name === config.name);
+    const database = this.#positionOf(config.name);
     return creation(splitBegun({ config, database, membership, isOfTopology: true }, mayRollBack));
   }
 
-  /** The lowest free Redis database number. Numbers below KEYSPACES_MAX are reserved for topology keyspaces. */
-  #freeDatabase(): number {
-    const taken = new Set(this.#options.group.records.map(({ database }) => database));
-    let number = KEYSPACES_MAX;
-    while (taken.has(number)) number++;
-    return number;
+  #positionOf(name: string): number {
+    return this.#options.topology.keyspaces.findIndex((config) => config.name === name);
   }
 
   /** Submits a metadata change in a client session, so that retries after a leader change apply it only once. */

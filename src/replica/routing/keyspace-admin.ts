@@ -60,6 +60,7 @@ export function adminOf(group: Keyspace): GroupAdmin {
 
 /** The status of a keyspace. With partitions, keys and revisions are summed, and the rest is that of partition 0. */
 export function statusOf(keyspace: Keyspace): KeyspaceStatus {
+  if (keyspace.unwritten !== undefined) return { ...statusOf(keyspace.unwritten.like), keys: 0, isCounting: false };
   const repaired = underRepair(keyspace);
   // The member's own count is that of a part of the keys.
   if (repaired !== null) return { ...repaired.admin.status(), keys: repaired.lastKnownKeys, isCounting: false };
@@ -82,7 +83,7 @@ function remoteStatus(partition: RemotePartition): KeyspaceStatus {
 
 /** The memberships of a keyspace, or of its partition 0. The holders of a remote partition count as its voters. */
 export function membershipsOf(keyspace: Keyspace): MembershipPair {
-  const group = firstGroup(keyspace);
+  const group = firstGroup(keyspace.unwritten?.like ?? keyspace);
   if (group.admin !== null) return group.admin.memberships();
   const placed = { index: NO_INDEX, membership: votersOnly(asRemote(group).holders) };
   return { committed: placed, latest: placed };

@@ -1,19 +1,27 @@
 import { assert, assertDefined } from '../../base/assert.js';
 import { groupId, parseGroupId, type GroupId, type ReplicaId, type Revision } from '../../base/brand.js';
+import { databaseName, DATABASES } from '../../base/databases.js';
+import { KvorumError } from '../../base/errors/error.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import { PartitionedKeyspace } from './partitioned/keyspace.js';
 import type { Keyspace } from '../router.js';
+import { NO_CLAIMS, numbersOf } from '../control/system/database-numbers.js';
 import { groupsCreatedAt, groupsOfRecord, type PlacedRecord } from '../control/system/records.js';
 import type { Lineages } from './lineages.js';
 import { PlacedPartitions, type PlacedPartitionsOptions } from './placed-partitions.js';
 import { RepairableGroup } from './repairable/group.js';
 import { RoutedKeyspace } from './routed-keyspace.js';
+import { UnwrittenDatabase } from './unwritten-database.js';
 
 export interface KeyspaceTableOptions extends PlacedPartitionsOptions {
   readonly topology: Topology;
   readonly scheduler: Scheduler;
   readonly lineages: Lineages;
+  /** The feature level of the cluster. */
+  level(): number;
+  /** The cluster time. */
+  nowMs(): number;
   /** Whether the replica serves forwarded requests for partitions that every replica holds. */
   canAsk(replica: ReplicaId): boolean;
 }
@@ -41,6 +49,8 @@ export class KeyspaceTable {
   readonly #options: KeyspaceTableOptions;
   readonly #ofTopology = new Map<string, Entry>();
   readonly #created = new Map<string, Entry>();
+  /** The unwritten databases that clients have asked for, by name. The first write gives the same object its groups. */
+  readonly #unwritten = new Map<string, RoutedKeyspace>();
 
   constructor(options: KeyspaceTableOptions) {
     this.#options = options;
@@ -62,16 +72,56 @@ export class KeyspaceTable {
   }
 
   #create(config: KeyspaceConfig, ids: readonly GroupId[], created: Revision | null): Entry {
-    const { scheduler, topology } = this.#options;
     const placed = config.placement === undefined ? null : new PlacedPartitions(this.#options, config, ids);
-    const routing = {
-      scheduler,
-      holdMs: topology.timing.requestTimeoutMs,
-      lineage: this.#options.lineages.track(config),
-    };
     const groups = placed === null ? this.#groupsOf(config, ids) : [];
-    const keyspace = new RoutedKeyspace(placed?.keyspace ?? this.#ofGroups(config, groups), routing);
+    const target = placed?.keyspace ?? this.#ofGroups(config, groups);
+    const unwritten = this.#unwritten.get(config.name);
+    this.#unwritten.delete(config.name);
+    // The engines differ if the topology of the creating replica does.
+    const keyspace = unwritten?.engine === config.engine ? unwritten : this.#routed(target, config);
+    if (keyspace === unwritten) keyspace.release(target, () => isWritable(target));
     return { keyspace, placed, partitions: config.partitions, created, isHeld: false, groups };
+  }
+
+  #routed(target: Keyspace, config: Parameters<Lineages['track']>[0]): RoutedKeyspace {
+    const { lineages, scheduler, topology } = this.#options;
+    const holdMs = topology.timing.requestTimeoutMs;
+    return new RoutedKeyspace(target, { scheduler, holdMs, lineage: lineages.track(config) });
+  }
+
+  /** As `Router.database`. */
+  database(database: number): Keyspace | KvorumError | undefined {
+    const known = this.databases[database];
+    if (known !== undefined || database < 0 || database >= DATABASES) return known;
+    const refusal = this.refusalOf(database);
+    if (refusal !== null) return refusal;
+    const like = assertDefined(this.databases[0], 'database 0 is the default keyspace');
+    const name = databaseName(like.name, database);
+    let keyspace = this.#unwritten.get(name);
+    if (keyspace === undefined) {
+      const target = new UnwrittenDatabase({
+        ...this.#options,
+        self: this.#options.replica.self,
+        name,
+        database,
+        like,
+      });
+      this.#unwritten.set(name, (keyspace = this.#routed(target, { name, partitions: 1 })));
+    }
+    return keyspace;
+  }
+
+  /** The reason why a number below DATABASES that has no keyspace cannot be written; null if it can. */
+  refusalOf(database: number): KvorumError | null {
+    const { system } = this.#options.replica;
+    if (system === null) {
+      const detail = `Where no keyspace votes (raft, semisync), database ${database} must be declared: add a keyspace to the topology`;
+      return new KvorumError('unsupported_operation', detail);
+    }
+    const owner = system.claims.owners.get(database);
+    if (owner === undefined) return null;
+    const detail = `Database ${database} is reserved for keyspace ${owner}, which was dropped, or is not in the topology of this replica`;
+    return new KvorumError('unknown_keyspace', detail);
   }
 
   #groupsOf(config: KeyspaceConfig, ids: readonly GroupId[]): readonly RepairableGroup[] {
@@ -94,8 +144,13 @@ export class KeyspaceTable {
     }
     const ofTopology = [...this.#ofTopology.values()].map(({ keyspace }) => keyspace);
     this.all = [...ofTopology, ...[...this.#created.values()].map(({ keyspace }) => keyspace)];
-    const databases: (Keyspace | undefined)[] = [...ofTopology];
-    for (const { config, database } of records) databases[database] ??= this.#created.get(config.name)?.keyspace;
+    const { replica, topology } = this.#options;
+    const numbers = numbersOf(topology.keyspaces, records, replica.system?.claims ?? NO_CLAIMS);
+    const databases: (Keyspace | undefined)[] = [];
+    for (const keyspace of this.all) {
+      const number = numbers.get(keyspace.name);
+      if (number !== undefined) databases[number] = keyspace;
+    }
     this.databases = databases;
     this.#options.lineages.follow();
   }
@@ -117,7 +172,7 @@ export class KeyspaceTable {
       entry.partitions = partitions;
       if (entry.placed === null) entry.groups = this.#groupsOf(config, groupsOfRecord(record));
       const target = entry.placed?.keyspace ?? this.#ofGroups(config, entry.groups);
-      keyspace.release(target, () => (target.partitions?.groups ?? [target]).every(takesWrites));
+      keyspace.release(target, () => isWritable(target));
     } else if (wasHeld && !entry.isHeld) {
       // The split was cancelled.
       keyspace.release(keyspace.target, () => this.#options.replica.system?.isReopened(record) !== false);
@@ -184,6 +239,10 @@ export class KeyspaceTable {
       canAsk: (replica) => this.#options.canAsk(replica),
     });
   }
+}
+
+function isWritable(keyspace: Keyspace): boolean {
+  return (keyspace.partitions?.groups ?? [keyspace]).every(takesWrites);
 }
 
 /** Whether a group can accept writes, as far as known here. A semisync leader also needs enough available followers. */

@@ -1,13 +1,14 @@
 import type { ReplicaId } from '../../base/brand.js';
+import { parseDatabaseName } from '../../base/databases.js';
 import { CAPABILITY, peerLacks } from '../../base/releases.js';
+import type { Layout } from '../../base/layout.js';
 import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
-import { KEYSPACES_MAX } from '../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
 import type { Lineage } from '../router.js';
 import { readIdentity } from '../control/cluster-identity.js';
 import { LineageTracker } from './position/lineage-tracker.js';
-import type { PlacedRecord } from '../control/system/records.js';
+import { isDroppable, type PlacedRecord } from '../control/system/records.js';
 import type { ReplicaView } from './replica-view.js';
 
 export interface LineagesOptions {
@@ -48,7 +49,7 @@ export class Lineages {
   }
 
   /** Creates the lineage tracker of a keyspace that the replica begins to serve. */
-  track(config: KeyspaceConfig): LineageTracker {
+  track(config: Pick<KeyspaceConfig, 'name'> & Layout): LineageTracker {
     const { replica, scheduler = backgroundScheduler, topology } = this.#options;
     const { name } = config;
     const tracker = new LineageTracker(this.#lineageOf(config, this.#recordOf(name), this.#identity), {
@@ -67,7 +68,8 @@ export class Lineages {
     const cluster = this.#identity;
     for (const [tracker, name] of this.#trackers) {
       const record = this.#recordOf(name);
-      const config = record?.config ?? this.#options.topology.keyspaces.find((each) => each.name === name);
+      const unwritten = parseDatabaseName(name) === null ? undefined : tracker.current;
+      const config = record?.config ?? this.#options.topology.keyspaces.find((each) => each.name === name) ?? unwritten;
       const lineage = config === undefined ? null : this.#lineageOf(config, record, cluster);
       if (lineage?.history.created === tracker.history.created) tracker.follow(lineage);
       else {
@@ -87,12 +89,8 @@ export class Lineages {
   }
 
   /** Derives a lineage from a record. A topology keyspace keeps its history when it gets a record. */
-  #lineageOf(
-    { hashSeed, partitions }: KeyspaceConfig,
-    record: PlacedRecord | undefined,
-    cluster: string | null,
-  ): Lineage {
-    const created = record === undefined || record.database < KEYSPACES_MAX ? 0 : record.created;
+  #lineageOf({ hashSeed, partitions }: Layout, record: PlacedRecord | undefined, cluster: string | null): Lineage {
+    const created = record !== undefined && isDroppable(record) ? record.created : 0;
     return {
       history: { cluster, created },
       partitions,

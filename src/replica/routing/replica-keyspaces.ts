@@ -81,6 +81,8 @@ export class ReplicaKeyspaces {
       groups,
       lineages: this.lineages,
       scheduler: scheduler ?? systemScheduler,
+      level: () => replica.level.current,
+      nowMs: () => replica.time.expiryMs(0),
       onSwitched: () => this.lineages.follow(),
       canAsk: (id) => !peerLacks(transport, id, CAPABILITY.partitionLeaders),
       remote: (config, group) => {
@@ -139,9 +141,11 @@ export class ReplicaKeyspaces {
     const identity = new IdentityProposer(group.member, mintClientId ?? randomUUID);
     group.onApplied = () => {
       control.scripts.follow();
+      control.settings.follow();
       this.#options.onSystemChanged?.();
     };
     group.onChanged = () => this.table.follow();
+    group.onCaughtUp = () => control.databases.tick();
     group.onLeading = () => {
       identity.propose();
       control.placeFirst();

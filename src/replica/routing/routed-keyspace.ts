@@ -59,6 +59,7 @@ export class RoutedKeyspace implements Keyspace {
   readonly can: Capabilities;
   readonly limits: Keyspace['limits'];
   readonly lineage: LineageTracker | undefined;
+  unwritten: Keyspace['unwritten'];
   readonly #options: RoutedKeyspaceOptions;
   #target: Keyspace;
   /** The queue of held requests; null while requests pass through. */
@@ -74,6 +75,7 @@ export class RoutedKeyspace implements Keyspace {
     this.can = target.can;
     this.limits = target.limits;
     this.lineage = options.lineage;
+    this.unwritten = target.unwritten;
   }
 
   get target(): Keyspace {
@@ -99,6 +101,7 @@ export class RoutedKeyspace implements Keyspace {
   release(target: Keyspace, isReady: () => boolean): void {
     this.hold();
     this.#target = target;
+    this.unwritten = target.unwritten;
     let waitedMs = 0;
     this.#stopWaiting = this.#options.scheduler.every(READY_POLL_MS, () => {
       waitedMs += READY_POLL_MS;

@@ -33,10 +33,14 @@ function settingsOf(router: Router, current: boolean): ClusterSettings {
     if (config === undefined) return [];
     const options = optionsOf({ ...config, partitions: partitions?.groups.length ?? 1 });
     const isKnown = lineage !== undefined && lineage.history.cluster !== null;
-    return [[name, { options, ...(isKnown && { lineage: historyText(lineage.history) }) }]];
+    const database = router.databases?.findIndex((keyspace) => keyspace?.name === name) ?? -1;
+    const saved = { options, ...(database !== -1 && { database }) };
+    return [[name, { ...saved, ...(isKnown && { lineage: historyText(lineage.history) }) }]];
   });
+  const redis = [...(router.system?.settings.stored ?? [])].map(([name, { value }]) => [name, value] as const);
   return {
     keyspaces: Object.fromEntries(keyspaces),
+    ...(redis.length > 0 && { redis: Object.fromEntries(redis) }),
     protected: router.access?.isOpen === false,
     access: {
       // Only a hash of the replicas' shared secret leaves the cluster.
@@ -81,6 +85,7 @@ export const BACKUP_SETTINGS_ROUTES: readonly RouteSpec[] = [
     response: part.responses([400, 503], {
       200: part.json('As src/backup/FORMAT.md describes it', {
         keyspaces: { type: 'object' },
+        redis: part.maybe({ type: 'object' }),
         protected: { ...part.FLAG, description: 'Clients need a user' },
         access: { type: 'object' },
       }),

@@ -4,8 +4,9 @@ import { membershipsOf } from '../../../replica/routing/keyspace-admin.js';
 import { historyText } from '../../../replica/routing/position/text.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system-control.js';
+import { prepareUnwritten } from '../../databases.js';
 import type { Exchange } from '../exchange.js';
-import type { Field } from '../schema/fields.js';
+import { integer, needed, type Field } from '../schema/fields.js';
 import { isJsonObject, member } from '../format/json.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema/json-schema.js';
@@ -25,8 +26,10 @@ function controlOf({ system }: Router): SystemControl {
 
 function view(router: Router, keyspace: Keyspace): Record<string, unknown> {
   const { engine, leaderless, limits, lineage, name, partitions } = keyspace;
+  const database = (router.databases ?? router.keyspaces).indexOf(keyspace);
   return {
     keyspace: name,
+    ...(database !== -1 && { database }),
     engine,
     partitions: partitions?.groups.length ?? 1,
     created: router.system?.isCreated(name) === true,
@@ -63,7 +66,8 @@ const OPTIONS: Field<Readonly<Record<string, Json>>> = {
   body: {
     options: {
       type: 'object',
-      description: 'As in a topology file: engine, partitions, reads, … Left out: a raft keyspace of one partition',
+      description:
+        'As in a topology file: engine, database, partitions, reads, … Left out: a raft keyspace of one partition',
     },
   },
   read: (_exchange, body) => {
@@ -75,9 +79,10 @@ const OPTIONS: Field<Readonly<Record<string, Json>>> = {
 
 const KEYSPACE = {
   keyspace: part.TEXT,
+  database: part.maybe({ ...part.COUNT, description: 'The Redis database number' }),
   engine: part.TEXT,
   partitions: part.COUNT,
-  created: { ...part.FLAG, description: 'Whether it was created at run time; false: the topology lists it' },
+  created: { ...part.FLAG, description: 'Whether it can be dropped; false for the topology and undeclared databases' },
   default: { ...part.FLAG, description: 'Whether requests that name no keyspace use this one' },
   limits: part.record({ key_bytes: part.COUNT, value_bytes: part.COUNT }),
   siblings: { ...part.FLAG, description: 'Whether concurrent values of a key are kept as siblings' },
@@ -91,6 +96,20 @@ function create(exchange: Exchange, name: string, options: Readonly<Record<strin
     const warnings = warningsOf(router, keyspace);
     exchange.json(201, { ...view(router, keyspace), ...(warnings.length > 0 && { warnings }) });
   });
+}
+
+/** Answers with the keyspace of a database number. Creating an unwritten database takes the rights of its first write. */
+function openDatabase(exchange: Exchange, number: number): void {
+  const { principal, router } = exchange;
+  const keyspace = router.database?.(number) ?? (router.databases ?? router.keyspaces)[number];
+  if (keyspace === undefined)
+    throw new KvorumError('unknown_keyspace', `No keyspace has the database number ${number}`);
+  if (keyspace instanceof KvorumError) throw keyspace;
+  const { writePrefixes, writes } = principal.rightsIn(keyspace.name);
+  if (keyspace.unwritten !== undefined && !writes && writePrefixes.length === 0)
+    throw new KvorumError('forbidden', `This takes the role write in keyspace ${keyspace.name}`);
+  const creating = prepareUnwritten(router, keyspace, true, keyspace.defaultConsistency);
+  exchange.later(creating ?? Promise.resolve(), () => exchange.json(200, view(router, keyspace)));
 }
 
 export const KEYSPACE_ROUTES: readonly RouteSpec[] = [
@@ -116,6 +135,23 @@ export const KEYSPACE_ROUTES: readonly RouteSpec[] = [
       201: part.json('Created', { ...KEYSPACE, warnings: part.maybe(part.list(part.TEXT)) }),
     }),
     handle: (exchange, { name, options }) => create(exchange, name, options),
+  }),
+  route('POST', '/admin/databases', {
+    id: 'openDatabase',
+    needs: 'user',
+    tag: 'admin',
+    summary: 'The keyspace of a Redis database number',
+    description: 'An unwritten database is created as by its first write, which takes the role write in it.',
+    fields: {
+      database: needed(integer('database', { minimum: 0, maximum: Number.MAX_SAFE_INTEGER }), '"database" is missing'),
+    },
+    response: part.responses([400, 404, 415, 503], { 200: part.json('The keyspace exists', KEYSPACE) }),
+    handle: (exchange, { database }) => {
+      exchange.extendTimeout(CREATE_MS);
+      exchange.later(exchange.router.system?.databases.settle() ?? Promise.resolve(), () =>
+        openDatabase(exchange, database),
+      );
+    },
   }),
   route('POST', '/admin/keyspaces/:keyspace/split', {
     id: 'splitKeyspace',

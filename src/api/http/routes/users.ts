@@ -3,6 +3,7 @@ import { tokenId } from '../../../access/secrets.js';
 import type { Token, User } from '../../../access/users.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { UserControl } from '../../../replica/system-control.js';
+import { keyspaceOrDatabase } from '../../databases.js';
 import { refuseFirstFrom } from '../../first-user.js';
 import { checkNeed } from '../middleware/authorize.js';
 import type { Exchange } from '../exchange.js';
@@ -59,7 +60,7 @@ function grantOf(exchange: Exchange, { keyspace, prefix, role }: GrantValues): G
       'The role admin is about the whole cluster: it takes neither keyspace nor prefix',
     );
   }
-  if (keyspace !== undefined && exchange.router.keyspace(keyspace) === undefined) {
+  if (keyspace !== undefined && keyspaceOrDatabase(exchange.router, keyspace) === undefined) {
     throw new KvorumError('unknown_keyspace', `There is no keyspace ${JSON.stringify(keyspace)}`);
   }
   return { role, ...(keyspace !== undefined && { keyspace }), ...(prefix !== undefined && { prefix }) };

@@ -145,6 +145,7 @@ export const WATCH_ROUTES: readonly RouteSpec[] = [
       'watch is while nothing changes, and one named end has the problem document with which the server ends it. Watched again with the last id, at ' +
       'any replica, nothing is missed and nothing comes twice.',
     perKeyspace: true,
+    needsGroups: true,
     needsOrder: 'Keys that are watched change one after another',
     fields: FIELDS,
     response: part.responses([400, 404, 409, 410, 503], {

@@ -50,7 +50,7 @@ function changeOne(client: Client, settings: Settings, name: string, text: strin
     : failed(name, `can't set immutable config: it is '${value}' here`);
 }
 
-/** CONFIG SET applies all changes or none: they are tried on scratch settings first. */
+/** CONFIG SET applies all changes or none: they are tried on scratch settings first. Its reply waits for the other replicas. */
 function set(client: Client, request: Request, out: ReplyWriter): void {
   if (request.count % 2 === 1) {
     out.error(SYNTAX_ERROR.message);
@@ -67,17 +67,29 @@ function set(client: Client, request: Request, out: ReplyWriter): void {
     seen.add(name.toLowerCase());
     given.set(name, request.text(at + 1));
   }
-  for (const settings of [new Settings(), client.server.settings]) {
-    for (const [name, text] of given) {
-      const error = changeOne(client, settings, name, text);
-      if (error === null) continue;
-      out.error(error);
-      return;
-    }
+  const scratch = new Settings();
+  const values = new Map<string, string>();
+  for (const [name, text] of given) {
+    const error = changeOne(client, scratch, name, text);
+    if (error !== null) return out.error(error);
+    const setting = SETTINGS.get(name.toLowerCase());
+    if (setting?.change !== undefined) values.set(...(setting.stored?.(text) ?? ([setting.name, text] as const)));
   }
-  client.server.notifications.follow();
+  const storing = client.server.lastingSettings.set(values);
+  if (storing !== null) client.holdReplies(storing);
   client.server.audit(client, 'configSet', { names: [...given.keys()].join(' ').slice(0, 200) }, 'ok');
   out.ok();
+}
+
+/** CONFIG REWRITE writes no file, and tells whether the values of CONFIG SET will outlast a restart. */
+function rewrite({ server }: Client, _request: Request, out: ReplyWriter): void {
+  const { failed: names } = server.lastingSettings;
+  if (server.router.system === undefined) out.error('ERR The server is running without a config file');
+  else if (names.length === 0) out.ok();
+  else
+    out.error(
+      `ERR Rewriting config file: ${names.join(', ')} will be stored when all replicas are upgraded and a majority is reachable`,
+    );
 }
 
 /** CONFIG RESETSTAT resets the counters of INFO. */
@@ -118,7 +130,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     summary: 'Set configuration parameters to the given values',
     help: [
       '<directive> <value>',
-      'Set the configuration <directive> to <value>, at this replica until it stops.',
+      'Set the configuration <directive> to <value>, at every replica and across restarts.',
       'Options of Kvorum are set in the topology.',
     ],
     run: set,
@@ -129,8 +141,8 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     arity: 2,
     since: '2.8.0',
     summary: 'Rewrite the configuration file with the in memory configuration',
-    help: ['', 'Refused: there is no configuration file of Redis.'],
-    run: (_client, _request, out) => out.error('ERR The server is running without a config file'),
+    help: ['', 'Confirm that the cluster has stored the values of CONFIG SET. No file is written.'],
+    run: rewrite,
   },
 ];
 

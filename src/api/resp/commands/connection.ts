@@ -1,8 +1,11 @@
+import { parseDatabaseName } from '../../../base/databases.js';
+import { KvorumError } from '../../../base/errors/error.js';
 import { integer, optional, string } from '../../../commands/syntax.js';
 import { databaseNamed, type Client } from '../client.js';
 import { NOT_AN_INTEGER, wrongArity } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
+import { writesOnlyAtLeader } from '../semisync.js';
 import { SESSION_FLAGS, type LocalCommand, type RespCommand } from './command.js';
 import { REDIS_VERSION } from './handshake.js';
 import { endTransaction } from './transactions.js';
@@ -26,11 +29,18 @@ const INT_MAX = 2n ** 31n - 1n;
 
 /** SELECT takes a database number, as in Redis, or the name of a keyspace. */
 function select(client: Client, request: Request, out: ReplyWriter): void {
-  const { databases } = client.server;
+  const { gate, server } = client;
   const number = request.integer(1);
   const text = request.text(1);
-  const wanted = databaseNamed(databases, text);
-  if (databases[wanted] !== undefined) {
+  const wanted = databaseNamed(server.databases, text);
+  const keyspace = server.database(wanted);
+  if (server.isCluster && keyspace !== undefined && server.databases[wanted] === undefined) {
+    gate.onSelectRefused(wanted, false);
+    out.error('ERR SELECT is not allowed in cluster mode');
+  } else if (keyspace instanceof KvorumError) {
+    gate.onSelectRefused(wanted, true);
+    out.error(`ERR DB index is out of range. ${keyspace.message}`);
+  } else if (keyspace !== undefined) {
     client.database = wanted;
     out.ok();
   } else if (number === null) {
@@ -40,8 +50,36 @@ function select(client: Client, request: Request, out: ReplyWriter): void {
   } else if (number > INT_MAX || number < -INT_MAX - 1n) {
     out.error(`ERR value is out of range, value must between ${-INT_MAX - 1n} and ${INT_MAX}`);
   } else {
+    gate.onSelectRefused(Number(number), false);
     out.error('ERR DB index is out of range');
   }
+}
+
+const LEADER_POLL_MS = 10;
+
+/**
+ * SELECT waits until the numbers are final. At the new leader of a semisync default keyspace it also waits until an
+ * undeclared database has followed, so that a client which Sentinel has sent here can write.
+ */
+function beforeSelect({ server }: Client, request: Request): Promise<void> | null {
+  const { clock, router, scheduler, sentinel } = server;
+  const database = databaseNamed(server.databases, request.text(1));
+  const keyspace = server.databases[database];
+  const settling = database === 0 ? null : (router.system?.databases.settle() ?? null);
+  if (settling !== null || keyspace === undefined || !writesOnlyAtLeader(keyspace)) return settling;
+  const untilMs = clock.monotonicMs() + sentinel.downAfterMs;
+  const isComing = (): boolean =>
+    router.defaultKeyspace.leader()?.isSelf === true &&
+    keyspace.leader()?.isSelf !== true &&
+    clock.monotonicMs() < untilMs;
+  if (parseDatabaseName(keyspace.name) === null || !isComing()) return null;
+  return new Promise((resolve) => {
+    const stop = scheduler.every(LEADER_POLL_MS, () => {
+      if (isComing()) return;
+      stop();
+      resolve();
+    });
+  });
 }
 
 function reset(client: Client, _request: Request, out: ReplyWriter): void {
@@ -119,6 +157,7 @@ export const CONNECTION_COMMANDS: readonly RespCommand[] = [
     isCheap: true,
     since: '1.0.0',
     summary: 'Change the selected database for the current connection',
+    before: beforeSelect,
     run: select,
   },
   {

@@ -23,6 +23,7 @@ import type { Keyspace, ReadWaiter } from '../../../replica/router.js';
 import { CollectionLoad, collectionsRefusal, loadOutcomeOf } from '../../../replica/routing/collection-load.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { runReadCall } from '../../../replica/routing/read-call.js';
+import { prepareUnwritten } from '../../databases.js';
 import { checkKey } from '../checks.js';
 import { databaseNamed, keyspaceOf, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
@@ -72,9 +73,10 @@ interface Route {
 
 /** Resolves the destination keyspace that argument `at` names, and checks that the client may write `key` there. */
 function targetOf(client: Client, request: Request, at: number, key: KeyString): Keyspace | Refusal {
-  const { databases } = client.server;
+  const { databases, isCluster } = client.server;
   const number = databaseNamed(databases, request.text(at));
-  const keyspace = databases[number];
+  const keyspace = isCluster ? databases[number] : client.server.database(number);
+  if (keyspace instanceof KvorumError) return Refusal.of(keyspace);
   if (keyspace === undefined) {
     return request.integer(at) === null ? NOT_AN_INTEGER : new Refusal('ERR DB index is out of range');
   }
@@ -117,6 +119,7 @@ async function copyOnce(route: Route, quietMs = 0): Promise<Copied> {
   const { consistency, from, key } = route;
   const found = await readOf(from, consistency, { keys: [key] }, (reader) => copyOf(reader, key));
   if (found === null) return null;
+  await prepareUnwritten(route.client.server.router, route.to, true, consistency);
   if (found === 'collection') return await copyCollection(route, quietMs);
   const target = await put(route, found);
   return target === null ? null : { source: found.revision, target };
@@ -347,7 +350,7 @@ function flushAcross(facts: CommandFacts): Across {
   return (client, request) => {
     const isPlain = request.count === 1 || (request.count === 2 && (request.is(1, 'async') || request.is(1, 'sync')));
     const keyspaces = writableKeyspaces(client);
-    if (!isPlain || keyspaces.length < 2) return null;
+    if (!isPlain || keyspaces.every((keyspace) => keyspace === keyspaceOf(client))) return null;
     const refusal = keyspaces.map((keyspace) => flushRefusal(keyspace, client)).find((why) => why !== null);
     const writable = keyspaces.filter(
       (keyspace) => keyspace.can.order && writeRefusal({ keyspace, readOnly: false, server: client.server }) === null,
@@ -357,6 +360,13 @@ function flushAcross(facts: CommandFacts): Across {
   };
 }
 
+/** FLUSHALL must know the databases that other replicas have just created. Without a quorum it empties those known here. */
+function beforeFlush({ server: { router }, transaction }: Client): Promise<void> | null {
+  const group = router.system?.group;
+  if (group === undefined || group.leader() === null || transaction !== null) return null;
+  return readOf(group, 'linearizable', {}, () => undefined).catch(() => undefined);
+}
+
 function withAcross(spec: CallSpec, acrossOf: (facts: CommandFacts) => Across): RespCommand {
   return { ...writeCommandOf(spec), across: acrossOf(spec) };
 }
@@ -364,5 +374,5 @@ function withAcross(spec: CallSpec, acrossOf: (facts: CommandFacts) => Across): 
 export const CROSS_KEYSPACE_COMMANDS: readonly RespCommand[] = [
   MOVE,
   withAcross(callNamed('copy'), copyAcross),
-  withAcross(callNamed('flushall'), flushAcross),
+  { ...withAcross(callNamed('flushall'), flushAcross), before: beforeFlush },
 ];

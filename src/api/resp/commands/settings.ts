@@ -1,3 +1,4 @@
+import { DATABASES } from '../../../base/databases.js';
 import { ENCODING_LIMITS } from '../../../commands/encodings.js';
 import type { Client } from '../client.js';
 import { BACKLOG, KEEP_ALIVE_SECONDS } from '../limits.js';
@@ -12,6 +13,8 @@ export interface Setting {
   value(client: Client): string;
   /** Applies a new value, or returns the reason why it is invalid. Immutable settings have no such function. */
   readonly change?: (settings: Settings, text: string) => string | null;
+  /** The name and the text under which a valid value is stored, if they may differ from the given ones. */
+  readonly stored?: (text: string) => readonly [name: string, text: string];
 }
 
 /** Immutable settings, with the values that describe this server. */
@@ -27,7 +30,8 @@ const FIXED: Readonly<Record<string, string | ((client: Client) => string)>> = {
   'client-query-buffer-limit': ({ server }) => String(server.limits.queryBytes),
   'cluster-enabled': ({ server }) => (server.redirects ? 'yes' : 'no'),
   daemonize: 'no',
-  databases: ({ server }) => String(server.databases.length),
+  databases: ({ server: { databases, isCluster, router } }) =>
+    String(Math.max(databases.length, isCluster || router.system === undefined ? 0 : DATABASES)),
   'enable-debug-command': 'yes', // Only the harmless subcommands of DEBUG exist.
   'enable-module-command': 'no',
   'io-threads': '1',
@@ -106,6 +110,7 @@ function tune(name: string, before: string): readonly Setting[] {
   const setting: Setting = {
     name,
     value: ({ server }) => server.settings.tuning.get(name) ?? before,
+    stored: (text) => [name, text],
     change: ({ tuning }, text) => {
       const bytes = SIZE.test(name) && /^\d+[a-z]+$/i.test(text) ? memoryOf(text) : null;
       const given = isSwitch ? text.toLowerCase() : String(bytes ?? text);
@@ -179,6 +184,7 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     {
       name: 'notify-keyspace-events',
       value: ({ server }: Client) => shownFlags(server.settings.notifyKeyspaceEvents),
+      stored: (text: string) => ['notify-keyspace-events', eventFlags(text) ?? ''] as const,
       change: (settings: Settings, text: string) => {
         const flags = eventFlags(text);
         if (flags === null) return BAD_EVENTS;

@@ -13,6 +13,7 @@ export const MIXED_CLIENT_KINDS = [
   'multi',
   'pubsub',
   'flush',
+  'databases',
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 

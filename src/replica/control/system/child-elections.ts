@@ -1,14 +1,18 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
+import { parseDatabaseName } from '../../../base/databases.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { coreOf } from './move-driver.js';
-import { groupBetween, childGroupsOf, type PlacedRecord } from './records.js';
+import { groupBetween, childGroupsOf, SYSTEM_GROUP, type PlacedRecord } from './records.js';
 
 /**
  * Delays of the campaign attempts. Members open a child at about the same time; a vote takes a round trip and an fsync.
  */
 const CAMPAIGN_DELAYS_MS = [4, 30, 100] as const;
 
-/** Makes the leader of a split parent campaign in its children at once, without waiting for an election timeout. */
+/**
+ * Makes the leader of a split parent campaign in its children at once, without waiting for an election timeout. The
+ * groups of a new database get their first leaders in the same way, since a write waits for them.
+ */
 export class ChildElections {
   readonly #members: ReadonlyMap<GroupId, AnyMember>;
   /** The children in which this replica campaigns, with the time of the split and the number of attempts so far. */
@@ -33,6 +37,25 @@ export class ChildElections {
         const member = this.#members.get(groupBetween(record, partition, self));
         if (member === undefined || isLeaderless(member) || coreOf(member)?.role !== 'leader') continue;
         for (const group of childGroupsOf(record, partition)) this.#due.set(group, { sinceMs: nowMs, attempts: 0 });
+      }
+    }
+  }
+
+  /** Schedules campaigns in new undeclared raft databases: by the preferred leader, or that of the system group. */
+  followDatabases(
+    before: readonly PlacedRecord[],
+    records: readonly PlacedRecord[],
+    self: ReplicaId,
+    nowMs: number,
+  ): void {
+    const system = this.#members.get(SYSTEM_GROUP);
+    const coordinator = system?.engine === 'raft' ? system.raft.leader : null;
+    for (const record of records) {
+      const { engine, name, partitions } = record.config;
+      const isNew = parseDatabaseName(name) !== null && !before.some(({ config }) => config.name === name);
+      for (let partition = 0; isNew && engine === 'raft' && partition < partitions; partition++) {
+        if ((record.leaders?.[partition] ?? coordinator) !== self) continue;
+        this.#due.set(groupBetween(record, partition, self), { sinceMs: nowMs, attempts: 0 });
       }
     }
   }

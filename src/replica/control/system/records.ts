@@ -18,15 +18,16 @@ import { readReports, withoutReports, type SplitReports } from './split-reports.
 export const SYSTEM_GROUP: GroupId = groupId('~system', 0);
 
 const KEYSPACE_PREFIX = 'keyspace/';
-const DATABASE_PREFIX = 'database/';
 const DRAINED = 'drained';
 
 /** The metadata of a keyspace that was created, placed or split at run time. */
 export interface KeyspaceRecord {
   /** The keyspace's options, resolved at its creation. */
   readonly config: KeyspaceConfig;
-  /** The keyspace's unique Redis database number. Numbers below KEYSPACES_MAX belong to topology keyspaces. */
+  /** The Redis database number at creation, or the position in the topology. database-numbers.ts has the valid one. */
   readonly database: number;
+  /** Set for a keyspace that an operator has created with a number below KEYSPACES_MAX. Read it with `isDroppable`. */
+  readonly isCreated?: true;
   /** The cluster's membership at creation. Each group starts with these members, or with those assigned to it. */
   readonly membership: Membership;
   /** The replicas of each partition; absent if every member holds all partitions. */
@@ -87,6 +88,11 @@ export interface CancelledSplit {
   readonly reason: string;
 }
 
+/** Whether an operator has created the keyspace. Those of the topology and undeclared databases have only one history. */
+export function isDroppable({ database, isCreated }: KeyspaceRecord): boolean {
+  return database >= KEYSPACES_MAX || isCreated === true;
+}
+
 export function cancelledSplitOf({ cancelledSplit, config }: KeyspaceRecord): CancelledSplit | undefined {
   return cancelledSplit?.partitions === config.partitions ? cancelledSplit : undefined;
 }
@@ -126,16 +132,21 @@ export interface PlacedRecord extends KeyspaceRecord {
   readonly revision: Revision;
 }
 
+/** Yields the items whose keys begin with `prefix`. */
+export function* itemsUnder(reader: KvReader, prefix: string): Generator<readonly [string, Item]> {
+  for (let start: string | null = prefix; start !== null;) {
+    const page = reader.scan({ start, end: `${prefix}~`, limit: LIMITS.scanKeys, maxBytes: LIMITS.scanBytes });
+    yield* page.items;
+    start = page.next;
+  }
+}
+
 /** Reads all keyspace records, in order of creation. */
 export function readRecords(reader: KvReader): readonly PlacedRecord[] {
   const records: PlacedRecord[] = [];
-  for (let start: string | null = KEYSPACE_PREFIX; start !== null;) {
-    const page = reader.scan({ start, end: `${KEYSPACE_PREFIX}~`, limit: LIMITS.scanKeys, maxBytes: LIMITS.scanBytes });
-    for (const [, item] of page.items) {
-      const record = parse(item) as KeyspaceRecord;
-      records.push(withReports(reader, { ...record, created: item.createRevision, revision: item.modRevision }));
-    }
-    start = page.next;
+  for (const [, item] of itemsUnder(reader, KEYSPACE_PREFIX)) {
+    const record = parse(item) as KeyspaceRecord;
+    records.push(withReports(reader, { ...record, created: item.createRevision, revision: item.modRevision }));
   }
   return records.sort((one, other) => one.created - other.created);
 }
@@ -163,8 +174,12 @@ export function isSplit(reader: KvReader, keyspace: string): boolean {
   return item !== undefined && (parse(item) as KeyspaceRecord).isSplit === true;
 }
 
-export function parse({ end, source, start }: Item): unknown {
-  return JSON.parse(Buffer.from(source.buffer, source.byteOffset + start, end - start).toString());
+export function textOf({ end, source, start }: Item): string {
+  return Buffer.from(source.buffer, source.byteOffset + start, end - start).toString();
+}
+
+export function parse(item: Item): unknown {
+  return JSON.parse(textOf(item));
 }
 
 /** Reads the drained replicas, which are to hold no partitions. */
@@ -177,21 +192,16 @@ export function drainedList(replicas: readonly ReplicaId[]): readonly Operation[
   return [{ op: 'put', key: DRAINED, value: Buffer.from(JSON.stringify(replicas)), returnPrevious: true }];
 }
 
-/** Builds the operations that create a record, provided that both its name and its database number are free. */
+/** Builds the operations that create a record, provided that its name is free. */
 export function creation(record: KeyspaceRecord): readonly Operation[] {
-  const condition = { kind: 'absent' } as const;
-  const { config, database } = record;
-  return [
-    { op: 'put', key: KEYSPACE_PREFIX + config.name, value: Buffer.from(JSON.stringify(record)), condition },
-    { op: 'put', key: DATABASE_PREFIX + database, value: Buffer.from(config.name), condition },
-  ];
+  const value = Buffer.from(JSON.stringify(record));
+  return [{ op: 'put', key: KEYSPACE_PREFIX + record.config.name, value, condition: { kind: 'absent' } }];
 }
 
 /** Builds the operations that delete a record, provided that its revision is unchanged. */
-export function removal({ config, database, revision, splitting }: PlacedRecord): readonly Operation[] {
+export function removal({ config, revision, splitting }: PlacedRecord): readonly Operation[] {
   return [
     { op: 'delete', key: KEYSPACE_PREFIX + config.name, condition: { kind: 'revision', revision } },
-    { op: 'delete', key: DATABASE_PREFIX + database },
     ...withoutReports(splitting?.reports),
   ];
 }
@@ -209,7 +219,7 @@ export function guardOf({ config, revision }: PlacedRecord): Guard {
 }
 
 /**
- * The group ids of a keyspace, named uniquely `<keyspace>~<created>/<partition>`. A topology keyspace uses
+ * The group ids of a keyspace, named uniquely `<keyspace>~<created>/<partition>`. One that cannot be dropped uses
  * `<keyspace>~0/<partition>`, which is known before it has a record. A split appends the number of partitions:
  * `<keyspace>~0x2/<partition>`.
  */
@@ -217,9 +227,10 @@ export function groupsOfRecord(record: PlacedRecord): readonly GroupId[] {
   return Array.from({ length: record.config.partitions }, (_, partition) => groupId(nameOfGroups(record), partition));
 }
 
-function nameOfGroups({ config, created, database, isOfTopology, isSplit }: PlacedRecord): string {
+function nameOfGroups(record: PlacedRecord): string {
+  const { config, created, isOfTopology, isSplit } = record;
   const { name, partitions } = config;
-  const first = `${name}~${database < KEYSPACES_MAX ? 0 : created}`;
+  const first = `${name}~${isDroppable(record) ? created : 0}`;
   if (isSplit === true) return `${first}x${partitions}`;
   return isOfTopology === true ? name : first;
 }

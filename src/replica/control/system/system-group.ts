@@ -11,6 +11,8 @@ import { isOfRecord, type MemberStart } from '../../groups/groups.js';
 import { RaftKeyspace, type KeyspaceOptions } from '../../groups/raft/keyspace.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { Consistency, ReadOptions, ReadWaiter } from '../../router.js';
+import { DatabaseLeaders } from './database-leaders.js';
+import { NO_CLAIMS, readClaims, type Claims } from './database-numbers.js';
 import { DeadReplicas } from './dead-replicas.js';
 import { DroppedGroups } from './dropped-groups.js';
 import { candidatesOf } from './first-placement.js';
@@ -83,6 +85,10 @@ export class SystemGroup {
   onChanged: () => void = () => undefined;
   /** Called periodically while this replica leads the system group. */
   onLeading: () => void = () => undefined;
+  /** Called at each tick while this replica keeps up with the system group. */
+  onCaughtUp: () => void = () => undefined;
+  /** The claimed database numbers, as of `records`. */
+  claims: Claims = NO_CLAIMS;
   readonly #options: SystemGroupOptions;
   readonly store: RecordStore;
   readonly dead: DeadReplicas;
@@ -91,6 +97,7 @@ export class SystemGroup {
   readonly #membership: SystemMembers;
   readonly #semisync: SemisyncMembers;
   readonly #leaders: LeaderPreference;
+  readonly #databaseLeaders: DatabaseLeaders;
   readonly #moves: MoveDriver;
   readonly #rebalancer: Rebalancer;
   readonly #splitter: Splitter;
@@ -110,6 +117,7 @@ export class SystemGroup {
     this.member = options.system;
     this.#membership = new SystemMembers(options.system, options.clock, () => options.clusterMembership());
     this.#leaders = new LeaderPreference(options.self, options.members);
+    this.#databaseLeaders = new DatabaseLeaders(options.members);
     this.store = new RecordStore(options.system);
     const cluster = (): Membership | null =>
       options.clusterMembership() ?? options.system.memberships.committed.membership;
@@ -201,11 +209,15 @@ export class SystemGroup {
       this.onLeading();
     }
     this.#leaders.check(this.#records, nowMs);
+    this.#databaseLeaders.check(nowMs);
     this.#moves.check(this.#records, nowMs);
     this.dead.check(this.#records, nowMs);
     this.#semisync.check(nowMs);
     this.#advance(nowMs);
-    if (!this.#isClean && this.member.caughtUp && this.isFollowed) this.#removeDropped();
+    if (this.member.caughtUp && this.isFollowed) {
+      if (!this.#isClean) this.#removeDropped();
+      this.onCaughtUp();
+    }
     this.#dropped.check(nowMs);
   }
 
@@ -220,6 +232,7 @@ export class SystemGroup {
     if (isNew && !this.#isPreparing()) {
       const before = this.#records;
       this.#follow();
+      this.#childElections.followDatabases(before, this.#records, this.#options.self, nowMs);
       this.#rebalancer.check(this.#records);
       // Checkpoint the records, since a restart knows only the checkpoint until there is a leader. Split reports can be
       // repeated, so they need none during a hold.
@@ -262,6 +275,8 @@ export class SystemGroup {
     this.#revision = this.member.revision;
     const before = this.#records;
     this.#records = readRecords(this.member.reader);
+    this.claims = readClaims(this.member.reader);
+    this.#databaseLeaders.follow(this.#records);
     this.#childElections.follow(before, this.#records, self, clock.monotonicMs());
     const wanted = new Set<GroupId>();
     this.#inTransit.clear();

@@ -7,6 +7,7 @@ import type { ClientParts, MixedClient } from './client.js';
 import type { Cluster } from './cluster.js';
 import { CollectionsClient } from './collections.js';
 import { Connection } from './connection.js';
+import { databasesClient } from './databases.js';
 import { ExpiryClient } from './expiry.js';
 import { flushClient } from './flush.js';
 import { LockClient } from './lock.js';
@@ -30,6 +31,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   multi: multiClient,
   pubsub: pubSubClient,
   flush: flushClient,
+  databases: databasesClient,
 };
 
 /** Runs the clients of a plan: their rounds while faults last, then their last checks. */

@@ -30,6 +30,8 @@ export interface MixedStatistics {
   watchConflicts: number;
   messagesDelivered: number;
   flushes: number;
+  /** Undeclared databases whose first write was acknowledged. */
+  firstWrites: number;
 }
 
 export function createMixedStatistics(): MixedStatistics {
@@ -56,5 +58,6 @@ export function createMixedStatistics(): MixedStatistics {
     watchConflicts: 0,
     messagesDelivered: 0,
     flushes: 0,
+    firstWrites: 0,
   };
 }

@@ -1,0 +1,30 @@
+/** What both client protocols do with undeclared databases. */
+import { parseDatabaseName } from '../base/databases.js';
+import { KvorumError } from '../base/errors/error.js';
+import type { Keyspace, Router } from '../replica/router.js';
+
+/** The reads that a replica serves from its own state, however old. */
+const LOCAL_READS: ReadonlySet<string> = new Set(['stale', 'follower', 'session', 'one']);
+
+/** Looks up a keyspace by name, including an undeclared database that has not been written. */
+export function keyspaceOrDatabase(router: Router, name: string): Keyspace | undefined {
+  const known = router.keyspace(name);
+  const number = known === undefined ? parseDatabaseName(name)?.database : undefined;
+  const database = number === undefined ? known : router.database?.(number);
+  return database instanceof KvorumError || database?.name !== name ? undefined : database;
+}
+
+/**
+ * Prepares a request to an unwritten database: creates the database if the request `addsKeys`, and otherwise learns
+ * whether another replica has. Null if the request need not wait.
+ */
+export function prepareUnwritten(
+  { system }: Router,
+  { unwritten }: Keyspace,
+  addsKeys: boolean,
+  consistency: string,
+): Promise<void> | null {
+  if (unwritten === undefined || system === undefined) return null;
+  if (addsKeys) return system.databases.create(unwritten.database);
+  return LOCAL_READS.has(consistency) ? null : system.databases.confirm(unwritten.database);
+}

@@ -1,0 +1,123 @@
+import { toKvorumError } from '../../base/errors/error.js';
+import { prepareUnwritten } from '../databases.js';
+import type { Client } from './client.js';
+import type { RespCommand } from './commands/command.js';
+import { needsMemory, type CommandMetadata } from './metadata.js';
+import { Refusal } from './replies.js';
+import type { Request } from './request.js';
+
+/** The commands with which ioredis begins a connection, and those that it sends next without regard to their replies. */
+const OPENING: ReadonlySet<string> = new Set(['auth', 'hello', 'select']);
+const GREETING: ReadonlySet<string> = new Set(['client|setinfo', 'client|setname', 'info', 'readonly']);
+
+interface GatedConnection extends Client {
+  readonly request: Request;
+  scheduleFlush(): void;
+}
+
+/** The outcome of a wait for the system group. */
+interface Preparation {
+  /** The time of the last input before the wait. The outcome holds for all requests received until then. */
+  readonly receivedMs: number;
+  readonly addsKeys: boolean;
+  readonly refusal: Refusal | null;
+}
+
+/**
+ * Keeps a connection's data commands out of the wrong database. They wait while an unwritten database is confirmed or
+ * created, which keeps a pipeline in order, and are refused after a failed SELECT that the client has not heeded.
+ */
+export class DatabaseGate {
+  /** True if no command needs `check`: the selected database has a keyspace, and nothing is refused. */
+  isOpen = false;
+  isHeld = false;
+  readonly #connection: GatedConnection;
+  /** The connection has sent only OPENING commands, and selected no database. */
+  #isOpening = true;
+  /** The error for data commands, if the client turns out to ignore the refusal of its opening SELECT. */
+  #ifIgnored: Refusal | null = null;
+  #refusal: Refusal | null = null;
+  #prepared: Preparation | null = null;
+  /** The current request is the one that has waited for `#prepared`. */
+  #hasWaited = false;
+
+  constructor(connection: GatedConnection) {
+    this.#connection = connection;
+  }
+
+  onSelected(): void {
+    this.isOpen = this.#isOpening = this.#hasWaited = false;
+    this.#refusal = this.#prepared = null;
+  }
+
+  /**
+   * Notes a failed SELECT. If Redis would have accepted it, no client expects the failure, and `isUnexpected` refuses
+   * data commands at once. Otherwise a client may go on in its previous database, as in Redis.
+   */
+  onSelectRefused(database: number, isUnexpected: boolean): void {
+    const refusal = new Refusal(
+      `ERR SELECT ${database} was refused, so this connection has no database: select one that exists`,
+      'unknown_keyspace',
+    );
+    this.#ifIgnored = refusal;
+    if (!isUnexpected) return;
+    this.#refusal = refusal;
+    this.isOpen = false;
+  }
+
+  /** Returns true if the current request may run, and false if it must be retried after the next flush. */
+  check(command: RespCommand): Refusal | boolean {
+    const { keyspace, lastActiveMs, lastCommand, request, server } = this.#connection;
+    if (this.#isOpening && !OPENING.has(lastCommand)) {
+      this.#isOpening = false;
+      if (GREETING.has(lastCommand)) this.#refusal ??= this.#ifIgnored;
+    }
+    if (!usesKeys(command, request)) return true;
+    if (this.#refusal !== null) return this.#refusal;
+    if (keyspace.unwritten === undefined) return (this.isOpen = true);
+    const addsKeys = this.#addsKeys(command);
+    const known = this.#hasWaited || this.#prepared?.receivedMs === lastActiveMs ? this.#prepared : null;
+    this.#hasWaited = false;
+    if (known?.addsKeys === addsKeys) return known.refusal ?? true;
+    const consistency = command.kind === 'read' || !keyspace.can.order ? keyspace.defaultConsistency : 'linearizable';
+    const preparing = prepareUnwritten(server.router, keyspace, addsKeys, consistency);
+    if (preparing === null) return true;
+    void this.#wait(preparing, addsKeys);
+    return false;
+  }
+
+  async #wait(preparing: Promise<void>, addsKeys: boolean): Promise<void> {
+    const receivedMs = this.#connection.lastActiveMs;
+    this.isHeld = true;
+    const refusal = await preparing.then(
+      () => null,
+      (error: unknown) => Refusal.of(toKvorumError(error)),
+    );
+    this.#prepared = { receivedMs, addsKeys, refusal };
+    this.#hasWaited = true;
+    this.isHeld = false;
+    this.#connection.scheduleFlush();
+  }
+
+  #addsKeys(command: RespCommand): boolean {
+    const { request, transaction } = this.#connection;
+    if (command.name !== 'exec') return runsWritingScript(command) || needsMemory(command, request);
+    if (transaction === null || transaction.aborted) return false;
+    return transaction.needsMemory || transaction.queued.some((queued) => runsWritingScript(queued.command));
+  }
+}
+
+function runsScript({ flags, group }: CommandMetadata): boolean {
+  return group === 'scripting' && flags.includes('movablekeys');
+}
+
+function runsWritingScript(command: CommandMetadata): boolean {
+  return runsScript(command) && !command.flags.includes('readonly');
+}
+
+function usesKeys(command: RespCommand, request: Request): boolean {
+  if (command.group === 'scripting') return runsScript(command);
+  if (command.group === 'pubsub') return false;
+  if (command.kind === 'read' || command.kind === 'write') return true;
+  return command.kind === 'later' ? command.flags.includes('write') : command.readFor?.(request) !== undefined;
+}

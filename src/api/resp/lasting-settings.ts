@@ -1,0 +1,117 @@
+import type { Revision } from '../../base/brand.js';
+import type { SettingControl } from '../../replica/system-control.js';
+import type { ServerView } from './client.js';
+import { SETTINGS } from './commands/settings.js';
+import { Settings } from './settings.js';
+
+/** The interval at which values that the system group has not taken are offered again. */
+const RETRY_MS = 1000;
+
+type Host = Pick<ServerView, 'notifications' | 'router' | 'scheduler' | 'settings' | 'warn'>;
+
+/** A value of CONFIG SET that holds at this replica only. */
+interface Unstored {
+  readonly value: string;
+  /** The revision of the stored value that it is to replace; null if there is none. */
+  readonly replaces: Revision | null;
+  isInFlight: boolean;
+  hasFailed: boolean;
+}
+
+/**
+ * Keeps a replica's Settings equal to the topology's options, overlaid by the values of CONFIG SET in the system group.
+ * A stored value names the option's value that it overrides, and yields once the topology gives another one.
+ *
+ * CONFIG SET needs no majority: a value holds here at once, and is stored as soon as that is possible, unless another
+ * replica has stored one meanwhile.
+ */
+export class LastingSettings {
+  readonly #host: Host;
+  readonly #ofTopology: ReadonlyMap<string, string>;
+  readonly #control: SettingControl | undefined;
+  readonly #unstored = new Map<string, Unstored>();
+  readonly #stopListening: (() => void) | undefined;
+  #stopRetrying: (() => void) | null = null;
+  #isStopped = false;
+
+  constructor(host: Host, ofTopology: ReadonlyMap<string, string>) {
+    this.#host = host;
+    this.#ofTopology = ofTopology;
+    this.#control = host.router.system?.settings;
+    this.#stopListening = this.#control?.listen(() => this.#apply());
+    this.#apply();
+  }
+
+  /** The names of the settings whose values could not be stored so far. */
+  get failed(): readonly string[] {
+    return [...this.#unstored].flatMap(([name, { hasFailed }]) => (hasFailed ? name : []));
+  }
+
+  /** Applies valid values here. Resolves when they hold at every connected replica, or cannot be stored now. */
+  set(values: ReadonlyMap<string, string>): Promise<void> | null {
+    const changes = [...values].map(([name, value]): [string, Unstored] => [
+      name,
+      { value, replaces: this.#revisionOf(name), isInFlight: false, hasFailed: false },
+    ]);
+    for (const [name, change] of changes) this.#unstored.set(name, change);
+    this.#apply();
+    return this.#control === undefined || changes.length === 0 ? null : this.#store(this.#control, changes, false);
+  }
+
+  #revisionOf(name: string): Revision | null {
+    return this.#control?.stored.get(name)?.revision ?? null;
+  }
+
+  async #store(control: SettingControl, changes: readonly [string, Unstored][], isLate: boolean): Promise<void> {
+    for (const [, change] of changes) change.isInFlight = true;
+    await this.#host.router.featureLevel?.settling;
+    const stored = changes.map(([name, { replaces, value }]) => ({
+      name,
+      value,
+      overrides: this.#ofTopology.get(name) ?? null,
+      ...(isLate && { ifRevision: replaces }),
+    }));
+    const isStored = control.isEnabled && (await control.store(stored).catch(() => false));
+    for (const [name, change] of changes) {
+      change.isInFlight = false;
+      change.hasFailed = !isStored;
+      if (isStored && this.#unstored.get(name) === change) this.#unstored.delete(name);
+    }
+    if (this.#isStopped) return;
+    this.#apply();
+    if (isStored || isLate) return;
+    const detail = 'The values hold at this replica only, until all replicas are upgraded and a majority is reachable';
+    this.#host.warn('settings_not_stored', { names: changes.map(([name]) => name).join(' '), detail });
+    this.#stopRetrying ??= this.#host.scheduler.every(RETRY_MS, () => this.#retry(control));
+  }
+
+  #retry(control: SettingControl): void {
+    const due = [...this.#unstored].filter(([, { isInFlight }]) => !isInFlight);
+    if (due.length > 0) void this.#store(control, due, true);
+    if (this.#unstored.size > 0) return;
+    this.#stopRetrying?.();
+    this.#stopRetrying = null;
+  }
+
+  #apply(): void {
+    const { notifications, settings } = this.#host;
+    const values = new Map(this.#ofTopology);
+    for (const [name, { overrides, value }] of this.#control?.stored ?? []) {
+      if ((this.#ofTopology.get(name) ?? overrides) === overrides) values.set(name, value);
+    }
+    for (const [name, { isInFlight, replaces, value }] of this.#unstored) {
+      if (isInFlight || replaces === this.#revisionOf(name)) values.set(name, value);
+      else this.#unstored.delete(name);
+    }
+    const events = settings.notifyKeyspaceEvents;
+    Object.assign(settings, new Settings());
+    for (const [name, value] of values) SETTINGS.get(name)?.change?.(settings, value);
+    if (settings.notifyKeyspaceEvents !== events) notifications.follow();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#stopListening?.();
+    this.#stopRetrying?.();
+  }
+}

@@ -1,0 +1,53 @@
+/** Gives restored keyspaces the Redis database numbers that they had. */
+import type { BackupHead } from '../../backup/documents.js';
+import { parseDatabaseName } from '../../base/databases.js';
+import { KvorumError } from '../../base/errors/error.js';
+import type { KvorumClient } from '../../client/client.js';
+import type { Warn } from './restore-keyspaces.js';
+import { withRetries } from './retries.js';
+
+const RETRY_TIMEOUT_MS = 60_000;
+
+/**
+ * Creates the undeclared databases among the targets of `names`, and returns `names` with what this cluster calls them.
+ * Throws if a declared keyspace has the number of one, since its keys would mix with others.
+ */
+export async function createDatabases(
+  client: KvorumClient,
+  names: ReadonlyMap<string, string>,
+): Promise<ReadonlyMap<string, string>> {
+  const targets = new Map(names);
+  for (const [saved, name] of names) {
+    const database = parseDatabaseName(name)?.database;
+    if (database === undefined) continue;
+    const { keyspace } = await withRetries(RETRY_TIMEOUT_MS, () => client.database(database));
+    if (parseDatabaseName(keyspace) === null) {
+      const remedy = `Restore the other keyspaces with --keyspace, and this one with --keyspace ${saved} --into <name>`;
+      const detail = `${saved} is database ${database}, which is keyspace ${keyspace} here. Nothing was restored. ${remedy}`;
+      throw new KvorumError('keyspace_exists', detail);
+    }
+    targets.set(saved, keyspace);
+  }
+  return targets;
+}
+
+/** Warns of keyspaces whose number differs from that in the backup. */
+export async function compareNumbers(
+  client: KvorumClient,
+  saved: ReadonlyMap<string, number>,
+  warn: Warn,
+): Promise<void> {
+  for (const { database, keyspace } of saved.size === 0 ? [] : await client.keyspaces()) {
+    const before = saved.get(keyspace);
+    if (database !== undefined && before !== undefined && database !== before)
+      warn(`Keyspace ${keyspace} is Redis database ${database} here (was ${before}).`);
+  }
+}
+
+/** Warns of the values of CONFIG SET that the backup has and the target lacks. A restore changes no setting. */
+export function compareRedisSettings(saved: BackupHead['redis'], present: BackupHead['redis'], warn: Warn): void {
+  const differing = Object.entries(saved ?? {}).filter(([name, value]) => present?.[name] !== value);
+  if (differing.length === 0) return;
+  const words = differing.map(([name, value]) => `${name} '${value}'`).join(' ');
+  warn(`The Redis settings of the backup are not restored. To have them, send: CONFIG SET ${words}`);
+}

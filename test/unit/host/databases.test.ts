@@ -1,0 +1,257 @@
+import { join } from 'node:path';
+import { Redis } from 'ioredis';
+import t, { type Test } from 'tap';
+import { run } from '../../cli/program.js';
+import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
+import { TestCluster } from '../../cluster/test-cluster.js';
+import { talkTo } from '../../fixtures/redis-connections.js';
+
+const QUICK = { timing: { electionTimeoutMs: [300, 600] }, storage: { fsync: false } };
+
+function start(t: Test, keyspaces: object, replicas = 3, more: object = {}): Promise<TestCluster> {
+  return TestCluster.start(t, { hosts: 'this thread', replicas, settings: { ...QUICK, keyspaces, ...more } });
+}
+
+async function numbersAt(cluster: TestCluster, id: string): Promise<Record<string, number | undefined>> {
+  return Object.fromEntries((await cluster.client(id).keyspaces()).map((view) => [view.keyspace, view.database]));
+}
+
+t.test('undeclared databases of a raft cluster', async (t) => {
+  const cluster = await start(t, { default: {} });
+
+  await t.test('reads, removals and waits create nothing', async (t) => {
+    const talk = await talkTo(t, cluster, 'n1');
+    for (let database = 1; database < 16; database++) {
+      const replies = await talk(`SELECT ${database}`, 'DBSIZE', 'SCAN 0', 'GET k', 'KEYS *', 'FLUSHDB', 'DEL a b');
+      t.same(replies, ['+OK', ':0', '*2 0 *0', '$-1', '*0', '+OK', ':0']);
+    }
+    t.same(await talk('LPOP l', 'EXPIRE k 1', 'BLPOP l 0.01', 'MOVE k 3', 'RANDOMKEY', 'MEMORY USAGE k', 'FLUSHALL'), [
+      '$-1',
+      ':0',
+      '*-1',
+      ':0',
+      '$-1',
+      '$-1',
+      '+OK',
+    ]);
+    t.equal((await talk('WATCH k', 'MULTI', 'GET k', 'DBSIZE', 'HGETALL h', 'EXEC')).at(-1), '*3 $-1 :0 *0');
+    t.match(await talk('XREADGROUP GROUP g c BLOCK 0 STREAMS s >', 'EVAL_RO return(redis.call("exists","k")) 0'), [
+      /^-NOGROUP/,
+      ':0',
+    ]);
+    t.match(
+      await talk('ROLE', 'INFO', 'WAIT 1 0', 'CLUSTER SLOTS', 'CLIENT INFO', 'CONFIG GET databases', 'SELECT 16'),
+      [/^\*3 master/, /role:master/, /^:[12]$/, /^\*1/, / db=15 /, '*2 databases 16', '-ERR DB index is out of range'],
+    );
+    t.equal(await cluster.client('n2', { keyspace: 'default.4' }).get('k'), null);
+    t.same(await numbersAt(cluster, 'n1'), { default: 0 });
+    t.equal(cluster.node('n1').replica.members.size, 2, 'the default keyspace and the system group');
+  });
+
+  await t.test('concurrent first writes make one keyspace, and pipelines keep their order', async (t) => {
+    const talks = await Promise.all(cluster.ids.map((id) => talkTo(t, cluster, id, 'SELECT 1')));
+    const replies = await Promise.all(
+      talks.map((talk, at) =>
+        talk(`GET k${at}`, `DEL k${at}`, `SET k${at} a`, `APPEND k${at} b`, `GET k${at}`, 'INCR n'),
+      ),
+    );
+    for (const each of replies) t.same(each.slice(0, 5), ['$-1', ':0', '+OK', ':2', 'ab']);
+    t.same(replies.map((each) => each[5]).sort(), [':1', ':2', ':3']);
+    t.same(await numbersAt(cluster, 'n2'), { default: 0, 'default.1': 1 });
+    t.match(await (await talkTo(t, cluster, 'n3'))('DBSIZE', 'SELECT default.1', 'GET n', 'INFO keyspace'), [
+      ':0',
+      '+OK',
+      '3',
+      /^# Keyspace db1:keys=4/,
+    ]);
+    await t.rejects(cluster.client('n1').dropKeyspace('default.1'), /empty it with FLUSHDB/);
+  });
+
+  await t.test('blocked, watching and subscribed clients see the first write at another replica', async (t) => {
+    const [popper, reader, watcher, listener, writer] = await Promise.all([
+      talkTo(t, cluster, 'n1', 'SELECT 5'),
+      talkTo(t, cluster, 'n1', 'SELECT 5'),
+      talkTo(t, cluster, 'n2', 'SELECT 5', 'WATCH w'),
+      talkTo(t, cluster, 'n2', 'CONFIG SET notify-keyspace-events KA'),
+      talkTo(t, cluster, 'n3', 'SELECT 5'),
+    ]);
+    await listener('SUBSCRIBE __keyspace@5__:w');
+    const blocked = Promise.all([popper('BLPOP l 0'), reader('XREAD BLOCK 0 STREAMS s $')]);
+    const observer = await talkTo(t, cluster, 'n1');
+    await eventually(
+      'both block',
+      PATIENCE_MS,
+      async () => /blocked_clients:2/.exec((await observer('INFO'))[0] ?? '') ?? undefined,
+    );
+    t.equal((await writer('MULTI', 'SET w 1', 'RPUSH l x', 'XADD s 1-1 f v', 'EXEC', 'DEL w'))[4], '*3 +OK :1 1-1');
+    t.same(await blocked, [['*2 l x'], ['*1 *2 s *1 *2 1-1 *2 f v']]);
+    t.equal(await listener.next(), '*3 message __keyspace@5__:w set');
+    t.equal(await listener.next(), '*3 message __keyspace@5__:w del');
+    t.equal((await watcher('MULTI', 'SET w 2', 'EXEC'))[2], '*-1');
+  });
+
+  await t.test('MOVE, COPY, a script and HTTP write first, and FLUSHALL empties them all', async (t) => {
+    const talk = await talkTo(t, cluster, 'n1');
+    t.same(await talk('SET a 0', 'HSET h f v', 'COPY a b DB 6', 'MOVE h 7'), ['+OK', ':1', ':1', ':1']);
+    t.same(await talk('SELECT 8', 'EVAL return(redis.call("set","a",8)) 0'), ['+OK', '+OK']);
+    await cluster.client('n2', { keyspace: 'default.9' }).put('a', '9');
+    const other = await talkTo(t, cluster, 'n3');
+    const reads = ['SELECT 6', 'GET b', 'SELECT 7', 'HGET h f', 'SELECT 8', 'GET a', 'SELECT 9', 'GET a'];
+    t.same(
+      (await other(...reads)).filter((reply) => reply !== '+OK'),
+      ['0', 'v', '8', '9'],
+    );
+    t.same(await other('SELECT 15', 'FLUSHALL', 'INFO keyspace'), ['+OK', '+OK', '# Keyspace']);
+  });
+
+  await t.test('ioredis does not go on in database 0 after its opening SELECT was refused', async (t) => {
+    const talk = await talkTo(t, cluster, 'n1', 'SET kept 1');
+    const redis = new Redis({ port: cluster.replica('n1').redisPort, db: 16 }).on('error', () => undefined);
+    t.teardown(() => redis.disconnect());
+    await t.rejects(redis.flushdb(), /SELECT 16 was refused/);
+    await redis.select(0);
+    t.equal(await redis.get('kept'), '1');
+    t.match(await talk('SELECT 16', 'INFO server', 'GET kept'), [/^-ERR/, /redis_version/, '1']);
+    t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'GET kept'), [/^-ERR/, '1']);
+  });
+
+  await t.test('a backup restores databases and keyspaces under their numbers', async (t) => {
+    await cluster.client('n1').createKeyspace('jobs', { database: 12 });
+    await cluster.client('n1').createKeyspace('late');
+    await talkTo(t, cluster, 'n1', 'SELECT 6', 'SET k 6', 'SELECT 12', 'SET k 12');
+    const file = join(cluster.folder, 'all.backup');
+    t.match(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
+    const target = await start(t, { cache: {} }, 1);
+    await target.client('n1').createKeyspace('other');
+    const restored = await run(['restore', file, '--node', target.url('n1')]);
+    t.match(restored, {
+      exit: 0,
+      stderr: /late is Redis database 66 here \(was 64\)[^]*CONFIG SET notify-keyspace-events/,
+    });
+    t.match(await numbersAt(target, 'n1'), { cache: 0, 'cache.6': 6, jobs: 12 });
+    t.same(await (await talkTo(t, target, 'n1'))('SELECT 6', 'GET k', 'SELECT 12', 'GET k'), ['+OK', '6', '+OK', '12']);
+    const taken = await start(t, { default: {}, likes: { engine: 'lww' } }, 1);
+    t.match(await run(['restore', file, '--node', taken.url('n1')]), {
+      stderr: /default.1 is database 1, which is keyspace likes/,
+    });
+  });
+
+  await t.test('without a majority the first write fails, and leaves a transaction closed', async (t) => {
+    const talk = await talkTo(t, cluster, 'n1', 'SELECT 14');
+    await Promise.all([cluster.kill('n2'), cluster.kill('n3')]);
+    t.match(await talk('SET k v', 'MULTI', 'SET k v', 'EXEC', 'PING'), [
+      /^-CLUSTERDOWN The first write to database 14 needs a majority/,
+      '+OK',
+      '+QUEUED',
+      /^-EXECABORT .*CLUSTERDOWN/,
+      '+PONG',
+    ]);
+    await cluster.startAll();
+    t.same(await talk('SET k v', 'SELECT 6', 'GET k'), ['+OK', '+OK', '6']);
+  });
+});
+
+t.test('a number keeps its keyspace when the topology changes, and when a keyspace is dropped', async (t) => {
+  const cluster = await start(t, { default: {}, a: {}, b: { engine: 'lww' } }, 1);
+  const client = cluster.client('n1');
+  await talkTo(t, cluster, 'n1', 'SELECT 1', 'SET k a', 'SELECT 3', 'SET k 3');
+  const waiting = await talkTo(t, cluster, 'n1', 'SELECT 5');
+  t.match(await client.createKeyspace('five', { database: 5, engine: 'lww' }), { database: 5, created: true });
+  t.equal(await waiting.client.untilClosed(), '', 'a client of the unwritten database connects again');
+  for (const database of [1, 3, 5]) await t.rejects(client.createKeyspace('x', { database }), /belongs to keyspace/);
+  for (const database of [0, 1.5, '7', 10_000])
+    await t.rejects(client.createKeyspace('x', { database }), /whole number/);
+  t.match(await client.createKeyspace('first'), { database: 64 });
+  for (const name of ['first', 'five']) await client.dropKeyspace(name);
+  t.match(await client.createKeyspace('second'), { database: 65 });
+  t.match(await client.createKeyspace('first'), { database: 64 });
+  await t.rejects(client.database(5), { code: 'unknown_keyspace' });
+  t.match(await client.database(7), { keyspace: 'default.7', database: 7, engine: 'raft', created: false });
+
+  await cluster.drain('n1');
+  const keyspaces = { default: {}, c: { engine: 'lww' }, d: { database: 4 }, e: { database: 3 }, a: {} };
+  await cluster.start('n1', { settings: { keyspaces } });
+  await cluster.ready();
+  const talk = await talkTo(t, cluster, 'n1');
+  t.same(await talk('SELECT 1', 'GET k', 'SELECT 3', 'GET k'), ['+OK', 'a', '+OK', '3']);
+  t.match(await numbersAt(cluster, 'n1'), { a: 1, 'default.3': 3, d: 4, c: 16, e: 17 });
+  t.match(await talk('SELECT 2', 'SET k lost', 'SELECT 3', 'GET k'), [
+    /^-ERR DB index is out of range. Database 2 is reserved for keyspace b/,
+    /^-ERR SELECT 2 was refused/,
+    '+OK',
+    '3',
+  ]);
+});
+
+t.test('the grants for the default keyspace cover the undeclared databases, and no declared one', async (t) => {
+  const cluster = await start(t, { default: { partitions: 2 }, other: {} }, 1);
+  await cluster.client('n1').createUser({ name: 'root', password: 'a long password', role: 'admin' });
+  const admin = cluster.client('n1', { user: 'root', password: 'a long password' });
+  const password = 'another-password';
+  await admin.createUser({ name: 'app', password, role: 'write', keyspace: 'default', prefix: 'app:' });
+  await admin.createUser({ name: 'guest', password, role: 'write', keyspace: 'other' });
+  const app = await talkTo(t, cluster, 'n1', `AUTH app ${password}`);
+  t.match(await app('SELECT 2', 'SET k v', 'SET app:k v', 'SELECT 1', 'SET app:k v'), [
+    '+OK',
+    /^-NOPERM/,
+    '+OK',
+    '+OK',
+    /^-NOPERM/,
+  ]);
+  const guest = await talkTo(t, cluster, 'n1', `AUTH guest ${password}`);
+  t.match(await guest('SELECT 3', 'SET k v', 'SELECT 2', 'GET app:k'), ['+OK', /^-NOPERM/, '+OK', /^-NOPERM/]);
+  const ofGuest = cluster.client('n1', { user: 'guest', password, keyspace: 'default.3' });
+  await t.rejects(ofGuest.put('k', 'v'), { code: 'forbidden' });
+  await t.rejects(ofGuest.database(3), { code: 'forbidden' });
+  const ofApp = cluster.client('n1', { user: 'app', password, keyspace: 'default.4' });
+  t.equal(await ofApp.get('app:k'), null);
+  await ofApp.put('app:k', 'v');
+  t.match(await ofApp.get('app:k'), { value: 'v' }, 'the session of the unwritten database goes on');
+  t.match((await admin.keyspaces()).slice(2), [{ keyspace: 'default.2', partitions: 2 }, { keyspace: 'default.4' }]);
+  t.equal((await admin.keyspaces()).length, 4);
+});
+
+t.test('a semisync database is written at the master of the default keyspace, also after a failover', async (t) => {
+  const cluster = await start(t, { default: { engine: 'semisync', leader: 'n2' } });
+  const sentinels = cluster.replicas.map(({ redisPort }) => ({ host: '127.0.0.1', port: redisPort }));
+  const redis = new Redis({ sentinels, name: 'mymaster', db: 3 }).on('error', () => undefined);
+  t.teardown(() => redis.disconnect());
+  t.equal(await redis.incr('n'), 1);
+  t.match(await (await talkTo(t, cluster, 'n1', 'SELECT 3'))('INCR n'), [/^-READONLY .* n2 /]);
+  await cluster.client('n2').transferLeader('n3');
+  t.same(await (await talkTo(t, cluster, 'n3', 'SELECT 3'))('INCR n'), [':2']);
+  await cluster.kill('n3');
+  await cluster.leader('default');
+  t.equal(await redis.incr('n'), 3);
+});
+
+t.test('where a database cannot exist, its client works in no other', async (t) => {
+  const leaderless = await start(t, { default: { engine: 'lww' } }, 1);
+  t.match(await (await talkTo(t, leaderless, 'n1', 'SET k 0'))('SELECT 1', 'FLUSHDB', 'SELECT 0', 'GET k'), [
+    /^-ERR DB index is out of range. .* must be declared/,
+    /^-ERR SELECT 1 was refused/,
+    '+OK',
+    '0',
+  ]);
+  const sharded = await start(t, { default: {} }, 1, { api: { redisCluster: true } });
+  t.match(await (await talkTo(t, sharded, 'n1'))('SELECT 1', 'INFO server', 'FLUSHDB', 'CONFIG GET databases'), [
+    '-ERR SELECT is not allowed in cluster mode',
+    /redis_mode:cluster/,
+    /^-ERR SELECT 1 was refused/,
+    '*2 databases 1',
+  ]);
+});
+
+t.test('a database is leaderless or placed like the default keyspace', async (t) => {
+  for (const options of [{ engine: 'lww' }, { engine: 'semisync', partitions: 2, replicationFactor: 2 }]) {
+    const cluster = await start(t, { default: options, votes: {} });
+    const [one, other] = await Promise.all([
+      talkTo(t, cluster, 'n1', 'SELECT 2'),
+      talkTo(t, cluster, 'n3', 'SELECT 2'),
+    ]);
+    t.match(await other('GET k', 'DEL k', 'ROLE'), ['$-1', ':0', /^\*3 master/]);
+    t.same(await one('SET k v', 'GET k'), ['+OK', 'v']);
+    await eventually('the write arrives', PATIENCE_MS, async () => (await other('GET k'))[0] === 'v' || undefined);
+    t.match(await cluster.client('n2').database(2), { engine: options.engine, partitions: options.partitions ?? 1 });
+  }
+});

@@ -1,0 +1,70 @@
+import t from 'tap';
+import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
+import { TestCluster } from '../../cluster/test-cluster.js';
+import { talkTo } from '../../fixtures/redis-connections.js';
+
+const cluster = await TestCluster.start(t, {
+  hosts: 'this thread',
+  settings: {
+    timing: { electionTimeoutMs: [300, 600] },
+    storage: { fsync: false },
+    redis: { notifyKeyspaceEvents: 'E$', slowlogMaxLen: 7, hashMaxListpackEntries: 1 },
+  },
+});
+
+/** The value of a setting at each running replica. */
+function valuesOf(name: string): Promise<readonly (string | undefined)[]> {
+  const valueAt = async ({ id }: { readonly id: string }): Promise<string | undefined> =>
+    (await (await talkTo(t, cluster, id))(`CONFIG GET ${name}`))[0]?.split(' ')[2];
+  return Promise.all(cluster.running.map(valueAt));
+}
+
+function untilAll(name: string, value: string): Promise<true> {
+  const isEverywhere = async (): Promise<true | undefined> =>
+    (await valuesOf(name)).every((each) => each === value) || undefined;
+  return eventually(`${name} is ${value}`, PATIENCE_MS, isEverywhere);
+}
+
+t.test('the options of the topology take effect', async (t) => {
+  const [listener, writer] = await Promise.all([talkTo(t, cluster, 'n1'), talkTo(t, cluster, 'n2')]);
+  await listener('SUBSCRIBE __keyevent@0__:set');
+  t.same(await writer('SET k v', 'HSET h a 1 b 2', 'OBJECT ENCODING h'), ['+OK', ':2', 'hashtable']);
+  t.equal(await listener.next(), '*3 message __keyevent@0__:set k');
+});
+
+t.test('CONFIG SET holds at every replica when it is answered, also from a transaction', async (t) => {
+  const [listener, setter] = await Promise.all([talkTo(t, cluster, 'n1'), talkTo(t, cluster, 'n2')]);
+  await listener('SUBSCRIBE __keyevent@0__:new');
+  t.same(await setter('CONFIG SET notify-keyspace-events AEn', 'SET new v', 'CONFIG REWRITE'), ['+OK', '+OK', '+OK']);
+  t.equal(await listener.next(), '*3 message __keyevent@0__:new new');
+  const replies = await setter('MULTI', 'CONFIG SET slowlog-max-len 8 zset-max-ziplist-value 1kb', 'SET k w', 'EXEC');
+  t.equal(replies.at(-1), '*2 +OK +OK');
+  t.same(await valuesOf('slowlog-max-len'), ['8', '8', '8']);
+  t.same(await valuesOf('zset-max-listpack-value'), ['1024', '1024', '1024']);
+  await setter('MULTI', 'CONFIG SET slowlog-max-len 9', 'DISCARD', 'CONFIG SET slowlog-max-len 9 hz x');
+  t.same(await valuesOf('slowlog-max-len'), ['8', '8', '8']);
+});
+
+t.test('a value outlasts a restart, until the topology gives its option another one', async (t) => {
+  await cluster.stopAll('kill');
+  await cluster.startAll({ settings: { redis: { notifyKeyspaceEvents: 'Kx', slowlogMaxLen: 7 } } });
+  await untilAll('slowlog-max-len', '8');
+  await untilAll('zset-max-listpack-value', '1024');
+  t.same(await valuesOf('notify-keyspace-events'), ['xK', 'xK', 'xK']);
+  await talkTo(t, cluster, 'n3', 'CONFIG SET notify-keyspace-events Eg');
+  t.same(await valuesOf('notify-keyspace-events'), ['gE', 'gE', 'gE']);
+});
+
+t.test('without a majority a value holds here, and is stored later', async (t) => {
+  await Promise.all([cluster.kill('n2'), cluster.kill('n3')]);
+  const talk = await talkTo(t, cluster, 'n1', 'CONFIG SET latency-monitor-threshold 5');
+  t.match(await talk('CONFIG GET latency-monitor-threshold', 'CONFIG REWRITE'), [
+    '*2 latency-monitor-threshold 5',
+    /^-ERR Rewriting config file: latency-monitor-threshold will be stored/,
+  ]);
+  await cluster.startAll();
+  await untilAll('latency-monitor-threshold', '5');
+  await talkTo(t, cluster, 'n2', 'CONFIG SET latency-monitor-threshold 6');
+  await untilAll('latency-monitor-threshold', '6');
+  await eventually('REWRITE', PATIENCE_MS, async () => (await talk('CONFIG REWRITE'))[0] === '+OK' || undefined);
+});
