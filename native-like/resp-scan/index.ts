@@ -259,3 +259,5 @@ function scanInline(buffer: Uint8Array, start: number, end: number, limits: Resp
   out.inline = words;
   return finish(out, words.length === 0 ? RespStatus.EMPTY : RespStatus.INLINE);
 }
+
+export { splitInline };

@@ -20,7 +20,11 @@ export function isBootstrapping(router: Router): boolean {
 }
 
 /** Refuses a command while the cluster is below `level`, which is by default the feature level of the command. */
-export function admitCall(router: Router, spec: CallSpec, level = spec.level): CallRefusal | null {
+export function admitCall(
+  router: Router,
+  spec: Pick<CallSpec, 'level' | 'name'>,
+  level = spec.level,
+): CallRefusal | null {
   const current = router.featureLevel?.current ?? SUPPORTED_LEVEL;
   if (current >= level) return null;
   if (isBootstrapping(router)) return NOT_BOOTSTRAPPED;

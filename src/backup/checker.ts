@@ -5,7 +5,7 @@ import { checkedUsers } from './access.js';
 import { ChunkSequence } from './chunks.js';
 import {
   COLLECTIONS_MAGIC,
-  FIELD_EXPIRY_MAGIC,
+  LEVEL_3_MAGIC,
   INCREMENT_MAGIC,
   MAGIC,
   readDocument,
@@ -13,6 +13,7 @@ import {
   type BackupHead,
   type PartEnd,
   type PartHead,
+  type SavedLibrary,
 } from './documents.js';
 import { damaged, FRAME, FrameDecoder, type Frame } from './frames.js';
 import { beginsKey, readItems } from './items.js';
@@ -171,9 +172,14 @@ class FileReader {
   }
 }
 
+function isLibrary(value: Partial<SavedLibrary> | null): boolean {
+  return typeof value?.name === 'string' && /^\w+$/.test(value.name) && typeof value.code_base64 === 'string';
+}
+
 function readHead(frame: Frame): BackupHead {
   const head = readDocument<BackupHead>(frame, ['cluster', 'keyspaces', 'taken_at_ms']);
-  const { access } = head;
+  const { access, functions = [] } = head;
+  if (!Array.isArray(functions) || !functions.every(isLibrary)) throw damaged('has unreadable libraries', frame.offset);
   if (access === undefined) return head;
   try {
     return { ...head, access: { ...access, ...checkedUsers(access.users, access.tokens) } };
@@ -191,7 +197,7 @@ function checkParts(keyspace: string, parts: readonly PartSummary[]): void {
 
 function checkMagic(start: Buffer): void {
   const found = start.toString('latin1', 0, MAGIC.length);
-  if ([MAGIC, INCREMENT_MAGIC, COLLECTIONS_MAGIC, FIELD_EXPIRY_MAGIC].includes(found)) return;
+  if ([MAGIC, INCREMENT_MAGIC, COLLECTIONS_MAGIC, LEVEL_3_MAGIC].includes(found)) return;
   const format = /^KVORUM-BACKUP (\S+)/.exec(found)?.[1];
   if (format === undefined || found.length < MAGIC.length)
     throw damaged('is not a Kvorum backup file: its header is missing');

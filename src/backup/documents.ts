@@ -8,8 +8,8 @@ export const MAGIC = 'KVORUM-BACKUP 1\n';
 export const INCREMENT_MAGIC = 'KVORUM-BACKUP 2\n';
 /** The first 16 bytes of a backup, full or incremental, that holds collections. */
 export const COLLECTIONS_MAGIC = 'KVORUM-BACKUP 3\n';
-/** The first 16 bytes of a backup, full or incremental, that holds expiring hash fields. */
-export const FIELD_EXPIRY_MAGIC = 'KVORUM-BACKUP 4\n';
+/** The first 16 bytes of a backup, full or incremental, that holds expiring hash fields or function libraries. */
+export const LEVEL_3_MAGIC = 'KVORUM-BACKUP 4\n';
 
 /** The settings needed to recreate a keyspace. */
 export interface KeyspaceSettings {
@@ -37,6 +37,13 @@ export interface BackupHead {
   readonly access?: SavedAccess;
   /** The values of CONFIG SET; absent if there were none. */
   readonly redis?: ClusterSettings['redis'];
+  /** All function libraries, even in an incremental backup; absent if there are none, or they were excluded. */
+  readonly functions?: readonly SavedLibrary[];
+}
+
+export interface SavedLibrary {
+  readonly name: string;
+  readonly code_base64: string;
 }
 
 /** Header of a part: one replica's point-in-time copy of one partition. */

@@ -95,6 +95,14 @@ export const LIMITS = {
   sessionResultBytes: 64 * KIB,
   /** Length of a client id. */
   clientIdBytes: 128,
+  /** Function libraries of a cluster. FUNCTION RESTORE replaces them all in one atomic batch. */
+  libraries: 2000,
+  /** Functions of all libraries, whose names every replica keeps on its heap. */
+  functions: 20_000,
+  /** Bytes of the code and descriptions of all libraries: 25 times the scripts of BullMQ. They all stay compiled. */
+  libraryBytes: 8 * MIB,
+  /** Length of the name of a library, which is part of a key in the system group, and of a function. */
+  functionNameBytes: 1000,
   /** Keys in one scan page. */
   scanKeys: 10_000,
   /** Bytes of keys and values in one scan page. */

@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import { json } from 'node:stream/consumers';
 import type { SavedUsers } from '../backup/access.js';
 import type { ClusterSettings } from '../backup/settings.js';
@@ -39,6 +40,11 @@ export interface BackupOptions extends CallOptions {
 export interface RestoreOptions extends CallOptions {
   /** The random id that the frames of one collection with several chunks share. */
   readonly load?: number | undefined;
+}
+
+export interface FunctionLibrary {
+  readonly name: string;
+  readonly code: Uint8Array;
 }
 
 export interface RestoredItems {
@@ -181,6 +187,32 @@ export class AdminClient {
   async restoreUsers({ tokens, users }: SavedUsers, options: CallOptions = {}): Promise<void> {
     checkOptions('restoreUsers', options, CALL);
     await this.#change('POST', '/admin/restore/users', { users, tokens }, options);
+  }
+
+  /** The libraries of FUNCTION LOAD, in the order of their names. */
+  async functionLibraries(options: CallOptions = {}): Promise<readonly FunctionLibrary[]> {
+    checkOptions('functionLibraries', options, CALL);
+    const { libraries } = await this.#ask('/admin/functions', { timeoutMs: CATCH_UP_MS, ...options });
+    return (libraries as readonly { readonly name: string; readonly code_base64: string }[]).map((library) => ({
+      name: library.name,
+      code: Buffer.from(library.code_base64, 'base64'),
+    }));
+  }
+
+  /** Loads a function library in place of the one with its name, and resolves to that name. Idempotent. */
+  async loadFunctionLibrary(code: Uint8Array, options: CallOptions = {}): Promise<string> {
+    checkOptions('loadFunctionLibrary', options, CALL);
+    return (await this.loadFunctionLibraries([code], options))[0] ?? '';
+  }
+
+  /** Like `loadFunctionLibrary`, for several libraries at once: all are loaded, or none. */
+  async loadFunctionLibraries(codes: readonly Uint8Array[], options: CallOptions = {}): Promise<readonly string[]> {
+    checkOptions('loadFunctionLibraries', options, CALL);
+    const body = { code_base64: codes.map((code) => Buffer.from(code).toString('base64')) };
+    // The request is idempotent, so it is retried on any replica like a read.
+    const request = { kind: 'read', method: 'POST', path: '/admin/functions', body } as const;
+    const { names } = await this.requests.call(request, { timeoutMs: CATCH_UP_MS, ...options });
+    return names as readonly string[];
   }
 
   /** Ensures that later writes get revisions above `revision`, in every partition. Idempotent. */

@@ -41,6 +41,7 @@ export {
   type WriteOptions,
   type WriteResult,
 } from './client.js';
+export type { FunctionLibrary } from './admin.js';
 export type {
   Command,
   ElementPage,

@@ -11,7 +11,15 @@ import { runLoggedScript } from './logged-scripts.js';
 import { ReadTransaction, readContained } from './read.js';
 import { limitError, limitReasonOf } from './replies.js';
 import { AdmittedReplies, REPLY_TOO_LARGE, ReplyLimit, sizeOfReply } from './reply-limit.js';
-import { evalScript, isScript, refusedScript, scriptKeys, type ScriptHost } from './scripts.js';
+import {
+  callFunction,
+  evalScript,
+  isFunctionCall,
+  isScript,
+  refusedScript,
+  scriptKeys,
+  type ScriptHost,
+} from './scripts.js';
 import { ALL_CALLS, COMMANDS_LEVEL, findCall, keyArguments, refusalOfUnknown, runCall, sizeError } from './table.js';
 import { StagedTransaction, type KeysBelow, type Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
@@ -128,6 +136,7 @@ function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits): 
 
 function runScriptCall(call: CallRequest, tx: Transaction, host: ScriptHost): Reply {
   const { args, name, script } = call;
+  if (isFunctionCall(name)) return callFunction(call, tx, host);
   const [source] = args;
   if (script === undefined || source === undefined) {
     // A logged script counts its own steps. A flat charge lets heartbeats and other turns in between such scripts.

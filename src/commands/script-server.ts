@@ -1,6 +1,7 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { imitatesSentinel, RESERVED_CHANNEL } from '../base/sentinel-events.js';
 import { CommandAborted } from '../kv/containment.js';
+import { FUNCTIONS_LEVEL } from '../kv/feature-level.js';
 import type { ScriptCaller } from '../kv/script-caller.js';
 import type { ScriptMessage } from '../kv/types.js';
 import { REDIS_VERSION, type ScriptServer } from '../lua/index.js';
@@ -102,6 +103,10 @@ export class ScriptCommands implements ScriptServer {
 
   get hasTypedReplies(): boolean {
     return this.#host.level >= COLLECTIONS_LEVEL;
+  }
+
+  get lacksAlias(): boolean {
+    return this.#host.level < FUNCTIONS_LEVEL;
   }
 
   get nowMs(): number {

@@ -73,7 +73,11 @@ export function findCall(name: string, level = 0, calls: CallTable = CALLS): Cal
 }
 
 /** The error for a command above the cluster's feature level. `waitsFor` names the replicas that delay the level. */
-export function levelRefusal(spec: CallSpec, level: number, waitsFor: readonly string[] = []): ErrorReply {
+export function levelRefusal(
+  spec: Pick<CallSpec, 'level' | 'name'>,
+  level: number,
+  waitsFor: readonly string[] = [],
+): ErrorReply {
   const needs = `${spec.name.toUpperCase()} needs feature level ${spec.level}, and the cluster is at level ${level}`;
   const waits = waitsFor.length === 0 ? '' : ` (waiting for ${waitsFor.join(', ')})`;
   return { error: `ERR ${needs}: it rises once every replica is connected and runs this version${waits}` };

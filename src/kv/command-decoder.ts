@@ -249,6 +249,8 @@ function decodeCall(reader: ByteReader, onProgress?: () => void): CallRequest {
   const args: Uint8Array[] = [];
   let sha = '';
   let callerText = '';
+  let called = '';
+  let revision = 0;
   const { buffer, byteOffset } = reader.source;
   while (!reader.done) {
     const tag = reader.varint();
@@ -260,13 +262,15 @@ function decodeCall(reader: ByteReader, onProgress?: () => void): CallRequest {
       if (args.length % PROGRESS_ARGUMENTS === 0) onProgress?.();
     } else if (tag === CALL.sha) sha = recurringString(reader, SHA_BYTES);
     else if (tag === CALL.caller) callerText = byteString(reader, LIMITS.commandBytes);
+    else if (tag === CALL.function) called = recurringString(reader, LIMITS.functionNameBytes);
+    else if (tag === CALL.revision) revision = reader.varint();
     else reader.skip(tag);
   }
   if (name === '') throw new DecodeError('a call without a name');
   if (sha === '') return { name, args };
   const caller = decodeScriptCaller(callerText);
   if (caller === null) throw new DecodeError('a script with a malformed caller');
-  return { name, args, script: { sha, caller } };
+  return { name, args, script: called === '' ? { sha, caller } : { sha, caller, target: { name: called, revision } } };
 }
 
 function decodeGuard(reader: ByteReader): Guard {

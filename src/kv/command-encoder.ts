@@ -263,6 +263,8 @@ function callSize({ args, name, script }: CallRequest): number {
   let size = fieldSize(name.length);
   for (const { length } of args) size += fieldSize(length);
   if (script === undefined) return size;
+  const { target } = script;
+  if (target !== undefined) size += fieldSize(target.name.length) + 1 + varintSize(target.revision);
   return size + fieldSize(script.sha.length) + fieldSize(encodeScriptCaller(script.caller).length);
 }
 
@@ -282,6 +284,9 @@ function writeCall(writer: ByteWriter, call: CallRequest, onProgress?: () => voi
   if (script === undefined) return;
   writeText(writer, CALL.sha, script.sha);
   writeText(writer, CALL.caller, encodeScriptCaller(script.caller));
+  if (script.target === undefined) return;
+  writeText(writer, CALL.function, script.target.name);
+  writer.head(CALL.revision, script.target.revision);
 }
 
 function writeGuard(writer: ByteWriter, guard: Guard): void {

@@ -27,6 +27,9 @@ export const CHANGE_SET_LEVEL = 3;
 /** The feature level from which the fields of a hash may expire. */
 export const FIELD_EXPIRY_LEVEL = 3;
 
+/** The feature level from which there are function libraries: every possible leader can then run their calls. */
+export const FUNCTIONS_LEVEL = 3;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = ADMISSION_LEVEL;
 

@@ -105,10 +105,20 @@ export interface CallRequest {
   readonly name: string;
   readonly args: readonly Uint8Array[];
   /**
-   * The hash and caller with which the leader runs an `eval` or `eval_ro`, whose first argument is the source. Never
-   * logged.
+   * The hash and caller with which the leader runs an `eval`, an `fcall` or their read-only forms, whose first argument
+   * is the source. Never logged.
    */
-  readonly script?: { readonly sha: string; readonly caller: ScriptCaller };
+  readonly script?: { readonly sha: string; readonly caller: ScriptCaller; readonly target?: FunctionTarget };
+}
+
+/** The function of an `fcall` or `fcall_ro`. */
+export interface FunctionTarget {
+  readonly name: string;
+  /**
+   * The revision of the libraries in which the proposer has found the function. A leader that has reached it uses its own
+   * libraries. 0: the call's source applies.
+   */
+  readonly revision: number;
 }
 
 /** The calls of one request, and the limits in force for the keys and values that they write. */

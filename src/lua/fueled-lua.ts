@@ -44,7 +44,7 @@ const STRING_BYTES = 16;
 export class FueledLua extends Lua {
   meter: Meter = UNMETERED;
   /**
-   * True once the Lua heap has passed RETAINED_BYTES_MAX: even after a collection it may be too fragmented for the next
+   * True once the Lua heap has passed its retained size: even after a collection it may be too fragmented for the next
    * script.
    */
   hasOutgrown = false;
@@ -52,9 +52,11 @@ export class FueledLua extends Lua {
   #fuel = FUEL_STEPS;
   readonly #scratch: Address = this.exports.malloc(SCRATCH_BYTES);
   readonly state: LuaState = this.exports.luaL_newstate();
+  readonly #retainedBytesMax: number;
 
-  constructor(module: WasmModule) {
-    super(module, MEMORY_BYTES_MAX + RETAINED_BYTES_MAX);
+  constructor(module: WasmModule, retainedBytesMax = RETAINED_BYTES_MAX) {
+    super(module, MEMORY_BYTES_MAX + retainedBytesMax);
+    this.#retainedBytesMax = retainedBytesMax;
     this.exports.steps.value = FUEL_STEPS;
   }
 
@@ -85,7 +87,7 @@ export class FueledLua extends Lua {
   }
 
   #checkHeap(): void {
-    if (this.exports.lua_gc(this.state, GC_COUNT, 0) > RETAINED_BYTES_MAX / 1024) this.hasOutgrown = true;
+    if (this.exports.lua_gc(this.state, GC_COUNT, 0) > this.#retainedBytesMax / 1024) this.hasOutgrown = true;
   }
 
   override reset(): void {

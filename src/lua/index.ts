@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { KvorumError } from '../base/errors/error.js';
 import { ScriptCache } from './cache.js';
+import { FunctionRuntime } from './function-runtime.js';
 import { LegacyRuntime } from './legacy/runtime.js';
 import type { WasmModule, WasmRuntime } from './lua-exports.js';
 import { METERED_LUA, REFUELED_LUA } from './metering.js';
@@ -14,6 +15,7 @@ export { readShebang } from './shebang.js';
 
 /** The runtimes and the cache are shared by all replicas of this thread. */
 let runtime: ScriptRuntime | KvorumError | null = null;
+let functions: FunctionRuntime | null = null;
 let legacy: LegacyRuntime | KvorumError | null = null;
 export const scriptCache = new ScriptCache();
 export const scriptLog = new ScriptLog();
@@ -45,6 +47,11 @@ export function scriptRuntime(): ScriptRuntime {
   const loaded = loadedRuntime();
   if (loaded instanceof KvorumError) throw loaded;
   return loaded;
+}
+
+/** The runtime of functions, created on first use. Throws the error of `scriptsFailure`. */
+export function functionRuntime(): FunctionRuntime {
+  return (functions ??= new FunctionRuntime(scriptRuntime().module, scriptLog));
 }
 
 /**

@@ -82,7 +82,16 @@ export interface LuaExports {
 }
 
 /** The results of `lua_type`. */
-export const TYPE = { none: -1, nil: 0, boolean: 1, lightUserdata: 2, number: 3, string: 4, table: 5 } as const;
+export const TYPE = {
+  none: -1,
+  nil: 0,
+  boolean: 1,
+  lightUserdata: 2,
+  number: 3,
+  string: 4,
+  table: 5,
+  function: 6,
+} as const;
 export const TYPE_NAMES = ['nil', 'boolean', 'userdata', 'number', 'string', 'table', 'function', 'userdata', 'thread'];
 /** Pseudo-indices of the registry, the table of global variables, and the first upvalue of the running C function. */
 export const REGISTRY = -10_000;

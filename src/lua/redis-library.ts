@@ -16,6 +16,8 @@ export interface ScriptServer extends SeedSource {
   readonly budget: Meter;
   /** True if the script's result may have doubles and sets, which every replica must be able to decode. */
   readonly hasTypedReplies?: boolean;
+  /** True if a script does not get `server`, Valkey's name for the library `redis`. */
+  readonly lacksAlias?: boolean;
   /** Makes write commands fail. Called before a script with the flag `no-writes` starts. */
   forbidWrites(): void;
   call(name: string, args: readonly Uint8Array[]): Reply;
@@ -24,6 +26,10 @@ export interface ScriptServer extends SeedSource {
 }
 
 export const REDIS_VERSION = '7.0.15';
+
+/** The version of Valkey whose scripting interface is offered. */
+const VALKEY_VERSION = '9.0.0';
+const VALKEY_VERSION_NUM = 0x09_00_00;
 
 /** Steps for dispatching a command. Its arguments, its work and its reply are charged separately. */
 const CALL_STEPS = 60;
@@ -108,7 +114,10 @@ export class RedisLibrary {
     for (const [name, value] of Object.entries(REDIS_CONSTANTS)) {
       lua.setField(state, name, () => exports.lua_pushnumber(state, value));
     }
-    lua.setField(state, 'REDIS_VERSION', () => lua.pushText(state, REDIS_VERSION));
+    lua.setField(state, 'VALKEY_VERSION_NUM', () => exports.lua_pushnumber(state, VALKEY_VERSION_NUM));
+    for (const [name, text] of Object.entries({ REDIS_VERSION, VALKEY_VERSION, SERVER_NAME: 'kvorum' })) {
+      lua.setField(state, name, () => lua.pushText(state, text));
+    }
   }
 
   /** Runs a command and pushes its reply. Returns false if the reply is an error. */

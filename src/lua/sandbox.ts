@@ -9,16 +9,18 @@ import { InvariantViolation } from '../base/assert.js';
 import { ScriptAborted } from './aborts.js';
 import type { FueledLua } from './fueled-lua.js';
 import { GLOBALS, REGISTRY, TYPE, type Address, type LuaState } from './lua-exports.js';
-import { LuaError } from './lua.js';
+import { LuaError, type LuaFunction } from './lua.js';
 
 const READ_ONLY = 'Attempt to modify a readonly table';
 /** The most quantifiers and captures in a Lua pattern. The matcher recurses for each, on the thread's stack. */
 const PATTERN_DEPTH_MAX = 1000;
+/** The actions of `collectgarbage` whose effect lasts. */
+const COLLECTOR_SETTINGS = /^(?:stop|set)/;
 const RECURSIVE_BYTES: ReadonlySet<number> = new Set(Buffer.from('?*+-()'));
 
 /**
- * The Lua code that sets up the sandbox, and returns the error handler, the globals and their proxy. Its messages are
- * those of Redis 7.0.
+ * The Lua code that sets up the sandbox, and returns the error handler, the globals, their proxy and `defineLoading`.
+ * Its messages are those of Redis 7.0.
  */
 const PRELUDE = `
 local register = ...
@@ -29,9 +31,10 @@ local function refuse()
   error('${READ_ONLY}', 2)
 end
 local function readonly(behind)
-  local proxy = setmetatable({}, { __index = behind, __newindex = refuse })
+  local meta = { __index = behind, __newindex = refuse }
+  local proxy = setmetatable({}, meta)
   register(proxy, behind)
-  return proxy
+  return proxy, meta
 end
 
 local globals = {}
@@ -45,7 +48,9 @@ math.mod = math.fmod
 for name in ('bit cjson cmsgpack coroutine math redis string struct table'):gmatch('%S+') do
   globals[name] = readonly(_G[name])
 end
-globals._G = readonly(globals)
+globals.server = globals.redis
+local proxy, proxyMeta = readonly(globals)
+globals._G = proxy
 getmetatable('').__metatable = readonly({ __index = globals.string })
 
 local function missing(_, name)
@@ -54,7 +59,22 @@ local function missing(_, name)
   end
   error("Script attempted to access nonexistent global variable '" .. name .. "'", 2)
 end
-setmetatable(globals, { __index = missing, __metatable = readonly({ __index = missing }) })
+local strict = { __index = missing, __metatable = (readonly({ __index = missing })) }
+setmetatable(globals, strict)
+
+-- Returns a function that switches between all globals and the few that a library has while it is loaded.
+local pairs, redis, setmetatable = pairs, redis, setmetatable
+local function defineLoading(registerFunction)
+  local api = { register_function = registerFunction, log = redis.log }
+  for name, value in pairs(redis) do
+    if name:find('^LOG_') or name:find('_VERSION') or name == 'SERVER_NAME' then api[name] = value end
+  end
+  api = readonly(setmetatable(api, strict))
+  local few = setmetatable({ redis = api, server = api }, strict)
+  return function(isLoading)
+    proxyMeta.__index = isLoading and few or globals
+  end
+end
 
 -- Lua does not verify bytecode, which could therefore corrupt the interpreter.
 local BYTECODE = 'compiled code is not loaded'
@@ -90,7 +110,7 @@ local function handler(err)
   return { err = err.err, source = where and where.source, line = where and where.currentline }
 end
 
-return handler, globals, globals._G
+return handler, globals, proxy, defineLoading
 `;
 
 export class Sandbox {
@@ -99,15 +119,23 @@ export class Sandbox {
   readonly #lua: FueledLua;
   /** Registry references of the tables behind the proxies, by the address of the proxy. */
   readonly #behind = new Map<Address, number>();
+  readonly #keepsState: boolean;
+  /** The registry reference of the prelude's `defineLoading` and, once that has run, of the switch that it returns. */
+  #loading = 0;
 
-  /** Seals the libraries that are defined by now. Leaves the error handler and the table of globals on the stack. */
-  constructor(lua: FueledLua) {
+  /**
+   * Seals the libraries that are defined by now. Leaves the error handler and the table of globals on the stack. With
+   * `keepsState`, what would taint the state is refused where Redis refuses it.
+   */
+  constructor(lua: FueledLua, keepsState: boolean) {
     this.#lua = lua;
+    this.#keepsState = keepsState;
     this.#guardWrites();
     this.#forwardReads();
     this.#boundPatterns();
     lua.wrap('_G', 'collectgarbage', (original) => (l) => {
-      this.isTainted ||= lua.textAt(l, 1) !== 'count';
+      const action = lua.textAt(l, 1);
+      this.isTainted ||= keepsState ? COLLECTOR_SETTINGS.test(action) : action !== 'count';
       return original(l);
     });
     this.#runPrelude();
@@ -123,9 +151,33 @@ export class Sandbox {
       return 0;
     });
     exports.lua_pushcclosure(state, register, 0);
-    exports.lua_call(state, 1, 3);
+    exports.lua_call(state, 1, 4);
+    this.#loading = exports.luaL_ref(state, REGISTRY);
     // Chunks and coroutines inherit their environment from the main thread.
     exports.lua_replace(state, GLOBALS);
+  }
+
+  /** Defines the globals of `whileLoading`, with this `redis.register_function`. */
+  defineLoading(register: LuaFunction): void {
+    const { exports, state } = this.#lua;
+    exports.lua_rawgeti(state, REGISTRY, this.#loading);
+    exports.lua_pushcclosure(state, this.#lua.function(register), 0);
+    exports.lua_call(state, 1, 1);
+    this.#loading = exports.luaL_ref(state, REGISTRY);
+  }
+
+  /** Runs the code of a library with only the globals for registering. After an exception the state is restored. */
+  whileLoading<T>(load: () => T): T {
+    const { exports, state } = this.#lua;
+    const switchTo = (isLoading: boolean): void => {
+      exports.lua_rawgeti(state, REGISTRY, this.#loading);
+      exports.lua_pushboolean(state, Number(isLoading));
+      exports.lua_call(state, 1, 0);
+    };
+    switchTo(true);
+    const result = load();
+    switchTo(false);
+    return result;
   }
 
   /** The reference of the table behind the first argument; undefined: that argument is no proxy. */
@@ -134,8 +186,8 @@ export class Sandbox {
   }
 
   /**
-   * Redis refuses raw writes to the globals and libraries; earlier releases accepted them, so they last until the
-   * script ends. `table.remove` and `table.sort` need no guard: they write nothing to an empty table.
+   * Redis refuses raw writes to the globals and libraries; earlier releases accepted them in scripts, so they last
+   * until the script ends. `table.remove` and `table.sort` need no guard: they write nothing to an empty table.
    */
   #guardWrites(): void {
     const lua = this.#lua;
@@ -148,6 +200,7 @@ export class Sandbox {
       ['table', 'insert'],
     ] as const) {
       lua.wrap(library, name, (original) => (l) => {
+        if (this.#keepsState && this.#referenceBehind(l) !== undefined) throw new LuaError(READ_ONLY, false);
         if (this.#unwrap(l)) this.isTainted = true;
         return original(l);
       });

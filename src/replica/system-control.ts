@@ -3,6 +3,8 @@ import type { KnownUsers, Token, User } from '../access/users.js';
 import type { ReplicaId, Revision } from '../base/brand.js';
 import type { Capability } from '../base/releases.js';
 import type { Move, Violation } from '../cluster/planner/types.js';
+import type { Libraries } from '../commands/libraries.js';
+import type { LibraryCompiler } from '../commands/library-compiler.js';
 import type { Json } from '../config/option.js';
 import type { Script } from '../lua/index.js';
 import type { Keyspace } from './keyspace.js';
@@ -44,6 +46,29 @@ export interface SystemControl {
   readonly placement: PlacementControl;
   readonly users: UserControl;
   readonly scripts: ScriptControl;
+  readonly functions: FunctionControl;
+}
+
+/** The function libraries of the whole cluster. */
+export interface FunctionControl {
+  /** The libraries that this replica has applied. */
+  readonly known: Libraries;
+  /** False while this replica is known to lag behind the system group, or has no leader there. */
+  readonly isCaughtUp: boolean;
+  /** True if the last `catchUp` has failed, so that `known` may lack libraries. */
+  readonly isCutOff: boolean;
+  /** Resolves when every acknowledged change is in `known`, or the attempt has failed. Null: there is no quorum. */
+  catchUp(): Promise<void> | null;
+  /** Whether every replica is known to have applied `known`. If not, it starts to find out. */
+  isEverywhere(): boolean;
+  /**
+   * Stores the libraries that `edit` derives from the newest ones, atomically, and calls it again after a conflict.
+   * Resolves when every connected replica has them. Rejects with no_leader, busy or outcome_unknown.
+   */
+  change<Edited extends { readonly libraries: Libraries }>(
+    edit: (libraries: Libraries, compiler: LibraryCompiler) => Promise<Edited>,
+    onProgress: () => void,
+  ): Promise<Edited>;
 }
 
 /** The scripts of SCRIPT LOAD, for the whole cluster. Hashes are in lower case. */

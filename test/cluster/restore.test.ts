@@ -8,6 +8,7 @@ import { connect, type KvorumClient } from '../../src/client/client.js';
 import type { Cluster } from '../../src/host/cluster.js';
 import { run } from '../cli/program.js';
 import { CURRENT_CLI } from '../compat/build.js';
+import { Nodes } from '../fixtures/nodes.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { startCalmCluster } from './calm-cluster.js';
 import { PATIENCE_MS } from './eventually.js';
@@ -25,6 +26,40 @@ async function fencingToken(client: KvorumClient, name = 'job'): Promise<number>
   await using lock = await client.lock(name);
   return lock.token;
 }
+
+t.test('function libraries are saved with the whole cluster, and replace others only on request', async (t) => {
+  const folder = testDirectory(t);
+  const [before, full, part] = ['before', 'full', 'part'].map((name) => join(folder, name)) as [string, string, string];
+  const [source, target] = [await Nodes.create(t, {}, ['n1']), await Nodes.create(t, {}, ['n1'])];
+  await Promise.all([source.start('n1'), target.start('n1')]);
+  const kvorum = (nodes: Nodes, ...words: string[]): ReturnType<typeof run> =>
+    run([...words, '--node', nodes.node('n1').endpoints.http ?? '']);
+  const load = (nodes: Nodes, name: string, result: number): Promise<string> =>
+    nodes
+      .client('n1')
+      .ask(
+        'FUNCTION',
+        'LOAD',
+        `#!lua name=${name}\nredis.register_function('${name}', function() return ${result} end)`,
+      );
+  const results = (): Promise<string[]> => target.pipeline('n1', ['FCALL', 'a', '0'], ['FCALL', 'b', '0']);
+  await kvorum(source, 'backup', before);
+  await Promise.all([load(source, 'a', 1), load(target, 'a', 9)]);
+  await load(source, 'b', 2);
+  t.match(await kvorum(source, 'backup', full, '--since', before), { exit: 0, stdout: /2 function libraries/ });
+  await kvorum(source, 'backup', part, '--keyspace', 'default');
+  t.same(
+    [before, full, part].map((file) => readFileSync(file, 'latin1')[14]),
+    ['1', '4', '1'],
+  );
+
+  await kvorum(target, 'restore', before, full, '--keyspace', 'default');
+  t.same(await results(), [':9\r\n', '-ERR Function not found\r\n']);
+  t.match(await kvorum(target, 'restore', before, full), { exit: 0, stderr: /library a exists with other code/ });
+  t.same(await results(), [':9\r\n', ':2\r\n']);
+  t.match(await kvorum(target, 'restore', before, full, '--overwrite'), { stdout: /1 function libraries restored/ });
+  t.same(await results(), [':1\r\n', ':2\r\n']);
+});
 
 t.test('a protected cluster is restored after the loss of all hosts', async (t) => {
   const folder = testDirectory(t);

@@ -1,6 +1,6 @@
 /** A cluster of release 01c1362b is upgraded replica by replica while clients change collections. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
 import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
@@ -78,6 +78,18 @@ async function moreRounds(): Promise<void> {
   );
 }
 
+const LIBRARY = "#!lua name=a\nserver.register_function('f', function() return server.call('INCR', 'calls') end)";
+
+/** An upgraded replica refuses functions below their level, and answers the rest of FUNCTION like the release. */
+async function checkNoFunctions(t: Test, id: string): Promise<void> {
+  t.match(await ask(id, 'default', ['FUNCTION', 'LOAD', LIBRARY]), /^-ERR .*FUNCTION LOAD needs feature level 3/);
+  t.match(await ask(id, 'default', ['FCALL', 'f', '0']), /^-ERR FCALL needs feature level 3/);
+  for (const line of ['LIST', 'LIST x', 'STATS', 'FLUSH', 'FLUSH SYNC x', 'DELETE a', 'KILL']) {
+    const words = ['FUNCTION', ...line.split(' ')];
+    t.equal(await ask(id, 'default', words), await ask('n3', 'default', words), line);
+  }
+}
+
 t.test('the level rises with the last replica, and an upgraded one can go back until then', async (t) => {
   for (const [id, cli] of [
     ['n1', CURRENT_CLI],
@@ -89,12 +101,19 @@ t.test('the level rises with the last replica, and an upgraded one can go back u
     await moreRounds();
     t.match(await cluster.status('n2'), { feature_level: { current: 2 } });
     await restart(cluster, id, cli);
+    if (id === 'n2') await checkNoFunctions(t, id);
   }
   await eventually('the raised groups', PATIENCE_MS, async () => {
     const { keyspaces } = await cluster.status('n2');
     return keyspaces.every((keyspace) => keyspace['feature_level'] === SUPPORTED_LEVEL) || undefined;
   });
   await moreRounds();
+});
+
+t.test('functions run once the level has risen', async (t) => {
+  t.equal(await ask('n1', 'default', ['FUNCTION', 'LOAD', LIBRARY]), '$1\r\na\r\n');
+  for (const [at, id] of cluster.ids.entries())
+    t.equal(await ask(id, 'default', ['FCALL', 'f', '0']), `:${at + 1}\r\n`);
 });
 
 t.test('each acknowledged script has run once', async (t) => {

@@ -20,6 +20,7 @@ import { COMMAND_ROUTES } from './routes/commands.js';
 import { CONDITIONAL_ROUTES } from './routes/conditional.js';
 import { ELEMENT_ROUTES } from './routes/elements.js';
 import { FAILOVER_ROUTES } from './routes/failovers.js';
+import { FUNCTION_ROUTES } from './routes/functions.js';
 import { HEALTH_ROUTES } from './routes/health.js';
 import { ITEM_ROUTES } from './routes/item.js';
 import { KVS_ROUTES } from './routes/kvs.js';
@@ -126,6 +127,7 @@ function registerAll(app: FastifyInstance, routes: RouteTable, context: ServerCo
     ...CERTIFICATE_ROUTES,
     ...KEYSPACE_ROUTES,
     ...BACKUP_ROUTES,
+    ...FUNCTION_ROUTES,
     ...MEMBER_ROUTES,
     ...PLACEMENT_ROUTES,
     ...REBALANCE_ROUTES,

@@ -4,6 +4,7 @@ import { isSentinelEvent } from '../../base/sentinel-events.js';
 import { stringOf } from '../../commands/arguments.js';
 import { argumentsAt, derivesKeys } from '../../commands/facts.js';
 import { keysOf } from '../../commands/table.js';
+import { mayUseLibraries } from '../libraries.js';
 import { keyspaceOf, type Client } from './client.js';
 import type { CommandFlag } from './commands/command.js';
 import { describedSubcommand, type CommandMetadata } from './metadata.js';
@@ -17,6 +18,13 @@ const NO_CHANNELS: readonly string[] = [];
  * Channels belong to no keyspace, so only grants without one cover them. A pattern is checked by its literal prefix.
  */
 const NO_KEYSPACE = '';
+
+/** The roles that subcommands of FUNCTION need. The others check them once they meet a library (commands/functions.ts). */
+const LIBRARY_ROLES: ReadonlyMap<string, 'read' | 'write'> = new Map([
+  ['function|dump', 'read'],
+  ['function|load', 'write'],
+  ['function|restore', 'write'],
+]);
 
 /** The reason why a user may not run a command, for the reply and for ACL LOG. */
 export interface Denial {
@@ -69,6 +77,10 @@ export function denialOf(
   if (principal.unlimited || flags.includes('no_auth')) return null;
   const notRun = { reason: 'command', object: name, what: `run the '${name}' command` } as const;
   if (flags.includes('admin')) return notRun;
+  if (command.name === 'function') {
+    const role = LIBRARY_ROLES.get(name);
+    return role === undefined || mayUseLibraries(principal, role) ? null : notRun;
+  }
   const channel = channels.find(
     (each) => !mayUseChannel(principal, command.channels?.role ?? 'read', each, command.channels?.arePatterns),
   );

@@ -106,6 +106,12 @@ export class Transaction {
     this.release();
   }
 
+  /** Makes EXEC fail with this reason. */
+  fail(refusal: Refusal): void {
+    this.abort();
+    this.limit = refusal;
+  }
+
   /** Returns the transaction's heap to the connection's share. */
   release(): void {
     this.#memory.release();
@@ -256,6 +262,18 @@ export class Watches implements Watcher {
       if (revision === undefined) this.#absent.push(watched.watch(keyspace, key, this));
     }
     return null;
+  }
+
+  get keys(): readonly KeyString[] {
+    return [...this.#guards.keys()];
+  }
+
+  /** True if the watched keys still have their revisions in `reader`. */
+  holdIn(reader: KvReader): boolean {
+    return [...this.#guards.values()].every(
+      ({ condition, key }) =>
+        reader.get(key)?.modRevision === (condition.kind === 'revision' ? condition.revision : undefined),
+    );
   }
 
   /** Returns the guards for EXEC and ends all watches. */

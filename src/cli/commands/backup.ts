@@ -15,7 +15,7 @@ import { clientCommand, clientOf, wantsJson } from './client-command.js';
 const HELP = `
 The cluster keeps serving. Each partition is saved from its own consistent snapshot, with every write acknowledged
 before the backup and nothing after the printed revision. The file also holds the options of the keyspaces and,
-unless --keyspace is given, all users and tokens with the hashes of their secrets.
+unless --keyspace is given, the function libraries, and all users and tokens with the hashes of their secrets.
 With --since the backup is incremental: it holds the writes and deletes since an earlier backup, full or incremental.
 
 Examples:
@@ -71,7 +71,9 @@ async function run(path: string, flags: BackupFlags, command: Command): Promise<
     if (wantsJson(command) && !file.isStdout)
       return printJson({ file: path, keys, bytes, parts, ...userCounts(head), warnings });
     const out = file.isStdout ? process.stderr : process.stdout;
-    out.write(`${partsTable(parts)}\n${usersText(head)}${summaryText(keys, bytes, progress.seconds)}\n`);
+    out.write(
+      `${partsTable(parts)}\n${usersText(head)}${librariesText(head)}${summaryText(keys, bytes, progress.seconds)}\n`,
+    );
   } catch (error) {
     progress.end();
     file.discard();
@@ -107,6 +109,10 @@ export function usersText({ access, protected: isProtected }: BackupHead): strin
   if (isProtected === false) return '';
   if (access === undefined) return 'without users and tokens\n';
   return `${access.users.length} users and ${access.tokens.length} tokens, with the hashes of their secrets\n`;
+}
+
+export function librariesText({ functions }: BackupHead): string {
+  return functions === undefined ? '' : `${functions.length} function libraries\n`;
 }
 
 export function partsTable(parts: readonly PartSummary[]): string {

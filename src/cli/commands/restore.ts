@@ -8,7 +8,7 @@ import { withFiles } from '../transfer/input-file.js';
 import { restoreBackup, type Restored } from '../transfer/restore-backup.js';
 import { RestoreLogin } from '../transfer/restore-users.js';
 import { printJson } from '../output/json.js';
-import { partsTable, summaryText, userCounts, usersText } from './backup.js';
+import { librariesText, partsTable, summaryText, userCounts, usersText } from './backup.js';
 import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-command.js';
 
 const HELP = `
@@ -109,12 +109,16 @@ async function reportBootstrapWait(client: KvorumClient, progress: Progress): Pr
   if (formation !== undefined) progress.line(`waiting for the cluster: ${formation.detail}`);
 }
 
-function resultText({ created, expired, keys, revisions, tokens, users }: Restored, seconds: number): string {
+function resultText(
+  { created, expired, keys, libraries, revisions, tokens, users }: Restored,
+  seconds: number,
+): string {
   const raised = Object.entries(revisions).map(([name, revision]) => `${name} above ${revision}`);
   const lines = [
     created.length > 0 && `created ${created.join(', ')}`,
     `${keys} keys restored in ${seconds.toFixed(1)} s${expired === 0 ? '' : `, ${expired} had expired`}`,
     users.length + tokens > 0 && `${users.length} users and ${tokens} tokens restored`,
+    libraries.length > 0 && `${libraries.length} function libraries restored`,
     raised.length > 0 && `revisions and fencing tokens go on: ${raised.join(', ')}`,
   ];
   return lines.flatMap((line) => (line === false ? [] : `${line}\n`)).join('');
@@ -122,10 +126,11 @@ function resultText({ created, expired, keys, revisions, tokens, users }: Restor
 
 function showSummary(command: Command, summary: BackupSummary, progress: Progress): void {
   progress.end();
-  const { access: _hashes, ...shown } = summary;
-  if (wantsJson(command)) return printJson({ ...shown, ...userCounts(summary) });
+  const { access: _hashes, functions, ...shown } = summary;
+  if (wantsJson(command))
+    return printJson({ ...shown, ...userCounts(summary), libraries: functions?.map(({ name }) => name) });
   const { bytes, cluster, keys, parts } = summary;
-  const content = `${partsTable(parts)}\n${usersText(summary)}${summaryText(keys, bytes, progress.seconds)}`;
+  const content = `${partsTable(parts)}\n${usersText(summary)}${librariesText(summary)}${summaryText(keys, bytes, progress.seconds)}`;
   process.stdout.write(`whole backup of cluster ${cluster}\n${content}\n`);
 }
 

@@ -15,6 +15,7 @@ import {
   type Warn,
 } from './restore-keyspaces.js';
 import { planUsers, restoreUsers, type RestoreLogin } from './restore-users.js';
+import { restoreLibraries } from './saved-libraries.js';
 import { ItemSender } from './senders.js';
 import { settingsOf } from './take-backup.js';
 
@@ -40,6 +41,8 @@ export interface Restored extends RestoredItems {
   /** The names of the added users. */
   readonly users: readonly string[];
   readonly tokens: number;
+  /** The names of the loaded function libraries. */
+  readonly libraries: readonly string[];
   /** The revision to which each keyspace was raised. */
   readonly revisions: Readonly<Record<string, number>>;
 }
@@ -73,6 +76,7 @@ export async function restoreBackup(
     await restoreUsers(login, plan, !target.protected, systemClock.wallMs());
     if (!target.protected && plan.users.length > 0) options.onProtected();
     const client = login.client();
+    const libraries = isWhole ? await restoreLibraries(client, summary.functions ?? [], options) : [];
     const revisions: [string, number][] = [];
     const numbers = new Map<string, number>();
     for (const [saved, name] of names) {
@@ -93,6 +97,7 @@ export async function restoreBackup(
       created: [...names.values()].filter((name) => !existing.includes(name)),
       users: plan.users.map(({ name }) => name),
       tokens: plan.tokens.length,
+      libraries,
       revisions: Object.fromEntries(revisions),
     };
   } finally {

@@ -5,7 +5,7 @@ import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { PartChecker, type PartSummary } from '../../backup/checker.js';
 import {
   COLLECTIONS_MAGIC,
-  FIELD_EXPIRY_MAGIC,
+  LEVEL_3_MAGIC,
   INCREMENT_MAGIC,
   MAGIC,
   type BackupHead,
@@ -21,6 +21,7 @@ import { VERSION } from '../../version.js';
 import { hasLeader } from './collection-support.js';
 import type { EarlierBackup } from './earlier-backup.js';
 import { withRetries } from './retries.js';
+import { librariesOf } from './saved-libraries.js';
 
 /** The time for which a request is retried, enough to outlast elections. A stream that has begun is not retried. */
 const RETRY_TIMEOUT_MS = 60_000;
@@ -61,6 +62,7 @@ export async function takeBackup(
   }
   const { access, keyspaces: settings, protected: isProtected, redis } = await settingsOf(client);
   const keyspaces = await namedKeyspaces(client, names);
+  const functions = names.length === 0 ? await librariesOf(client) : [];
   const hash = createHash('sha256');
   let bytes = 0;
   const write = async (piece: Buffer): Promise<void> => {
@@ -68,7 +70,8 @@ export async function takeBackup(
     bytes += piece.length;
     await target.write(piece);
   };
-  await write(Buffer.from(await magicOf(client, keyspaces, earlier === null ? MAGIC : INCREMENT_MAGIC)));
+  const ofStrings = earlier === null ? MAGIC : INCREMENT_MAGIC;
+  await write(Buffer.from(functions.length > 0 ? LEVEL_3_MAGIC : await magicOf(client, keyspaces, ofStrings)));
   const head: BackupHead = {
     cluster,
     version: VERSION,
@@ -83,6 +86,7 @@ export async function takeBackup(
     ...(redis !== undefined && { redis }),
     protected: isProtected,
     ...(users && access !== undefined && { access }),
+    ...(functions.length > 0 && { functions }),
   };
   await write(sealJson(FRAME.file, head));
   const parts: PartSummary[] = [];
@@ -141,7 +145,7 @@ async function magicOf(client: KvorumClient, keyspaces: readonly KeyspaceView[],
       for (let partition = 0; partition < partitions; partition++) {
         const name = partName(keyspace, partition, partitions);
         const { collections, expiringFields } = await askForPart(client, name, () => client.backupContents(name));
-        if (expiringFields) return FIELD_EXPIRY_MAGIC;
+        if (expiringFields) return LEVEL_3_MAGIC;
         if (collections) magic = COLLECTIONS_MAGIC;
       }
     }

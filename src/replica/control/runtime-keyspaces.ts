@@ -30,6 +30,7 @@ import {
 } from './system/records.js';
 import { cancellation, mayCancel, splitBegun } from './system/split.js';
 import type { SystemGroup } from './system/system-group.js';
+import { FunctionLibraries } from './function-libraries.js';
 import { LoadedScripts, type LoadedScriptsOptions } from './loaded-scripts.js';
 import { PlacementControl } from './placement-control.js';
 import { UserControl } from './user-control.js';
@@ -73,6 +74,7 @@ export class RuntimeKeyspaces implements SystemControl {
   readonly placement: PlacementControl;
   readonly users: UserControl;
   readonly scripts: LoadedScripts;
+  readonly functions: FunctionLibraries;
   readonly #options: RuntimeKeyspacesOptions;
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
@@ -98,6 +100,14 @@ export class RuntimeKeyspaces implements SystemControl {
       cache: scriptCache,
       cachedAtPeers: options.cachedAtPeers,
       awaitPropagation: () => this.#options.awaitPropagation(),
+    });
+    this.functions = new FunctionLibraries({
+      ...options,
+      submit,
+      clock: this.#clock,
+      scheduler: this.#scheduler,
+      mintNonce: options.mintClientId ?? randomUUID,
+      absent: () => this.#absent(),
     });
     this.users = new UserControl({
       submit,

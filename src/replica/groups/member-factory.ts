@@ -3,6 +3,7 @@ import type { Clock } from '../../base/clock.js';
 import type { KvorumError } from '../../base/errors/error.js';
 import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
 import type { Scheduler } from '../../base/scheduler.js';
+import type { Libraries } from '../../commands/libraries.js';
 import type { KeyspaceConfig, LeaderlessKeyspaceConfig, SemisyncKeyspaceConfig } from '../../config/topology.js';
 import type { EngineStatus } from '../../engines/engine.js';
 import type { OriginBatch } from '../../engines/leaderless/types.js';
@@ -59,6 +60,7 @@ export interface MemberHost {
   /** The members of the cluster, which are also the members of its unplaced leaderless groups. */
   clusterMembers(): readonly ReplicaId[];
   smallestHeapBytes(group: GroupId): number;
+  libraries(): Libraries;
   /** Whether the member of `group` has lost its state, and has not regained it yet. */
   isRebuilding(group: GroupId): boolean;
   onJoinsLate(group: GroupId): void;
@@ -141,6 +143,7 @@ export class MemberFactory {
       }),
       ...(config.placement !== undefined && { rateLimiter: this.#rateLimiter }),
       smallestHeapBytes: () => this.#host.smallestHeapBytes(group),
+      libraries: () => this.#host.libraries(),
       knowsRuns: (peer: ReplicaId) => peerSupports(transport, peer, CAPABILITY.runSnapshots),
       wake: this.#host.wakerOf(group),
       dueMs: (nowMs: number) => this.#host.dueMs(nowMs),

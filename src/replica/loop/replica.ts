@@ -5,6 +5,7 @@ import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { CAPABILITY, peerSupports } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { limitsOf } from '../../commands/budget.js';
+import { NO_LIBRARIES } from '../../commands/libraries.js';
 import {
   isClientMessage,
   isDigestMessage,
@@ -220,6 +221,7 @@ export class Replica implements ReplicaView {
       onMembership: () => this.#checkPeers(),
       clusterMembers: () => this.cluster.ids,
       smallestHeapBytes: (group) => this.#smallestHeapBytes(group),
+      libraries: () => this.system?.libraries.current ?? NO_LIBRARIES,
     });
   }
 

@@ -44,7 +44,7 @@ export function runReadCall(
   if (call.name === CACHED_SCRIPTS_CALL) return call.args.map((sha) => scriptCache.get(stringOf(sha))?.source ?? null);
   if (call.name === SUPPLY_CALL) return runSupplyCall(reader, call.args);
   if (call.name === ELEMENT_PAGE_CALL) return readElementPage(reader, call.args);
-  if (call.name === 'eval_ro') {
+  if (call.name === 'eval_ro' || call.name === 'fcall_ro') {
     const failure = scriptsFailure();
     if (failure !== null) return { error: `${failure.spec.resp} ${failure.message}` };
     return readScript(reader, call, { ...limits, isPartition });

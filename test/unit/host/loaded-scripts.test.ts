@@ -1,100 +1,29 @@
 import { createHash } from 'node:crypto';
-import t, { type Test } from 'tap';
+import t from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
-import { replicaId } from '../../../src/base/brand.js';
-import { silentLogger } from '../../../src/base/logger.js';
-import { loadTopology } from '../../../src/config/load.js';
-import type { Topology } from '../../../src/config/topology.js';
-import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { scriptCache } from '../../../src/lua/index.js';
-import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { IDS, Nodes } from '../../fixtures/nodes.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
-import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
-import { testDirectory } from '../../fixtures/test-directory.js';
-import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 
-const IDS = ['n1', 'n2', 'n3'] as const;
 const NO_SCRIPT = /^-NOSCRIPT/;
 
 function shaOf(source: string): string {
   return createHash('sha1').update(source).digest('hex');
 }
 
-/** Three replicas with a raft keyspace (database 0) and a semisync keyspace that n1 can write alone (database 1). */
-class Nodes {
-  readonly #topology: Topology;
-  readonly #running = new Map<string, { readonly node: ReplicaNode; readonly client: RawClient }>();
-  #starts = 0;
+/** A raft keyspace (database 0), and a semisync keyspace that n1 can write alone (database 1). */
+const nodes = await Nodes.create(t, {
+  keyspaces: {
+    default: { engine: 'raft' },
+    feed: { engine: 'semisync', leader: 'n1', writeQuorum: 0, allowAsync: true },
+  },
+});
 
-  private constructor(topology: Topology) {
-    this.#topology = topology;
-  }
-
-  static async create(t: Test): Promise<Nodes> {
-    const ports = await portsBelowEphemeral(2 * IDS.length);
-    const address = (at: number): string => `127.0.0.1:${ports[at]}`;
-    const text = JSON.stringify({
-      cluster: 'scripts',
-      dataDir: testDirectory(t),
-      replicas: IDS.map((id, at) => ({ id, peer: address(2 * at), redis: address(2 * at + 1) })),
-      keyspaces: {
-        default: { engine: 'raft' },
-        feed: { engine: 'semisync', leader: 'n1', writeQuorum: 0, allowAsync: true },
-      },
-      storage: { fsync: false },
-    });
-    const nodes = new Nodes(loadTopology({ text }).topology);
-    t.teardown(() => nodes.stop(...nodes.#running.keys()));
-    return nodes;
-  }
-
-  async launch(...ids: readonly string[]): Promise<void> {
-    for (const id of ids) {
-      const options = { topology: this.#topology, logger: silentLogger, clock: THREAD_CLOCK };
-      const node = await startNode({ ...options, replica: replicaId(id), incarnation: ++this.#starts });
-      this.#running.set(id, { node, client: await RawClient.open(Number(node.endpoints.redis?.split(':')[1])) });
-    }
-  }
-
-  /** Resolves when all running replicas are ready. */
-  async start(...ids: readonly string[]): Promise<void> {
-    await this.launch(...ids);
-    const isReady = (id: string): boolean =>
-      this.node(id)
-        .router.readiness()
-        .every(({ ok }) => ok);
-    await until('readiness', () => [...this.#running.keys()].every(isReady) || undefined);
-  }
-
-  async stop(...ids: readonly string[]): Promise<void> {
-    for (const id of ids) {
-      this.client(id).close();
-      await this.node(id).close();
-      this.#running.delete(id);
-    }
-  }
-
-  node(id: string): ReplicaNode {
-    return assertDefined(this.#running.get(id), `${id} runs`).node;
-  }
-
-  client(id: string): RawClient {
-    return assertDefined(this.#running.get(id), `${id} runs`).client;
-  }
-
-  /** The replicas of one thread share their cache, so it is emptied to make each one find the script by itself. */
-  askUncached(id: string, ...words: readonly string[]): Promise<string> {
-    scriptCache.clear();
-    return this.client(id).ask(...words);
-  }
-
-  pipeline(id: string, ...requests: readonly (readonly string[])[]): Promise<string[]> {
-    this.client(id).send(Buffer.concat(requests.map((words) => encodeRequest(...words))));
-    return this.client(id).replies(requests.length);
-  }
+/** The replicas of one thread share their cache, so it is emptied to make each one find the script by itself. */
+function askUncached(id: string, ...words: readonly string[]): Promise<string> {
+  scriptCache.clear();
+  return nodes.client(id).ask(...words);
 }
-
-const nodes = await Nodes.create(t);
 
 t.test('a script that arrives before the bootstrap runs at the top feature level', async (t) => {
   await nodes.launch('n1');
@@ -108,28 +37,28 @@ t.test('a script is known at every replica as soon as its load is answered', asy
   for (let round = 0; round < 12; round++) {
     const [loader = '', other = '', third = ''] = IDS.map((_, at) => IDS[(round + at) % IDS.length]);
     const sha = shaOf(`return ${round}`);
-    t.equal(await nodes.askUncached(loader, 'SCRIPT', 'LOAD', `return ${round}`), `$40\r\n${sha}\r\n`);
-    t.equal(await nodes.askUncached(other, 'SCRIPT', 'EXISTS', sha, 'none'), '*2\r\n:1\r\n:0\r\n');
-    t.equal(await nodes.askUncached(third, 'EVALSHA', sha.toUpperCase(), '0'), `:${round}\r\n`);
-    t.equal(await nodes.askUncached(other, 'EVALSHA_RO', sha, '0'), `:${round}\r\n`);
+    t.equal(await askUncached(loader, 'SCRIPT', 'LOAD', `return ${round}`), `$40\r\n${sha}\r\n`);
+    t.equal(await askUncached(other, 'SCRIPT', 'EXISTS', sha, 'none'), '*2\r\n:1\r\n:0\r\n');
+    t.equal(await askUncached(third, 'EVALSHA', sha.toUpperCase(), '0'), `:${round}\r\n`);
+    t.equal(await askUncached(other, 'EVALSHA_RO', sha, '0'), `:${round}\r\n`);
   }
 });
 
 t.test('loading a stored script again, and EVAL, write nothing to the system group', async (t) => {
   const { member } = assertDefined(nodes.node('n2').replica.system, 'a system group');
-  await nodes.askUncached('n2', 'SCRIPT', 'LOAD', 'return 100');
-  await nodes.askUncached('n2', 'SCRIPT', 'LOAD', 'return 100');
+  await askUncached('n2', 'SCRIPT', 'LOAD', 'return 100');
+  await askUncached('n2', 'SCRIPT', 'LOAD', 'return 100');
   const stored = member.reader.get(`script/${shaOf('return 100')}`);
   t.equal(stored?.version, 1);
-  await nodes.askUncached('n2', 'EVAL', 'return 101', '0');
-  t.match(await nodes.askUncached('n2', 'EVALSHA', shaOf('return 101'), '0'), NO_SCRIPT);
-  t.match(await nodes.askUncached('n2', 'SCRIPT', 'LOAD', 'not Lua'), /^-ERR Error compiling script/);
+  await askUncached('n2', 'EVAL', 'return 101', '0');
+  t.match(await askUncached('n2', 'EVALSHA', shaOf('return 101'), '0'), NO_SCRIPT);
+  t.match(await askUncached('n2', 'SCRIPT', 'LOAD', 'not Lua'), /^-ERR Error compiling script/);
   t.notOk(member.reader.has(`script/${shaOf('not Lua')}`));
 });
 
 t.test('a pipeline keeps its order while a replica looks for a script', async (t) => {
   const append = "return redis.call('APPEND', KEYS[1], 'b')";
-  await nodes.askUncached('n1', 'SCRIPT', 'LOAD', append);
+  await askUncached('n1', 'SCRIPT', 'LOAD', append);
   scriptCache.clear();
   const call = ['EVALSHA', shaOf(append), '1', 'order'];
   const replies = await nodes.pipeline(
@@ -177,33 +106,33 @@ t.test('a load in a transaction is replicated by EXEC, and a flush is not by DIS
 });
 
 t.test('a replica that was down learns loads and flushes, which outlast a checkpoint and a restart', async (t) => {
-  await nodes.askUncached('n1', 'SCRIPT', 'LOAD', 'return 300');
+  await askUncached('n1', 'SCRIPT', 'LOAD', 'return 300');
   await nodes.stop('n3');
   await nodes.start();
   t.equal(await nodes.client('n2').ask('SCRIPT', 'FLUSH'), '+OK\r\n');
   t.match(await nodes.client('n1').ask('EVALSHA', shaOf('return 300'), '0'), NO_SCRIPT, 'the caches are flushed too');
-  await nodes.askUncached('n2', 'SCRIPT', 'LOAD', 'return 301');
+  await askUncached('n2', 'SCRIPT', 'LOAD', 'return 301');
   for (const id of ['n1', 'n2']) await nodes.node(id).replica.system?.member.checkpointNow();
   await nodes.stop('n1', 'n2');
   await nodes.start(...IDS);
   for (const id of IDS) {
-    t.equal(await nodes.askUncached(id, 'EVALSHA', shaOf('return 301'), '0'), ':301\r\n', id);
-    t.match(await nodes.askUncached(id, 'EVALSHA', shaOf('return 300'), '0'), NO_SCRIPT, id);
+    t.equal(await askUncached(id, 'EVALSHA', shaOf('return 301'), '0'), ':301\r\n', id);
+    t.match(await askUncached(id, 'EVALSHA', shaOf('return 300'), '0'), NO_SCRIPT, id);
   }
 });
 
 t.test('a follower of a semisync keyspace loads scripts for its leader', async (t) => {
   for (const id of ['n1', 'n2']) await nodes.client(id).ask('SELECT', '1');
-  t.match(await nodes.askUncached('n2', 'SCRIPT', 'LOAD', 'return 400'), shaOf('return 400'));
-  t.equal(await nodes.askUncached('n1', 'EVALSHA', shaOf('return 400'), '0'), ':400\r\n');
+  t.match(await askUncached('n2', 'SCRIPT', 'LOAD', 'return 400'), shaOf('return 400'));
+  t.equal(await askUncached('n1', 'EVALSHA', shaOf('return 400'), '0'), ':400\r\n');
 });
 
 t.test('without a quorum of the system group, a keyspace that still takes writes loads and runs scripts', async (t) => {
   await nodes.stop('n2', 'n3');
   await until('n1 has no leader', () => nodes.node('n1').router.system?.group.leader() === null || undefined);
-  t.equal(await nodes.askUncached('n1', 'EVALSHA', shaOf('return 400'), '0'), ':400\r\n');
-  t.match(await nodes.askUncached('n1', 'EVALSHA', shaOf('return 500'), '0'), NO_SCRIPT);
-  t.match(await nodes.askUncached('n1', 'SCRIPT', 'LOAD', 'return 500'), shaOf('return 500'));
+  t.equal(await askUncached('n1', 'EVALSHA', shaOf('return 400'), '0'), ':400\r\n');
+  t.match(await askUncached('n1', 'EVALSHA', shaOf('return 500'), '0'), NO_SCRIPT);
+  t.match(await askUncached('n1', 'SCRIPT', 'LOAD', 'return 500'), shaOf('return 500'));
   t.equal(await nodes.client('n1').ask('EVALSHA', shaOf('return 500'), '0'), ':500\r\n');
   t.match(await nodes.client('n1').ask('SCRIPT', 'FLUSH'), /^-/, 'a flush that cannot be replicated fails');
 });

@@ -18,20 +18,27 @@ async function bootstrapped(client: Client): Promise<void> {
   }
 }
 
+/** Waits while a cluster that is being bootstrapped has not reached the level. Null: there is nothing to wait for. */
+export function awaitLevel(client: Client, level: number): Promise<void> | null {
+  return levelOf(client) < level && isBootstrapping(client.server.router) ? bootstrapped(client) : null;
+}
+
+export function refusalBelowLevel({ server }: Client, spec: Pick<CallSpec, 'level' | 'name'>): Refusal | null {
+  const refusal = admitCall(server.router, spec);
+  if (refusal === null) return null;
+  return new Refusal(`${refusal.code === 'no_leader' ? 'CLUSTERDOWN' : 'ERR'} ${refusal.detail}`, refusal.code);
+}
+
 /** The hooks of a command above level 0. The dispatcher lets `before` wait until the level has settled. */
 export function availabilityOf(spec: CallSpec): Pick<CommandFacts, 'before' | 'unavailable'> {
   if (spec.level === 0) return {};
   const needsLeader = `${spec.name.toUpperCase()} belongs to a type whose writes read the stored value`;
   return {
-    before: (client) =>
-      levelOf(client) < spec.level && isBootstrapping(client.server.router) ? bootstrapped(client) : null,
+    before: (client) => awaitLevel(client, spec.level),
     unavailable(client) {
       const { router } = client.server;
       const leaderless = spec.toOperations ? null : leaderlessRefusal(keyspaceOf(client), router, needsLeader);
-      if (leaderless !== null) return leaderless;
-      const refusal = admitCall(router, spec);
-      if (refusal === null) return null;
-      return new Refusal(`${refusal.code === 'no_leader' ? 'CLUSTERDOWN' : 'ERR'} ${refusal.detail}`, refusal.code);
+      return leaderless ?? refusalBelowLevel(client, spec);
     },
   };
 }

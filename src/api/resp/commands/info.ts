@@ -109,6 +109,7 @@ function memory(client: Client): Fields {
   const { rss, heapUsed, heapTotal, external, arrayBuffers } = process.memoryUsage();
   const used = heapUsed + external;
   const limit = client.server.settings.maxMemoryBytes ?? memoryLimitBytes();
+  const libraries = client.server.router.system?.functions.known;
   return [
     ['used_memory', used],
     ['used_memory_human', humanBytes(used)],
@@ -123,6 +124,8 @@ function memory(client: Client): Fields {
     ['maxmemory_human', humanBytes(limit)],
     ['maxmemory_policy', 'noeviction'],
     ['number_of_cached_scripts', scriptCache.size],
+    ['number_of_functions', libraries?.functionCount ?? 0],
+    ['number_of_libraries', libraries?.all.length ?? 0],
   ];
 }
 

@@ -6,8 +6,6 @@ import type { CommandFlag, LocalCommand } from './command.js';
 const REASONS: Readonly<Record<string, string>> = {
   bgrewriteaof: 'the log is kept short by checkpoints',
   bgsave: 'an acknowledged write is on the disks already; `kvorum export` makes a copy',
-  fcall: 'scripts are run by EVAL and EVALSHA',
-  fcall_ro: 'scripts are run by EVAL_RO and EVALSHA_RO',
   failover: '`kvorum leader transfer` hands over a keyspace',
   psync: 'replicas have a protocol of their own',
   replconf: 'replicas have a protocol of their own',

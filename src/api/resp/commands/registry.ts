@@ -12,6 +12,7 @@ import { CONFIG } from './config.js';
 import { CONNECTION_COMMANDS, HTTP_WORDS } from './connection.js';
 import { DEBUG } from './debug.js';
 import { DIAGNOSTICS } from './diagnostics.js';
+import { FUNCTION_CALLS } from './function-calls.js';
 import { FUNCTION } from './functions.js';
 import { HANDSHAKE_COMMANDS } from './handshake.js';
 import { INFO } from './info.js';
@@ -90,9 +91,11 @@ export const COMMANDS = new CommandRegistry(
     ...PUBSUB_COMMANDS,
     ...TRANSACTION_COMMANDS,
     ...SCRIPT_COMMANDS,
+    FUNCTION,
+    ...FUNCTION_CALLS,
     ...DIAGNOSTICS,
     DEBUG,
     MEMORY,
   ],
-  [...HTTP_WORDS, SENTINEL, FUNCTION, ...REFUSED],
+  [...HTTP_WORDS, SENTINEL, ...REFUSED],
 );

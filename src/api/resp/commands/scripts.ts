@@ -5,7 +5,7 @@ import { readScript } from '../../../commands/execute.js';
 import type { ArgumentList } from '../../../commands/facts.js';
 import type { Reply } from '../../../commands/index.js';
 import { scriptCallerOf } from '../../../commands/script-caller.js';
-import { checkScript, NO_SCRIPT, refusedScript } from '../../../commands/scripts.js';
+import { checkScript, isFunctionCall, NO_SCRIPT, refusedScript } from '../../../commands/scripts.js';
 import {
   anyNumber,
   integer,
@@ -50,7 +50,7 @@ function declaredKeys(args: ArgumentList): readonly number[] {
 }
 
 function argumentsOf(name: string, access: KeyAccess): readonly Argument[] {
-  const script = string(name.startsWith('evalsha') ? 'sha1' : 'script');
+  const script = string(isFunctionCall(name) ? 'function' : name.startsWith('evalsha') ? 'sha1' : 'script');
   return [script, integer('numkeys'), anyNumber(key(access)), anyNumber(string('arg'))];
 }
 
@@ -83,7 +83,7 @@ export function withCaller(calls: readonly CallRequest[], client: Client): reado
 function calledBy(call: CallRequest, client: Client): CallRequest {
   const caller = scriptCallerOf(client.principal, keyspaceOf(client).name, client.database);
   const { script } = call;
-  return script === undefined || script.caller === caller ? call : { ...call, script: { sha: script.sha, caller } };
+  return script === undefined || script.caller === caller ? call : { ...call, script: { ...script, caller } };
 }
 
 function checkedCall(name: string, request: Request, client: Client): CallRequest | Refusal {
@@ -129,7 +129,8 @@ function planOf(call: CallRequest, client: Client): WritePlan {
   };
 }
 
-function running(name: string, since: string, summary: string): RespCommand {
+/** A command that runs Lua at the leader. `callOf` builds its call. */
+export function running(name: string, since: string, summary: string, callOf = checkedCall): RespCommand {
   return {
     ...FACTS,
     name,
@@ -140,7 +141,7 @@ function running(name: string, since: string, summary: string): RespCommand {
     since,
     summary,
     plan: (request, _limits, _keyspace, client) => {
-      const call = checkedCall(name, request, client);
+      const call = callOf(name, request, client);
       return call instanceof Refusal ? call : planOf(call, client);
     },
   };
@@ -151,7 +152,8 @@ interface Read {
   readonly client: Client;
 }
 
-function reading(name: string, summary: string): RespCommand {
+/** A command that runs Lua as a read. `callOf` builds its call. */
+export function reading(name: string, summary: string, callOf = checkedCall): RespCommand {
   return readCommand<Read, Reply>({
     ...FACTS,
     flags: ['readonly', ...FLAGS],
@@ -163,7 +165,7 @@ function reading(name: string, summary: string): RespCommand {
     categories: { without: 'read' },
     arguments: argumentsOf(name, 'RO access'),
     prepare: (request, client) => {
-      const call = checkedCall(name, request, client);
+      const call = callOf(name, request, client);
       return call instanceof Refusal ? call : { call, client };
     },
     call: ({ call }) => call,

@@ -67,7 +67,6 @@ const NO_TRACKING = 'turn client-side caching off, or subscribe to keyspace even
 const NOT_OFFERED: ReadonlyMap<string, string> = new Map([
   ['client tracking', NO_TRACKING],
   ['client caching', NO_TRACKING],
-  ['function dump', 'scripts are kept by SCRIPT LOAD, and run by EVALSHA'],
 ]);
 
 /** Refuses a request with an unknown subcommand, or with the wrong number of arguments for its subcommand. */

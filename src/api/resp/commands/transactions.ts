@@ -5,7 +5,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Share } from '../../../base/shares.js';
 import { budgetRefusal } from '../../../commands/budget.js';
 import type { CallSpec } from '../../../commands/definition.js';
-import { isScript } from '../../../commands/scripts.js';
+import { isFunctionCall, isScript } from '../../../commands/scripts.js';
 import { key, multiple } from '../../../commands/syntax.js';
 import { CALLS, sizeError, type SizeLimits } from '../../../commands/table.js';
 import type { CommandResult } from '../../../kv/types.js';
@@ -17,6 +17,7 @@ import { Refusal, wrongArity } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { refusedTo } from '../rights.js';
+import { writeRefusal } from '../semisync.js';
 import { PROGRESS_COMMANDS, Transaction, type QueuedLocal } from '../transaction.js';
 import { callsOf } from './calls.js';
 import {
@@ -28,6 +29,8 @@ import {
   type WriteCommand,
   type WritePlan,
 } from './command.js';
+import { changeQueued, withFunctions } from './function-calls.js';
+import { answerHere } from './functions.js';
 import { isForeignFlush, replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
 import { subcommandRefusal } from './subcommands.js';
 
@@ -86,6 +89,7 @@ function enqueueCall(client: Client, transaction: Transaction, command: RespComm
     return refusal ?? transaction.addCall(command, request);
   }
   if (!isScript(name)) return NOT_INSIDE;
+  if (isFunctionCall(name)) return transaction.addCall(command, request, { name, args: [request.copy(1)] }, 2);
   if (name !== 'script') return transaction.addCall(command, request, scriptHead(name, request), 2);
   const call = scriptEntry(request);
   if (call === null) return NOT_INSIDE;
@@ -104,6 +108,10 @@ export function enqueue(
   const refusal = command.unavailable?.(client) ?? transaction.reserve(command, request, levelOf(client));
   if (refusal !== null) return refusal;
   if (command.kind === 'read' || command.kind === 'write') return enqueueCall(client, transaction, command, request);
+  if (name === 'function') {
+    const run: QueuedLocal['run'] = (kept, out) => answerHere(client, kept, out);
+    return subcommandRefusal(command, request) ?? transaction.addLocal(command, request, run);
+  }
   // An asynchronous command cannot be part of one log entry.
   if (command.kind === 'later' || command.flags.includes('no_multi')) return NOT_INSIDE;
   const malformed = subcommandRefusal(command, request);
@@ -148,11 +156,19 @@ function discard(client: Client, _request: Request, out: ReplyWriter): void {
   endTransaction(client);
 }
 
-/** Queued SCRIPT LOAD and SCRIPT FLUSH write to the system group, which cannot be part of the keyspace's entry. */
-function beforeExec(client: Client): Promise<void> | null {
+/** Queued changes of scripts and libraries write to the system group, which cannot be part of the keyspace's entry. */
+function beforeExec(client: Client, request: Request): Promise<void> | null {
   const { transaction } = client;
-  if (transaction?.queued.some(({ command }) => command.name === 'script') !== true || transaction.aborted) return null;
-  return replicateQueued(client, transaction.calls('script')).catch(() => transaction.abort());
+  if (transaction === null || transaction.aborted) return null;
+  const has = (name: string): boolean => transaction.queued.some(({ command }) => command.name === name);
+  const mayRun = (): boolean =>
+    execRefusal(client, request) === null &&
+    writeRefusal({ keyspace: keyspaceOf(client), readOnly: false, server: client.server }) === null;
+  const changed =
+    transaction.serverCommands > 0 && has('function') && mayRun() ? changeQueued(client, transaction) : null;
+  if (!has('script')) return changed;
+  const replicated = replicateQueued(client, transaction.calls('script')).catch(() => transaction.abort());
+  return Promise.all([changed, replicated]).then(() => undefined);
 }
 
 /** An EXEC with arguments ends the transaction as well, and has an error of its own. */
@@ -166,7 +182,7 @@ function planExec(client: Client, request: Request, limits: SizeLimits): WritePl
   endTransaction(client);
   if (why !== null || transaction === null) return why ?? NOT_RUN;
   const { queued } = transaction;
-  const calls = transaction.calls();
+  const calls = withFunctions(transaction.calls(), client);
   // The arguments of calls are not kept until the answer.
   const locals = queued.map((each) => (each.kind === 'local' ? each : null));
   const answer = answerOf(client, locals);
@@ -267,7 +283,7 @@ const EXEC: WriteCommand = {
     (watches.asked === 0 &&
       (transaction?.serverCommands ?? 0) === 0 &&
       pending * (transaction?.locals ?? 0) <= LIMITS.batchOperations),
-  before: (client) => beforeExec(client),
+  before: beforeExec,
   plan: (request, limits, _keyspace, client) => planExec(client, request, limits),
 };
 

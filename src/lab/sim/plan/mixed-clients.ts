@@ -14,6 +14,7 @@ export const MIXED_CLIENT_KINDS = [
   'pubsub',
   'flush',
   'databases',
+  'functions',
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 

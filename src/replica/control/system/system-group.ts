@@ -19,6 +19,7 @@ import { candidatesOf } from './first-placement.js';
 import { ChildElections } from './child-elections.js';
 import { GroupNames } from './group-names.js';
 import { LeaderPreference } from './leader-preference.js';
+import { AppliedLibraries } from './library-records.js';
 import { MoveDriver } from './move-driver.js';
 import { Rebalancer } from './rebalancer.js';
 import { RecordStore } from './record-store.js';
@@ -92,6 +93,7 @@ export class SystemGroup {
   readonly #options: SystemGroupOptions;
   readonly store: RecordStore;
   readonly dead: DeadReplicas;
+  readonly libraries: AppliedLibraries;
   /** The wire names of this replica's groups. */
   readonly names = new GroupNames();
   readonly #membership: SystemMembers;
@@ -119,6 +121,7 @@ export class SystemGroup {
     this.#leaders = new LeaderPreference(options.self, options.members);
     this.#databaseLeaders = new DatabaseLeaders(options.members);
     this.store = new RecordStore(options.system);
+    this.libraries = new AppliedLibraries(options.system);
     const cluster = (): Membership | null =>
       options.clusterMembership() ?? options.system.memberships.committed.membership;
     const members = {

@@ -1,6 +1,7 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import type { Logger } from '../../../base/logger.js';
+import type { Libraries } from '../../../commands/libraries.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { CacheBudget } from '../../../kv/cache.js';
 import type { CheckpointStore, Log } from '../../../storage/storage.js';
@@ -63,6 +64,8 @@ export interface MemberOptions {
    * Infinity if none is known.
    */
   smallestHeapBytes?(): number;
+  /** The function libraries that this replica has applied. */
+  readonly libraries?: () => Libraries;
   /** Whether all of `members` can store compressed batches. Without it nothing is compressed. */
   compresses?(members: readonly ReplicaId[]): boolean;
   /** Whether `peer` may be sent a snapshot in the format `runs`. Without it snapshots are sent as pairs. */

@@ -4,6 +4,7 @@ import type { Clock } from '../../../base/clock.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { ARGUMENT_HEAP_BYTES, type BudgetLimits } from '../../../commands/budget.js';
+import type { Libraries } from '../../../commands/libraries.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
 import { isLight } from '../../../commands/light.js';
 import type { Entry } from '../../../engines/entry.js';
@@ -88,6 +89,8 @@ export interface ExecutorOptions {
   readonly logsChangeSets: () => boolean;
   /** The limits of one request, which follow the heaps of the group's members. */
   readonly limits: () => BudgetLimits;
+  /** The function libraries that this replica has applied. */
+  readonly libraries?: (() => Libraries) | undefined;
   /** The room on the members' disks. Without it no request is checked against it. */
   readonly disks?: GroupDisks | null;
   /** Sends heartbeats during long work. */
@@ -311,7 +314,12 @@ export class Executor {
     const admit = this.#admitter(projection, job.proposal.from);
     // Disk admission counts write commands, and the records of an outvoted copy must not replace those of the majority.
     const allowsChangeSets = this.#options.logsChangeSets() && admit === undefined && !this.#options.isOutvoted();
-    const slice = new Slice(projection, writer, { limits: limits(), admit, allowsChangeSets });
+    const slice = new Slice(projection, writer, {
+      limits: limits(),
+      admit,
+      allowsChangeSets,
+      libraries: this.#options.libraries,
+    });
     slice.sheds = this.#isOverdue(job);
     slice.refusesDamage = this.#damage !== null;
     this.#slices++;

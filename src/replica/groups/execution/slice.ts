@@ -1,5 +1,7 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import { BudgetExceeded, heapReason, type BudgetLimits } from '../../../commands/budget.js';
+import { withCurrentCode } from '../../../commands/function-calls.js';
+import { NO_LIBRARIES, type Libraries } from '../../../commands/libraries.js';
 import { isLight } from '../../../commands/light.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
 import type { Reply } from '../../../commands/types.js';
@@ -25,6 +27,7 @@ export interface SliceOptions {
   /** Absent while the disks have ample room. */
   readonly admit?: AdmitStaged | undefined;
   readonly allowsChangeSets: boolean;
+  readonly libraries?: (() => Libraries) | undefined;
 }
 
 /** Consecutive commands of a request, executed on the topmost layer of a projection. They become one entry. */
@@ -42,9 +45,15 @@ export class Slice {
   readonly #limits: BudgetLimits;
   readonly #admit: AdmitStaged | undefined;
   readonly #effects: Effects;
+  readonly #libraries: () => Libraries;
 
   /** The commands of the entry are encoded into `writer`, which is complete after `end`. */
-  constructor(projection: Projection, writer: ByteWriter, { admit, allowsChangeSets, limits }: SliceOptions) {
+  constructor(
+    projection: Projection,
+    writer: ByteWriter,
+    { admit, allowsChangeSets, libraries, limits }: SliceOptions,
+  ) {
+    this.#libraries = libraries ?? (() => NO_LIBRARIES);
     this.#admit = admit;
     this.#effects = new Effects(writer, allowsChangeSets);
     this.#projection = projection;
@@ -106,9 +115,11 @@ export class Slice {
     if (this.sheds && (calls.level ?? 0) >= ADMISSION_LEVEL && !isLight(calls)) {
       return this.#fail(calls, new KvorumError('busy', 'The command has waited too long behind heavy ones'));
     }
-    const failure = calls.list.some(isScriptRequest) ? scriptsFailure() : null;
+    const hasScripts = calls.list.some(isScriptRequest);
+    const failure = hasScripts ? scriptsFailure() : null;
     if (failure !== null) return this.#refuse(calls, calls.list.length, lineOf(failure));
-    const staged = this.#stage(calls);
+    const complete = hasScripts ? withCurrentCode(calls, this.#libraries) : calls;
+    const staged = complete instanceof KvorumError ? complete : this.#stage(complete);
     if (staged instanceof KvorumError) {
       const knowsRefusals = (calls.level ?? 0) >= ADMISSION_LEVEL;
       return knowsRefusals ? this.#fail(calls, staged) : this.#refuse(calls, calls.list.length, lineOf(staged));

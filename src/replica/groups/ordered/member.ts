@@ -225,6 +225,7 @@ export abstract class OrderedMember<
       expectsHandover: options.expectsHandover,
       isOutvoted: () => this.withholdsState,
       logsChangeSets: () => this.logsChangeSets,
+      libraries: options.libraries,
       limits: () =>
         limitsOf({
           timeMs: options.commandTimeMs ?? DEFAULT_POLICY.timeMs,

@@ -96,6 +96,7 @@ function readFields({ consistency, options }: ForwardedRead): Fields<'peer.Clien
     ...(call !== undefined && { call: encodeReplies([bytesOfKey(call.name), ...call.args]) }),
     ...(holds && { holds }),
     ...(call?.script && { scriptSha: call.script.sha, scriptCaller: encodeScriptCaller(call.script.caller) }),
+    ...(call?.script?.target && { scriptFunction: call.script.target.name }),
   };
 }
 
@@ -157,10 +158,11 @@ function readRead(read: Messages['peer.ClientRead'], options: ReadOptions): Forw
   };
 }
 
-function readScript({ scriptCaller, scriptSha: sha }: Messages['peer.ClientRead']): Pick<CallRequest, 'script'> {
+function readScript(read: Messages['peer.ClientRead']): Pick<CallRequest, 'script'> {
+  const { scriptCaller, scriptFunction: name, scriptSha: sha } = read;
   const caller = decodeScriptCaller(scriptCaller);
   if (caller === null) throw new WireError('malformed', 'the caller of a script cannot be decoded');
-  return sha === '' ? {} : { script: { sha, caller } };
+  return sha === '' ? {} : { script: { sha, caller, ...(name !== '' && { target: { name, revision: 0 } }) } };
 }
 
 function readCall(bytes: Uint8Array): CallRequest {

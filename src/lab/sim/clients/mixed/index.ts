@@ -10,6 +10,7 @@ import { Connection } from './connection.js';
 import { databasesClient } from './databases.js';
 import { ExpiryClient } from './expiry.js';
 import { flushClient } from './flush.js';
+import { functionsClient } from './functions.js';
 import { LockClient } from './lock.js';
 import { multiClient } from './multi.js';
 import { pipelineClient } from './pipeline.js';
@@ -32,6 +33,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   pubsub: pubSubClient,
   flush: flushClient,
   databases: databasesClient,
+  functions: functionsClient,
 };
 
 /** Runs the clients of a plan: their rounds while faults last, then their last checks. */

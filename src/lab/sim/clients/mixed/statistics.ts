@@ -32,6 +32,8 @@ export interface MixedStatistics {
   flushes: number;
   /** Undeclared databases whose first write was acknowledged. */
   firstWrites: number;
+  librariesLoaded: number;
+  functionsCalled: number;
 }
 
 export function createMixedStatistics(): MixedStatistics {
@@ -59,5 +61,7 @@ export function createMixedStatistics(): MixedStatistics {
     messagesDelivered: 0,
     flushes: 0,
     firstWrites: 0,
+    librariesLoaded: 0,
+    functionsCalled: 0,
   };
 }

@@ -25,6 +25,7 @@ const CLIENT_TEMPLATES: Readonly<Record<MixedClientKind, ClientTemplate>> = {
   multi: { count: [2, 2], thinkMeanMs: [100, 250], needsOrder: true, usesTime: false },
   pubsub: { count: [1, 1], thinkMeanMs: [100, 300], needsOrder: false, usesTime: false },
   databases: { count: [0, 1], thinkMeanMs: [150, 400], needsOrder: false, usesTime: false },
+  functions: { count: [0, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: false },
   flush: { count: [0, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: false },
 };
 

@@ -59,7 +59,7 @@ t.test('a script returns doubles and sets from feature level 2, when every repli
   }
 });
 
-t.test('geo commands, functions and client tracking are refused by name', async (t) => {
+t.test('geo commands and client tracking are refused by name', async (t) => {
   const { expect } = await openRespSession(t);
   for (const name of GEO_COMMANDS) {
     const refusal = `-ERR ${name.toUpperCase()} is not offered: there are no geospatial indexes\r\n`;
@@ -68,11 +68,7 @@ t.test('geo commands, functions and client tracking are refused by name', async 
       [`EVAL ${CALL} 0 ${name} k`, refusal],
     ]);
   }
-  await expect([
-    ['FCALL f 0', /^-ERR FCALL is not offered: /],
-    ['FUNCTION DUMP', /^-ERR FUNCTION DUMP is not offered: /],
-    ['client caching yes', /^-ERR CLIENT CACHING is not offered: /],
-  ]);
+  await expect([['client caching yes', /^-ERR CLIENT CACHING is not offered: /]]);
   for (const [line, name] of [
     ['GEOADD k 1 1 m', 'GEOADD'],
     ['CLIENT TRACKING on', 'CLIENT TRACKING'],
