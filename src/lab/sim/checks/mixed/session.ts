@@ -1,5 +1,6 @@
 import { Violation } from '../../world/types.js';
 import { describeShown, type HistoryId, type Ledger, type Shown } from './ledger.js';
+import type { MissingWrite } from './lost-writes.js';
 
 /** A session's state at the time it sent a request. */
 export interface Past {
@@ -16,8 +17,8 @@ export interface SessionCheckOptions {
   readonly ledger: Pick<Ledger, 'misses'>;
   /** Whether the system group has committed the drop of `history`. */
   isDropped(history: HistoryId): boolean;
-  /** Whether the replica has lost its data directory in this run. */
-  wasEmptied(id: string): boolean;
+  /** Whether the last copy of a leaderless write has been destroyed. */
+  isLost(write: MissingWrite): boolean;
 }
 
 /**
@@ -80,11 +81,10 @@ export class SessionCheck {
     this.saw(history, key, revision);
   }
 
-  /** Checks a `causal_history_lost` response. `origins` are the replicas whose leaderless writes it names as missing. */
-  refused({ history }: Pick<Past, 'history'>, detail: string, origins: readonly string[] = []): void {
+  /** Checks a `causal_history_lost` response. `missing` are the leaderless writes that it names. */
+  refused({ history }: Pick<Past, 'history'>, detail: string, missing: readonly MissingWrite[] = []): void {
     if (history !== null && this.#options.isDropped(history)) return;
-    // Latent damage can cost a replica its directory, with writes that a session has read and no peer has received.
-    if (history !== null && origins.length > 0 && origins.every((id) => this.#options.wasEmptied(id))) return;
+    if (history !== null && missing.length > 0 && missing.every((write) => this.#options.isLost(write))) return;
     throw new Violation('true-refusal', `${this.#options.client} is told that its history is lost: ${detail}`);
   }
 

@@ -5,6 +5,7 @@ import { ClockLimits, RIGHT_MS } from '../../checks/mixed/clocks.js';
 import type { ExpiryRules } from '../../checks/mixed/expiry.js';
 import { Ledger, type HistoryId } from '../../checks/mixed/ledger.js';
 import { LockCheck } from '../../checks/mixed/lock.js';
+import { LostWrites } from '../../checks/mixed/lost-writes.js';
 import { QueueCheck } from '../../checks/mixed/queue.js';
 import type { MixedPlan, Plan } from '../../plan/plan.js';
 import type { Statistics } from '../../runner/statistics.js';
@@ -41,6 +42,7 @@ export class Cluster {
   readonly isOrdered: boolean;
   readonly ledger: Ledger;
   readonly locks = new LockCheck();
+  readonly lostWrites = new LostWrites();
   /** The job queues, which the first split puts into different partitions. */
   readonly queues = [new QueueCheck('{b}jobs', false), new QueueCheck('{d}jobs', true)];
   readonly expiryRules: ExpiryRules;
@@ -54,7 +56,6 @@ export class Cluster {
   isDraining = false;
   readonly #options: ClusterOptions;
   readonly #clocks: ClockLimits;
-  readonly #emptied = new Set<string>();
   #upgradedAtMs = Number.POSITIVE_INFINITY;
 
   constructor(options: ClusterOptions) {
@@ -77,12 +78,10 @@ export class Cluster {
     return forwardTo([
       this.clientNetwork.observer,
       this.#clocks,
-      { onTurn: () => this.#clocks.note(this.nowMs, leads), onWiped: ({ id }) => void this.#emptied.add(id) },
+      this.lostWrites,
+      { onTurn: () => this.#clocks.note(this.nowMs, leads) },
     ]);
   }
-
-  /** Whether the replica has lost its data directory in this run. */
-  readonly wasEmptied = (id: string): boolean => this.#emptied.has(id);
 
   /** Whether a replica may have lacked a feature at `calledMs`: the level had not yet risen on all of them. */
   mayBeOldAt(calledMs: number): boolean {

@@ -3,6 +3,7 @@ import type { Prng } from '../../../../base/prng.js';
 import { keysOfCall, keysOfCommand } from '../../../../commands/command-keys.js';
 import type { CallRequest, Command, CommandResult, Session } from '../../../../kv/types.js';
 import { tagOf, type HistoryId } from '../../checks/mixed/ledger.js';
+import type { MissingWrite } from '../../checks/mixed/lost-writes.js';
 import { SessionCheck, type Past } from '../../checks/mixed/session.js';
 import { chance, pick } from '../../plan/random.js';
 import { Violation, type SimProcess } from '../../world/types.js';
@@ -55,8 +56,8 @@ export class Connection {
     this.name = name;
     this.#cluster = cluster;
     this.#prng = prng;
-    const { isDropped, ledger, wasEmptied } = cluster;
-    this.#check = new SessionCheck({ client: name, ledger, isDropped, wasEmptied });
+    const { isDropped, ledger, lostWrites } = cluster;
+    this.#check = new SessionCheck({ client: name, ledger, isDropped, isLost: lostWrites.isLost });
   }
 
   read(level: ReadLevel, keys: readonly string[], options: CallOptions = {}): Promise<Done> {
@@ -198,8 +199,8 @@ export class Connection {
     // A re-created keyspace does not know the client's sequence numbers.
     if (error.code !== 'session_evicted') this.checkRefusal(error);
     if (error.code !== 'causal_history_lost') return;
-    const missing = (error.extra?.['missing'] ?? []) as readonly { readonly replica: string }[];
-    this.#check.refused(past, error.message, this.#cluster.isOrdered ? [] : missing.map(({ replica }) => replica));
+    const missing = (error.extra?.['missing'] ?? []) as readonly MissingWrite[];
+    this.#check.refused(past, error.message, this.#cluster.isOrdered ? [] : missing);
     this.#cluster.statistics.mixed.historiesRefused++;
     this.#tokens = [];
     this.#check.forget();

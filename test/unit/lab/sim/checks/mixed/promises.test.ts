@@ -1,10 +1,11 @@
 import t, { type Test } from 'tap';
-import { replicaId } from '../../../../../../src/base/brand.js';
 import { checkTotal, TransferCount } from '../../../../../../src/lab/sim/checks/mixed/bank.js';
 import { ClockLimits } from '../../../../../../src/lab/sim/checks/mixed/clocks.js';
 import { ExpiryCheck } from '../../../../../../src/lab/sim/checks/mixed/expiry.js';
 import { Ledger, type Shown } from '../../../../../../src/lab/sim/checks/mixed/ledger.js';
 import { LockCheck } from '../../../../../../src/lab/sim/checks/mixed/lock.js';
+import { LostWrites } from '../../../../../../src/lab/sim/checks/mixed/lost-writes.js';
+import { originId, replicaId, type GroupId } from '../../../../../../src/base/brand.js';
 import { SessionCheck } from '../../../../../../src/lab/sim/checks/mixed/session.js';
 import { WatchCheck } from '../../../../../../src/lab/sim/checks/mixed/watch.js';
 import type { Served } from '../../../../../../src/lab/sim/world/served.js';
@@ -40,11 +41,20 @@ t.test('a revision of a key has one value in each history', async (t) => {
 
 t.test('a session reads its writes, in its own history, or is refused with a true reason', async (t) => {
   const dropped = new Set<number>();
+  const lost = new LostWrites();
+  const [n1, n2] = [{ id: replicaId('n1') }, { id: replicaId('n2') }];
+  const origin = originId('n1~a');
+  for (const [at, seq] of [
+    [n1, 1],
+    [n2, 1],
+    [n1, 2],
+  ] as const)
+    lost.onDelivered(at, 'g' as GroupId, { origin, seq });
   const session = new SessionCheck({
     client: 'c',
     ledger: new Ledger(true),
     isDropped: (id) => dropped.has(id),
-    wasEmptied: (id) => id === 'n1',
+    isLost: lost.isLost,
   });
   breaks(t, 'true-refusal', () => session.refused(session.before([]), ''), 'a session that has seen nothing');
   t.ok(session.enter(1));
@@ -57,8 +67,12 @@ t.test('a session reads its writes, in its own history, or is refused with a tru
   breaks(t, 'session-reads', () => session.read(session.before(['k']), 1, 'k', at(6)), 'reads go back');
   breaks(t, 'position-names-history', () => session.served(past, 2), 'a keyspace that was created again');
   breaks(t, 'true-refusal', () => session.refused(past, ''), 'its keyspace exists');
-  breaks(t, 'true-refusal', () => session.refused(past, '', ['n1', 'n2']), 'writes of a replica that has its disk');
-  t.doesNotThrow(() => session.refused(past, '', ['n1']), 'writes of a replica that has lost its disk');
+  const refusedFor = (need: number) => () => session.refused(past, '', [{ replica: 'n1', need }]);
+  breaks(t, 'true-refusal', refusedFor(2), 'a write of a replica that has its disk');
+  lost.onWiped(n1);
+  breaks(t, 'true-refusal', refusedFor(1), 'a write that a peer holds');
+  breaks(t, 'true-refusal', refusedFor(3), 'a write that was never made');
+  t.doesNotThrow(refusedFor(2), 'a write whose only copy is gone');
   dropped.add(1);
   t.doesNotThrow(() => session.refused(past, ''), 'its keyspace was dropped');
   session.forget();
