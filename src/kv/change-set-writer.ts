@@ -1,4 +1,5 @@
 import { varintSize } from '../../native-like/bytes/index.js';
+import { assert } from '../base/assert.js';
 import { ByteWriter } from './byte-writer.js';
 import { FLAG, KIND } from './change-set.js';
 import { collectionLength, PACKED, summarySize } from './collections/header.js';
@@ -105,6 +106,7 @@ export class ChangeSetWriter {
     for (const byte of LEVEL_PREFIX) writer.byte(byte);
     writer.byte(level);
     writer.head(COMMAND.changeSet, bytes);
+    const end = writer.at + bytes;
     writer.head(Number(usesTime), this.#elements.size);
     this.#elements.forEach((value, key) => {
       writer.varint(key.length);
@@ -127,6 +129,7 @@ export class ChangeSetWriter {
     }
     writer.varint(this.#commandCount);
     writer.bytes(this.#commands.buffer, 0, this.#commands.at);
+    assert(writer.at === end, 'a change set has the measured size');
   }
 
   clear(): void {

@@ -13,7 +13,7 @@ import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { Calls, Command } from '../../../kv/types.js';
 import { scriptsFailure } from '../../../lua/index.js';
 import type { StagedRequest } from './disk-admission.js';
-import { Effects, effectsCommand } from './effects.js';
+import { Effects, effectsCommand, emptyCommand } from './effects.js';
 import type { Projection } from './projection.js';
 import type { Answer } from './receipt.js';
 import { isScriptRequest, needsLeader, type RequestCommand } from './request.js';
@@ -103,7 +103,7 @@ export class Slice {
       return true;
     }
     // No call runs. Applying the rest of the command gives the client its refusal.
-    const refused = { ...nothing(calls), ...(guards && { guards }), ...(otherwise && { otherwise }) };
+    const refused = { ...emptyCommand(calls), ...(guards && { guards }), ...(otherwise && { otherwise }) };
     this.#write(refused);
     this.isPredicted = projection.addCommand({ ...refused, session: null });
     this.answers.push(null);
@@ -158,22 +158,17 @@ export class Slice {
   }
 
   #fail(calls: Calls, refusal: KvorumError): Answer {
-    this.#write(nothing(calls));
+    this.#write(emptyCommand(calls));
     return { replies: [], published: [], refusal };
   }
 
   #refuse(at: Pick<Calls, 'level'>, callCount: number, error: string): Answer {
     const refusal = { error };
-    this.#write(nothing(at));
+    this.#write(emptyCommand(at));
     return { replies: Array.from({ length: callCount }, () => refusal), published: [] };
   }
 }
 
 function lineOf({ message, spec }: KvorumError): string {
   return `${spec.resp} ${message}`;
-}
-
-/** A command that changes nothing, in place of calls that were refused. */
-function nothing({ level = 0 }: Pick<Calls, 'level'>): Pick<Command, 'level' | 'operations'> {
-  return { operations: [], level };
 }

@@ -34,22 +34,24 @@ class Member {
   #frozen: FrozenState | null = null;
 
   /** Applies an entry. Returns what clients, watches and subscribers to keyspace events get from it. */
-  apply(entry: Uint8Array, showsRaw: boolean): unknown {
+  apply(entry: Uint8Array): { effects: unknown; rawFlags: unknown[] } {
     const history = this.kv.keepHistory();
     history.keepsCauses = true;
     const { last } = history;
     const revisions = applyAll(this.kv, entry).map(({ revision }) => revision);
     const changes = [];
+    const rawFlags: unknown[] = [];
     for (let at = Math.max(last + 1, history.first) as Revision; at <= history.last; at++) {
       const items = history.at(at).map(({ item, key }) => {
         if (item === null) return [key, null];
         const { end, isRaw, source, start, ...metadata } = item;
-        return [key, Buffer.from(source.subarray(start, end)), metadata, showsRaw && isRaw];
+        rawFlags.push(isRaw);
+        return [key, Buffer.from(source.subarray(start, end)), metadata];
       });
       const cause = history.causeOf(at);
       changes.push([at, items, cause !== null && 'events' in cause ? cause.events : null]);
     }
-    return { revisions, changes };
+    return { effects: { revisions, changes }, rawFlags };
   }
 
   /** Begins a checkpoint, or ends the one that has begun. */
@@ -152,10 +154,8 @@ t.test('change sets give the states, revisions, changes and events that the writ
   for (let seed = 1; seed <= effort(25, 400); seed++) {
     const prng = createPrng(seed);
     const [leader, plainLeader] = [new Leader(), new Leader(false)];
-    const [follower, plain, replaying] = [new Member(), new Member(), new Member()];
+    const [follower, flushing, plain, replaying] = [new Member(), new Member(), new Member(), new Member()];
     let timeMs = START_MS;
-    // A checkpoint does not keep `isRaw`.
-    const inMemory = seed % 4 === 0;
     t.doesNotThrow(() => {
       for (let step = 0; step < 40; step++, timeMs += prng.between(0, 6)) {
         const commands = Array.from({ length: prng.between(1, 8) }, () => drawCommand(prng, timeMs));
@@ -172,17 +172,20 @@ t.test('change sets give the states, revisions, changes and events that the writ
         ok(entry.length <= 2 * plainEntry.length + 16 * commands.length, 'the size of the entry is bounded');
         deepStrictEqual(countCommands(entry), commands.length);
         for (const isSet of changeSetsIn(entry)) kinds[isSet ? 'sets' : 'others']++;
-        deepStrictEqual(follower.apply(entry, inMemory), plain.apply(plainEntry, inMemory), `step ${step}`);
-        deepStrictEqual(follower.kv.digest(), plain.kv.digest(), `step ${step}`);
+        const expected = plain.apply(plainEntry);
+        deepStrictEqual(follower.apply(entry), expected, `step ${step}`);
+        // A checkpoint does not keep `isRaw`.
+        deepStrictEqual(flushing.apply(entry).effects, expected.effects, `step ${step}`);
+        for (const { kv } of [follower, flushing]) deepStrictEqual(kv.digest(), plain.kv.digest(), `step ${step}`);
         replaying.kv.applyBatch(entry, null);
         leader.apply(pick(prng, [0, 0, 1, 3]));
         plainLeader.apply();
-        if (prng.between(0, 3) === 0 && !inMemory) follower.advanceCheckpoint(false);
+        if (prng.between(0, 3) === 0) flushing.advanceCheckpoint(false);
         if (prng.between(0, 5) === 0) replaying.advanceCheckpoint(true);
       }
       leader.apply();
       for (const { kv } of [leader.member, replaying]) deepStrictEqual(kv.digest(), plain.kv.digest());
-      deepStrictEqual(follower.kv.reader.expiredKeys, plain.kv.reader.expiredKeys);
+      for (const { kv } of [follower, flushing]) deepStrictEqual(kv.reader.expiredKeys, plain.kv.reader.expiredKeys);
     }, `seed ${seed}`);
   }
   t.ok(kinds.sets > kinds.others, JSON.stringify(kinds));
