@@ -2,6 +2,7 @@
  * The metadata that every Redis command has, whether it is a data command (definition.ts) or a server command
  * (api/resp/commands). Arity checks, key extraction, ACL categories and the output of COMMAND are derived from it.
  */
+import { wordOf } from './arguments.js';
 import type { Argument, KeyAccess, Positions } from './syntax.js';
 
 export type CommandFlag =
@@ -58,6 +59,7 @@ export const GROUPS = {
   list: 'list',
   set: 'set',
   'sorted-set': 'sortedset',
+  geo: 'geo',
   stream: 'stream',
   generic: 'keyspace',
   transactions: 'transaction',
@@ -89,6 +91,8 @@ export interface Description extends KeySpec {
   readonly name: string;
   /** The number of words including the name; a negative number is a minimum. */
   readonly arity: number;
+  /** An option, in lower case, that may follow a fixed arity. Any other surplus word remains an error of arity. */
+  readonly lastWord?: string;
   readonly flags: readonly CommandFlag[];
   /** The Redis version that introduced the command. */
   readonly since: string;
@@ -118,6 +122,11 @@ export interface Facts extends Description {
 /** `count` includes the command name. */
 export function arityMatches(arity: number, count: number): boolean {
   return arity >= 0 ? count === arity : count >= -arity;
+}
+
+/** True if a call consists of its command's fixed arguments and `lastWord`. */
+export function hasLastWord({ arity, lastWord }: Pick<Description, 'arity' | 'lastWord'>, args: ArgumentList): boolean {
+  return args.length === arity && wordOf(args.at(arity - 1)) === lastWord;
 }
 
 /** The arguments at `positions`. Positions beyond the last argument are skipped. */

@@ -35,6 +35,8 @@ function replyInteger([result]: readonly OperationResult[]): Reply {
 const conditionalSet: ToOperations = (args, context) => {
   const options = parseSetOptions(args, 'set');
   if (options === null) return SYNTAX_ERROR;
+  // Level 0 has no comparisons. Without a leader, the missing form makes the keyspace refuse the call.
+  if (options.comparison !== null) return context.hasLeader ? SYNTAX_ERROR : null;
   const { condition, expiry, get, ttl } = options;
   const plain = expiry === null ? put(args[0], args[1]) : expiring(put(args[0], args[1]), context, expiry, 'set');
   if (isError(plain)) return plain;

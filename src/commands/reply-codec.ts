@@ -9,11 +9,12 @@ import { NULL_ARRAY } from './replies.js';
  * Replies as bytes, from a replica that ran calls to the one that was asked:
  *
  *   reply: byte kind | null, nullArray: nothing | number, double: f64 | integer: i64
- *                    | bytes, status, error: varint length | bytes
+ *                    | bytes, status, error, formattedDouble: varint length | bytes
  *                    | list, set: varint count | count x reply
  *                    | map, pairs, keyed: varint count | count x (reply | reply)
  *
- * The kinds from `double` on occur only at feature level 2, because older replicas cannot decode them.
+ * The kinds from `double` on occur only from feature level 2, and `formattedDouble` from level 3, because older
+ * replicas cannot decode them.
  */
 const KIND = {
   null: 0,
@@ -29,6 +30,7 @@ const KIND = {
   pairs: 10,
   keyed: 11,
   nullArray: 12,
+  formattedDouble: 13,
 } as const;
 /** The limit for nested replies, which scripts produce from nested tables. */
 const DEPTH_MAX = 128;
@@ -55,6 +57,11 @@ function writeNumber(writer: ByteWriter, kind: number, value: number): void {
   writer.bytes(NUMBER_BYTES, 0, NUMBER_BYTES.length);
 }
 
+function writeDouble(writer: ByteWriter, value: number, text: string | undefined): void {
+  if (text === undefined) writeNumber(writer, KIND.double, value);
+  else writeText(writer, KIND.formattedDouble, latin1ToBytes(text));
+}
+
 function writeList(writer: ByteWriter, kind: number, list: readonly Reply[]): void {
   writer.byte(kind);
   writer.varint(list.length);
@@ -78,7 +85,7 @@ function writeReply(writer: ByteWriter, reply: Reply): void {
   else if ('status' in reply) writeText(writer, KIND.status, latin1ToBytes(reply.status));
   else if ('error' in reply) writeText(writer, KIND.error, latin1ToBytes(reply.error));
   else if ('map' in reply) writePairs(writer, KIND.map, reply.map);
-  else if ('double' in reply) writeNumber(writer, KIND.double, reply.double);
+  else if ('double' in reply) writeDouble(writer, reply.double, reply.text);
   else if ('set' in reply) writeList(writer, KIND.set, reply.set);
   else if ('pairs' in reply) writePairs(writer, KIND.pairs, reply.pairs);
   else if ('keyed' in reply) writePairs(writer, KIND.keyed, reply.keyed);
@@ -133,6 +140,10 @@ function readReply(reader: ReplyReader, depth: number): Reply {
       return { map: readPairs(reader, depth) };
     case KIND.double:
       return { double: reader.float64() };
+    case KIND.formattedDouble: {
+      const text = readText(reader);
+      return { double: Number(text.replace('inf', 'Infinity')), text };
+    }
     case KIND.set:
       return { set: readList(reader, depth) };
     case KIND.pairs:

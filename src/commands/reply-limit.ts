@@ -97,6 +97,7 @@ function measurePart(reply: Reply, objectBytes: number, onProgress: OnProgress):
   if (reply instanceof Uint8Array) return objectBytes + reply.length;
   if ('status' in reply) return objectBytes + reply.status.length;
   if ('error' in reply) return objectBytes + reply.error.length;
+  if ('double' in reply && reply.text !== undefined) return objectBytes / 2 + reply.text.length;
   if ('double' in reply || 'nullArray' in reply) return 2 * SCALAR_BYTES;
   // A pair has no elements beyond its two, and no buffer.
   let sum = isList(reply) && reply.length === 2 ? objectBytes / 4 : objectBytes;

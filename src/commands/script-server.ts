@@ -1,19 +1,21 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { redisVersionAt } from '../base/redis-version.js';
 import { imitatesSentinel, RESERVED_CHANNEL } from '../base/sentinel-events.js';
 import { CommandAborted } from '../kv/containment.js';
 import { FUNCTIONS_LEVEL } from '../kv/feature-level.js';
 import type { ScriptCaller } from '../kv/script-caller.js';
 import type { ScriptMessage } from '../kv/types.js';
-import { REDIS_VERSION, type ScriptServer } from '../lua/index.js';
+import type { ScriptServer } from '../lua/index.js';
 import { VERSION } from '../version.js';
+import { parseWaitAof } from './acknowledgements.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
 import type { Budget } from './budget.js';
 import { calledCommand } from './container.js';
-import { arityMatches, derivesKeys } from './facts.js';
+import { derivesKeys } from './facts.js';
 import { memoryUsage, usageError } from './memory-usage.js';
-import { NOT_AN_INTEGER, wrongArity, type ErrorReply } from './replies.js';
+import { isError, NOT_AN_INTEGER, wrongArity, type ErrorReply } from './replies.js';
 import { callerMay } from './script-caller.js';
-import { callNamed, COLLECTIONS_LEVEL, keysOf, refusalOfUnknown, runCall } from './table.js';
+import { callNamed, COLLECTIONS_LEVEL, hasArity, keysOf, refusalOfUnknown, runCall } from './table.js';
 import type { Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
 
@@ -65,7 +67,7 @@ const SERVER_COMMANDS: ReadonlyMap<string, Right> = new Map([
   ...needing(
     'none',
     `asking auth cluster command discard echo eval_ro evalsha_ro exec fcall_ro hello info lolwut memory multi ping pubsub
-     punsubscribe quit readonly readwrite reset role select sunsubscribe time unsubscribe unwatch wait watch`,
+     punsubscribe quit readonly readwrite reset role select sunsubscribe time unsubscribe unwatch wait waitaof watch`,
   ),
   ...needing(
     'admin',
@@ -127,7 +129,7 @@ export class ScriptCommands implements ScriptServer {
     if (spec === undefined) return this.#callServer(name, args);
     const called = calledCommand(spec, args);
     if (called === undefined) return { error: UNKNOWN };
-    if (!arityMatches(called.arity, args.length + 1)) return WRONG_ARITY;
+    if (!hasArity(called, args)) return WRONG_ARITY;
     if (spec.flags.includes('noscript')) return NOT_ALLOWED;
     if (this.#caller.rights !== null && called.flags.includes('admin')) return NO_COMMAND;
     if (this.#isReadOnly && spec.writes) return READ_ONLY;
@@ -146,6 +148,8 @@ export class ScriptCommands implements ScriptServer {
         return args.length === 0 ? timeReply(this.#tx.nowMs) : WRONG_ARITY;
       case 'select':
         return args.length === 1 ? this.#select(args[0]) : WRONG_ARITY;
+      case 'waitaof':
+        return args.length === 3 ? waitAofReply(args) : WRONG_ARITY;
       case 'info':
         return this.#info(args);
       case 'memory':
@@ -189,7 +193,8 @@ export class ScriptCommands implements ScriptServer {
     const isAll = wanted.length === 0 || ['all', 'default', 'everything'].some((word) => wanted.includes(word));
     const sections: string[] = [];
     if (isAll || wanted.includes('server')) {
-      sections.push(`# Server\r\nredis_version:${REDIS_VERSION}\r\nkvorum_version:${VERSION}\r\narch_bits:64\r\n`);
+      const version = redisVersionAt(this.#host.level);
+      sections.push(`# Server\r\nredis_version:${version}\r\nkvorum_version:${VERSION}\r\narch_bits:64\r\n`);
     }
     // A script that may write runs at the leader.
     if ((isAll || wanted.includes('replication')) && this.#host.publish !== undefined) {
@@ -238,6 +243,12 @@ export class ScriptCommands implements ScriptServer {
     );
     return channels.every((channel) => callerMay(caller, 'subscribe', channel));
   }
+}
+
+/** WAITAOF does not block in a script, and no copy has the script's writes before it has ended. */
+function waitAofReply(args: readonly Uint8Array[]): Reply {
+  const wanted = parseWaitAof(args);
+  return isError(wanted) ? wanted : [0, 0];
 }
 
 /** The reply of TIME. A script's clock stands still at the time of its transaction. */

@@ -2,11 +2,20 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import { SortedSet, type ScoredMember } from '../kv/collections/sorted-set.js';
+import { formatShortest } from '../lua/numbers.js';
 import type { ReplyPairs } from '../lua/reply.js';
 import { doubleOf, integerOf, stringOf, wordOf } from './arguments.js';
-import { defineCommands, type Arguments, type Run } from './definition.js';
+import { defineCommands, type Arguments, type Definition, type Run } from './definition.js';
 import { parseRandomCount, SCAN_ARGUMENTS, scanMembers } from './members.js';
-import { formatDouble, isError, NOT_A_FLOAT, NULL_ARRAY, SYNTAX_ERROR, type ErrorReply } from './replies.js';
+import {
+  formatDouble,
+  isError,
+  NOT_A_FLOAT,
+  NULL_ARRAY,
+  SYNTAX_ERROR,
+  wrongArity,
+  type ErrorReply,
+} from './replies.js';
 import { deliveryRoom, REPLY_TOO_LARGE } from './reply-limit.js';
 import { ALGEBRA_DEFINITIONS } from './sorted-set-algebra.js';
 import { RANGE_DEFINITIONS } from './sorted-set-ranges.js';
@@ -56,24 +65,27 @@ function scoreAfter({ gt, incr, lt, nx, xx }: AddOptions, given: number, current
   return (gt && score <= current) || (lt && score >= current) ? null : score;
 }
 
+/** Runs a parsed ZADD, ZINCRBY or GEOADD. */
+export function addMembers(tx: Transaction, name: Uint8Array | undefined, { entries, options }: AddRequest): Reply {
+  const set = openSortedSet(tx, name) ?? new SortedSet(tx.create(stringOf(name), 'zset'));
+  const { length } = set;
+  let last: number | null = null;
+  const changes = set.add(entries, (given, current) => {
+    last = scoreAfter(options, given, current);
+    return Number.isNaN(last) ? null : last;
+  });
+  // Only an increment yields NaN, and it has a single member, so nothing has changed.
+  if (Number.isNaN(last)) return { error: 'ERR resulting score is not a number (NaN)' };
+  if (changes > 0) tx.store(set.collection, options.incr ? 'zincr' : 'zadd');
+  if (options.incr) return scoreReply(last);
+  return options.ch ? changes : set.length - length;
+}
+
 function add(increments: boolean): Run {
   return (tx, args) => {
     tx.budget.hold((HEAP.object * args.length) / 2);
     const request = parseAdd(args, increments);
-    if (isError(request)) return request;
-    const { entries, options } = request;
-    const set = openSortedSet(tx, args[0]) ?? new SortedSet(tx.create(stringOf(args[0]), 'zset'));
-    const { length } = set;
-    let last: number | null = null;
-    const changes = set.add(entries, (given, current) => {
-      last = scoreAfter(options, given, current);
-      return Number.isNaN(last) ? null : last;
-    });
-    // Only an increment yields NaN, and it has a single member, so nothing has changed.
-    if (Number.isNaN(last)) return { error: 'ERR resulting score is not a number (NaN)' };
-    if (changes > 0) tx.store(set.collection, options.incr ? 'zincr' : 'zadd');
-    if (options.incr) return scoreReply(last);
-    return options.ch ? changes : set.length - length;
+    return isError(request) ? request : addMembers(tx, args[0], request);
   };
 }
 
@@ -94,11 +106,31 @@ const zmscore: Run = (tx, args) => {
   return mapMetered(args.slice(1), tx.budget, HEAP.object, (member) => scoreReply(set?.scoreOf(member) ?? null));
 };
 
-function rank(reverse: boolean): Run {
-  return (tx, args) => {
-    const set = openSortedSet(tx, args[0]);
-    const found = set?.rankOf(args[1] as Uint8Array) ?? null;
-    return set !== null && found !== null && reverse ? set.length - 1 - found : found;
+/** The feature level that added the option WITHSCORE. */
+const WITHSCORE_LEVEL = 3;
+
+/** ZRANK and ZREVRANK. */
+function rank(name: 'zrank' | 'zrevrank'): Omit<Definition, 'summary'> {
+  return {
+    name,
+    level: 2,
+    since: '2.0.0',
+    flags: ['readonly', 'fast'],
+    arguments: [key('RO access'), string('member'), { ...optional(word('WITHSCORE')), since: '7.2.0' }],
+    arity: 3,
+    lastWord: 'withscore',
+    shown: { arity: -3 },
+    run(tx, args) {
+      const withScore = args.length === 3;
+      if (withScore && tx.level < WITHSCORE_LEVEL) return wrongArity(name);
+      const set = openSortedSet(tx, args[0]);
+      const found = set?.rankOf(args[1] as Uint8Array) ?? null;
+      if (set === null || found === null) return withScore ? NULL_ARRAY : null;
+      const counted = name === 'zrank' ? found : set.length - 1 - found;
+      if (!withScore) return counted;
+      const { score } = set.at(found);
+      return [counted, { double: score, text: formatShortest(score) }];
+    },
   };
 }
 
@@ -273,24 +305,8 @@ export const SORTED_SET_COMMANDS = defineCommands('sorted-set', [
     arguments: [SOURCE, multiple(string('member'))],
     run: zmscore,
   },
-  {
-    name: 'zrank',
-    level: 2,
-    since: '2.0.0',
-    summary: 'Return the rank of a member of a sorted set, counted from the lowest score',
-    flags: ['readonly', 'fast'],
-    arguments: [SOURCE, string('member')],
-    run: rank(false),
-  },
-  {
-    name: 'zrevrank',
-    level: 2,
-    since: '2.0.0',
-    summary: 'Return the rank of a member of a sorted set, counted from the highest score',
-    flags: ['readonly', 'fast'],
-    arguments: [SOURCE, string('member')],
-    run: rank(true),
-  },
+  { ...rank('zrank'), summary: 'Return the rank of a member of a sorted set, counted from the lowest score' },
+  { ...rank('zrevrank'), summary: 'Return the rank of a member of a sorted set, counted from the highest score' },
   {
     name: 'zpopmin',
     removes: 'only',

@@ -95,10 +95,15 @@ function parseRead(name: Name, args: Arguments, blockRefusal?: ErrorReply): Read
   return SYNTAX_ERROR;
 }
 
+/** The id `+` of XREAD, which asks for the last entry, and the feature level that added it. */
+const LAST_ENTRY = '+';
+const LAST_ENTRY_LEVEL = 3;
+
 /** Parses an id of XREAD; null for `$`, the last id. */
-function readIdOf(argument: Uint8Array | undefined): StreamId | null | ErrorReply {
+function readIdOf(argument: Uint8Array | undefined, level: number): StreamId | typeof LAST_ENTRY | null | ErrorReply {
   const text = cStringOf(argument);
   if (text === '$') return null;
+  if (text === LAST_ENTRY && level >= LAST_ENTRY_LEVEL) return text;
   return text === '>' ? NEW_WITHOUT_GROUP : (idOf(argument) ?? INVALID_ID);
 }
 
@@ -119,10 +124,10 @@ function entriesAfter(stream: Stream, id: StreamId): Iterable<StreamEntry> {
 const xread: Run = (tx, args) => {
   const read = parseRead('xread', args);
   if (isError(read)) return read;
-  const wanted: (readonly [Uint8Array, Stream, StreamId])[] = [];
+  const wanted: (readonly [Uint8Array, Stream, StreamId | typeof LAST_ENTRY])[] = [];
   for (const [at, name] of read.keys.entries()) {
     const stream = openStream(tx, name);
-    const id = readIdOf(read.ids[at]);
+    const id = readIdOf(read.ids[at], tx.level);
     if (isError(id)) return id;
     if (stream === null || id === null) continue;
     tx.budget.hold(OPERAND_HEAP_BYTES);
@@ -131,7 +136,10 @@ const xread: Run = (tx, args) => {
   const room = new ReplyRoom(tx);
   const keyed: [Reply, Reply][] = [];
   for (const [name, stream, id] of wanted) {
-    const entries = listEntries(entriesAfter(stream, id), read.count, room);
+    const entries =
+      id === LAST_ENTRY
+        ? listEntries(stream.entries(MIN_ID, MAX_ID, true), 1, room)
+        : listEntries(entriesAfter(stream, id), read.count, room);
     if (isError(entries)) return entries;
     if (entries.length > 0) keyed.push([name, entries]);
   }
@@ -237,8 +245,9 @@ function wokenOptions({ count, isNoAck, member }: Read): Arguments {
 
 /** What XREAD waits for in one stream; null if its id is malformed. */
 function streamSource(options: Arguments, name: Uint8Array, idArgument: Uint8Array): Source | null {
-  const id = readIdOf(idArgument);
-  if (isError(id)) return null;
+  const given = readIdOf(idArgument, LAST_ENTRY_LEVEL);
+  if (isError(given)) return null;
+  const id = given === LAST_ENTRY ? MIN_ID : given;
   const source: Source = {
     key: stringOf(name),
     args: [...options, name, idArgument],

@@ -1,6 +1,7 @@
 /** The commands on strings, including counters. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
+import { compareMembers } from '../kv/collections/sorted-set.js';
 import { integerBytes, isInt64, parseInt64 } from '../kv/integer.js';
 import type { Item, KeyString, Operation } from '../kv/types.js';
 import { joined, lengthsOf, matchesOf } from './algorithms/lcs.js';
@@ -30,7 +31,7 @@ import {
   type ErrorReply,
 } from './replies.js';
 import { REPLY_TOO_LARGE } from './reply-limit.js';
-import { block, double, integer, key, multiple, oneOf, optional, VALUE, word } from './syntax.js';
+import { block, double, integer, key, multiple, oneOf, optional, string, VALUE, word } from './syntax.js';
 import type { Transaction, Reply } from './types.js';
 import { EVENT, putUnlessExpired, remove, stringEvent, update } from './values.js';
 
@@ -136,8 +137,29 @@ const lcs: Run = (tx, args) => {
 
 // SET and its variants
 
+/** The feature level that added comparisons to SET. */
+const COMPARISON_LEVEL = 3;
+
+/** The option IFEQ or IFNE with its value. */
+interface Comparison {
+  readonly isEqual: boolean;
+  readonly value: Uint8Array;
+}
+
+function comparisonOf(option: string, value: Uint8Array | undefined): Comparison | null {
+  return value !== undefined && (option === 'ifeq' || option === 'ifne') ? { isEqual: option === 'ifeq', value } : null;
+}
+
+/** A missing key differs from every value. */
+function holds(tx: Transaction, { isEqual, value }: Comparison, item: Item | null): boolean {
+  tx.budget.chargeLocal(value.length >> 2);
+  const current = valueOf(item);
+  return isEqual === (item !== null && current.length === value.length && compareMembers(current, value) === 0);
+}
+
 interface SetOptions {
   condition: 'nx' | 'xx' | null;
+  comparison: Comparison | null;
   get: boolean;
   /** The option KEEPTTL of SET, or PERSIST of GETEX. */
   ttl: 'keepttl' | 'persist' | null;
@@ -146,7 +168,7 @@ interface SetOptions {
 
 /** Parses the options of SET or GETEX, which may come in any order. Returns null on a syntax error. */
 export function parseSetOptions(args: Arguments, command: 'set' | 'getex'): SetOptions | null {
-  const options: SetOptions = { condition: null, get: false, ttl: null, expiry: null };
+  const options: SetOptions = { condition: null, comparison: null, get: false, ttl: null, expiry: null };
   for (let at = command === 'set' ? 2 : 1; at < args.length; at++) {
     const word = wordOf(args[at]);
     const unit = EXPIRY_UNITS.get(word);
@@ -163,14 +185,20 @@ export function parseSetOptions(args: Arguments, command: 'set' | 'getex'): SetO
     } else if (command === 'set' && (word === 'nx' || word === 'xx') && (options.condition ?? word) === word) {
       options.condition = word;
     } else {
-      return null;
+      if (command !== 'set' || options.comparison !== null) return null;
+      options.comparison = comparisonOf(word, args[++at]);
+      if (options.comparison === null) return null;
     }
   }
-  return options;
+  return options.condition !== null && options.comparison !== null ? null : options;
 }
 
 function hasGetOption(args: ArgumentList): boolean {
-  for (let at = 2; at < args.length; at++) if (wordOf(args.at(at)) === 'get') return true;
+  for (let at = 2; at < args.length; at++) {
+    const option = wordOf(args.at(at));
+    if (option === 'get') return true;
+    if (comparisonOf(option, args.at(at + 1)) !== null) at++;
+  }
   return false;
 }
 
@@ -192,13 +220,14 @@ function store(
 
 const set: Run = (tx, args) => {
   const options = parseSetOptions(args, 'set');
-  if (options === null) return SYNTAX_ERROR;
-  const { condition, expiry, get, ttl } = options;
+  if (options === null || (options.comparison !== null && tx.level < COMPARISON_LEVEL)) return SYNTAX_ERROR;
+  const { comparison, condition, expiry, get, ttl } = options;
   const expiresAtMs = expiry === null ? null : expiryOf(tx, expiry.argument, expiry.unit, 'set');
   if (isError(expiresAtMs)) return expiresAtMs;
   const name = stringOf(args[0]);
-  const before = get ? tx.string(name) : tx.get(name);
-  if (condition !== null && (condition === 'xx') === (before === null)) return get ? valueOrNil(before) : null;
+  const before = get || comparison !== null ? tx.string(name) : tx.get(name);
+  const isUnmet = condition !== null && (condition === 'xx') === (before === null);
+  if (isUnmet || (comparison !== null && !holds(tx, comparison, before))) return get ? valueOrNil(before) : null;
   return store(tx, name, args[1], ttl === 'keepttl' ? before : expiresAtMs, get ? valueOrNil(before) : OK);
 };
 
@@ -226,8 +255,9 @@ export function expiring(
 const blindSet: ToOperations = (args, context) => {
   const options = parseSetOptions(args, 'set');
   if (options === null) return SYNTAX_ERROR;
-  const { condition, expiry, get, ttl } = options;
-  if (condition !== null || get || ttl !== null || (expiry?.unit.relative === false && context.hasLeader)) return null;
+  const { comparison, condition, expiry, get, ttl } = options;
+  if (get || (comparison ?? condition ?? ttl) !== null) return null;
+  if (expiry?.unit.relative === false && context.hasLeader) return null;
   const operation = expiry === null ? put(args[0], args[1]) : expiring(put(args[0], args[1]), context, expiry, 'set');
   return isError(operation) ? operation : { operations: [operation], reply: replyOk };
 };
@@ -262,6 +292,26 @@ const getex: Run = (tx, args) => {
   }
   return value;
 };
+
+function deleteIf(tx: Transaction, argument: Uint8Array | undefined, comparison: Comparison): Reply {
+  const name = stringOf(argument);
+  return Number(holds(tx, comparison, tx.string(name)) && remove(tx, name));
+}
+
+/** DELEX is the form that Redis gives to DELIFEQ of Valkey. Without a condition it deletes a key of any type. */
+const delex: Run = (tx, args) => {
+  if (args.length === 1) return Number(remove(tx, stringOf(args[0])));
+  if (args.length !== 3) return wrongArity('delex');
+  const comparison = comparisonOf(wordOf(args[1]), args[2]);
+  if (comparison === null) return { error: 'ERR Invalid condition. Use IFEQ or IFNE' };
+  const isString = tx.get(stringOf(args[0]))?.type === undefined;
+  return isString
+    ? deleteIf(tx, args[0], comparison)
+    : { error: 'ERR Key should be of string type if conditions are specified' };
+};
+
+const IFEQ = string('comparison-value', 'IFEQ');
+const IFNE = string('comparison-value', 'IFNE');
 
 /** MSET and MSETNX store all pairs or none. */
 function setPairs(command: 'mset' | 'msetnx'): Run {
@@ -400,7 +450,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     arguments: [
       key('OW update'),
       VALUE,
-      optional(oneOf('condition', [word('NX'), word('XX')])),
+      optional(oneOf('condition', [word('NX'), word('XX'), { ...IFEQ, since: '8.1.0' }, { ...IFNE, since: '8.4.0' }])),
       optional(word('GET')),
       optional(oneOf('expiration', [...EXPIRY_OPTIONS, word('KEEPTTL')])),
     ],
@@ -469,6 +519,26 @@ export const STRING_COMMANDS = defineCommands('string', [
       if (value !== null) remove(tx, name);
       return value;
     },
+  },
+  {
+    name: 'delifeq',
+    removes: 'only',
+    level: 3,
+    since: '9.0.0',
+    summary: 'Delete a key if it holds the given value',
+    flags: ['write', 'fast'],
+    arguments: [key('RW access delete'), string('value')],
+    run: (tx, [name, value]) => deleteIf(tx, name, { isEqual: true, value: value as Uint8Array }),
+  },
+  {
+    name: 'delex',
+    removes: 'only',
+    level: 3,
+    since: '8.4.0',
+    summary: 'Delete a key, optionally only if its value equals or differs from the given one',
+    flags: ['write', 'fast'],
+    arguments: [key('RW access delete'), optional(oneOf('condition', [IFEQ, IFNE]))],
+    run: delex,
   },
   {
     name: 'getex',

@@ -8,6 +8,8 @@ export interface Argument {
   /** The keyword that precedes the argument, for example `EX`. */
   readonly token?: string;
   readonly flags?: readonly ('optional' | 'multiple' | 'multiple_token')[];
+  /** The version of Redis or Valkey that added the argument, if it is later than 7.0. */
+  readonly since?: string;
   /** The choices of a `oneof`, or the parts of a `block`. */
   readonly arguments?: readonly Argument[];
   /** The access flags of a key argument; absent on other arguments. */

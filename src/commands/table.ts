@@ -11,9 +11,10 @@ import { CONSUMER_GROUP_COMMANDS } from './consumer-groups.js';
 import type { Arguments, CallSpec } from './definition.js';
 import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRY_COMMANDS } from './expiry.js';
-import { argumentsAt, arityMatches, keyArguments, type ArgumentList, type KeySpec } from './facts.js';
 import { HASH_EXPIRY_COMMANDS } from './hash-expiry.js';
 import { RECLAIM_COMMANDS } from './hash-reclaim.js';
+import { argumentsAt, arityMatches, hasLastWord, keyArguments, type ArgumentList, type KeySpec } from './facts.js';
+import { GEO_COMMANDS } from './geo.js';
 import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
 import { KEY_COMMANDS } from './keys.js';
@@ -25,7 +26,6 @@ import { SORTED_SET_COMMANDS } from './sorted-sets.js';
 import { STREAM_COMMANDS } from './streams.js';
 import { STRING_COMMANDS } from './strings.js';
 import type { Transaction, Reply } from './types.js';
-import { GEO_COMMANDS, NO_GEO, notOffered } from './unsupported.js';
 
 export { keyArguments };
 
@@ -40,6 +40,7 @@ const SPECS = [
   ...HYPERLOGLOG_COMMANDS,
   ...LIST_COMMANDS,
   ...SORTED_SET_COMMANDS,
+  ...GEO_COMMANDS,
   ...STREAM_COMMANDS,
   ...CONSUMER_GROUP_COMMANDS,
   ...BLOCKING_COMMANDS,
@@ -83,11 +84,10 @@ export function levelRefusal(
   return { error: `ERR ${needs}: it rises once every replica is connected and runs this version${waits}` };
 }
 
-/** The error for a command that Kvorum does not offer, or not at feature level `level`; null for any other name. */
+/** The error for a command above feature level `level`; null for any other name. */
 export function refusalOfUnknown(name: string, level: number): ErrorReply | null {
   const spec = CALLS.get(name);
-  if (spec !== undefined) return levelRefusal(spec, level);
-  return GEO_COMMANDS.includes(name) ? notOffered(name, NO_GEO) : null;
+  return spec === undefined ? null : levelRefusal(spec, level);
 }
 
 /** Looks up a command that is known to exist. */
@@ -95,8 +95,8 @@ export function callNamed(name: string): CallSpec {
   return assertDefined(CALLS.get(name), `the command ${name} is defined`);
 }
 
-export function hasArity({ arity }: CallSpec, args: Arguments): boolean {
-  return arityMatches(arity, args.length + 1);
+export function hasArity(spec: Pick<CallSpec, 'arity' | 'lastWord'>, args: Arguments): boolean {
+  return arityMatches(spec.arity, args.length + 1) || hasLastWord(spec, args);
 }
 
 /** The keys of a call as byte strings, in their order, with repetitions. */

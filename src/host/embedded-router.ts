@@ -51,6 +51,7 @@ const ADDED: { readonly [Name in keyof Added]-?: (keyspace: Keyspace) => unknown
   transferLeader: (keyspace) => transferLeader.bind(null, keyspace),
   copy: ({ admin }) => admin?.copy?.bind(admin),
   sendToAll: (keyspace) => () => keyspace.admin?.sendToAll?.(),
+  isDurable: ({ admin }) => admin?.isDurable?.bind(admin),
   leaderless: leaderlessControlOf,
   semisync: ({ admin }) => admin?.semisync ?? null,
   partitions: ({ partitions }) => partitions && { ...partitions, groups: expose(partitions.groups) },

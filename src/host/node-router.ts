@@ -129,6 +129,10 @@ export class NodeRouter implements Router {
     return system === null || cluster.ownStatus === 'removed' || system.hasAllMembers;
   }
 
+  get isInMemory(): boolean {
+    return this.#options.topology.memory;
+  }
+
   get lateKeyspaces(): readonly string[] {
     return this.#options.replica.system?.lateKeyspaces ?? [];
   }

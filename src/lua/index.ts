@@ -9,7 +9,7 @@ import { ScriptRuntime } from './runtime.js';
 import { ScriptLog } from './script-log.js';
 
 export { ScriptAborted, ScriptTooLong } from './aborts.js';
-export { REDIS_VERSION, type ScriptServer } from './redis-library.js';
+export type { ScriptServer } from './redis-library.js';
 export type { Script } from './runtime.js';
 export { readShebang } from './shebang.js';
 

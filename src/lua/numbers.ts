@@ -16,6 +16,22 @@ export function formatGeneral(value: number, digits: number): string {
   return sign + withPoint(significant, exponent + 1);
 }
 
+/** Formats a double with the fewest digits that identify it, as Redis has done since 7.2. */
+export function formatShortest(value: number): string {
+  if (value === 0 || !Number.isFinite(value)) return formatGeneral(value, 17);
+  if (Number.isInteger(value) && Math.abs(value) <= 2 ** 62) return String(BigInt(value));
+  const scientific = value.toExponential();
+  const [mantissa = '', power = ''] = scientific.split('e');
+  const digits = mantissa.replaceAll(/\D/g, '');
+  const exponent = Number(power);
+  // The power of ten of the last digit.
+  const scale = exponent - digits.length + 1;
+  const sign = value < 0 ? '-' : '';
+  if (scale >= 0) return scale <= 7 ? sign + digits + '0'.repeat(scale) : scientific;
+  if (scale <= -7 && Math.abs(exponent) >= 4) return scientific;
+  return sign + withPoint('0'.repeat(Math.max(0, -exponent)) + digits, Math.max(0, exponent) + 1);
+}
+
 /** Returns the significant digits and the decimal exponent. JavaScript rounds a tie up, printf to the even digit. */
 function roundHalfEven(value: number, digits: number): readonly [string, number] {
   let text = value.toExponential(digits);

@@ -1,4 +1,5 @@
 import { latin1Slice, latin1ToBytes } from '../../native-like/bytes/index.js';
+import { redisVersionAt } from '../base/redis-version.js';
 import { ScriptOverMemoryLimit } from './aborts.js';
 import { ARRAY_STEPS, type FueledLua, type Meter } from './fueled-lua.js';
 import { TYPE, type Address, type LuaState } from './lua-exports.js';
@@ -25,7 +26,8 @@ export interface ScriptServer extends SeedSource {
   isPermitted(name: string, args: readonly Uint8Array[]): boolean | null;
 }
 
-export const REDIS_VERSION = '7.0.15';
+const REDIS_VERSION = redisVersionAt(Number.POSITIVE_INFINITY);
+const REDIS_VERSION_NUM = REDIS_VERSION.split('.').reduce((sum, part) => 256 * sum + Number(part), 0);
 
 /** The version of Valkey whose scripting interface is offered. */
 const VALKEY_VERSION = '9.0.0';
@@ -111,7 +113,7 @@ export class RedisLibrary {
       breakpoint: constant(false),
       replicate_commands: constant(true),
     });
-    for (const [name, value] of Object.entries(REDIS_CONSTANTS)) {
+    for (const [name, value] of Object.entries({ ...REDIS_CONSTANTS, REDIS_VERSION_NUM })) {
       lua.setField(state, name, () => exports.lua_pushnumber(state, value));
     }
     lua.setField(state, 'VALKEY_VERSION_NUM', () => exports.lua_pushnumber(state, VALKEY_VERSION_NUM));

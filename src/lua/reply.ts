@@ -21,8 +21,8 @@ export type ReplyPairs = readonly (readonly [Reply, Reply])[];
 export type TypedReply =
   /** A flat array in RESP2, a map in RESP3. */
   | { readonly map: ReplyPairs }
-  /** A bulk string in RESP2. */
-  | { readonly double: number }
+  /** A bulk string in RESP2. `text` replaces the format of Redis 7.0; it occurs from feature level 3 on. */
+  | { readonly double: number; readonly text?: string }
   /** An array in RESP2. */
   | { readonly set: readonly Reply[] }
   /** A flat array in RESP2, an array of pairs in RESP3. */
@@ -44,7 +44,7 @@ export function formatDouble(value: number): string {
 
 /** The RESP2 shape of a reply's top level. A null array becomes null, as a script sees it. */
 export function untyped(reply: TypedReply): Reply {
-  if ('double' in reply) return latin1ToBytes(formatDouble(reply.double));
+  if ('double' in reply) return latin1ToBytes(reply.text ?? formatDouble(reply.double));
   if ('set' in reply) return reply.set;
   if ('keyed' in reply) return reply.keyed;
   if ('nullArray' in reply) return null;

@@ -30,6 +30,8 @@ export interface GroupAdmin {
    * Replicates to all followers now, for a client that waits for more than a quorum; absent if the engine always does.
    */
   sendToAll?(): void;
+  /** Raft only: whether this member's log is durable up to a committed index. */
+  isDurable?(index: LogIndex): boolean;
   /** The leaderless controls; null unless the engine is `lww` or `causal`. */
   readonly leaderless: LeaderlessControl | null;
   /** The semisync controls; null for other engines. */

@@ -1,5 +1,13 @@
 import t from 'tap';
-import { compareWithRedis, sorted, type Draw, type Family, type Tree, type Words } from '../fixtures/compare-types.js';
+import {
+  compareWithRedis,
+  sorted,
+  type Draw,
+  type Family,
+  type ReplySource,
+  type Tree,
+  type Words,
+} from '../fixtures/compare-types.js';
 
 const MAX = '18446744073709551615';
 const ODD_IDS = ['', 'x', '1-', '-1', '1-2-3', '1--1', '1--01', '+3', ' 4-+1', '007-00', '2\0x', '-', '+', '$', '>', '(', '(-', '1-*', '18446744073709551616', `0-${MAX}`, '0', '0'.repeat(128)]; // prettier-ignore
@@ -116,19 +124,24 @@ const MASKED: Tree = { head: ':', items: [] };
 const VARYING_FIELD = /^\$\d+\r\n(radix-tree-nodes|seen-time|idle)\r\n$/;
 const TIMESTAMP = /^:\d{13}\r\n$/;
 
-function withoutTimes(reply: Tree): Tree {
+function withoutTimes(reply: Tree, isReference: boolean): Tree {
   if (TIMESTAMP.test(reply.head)) return MASKED;
   const { head, items } = reply;
   // Redis keeps the empty node that an exact trim leaves if the node's last entry was deleted before.
   const isEmpty = items.some((item, at) => item.head === '$6\r\nlength\r\n' && items[at + 1]?.head === ':0\r\n');
-  const varies = (field = ''): boolean => VARYING_FIELD.test(field) || (isEmpty && field.includes('radix-tree-keys'));
-  const masked = items.map((item, at) => (varies(items[at - 1]?.head) ? MASKED : withoutTimes(item)));
+  const masked = items.map((item, at) => {
+    const field = items[at - 1]?.head ?? '';
+    if (isReference && isEmpty && field.includes('radix-tree-keys')) return { ...item, head: ':0\r\n' };
+    return VARYING_FIELD.test(field) ? MASKED : withoutTimes(item, isReference);
+  });
   // The order of a map that has passed through a script is undefined.
   return head.startsWith('%') ? sorted({ head, items: masked }, 2) : { head, items: masked };
 }
 
-function normalise(name: string, reply: Tree, words: Words): Tree {
-  if (name === 'xinfo') return withoutTimes(reply);
+function normalise(name: string, reply: Tree, words: Words, { isReference, isScript }: ReplySource): Tree {
+  if (name === 'xinfo') return withoutTimes(reply, isReference);
+  // In RESP3 the streams of a read are a map, whose order a Lua table does not keep.
+  if (name.startsWith('xread') && isScript && reply.head.startsWith('%')) return sorted(reply, 2);
   if (name !== 'xpending' || words.length === 3) return reply;
   return { ...reply, items: reply.items.map(({ head, items }) => ({ head, items: items.with(2, MASKED) })) };
 }

@@ -2,7 +2,7 @@ import type { Quota } from '../../access/quota.js';
 import { unreachable } from '../../base/assert.js';
 import { toKvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
-import { arityMatches } from '../../commands/facts.js';
+import { arityMatches, hasLastWord } from '../../commands/facts.js';
 import { tooMuch } from '../quota.js';
 import { heapOfRequest, tooMuchHeap, UNCOUNTED_BYTES } from './argument-heap.js';
 import { Blocked } from './blocked.js';
@@ -75,7 +75,7 @@ export class Dispatcher {
     } else if (command === undefined) {
       this.#abort();
       connection.replies.refuse(null, unknownCommand(request), nowMs, true);
-    } else if (!arityMatches(command.arity, request.count)) {
+    } else if (!arityMatches(command.arity, request.count) && !hasLastWord(command, request.argumentsAfter(0))) {
       this.#abort();
       connection.replies.refuse(command, wrongArity(command.name), nowMs, true);
     } else {

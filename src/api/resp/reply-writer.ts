@@ -227,8 +227,7 @@ export class ReplyWriter {
   }
 
   /** Writes a double, which is a bulk string in RESP2. */
-  double(value: number): void {
-    const text = formatDouble(value);
+  double(value: number, text = formatDouble(value)): void {
     if (this.version === 3) return this.#line(44, text);
     this.#header(36, text.length);
     const buffer = this.#reserve(text.length + 2);
@@ -307,7 +306,7 @@ function writeParts(out: ReplyWriter, parts: readonly Reply[]): void {
 }
 
 function writeTyped(out: ReplyWriter, reply: TypedReply): void {
-  if ('double' in reply) return out.double(reply.double);
+  if ('double' in reply) return out.double(reply.double, reply.text);
   if ('nullArray' in reply) return out.nilArray();
   if ('set' in reply) {
     out.set(reply.set.length);

@@ -73,6 +73,19 @@ export const FIELD_EXPIRY_CALLS = callsOf(`
   HSETEX e PX 5 FIELDS 1 f 1; EXISTS e; ZADD z 1 m; ZSCAN z 0 NOSCORES; HPEXPIRE a 5 FIELDS 3 m9 m10 m11
 `);
 
+export const GEO_CALLS = callsOf(`
+  GEOADD a 13.361389 38.115556 m1 15.087269 37.502669 m2 -74.0059 40.7128 m3 180 85.05112878 m4; GEOADD a XX CH 13.5 38 m1
+  GEOPOS a m1 none; GEOHASH a m2; GEODIST a m1 m3 MI; GEORADIUS a 15 37 200 KM STOREDIST b; GEORADIUSBYMEMBER a m1 1e5 KM STORE b
+  GEORADIUS_RO a 15 37 200 KM WITHDIST; GEORADIUSBYMEMBER_RO a m1 1 M; GEOSEARCH a FROMMEMBER m2 BYBOX 400 400 KM DESC WITHHASH
+  GEOSEARCHSTORE b a FROMLONLAT 0 0 BYRADIUS 9000 KM COUNT 2 STOREDIST; GEOSEARCHSTORE b a BYPOLYGON 3 10 30 20 30 14 45 STOREDIST
+`);
+
+/** The commands and options that Redis and Valkey have added to strings, sorted sets and streams since 7.0. */
+export const LATER_CALLS = callsOf(`
+  SET a 1; SET a 2 IFEQ 0; SET a 2 IFEQ 1 EX 100; SET a 3 IFNE 2 GET; SET b 1 IFNE 1; DELIFEQ a 1; DELIFEQ a 2; DELEX b IFNE 1
+  DELEX b IFEQ 1; ZADD z 0.1 m; ZRANK z m WITHSCORE; DELEX z; XADD s 1-1 f 1; XREAD STREAMS s +
+`);
+
 /** Calls that take a collection of any type in the key `a`. */
 export const WHOLE_KEY_CALLS = callsOf(`
   TYPE a; OBJECT ENCODING a; GET a; COPY a copy; RENAME copy b; PEXPIRE b 10; SCAN 0; DBSIZE; COPY a copy; SET copy text

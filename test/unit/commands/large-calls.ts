@@ -23,6 +23,7 @@ export const LARGE_CALLS: readonly string[] = `
   get big; mget <keys>; strlen big; getrange big 0 -1; substr big 1 -2; lcs text text2 idx; lcs text text2
   set big <big> get; setex new 100 <big>; psetex new 100 <big>; setnx new <big>; getset big <big>; getdel big
   getex big ex 100; mset <keysAndValues>; msetnx <newPairs>; append half <half>; setrange big 1 <half>
+  set big <big> ifeq <big>; delifeq big <big>; delex big ifne <big>
   incr big!; decr big!; incrby big 1!; decrby big 1!; incrbyfloat digits 1!; incrbyfloat new <digits>!
   setbit big ${LAST_BIT} 1; getbit big ${LAST_BIT}; bitcount big; bitpos zeros 1; bitop xor new big zeros half
   bitop or new <keys>; bitfield big <fieldWrites>; bitfield_ro big <fieldReads>
@@ -59,6 +60,11 @@ export const LARGE_CALLS: readonly string[] = `
   zremrangebyscore zset 1 inf; zremrangebylex zset - +; zunion 2 zset set2 withscores; zunionstore new 2 zset set2
   zunion <n> <keysAbsent> weights <ones>; zinter 2 zset set; zinterstore new 2 zset set; zdiff 2 zset set2
   zdiffstore new 2 zset set2; zintercard 2 zset set
+  geoadd new <placed>; geodist places m1 m2; geopos places <someMembers>; geohash places <members>
+  georadius places 0 0 30000 km storedist new; georadiusbymember places m1 30000 km count 10 store new
+  georadius_ro places 0 0 1000 km withdist withcoord withhash; georadiusbymember_ro places m1 30000 km desc
+  geosearch places fromlonlat 0 0 bybox 30000 30000 km asc; geosearch place bypolygon <quarter> <vertices>
+  geosearchstore new places frommember m1 byradius 30000 km
   xadd stream maxlen 1 * a b; xadd stream * <entryFields>; xtrim stream minid <n>; xdel stream <someIds>
   xdel stream <absentIds>; xsetid stream 9999999999999; xlen stream; xrange stream - + count <quarter>
   xrevrange stream + - count <quarter>; xread count <quarter> streams stream 0; xread streams <keysAbsent> <ones>
@@ -87,6 +93,10 @@ export function callsOf(list: readonly CallRequest[]): Calls {
 }
 
 type Word = string | Uint8Array;
+
+function positionOf(n: number): string[] {
+  return [String((n % 1000) / 10 - 50), String((n % 997) / 10 - 50)];
+}
 
 /** A state in memory whose collections have `length` elements each, in an order that `seed` decides. */
 export class LargeKeys {
@@ -142,6 +152,8 @@ export class LargeKeys {
     else if (key === 'set') this.#addAll('sadd', [key], (n) => `m${n}`);
     else if (key === 'set2') this.#addAll('sadd', [key], (n) => `m${2 * n}`);
     else if (key === 'zset') this.#addAll('zadd', [key], (n) => [String(n / 7), `m${n}`]);
+    else if (key === 'places') this.#addAll('geoadd', [key], (n) => [...positionOf(n), `m${n}`]);
+    else if (key === 'place') this.#run('geoadd', key, '1', '1', 'a', '2', '2', 'b');
     else if (key === 'list') this.#addAll('rpush', [key], (n) => `m${n}`);
     else if (key === 'same') this.#addAll('rpush', [key], (n) => (n % 2 === 0 ? 'a' : 'b'));
     else if (key === 'sketch') this.#addAll('pfadd', [key], String);
@@ -207,6 +219,9 @@ export class LargeKeys {
       pairs: () => first(1 / 2).flatMap((n) => [`m${n}`, 'new']),
       newPairs: () => first(1 / 2).flatMap((n) => [`new:${n}`, 'new']),
       scored: () => first(1 / 2).flatMap((n, at) => [String((n * at) % 1000), `m${n}`]),
+      placed: () => first(1 / 3).flatMap((n) => [...positionOf(n), `m${n}`]),
+      vertices: () => order.slice(0, order.length >> 2).flatMap(positionOf),
+      someMembers: () => first(1 / 10).map((n) => `m${n}`),
       ones: () => order.map(() => '1'),
       ids: () => order.map((n) => `${n + 1}-0`),
       someIds: () => first(1 / 10).map((n) => `${n + 1}-0`),

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { checkedPassword, hashPassword } from '../../../access/secrets.js';
 import type { User } from '../../../access/users.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import { arityMatches, CATEGORIES, categoriesOf } from '../../../commands/facts.js';
+import { arityMatches, hasLastWord, CATEGORIES, categoriesOf } from '../../../commands/facts.js';
 import { anyNumber, integer, multiple, oneOf, optional, string, word } from '../../../commands/syntax.js';
 import { refuseFirstFrom } from '../../first-user.js';
 import { applyRules, describeUser, selectorsOf, type Selector } from '../acl-rules.js';
@@ -157,8 +157,9 @@ function dryRun(table: CommandTable, client: Client, request: Request, out: Repl
   const principal = userNamed(client, name) === undefined ? null : client.server.access.principalNamed(name);
   if (principal === null) out.error(`ERR User '${cString(name).slice(0, 64)}' not found`);
   else if (command === undefined) out.error(`ERR Command '${cString(request.byteString(3)).slice(0, 128)}' not found`);
-  else if (!arityMatches(command.arity, request.count - 3)) out.error(wrongArity(command.name).message);
-  else {
+  else if (!arityMatches(command.arity, request.count - 3) && !hasLastWord(command, request.argumentsAfter(3))) {
+    out.error(wrongArity(command.name).message);
+  } else {
     const denial = denialOf(principal, keyspaceOf(client).name, accessRequestOf(command, request, 3));
     if (denial === null) out.ok();
     else out.text(`This user has no permissions to ${denial.what}`);

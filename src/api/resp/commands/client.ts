@@ -146,6 +146,13 @@ function filterOf(client: Client, request: Request, at: number): Filter | string
     if (id === null || id < 1n) return 'ERR client-id should be greater than 0';
     return (other) => BigInt(other.id) === id;
   }
+  if (request.is(at, 'maxage')) {
+    const seconds = request.integer(at + 1);
+    if (seconds === null) return 'ERR maxage is not an integer or out of range';
+    if (seconds < 1n) return 'ERR maxage should be greater than 0';
+    const nowMs = client.server.clock.monotonicMs();
+    return ({ connectedAtMs }) => nowMs - connectedAtMs >= 1000 * Number(seconds);
+  }
   if (request.is(at, 'type')) return ofType(request, at + 1);
   if (request.is(at, 'addr')) return ({ address }) => address === value;
   if (request.is(at, 'laddr')) return ({ localAddress }) => localAddress === value;
@@ -257,6 +264,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
             optional(string('ip:port', 'ADDR')),
             optional(string('ip:port', 'LADDR')),
             optional(string('yes/no', 'SKIPME')),
+            { ...optional(integer('maxage', 'MAXAGE')), since: '7.4.0' },
           ]),
         ),
       ]),

@@ -1,8 +1,11 @@
 import { DEFAULT_USER } from '../../../access/access-control.js';
 import type { Principal } from '../../../access/principal.js';
 import type { ReplicaId } from '../../../base/brand.js';
+import { redisVersionAt } from '../../../base/redis-version.js';
 import { block, integer, optional, string } from '../../../commands/syntax.js';
-import { hostIn, keyspaceOf, type Client } from '../client.js';
+import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
+import { isBootstrapping } from '../../call-checks.js';
+import { hostIn, keyspaceOf, levelOf, type Client } from '../client.js';
 import { CLIENT_NAME_BYTES_MAX } from '../limits.js';
 import { errorLine, Refusal } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
@@ -12,8 +15,11 @@ import { ownShard } from '../shards.js';
 import { SESSION_FLAGS, type Answer, type RespCommand } from './command.js';
 import { cString } from './subcommands.js';
 
-/** The Redis version that this server reports. Clients choose their commands by it. */
-export const REDIS_VERSION = '7.0.15';
+/** A cluster that is forming will have the highest level, and a client asks for the version only once. */
+export function redisVersionOf(client: Client): string {
+  const level = levelOf(client);
+  return redisVersionAt(level === 0 && isBootstrapping(client.server.router) ? SUPPORTED_LEVEL : level);
+}
 
 const FACTS = { flags: SESSION_FLAGS, keys: [0, 0, 0], group: 'connection' } as const;
 
@@ -124,7 +130,7 @@ function writeHello(client: Client, out: ReplyWriter): void {
   out.text('server');
   out.text('redis');
   out.text('version');
-  out.text(REDIS_VERSION);
+  out.text(redisVersionOf(client));
   out.text('proto');
   out.integer(out.version);
   out.text('id');

@@ -13,7 +13,7 @@ import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { ownPartitions, slotGroups } from '../shards.js';
 import type { RespCommand } from './command.js';
-import { masterFollowed, modeOf, REDIS_VERSION, roleOf } from './handshake.js';
+import { masterFollowed, modeOf, redisVersionOf, roleOf } from './handshake.js';
 import { followersOf, type Follower } from './role.js';
 
 /** The latency percentiles that Redis reports by default. */
@@ -80,7 +80,7 @@ function server(client: Client): Fields {
   const { router, port } = client.server;
   const seconds = Math.floor(router.uptimeMs() / 1000);
   return [
-    ['redis_version', REDIS_VERSION],
+    ['redis_version', redisVersionOf(client)],
     ['kvorum_version', VERSION],
     ['redis_mode', modeOf(client)],
     ['os', `${type()} ${release()} ${machine()}`],

@@ -1,6 +1,6 @@
 // COMMAND and its subcommands. All of their output is derived from the metadata of the commands.
 
-import { arityMatches, categoriesOf, keyArguments, type Description } from '../../../commands/facts.js';
+import { arityMatches, hasLastWord, categoriesOf, keyArguments, type Description } from '../../../commands/facts.js';
 import {
   accessOf,
   NO_POSITIONS,
@@ -66,8 +66,8 @@ function writeInfo(out: ReplyWriter, command: Described | undefined, parent: Res
 
 function writeArguments(out: ReplyWriter, list: readonly Argument[]): void {
   out.array(list.length);
-  for (const { arguments: inner, flags, name, token, type } of list) {
-    out.map(2 + Number(token !== undefined) + Number(flags !== undefined) + Number(inner !== undefined));
+  for (const { arguments: inner, flags, name, since, token, type } of list) {
+    out.map(2 + [token, since, flags, inner].filter((field) => field !== undefined).length);
     out.text('name');
     out.text(name);
     out.text('type');
@@ -75,6 +75,10 @@ function writeArguments(out: ReplyWriter, list: readonly Argument[]): void {
     if (token !== undefined) {
       out.text('token');
       out.text(token);
+    }
+    if (since !== undefined) {
+      out.text('since');
+      out.text(since);
     }
     if (flags !== undefined) {
       out.text('flags');
@@ -159,7 +163,7 @@ function commandIn(table: CommandTable, request: Request): RespCommand | undefin
   return table.find(request.byteString(2).toLowerCase());
 }
 
-type KeyFacts = Pick<Description, 'arity' | 'keys' | 'movableKeys' | 'arguments' | 'keyAccess'>;
+type KeyFacts = Pick<Description, 'arity' | 'lastWord' | 'keys' | 'movableKeys' | 'arguments' | 'keyAccess'>;
 
 /** The command or subcommand that the arguments of COMMAND GETKEYS name. */
 function keyFactsOf(command: RespCommand, request: Request): KeyFacts | undefined {
@@ -177,7 +181,7 @@ function getKeys(command: RespCommand | undefined, request: Request, out: ReplyW
   const hasKeys = (facts.keys?.[0] ?? 0) > 0 || facts.movableKeys !== undefined;
   if (!hasKeys || command?.group === 'pubsub') return out.error('ERR The command has no key arguments');
   const args = request.argumentsAfter(2);
-  if (!arityMatches(facts.arity, args.length + 1)) {
+  if (!arityMatches(facts.arity, args.length + 1) && !hasLastWord(facts, args)) {
     return out.error('ERR Invalid number of arguments specified for command');
   }
   const declared = accessOf(facts.arguments ?? []);

@@ -1,5 +1,4 @@
-import { GEO_COMMANDS, NO_GEO, notOffered } from '../../../commands/unsupported.js';
-import { Refusal } from '../replies.js';
+import { notOffered } from '../../../commands/unsupported.js';
 import type { CommandFlag, LocalCommand } from './command.js';
 
 /** Redis commands that are refused, each with the way in which Kvorum does their work. */
@@ -7,9 +6,13 @@ const REASONS: Readonly<Record<string, string>> = {
   bgrewriteaof: 'the log is kept short by checkpoints',
   bgsave: 'an acknowledged write is on the disks already; `kvorum export` makes a copy',
   failover: '`kvorum leader transfer` hands over a keyspace',
+  lastsave: 'an acknowledged write is on the disks already',
+  migrate: '`kvorum export` and `kvorum import` move keys between servers',
+  module: 'there are no modules',
   psync: 'replicas have a protocol of their own',
   replconf: 'replicas have a protocol of their own',
   replicaof: 'the topology assigns keyspaces to replicas',
+  'restore-asking': '`kvorum keyspace split` and `kvorum rebalance` move keys between replicas',
   save: 'an acknowledged write is on the disks already; `kvorum export` makes a copy',
   shutdown: 'end the process of the replica, for example with SIGTERM',
   slaveof: 'the topology assigns keyspaces to replicas',
@@ -38,13 +41,6 @@ function refused(name: string, reason: string, flags: readonly CommandFlag[]): L
 }
 
 /** Refused commands are omitted from COMMAND, which clients use for feature detection. */
-export const REFUSED: readonly LocalCommand[] = [
-  ...Object.entries(REASONS).map(([name, reason]) =>
-    refused(name, reason, NEVER_QUEUED.has(name) ? ['admin', 'no_multi'] : ['admin']),
-  ),
-  // A transaction must not take effect without one of its data commands.
-  ...GEO_COMMANDS.map((name) => ({
-    ...refused(name, NO_GEO, []),
-    unavailable: () => new Refusal(notOffered(name, NO_GEO).error, 'unsupported_operation'),
-  })),
-];
+export const REFUSED: readonly LocalCommand[] = Object.entries(REASONS).map(([name, reason]) =>
+  refused(name, reason, NEVER_QUEUED.has(name) ? ['admin', 'no_multi'] : ['admin']),
+);

@@ -25,7 +25,7 @@ import { ROLE } from './role.js';
 import { SCRIPT_COMMANDS } from './scripts.js';
 import { SENTINEL } from './sentinel.js';
 import { TRANSACTION_COMMANDS } from './transactions.js';
-import { WAIT } from './wait.js';
+import { WAIT, WAITAOF } from './wait.js';
 
 const BUCKETS = 256;
 /** An upper bound for command names. Longer words are not looked up. */
@@ -43,7 +43,7 @@ export class CommandRegistry {
     for (const command of [...this.all, ...hidden]) {
       const { name } = command;
       assert(!this.#byName.has(name), `one command is named ${name}`);
-      assert(/^[a-z:_]+$/.test(name) && name.length <= NAME_BYTES_MAX, `${name} can be found by its bytes`);
+      assert(/^[a-z:_-]+$/.test(name) && name.length <= NAME_BYTES_MAX, `${name} can be found by its bytes`);
       this.#byName.set(name, command);
       this.#buckets[hashName(Buffer.from(name), 0, name.length)]?.push(command);
     }
@@ -88,6 +88,7 @@ export const COMMANDS = new CommandRegistry(
     INFO,
     ROLE,
     WAIT,
+    WAITAOF,
     ...PUBSUB_COMMANDS,
     ...TRANSACTION_COMMANDS,
     ...SCRIPT_COMMANDS,

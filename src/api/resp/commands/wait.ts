@@ -1,8 +1,12 @@
+import { parseWait, parseWaitAof } from '../../../commands/acknowledgements.js';
+import { isError } from '../../../commands/replies.js';
 import { integer } from '../../../commands/syntax.js';
+import type { Reply } from '../../../commands/types.js';
 import type { Keyspace } from '../../../replica/router.js';
-import { statusOf } from '../../../replica/routing/keyspace-admin.js';
+import { groupsOf, statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { keyspaceOf, type Client } from '../client.js';
-import { NOT_AN_INTEGER, Refusal } from '../replies.js';
+import { Refusal } from '../replies.js';
+import { writeReply } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import type { WaitCommand, Waiting } from './command.js';
 
@@ -34,9 +38,13 @@ function holdersOf(keyspace: Keyspace): () => number {
   };
 }
 
-/** The errors of Redis for WAIT on a follower, and for a WAIT whose leader has stepped down. */
-const ON_FOLLOWER = 'ERR WAIT cannot be used with replica instances: nothing is written here';
-const UNBLOCKED = 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)';
+/** The errors of Redis for a wait on a follower, whose leader has stepped down, or for a disk that is not there. */
+const onFollower = (name: string): Refusal =>
+  new Refusal(`ERR ${name} cannot be used with replica instances: nothing is written here`);
+const UNBLOCKED: Reply = {
+  error: 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)',
+};
+const NO_DISK = new Refusal('ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.');
 
 function follows(keyspace: Keyspace): boolean {
   return keyspace.can.writeQuorum && keyspace.leader()?.isSelf !== true;
@@ -56,26 +64,58 @@ function followersAt(keyspace: Keyspace, target: number): number {
   return Math.max(certain, known);
 }
 
-/** WAIT numreplicas timeout replies with the number reached, which may be lower on timeout. Timeout 0 never expires. */
-function prepare(request: Request, client: Client): Waiting | Refusal {
-  const wanted = request.integer(1);
-  if (wanted === null) return NOT_AN_INTEGER;
-  const timeout = request.integer(2);
-  if (timeout === null) return new Refusal('ERR timeout is not an integer or out of range');
-  if (timeout < 0n) return new Refusal('ERR timeout is negative');
-  const keyspace = keyspaceOf(client);
-  if (follows(keyspace)) return new Refusal(ON_FOLLOWER);
+/** Captures the write position like `holdersOf`. The returned function tells whether this replica's copy is durable. */
+function localCopyOf(keyspace: Keyspace): () => boolean {
+  // Only a Raft member can apply an entry before its own fsync has completed.
+  const checks = groupsOf(keyspace).map(({ admin }) => {
+    const engine = admin?.status().engine;
+    return () => engine?.engine !== 'raft' || admin?.isDurable?.(engine.commitIndex) !== false;
+  });
+  return () => checks.every((check) => check());
+}
+
+/** Waits until `answerOf` has an answer for the number of holders, which it must have once `isLast` is set. */
+function waitFor(
+  keyspace: Keyspace,
+  timeoutMs: number,
+  answerOf: (holders: number, isLast: boolean) => Reply,
+): Waiting {
   const holders = holdersOf(keyspace);
   return {
-    timeoutMs: timeout === 0n || timeout > BigInt(FOREVER_MS) ? FOREVER_MS : Number(timeout),
-    poll: (last) => {
-      if (follows(keyspace)) return (out) => out.error(UNBLOCKED);
-      const count = holders();
-      if (BigInt(count) >= wanted || last) return (out) => out.integer(count);
-      for (const group of keyspace.partitions?.groups ?? [keyspace]) group.admin?.sendToAll?.();
+    timeoutMs: Math.min(timeoutMs, FOREVER_MS),
+    poll: (isLast) => {
+      const answer = follows(keyspace) ? UNBLOCKED : answerOf(holders(), isLast);
+      if (answer !== null) return (out) => writeReply(out, answer);
+      for (const group of groupsOf(keyspace)) group.admin?.sendToAll?.();
       return null;
     },
   };
+}
+
+/** WAIT replies with the number of replicas reached, which may be lower on timeout. */
+function prepareWait(request: Request, client: Client): Waiting | Refusal {
+  const wanted = parseWait(request.shortLivedArguments());
+  if (isError(wanted)) return Refusal.ofReply(wanted);
+  const keyspace = keyspaceOf(client);
+  if (follows(keyspace)) return onFollower('WAIT');
+  return waitFor(keyspace, wanted.timeoutMs, (holders, isLast) =>
+    holders >= wanted.replicas || isLast ? holders : null,
+  );
+}
+
+/** WAITAOF counts like WAIT, since a replica acknowledges only what it has fsynced. A cluster in memory has no copy. */
+function prepareWaitAof(request: Request, client: Client): Waiting | Refusal {
+  const wanted = parseWaitAof(request.shortLivedArguments());
+  if (isError(wanted)) return Refusal.ofReply(wanted);
+  const keyspace = keyspaceOf(client);
+  if (follows(keyspace)) return onFollower('WAITAOF');
+  const hasDisks = client.server.router.isInMemory !== true;
+  if (wanted.needsLocal && !hasDisks) return NO_DISK;
+  const isDurable = localCopyOf(keyspace);
+  return waitFor(keyspace, wanted.timeoutMs, (holders, isLast) => {
+    const [local, replicas] = hasDisks ? [Number(isDurable()), holders] : [0, 0];
+    return (local >= Number(wanted.needsLocal) && replicas >= wanted.replicas) || isLast ? [local, replicas] : null;
+  });
 }
 
 export const WAIT: WaitCommand = {
@@ -91,5 +131,16 @@ export const WAIT: WaitCommand = {
   since: '3.0.0',
   summary:
     'Wait for the synchronous replication of all the write commands sent in the context of the current connection',
-  prepare,
+  prepare: prepareWait,
+};
+
+export const WAITAOF: WaitCommand = {
+  ...WAIT,
+  name: 'waitaof',
+  arity: 4,
+  flags: ['blocking'],
+  arguments: [integer('numlocal'), integer('numreplicas'), integer('timeout')],
+  since: '7.2.0',
+  summary: "Wait until the connection's writes are on the disks of this replica and of others",
+  prepare: prepareWaitAof,
 };

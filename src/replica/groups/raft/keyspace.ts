@@ -1,4 +1,4 @@
-import { parseGroupId, type ReplicaId, type Revision } from '../../../base/brand.js';
+import { parseGroupId, type LogIndex, type ReplicaId, type Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { KvReader } from '../../../kv/types.js';
@@ -103,6 +103,10 @@ export class RaftKeyspace extends OrderedKeyspace {
 
   sendToAll(): void {
     this.#member.sendToAll();
+  }
+
+  isDurable(index: LogIndex): boolean {
+    return this.#member.raft.persistedIndex >= index;
   }
 
   protected get leaderId(): ReplicaId | null {

@@ -2,7 +2,6 @@
 import t from 'tap';
 import { writes } from '../../../../../src/api/resp/metadata.js';
 import { callNamed, CALLS, COLLECTIONS_LEVEL } from '../../../../../src/commands/table.js';
-import { GEO_COMMANDS } from '../../../../../src/commands/unsupported.js';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
 import { accessWith, tokenOf, userWith } from '../../../../fixtures/users.js';
 
@@ -59,19 +58,12 @@ t.test('a script returns doubles and sets from feature level 2, when every repli
   }
 });
 
-t.test('geo commands and client tracking are refused by name', async (t) => {
+t.test('client tracking is refused by name', async (t) => {
   const { expect } = await openRespSession(t);
-  for (const name of GEO_COMMANDS) {
-    const refusal = `-ERR ${name.toUpperCase()} is not offered: there are no geospatial indexes\r\n`;
-    await expect([
-      [`${name} k`, refusal],
-      [`EVAL ${CALL} 0 ${name} k`, refusal],
-    ]);
-  }
   await expect([['client caching yes', /^-ERR CLIENT CACHING is not offered: /]]);
   for (const [line, name] of [
-    ['GEOADD k 1 1 m', 'GEOADD'],
     ['CLIENT TRACKING on', 'CLIENT TRACKING'],
+    ['CLUSTER MEET 127.0.0.1 1', 'CLUSTER MEET'],
   ] as const) {
     await expect([
       ['MULTI', OK],

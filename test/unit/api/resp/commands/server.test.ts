@@ -54,7 +54,7 @@ t.test('INFO has the fields that clients and people use', async (t) => {
   client.send('SET k v\r\nINFO\r\n');
   const [, info = ''] = await client.replies(2);
   for (const line of [
-    'redis_version:7.0.15',
+    'redis_version:7.4.0',
     `kvorum_version:${VERSION}`,
     'loading:0',
     'role:master',
