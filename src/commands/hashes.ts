@@ -284,7 +284,7 @@ export const HASH_COMMANDS = defineCommands('hash', [
     since: '2.8.0',
     summary: 'Iterate over the fields of a hash',
     flags: ['readonly'],
-    arguments: [...SCAN_ARGUMENTS, optional(word('NOVALUES'))],
+    arguments: [...SCAN_ARGUMENTS, { ...optional(word('NOVALUES')), since: '7.4.0' }],
     work: 'value',
     run: (tx, args) => scanMembers(tx, args, () => openHash(tx, args), { option: 'novalues', of: valueOf }),
   },

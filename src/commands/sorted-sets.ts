@@ -358,7 +358,7 @@ export const SORTED_SET_COMMANDS = defineCommands('sorted-set', [
     since: '2.8.0',
     summary: 'Incrementally iterate the members and scores of a sorted set',
     flags: ['readonly'],
-    arguments: [...SCAN_ARGUMENTS, optional(word('NOSCORES'))],
+    arguments: [...SCAN_ARGUMENTS, { ...optional(word('NOSCORES')), since: '8.0.0' }],
     work: 'value',
     run: zscan,
   },

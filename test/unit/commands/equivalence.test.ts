@@ -187,7 +187,9 @@ t.test('the fallbacks of feature level 0 give the replies and the state of `run`
         const spec = CALLS.get(command.toLowerCase());
         // A call of level 0 is refused for any long argument, not only for a long value.
         const isShort = args.every(({ length }) => length <= LIMITS.valueBytes);
-        return spec?.level === 0 && (isShort || FALLBACKS.has(spec.name));
+        // The comparisons of SET need level 3 (api/resp/commands/later-commands.test.ts).
+        const compares = args.includes('IFEQ') || args.includes('IFNE');
+        return spec?.level === 0 && !compares && (isShort || FALLBACKS.has(spec.name));
       });
       const expected = await outcomeOf(t, EACH_IN_MULTI, commands);
       const { replies, state } = await outcomeOf(t, { ...PLAIN, level: 0 }, commands);
