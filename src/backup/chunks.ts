@@ -7,10 +7,12 @@ import type { BackupItem } from './items.js';
 export class ChunkCutter {
   readonly key: KeyString;
   readonly type: CollectionType;
-  readonly #builder = new ChunkBuilder();
+  readonly #builder: ChunkBuilder;
   #index = 0;
 
-  constructor(key: KeyString, type: CollectionType) {
+  /** Cutters that run one after the other, each to its `end`, may share a builder. */
+  constructor(key: KeyString, type: CollectionType, builder = new ChunkBuilder()) {
+    this.#builder = builder;
     this.key = key;
     this.type = type;
   }

@@ -1,7 +1,6 @@
 /** DUMP and RESTORE. The payload format is in algorithms/dump.ts. */
 import { assertDefined } from '../base/assert.js';
 import { LIMITS } from '../base/limits.js';
-import { ADMISSION_LEVEL } from '../kv/feature-level.js';
 import type { KeyString } from '../kv/types.js';
 import {
   decodeCollectionDump,
@@ -15,7 +14,7 @@ import {
 import { PayloadTooLong } from './algorithms/rdb.js';
 import { integerOf, stringOf, valueOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Run } from './definition.js';
-import { dumpedOf, fillFromDump } from './dumped-collections.js';
+import { dumpedOf, fillFromDump, withoutExpired } from './dumped-collections.js';
 import { toExpiry } from './expiry.js';
 import { isError, NOT_AN_INTEGER, OK, SYNTAX_ERROR, TOO_LONG, type ErrorReply } from './replies.js';
 import { REPLY_TOO_LARGE } from './reply-limit.js';
@@ -84,11 +83,10 @@ const FAULTS: Readonly<Record<DumpFault, ErrorReply>> = {
 /** Below feature level 2, RESTORE refuses collections and the payloads of later versions than Redis 7.0. */
 function decode(tx: Transaction, payload: Uint8Array): Uint8Array | DumpedCollection | DumpFault {
   if (tx.level >= 2 && !isStringDump(payload)) {
-    const acceptsShortLengths = tx.level >= ADMISSION_LEVEL;
-    return decodeCollectionDump(payload, { meter: tx.budget, elementBytesMax: tx.valueBytes, acceptsShortLengths });
+    return decodeCollectionDump(payload, { meter: tx.budget, elementBytesMax: tx.valueBytes }, tx.level);
   }
   tx.budget.charge(PAYLOAD_BYTE_WORK * payload.length);
-  const value = decodeDump(payload, tx.valueBytes, tx.level >= 2, tx.budget);
+  const value = decodeDump(payload, tx.valueBytes, tx.level, tx.budget);
   if (typeof value !== 'string') tx.budget.charge(PAYLOAD_BYTE_WORK * Math.max(0, value.length - payload.length));
   return value;
 }
@@ -109,11 +107,12 @@ const restore: Run = (tx, args) => {
   const ttl = integerOf(args[1]);
   if (ttl === null) return NOT_AN_INTEGER;
   if (ttl < 0n) return { error: 'ERR Invalid TTL value, must be >= 0' };
-  const value = decode(tx, args[2] as Uint8Array);
-  if (typeof value === 'string') return FAULTS[value];
+  const decoded = decode(tx, args[2] as Uint8Array);
+  if (typeof decoded === 'string') return FAULTS[decoded];
+  const value = decoded instanceof Uint8Array ? decoded : withoutExpired(decoded, tx);
   const atMs = options.absolute ? ttl : ttl + BigInt(tx.nowMs);
   const expiresAtMs = ttl === 0n ? null : toExpiry(atMs);
-  if (expiresAtMs !== null && expiresAtMs <= tx.nowMs) remove(tx, name);
+  if (value === null || (expiresAtMs !== null && expiresAtMs <= tx.nowMs)) remove(tx, name);
   else {
     notifyReplaced(tx, name);
     store(tx, name, value, expiresAtMs);

@@ -1,5 +1,6 @@
 /** Converts between stored collections and the values of DUMP payloads. */
 import type { Collection } from '../kv/collections/collection.js';
+import { EXPIRY_FIELD } from '../kv/collections/field-expiry.js';
 import { Hash } from '../kv/collections/hash.js';
 import { List } from '../kv/collections/list.js';
 import { concatenated, expectRecords, HEAP, mapMetered } from '../kv/collections/meter.js';
@@ -12,6 +13,7 @@ import { ENTRY_HEAP_BYTES, type DumpedGroup, type DumpedStream } from './algorit
 import type { Counted, DumpedCollection } from './algorithms/dump.js';
 import { RDB_WORK } from './algorithms/rdb.js';
 import { OPERAND_HEAP_BYTES } from './members.js';
+import type { Transaction } from './types.js';
 
 function counted<T>({ length }: Pick<Collection, 'length'>, pages: Iterable<Iterable<T>>): Counted<T> {
   return {
@@ -29,7 +31,10 @@ export function dumpedOf(collection: Collection): DumpedCollection {
   if (type === 'set') return { type, elements: counted(collection, new MemberSet(collection).pages()) };
   if (type === 'hash') {
     const hash = new Hash(collection);
-    return { type, elements: counted(hash, hash.pages()) };
+    const elements = counted(hash, hash.pages());
+    return hash.hasExpiries
+      ? { type, elements, firstExpiryMs: collection.field(EXPIRY_FIELD.firstMs) }
+      : { type, elements };
   }
   if (type === 'zset') return { type, elements: counted(collection, [new SortedSet(collection).entries()]) };
   const stream = new Stream(collection);
@@ -51,6 +56,13 @@ function dumpedGroupOf(collection: Collection, group: ConsumerGroup): DumpedGrou
   return { name: group.name, position: group.position, consumers };
 }
 
+/** Drops the fields of a hash that have expired; null if none is left. Only an expiry makes it read the time. */
+export function withoutExpired(value: DumpedCollection, tx: Pick<Transaction, 'nowMs'>): DumpedCollection | null {
+  if (value.type !== 'hash') return value;
+  const elements = [...value.elements].filter(({ expiresAtMs }) => expiresAtMs === undefined || expiresAtMs > tx.nowMs);
+  return elements.length === 0 ? null : { type: 'hash', elements };
+}
+
 /** Fills an empty collection of the value's type. */
 export function fillFromDump(collection: Collection, value: DumpedCollection): void {
   if (value.type !== 'list' && value.type !== 'stream') expectRecords(collection, value.elements.length);
@@ -61,7 +73,7 @@ export function fillFromDump(collection: Collection, value: DumpedCollection): v
       return void new MemberSet(collection).add([...value.elements]);
     case 'hash': {
       const hash = new Hash(collection);
-      for (const field of value.elements) hash.set(field.member, field.value);
+      for (const field of value.elements) hash.set(field.member, field.value, field.expiresAtMs);
       return;
     }
     case 'zset': {

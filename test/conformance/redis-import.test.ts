@@ -1,7 +1,11 @@
 import t, { type Test } from 'tap';
+import type { BackupItem } from '../../src/backup/items.js';
+import { Findings } from '../../src/cli/transfer/findings.js';
+import { Targets } from '../../src/cli/transfer/import-targets.js';
+import { Progress } from '../../src/cli/transfer/progress.js';
 import { redisAddress } from '../../src/cli/transfer/redis.js';
-import { RedisSource } from '../../src/cli/transfer/redis-source.js';
-import type { KeyspaceView } from '../../src/client/status.js';
+import { redisSource } from '../../src/cli/transfer/redis-source.js';
+import type { KvorumClient } from '../../src/client/client.js';
 import { loadCall } from '../../src/commands/chunks.js';
 import { COLLECTIONS_LEVEL } from '../../src/commands/table.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
@@ -18,36 +22,46 @@ import {
 
 const LIMITS = { keyBytes: 1024, valueBytes: 1024 * 1024 };
 
-async function open(t: Test): Promise<{ readonly redis: RawClient; readonly source: RedisSource }> {
+interface Opened {
+  readonly redis: RawClient;
+  readonly findings: Findings;
+  readonly items: () => AsyncIterable<BackupItem>;
+}
+
+async function open(t: Test): Promise<Opened> {
   const server = await startRedisServer();
   if (server === null) throw new Error('redis-server is not installed');
   t.teardown(() => server.stop());
   const redis = await RawClient.open(server.port);
   t.teardown(() => redis.close());
-  const into = {
-    keyspace: 'default',
-    limits: { key_bytes: LIMITS.keyBytes, value_bytes: LIMITS.valueBytes },
-  } as KeyspaceView;
-  const options = { into, takesCollections: true, silenceMs: 60_000, nowMs: Date.now };
-  return { redis, source: new RedisSource(redisAddress(`redis://127.0.0.1:${server.port}`), options) };
+  const into = { keyspace: 'default', limits: { key_bytes: LIMITS.keyBytes, value_bytes: LIMITS.valueBytes } };
+  const cluster: object = { keyspaces: async () => [into], status: async () => ({ feature_level: null }) };
+  const findings = new Findings();
+  const targets = await Targets.of(cluster as KvorumClient, undefined, findings);
+  const options = { targets, findings, progress: new Progress(), silenceMs: 60_000, nowMs: Date.now };
+  async function* items(): AsyncGenerator<BackupItem> {
+    const source = await redisSource(redisAddress(`redis://127.0.0.1:${server?.port}`), options);
+    for await (const page of source.pages()) yield* page.items;
+  }
+  return { redis, findings, items };
 }
 
 t.test('the collections of a running Redis arrive with every element', async (t) => {
-  const { redis, source } = await open(t);
+  const { findings, items, redis } = await open(t);
   await runAll(redis, [...sampleCollections(1100), ['DEL', 'string']]);
   const { client, router } = await openRespSession(t);
-  for await (const { chunk, key } of source.items()) {
+  for await (const { chunk, key } of items()) {
     const list = chunk === undefined ? [] : [loadCall({ key, staging: 'staging', id: 1, replaces: true }, chunk)];
     router.defaultKeyspace.store.apply({ operations: [], calls: { list, ...LIMITS, level: COLLECTIONS_LEVEL } });
   }
   t.same(differences(withoutTimes(await contentOf(client)), withoutTimes(await contentOf(redis))), []);
-  t.same([source.changed.size, source.otherTypes.size, source.overLimits.size], [0, 0, 0]);
+  t.same(findings.document, { others: {}, over_limits: {}, changed: {}, left_out: [], warnings: [] });
 });
 
 t.test(
   'a collection that changes, vanishes or outgrows the limits between its pages is not taken for whole',
   async (t) => {
-    const { redis, source } = await open(t);
+    const { findings, items, redis } = await open(t);
     const changes: Readonly<Record<string, readonly string[]>> = {
       popped: ['LPOP', 'popped'],
       deleted: ['DEL', 'deleted'],
@@ -59,12 +73,13 @@ t.test(
         filling('RPUSH', key, 3100, (at) => [String(at)]),
       );
     const completed: string[] = [];
-    for await (const { chunk, key } of source.items()) {
+    for await (const { chunk, key } of items()) {
       if (chunk?.index === 0) await runAll(redis, [changes[key] ?? []]);
       if (chunk?.isLast === true) completed.push(key);
     }
     t.same(completed, ['popped']);
-    t.same([...source.changed], [['list', { count: 1, examples: [Buffer.from('popped')] }]]);
-    t.same([...source.overLimits], [['value_too_large', { count: 1, examples: [Buffer.from('oversize')] }]]);
+    const { changed, over_limits: overLimits } = findings.document as Record<string, object>;
+    t.same(changed, { list: { count: 1, names: ['popped'] } });
+    t.same(overLimits, { value_too_large: { count: 1, names: ['oversize'] } });
   },
 );

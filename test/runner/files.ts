@@ -25,6 +25,7 @@ const QUICK = {
     'cluster/repair/lost-disk',
     'cluster/repair/comparison',
     'cluster/restore',
+    'cluster/redis-move',
     'cluster/kill',
     'cluster/failover',
     'cli/users',

@@ -35,6 +35,22 @@ export const TOOL_ERRORS = {
     'never',
     'The detail has the cause. docs/mirror.md says what import and mirror need from the server.',
   ),
+  source_damaged: spec(
+    'The file of Redis is damaged or truncated',
+    400,
+    'ERR',
+    9,
+    'never',
+    'Save or copy the file again, or import from the running server. redis-check-aof --fix cuts a damaged append-only file.',
+  ),
+  data_left_out: spec(
+    'Some data could not be carried over',
+    400,
+    'ERR',
+    2,
+    'never',
+    'docs/moving-from-redis.md lists the causes, and what to do about each.',
+  ),
   mirror_target_changed: spec(
     'The target of a mirror does not hold what the mirror wrote',
     409,

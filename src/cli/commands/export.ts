@@ -15,6 +15,8 @@ import { readRecords, SYSTEM_GROUP, type PlacedRecord } from '../../replica/cont
 import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
 import { exportedGroups } from '../transfer/exported-groups.js';
 import { lineOf } from '../transfer/json-lines.js';
+import { exportRdb } from '../transfer/redis-files/rdb-export.js';
+import { RDB_FORMATS, type RdbFormat } from '../transfer/redis-files/rdb-output.js';
 import { clientCommand, clientOf } from './client-command.js';
 
 const HELP = `
@@ -23,29 +25,45 @@ Prints one key per line: {"keyspace":"default","key":"a","value":"1","revision":
 Without a source, the running cluster at --node is read, each partition from a consistent snapshot. To export a data
 directory, stop its replica first; its log is not modified.
 
+--format rdb writes the databases and function libraries of the running cluster as a file that Redis 7.0 and later and
+Valkey load. Expiring hash fields need rdb-redis-7.4 or rdb-valkey-9, which only that server and its successors load.
+
 Examples:
   $ kvorum export > all.ndjson
   $ kvorum export monday.backup --keyspace carts > carts.ndjson
   $ kvorum export data/n1 > all.ndjson
+  $ kvorum export --format rdb > dump.rdb
   $ kvorum import all.ndjson --node http://127.0.0.1:8101`;
 
 interface ExportFlags {
   readonly keyspace?: string;
   readonly committed?: boolean;
+  readonly format: 'jsonl' | RdbFormat;
 }
 
 /** `kvorum export`: dumps a running cluster, a backup, or a stopped replica's data directory. */
 export function exportCommand(): Command {
-  return clientCommand('export', 'Write keys and values as JSON lines')
+  return clientCommand('export', 'Write keys and values as JSON lines, or as an RDB file for Redis')
     .argument(
       '[source]',
       'a backup (- for stdin), or the data directory of a stopped replica, for example data/n1; default: the running cluster',
     )
     .option('--keyspace <name>', 'only this keyspace')
     .option('--committed', 'for a data directory: omit log entries that the replica does not know to be committed')
-    .addOption(new Option('--format <name>', 'JSON lines').choices(['jsonl']).default('jsonl'))
+    .addOption(
+      new Option('--format <name>', 'JSON lines, or an RDB file')
+        .choices(['jsonl', ...Object.keys(RDB_FORMATS)])
+        .default('jsonl'),
+    )
     .addHelpText('after', HELP)
     .action(async (source: string | undefined, flags: ExportFlags, command: Command) => {
+      if (flags.format !== 'jsonl') {
+        if (source === undefined) return await exportRdb(clientOf(command), flags.format, flags.keyspace);
+        throw new KvorumError(
+          'usage',
+          'An RDB file is written from the running cluster: restore the source into one first',
+        );
+      }
       if (source !== undefined && !isFile(source)) return await exportAll(source, flags);
       const { keyspace } = flags;
       const names = keyspace === undefined ? [] : [keyspace];

@@ -23,6 +23,11 @@ export class CollectionSupport {
     this.#level = level;
   }
 
+  /** The feature level that the cluster has, or is about to reach. */
+  get level(): number {
+    return this.#level;
+  }
+
   static async of(client: KvorumClient): Promise<CollectionSupport> {
     const { feature_level: level } = await client.status();
     // A new cluster, whose members all support the level, reaches it within moments.

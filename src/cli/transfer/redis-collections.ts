@@ -131,7 +131,7 @@ export class PagedCollection {
 }
 
 /** Converts a reply that alternates between names and values. */
-function fieldsOf(reply: readonly unknown[]): ReadonlyMap<string, unknown> {
+export function fieldsOf(reply: readonly unknown[]): ReadonlyMap<string, unknown> {
   return new Map(Array.from({ length: reply.length / 2 }, (_, at) => [String(reply[2 * at]), reply[2 * at + 1]]));
 }
 

@@ -1,39 +1,29 @@
 import { Buffer } from 'node:buffer';
+import { DATABASES } from '../../base/databases.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { HASH_SLOTS } from '../../base/hash-slot.js';
 import { ChunkCutter } from '../../backup/chunks.js';
-import type { BackupItem } from '../../backup/items.js';
-import type { KeyspaceView } from '../../client/status.js';
+import { beginsKey, type BackupItem } from '../../backup/items.js';
 import type { Element } from '../../kv/collections/chunk.js';
-import { COLLECTION_TYPES, type CollectionType } from '../../kv/types.js';
-import { elementsProblem, sizeProblem, type SizeCode } from './key-limits.js';
-import { flatElements, LENGTH_COMMANDS, PagedCollection, wholeCall } from './redis-collections.js';
+import type { CollectionType } from '../../kv/types.js';
+import type { ImportContext, ImportSource, Library, Page } from './import-source.js';
+import type { Target } from './import-targets.js';
+import { fieldsOf, flatElements, LENGTH_COMMANDS, PagedCollection, wholeCall } from './redis-collections.js';
 import { RedisConnection, type RedisAddress, type SlotRange } from './redis.js';
 
 /** Bytes of values that are fetched at once, and so held in memory. */
 const FETCH_BYTES = 8 * 1024 * 1024;
-/** Examples in the report, for each reason to leave keys out. */
-const EXAMPLES_MAX = 3;
 /** The most elements in one reply. Redis serves them within a millisecond. */
 const PAGE_ELEMENTS = 1024;
 /** The size of an element if the server denies MEMORY USAGE. */
 const ASSUMED_ELEMENT_BYTES = 16 * 1024;
+/** How far two readings of a time to live may differ, through the time that a pipeline takes. */
+const TOLERANCE_MS = 3000;
 const WRONG_TYPE = /^WRONGTYPE/;
 const SIZE_UNKNOWN = /^(?:WRONGTYPE|NOPERM|ERR)/;
 
-/** Keys that were left out for one reason. */
-export interface LeftOut {
-  count: number;
-  readonly examples: Buffer[];
-}
-
-export interface RedisSourceOptions {
-  readonly into: KeyspaceView;
-  /** False if the keyspace holds only strings, so that collections are left out. */
-  readonly takesCollections: boolean;
+export interface RedisSourceOptions extends ImportContext {
   readonly silenceMs: number;
-  /** Returns the cluster time, from which times to live count. */
-  readonly nowMs: () => number;
 }
 
 interface TypedKey {
@@ -46,31 +36,94 @@ interface SmallKey extends TypedKey {
   readonly type: Exclude<CollectionType, 'stream'>;
 }
 
-type Items = AsyncGenerator<BackupItem, void, undefined>;
+/** Elements of one collection. */
+type KeyElements = readonly [key: Buffer, elements: readonly Element[]];
+type Items = AsyncGenerator<readonly BackupItem[], void, undefined>;
+
+/**
+ * A running Redis as the source of an import. An address with a database, or `--keyspace`, takes one database into
+ * one keyspace; otherwise each database goes to the one of its number, and the function libraries come along.
+ */
+export async function redisSource(address: RedisAddress, options: RedisSourceOptions): Promise<ImportSource> {
+  const { findings, silenceMs, targets } = options;
+  const redis = await RedisConnection.open(address, silenceMs);
+  const [sizes, libraries] = await describe(redis, address, options).finally(() => redis.close());
+  const isSingle = address.database !== null || targets.isChosen;
+  const single = address.database ?? 0;
+  const all = isSingle
+    ? [targets.chosen(single, true)]
+    : [...targets.byNumber(sizes.size > 0 ? [...sizes.keys()] : [0]).values()];
+  for (const [database, keys] of isSingle && address.database === null ? sizes : []) {
+    if (database !== 0) findings.omit(`${keys} in database ${database}: add /${database} to the address`, true);
+  }
+  if (isSingle && libraries.length > 0) {
+    const names = libraries.map(({ name }) => name).join(', ');
+    findings.omit(`the function libraries (${names}), which only an import of all databases takes`, true);
+  }
+  const total = all.reduce((sum, { database }) => sum + (sizes.get(database ?? 0) ?? 0), 0);
+  async function* pages(): AsyncGenerator<Page, void, undefined> {
+    let keys = 0;
+    for (const target of all) {
+      for await (const items of new DatabaseReader(
+        { ...address, database: target.database },
+        target,
+        options,
+      ).items()) {
+        keys += items.filter(beginsKey).length;
+        yield { target, items, done: keys / total };
+      }
+    }
+  }
+  return { targets: all, libraries: isSingle ? [] : libraries, toleranceMs: TOLERANCE_MS, mayRepeatKeys: true, pages };
+}
+
+/** Returns the number of keys of each database that has any, and the function libraries. */
+async function describe(
+  redis: RedisConnection,
+  address: RedisAddress,
+  { findings }: ImportContext,
+): Promise<readonly [ReadonlyMap<number, number>, readonly Library[]]> {
+  const info = await redis.info();
+  const sizes = new Map<number, number>();
+  for (const [name, value] of info) {
+    const [, database, keys] = /^db(\d+):keys=([1-9]\d*)/.exec(`${name}:${value}`) ?? [];
+    if (database !== undefined) sizes.set(Number(database), Number(keys));
+  }
+  // A node of a Redis Cluster counts only its own keys.
+  if (info.get('cluster_enabled') === '1')
+    sizes.set(0, (sizes.get(0) ?? 0) * Math.max(1, mastersOf((await redis.slots()) ?? []).length));
+  // Without INFO, the databases of a default configuration are tried.
+  for (let database = 0; info.size === 0 && address.database === null && database < DATABASES; database++) {
+    if (database > 0 && (await redis.ifAllowed((connection) => connection.select(database))) === null) break;
+    const keys = (await redis.ifAllowed((connection) => connection.dbsize())) ?? 1;
+    if (keys > 0) sizes.set(database, keys);
+  }
+  const reply = await redis.ifKnown((connection) => connection.callBuffer('FUNCTION', 'LIST', 'WITHCODE'));
+  if (reply === 'denied') findings.warn(`${redis.name} denies FUNCTION LIST: function libraries are not read`);
+  const libraries = (Array.isArray(reply) ? (reply as unknown[][]) : []).map(fieldsOf);
+  return [
+    sizes,
+    libraries.map((each) => ({ name: String(each.get('library_name')), code: each.get('library_code') as Buffer })),
+  ];
+}
 
 /**
  * The keys of one Redis database, or of all masters of a Redis Cluster. The server stays in use: a key that changes
  * meanwhile may be read before or after its change, or twice. A collection that is read in pages may mix both states.
  */
-export class RedisSource {
-  /** Skipped keys of types that the keyspace cannot hold. Reading `items` fills all four maps of the report. */
-  readonly otherTypes = new Map<string, LeftOut>();
-  /** Collections that changed between two of their pages, by type. They are imported as they were read. */
-  readonly changed = new Map<string, LeftOut>();
-  /** Keys that the keyspace would refuse. */
-  readonly overLimits = new Map<SizeCode, LeftOut>();
-  /** Keys in the server's other databases, where the address names no database. */
-  readonly otherDatabases = new Map<number, number>();
+class DatabaseReader {
   readonly #address: RedisAddress;
-  readonly #into: KeyspaceView;
-  readonly #takesCollections: boolean;
+  readonly #target: Target;
+  readonly #findings: ImportContext['findings'];
   readonly #silenceMs: number;
   readonly #nowMs: () => number;
+  /** Whether the server answers HPTTL; null until it has been asked. */
+  #hasFieldExpiry: boolean | null = null;
 
-  constructor(address: RedisAddress, { into, nowMs, silenceMs, takesCollections }: RedisSourceOptions) {
+  constructor(address: RedisAddress, target: Target, { findings, nowMs, silenceMs }: RedisSourceOptions) {
     this.#address = address;
-    this.#into = into;
-    this.#takesCollections = takesCollections;
+    this.#target = target;
+    this.#findings = findings;
     this.#silenceMs = silenceMs;
     this.#nowMs = nowMs;
   }
@@ -78,18 +131,10 @@ export class RedisSource {
   async *items(): Items {
     const entry = await RedisConnection.open(this.#address, this.#silenceMs);
     try {
-      if (this.#address.database === null) await this.#countOtherDatabases(entry);
       const slots = await entry.slots();
       yield* slots === null ? this.#itemsOf(entry) : this.#itemsOfCluster(entry, slots);
     } finally {
       entry.close();
-    }
-  }
-
-  async #countOtherDatabases(redis: RedisConnection): Promise<void> {
-    for (const [name, value] of await redis.info()) {
-      const [, database, keys] = /^db([1-9]\d*):keys=([1-9]\d*)/.exec(`${name}:${value}`) ?? [];
-      if (database !== undefined) this.otherDatabases.set(Number(database), Number(keys));
     }
   }
 
@@ -101,7 +146,7 @@ export class RedisSource {
         `${entry.name} is a Redis Cluster in which ${unserved} slots have no master`,
       );
     }
-    const masters = [...new Map(slots.map(({ master }) => [master.url.host, master])).values()];
+    const masters = mastersOf(slots);
     // A master that is down is noticed before the first write.
     for (const master of masters) (await RedisConnection.open(master, this.#silenceMs)).close();
     for (const master of masters) {
@@ -133,10 +178,10 @@ export class RedisSource {
         wanted.push(key);
         bytes += size;
         if (bytes < FETCH_BYTES) continue;
-        yield* await this.#fetch(redis, wanted);
+        yield await this.#fetch(redis, wanted);
         [wanted, bytes] = [[], 0];
       }
-      yield* await this.#fetch(redis, wanted);
+      yield await this.#fetch(redis, wanted);
     }
   }
 
@@ -154,32 +199,65 @@ export class RedisSource {
     });
   }
 
-  /** Whether a key and value fit the keyspace's limits. Records the key as skipped if not. */
   #fits(key: Buffer, valueBytes: number): boolean {
-    const code = sizeProblem(this.#into, key.toString('latin1'), valueBytes);
-    if (code !== null) note(this.overLimits, code, key);
-    return code === null;
+    return this.#target.takes(key.toString('latin1'), valueBytes);
   }
 
-  /** Like `#fits`, for elements of a collection. */
   #allFit(key: Buffer, elements: readonly Element[]): boolean {
-    const fit = elementsProblem(this.#into, elements) === null;
-    if (!fit) note(this.overLimits, 'value_too_large', key);
-    return fit;
+    const name = key.toString('latin1');
+    return elements.every((element) => this.#target.takesElement(name, element));
   }
 
-  /** Selects the collections that the keyspace can hold among keys that are no strings, and records the others. */
+  /** Lists a key that changed between two commands. It is imported as it was read. */
+  #noteChanged(key: Buffer, type: string): void {
+    const because = `${this.#target.where} changed while being read, and may lack or repeat elements: stop the clients of Redis and import again`;
+    this.#findings.warnOf(key.toString('latin1'), { subject: `of type ${type}`, because, json: ['changed', type] });
+  }
+
+  /** Selects the collections that the keyspace can hold among keys that are no strings, and lists the others. */
   async #collectionsAmong(redis: RedisConnection, keys: readonly Buffer[]): Promise<readonly TypedKey[]> {
     const names = await redis.pipeline((commands) => {
       for (const key of keys) commands.type(key);
     });
     return keys.flatMap((key, at) => {
-      const type = this.#takesCollections ? COLLECTION_TYPES.find((each) => each === names[at]) : undefined;
-      if (type !== undefined) return this.#fits(key, 0) ? [{ key, type }] : [];
+      const type = String(names[at]);
       // A string has replaced the key since STRLEN.
-      if (names[at] !== 'none') note(names[at] === 'string' ? this.changed : this.otherTypes, String(names[at]), key);
-      return [];
+      if (type === 'string') this.#noteChanged(key, type);
+      if (type === 'string' || type === 'none' || !this.#target.takesType(key.toString('latin1'), type)) return [];
+      return this.#fits(key, 0) ? [{ key, type: type as CollectionType }] : [];
     });
+  }
+
+  /** Adds the expiries to the fields of hashes, and drops the fields that have ended since they were read. */
+  async #withFieldExpiries(redis: RedisConnection, pages: readonly KeyElements[]): Promise<readonly KeyElements[]> {
+    const hashes = pages.filter(([, [first]]) => first?.kind === 'field');
+    const [first] = hashes;
+    if (first === undefined || !(this.#hasFieldExpiry ??= await this.#answersHpttl(redis, first[0]))) return pages;
+    const replies = await redis.pipeline((commands) => {
+      for (const [key, elements] of hashes) {
+        const fields = elements.flatMap((element) => (element.kind === 'field' ? [element.field as Buffer] : []));
+        commands.call('HPTTL', [key, 'FIELDS', fields.length, ...fields]);
+      }
+    }, WRONG_TYPE);
+    const nowMs = this.#nowMs();
+    const times = new Map(hashes.map((page, at) => [page, replies[at] as readonly unknown[] | null]));
+    return pages.map((page) => {
+      const [key, elements] = page;
+      const timed = elements.flatMap((element, at) => {
+        const leftMs = Number(times.get(page)?.[at] ?? -1);
+        const expiresAtMs = expiryOf(nowMs, leftMs);
+        return leftMs === -2 ? [] : [expiresAtMs === null ? element : { ...element, expiresAtMs }];
+      });
+      return [key, timed];
+    });
+  }
+
+  async #answersHpttl(redis: RedisConnection, key: Buffer): Promise<boolean> {
+    const reply = await redis.ifKnown((connection) =>
+      connection.call('HPTTL', key, 'FIELDS', 1, 'field').catch(unlessWrongType),
+    );
+    if (reply === 'denied') this.#findings.omit(`the expiries of hash fields, as ${redis.name} denies HPTTL`);
+    return reply !== 'denied' && reply !== 'unknown';
   }
 
   /** Reads small collections with one command each, many in a pipeline, and the others in pages. */
@@ -212,14 +290,20 @@ export class RedisSource {
       }
     }, WRONG_TYPE);
     const nowMs = this.#nowMs();
+    const read = keys.map(({ key, type }, at): KeyElements => [
+      key,
+      flatElements(type, (replies[2 * at] ?? []) as readonly Buffer[]),
+    ]);
+    const timed = await this.#withFieldExpiries(redis, read);
+    const items: BackupItem[] = [];
     for (const [at, { key, type }] of keys.entries()) {
-      const elements = flatElements(type, (replies[2 * at] ?? []) as readonly Buffer[]);
+      const elements = timed[at]?.[1] ?? [];
       const leftMs = Number(replies[2 * at + 1]);
       if (elements.length === 0 || leftMs === -2 || !this.#allFit(key, elements)) continue;
       const cutter = new ChunkCutter(key.toString('latin1'), type);
-      yield* cutter.add(elements);
-      yield cutter.end(expiryOf(nowMs, leftMs));
+      items.push(...cutter.add(elements), cutter.end(expiryOf(nowMs, leftMs)));
     }
+    yield items;
   }
 
   /** Yields no last chunk if the key vanishes or has too large an element, so that the sender discards the others. */
@@ -227,17 +311,18 @@ export class RedisSource {
     const cutter = new ChunkCutter(key.toString('latin1'), type);
     const isWatched = (await redis.ifAllowed((connection) => connection.watch(key))) !== null;
     let [elements, fits] = [0, true];
-    for await (const page of new PagedCollection(redis, key, count, this.#nowMs).pages(type)) {
+    for await (const read of new PagedCollection(redis, key, count, this.#nowMs).pages(type)) {
+      const page = (await this.#withFieldExpiries(redis, [[key, read]]))[0]?.[1] ?? [];
       fits = this.#allFit(key, page);
       if (!fits) break;
       elements += page.length;
-      yield* cutter.add(page);
+      yield [...cutter.add(page)];
     }
     const hasChanged = isWatched && !(await redis.transaction(() => undefined));
     const leftMs = await redis.ask((connection) => connection.pttl(key));
     if (!fits || leftMs === -2) return;
-    if (hasChanged || elements === 0) note(this.changed, type, key);
-    if (elements > 0) yield cutter.end(expiryOf(this.#nowMs(), leftMs));
+    if (hasChanged || elements === 0) this.#noteChanged(key, type);
+    if (elements > 0) yield [cutter.end(expiryOf(this.#nowMs(), leftMs))];
   }
 }
 
@@ -250,9 +335,11 @@ function layoutOf(slots: readonly SlotRange[] | null): string {
   return (slots ?? []).map(({ first, last, master }) => `${first}-${last} ${master.url.host}`).join();
 }
 
-function note<Reason>(reasons: Map<Reason, LeftOut>, reason: Reason, key: Buffer): void {
-  const keys = reasons.get(reason) ?? { count: 0, examples: [] };
-  reasons.set(reason, keys);
-  keys.count++;
-  if (keys.examples.length < EXAMPLES_MAX) keys.examples.push(key);
+function unlessWrongType(error: Error): null {
+  if (WRONG_TYPE.test(error.message)) return null;
+  throw error;
+}
+
+function mastersOf(slots: readonly SlotRange[]): RedisAddress[] {
+  return [...new Map(slots.map(({ master }) => [master.url.host, master])).values()];
 }

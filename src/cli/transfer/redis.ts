@@ -13,7 +13,7 @@ const TLS_REFUSAL = /CERT|^UNABLE_TO_|^ERR_SSL_/;
 
 export interface RedisAddress {
   readonly url: URL;
-  /** The database number; null if the address names none, which means 0. */
+  /** The database number; null if the address names none. */
   readonly database: number | null;
 }
 
@@ -137,6 +137,14 @@ export class RedisConnection {
     return await this.ask(command).catch((error: unknown) => {
       if (isKvorumError(error) && error.code === 'external_refused') return null;
       throw error;
+    });
+  }
+
+  /** Runs a command that older servers lack, and tells that from a refusal by an ACL. */
+  async ifKnown<Reply>(command: (redis: Redis) => Promise<Reply>): Promise<Reply | 'denied' | 'unknown'> {
+    return await this.ask(command).catch((error: unknown) => {
+      if (!isKvorumError(error) || error.code !== 'external_refused') throw error;
+      return error.message.includes(': NOPERM') ? 'denied' : 'unknown';
     });
   }
 

@@ -92,6 +92,26 @@ export class ItemSender {
     this.#frames = new FrameSender(client, onProgress);
   }
 
+  /** Like `add`, for items whose keys come only once: those of strings and small collections need no tracking. */
+  async addDistinct(keyspace: string, items: readonly BackupItem[]): Promise<void> {
+    const writer = this.#writerOf(keyspace);
+    for (const item of items) {
+      const { chunk } = item;
+      const isSmall = chunk === undefined || (isWhole(chunk) && chunk.elements.length <= ITEMS_BYTES);
+      if (!isSmall || this.#load !== null) await this.add(keyspace, item);
+      else {
+        writer.add(item);
+        if (writer.bytes >= ITEMS_BYTES) await this.#flush();
+      }
+    }
+  }
+
+  #writerOf(keyspace: string): ItemWriter {
+    const writer = this.#open.get(keyspace) ?? new ItemWriter();
+    this.#open.set(keyspace, writer);
+    return writer;
+  }
+
   async add(keyspace: string, item: BackupItem): Promise<void> {
     const { chunk } = item;
     const name = `${keyspace}/${item.key}`;
@@ -103,8 +123,7 @@ export class ItemSender {
       await this.#frames.idle();
       this.#sent.clear();
     }
-    const writer = this.#open.get(keyspace) ?? new ItemWriter();
-    this.#open.set(keyspace, writer);
+    const writer = this.#writerOf(keyspace);
     writer.add(item);
     this.#waiting.add(name);
     if (writer.bytes >= ITEMS_BYTES) await this.#flush();

@@ -1,13 +1,17 @@
 /**
- * A stream in a DUMP payload. Version 2 (Redis 7.0) adds the fields in brackets, and version 3 (7.2) those in braces.
+ * A stream in the RDB format. Version 2 (Redis 7.0) adds the fields in brackets, and version 3 (7.2) those in braces.
+ * Version 4 (8.6) ends the stream with `producers`, and version 5 (8.8) each group with `released`.
  *
  *   stream    count  node*  length  lastId  [firstId  maxDeletedId  entriesAdded]  count  group*
  *   node      base id  listpack( live  deleted  count  name*  0  entry* )
  *   entry     flags  ms - base  seq - base  ( value* | count  (name  value)* )  number of elements before this one
  *   group     name  lastDeliveredId  [entriesRead]  count  (id  deliveredMs  deliveries)*  count  consumer*
  *   consumer  name  seenMs  {activeMs}  count  id*
+ *   released  count  id*
+ *   producers duration  capacity  count  (name  count  (name  ms  seq)*)*  added  duplicates
  */
 import { latin1Slice } from '../../../native-like/bytes/index.js';
+import { assertDefined } from '../../base/assert.js';
 import { SegmentedMap } from '../../base/segmented-map.js';
 import { identityHeapBytes, memberIdentity } from '../../kv/collections/member-identity.js';
 import { concatenated, HEAP, sortMetered, type Meter } from '../../kv/collections/meter.js';
@@ -17,6 +21,7 @@ import {
   encodeId,
   ID_BYTES,
   MIN_ID,
+  plus,
   readId,
   signedDifference,
   uint64,
@@ -27,15 +32,7 @@ import {
 import { SEGMENT_ENTRIES_MAX, stringsSize } from '../../kv/collections/stream-segment.js';
 import { ENTRY_BYTES_MAX, ENTRY_STRINGS_MAX, type StreamEntry } from '../../kv/collections/stream.js';
 import { ListpackWriter, readListpack } from './listpack.js';
-import {
-  check,
-  ELEMENT_SURCHARGE,
-  ElementTooLong,
-  RDB_WORK,
-  RdbWriter,
-  type PackedElement,
-  type RdbReader,
-} from './rdb.js';
+import { check, ELEMENT_SURCHARGE, RDB_WORK, RdbWriter, type PackedElement, type RdbReader } from './rdb.js';
 
 export interface DumpedPending {
   readonly id: StreamId;
@@ -79,43 +76,96 @@ export const ENTRY_HEAP_BYTES = 2 * HEAP.object;
 
 // Reading
 
+export type StreamVersion = 1 | 2 | 3 | 4 | 5;
+export type StreamCounters = Pick<DumpedStream, 'entriesAdded' | 'lastId' | 'maxDeletedId'>;
+
+/** A stream is read as the entries of each node, its counters, and each group. */
+export type StreamPart =
+  | { readonly kind: 'entries'; readonly entries: readonly StreamEntry[] }
+  | { readonly kind: 'counters'; readonly counters: StreamCounters }
+  | { readonly kind: 'group'; readonly group: DumpedGroup }
+  /** The stream remembers the messages of idempotent producers, which Kvorum does not. */
+  | { readonly kind: 'producers' };
+
+/** The first id and the number of a stream's entries. */
+interface Extent {
+  firstId: StreamId | null;
+  length: number;
+}
+
 /** Reads a stream whose encoding has the given version. Throws DecodeError or ElementTooLong. */
-export function readStream(reader: RdbReader, version: 1 | 2 | 3): DumpedStream {
-  const entries = concatenated(
-    reader.list(() => readNode(reader)),
-    reader.meter,
-  );
-  check(reader.length() === entries.length, 'the length of the stream');
-  const lastId = readNumericId(reader);
+export function* readStream(reader: RdbReader, version: StreamVersion): Generator<StreamPart, void, undefined> {
+  const extent: Extent = { firstId: null, length: 0 };
   let topId = MIN_ID;
-  for (const { id } of entries) {
-    reader.meter.chargeLocal(SURCHARGE.id);
-    check(compareIds(id, topId) > 0, 'ascending ids');
-    topId = id;
+  let isAscending = true;
+  for (const entries of reader.each(() => readNode(reader))) {
+    for (const { id } of entries) {
+      reader.meter.chargeLocal(SURCHARGE.id);
+      isAscending &&= compareIds(id, topId) > 0;
+      extent.firstId ??= id;
+      topId = id;
+    }
+    extent.length += entries.length;
+    yield { kind: 'entries', entries };
   }
+  // The work of a logged call that fails here includes that of all nodes.
+  check(isAscending, 'ascending ids');
+  check(reader.length() === extent.length || reader.ignoresCounts, 'the length of the stream');
+  const lastId = readNumericId(reader);
   check(compareIds(topId, lastId) <= 0, 'a last id that no entry exceeds');
   // The first id follows from the entries.
   if (version > 1) readNumericId(reader);
   const maxDeletedId = version > 1 ? readNumericId(reader) : MIN_ID;
-  const entriesAdded = version > 1 ? readUint64(reader) : entries.length;
-  check(entriesAdded >= entries.length, 'no more entries than were added');
-  const groups = reader.list((): DumpedGroup => {
+  const entriesAdded = version > 1 ? readUint64(reader) : extent.length;
+  check(entriesAdded >= extent.length, 'no more entries than were added');
+  yield { kind: 'counters', counters: { lastId, maxDeletedId, entriesAdded } };
+  const names: Pick<DumpedGroup, 'name'>[] = [];
+  yield* reader.each((): StreamPart => {
     const name = reader.element();
     const lastDeliveredId = readNumericId(reader);
-    const read = version > 1 ? readUint64(reader) : entriesUpTo(lastDeliveredId, entries, lastId);
+    const read = version > 1 ? readUint64(reader) : entriesUpTo(lastDeliveredId, extent, lastId);
     const position = { lastDeliveredId, entriesRead: read === UINT64_MAX ? null : read };
-    return { name, position, consumers: readConsumers(reader, version) };
+    names.push({ name });
+    return { kind: 'group', group: { name, position, consumers: readConsumers(reader, version) } };
   });
-  checkDistinct(groups, reader.meter);
-  return { type: 'stream', entries, lastId, maxDeletedId, entriesAdded, groups };
+  checkDistinct(names, reader);
+  if (version > 3 && skipProducers(reader) > 0) yield { kind: 'producers' };
+}
+
+/** Reads all parts of a stream into memory. */
+export function wholeStream(parts: Iterable<StreamPart>, meter: Meter): DumpedStream {
+  const nodes: (readonly StreamEntry[])[] = [];
+  const groups: DumpedGroup[] = [];
+  let counters: StreamCounters | undefined;
+  for (const part of parts) {
+    if (part.kind === 'entries') nodes.push(part.entries);
+    else if (part.kind === 'counters') ({ counters } = part);
+    else if (part.kind === 'group') groups.push(part.group);
+  }
+  const entries = concatenated(nodes, meter);
+  return { type: 'stream', entries, ...assertDefined(counters, 'a stream has counters'), groups };
 }
 
 /** The read counter of a group in version 1, which Redis can derive only at the two ends of the stream. */
-function entriesUpTo(id: StreamId, entries: readonly StreamEntry[], lastId: StreamId): number | null {
-  const [first] = entries;
-  if (first === undefined || compareIds(id, first.id) < 0) return 0;
-  if (compareIds(id, lastId) === 0) return entries.length;
-  return compareIds(id, first.id) === 0 ? 1 : null;
+function entriesUpTo(id: StreamId, { firstId, length }: Extent, lastId: StreamId): number | null {
+  if (firstId === null || compareIds(id, firstId) < 0) return 0;
+  if (compareIds(id, lastId) === 0) return length;
+  return compareIds(id, firstId) === 0 ? 1 : null;
+}
+
+/** Passes over the state of idempotent producers, and returns their number. */
+function skipProducers(reader: RdbReader): number {
+  const skipPair = (): void => void readNumericId(reader);
+  skipPair();
+  const { length } = reader.list(() => {
+    reader.element();
+    reader.list(() => {
+      reader.element();
+      skipPair();
+    });
+  });
+  skipPair();
+  return length;
 }
 
 function readUint64(reader: RdbReader): Uint64 {
@@ -132,8 +182,11 @@ function readTime(reader: RdbReader): number {
   return ms;
 }
 
-function checkDistinct(named: readonly { readonly name: Uint8Array }[], meter: Meter): void {
-  check(new Set(named.map(({ name }) => memberIdentity(name, meter))).size === named.length, 'distinct names');
+function checkDistinct(named: readonly { readonly name: Uint8Array }[], { hasGap, meter }: RdbReader): void {
+  check(
+    new Set(named.map(({ name }) => memberIdentity(name, meter))).size === named.length || hasGap,
+    'distinct names',
+  );
 }
 
 /** Reads the entries of a node that are not marked as deleted. */
@@ -141,7 +194,8 @@ function readNode(reader: RdbReader): StreamEntry[] {
   const key = reader.string();
   check(key.length === ID_BYTES, 'the id of a node');
   const base = readId(key);
-  const elements = readListpack(reader.string(), reader);
+  const elements = reader.packed(readListpack);
+  if (elements.length === 0 && reader.hasGap) return [];
   let at = 0;
   const take = (count: number): PackedElement[] => {
     check(count >= 0 && at + count <= elements.length, 'more elements in the node');
@@ -173,7 +227,7 @@ function readNode(reader: RdbReader): StreamEntry[] {
     check(at - start === count() && fields.length > 0, 'the element count of an entry with fields');
     if ((flags & DELETED) !== 0) continue;
     const bytes = stringsSize(fields);
-    if (bytes > ENTRY_BYTES_MAX || fields.length > ENTRY_STRINGS_MAX) throw new ElementTooLong();
+    if (bytes > ENTRY_BYTES_MAX || fields.length > ENTRY_STRINGS_MAX) reader.refuse(0);
     reader.meter.charge(Math.floor(bytes / ENTRY_BYTES_PER_UNIT));
     reader.meter.hold(ENTRY_HEAP_BYTES + HEAP.object + HEAP.slot * fields.length);
     entries.push({ id, fields });
@@ -183,13 +237,19 @@ function readNode(reader: RdbReader): StreamEntry[] {
 }
 
 function offset(base: Uint64, difference: number | bigint): Uint64 {
-  return uint64(BigInt(base) + BigInt(difference));
+  return typeof difference === 'number' ? plus(base, difference) : uint64(BigInt(base) + difference);
 }
 
-/** Reads a group's pending entries and its consumers, of which exactly one must own each entry. */
+/**
+ * Reads a group's pending entries and its consumers, of which exactly one must own each entry. Entries that XNACK has
+ * released go to a consumer with the empty name, under which XPENDING of Redis lists them.
+ */
 function readConsumers(reader: RdbReader, version: number): DumpedConsumer[] {
   const unowned = new SegmentedMap<string, DumpedPending>();
-  const readKey = (): string => latin1Slice(reader.source, reader.skip(ID_BYTES), reader.at);
+  const readKey = (): string => {
+    const start = reader.skip(ID_BYTES);
+    return latin1Slice(reader.source, start, reader.at);
+  };
   const { length } = reader.list(() => {
     const key = readKey();
     reader.meter.chargeLocal(SURCHARGE.entry);
@@ -198,10 +258,7 @@ function readConsumers(reader: RdbReader, version: number): DumpedConsumer[] {
     unowned.set(key, { id, deliveredMs: readTime(reader), deliveries: readUint64(reader) });
   });
   check(unowned.size === length, 'distinct pending entries');
-  const consumers = reader.list((): DumpedConsumer => {
-    const name = reader.element();
-    const seenMs = readTime(reader);
-    if (version > 2) reader.skip(8);
+  const readOwned = (): DumpedPending[] => {
     const pending = reader.list(() => {
       const key = readKey();
       const entry = unowned.get(key);
@@ -209,10 +266,23 @@ function readConsumers(reader: RdbReader, version: number): DumpedConsumer[] {
       unowned.delete(key);
       return entry;
     });
-    return { name, seenMs, pending: sortMetered(pending, reader.meter, byId) };
+    return sortMetered(pending, reader.meter, byId);
+  };
+  const consumers = reader.list((): DumpedConsumer => {
+    const name = reader.element();
+    const seenMs = readTime(reader);
+    if (version > 2) reader.skip(8);
+    return { name, seenMs, pending: readOwned() };
   });
+  const released = version > 4 ? readOwned() : [];
+  if (released.length > 0) {
+    const at = consumers.findIndex(({ name }) => name.length === 0);
+    const [{ pending, seenMs } = { pending: [], seenMs: 0 }] = at < 0 ? [] : consumers.splice(at, 1);
+    const all = sortMetered([...pending, ...released], reader.meter, byId);
+    consumers.push({ name: new Uint8Array(0), seenMs, pending: all });
+  }
   check(unowned.size === 0, 'an owner for each pending entry');
-  checkDistinct(consumers, reader.meter);
+  checkDistinct(consumers, reader);
   return consumers;
 }
 
@@ -234,21 +304,41 @@ export function writeStream(writer: RdbWriter, stream: DumpedStream, meter: Mete
     if (nodeCount++ === 0) firstId = id;
     length += entries.length;
     for (const { fields } of entries) meter.chargeLocal(SURCHARGE.entry + ELEMENT_SURCHARGE * fields.length);
-    addNode(listpack, entries);
-    meter.charge(RDB_WORK.byte * listpack.bytes);
-    nodes.string(encodeId(id));
-    nodes.string(listpack.take());
+    writeNode(nodes, listpack, entries, meter);
   }
   writer.integer(nodeCount);
   writer.raw(nodes.lend());
+  writeStreamEnd(writer, stream, { firstId, length }, meter);
+}
+
+export function writeNode(
+  writer: RdbWriter,
+  listpack: ListpackWriter,
+  entries: readonly StreamEntry[],
+  meter: Meter,
+): void {
+  addNode(listpack, entries);
+  meter.charge(RDB_WORK.byte * listpack.bytes);
+  writer.string(encodeId((entries[0] as StreamEntry).id));
+  writer.string(listpack.take());
+}
+
+/** Writes all that follows the nodes. */
+export function writeStreamEnd(
+  writer: RdbWriter,
+  stream: Omit<DumpedStream, 'entries' | 'type'>,
+  { firstId, length }: Extent,
+  meter: Meter,
+): void {
   writer.integer(length);
-  for (const id of [stream.lastId, firstId, stream.maxDeletedId]) writeNumericId(writer, id);
+  for (const id of [stream.lastId, firstId ?? MIN_ID, stream.maxDeletedId]) writeNumericId(writer, id);
   writer.integer(stream.entriesAdded);
   writer.integer(stream.groups.length);
   for (const group of stream.groups) writeGroup(writer, group, meter);
 }
 
-function* inNodes(entries: Iterable<StreamEntry>): Generator<readonly StreamEntry[]> {
+/** Cuts entries into the nodes of a stream. */
+export function* inNodes(entries: Iterable<StreamEntry>): Generator<readonly StreamEntry[]> {
   let node: StreamEntry[] = [];
   let bytes = 0;
   for (const entry of entries) {

@@ -7,66 +7,27 @@
  */
 import { SegmentedMap } from '../../base/segmented-map.js';
 import { identityHeapBytes, memberIdentity } from '../../kv/collections/member-identity.js';
-import { concatenated, HEAP, UNMETERED, type Meter } from '../../kv/collections/meter.js';
+import { HEAP, UNMETERED, type Meter } from '../../kv/collections/meter.js';
 import type { ScoredMember } from '../../kv/collections/sorted-set.js';
 import { DecodeError } from '../../kv/decode-error.js';
-import { looseDoubleOf } from '../arguments.js';
+import { ADMISSION_LEVEL } from '../../kv/feature-level.js';
 import { crc64 } from './crc64.js';
-import { readStream, writeStream, type DumpedStream } from './dump-stream.js';
-import { readIntset, readListpack, readZiplist, readZipmap, type Unpack } from './listpack.js';
+import { wholeStream, writeStream, type DumpedStream } from './dump-stream.js';
+import { check, ELEMENT_SURCHARGE, ElementTooLong, RDB_WORK, RdbReader, RdbWriter, type ReadOptions } from './rdb.js';
 import {
-  check,
-  ELEMENT_SURCHARGE,
-  ElementTooLong,
-  RDB_WORK,
-  RdbReader,
-  RdbWriter,
-  type PackedElement,
-  type ReadOptions,
-} from './rdb.js';
+  COMMON_TYPES,
+  RDB_VERSION,
+  redisExpiry,
+  TYPE,
+  typesOfVersion,
+  writeRedisField,
+  type HashField,
+  type TypeTable,
+} from './rdb-values.js';
 
-/** The RDB version of Redis 7.0. Payloads of older versions are accepted too. */
-const RDB_VERSION = 10;
-/** Later versions, which only add types: those of Redis 7.2 and Valkey 8, of Redis 7.4 and 8, and of Valkey 9. */
-const LATER_VERSIONS: readonly number[] = [11, 12, 80];
+/** The versions after that of Redis 7.0 that feature level 2 accepts, with the types that they share. */
+const LATER_VERSIONS: readonly number[] = [11, 12, RDB_VERSION.valkey9];
 const FOOTER_BYTES = 10;
-
-const TYPE = {
-  string: 0,
-  list: 1,
-  set: 2,
-  zsetWithTexts: 3,
-  hash: 4,
-  zset: 5,
-  hashZipmap: 9,
-  listZiplist: 10,
-  setIntset: 11,
-  zsetZiplist: 12,
-  hashZiplist: 13,
-  listOfZiplists: 14,
-  stream1: 15,
-  hashListpack: 16,
-  zsetListpack: 17,
-  listOfListpacks: 18,
-  stream: 19,
-  setListpack: 20,
-  stream3: 21,
-} as const;
-
-/** The kinds of nodes of a list: one large element, or a listpack. */
-const PLAIN_NODE = 1;
-const PACKED_NODE = 2;
-/** The lengths that stand for NaN and the infinities in a score that is stored as text. */
-const SPECIAL_SCORES: ReadonlyMap<number, number> = new Map([
-  [253, Number.NaN],
-  [254, Number.POSITIVE_INFINITY],
-  [255, Number.NEGATIVE_INFINITY],
-]);
-
-export interface HashField {
-  readonly member: Uint8Array;
-  readonly value: Uint8Array;
-}
 
 /** Elements that are read only as they are written, since a collection may be larger than memory. */
 export interface Counted<T> extends Iterable<T> {
@@ -75,7 +36,8 @@ export interface Counted<T> extends Iterable<T> {
 
 export type DumpedCollection =
   | { readonly type: 'list' | 'set'; readonly elements: Counted<Uint8Array> }
-  | { readonly type: 'hash'; readonly elements: Counted<HashField> }
+  /** `firstExpiryMs` is the earliest expiry of a field. A hash is written with its expiries only if it is given. */
+  | { readonly type: 'hash'; readonly elements: Counted<HashField>; readonly firstExpiryMs?: number }
   | { readonly type: 'zset'; readonly elements: Counted<ScoredMember> }
   | DumpedStream;
 
@@ -87,7 +49,7 @@ export type DumpFault = 'corrupt' | 'other' | 'too_long';
 function encode(type: number, writer: RdbWriter, meter: Meter, write: () => void): Uint8Array {
   writer.byte(type);
   write();
-  writer.littleEndian(RDB_VERSION, 2);
+  writer.littleEndian(type === TYPE.hashWithExpiries ? RDB_VERSION.redis74 : RDB_VERSION.redis70, 2);
   writer.raw(crc64(writer.buffer.subarray(0, writer.at), meter));
   return writer.take();
 }
@@ -108,7 +70,8 @@ export function dumpedBytes(value: Uint8Array): number {
 /** Encodes a collection, and charges for its bytes as they accumulate. Throws PayloadTooLong above `bytesMax`. */
 export function encodeCollectionDump(value: DumpedCollection, meter: Meter, bytesMax: number): Uint8Array {
   const writer = new RdbWriter(bytesMax);
-  return encode(TYPE[value.type], writer, meter, () => {
+  const firstExpiryMs = value.type === 'hash' ? value.firstExpiryMs : undefined;
+  return encode(firstExpiryMs === undefined ? TYPE[value.type] : TYPE.hashWithExpiries, writer, meter, () => {
     const writeEach = <T>(elements: Counted<T>, write: (element: T) => void): void => {
       writer.integer(elements.length);
       for (const element of elements) {
@@ -123,6 +86,10 @@ export function encodeCollectionDump(value: DumpedCollection, meter: Meter, byte
       case 'set':
         return writeEach(value.elements, (element) => writer.string(element));
       case 'hash':
+        if (firstExpiryMs !== undefined) {
+          writer.int64(BigInt(redisExpiry(firstExpiryMs)));
+          return writeEach(value.elements, (field) => writeRedisField(writer, field, firstExpiryMs));
+        }
         return writeEach(value.elements, (field) => {
           writer.string(field.member);
           writer.string(field.value);
@@ -140,20 +107,27 @@ export function encodeCollectionDump(value: DumpedCollection, meter: Meter, byte
 
 // Reading
 
+/** The types that a payload of an RDB version may have at a feature level; null if the version is refused. */
+function typesOf(version: number, level: number): TypeTable | null {
+  if (level >= ADMISSION_LEVEL) return typesOfVersion(version);
+  return version <= RDB_VERSION.redis70 || (level >= 2 && LATER_VERSIONS.includes(version)) ? COMMON_TYPES : null;
+}
+
 /** Checks the footer, and reads the rest. Like Redis, it ignores bytes between the value and the footer. */
 function decode<T>(
   payload: Uint8Array,
-  acceptsLater: boolean,
+  level: number,
   meter: Meter,
-  read: (body: Uint8Array) => T,
+  read: (body: Uint8Array, types: TypeTable) => T,
 ): T | DumpFault {
   const end = payload.length - FOOTER_BYTES;
   if (end < 0) return 'corrupt';
   const version = (payload[end] as number) | ((payload[end + 1] as number) << 8);
-  if (version > RDB_VERSION && !(acceptsLater && LATER_VERSIONS.includes(version))) return 'corrupt';
+  const types = typesOf(version, level);
+  if (types === null) return 'corrupt';
   if (crc64(payload.subarray(0, end + 2), meter).some((byte, at) => byte !== payload[end + 2 + at])) return 'corrupt';
   try {
-    return read(payload.subarray(0, end));
+    return read(payload.subarray(0, end), types);
   } catch (error) {
     if (error instanceof ElementTooLong) return 'too_long';
     if (error instanceof DecodeError) return 'other';
@@ -165,16 +139,16 @@ export function isStringDump(payload: Uint8Array): boolean {
   return payload[0] === TYPE.string;
 }
 
-/** Decodes the payload of a string. With `acceptsLater`, it may come from a later version than Redis 7.0. */
+/** Decodes the payload of a string. The feature level decides from which versions it may come. */
 export function decodeDump(
   payload: Uint8Array,
   maxBytes: number,
-  acceptsLater = false,
+  level = 0,
   meter: Meter = UNMETERED,
 ): Uint8Array | DumpFault {
   // The caller makes the charges that logged calls depend on.
   const local: Meter = { ...UNMETERED, chargeLocal: (work) => meter.chargeLocal(work) };
-  return decode(payload, acceptsLater, local, (body) => {
+  return decode(payload, level, local, (body) => {
     const reader = new RdbReader(body, { elementBytesMax: maxBytes, meter: local });
     check(reader.byte() === TYPE.string, 'a string');
     return reader.element();
@@ -185,15 +159,20 @@ export function decodeDump(
  * Decodes the payload of a collection, and charges for each step before it is taken. The result is valid: it is not
  * empty unless it is a stream, its members are distinct, and its scores are numbers.
  */
-export function decodeCollectionDump(payload: Uint8Array, options: ReadOptions): DumpedCollection | DumpFault {
+export function decodeCollectionDump(
+  payload: Uint8Array,
+  options: Omit<ReadOptions, 'acceptsShortLengths'>,
+  level: number,
+): DumpedCollection | DumpFault {
   const { meter } = options;
   meter.charge(RDB_WORK.byte * payload.length);
-  return decode(payload, true, meter, (body) => {
-    const reader = new RdbReader(body, options);
-    const read = READERS.get(reader.byte());
+  return decode(payload, level, meter, (body, types) => {
+    const reader = new RdbReader(body, { ...options, acceptsShortLengths: level >= ADMISSION_LEVEL });
+    const read = types.get(reader.byte());
     check(read !== undefined, 'a known type');
-    const value = read(reader);
-    if (value.type === 'stream') return value;
+    const lazy = read(reader);
+    if (lazy.type === 'stream') return wholeStream(lazy.parts, meter);
+    const value = { type: lazy.type, elements: [...lazy.elements] } as Exclude<DumpedCollection, DumpedStream>;
     check(value.elements.length > 0, 'an element');
     if (value.type === 'list') return value;
     const members = new SegmentedMap<string, true>();
@@ -207,95 +186,3 @@ export function decodeCollectionDump(payload: Uint8Array, options: ReadOptions):
     return value;
   });
 }
-
-function unpack(reader: RdbReader, decoder: Unpack): Uint8Array[] {
-  return decoder(reader.string(), reader).map((element) => reader.unpacked(element));
-}
-
-function unpackPairs<T>(reader: RdbReader, decoder: Unpack, pair: (member: Uint8Array, next: PackedElement) => T): T[] {
-  const elements = decoder(reader.string(), reader);
-  check(elements.length % 2 === 0, 'pairs of elements');
-  return Array.from({ length: elements.length / 2 }, (_, at) =>
-    pair(reader.unpacked(elements[2 * at] as PackedElement), elements[2 * at + 1] as PackedElement),
-  );
-}
-
-function readListNode(reader: RdbReader): Uint8Array[] {
-  const kind = reader.length();
-  check(kind === PLAIN_NODE || kind === PACKED_NODE, 'the kind of a node');
-  return kind === PLAIN_NODE ? [reader.element()] : unpack(reader, readListpack);
-}
-
-function scored(member: Uint8Array, given: PackedElement): ScoredMember {
-  const score = typeof given === 'object' ? looseDoubleOf(given) : Number(given);
-  check(score !== null && !Number.isNaN(score), 'a score');
-  return { member, score };
-}
-
-function readTextScore(reader: RdbReader): PackedElement {
-  const length = reader.byte();
-  return SPECIAL_SCORES.get(length) ?? reader.bytes(length);
-}
-
-type Read = (reader: RdbReader) => DumpedCollection;
-
-function strings(type: 'list' | 'set', read: (reader: RdbReader) => Uint8Array[]): Read {
-  return (reader) => ({ type, elements: read(reader) });
-}
-
-function packedHash(decoder: Unpack): Read {
-  return (reader) => ({
-    type: 'hash',
-    elements: unpackPairs(reader, decoder, (member, value) => ({ member, value: reader.unpacked(value) })),
-  });
-}
-
-function packedSortedSet(decoder: Unpack): Read {
-  return (reader) => ({ type: 'zset', elements: unpackPairs(reader, decoder, scored) });
-}
-
-function plainSortedSet(readScore: (reader: RdbReader) => PackedElement): Read {
-  return (reader) => ({ type: 'zset', elements: reader.list(() => scored(reader.element(), readScore(reader))) });
-}
-
-const plainHash: Read = (reader) => ({
-  type: 'hash',
-  elements: reader.list(() => ({ member: reader.element(), value: reader.element() })),
-});
-
-const READERS: ReadonlyMap<number, Read> = new Map<number, Read>([
-  [TYPE.list, strings('list', (reader) => reader.list(() => reader.element()))],
-  [TYPE.listZiplist, strings('list', (reader) => unpack(reader, readZiplist))],
-  [
-    TYPE.listOfZiplists,
-    strings('list', (reader) =>
-      concatenated(
-        reader.list(() => unpack(reader, readZiplist)),
-        reader.meter,
-      ),
-    ),
-  ],
-  [
-    TYPE.listOfListpacks,
-    strings('list', (reader) =>
-      concatenated(
-        reader.list(() => readListNode(reader)),
-        reader.meter,
-      ),
-    ),
-  ],
-  [TYPE.set, strings('set', (reader) => reader.list(() => reader.element()))],
-  [TYPE.setIntset, strings('set', (reader) => unpack(reader, readIntset))],
-  [TYPE.setListpack, strings('set', (reader) => unpack(reader, readListpack))],
-  [TYPE.hash, plainHash],
-  [TYPE.hashZipmap, packedHash(readZipmap)],
-  [TYPE.hashZiplist, packedHash(readZiplist)],
-  [TYPE.hashListpack, packedHash(readListpack)],
-  [TYPE.zset, plainSortedSet((reader) => reader.double())],
-  [TYPE.zsetWithTexts, plainSortedSet(readTextScore)],
-  [TYPE.zsetZiplist, packedSortedSet(readZiplist)],
-  [TYPE.zsetListpack, packedSortedSet(readListpack)],
-  [TYPE.stream1, (reader) => readStream(reader, 1)],
-  [TYPE.stream, (reader) => readStream(reader, 2)],
-  [TYPE.stream3, (reader) => readStream(reader, 3)],
-]);

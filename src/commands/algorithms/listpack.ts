@@ -3,10 +3,7 @@
  * ziplist and zipmap, and intset. The decoders check all redundant fields, as `sanitize-dump-payload yes` does.
  */
 import { HEAP, type Meter } from '../../kv/collections/meter.js';
-import { ByteReader, chargeElement, check, RDB_WORK, RdbWriter, type PackedElement, type RdbReader } from './rdb.js';
-
-/** Decodes one encoding, and charges for each element before it is created. Throws DecodeError. */
-export type Unpack = (bytes: Uint8Array, payload: Pick<RdbReader, 'acceptsShortLengths' | 'meter'>) => PackedElement[];
+import { ByteReader, chargeElement, check, RDB_WORK, RdbWriter, type PackedElement, type Unpack } from './rdb.js';
 
 const END = 0xff;
 /** The element count of a listpack or ziplist with too many elements for its header. */
@@ -74,9 +71,20 @@ export const readListpack: Unpack = (bytes, { acceptsShortLengths, meter }) => {
   return elements;
 };
 
+/** True for a string whose backward length Redis 7.0 and Valkey 9.1 encode in ways that exclude each other. */
+export function isAmbiguousInListpack({ length }: Uint8Array): boolean {
+  return length + 5 === 2 ** 14 - 1 || length + 5 === 2 ** 21 - 1;
+}
+
 export class ListpackWriter {
   readonly #writer = new RdbWriter();
+  readonly #hasShortLengths: boolean;
   #count = 0;
+
+  /** `hasShortLengths` selects the backward lengths of Valkey 9.1. */
+  constructor(hasShortLengths = false) {
+    this.#hasShortLengths = hasShortLengths;
+  }
 
   /** The size of the elements that were added since the last `take`. */
   get bytes(): number {
@@ -90,7 +98,8 @@ export class ListpackWriter {
     if (typeof element === 'object') this.#addString(element);
     else this.#addInteger(element);
     const length = writer.at - start;
-    const last = backwardLengthBytes(length) - 1;
+    let last = backwardLengthBytes(length) - 1;
+    if (this.#hasShortLengths && length < 2 ** (7 * last)) last--;
     for (let at = last; at >= 0; at--) writer.byte(((length >>> (7 * at)) & 0x7f) | (at === last ? 0 : 0x80));
     this.#count++;
   }
@@ -185,7 +194,7 @@ export const readZiplist: Unpack = (bytes, { meter }) => {
 
 // zipmap:  count:u8  (length  field  length  unused bytes:u8  value  unused)*  0xff
 
-export const readZipmap: Unpack = (bytes, { meter }) => {
+export const readZipmap: Unpack = (bytes, { ignoresCounts, meter }) => {
   const reader = new ByteReader(bytes);
   const count = reader.byte();
   let isValue = true;
@@ -197,7 +206,7 @@ export const readZipmap: Unpack = (bytes, { meter }) => {
     reader.skip(unused);
     return element;
   });
-  check(count === LONG_LENGTH || 2 * count === elements.length, 'the count of the zipmap');
+  check(ignoresCounts || count === LONG_LENGTH || 2 * count === elements.length, 'the count of the zipmap');
   return elements;
 };
 

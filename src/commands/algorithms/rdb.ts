@@ -1,4 +1,4 @@
-/** The scalars of Redis' RDB format, of which DUMP payloads consist: lengths, strings and fixed-width numbers. */
+/** The scalars of Redis' RDB format, of which DUMP payloads and RDB files consist: lengths, strings and fixed-width numbers. */
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { ByteWriter } from '../../kv/byte-writer.js';
 import { HEAP, type Meter } from '../../kv/collections/meter.js';
@@ -29,7 +29,7 @@ export const RDB_WORK = { byte: 1, element: 40 } as const;
 /** The measured cost of decoding or encoding an element beyond RDB_WORK. */
 export const ELEMENT_SURCHARGE = 60;
 
-/** Charges for a decoded element. All elements of a payload are in memory at once. */
+/** Charges for a decoded element. RESTORE has all elements of a payload in memory at once. */
 export function chargeElement(meter: Meter): void {
   meter.charge(RDB_WORK.element);
   meter.chargeLocal(ELEMENT_SURCHARGE);
@@ -49,36 +49,44 @@ export class ElementTooLong extends Error {}
 /** Thrown when a payload outgrows the limit of its writer. */
 export class PayloadTooLong extends Error {}
 
-/** Throws DecodeError unless a payload satisfies the condition. */
+/** Throws DecodeError unless the input satisfies the condition. */
 export function check(condition: boolean, expected: string): asserts condition {
-  if (!condition) throw new DecodeError(`the payload is malformed: expected ${expected}`);
+  if (!condition) throw new DecodeError(`expected ${expected}`);
 }
 
 /** Reads untrusted bytes. Every method throws DecodeError instead of reading past their end. */
 export class ByteReader {
   at = 0;
-  readonly source: Uint8Array;
+  source: Uint8Array;
 
   constructor(source: Uint8Array) {
     this.source = source;
   }
 
-  /** Advances by `count` bytes, and returns their position. */
+  /** Called when `source` has less than `count` bytes left. The reader of a file replaces `source` and `at`. */
+  protected refill(_count: number): void {
+    throw new DecodeError('expected more bytes');
+  }
+
+  /** Advances by `count` bytes, and returns their position in `source`, which must be read afterwards. */
   skip(count: number): number {
-    check(count <= this.source.length - this.at, 'more bytes');
+    if (count > this.source.length - this.at) this.refill(count);
     this.at += count;
     return this.at - count;
   }
 
   /** Returns a view of the next `count` bytes. */
   bytes(count: number): Uint8Array {
-    return this.source.subarray(this.skip(count), this.at);
+    const start = this.skip(count);
+    return this.source.subarray(start, this.at);
   }
 
   byte(): number {
-    return this.source[this.skip(1)] as number;
+    const at = this.skip(1);
+    return this.source[at] as number;
   }
 
+  /** The next byte of `source`. It does not refill. */
   peek(): number | undefined {
     return this.source[this.at];
   }
@@ -106,6 +114,15 @@ export class ByteReader {
 /** An element as the compact encodings store it: a string, or an integer that stands for its decimal text. */
 export type PackedElement = Uint8Array | number | bigint;
 
+/** Decodes one compact encoding, and charges for each element before it is created. Throws DecodeError. */
+export type Unpack = (
+  bytes: Uint8Array,
+  payload: Pick<RdbReader, 'acceptsShortLengths' | 'ignoresCounts' | 'meter'>,
+) => PackedElement[];
+
+/** Stands for a string that was passed over. */
+const REFUSED = new Uint8Array(0);
+
 export function elementBytes(element: PackedElement): Uint8Array {
   return typeof element === 'object' ? element : latin1ToBytes(String(element));
 }
@@ -116,6 +133,12 @@ const SCRATCH_BYTES = new Uint8Array(scratch.buffer);
 export class RdbReader extends ByteReader {
   readonly meter: Meter;
   readonly acceptsShortLengths: boolean;
+  /** True to ignore the length of a stream and the count of a zipmap, which some old servers wrote wrongly. */
+  readonly ignoresCounts: boolean = false;
+  /** True if `refuse` has passed over a part of the present value, whose counts then need not add up. */
+  hasGap = false;
+  /** The limit for a string that is no element, such as a listpack. */
+  protected stringBytesMax = Number.POSITIVE_INFINITY;
   readonly #elementBytesMax: number;
 
   constructor(source: Uint8Array, { acceptsShortLengths = false, elementBytesMax, meter }: ReadOptions) {
@@ -125,9 +148,20 @@ export class RdbReader extends ByteReader {
     this.#elementBytesMax = elementBytesMax;
   }
 
+  /**
+   * Called for an element above a limit, of which `unreadBytes` follow. The reader of a file passes over them and sets
+   * `hasGap`, so that it reaches the next key.
+   */
+  refuse(_unreadBytes: number): void {
+    throw new ElementTooLong();
+  }
+
   /** Reads an unsigned 64-bit integer in the encoding of lengths. */
   integer(): number | bigint {
-    const first = this.byte();
+    return this.#integerFrom(this.byte());
+  }
+
+  #integerFrom(first: number): number | bigint {
     if (first >> 6 === LENGTH_6) return first;
     if (first >> 6 === LENGTH_14) return ((first & 0x3f) << 8) | this.byte();
     if (first === LENGTH_32) return this.bigEndian32();
@@ -139,16 +173,24 @@ export class RdbReader extends ByteReader {
     return Number(this.integer());
   }
 
-  /** Reads a count and that many items. Each item takes a byte at least, so a false count ends with the payload. */
-  list<T>(read: () => T): T[] {
-    const items: T[] = [];
+  /** Reads a count, and yields that many items. Each item takes a byte at least, so a false count ends with the input. */
+  *each<T>(read: () => T): Generator<T, void, undefined> {
     const count = this.length();
     if (count <= this.source.length - this.at) this.meter.expect({ heapBytes: count * HEAP.view });
-    while (items.length < count) {
+    for (let done = 0; done < count; done++) {
       chargeElement(this.meter);
-      items.push(read());
+      yield read();
     }
-    return items;
+  }
+
+  list<T>(read: () => T): T[] {
+    return [...this.each(read)];
+  }
+
+  /** Reads a string in a compact encoding. Returns no elements for one that `refuse` has passed over. */
+  packed(unpack: Unpack): PackedElement[] {
+    const bytes = this.string();
+    return bytes === REFUSED ? [] : unpack(bytes, this);
   }
 
   double(): number {
@@ -164,7 +206,7 @@ export class RdbReader extends ByteReader {
   /** Converts an element of a compact encoding to the bytes that will be stored. */
   unpacked(element: PackedElement): Uint8Array {
     const bytes = elementBytes(element);
-    if (bytes.length > this.#elementBytesMax) throw new ElementTooLong();
+    if (bytes.length > this.#elementBytesMax) this.refuse(0);
     this.meter.chargeLocal(ELEMENT_SURCHARGE);
     return this.#held(bytes);
   }
@@ -175,16 +217,18 @@ export class RdbReader extends ByteReader {
     return bytes;
   }
 
-  /** Reads a string. Without a limit, such as for a listpack, the meter bounds what is decompressed. */
-  string(bytesMax = Number.POSITIVE_INFINITY): Uint8Array {
-    const kind = this.peek();
+  /** Reads a string. Without a limit, the meter bounds what is decompressed. */
+  string(bytesMax = this.stringBytesMax): Uint8Array {
+    const kind = this.byte();
     if (kind === INTEGER_8 || kind === INTEGER_16 || kind === INTEGER_32) {
-      return elementBytes(this.signed(1 << (this.byte() - INTEGER_8)));
+      return elementBytes(this.signed(1 << (kind - INTEGER_8)));
     }
-    if (kind === COMPRESSED) this.skip(1);
-    const stored = this.length();
+    const stored = kind === COMPRESSED ? this.length() : Number(this.#integerFrom(kind));
     const length = kind === COMPRESSED ? this.length() : stored;
-    if (length > bytesMax) throw new ElementTooLong();
+    if (length > bytesMax) {
+      this.refuse(stored);
+      return REFUSED;
+    }
     const bytes = this.bytes(stored);
     if (kind !== COMPRESSED) return bytes;
     check(length <= LZF_RATIO_MAX * stored, 'a length that LZF can reach');

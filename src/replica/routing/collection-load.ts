@@ -9,7 +9,7 @@ import { FIELD_EXPIRY_LEVEL } from '../../kv/feature-level.js';
 import type { Command, CommandResult, KeyString } from '../../kv/types.js';
 import type { Keyspace, Router } from '../router.js';
 
-const STAGING_PREFIX = 'kvorum:loading:';
+export const STAGING_PREFIX = 'kvorum:loading:';
 /** The longest hash tag that a staging key takes over from its destination. */
 const TAG_BYTES_MAX = 64;
 

@@ -5,7 +5,7 @@ import { createPrng } from '../../../src/base/prng.js';
 import { RdbWriter } from '../../../src/commands/algorithms/rdb.js';
 import { BATCH_WEIGHT, weightOf } from '../../../src/commands/weight.js';
 import { isList, untyped, type Reply } from '../../../src/lua/reply.js';
-import { drawMutant, SAMPLES, sealed, STREAM_PARTS } from '../../fixtures/dump-payloads.js';
+import { drawMutant, EXPIRING_SAMPLES, SAMPLES, sealed, STREAM_PARTS } from '../../fixtures/dump-payloads.js';
 import { effort, FIRST_SEED } from '../../fixtures/effort.js';
 import { FakeStore } from '../../fixtures/fake-store.js';
 
@@ -66,6 +66,21 @@ t.test('every encoding is restored, and its dump again', async (t) => {
     t.same([first.restore(sealed(body, version)), first.content()], ['OK', content], name);
     t.same([second.restore(first.call('dump') as Uint8Array), second.content()], ['OK', content], `${name}, dumped`);
   }
+});
+
+t.test('from level 3, hashes with expiring fields are restored, and dumped as Redis 7.4 does', async (t) => {
+  for (const [name, { body, version }] of Object.entries(EXPIRING_SAMPLES)) {
+    const key = new Key({ level: 3 });
+    t.same([key.restore(sealed(body, version)), key.content()], ['OK', 'hash a 1 b 2'], name);
+    t.same(Buffer.from(key.call('dump') as Uint8Array), sealed(EXPIRING_SAMPLES['Redis 7.4']?.body ?? '', 12));
+    t.equal(new Key().restore(sealed(body, version)), BAD_FORMAT);
+  }
+  const key = new Key({ level: 3 });
+  const [expired, permanent] = ['0161 c001 0100000000000000', '0162 c002 ffffffffffffffff'];
+  t.same([key.restore(sealed(`16 02 ${expired} ${permanent}`, 80)), key.content()], ['OK', 'hash b 2']);
+  t.same([key.restore(sealed(`16 01 ${expired}`, 80)), key.store.size], ['OK', 0], 'no field is left');
+  t.equal(key.restore(sealed(`16 02 ${permanent} ${permanent}`, 80)), BAD_FORMAT);
+  t.equal(key.restore(sealed('16 01 0161 c001 feffffffffffffff', 80)), BAD_FORMAT, 'a negative time');
 });
 
 function streamWith(parts: Partial<Record<keyof typeof STREAM_PARTS, string>>): string {

@@ -1,0 +1,49 @@
+import { beginsKey } from '../../../backup/items.js';
+import { DATABASES } from '../../../base/databases.js';
+import { KvorumError } from '../../../base/errors/error.js';
+import type { KvorumClient } from '../../../client/client.js';
+import { Findings } from '../findings.js';
+import { librariesOf } from '../import-source.js';
+import { copyKeyspace } from '../keyspace-copy.js';
+import { OutputFile } from '../output-file.js';
+import { Progress } from '../progress.js';
+import { namedKeyspaces } from '../take-backup.js';
+import { RdbOutput, type RdbFormat } from './rdb-output.js';
+
+/** Writes the keyspaces of a running cluster, or only one, to stdout as the databases of their numbers. */
+export async function exportRdb(client: KvorumClient, format: RdbFormat, only: string | undefined): Promise<void> {
+  if (process.stdout.isTTY) throw new KvorumError('usage', 'An RDB file is binary: redirect it, as in > dump.rdb');
+  const views = await namedKeyspaces(client, only === undefined ? [] : [only]);
+  const libraries = await librariesOf(client);
+  const [findings, progress, file] = [new Findings(), new Progress(), await OutputFile.open('-')];
+  using output = new RdbOutput(format, (bytes) => file.write(bytes), findings);
+  for (const { code } of libraries) output.addLibrary(code);
+  try {
+    for (const view of views) {
+      const { keyspace } = view;
+      const database = view.database ?? (view.default || only !== undefined ? 0 : null);
+      if (database === null) {
+        findings.omit(`keyspace ${keyspace}, which has no database number: export it alone with --keyspace`);
+        continue;
+      }
+      let keys = 0;
+      for await (const items of copyKeyspace(client, view)) {
+        // Redis refuses a file that selects a database beyond its last one, even without keys.
+        if (keys === 0 && items.length > 0) output.select(database);
+        keys += items.filter(beginsKey).length;
+        await output.add(items);
+        progress.show(() => `${keyspace}: ${keys} keys`);
+      }
+      progress.line(`keyspace ${keyspace} → database ${database}: ${keys} keys`);
+      if (keys > 0 && database >= DATABASES)
+        findings.warn(`Redis needs "databases" above ${database} to load keyspace ${keyspace}`);
+    }
+  } finally {
+    progress.end();
+  }
+  await output.finish();
+  await file.finish();
+  if (libraries.length > 0) progress.line(`${libraries.length} function libraries`);
+  findings.print();
+  findings.check('the file holds all else');
+}

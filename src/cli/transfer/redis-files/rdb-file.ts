@@ -1,0 +1,367 @@
+/**
+ * Reads an RDB file of Redis or Valkey as a stream of records.
+ *
+ *   file    "REDIS" version:4 digits | "VALKEY" version:3 digits   record*   0xff   CRC-64 (from version 5 on)
+ *   record  opcode  its operands | type  key  value
+ */
+import { latin1Slice } from '../../../../native-like/bytes/index.js';
+import { KvorumError } from '../../../base/errors/error.js';
+import type { StreamPart } from '../../../commands/algorithms/dump-stream.js';
+import { readListpack } from '../../../commands/algorithms/listpack.js';
+import { check, ElementTooLong } from '../../../commands/algorithms/rdb.js';
+import {
+  RDB_VERSION,
+  COMMON_TYPES,
+  TYPE,
+  typesOfVersion,
+  type HashField,
+  type LazyCollection,
+} from '../../../commands/algorithms/rdb-values.js';
+import type { Element } from '../../../kv/collections/chunk.js';
+import type { CollectionType, KeyString } from '../../../kv/types.js';
+import { shownKey } from '../key-limits.js';
+import { Truncated, type FileReader } from './file-reader.js';
+
+export const OPCODE = {
+  /** Redis Enterprise: the access time of a key on flash. */
+  flashAccess: 107,
+  hashTemplate: 242,
+  /** In Redis, what modules have attached to a key; in Valkey, a slot migration in progress. */
+  keyMetaOrSlotImport: 243,
+  slotInfo: 244,
+  library: 245,
+  earlyLibrary: 246,
+  moduleAux: 247,
+  idle: 248,
+  frequency: 249,
+  aux: 250,
+  resize: 251,
+  expiryMs: 252,
+  expirySeconds: 253,
+  database: 254,
+  end: 255,
+} as const;
+
+const HEADER_BYTES = 9;
+const CHECKSUM_VERSION = 5;
+/** The tags before each part of a module's value. */
+const MODULE_TAG = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4, string: 5 } as const;
+/** The tags of an array's integers and doubles. Its other elements are strings. */
+const ARRAY_NUMBER_TAGS: readonly number[] = [1, 2];
+/** A module's id holds its type's name in nine digits of this alphabet, and then a version of ten bits. */
+const MODULE_ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
+
+/** Why a key has no value that could be imported. */
+export type Loss =
+  | { readonly loss: 'type'; readonly type: string }
+  | { readonly loss: 'size' }
+  | { readonly loss: 'command'; readonly reason: string };
+
+/** The elements of a collection, for one pass. Taking them throws ElementTooLong at one that no keyspace stores. */
+export interface StoredElements {
+  readonly type: CollectionType;
+  readonly elements: Iterable<Element>;
+}
+
+export interface StoredKey {
+  readonly kind: 'key';
+  readonly database: number;
+  readonly key: KeyString;
+  readonly expiresAtMs: number | null;
+  readonly value: Uint8Array | StoredElements | Loss;
+}
+
+export type StoredRecord =
+  | StoredKey
+  | { readonly kind: 'library' | 'script'; readonly code: Uint8Array }
+  /** Data that is passed over, or a doubt about the data, as a phrase for the user. */
+  | { readonly kind: 'omission' | 'warning'; readonly text: string };
+
+type Records = Generator<StoredRecord, void, undefined>;
+
+function textOf(bytes: Uint8Array): string {
+  return latin1Slice(bytes, 0, bytes.length);
+}
+
+/** True if the bytes begin like an RDB file, or are the beginning of its magic. */
+export function isRdb(head: Uint8Array): boolean {
+  const text = textOf(head.subarray(0, HEADER_BYTES));
+  return text !== '' && ['REDIS', 'VALKEY'].some((magic) => text.startsWith(magic) || magic.startsWith(text));
+}
+
+/** Yields the records of a file, and leaves the reader behind its checksum. Throws `source_damaged`. */
+export function readRdb(reader: FileReader): Records {
+  return new RdbParser(reader).records();
+}
+
+class RdbParser {
+  readonly #reader: FileReader;
+  /** The field names that hashes share, by the id of their template. */
+  readonly #templates = new Map<number, readonly Uint8Array[]>();
+  #types = COMMON_TYPES;
+  #isValkey = false;
+  #version = 0;
+  #database = 0;
+  #expiresAtMs: number | null = null;
+  /** The offset of the present record, and its key once that is read. */
+  #recordAt = 0;
+  #key: KeyString | null = null;
+  #hasProducers = false;
+
+  constructor(reader: FileReader) {
+    this.#reader = reader;
+  }
+
+  *records(): Records {
+    const reader = this.#reader;
+    try {
+      this.#readHeader();
+      for (let opcode = this.#begin(); opcode !== OPCODE.end; opcode = this.#begin()) {
+        if (opcode < OPCODE.hashTemplate && opcode !== OPCODE.flashAccess) yield* this.#readKey(opcode);
+        else {
+          const record = this.#readOperands(opcode);
+          if (record !== null) yield record;
+        }
+      }
+      if (this.#hasProducers) yield { kind: 'omission', text: 'the message ids of idempotent stream producers (IDMP)' };
+      if (this.#version < CHECKSUM_VERSION) return;
+      const [offset, computed, stored] = [reader.offset, reader.checksum(), reader.bytes(8)];
+      // With `rdbchecksum no` the checksum is 0.
+      if (stored.every((byte) => byte === 0) || stored.every((byte, at) => byte === computed[at])) return;
+      throw new KvorumError('source_damaged', `${reader.name} is damaged: its checksum at offset ${offset} is wrong`);
+    } catch (error) {
+      throw this.#failureOf(error);
+    }
+  }
+
+  #failureOf(error: unknown): unknown {
+    if (this.#recordAt === 0) return this.#reader.failureOf(error, '');
+    const key = this.#key === null ? 'a record' : `the key ${shownKey(this.#key)} of database ${this.#database}`;
+    return this.#reader.failureOf(error, ` (in ${key}, which begins at offset ${this.#recordAt})`);
+  }
+
+  #readHeader(): void {
+    const [, redis, valkey] = /^REDIS(\d{4})$|^VALKEY(\d{3})$/.exec(textOf(this.#reader.ahead(HEADER_BYTES))) ?? [];
+    if (this.#reader.size < HEADER_BYTES) throw new Truncated();
+    this.#version = Number(redis ?? valkey);
+    check(this.#version > 0, 'REDIS or VALKEY, and a version');
+    this.#isValkey = valkey !== undefined;
+    const types = this.#isValkey === this.#version >= RDB_VERSION.valkey9 ? typesOfVersion(this.#version) : null;
+    check(
+      types !== null,
+      `a known RDB version, and not ${this.#version}. If a later server wrote it, import from that`,
+    );
+    this.#types = types;
+    this.#reader.skip(HEADER_BYTES);
+  }
+
+  #begin(): number {
+    this.#recordAt = this.#reader.offset;
+    this.#key = null;
+    this.#reader.hasGap = false;
+    return this.#reader.byte();
+  }
+
+  #readOperands(opcode: number): StoredRecord | null {
+    const reader = this.#reader;
+    switch (opcode) {
+      case OPCODE.expiryMs:
+        this.#expiresAtMs = expiryOf(Number(reader.signed(8)));
+        return null;
+      case OPCODE.expirySeconds:
+        this.#expiresAtMs = expiryOf(1000 * Number(reader.signed(4)));
+        return null;
+      case OPCODE.database:
+        this.#database = reader.length();
+        check(this.#database < 2 ** 31, 'the number of a database');
+        return null;
+      case OPCODE.frequency:
+        reader.skip(1);
+        return null;
+      case OPCODE.idle:
+      case OPCODE.flashAccess:
+        return this.#skipIntegers(1);
+      case OPCODE.resize:
+        return this.#skipIntegers(2);
+      case OPCODE.slotInfo:
+        return this.#skipIntegers(3);
+      case OPCODE.aux: {
+        const [name, code] = [reader.element(), reader.string()];
+        return textOf(name) === 'lua' ? { kind: 'script', code } : null;
+      }
+      case OPCODE.library: {
+        const code = reader.string();
+        return reader.hasGap
+          ? { kind: 'omission', text: 'a function library that is too large' }
+          : { kind: 'library', code };
+      }
+      case OPCODE.earlyLibrary:
+        return this.#skipEarlyLibrary();
+      case OPCODE.moduleAux: {
+        const module = this.#readModuleName();
+        this.#skipModuleValue();
+        return { kind: 'omission', text: `the data that the module ${module} keeps beside the keys` };
+      }
+      case OPCODE.keyMetaOrSlotImport:
+        return this.#isValkey ? this.#skipSlotImport() : this.#skipKeyMeta();
+      default:
+        check(!this.#isValkey, this.#known('opcode', opcode));
+        this.#templates.set(
+          reader.length(),
+          reader.list(() => reader.element().slice()),
+        );
+        check(!reader.hasGap, 'field names within the limit for elements');
+        return null;
+    }
+  }
+
+  #known(what: string, given: number): string {
+    const isNewer = this.#version > (this.#isValkey ? RDB_VERSION.valkey9 : RDB_VERSION.redis74);
+    const remedy = `. RDB version ${this.#version} may have types that Kvorum cannot read: import from the running server`;
+    return `a known ${what}, and not ${given}${isNewer ? remedy : ''}`;
+  }
+
+  #skipIntegers(count: number): null {
+    for (let left = count; left > 0; left--) this.#reader.integer();
+    return null;
+  }
+
+  /** The release candidates of Redis 7.0 stored a name, an engine, an optional description, and code without a header. */
+  #skipEarlyLibrary(): StoredRecord {
+    const reader = this.#reader;
+    const name = shownKey(textOf(reader.element()));
+    reader.string();
+    if (reader.length() !== 0) reader.string();
+    reader.string();
+    return { kind: 'omission', text: `the function library ${name}, which a release candidate of Redis 7.0 wrote` };
+  }
+
+  #skipSlotImport(): StoredRecord {
+    this.#reader.string();
+    this.#skipIntegers(2 * this.#reader.length());
+    return { kind: 'warning', text: 'the node was receiving slots, whose keys may be incomplete or outdated' };
+  }
+
+  #skipKeyMeta(): StoredRecord {
+    for (let left = this.#reader.length(); left > 0; left--) {
+      this.#reader.skip(4);
+      this.#skipModuleValue();
+    }
+    return { kind: 'omission', text: 'the metadata that modules have attached to keys' };
+  }
+
+  #readModuleName(): string {
+    const id = BigInt(this.#reader.integer());
+    return Array.from({ length: 9 }, (_, at) => MODULE_ALPHABET[Number((id >> BigInt(58 - 6 * at)) & 63n)]).join('');
+  }
+
+  #skipModuleValue(): void {
+    const reader = this.#reader;
+    for (let tag = reader.length(); tag !== MODULE_TAG.end; tag = reader.length()) {
+      check(tag <= MODULE_TAG.string, "the tag of a module's value");
+      if (tag === MODULE_TAG.string) reader.string(0);
+      else if (tag === MODULE_TAG.float || tag === MODULE_TAG.double) reader.skip(tag === MODULE_TAG.float ? 4 : 8);
+      else reader.integer();
+    }
+  }
+
+  *#readKey(type: number): Records {
+    const reader = this.#reader;
+    const read = this.#types.get(type);
+    const isTemplated = !this.#isValkey && (type === TYPE.templatedHash || type === TYPE.templatedHashListpack);
+    const isForeign =
+      type === TYPE.module || type === TYPE.moduleWithoutTags || (!this.#isValkey && type === TYPE.array);
+    if (read === undefined && type !== TYPE.string && !isTemplated && !isForeign)
+      check(false, this.#known('type', type));
+    const key = (this.#key = textOf(reader.string()));
+    const [database, expiresAtMs] = [this.#database, this.#expiresAtMs];
+    this.#expiresAtMs = null;
+    if (type === TYPE.string) {
+      const value = reader.element();
+      yield { kind: 'key', database, key, expiresAtMs, value: reader.hasGap ? { loss: 'size' } : value };
+    } else if (isForeign) {
+      yield { kind: 'key', database, key, expiresAtMs, value: { loss: 'type', type: this.#skipForeign(type) } };
+    } else {
+      const lazy = read?.(reader) ?? this.#readTemplated(type);
+      const parts = (lazy.type === 'stream' ? lazy.parts : lazy.elements)[Symbol.iterator]();
+      const value = { type: lazy.type, elements: this.#elementsOf(lazy.type, parts) };
+      yield { kind: 'key', database, key, expiresAtMs, value };
+      // The next record lies behind the elements that were not taken.
+      while (parts.next().done !== true);
+    }
+  }
+
+  /** Passes over the value of a module, or an array of Redis 8.8, and returns the name of its type. */
+  #skipForeign(type: number): string {
+    const reader = this.#reader;
+    if (type !== TYPE.array) {
+      const module = this.#readModuleName();
+      check(
+        type === TYPE.module,
+        `a value that can be passed over, and not one of the module ${module} before Redis 4.0`,
+      );
+      this.#skipModuleValue();
+      return module;
+    }
+    // count  hasCursor  [cursor]  (index  tag  value)*
+    const count = reader.length();
+    if (reader.length() !== 0) reader.integer();
+    for (let left = count; left > 0; left--) {
+      reader.integer();
+      if (ARRAY_NUMBER_TAGS.includes(reader.length())) reader.skip(8);
+      else reader.string(0);
+    }
+    return 'array';
+  }
+
+  #readTemplated(type: number): LazyCollection {
+    const reader = this.#reader;
+    const packed = type === TYPE.templatedHashListpack ? reader.packed(readListpack) : null;
+    if (packed?.length === 0 && reader.hasGap) return { type: 'hash', elements: [] };
+    const names = this.#templates.get(packed === null ? reader.length() : Number(packed[0]));
+    check(names !== undefined && (packed === null || packed.length === names.length + 1), 'a template of the hash');
+    const elements = names.map((member, at) => {
+      const value = packed?.[at + 1];
+      return { member, value: value === undefined ? reader.element() : reader.unpacked(value) };
+    });
+    return { type: 'hash', elements };
+  }
+
+  /** Converts the decoder's output. It leaves `parts` open if it ends early. */
+  *#elementsOf(type: CollectionType, parts: Iterator<unknown>): Generator<Element, void, undefined> {
+    try {
+      for (let part = parts.next(); part.done !== true && !this.#reader.hasGap; part = parts.next()) {
+        if (type === 'stream') yield* this.#streamElements(part.value as StreamPart);
+        else if (type === 'hash') yield fieldOf(part.value as HashField);
+        else if (type === 'zset') yield { kind: 'scored', ...(part.value as { member: Uint8Array; score: number }) };
+        else yield { kind: 'value', value: part.value as Uint8Array };
+      }
+    } catch (error) {
+      throw this.#failureOf(error);
+    }
+    if (this.#reader.hasGap) throw new ElementTooLong();
+  }
+
+  *#streamElements(part: StreamPart): Generator<Element, void, undefined> {
+    if (part.kind === 'producers') this.#hasProducers = true;
+    else if (part.kind === 'counters') yield { kind: 'counters', ...part.counters };
+    else if (part.kind === 'entries') for (const { fields, id } of part.entries) yield { kind: 'entry', id, fields };
+    else {
+      const { consumers, name: group, position } = part.group;
+      yield { kind: 'group', group, ...position };
+      for (const { name, seenMs } of consumers) yield { kind: 'consumer', group, consumer: name, seenMs };
+      for (const { name, pending } of consumers) {
+        for (const entry of pending) yield { kind: 'pending', group, consumer: name, ...entry };
+      }
+    }
+  }
+}
+
+function fieldOf({ expiresAtMs, member: field, value }: HashField): Element {
+  return expiresAtMs === undefined ? { kind: 'field', field, value } : { kind: 'field', field, value, expiresAtMs };
+}
+
+/** Clamps an expiry to the times that Kvorum stores. Redis takes -1 for none. */
+function expiryOf(atMs: number): number | null {
+  return atMs === -1 ? null : Math.max(1, Math.min(atMs, Number.MAX_SAFE_INTEGER));
+}
