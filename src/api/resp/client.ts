@@ -13,12 +13,10 @@ import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import type { FailedLogin } from '../logins.js';
 import type { ArgumentHeap } from './argument-heap.js';
 import type { CommandTimes } from './command-times.js';
-import type { DatabaseGate } from './database-gate.js';
 import type { Denials } from './denials.js';
 import type { ExpiringKeys } from './expiring-keys.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
 import type { AccessTimes } from './access-times.js';
-import type { LastingSettings } from './lasting-settings.js';
 import type { RespLimits } from './limits.js';
 import type { MemoryCap } from './memory.js';
 import type { Monitors } from './monitors.js';
@@ -28,7 +26,7 @@ import type { Rate } from './rate.js';
 import type { RespVersion } from './reply-writer.js';
 import type { ScanCursors } from './scan-cursors.js';
 import type { SentinelMonitor } from './sentinel-monitor.js';
-import type { Settings } from './settings.js';
+import type { SettingChanges, Settings } from './settings.js';
 import type { ReplyMode } from './reply-mode.js';
 import type { ClientSubscriber, PushTarget } from './subscriber.js';
 import type { Transaction, Watches } from './transaction.js';
@@ -64,7 +62,7 @@ export interface ServerView {
   readonly pubsub: PubSub;
   readonly blockedCalls: BlockedCalls;
   readonly settings: Settings;
-  readonly lastingSettings: LastingSettings;
+  readonly lastingSettings: SettingChanges;
   readonly memoryCap: MemoryCap;
   readonly accessTimes: AccessTimes;
   readonly times: CommandTimes;
@@ -157,7 +155,7 @@ export interface Client extends PushTarget {
   database: number;
   /** The keyspace of `database` at the time of SELECT. */
   readonly keyspace: Keyspace;
-  readonly gate: DatabaseGate;
+  readonly gate: { onSelectRefused(database: number, isUnexpected: boolean): void };
   noEvict: boolean;
   /** The connection has sent MONITOR. */
   monitoring: boolean;

@@ -13,6 +13,7 @@ import { checkKey, checkValue } from './checks.js';
 import type { Client } from './client.js';
 import { SET } from './commands/calls.js';
 import type { AnyReadCommand, WriteCommand } from './commands/command.js';
+import type { DatabaseGate } from './database-gate.js';
 import { HeavyWindow } from './heavy-window.js';
 import { leaderlessRefusal } from './leaderless.js';
 import { inSession, PlacedSession } from './placed-session.js';
@@ -42,6 +43,7 @@ interface MutableRef {
 
 /** The connection, as its dispatcher uses it. */
 export interface DispatchedConnection extends Client, ReadWaiter, RepeatingConnection, WriteWaiter {
+  readonly gate: DatabaseGate;
   readonly keyspace: Keyspace;
   readonly request: Request;
   /** The name under which the connection's requests are counted; null if it has no quota. */

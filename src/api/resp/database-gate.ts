@@ -60,7 +60,11 @@ export class DatabaseGate {
       'unknown_keyspace',
     );
     this.#ifIgnored = refusal;
-    if (!isUnexpected) return;
+    if (isUnexpected) this.refuse(refusal);
+  }
+
+  /** Refuses data commands until a SELECT succeeds. */
+  refuse(refusal: Refusal): void {
     this.#refusal = refusal;
     this.isOpen = false;
   }

@@ -2,7 +2,7 @@ import type { Revision } from '../../base/brand.js';
 import type { SettingControl } from '../../replica/system-control.js';
 import type { ServerView } from './client.js';
 import { SETTINGS } from './commands/settings.js';
-import { Settings } from './settings.js';
+import { Settings, type SettingChanges } from './settings.js';
 
 /** The interval at which values that the system group has not taken are offered again. */
 const RETRY_MS = 1000;
@@ -25,7 +25,7 @@ interface Unstored {
  * CONFIG SET needs no majority: a value holds here at once, and is stored as soon as that is possible, unless another
  * replica has stored one meanwhile.
  */
-export class LastingSettings {
+export class LastingSettings implements SettingChanges {
   readonly #host: Host;
   readonly #ofTopology: ReadonlyMap<string, string>;
   readonly #control: SettingControl | undefined;
@@ -42,12 +42,10 @@ export class LastingSettings {
     this.#apply();
   }
 
-  /** The names of the settings whose values could not be stored so far. */
   get failed(): readonly string[] {
     return [...this.#unstored].flatMap(([name, { hasFailed }]) => (hasFailed ? name : []));
   }
 
-  /** Applies valid values here. Resolves when they hold at every connected replica, or cannot be stored now. */
   set(values: ReadonlyMap<string, string>): Promise<void> | null {
     const changes = [...values].map(([name, value]): [string, Unstored] => [
       name,

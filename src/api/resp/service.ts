@@ -2,7 +2,7 @@ import { AccessControl } from '../../access/access-control.js';
 import type { Quota } from '../../access/quota.js';
 import { assert } from '../../base/assert.js';
 import { systemClock, type Clock } from '../../base/clock.js';
-import type { KvorumError } from '../../base/errors/error.js';
+import { KvorumError } from '../../base/errors/error.js';
 import { silentLogger, type Logger } from '../../base/logger.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { Semaphore } from '../../base/semaphore.js';
@@ -31,6 +31,7 @@ import { Monitors } from './monitors.js';
 import { Notifications } from './notifications.js';
 import { Pause } from './pause.js';
 import { Rate } from './rate.js';
+import { Refusal } from './replies.js';
 import { maySubscribe } from './rights.js';
 import { ScanCursors } from './scan-cursors.js';
 import { SentinelMonitor } from './sentinel-monitor.js';
@@ -162,11 +163,17 @@ export class RespService implements ConnectionHost {
     return this.router.database?.(number) ?? this.databases[number];
   }
 
-  /** Disconnects the clients of an unwritten database that a keyspace has stated, or of a number that was not final. */
+  /**
+   * Refuses the data commands of a dropped keyspace's clients. Disconnects those whose number has another keyspace now:
+   * it was not final, or it was an unwritten database that a keyspace has stated.
+   */
   #onMetadataChanged(): void {
     for (const connection of this.#connections) {
-      const { database, keyspace } = connection;
-      if (database !== 0 && !keyspace.lineage?.ended && this.database(database) !== keyspace) connection.dismiss();
+      const { database, gate, keyspace } = connection;
+      if (database === 0) continue;
+      if (this.router.keyspace(keyspace.name) !== keyspace && keyspace.unwritten === undefined)
+        gate.refuse(Refusal.of(new KvorumError('unknown_keyspace', `Keyspace ${keyspace.name} was dropped`)));
+      else if (this.database(database) !== keyspace) connection.dismiss();
     }
   }
 

@@ -19,7 +19,15 @@ export function shownFlags(flags: string): string {
   return flags.startsWith(EVENT_CLASSES) ? `A${flags.slice(EVENT_CLASSES.length).replace('n', '')}` : flags;
 }
 
-/** The settings that CONFIG SET changes. They apply to this replica until it stops. */
+/** The means of CONFIG to change Settings (lasting-settings.ts). */
+export interface SettingChanges {
+  /** Applies valid values here. Resolves when they hold at every connected replica, or cannot be stored now. */
+  set(values: ReadonlyMap<string, string>): Promise<void> | null;
+  /** The names of the settings whose values could not be stored so far. */
+  readonly failed: readonly string[];
+}
+
+/** The settings that CONFIG SET changes, as they hold at this replica. */
 export class Settings {
   /** The threshold of SLOWLOG; -1 disables it. */
   slowerThanMicros = 10_000;

@@ -16,19 +16,29 @@ export async function createDatabases(
   client: KvorumClient,
   names: ReadonlyMap<string, string>,
 ): Promise<ReadonlyMap<string, string>> {
-  const targets = new Map(names);
-  for (const [saved, name] of names) {
+  const databases = [...names].flatMap(([saved, name]) => {
     const database = parseDatabaseName(name)?.database;
-    if (database === undefined) continue;
+    return database === undefined ? [] : { saved, database };
+  });
+  const present = databases.length === 0 ? [] : await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
+  for (const { database, saved } of databases) {
+    const owner = present.find((view) => view.database === database)?.keyspace;
+    if (owner !== undefined && parseDatabaseName(owner) === null) throw taken(saved, database, owner);
+  }
+  const targets = new Map(names);
+  for (const { database, saved } of databases) {
     const { keyspace } = await withRetries(RETRY_TIMEOUT_MS, () => client.database(database));
-    if (parseDatabaseName(keyspace) === null) {
-      const remedy = `Restore the other keyspaces with --keyspace, and this one with --keyspace ${saved} --into <name>`;
-      const detail = `${saved} is database ${database}, which is keyspace ${keyspace} here. Nothing was restored. ${remedy}`;
-      throw new KvorumError('keyspace_exists', detail);
-    }
+    // Older replicas do not list numbers.
+    if (parseDatabaseName(keyspace) === null) throw taken(saved, database, keyspace);
     targets.set(saved, keyspace);
   }
   return targets;
+}
+
+function taken(saved: string, database: number, owner: string): KvorumError {
+  const remedy = `Restore the other keyspaces with --keyspace, and this one with --keyspace ${saved} --into <name>`;
+  const detail = `${saved} is database ${database}, which is keyspace ${owner} here. Nothing was restored. ${remedy}`;
+  return new KvorumError('keyspace_exists', detail);
 }
 
 /** Warns of keyspaces whose number differs from that in the backup. */

@@ -44,6 +44,14 @@ export const REDIS_MUTANTS: readonly Mutant[] = [
     '{ length: partitions - 1 }',
   ),
   mutant(
+    'unwritten-database-is-default',
+    'a connection that selects an unwritten database works in database 0',
+    ['database-apart', 'database-keeps'],
+    'api/resp/connection',
+    'this.keyspace = keyspace;',
+    'this.keyspace = keyspace.unwritten?.like ?? keyspace;',
+  ),
+  mutant(
     'subscribe-confirmed-early',
     'SUBSCRIBE is answered before the other replicas know the subscription',
     ['pubsub-delivery'],

@@ -66,6 +66,7 @@ t.test('the resolved topology holds exactly the sections and options of the tabl
     'network',
     'auth',
     'api',
+    'redis',
     'repair',
     'supervisor',
     'log',

@@ -1,20 +1,8 @@
-import { join } from 'node:path';
 import { Redis } from 'ioredis';
-import t, { type Test } from 'tap';
-import { run } from '../../cli/program.js';
+import t from 'tap';
 import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
-import { TestCluster } from '../../cluster/test-cluster.js';
+import { numbersAt, start } from '../../fixtures/database-cluster.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
-
-const QUICK = { timing: { electionTimeoutMs: [300, 600] }, storage: { fsync: false } };
-
-function start(t: Test, keyspaces: object, replicas = 3, more: object = {}): Promise<TestCluster> {
-  return TestCluster.start(t, { hosts: 'this thread', replicas, settings: { ...QUICK, keyspaces, ...more } });
-}
-
-async function numbersAt(cluster: TestCluster, id: string): Promise<Record<string, number | undefined>> {
-  return Object.fromEntries((await cluster.client(id).keyspaces()).map((view) => [view.keyspace, view.database]));
-}
 
 t.test('undeclared databases of a raft cluster', async (t) => {
   const cluster = await start(t, { default: {} });
@@ -56,7 +44,10 @@ t.test('undeclared databases of a raft cluster', async (t) => {
       ),
     );
     for (const each of replies) t.same(each.slice(0, 5), ['$-1', ':0', '+OK', ':2', 'ab']);
-    t.same(replies.map((each) => each[5]).sort(), [':1', ':2', ':3']);
+    t.same(
+      replies.map((each) => each[5]).toSorted((one = '', other = '') => one.localeCompare(other)),
+      [':1', ':2', ':3'],
+    );
     t.same(await numbersAt(cluster, 'n2'), { default: 0, 'default.1': 1 });
     t.match(await (await talkTo(t, cluster, 'n3'))('DBSIZE', 'SELECT default.1', 'GET n', 'INFO keyspace'), [
       ':0',
@@ -104,6 +95,17 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     t.same(await other('SELECT 15', 'FLUSHALL', 'INFO keyspace'), ['+OK', '+OK', '# Keyspace']);
   });
 
+  await t.test('a watch over HTTP sees the first write, and MONITOR names its database', async (t) => {
+    const monitor = await talkTo(t, cluster, 'n2', 'MONITOR');
+    const response = await fetch(`${cluster.url('n1')}/keyspaces/default.10/watch?prefix=`);
+    await talkTo(t, cluster, 'n2', 'SELECT 10', 'SET watched v');
+    let text = '';
+    for await (const chunk of response.body ?? [])
+      if ((text += Buffer.from(chunk).toString()).includes('watched')) break;
+    t.match(text, /"type":"put","key":"watched"/);
+    t.match([await monitor.next(), await monitor.next()], [/"SELECT" "10"/, /\[10 .*"SET" "watched"/]);
+  });
+
   await t.test('ioredis does not go on in database 0 after its opening SELECT was refused', async (t) => {
     const talk = await talkTo(t, cluster, 'n1', 'SET kept 1');
     const redis = new Redis({ port: cluster.replica('n1').redisPort, db: 16 }).on('error', () => undefined);
@@ -113,27 +115,6 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     t.equal(await redis.get('kept'), '1');
     t.match(await talk('SELECT 16', 'INFO server', 'GET kept'), [/^-ERR/, /redis_version/, '1']);
     t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'GET kept'), [/^-ERR/, '1']);
-  });
-
-  await t.test('a backup restores databases and keyspaces under their numbers', async (t) => {
-    await cluster.client('n1').createKeyspace('jobs', { database: 12 });
-    await cluster.client('n1').createKeyspace('late');
-    await talkTo(t, cluster, 'n1', 'SELECT 6', 'SET k 6', 'SELECT 12', 'SET k 12');
-    const file = join(cluster.folder, 'all.backup');
-    t.match(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
-    const target = await start(t, { cache: {} }, 1);
-    await target.client('n1').createKeyspace('other');
-    const restored = await run(['restore', file, '--node', target.url('n1')]);
-    t.match(restored, {
-      exit: 0,
-      stderr: /late is Redis database 66 here \(was 64\)[^]*CONFIG SET notify-keyspace-events/,
-    });
-    t.match(await numbersAt(target, 'n1'), { cache: 0, 'cache.6': 6, jobs: 12 });
-    t.same(await (await talkTo(t, target, 'n1'))('SELECT 6', 'GET k', 'SELECT 12', 'GET k'), ['+OK', '6', '+OK', '12']);
-    const taken = await start(t, { default: {}, likes: { engine: 'lww' } }, 1);
-    t.match(await run(['restore', file, '--node', taken.url('n1')]), {
-      stderr: /default.1 is database 1, which is keyspace likes/,
-    });
   });
 
   await t.test('without a majority the first write fails, and leaves a transaction closed', async (t) => {
@@ -147,7 +128,7 @@ t.test('undeclared databases of a raft cluster', async (t) => {
       '+PONG',
     ]);
     await cluster.startAll();
-    t.same(await talk('SET k v', 'SELECT 6', 'GET k'), ['+OK', '+OK', '6']);
+    t.same(await talk('SET k v', 'SELECT 10', 'GET watched'), ['+OK', '+OK', 'v']);
   });
 });
 
@@ -162,7 +143,9 @@ t.test('a number keeps its keyspace when the topology changes, and when a keyspa
   for (const database of [0, 1.5, '7', 10_000])
     await t.rejects(client.createKeyspace('x', { database }), /whole number/);
   t.match(await client.createKeyspace('first'), { database: 64 });
+  const ofDropped = await talkTo(t, cluster, 'n1', 'SET k 0', 'SELECT 64');
   for (const name of ['first', 'five']) await client.dropKeyspace(name);
+  t.match(await ofDropped('MOVE k 6', 'FLUSHALL', 'SELECT 0', 'GET k'), [/was dropped/, /was dropped/, '+OK', '0']);
   t.match(await client.createKeyspace('second'), { database: 65 });
   t.match(await client.createKeyspace('first'), { database: 64 });
   await t.rejects(client.database(5), { code: 'unknown_keyspace' });
@@ -240,18 +223,4 @@ t.test('where a database cannot exist, its client works in no other', async (t) 
     /^-ERR SELECT 1 was refused/,
     '*2 databases 1',
   ]);
-});
-
-t.test('a database is leaderless or placed like the default keyspace', async (t) => {
-  for (const options of [{ engine: 'lww' }, { engine: 'semisync', partitions: 2, replicationFactor: 2 }]) {
-    const cluster = await start(t, { default: options, votes: {} });
-    const [one, other] = await Promise.all([
-      talkTo(t, cluster, 'n1', 'SELECT 2'),
-      talkTo(t, cluster, 'n3', 'SELECT 2'),
-    ]);
-    t.match(await other('GET k', 'DEL k', 'ROLE'), ['$-1', ':0', /^\*3 master/]);
-    t.same(await one('SET k v', 'GET k'), ['+OK', 'v']);
-    await eventually('the write arrives', PATIENCE_MS, async () => (await other('GET k'))[0] === 'v' || undefined);
-    t.match(await cluster.client('n2').database(2), { engine: options.engine, partitions: options.partitions ?? 1 });
-  }
 });

@@ -1,4 +1,4 @@
-import type { GroupId, ReplicaId } from '../../../base/brand.js';
+import { groupId, type GroupId, type ReplicaId } from '../../../base/brand.js';
 import { parseDatabaseName } from '../../../base/databases.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { coreOf } from './move-driver.js';
@@ -41,19 +41,21 @@ export class ChildElections {
     }
   }
 
-  /** Schedules campaigns in new undeclared raft databases: by the preferred leader, or that of the system group. */
+  /** Schedules campaigns in new undeclared raft databases: by the preferred leader, or that of the default keyspace. */
   followDatabases(
     before: readonly PlacedRecord[],
     records: readonly PlacedRecord[],
     self: ReplicaId,
     nowMs: number,
   ): void {
-    const system = this.#members.get(SYSTEM_GROUP);
-    const coordinator = system?.engine === 'raft' ? system.raft.leader : null;
     for (const record of records) {
       const { engine, name, partitions } = record.config;
-      const isNew = parseDatabaseName(name) !== null && !before.some(({ config }) => config.name === name);
-      for (let partition = 0; isNew && engine === 'raft' && partition < partitions; partition++) {
+      const like = parseDatabaseName(name)?.like;
+      if (like === undefined || engine !== 'raft' || before.some(({ config }) => config.name === name)) continue;
+      // After a split, the system group stands in for the default keyspace.
+      const guide = this.#members.get(groupId(like, 0)) ?? this.#members.get(SYSTEM_GROUP);
+      const coordinator = guide?.engine === 'raft' ? guide.raft.leader : null;
+      for (let partition = 0; partition < partitions; partition++) {
         if ((record.leaders?.[partition] ?? coordinator) !== self) continue;
         this.#due.set(groupBetween(record, partition, self), { sinceMs: nowMs, attempts: 0 });
       }

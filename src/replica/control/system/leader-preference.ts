@@ -23,17 +23,17 @@ export class LeaderPreference {
       if (record.leaders === undefined || record.config.engine !== 'raft') continue;
       for (const [partition, preferred] of record.leaders.entries()) {
         if (preferred === null || preferred === this.#self) continue;
-        this.#handOver(groupBetween(record, partition, this.#self), preferred);
+        handOver(this.#members.get(groupBetween(record, partition, this.#self)), preferred);
       }
     }
   }
+}
 
-  #handOver(group: GroupId, target: ReplicaId): void {
-    const member = this.#members.get(group);
-    if (member?.engine !== 'raft' || member.raft.role !== 'leader') return;
-    const { commitIndex, progress } = member.raft.status();
-    const follower = progress.find(({ peer }) => peer === target);
-    if (follower?.recentlyActive !== true || follower.matchIndex < commitIndex) return;
-    member.step({ type: 'transfer', target });
-  }
+/** Transfers the leadership of a Raft group, if the member has it and the target is active and caught up. */
+export function handOver(member: AnyMember | undefined, target: ReplicaId): void {
+  if (member?.engine !== 'raft' || member.raft.role !== 'leader') return;
+  const { commitIndex, progress } = member.raft.status();
+  const follower = progress.find(({ peer }) => peer === target);
+  if (follower?.recentlyActive !== true || follower.matchIndex < commitIndex) return;
+  member.step({ type: 'transfer', target });
 }
