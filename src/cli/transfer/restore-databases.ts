@@ -3,6 +3,7 @@ import type { BackupHead } from '../../backup/documents.js';
 import { parseDatabaseName } from '../../base/databases.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
+import { visible } from '../output/visible.js';
 import type { Warn } from './restore-keyspaces.js';
 import { withRetries } from './retries.js';
 
@@ -59,5 +60,5 @@ export function compareRedisSettings(saved: BackupHead['redis'], present: Backup
   const differing = Object.entries(saved ?? {}).filter(([name, value]) => present?.[name] !== value);
   if (differing.length === 0) return;
   const words = differing.map(([name, value]) => `${name} '${value}'`).join(' ');
-  warn(`The Redis settings of the backup are not restored. To have them, send: CONFIG SET ${words}`);
+  warn(`The Redis settings of the backup are not restored. To have them, send: CONFIG SET ${visible(words)}`);
 }

@@ -13,7 +13,7 @@ function linesToTry(listen: string, options: object = {}): string[] {
   const { topology } = loadTopology({ text });
   const scheme = 'tls' in options ? 'https' : 'http';
   const endpoints = { peer: `${listen}:7101`, http: `${scheme}://${listen}:8101`, redis: `${listen}:6101` };
-  const started = { id: 'n1', topology, endpoints, roles: new Map() } as unknown as SupervisedReplica;
+  const started = { id: 'n1', topology, endpoints, databases: [], roles: new Map() } as unknown as SupervisedReplica;
   const shown = formatEndpoints(topology, [started], { data: '', tookMs: 1, waitingFor: null });
   return shown.split('\n').filter((line) => /curl|redis-cli/.test(line));
 }

@@ -108,6 +108,7 @@ t.test('a keyspace that is dropped is gone from every disk, also where the repli
         .catch(() => null)) !== null,
   );
   for (const member of third.replica.members.values()) await member.checkpointNow();
+  const dropped = [...third.replica.members.keys()].filter((group) => /^(?:orders|likes)~/.test(group));
   await third.close();
   await client.dropKeyspace('orders');
   await client.dropKeyspace('likes');
@@ -118,7 +119,9 @@ t.test('a keyspace that is dropped is gone from every disk, also where the repli
 
   const kept = (id: string): readonly string[] => {
     const path = join(dataDir, id, 'checkpoint');
-    return existsSync(path) ? readdirSync(path).filter((name) => /^(?:orders|likes)~[12]%/.test(name)) : [];
+    return existsSync(path)
+      ? readdirSync(path).filter((name) => dropped.some((group) => name.startsWith(encodeURIComponent(group))))
+      : [];
   };
   await until(() => kept('n1').length === 0);
   t.not(kept('n3').length, 0);
