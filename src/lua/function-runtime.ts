@@ -47,7 +47,7 @@ export class FunctionRuntime extends Interpreter<CompiledLibrary> {
       // All stored libraries fit, so only replaced and deleted ones need to be evicted.
       compiledBytesMax: 1.5 * LIMITS.libraryBytes,
       retainedBytesMax: LIBRARY_STATE_BYTES_MAX,
-      keepsState: true,
+      runsFunctions: true,
     });
     this.#chunkName = this.lua.allocateCString('@user_function');
     this.#registration = new Registration(this.lua, this.values);
@@ -91,7 +91,7 @@ export class FunctionRuntime extends Interpreter<CompiledLibrary> {
     lua.pushField(state, -1, info.name);
     values.pushList(state, call.keys, 2);
     values.pushList(state, call.args, 2);
-    return this.invoke(info.name, 2, server, call.keys[0]);
+    return this.invoke('', 2, server, call.keys[0]);
   }
 
   protected compile(source: Uint8Array): CompiledLibrary | string {
@@ -108,9 +108,12 @@ export class FunctionRuntime extends Interpreter<CompiledLibrary> {
       status = this.sandbox.whileLoading(() => exports.lua_pcall(state, 0, 0, 0));
     });
     if (lua.hasRunOut) throw new ScriptOverMemoryLimit();
-    if (status === 0 && functions.size > 0) return { reference, functions, weight: weightOf(source, functions) };
+    if (status === 0 && typeof functions !== 'string')
+      return { reference, functions, weight: weightOf(source, functions) };
     exports.luaL_unref(state, REGISTRY, reference);
-    return status === 0 ? 'ERR No functions registered' : `ERR Error registering functions: ${this.#loadError()}`;
+    return status === 0 && typeof functions === 'string'
+      ? functions
+      : `ERR Error registering functions: ${this.#loadError()}`;
   }
 
   #loadError(): string {

@@ -1,9 +1,10 @@
+import { systemClock } from '../base/clock.js';
 import { ScriptAborted, ScriptOverMemoryLimit } from './aborts.js';
 import { bitFunctions } from './bits.js';
 import { FueledLua, UNMETERED, type Meter } from './fueled-lua.js';
 import { widenIntegers } from './integers.js';
 import { JsonLibrary } from './json-library.js';
-import { GLOBALS, REGISTRY, TYPE, type Address, type WasmModule } from './lua-exports.js';
+import { GLOBALS, REGISTRY, TYPE, type Address, type LuaState, type WasmModule } from './lua-exports.js';
 import { isTrap, LuaError } from './lua.js';
 import { MathRandom } from './math-random.js';
 import { messagePackFunctions } from './message-pack.js';
@@ -33,8 +34,8 @@ export interface InterpreterOptions {
   readonly compiledBytesMax: number;
   /** The Lua heap that may stay between runs. */
   readonly retainedBytesMax: number;
-  /** True if compiled code has state, which a run must not cost by writing to a shared table. */
-  readonly keepsState: boolean;
+  /** Functions keep state between runs, and have Valkey's interface. Scripts have that of earlier releases. */
+  readonly runsFunctions: boolean;
 }
 
 /** The size of an entry in the cache besides its weight. */
@@ -80,11 +81,12 @@ export abstract class Interpreter<Code extends Compiled> {
     lua.openLibraries();
     widenIntegers(lua);
     this.values = new Values(lua);
-    this.#redis = new RedisLibrary(lua, this.values, log);
+    this.#redis = new RedisLibrary(lua, this.values, log, options.runsFunctions);
     this.#json = new JsonLibrary(lua);
     this.#random = new MathRandom(lua);
     this.#defineLibraries();
-    this.sandbox = new Sandbox(lua, options.keepsState);
+    if (options.runsFunctions) this.#defineClock();
+    this.sandbox = new Sandbox(lua, options.runsFunctions);
     // Outside of a protected call Lua only allocates, so an error there is a lack of memory.
     const panic = lua.function(() => {
       throw new ScriptOverMemoryLimit();
@@ -117,6 +119,17 @@ export abstract class Interpreter<Code extends Compiled> {
     define('cmsgpack');
   }
 
+  /** Defines `os.clock`, by which code measures its own duration. */
+  #defineClock(): void {
+    const { lua } = this;
+    const clock = (l: LuaState): number => {
+      lua.exports.lua_pushnumber(l, systemClock.monotonicMs() / 1000);
+      return 1;
+    };
+    lua.pushLibrary(lua.state, { clock });
+    lua.exports.lua_setfield(lua.state, GLOBALS, lua.allocateCString('os'));
+  }
+
   /** Compiles a source, and stores the result in the registry. Returns an error line if that fails. */
   protected abstract compile(source: Uint8Array): Code | string;
 
@@ -130,7 +143,7 @@ export abstract class Interpreter<Code extends Compiled> {
     this.lua.hasRunOut = false;
   }
 
-  /** Calls the Lua function below `argumentCount` arguments on the stack. Errors refer to it as `name`. */
+  /** Calls the Lua function below `argumentCount` arguments on the stack. Errors refer to it as `name`, unless that is empty. */
   protected invoke(name: string, argumentCount: number, server: ScriptServer, firstKey: Uint8Array | undefined): Reply {
     const { lua } = this;
     this.#redis.bind(server);
@@ -178,8 +191,9 @@ export abstract class Interpreter<Code extends Compiled> {
   }
 
   /** Returns the compiled code of a source, or an error line if it does not compile. */
-  protected compiledOf({ sha, source }: Script): Code | string {
-    const code = this.#compiled.get(sha) ?? this.#added(source);
+  protected compiledOf(script: Script): Code | string {
+    const { sha } = script;
+    const code = this.#compiled.get(sha) ?? this.#added(script.source);
     if (typeof code === 'string' || code === this.#newest) return code;
     this.#compiled.delete(sha);
     this.#compiled.set(sha, code);
@@ -207,11 +221,13 @@ export abstract class Interpreter<Code extends Compiled> {
     const { state } = lua;
     if (lua.typeAt(state, -1) !== TYPE.table) {
       const text = lua.typeAt(state, -1) === TYPE.string ? lua.textAt(state, -1) : 'execution failure';
-      return `ERR Error running script ${name}, ${text}`;
+      return `ERR Error running script${name === '' ? '' : ` ${name}`}, ${text}`;
     }
     const message = this.fieldText('err') ?? 'ERR unknown error';
     const [source, line] = [this.fieldText('source'), this.fieldText('line')];
-    return source === null || line === null ? message : `${message} script: ${name}, on ${source}:${line}.`;
+    return source === null || line === null
+      ? message
+      : `${message} script: ${name === '' ? '' : `${name}, `}on ${source}:${line}.`;
   }
 
   /** Reads a field of the table on top of the stack; null unless it is a string or a number. */

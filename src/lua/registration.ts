@@ -38,24 +38,30 @@ export class Registration {
   /** The registry reference of the table that maps the names of the functions to their callbacks. */
   #callbacks = 0;
   #textBytes = 0;
+  /** The first fault in the names of the functions, which Valkey reports after the load. */
+  #fault: string | null = null;
 
   constructor(lua: FueledLua, values: Values) {
     this.#lua = lua;
     this.#values = values;
   }
 
-  /** Collects the registrations during `load`, and puts their callbacks into the table with this registry reference. */
-  collect(callbacks: number, load: () => void): ReadonlyMap<string, FunctionInfo> {
+  /**
+   * Collects the registrations during `load`, and puts their callbacks into the table with this registry reference.
+   * Returns an error line if they make no library.
+   */
+  collect(callbacks: number, load: () => void): ReadonlyMap<string, FunctionInfo> | string {
     const functions = new Map<string, FunctionInfo>();
     this.#functions = functions;
     this.#callbacks = callbacks;
     this.#textBytes = 0;
+    this.#fault = null;
     try {
       load();
     } finally {
       this.#functions = null;
     }
-    return functions;
+    return this.#fault ?? (functions.size === 0 ? 'ERR No functions registered' : functions);
   }
 
   register(l: LuaState): number {
@@ -77,11 +83,11 @@ export class Registration {
     if (count < 1 || count > 2) fail(`wrong number of arguments to ${NAME}`);
     const info = count === 1 ? this.#named(l) : this.#positional(l);
     const { description, name } = info;
-    if (!isValidName(name)) fail(invalidName('Function'));
+    if (!isValidName(name)) this.#fault ??= `ERR ${invalidName('Function')}`;
     if (name.length > LIMITS.functionNameBytes) fail(`A function's name has at most ${LIMITS.functionNameBytes} bytes`);
     if ((description?.length ?? 0) > DESCRIPTION_BYTES_MAX)
       fail(`A description has at most ${DESCRIPTION_BYTES_MAX} bytes`);
-    if (functions.has(name.toLowerCase())) fail('Function already exists in the library');
+    if (functions.has(name.toLowerCase())) this.#fault ??= 'ERR Function already exists in the library';
     this.#textBytes += name.length + (description?.length ?? 0);
     if (functions.size === LIMITS.functions || this.#textBytes > LIMITS.libraryBytes) fail(LIBRARY_LIMITS);
     lua.exports.lua_rawgeti(l, REGISTRY, this.#callbacks);

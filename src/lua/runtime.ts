@@ -32,7 +32,7 @@ export class ScriptRuntime extends Interpreter<CompiledScript> {
     super(module, log, {
       compiledBytesMax: COMPILED_BYTES_MAX,
       retainedBytesMax: RETAINED_BYTES_MAX,
-      keepsState: false,
+      runsFunctions: false,
     });
     const { lua } = this;
     this.#names = {

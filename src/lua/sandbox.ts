@@ -48,6 +48,7 @@ math.mod = math.fmod
 for name in ('bit cjson cmsgpack coroutine math redis string struct table'):gmatch('%S+') do
   globals[name] = readonly(_G[name])
 end
+globals.os = os and readonly(os)
 globals.server = globals.redis
 local proxy, proxyMeta = readonly(globals)
 globals._G = proxy

@@ -30,7 +30,8 @@ async function fencingToken(client: KvorumClient, name = 'job'): Promise<number>
 t.test('function libraries are saved with the whole cluster, and replace others only on request', async (t) => {
   const folder = testDirectory(t);
   const [before, full, part] = ['before', 'full', 'part'].map((name) => join(folder, name)) as [string, string, string];
-  const [source, target] = [await Nodes.create(t, {}, ['n1']), await Nodes.create(t, {}, ['n1'])];
+  const create = (name: string): Promise<Nodes> => Nodes.create(t, { dataDir: join(folder, name) }, ['n1']);
+  const [source, target] = [await create('source'), await create('target')];
   await Promise.all([source.start('n1'), target.start('n1')]);
   const kvorum = (nodes: Nodes, ...words: string[]): ReturnType<typeof run> =>
     run([...words, '--node', nodes.node('n1').endpoints.http ?? '']);

@@ -91,6 +91,17 @@ t.test('calls reach the partitions of other replicas, also when they do not carr
       );
     }
   }
+  await selectAll('9');
+  t.equal(await ask('n2', 'FCALL_RO lib_get 1 k'), ':1000\r\n', 'a database that is not written yet');
+  const first = await nodes.pipeline(
+    'n3',
+    ['WATCH', 'k'],
+    ['MULTI'],
+    ['FUNCTION', 'DELETE', 'x'],
+    ['FCALL', 'lib_add', '1', 'k'],
+    ['EXEC'],
+  );
+  t.equal(first.at(-1), '*2\r\n-ERR Library not found\r\n:1001\r\n');
   await selectAll('likes');
   t.match(await ask('n1', 'FCALL lib_add 1 k'), /^-ERR unsupported_by_engine .*A function reads and writes/);
   await selectAll('default');
@@ -146,8 +157,12 @@ t.test('what exceeds a limit is refused, and changes nothing', async (t) => {
 t.test('a replica that was down runs no replaced code, and libraries outlast a checkpoint and a restart', async (t) => {
   const leader = nodes.node('n1').router.system?.group.leader()?.id ?? '';
   await nodes.stop(leader);
-  await nodes.start();
   const others = IDS.filter((id) => id !== leader);
+  const hasLeaders = (id: string): boolean => {
+    const { defaultKeyspace, system } = nodes.node(id).router;
+    return [defaultKeyspace, system?.group].every((group) => others.some((other) => other === group?.leader()?.id));
+  };
+  await until('new leaders', () => others.every(hasLeaders) || undefined);
   t.equal(await ask(others[0] ?? '', 'FUNCTION LOAD REPLACE', library(8, 'lib', 300_000)), '$3\r\nlib\r\n');
   t.equal(await ask(others[1] ?? '', 'FCALL lib_add 1 restart'), ':8001\r\n');
   await nodes.launch(leader);

@@ -41,7 +41,7 @@ t.test('a library is compiled once, and keeps its upvalues until a call meets a 
   const library = await libraryOf('kept[#kept + 1] = 1 loadstring(args[1])() return #kept');
   const { compilations } = functionRuntime();
   t.same([call(library), call(library, 'collectgarbage()'), call(library, 'pcall(rawset, _G, "x", 1)')], [1, 2, 3]);
-  t.match(call(library, 'error("x")'), { error: /x script: f, on / });
+  t.match(call(library, 'error("x")'), { error: /x script: on / });
   run('rawset(_G, "x", 1)');
   t.equal(call(library), 5, 'scripts have a Lua state of their own');
   t.equal(functionRuntime().compilations, compilations);

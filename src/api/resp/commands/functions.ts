@@ -31,6 +31,8 @@ import { container, subcommandRefusal, type Subcommand } from './subcommands.js'
 /** A subcommand with its arguments, on some libraries. */
 interface Asked {
   readonly client: Client;
+  /** The subcommand's name as the client has spelt it. */
+  readonly spelling: string;
   readonly args: Arguments;
   readonly libraries: Libraries;
 }
@@ -90,8 +92,8 @@ function isFlushMode(args: Arguments): boolean {
   return args.length === 0 || (args.length === 1 && ['async', 'sync'].includes(wordOf(args[0])));
 }
 
-const flush: Edit = ({ args, libraries }) => {
-  if (args.length > 1) return tooManyArguments('flush');
+const flush: Edit = ({ args, libraries, spelling }) => {
+  if (args.length > 1) return tooManyArguments(spelling);
   return isFlushMode(args) ? done(libraries.all.length === 0 ? libraries : NO_LIBRARIES) : BAD_FLUSH_MODE;
 };
 
@@ -100,8 +102,8 @@ function meterOf({ server }: Client): Budget {
   return new Budget(UNLIMITED, server.keepAlive);
 }
 
-const restore: Edit = async ({ args, client, libraries }, compiler) => {
-  if (args.length > 2) return tooManyArguments('restore');
+const restore: Edit = async ({ args, client, libraries, spelling }, compiler) => {
+  if (args.length > 2) return tooManyArguments(spelling);
   const policy = args.length === 2 ? wordOf(args[1]) : 'append';
   if (!['append', 'flush', 'replace'].includes(policy)) {
     return { error: 'ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.' };
@@ -116,7 +118,8 @@ const restore: Edit = async ({ args, client, libraries }, compiler) => {
 
 function dump({ client, libraries }: Asked): Reply {
   const sources = libraries.all.map(({ source }) => source);
-  return encodeLibraries(sources, meterOf(client));
+  // The user may have lost the right while this replica was catching up.
+  return denial(client, 'read', 'function|dump') ?? encodeLibraries(sources, meterOf(client));
 }
 
 function mapOf(fields: Readonly<Record<string, Reply>>): Reply {
@@ -295,8 +298,7 @@ const CONTAINER = container(
 export class FunctionRequest {
   readonly control: FunctionControl;
   readonly #subcommand: FunctionSubcommand;
-  readonly #client: Client;
-  readonly #args: Arguments;
+  readonly #asked: Omit<Asked, 'libraries'>;
 
   /** Null for a request that does not depend on libraries, and while the cluster cannot have any. */
   static of(client: Client, request: Request): FunctionRequest | null {
@@ -304,14 +306,17 @@ export class FunctionRequest {
     const control = controlOf(client);
     if (control instanceof KvorumError || subcommandRefusal(CONTAINER, request) !== null) return null;
     if (subcommand === undefined || (subcommand.read ?? subcommand.edit) === undefined) return null;
-    return new FunctionRequest(control, subcommand, client, request.copyArguments(2));
+    return new FunctionRequest(control, subcommand, {
+      client,
+      spelling: request.byteString(1),
+      args: request.copyArguments(2),
+    });
   }
 
-  private constructor(control: FunctionControl, subcommand: FunctionSubcommand, client: Client, args: Arguments) {
+  private constructor(control: FunctionControl, subcommand: FunctionSubcommand, asked: Omit<Asked, 'libraries'>) {
     this.control = control;
     this.#subcommand = subcommand;
-    this.#client = client;
-    this.#args = args;
+    this.#asked = asked;
   }
 
   get changes(): boolean {
@@ -319,15 +324,15 @@ export class FunctionRequest {
   }
 
   read(libraries: Libraries): Reply {
-    return this.#subcommand.read?.({ client: this.#client, args: this.#args, libraries }) ?? null;
+    return this.#subcommand.read?.({ ...this.#asked, libraries }) ?? null;
   }
 
   async apply(libraries: Libraries, compiler: LibraryCompiler): Promise<Outcome> {
     const { edit, name } = this.#subcommand;
     if (edit === undefined) return { libraries, reply: () => this.read(libraries) };
-    const outcome = await edit({ client: this.#client, args: this.#args, libraries }, compiler);
+    const outcome = await edit({ ...this.#asked, libraries }, compiler);
     if ('error' in outcome) return { libraries, reply: () => outcome };
-    const denied = outcome.libraries === libraries ? null : denial(this.#client, 'write', name);
+    const denied = outcome.libraries === libraries ? null : denial(this.#asked.client, 'write', name);
     return denied === null ? outcome : { libraries, reply: () => denied };
   }
 }
