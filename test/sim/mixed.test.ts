@@ -17,6 +17,7 @@ for (const engine of SIMULATED_ENGINES) {
         sessionReads,
         keysExpired,
         ...(isOrdered && { watchEvents, watchesResumed, locksHeld, transfers, jobsPushed, collectionsCompared }),
+        ...(isOrdered && { fieldsExpired: statistics.mixed.fieldsExpired }),
         ...(engine === 'raft' && { jobsPopped, jobsPoppedBlocking }),
       };
       return { ...busy(statistics), ...above(often, 1, statistics.runs), ...above({ splits: statistics.splits }) };

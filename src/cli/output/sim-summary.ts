@@ -115,6 +115,7 @@ function mixedRows({ mixed }: Statistics): (readonly [string, number])[] {
     ['jobs popped without blocking', mixed.jobsPopped],
     ['jobs popped by blocking commands', mixed.jobsPoppedBlocking],
     ['collections renamed', mixed.collectionsRenamed],
+    ['hash fields seen to expire', mixed.fieldsExpired],
     ['collections compared with their model', mixed.collectionsCompared],
   ];
 }

@@ -68,6 +68,21 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/kv/state.js', find: 'orphans.add(id);', replace: ';' }],
   },
   {
+    name: 'field-marks-not-flushed',
+    title: 'a checkpoint lacks the index of expiring fields, so they are never reclaimed',
+    rule: 'none',
+    test: 'test/unit/commands/hash-expiry.test.ts',
+    edits: [{ file: 'src/kv/state.js', find: 'this.#fieldExpiries.frozenMarks(),', replace: '' }],
+  },
+  {
+    name: 'fields-not-reclaimed',
+    title: 'the leader logs no removal of expired fields',
+    rule: 'none',
+    mixed: true,
+    by: ['fields-reclaimed'],
+    edits: [{ file: 'src/replica/groups/ordered/time-entries.js', find: 'this.#reclaimFields();', replace: '' }],
+  },
+  {
     name: 'change-set-after-unapplied-put',
     title: 'the projection gives an unapplied put the version 1, which a change set continues',
     rule: 'X2',

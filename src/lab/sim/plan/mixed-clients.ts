@@ -15,6 +15,7 @@ export const MIXED_CLIENT_KINDS = [
   'flush',
   'databases',
   'functions',
+  'fields',
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 

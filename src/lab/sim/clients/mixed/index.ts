@@ -9,6 +9,7 @@ import { CollectionsClient } from './collections.js';
 import { Connection } from './connection.js';
 import { databasesClient } from './databases.js';
 import { ExpiryClient } from './expiry.js';
+import { FieldsClient } from './fields.js';
 import { flushClient } from './flush.js';
 import { functionsClient } from './functions.js';
 import { LockClient } from './lock.js';
@@ -34,6 +35,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   flush: flushClient,
   databases: databasesClient,
   functions: functionsClient,
+  fields: (parts) => new FieldsClient(parts),
 };
 
 /** Runs the clients of a plan: their rounds while faults last, then their last checks. */

@@ -17,6 +17,7 @@ export interface MixedStatistics {
   /** Transfers that a limit has undone. */
   transfersOverLimit: number;
   keysExpired: number;
+  fieldsExpired: number;
   jobsPushed: number;
   /** The number of jobs popped without blocking, and by blocking commands. */
   jobsPopped: number;
@@ -50,6 +51,7 @@ export function createMixedStatistics(): MixedStatistics {
     transfers: 0,
     transfersOverLimit: 0,
     keysExpired: 0,
+    fieldsExpired: 0,
     jobsPushed: 0,
     jobsPopped: 0,
     jobsPoppedBlocking: 0,
