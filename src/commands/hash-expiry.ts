@@ -61,12 +61,11 @@ function parseFields<Options extends object>(
   return isError(options) ? options : count === null ? NOT_AN_INTEGER : WRONG_COUNT;
 }
 
-/** Parses `key FIELDS count field …`. */
-function parsePlainFields(args: Arguments): Arguments | ErrorReply {
-  if (wordOf(args[1]) !== 'fields') return SYNTAX_ERROR;
+/** Parses `key FIELDS count field …`. Like Valkey, it does not check the keyword. */
+function parsePlainFields(args: Arguments, wrongCount = WRONG_COUNT): Arguments | ErrorReply {
   const count = integerOf(args[2]);
   if (count === null) return NOT_AN_INTEGER;
-  return count === BigInt(args.length - 3) ? args.slice(3) : WRONG_COUNT;
+  return count === BigInt(args.length - 3) ? args.slice(3) : wrongCount;
 }
 
 interface GivenExpiry {
@@ -173,7 +172,7 @@ const hpersist: Run = (tx, args) => {
 
 function timeToLive({ milliseconds, relative }: ExpiryUnit): Run {
   return (tx, args) => {
-    const fields = parsePlainFields(args);
+    const fields = parsePlainFields(args, SYNTAX_ERROR);
     if (isError(fields)) return fields;
     return eachField(tx, openHash(tx, args), fields, ({ expiresAtMs }) => {
       if (expiresAtMs === undefined) return FIELD.persistent;
@@ -230,9 +229,8 @@ const hgetdel: Run = (tx, args) => {
   return takeValues(tx, args, openHash(tx, args), { fields, event: 'hdel', change });
 };
 
-/** Evaluates NX and XX, which concern the key, and FNX and FXX, which concern all fields. */
-function maySet(hash: Hash | null, { fields, options }: FieldsCall<Options>): boolean {
-  if (options.chosen.get('key') === (hash === null ? 'xx' : 'nx')) return false;
+/** Evaluates FNX or FXX, which must hold for all fields. */
+function areFieldsAsWanted(hash: Hash | null, { fields, options }: FieldsCall<Options>): boolean {
   const condition = options.chosen.get('fields');
   if (condition === undefined) return true;
   return fields.every((field, at) => at % 2 === 1 || (hash?.has(field) === true) === (condition === 'fxx'));
@@ -243,22 +241,23 @@ const hsetex: Run = (tx, args) => {
   if (isError(call)) return call;
   const { fields, options } = call;
   const found = openHash(tx, args);
+  if (options.chosen.get('key') === (found === null ? 'xx' : 'nx')) return 0;
   const atMs = options.expiry === null ? undefined : timeOf(tx, options.expiry, 'hsetex');
   if (isError(atMs)) return atMs;
-  if (!maySet(found, call)) return 0;
-  if (atMs !== undefined && atMs <= tx.nowMs) {
-    const deleted = fields.filter((field, at) => at % 2 === 0 && found?.delete(field) === true);
-    if (found !== null && deleted.length > 0) storeHash(tx, args, found, 'hexpired');
-    return 1;
-  }
+  if (!areFieldsAsWanted(found, call)) return 0;
   const hash = found ?? createHash(tx, args);
   const keepsExpiry = options.chosen.get('expiry') === 'keepttl';
+  const hasPassed = atMs !== undefined && atMs <= tx.nowMs;
   for (let at = 0; at < fields.length; at += 2) {
     const field = fields[at] as Uint8Array;
-    hash.set(field, fields[at + 1] as Uint8Array, keepsExpiry ? hash.expiryOf(field) : atMs);
+    hash.set(field, fields[at + 1] as Uint8Array, keepsExpiry ? hash.expiryOf(field) : hasPassed ? undefined : atMs);
   }
   storeHash(tx, args, hash, 'hset');
   if (atMs !== undefined) tx.notify(EXPIRY_SET, hash.collection.key);
+  if (!hasPassed) return 1;
+  // Subscribers see the fields being set and then expiring.
+  for (let at = 0; at < fields.length; at += 2) hash.delete(fields[at] as Uint8Array);
+  tx.store(hash.collection, 'hexpired');
   return 1;
 };
 
@@ -338,7 +337,7 @@ export const HASH_EXPIRY_COMMANDS = defineCommands('hash', [
     summary: 'Set fields of a hash with their expiry',
     flags: ['write', 'denyoom', 'fast'],
     arguments: [
-      key('RW update'),
+      key('RW insert'),
       optional(oneOf('key-condition', [word('NX'), word('XX')])),
       optional(oneOf('fields-condition', [word('FNX'), word('FXX')])),
       optional(oneOf('expiration', [...EXPIRY_OPTIONS, word('KEEPTTL')])),
