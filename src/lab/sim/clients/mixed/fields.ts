@@ -77,7 +77,7 @@ export class FieldsClient implements MixedClient {
 
   async #write(key: string, lasts: boolean): Promise<Pick<Life, 'fields' | 'history'>> {
     const { cluster, connection, prng } = this.#parts;
-    const added = Array.from({ length: prng.between(1, 3) }, () => [`f${++this.#names}`, pick(prng, TTL_MS)] as const);
+    const added = Array.from({ length: prng.between(2, 5) }, () => [`f${++this.#names}`, pick(prng, TTL_MS)] as const);
     const calls = added.map(([name, ttlMs]): Words => {
       return ['hsetex', key, 'px', String(ttlMs), 'fields', '1', name, padded(name, pick(prng, VALUE_BYTES))];
     });

@@ -27,7 +27,7 @@ const CLIENT_TEMPLATES: Readonly<Record<MixedClientKind, ClientTemplate>> = {
   databases: { count: [0, 1], thinkMeanMs: [150, 400], needsOrder: false, usesTime: false },
   functions: { count: [0, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: false },
   flush: { count: [0, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: false },
-  fields: { count: [1, 1], thinkMeanMs: [60, 150], needsOrder: true, usesTime: true },
+  fields: { count: [1, 1], thinkMeanMs: [30, 80], needsOrder: true, usesTime: true },
 };
 
 /** Draws the clients. Each kind has its own PRNG fork, so adding a kind changes no other clients. */
