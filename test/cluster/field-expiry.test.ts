@@ -56,7 +56,7 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
   const cluster = await startCalmCluster({
     default: { engine: 'raft' },
     spread: { engine: 'raft', partitions: 2, replicationFactor: 1 },
-    feed: { engine: 'semisync' },
+    feed: { engine: 'semisync', leader: 'n1' },
   });
   t.teardown(() => cluster.close());
   const leader = await cluster.leader();
@@ -64,7 +64,8 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
   const kvorum = (args: readonly string[], options: RunOptions = {}): Promise<Outcome> =>
     run([...args, '--node', leader.endpoints.http ?? ''], options);
   const redis = await redisClientOf(t, leader);
-  const [spread, feed] = [await redisClientOf(t, leader, 'spread'), await redisClientOf(t, leader, 'feed')];
+  const spread = await redisClientOf(t, leader, 'spread');
+  const feed = await redisClientOf(t, cluster.nodes[0], 'feed');
   const folder = testDirectory(t);
   const [full = '', increment = ''] = ['full', 'increment'].map((name) => join(folder, name));
   await runAll(redis, SAMPLE);

@@ -12,6 +12,7 @@ import { MapBase } from '../kv/support.js';
 const MIB = 1024 * 1024;
 const LIGHT = `set text v; setnx text v; incr text; decr text; incrby text 1; decrby text 1;
   hset hash new v; hset hash field v; hmset hash new v; hsetnx hash new v; hdel hash field; hincrby hash n 1;
+  hsetex hash ex 1 fields 1 field v; hsetex hash keepttl fields 1 expiring v; hset hash expiring v;
   sadd set new; srem set short; zadd zset 2 new; zincrby zset 5 short; zrem zset short;
   lpush list new; rpush list new; lpop list; rpop list; xadd stream * field v`.split(/;\s+/);
 
@@ -26,6 +27,7 @@ t.test('a light call stages none of the large values beside it', async (t) => {
   const filling = callsOf(
     `set text ${a}`,
     `hset hash field ${a} ${b} v`,
+    `hsetex hash ex 1 fields 2 expiring ${a} ${c} v`,
     `sadd set ${a} ${b} short`,
     `zadd zset 1 ${a} 2 short 3 ${b}`,
     `rpush list ${a} ${b} ${c}`,
