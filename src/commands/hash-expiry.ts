@@ -134,10 +134,11 @@ function eachField(
   fields: Arguments,
   replyOf: (entry: HashEntry, hash: Hash) => number,
 ): number[] {
-  return mapMetered(fields, tx.budget, HEAP.slot, (field) => {
-    const entry = hash?.find(field) ?? null;
-    return hash === null || entry === null ? FIELD.absent : replyOf(entry, hash);
-  });
+  if (hash === null) return mapMetered(fields, tx.budget, HEAP.slot, () => FIELD.absent);
+  return hash.batch(() => mapMetered(fields, tx.budget, HEAP.slot, (field) => {
+    const entry = hash.find(field);
+    return entry === null ? FIELD.absent : replyOf(entry, hash);
+  }));
 }
 
 function expire(command: string, unit: ExpiryUnit): Run {
@@ -192,16 +193,17 @@ function takeValues(
   args: Arguments,
   hash: Hash | null,
   { change, event, fields }: { fields: Arguments; event: string; change: (entry: HashEntry, hash: Hash) => boolean },
-): (Uint8Array | null)[] {
+): (Uint8Array | null)[] | ErrorReply {
+  if (hash === null) return collect(tx, [fields], () => null);
   let changes = 0;
-  const values = collect(tx, [fields], (field) => {
-    const entry = hash?.find(field) ?? null;
-    if (hash !== null && entry !== null && change(entry, hash)) changes++;
+  const values = hash.batch(() => collect(tx, [fields], (field) => {
+    const entry = hash.find(field);
+    if (entry !== null && change(entry, hash)) changes++;
     return entry?.value ?? null;
-  });
+  }));
   // An error reply would keep the records that are staged by now.
   if (isError(values)) throw new CommandAborted(values.error);
-  if (hash !== null && changes > 0) storeHash(tx, args, hash, event);
+  if (changes > 0) storeHash(tx, args, hash, event);
   return values;
 }
 
@@ -248,10 +250,12 @@ const hsetex: Run = (tx, args) => {
   const hash = found ?? createHash(tx, args);
   const keepsExpiry = options.chosen.get('expiry') === 'keepttl';
   const hasPassed = atMs !== undefined && atMs <= tx.nowMs;
+  hash.batch(() => {
   for (let at = 0; at < fields.length; at += 2) {
     const field = fields[at] as Uint8Array;
     hash.set(field, fields[at + 1] as Uint8Array, keepsExpiry ? hash.expiryOf(field) : hasPassed ? undefined : atMs);
   }
+  });
   storeHash(tx, args, hash, 'hset');
   if (atMs !== undefined) tx.notify(EXPIRY_SET, hash.collection.key);
   if (!hasPassed) return 1;

@@ -166,7 +166,9 @@ export function addElements(collection: Collection, elements: readonly Element[]
   else if (collection.type === 'stream') addToStream(new Stream(collection), elements);
   else {
     const hash = new Hash(collection, 0);
-    for (const { expiresAtMs, field, value } of ofKind(elements, 'field')) hash.set(field, value, expiresAtMs);
+    hash.batch(() => {
+      for (const { expiresAtMs, field, value } of ofKind(elements, 'field')) hash.set(field, value, expiresAtMs);
+    });
   }
 }
 

@@ -7,30 +7,33 @@
  * An expired field stays stored until it is reclaimed. The expired fields are the first elements of the tree, so
  * counting them and reaching the live ones takes logarithmic time, however many they are.
  */
-import { latin1Slice, latin1Write, readVarint, varintSize, writeVarint } from '../../../native-like/bytes/index.js';
+import { latin1Slice, latin1ToBytes, readVarint, varintSize, writeVarint } from '../../../native-like/bytes/index.js';
 import { assertDefined } from '../../base/assert.js';
+import { SegmentedMap } from '../../base/segmented-map.js';
+import { markKey } from '../marks.js';
 import type { Collection, SubKey } from './collection.js';
-import { CountedTree } from './counted-tree.js';
+import { CountedTree, type TreeEdit } from './counted-tree.js';
 import { EXPIRY_FIELD } from './field-expiry.js';
 import { MemberTable, type Entry, type EntryPage } from './member-table.js';
+import { HEAP, sortMetered } from './meter.js';
 
 const TABLE_PREFIX = 1;
 const TREE_PREFIX = '\x02';
 const TIME_BYTES = 7;
 /** The bytes of an element that inner nodes keep: the time, the position and the start of the field. */
 const SEPARATOR_BYTES = 16;
-/** The measured cost of decoding a field's expiry. */
-const DECODED_WORK = 60;
+/** The measured costs of decoding a field's expiry, and of noting a move or turning it into an edit. */
+const WORK = { decoded: 60, move: 250 } as const;
+/** The heap of a move until its edit is applied. */
+const MOVE_HEAP_BYTES = HEAP.entry + 2 * HEAP.string + 2 * HEAP.object + HEAP.bytes;
 
 export interface ExpiringEntry extends Entry {
   readonly expiresAtMs: number;
 }
 
-function treeElement(atMs: number, subKey: SubKey): Uint8Array {
-  const element = new Uint8Array(TIME_BYTES + subKey.length);
-  for (let at = TIME_BYTES - 1, rest = atMs; at >= 0; at--, rest = Math.floor(rest / 256)) element[at] = rest % 256;
-  latin1Write(element, TIME_BYTES, subKey);
-  return element;
+/** An element of the tree, as a byte string. */
+function treeElement(atMs: number, subKey: SubKey): string {
+  return markKey(atMs, subKey).slice(-TIME_BYTES - subKey.length);
 }
 
 function timeIn(element: Uint8Array): number {
@@ -43,7 +46,10 @@ function subKeyIn(element: Uint8Array): SubKey {
   return latin1Slice(element, TIME_BYTES, element.length);
 }
 
-/** The owner maintains `Collection.length`, and calls `summarize` after each change to the hash. */
+/**
+ * The owner maintains `Collection.length`, and calls `commit` after its changes to the hash. In between, the order of
+ * expiries is out of date, and only `find`, `put` and `delete` may be used.
+ */
 export class ExpiringFields {
   readonly #collection: Collection;
   readonly #table: MemberTable;
@@ -51,6 +57,8 @@ export class ExpiringFields {
   #openTree: CountedTree | null = null;
   /** The cached result of `expired`. */
   #expired: number | null = null;
+  /** The pending changes to the tree: 1 inserts an element, -1 removes it, and 0 is both. Null if there are none. */
+  #moves: SegmentedMap<string, number> | null = null;
 
   /** Fields that expire at or before `nowMs` count as expired. */
   constructor(collection: Collection, nowMs: number) {
@@ -71,13 +79,13 @@ export class ExpiringFields {
   /** The number of expired fields that are still stored. */
   get expired(): number {
     if (this.#collection.field(EXPIRY_FIELD.firstMs) > this.#nowMs) return 0;
-    return (this.#expired ??= this.#tree.lowerBound(treeElement(this.#nowMs + 1, '')));
+    return (this.#expired ??= this.#tree.lowerBound(latin1ToBytes(treeElement(this.#nowMs + 1, ''))));
   }
 
   readonly isLive = ({ expiresAtMs }: ExpiringEntry): boolean => expiresAtMs > this.#nowMs;
 
   readonly #decoded = ({ member, tag, value }: Entry): ExpiringEntry => {
-    this.#collection.chargeLocal(DECODED_WORK);
+    this.#collection.chargeLocal(WORK.decoded);
     const cursor = { at: 0 };
     const expiresAtMs = readVarint(value, cursor);
     return { member, value: value.subarray(cursor.at), tag, expiresAtMs };
@@ -115,19 +123,35 @@ export class ExpiringFields {
     this.#table.set(member, record, tag);
     if (expiresAtMs === before?.expiresAtMs) return;
     const subKey = this.#table.subKeyOf(member);
-    if (before !== null) this.#unlist(before.expiresAtMs, subKey);
-    const element = treeElement(expiresAtMs, subKey);
-    this.#tree.insert(this.#tree.lowerBound(element), [element]);
+    if (before !== null) this.#move(treeElement(before.expiresAtMs, subKey), -1);
+    this.#move(treeElement(expiresAtMs, subKey), 1);
   }
 
   /** Deletes a field that `find` has returned. */
   delete({ expiresAtMs, member }: ExpiringEntry): void {
     this.#table.delete(member);
-    this.#unlist(expiresAtMs, this.#table.subKeyOf(member));
+    this.#move(treeElement(expiresAtMs, this.#table.subKeyOf(member)), -1);
   }
 
-  #unlist(atMs: number, subKey: SubKey): void {
-    this.#tree.remove(this.#tree.lowerBound(treeElement(atMs, subKey)), 1);
+  #move(element: string, delta: 1 | -1): void {
+    this.#collection.chargeLocal(WORK.move);
+    this.#collection.hold(MOVE_HEAP_BYTES + 2 * element.length);
+    const moves = (this.#moves ??= new SegmentedMap());
+    moves.set(element, (moves.get(element) ?? 0) + delta);
+  }
+
+  /** Applies the moves to the tree in one pass, which copies each node once. */
+  #applyMoves(moves: SegmentedMap<string, number>): void {
+    const edits: TreeEdit[] = [];
+    for (const text of sortMetered([...moves.keys()], this.#collection, (one, other) => (one < other ? -1 : 1))) {
+      this.#collection.chargeLocal(WORK.move);
+      const delta = moves.get(text) ?? 0;
+      if (delta === 0) continue;
+      const element = latin1ToBytes(text);
+      const index = this.#tree.lowerBound(element);
+      edits.push(delta > 0 ? { index, count: 0, values: [element] } : { index, count: 1, values: [] });
+    }
+    this.#tree.edit(edits);
   }
 
   /** Deletes up to `limit` expired fields, earliest first, without reading their values. Returns their number. */
@@ -138,8 +162,10 @@ export class ExpiringFields {
     return count;
   }
 
-  /** Updates the header (field-expiry.ts). */
-  summarize(): void {
+  /** Updates the tree and the header (field-expiry.ts). */
+  commit(): void {
+    if (this.#moves !== null) this.#applyMoves(this.#moves);
+    this.#moves = null;
     const collection = this.#collection;
     const tree = this.#tree;
     const { length } = tree;

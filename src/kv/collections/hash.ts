@@ -48,6 +48,8 @@ export class Hash {
   readonly #table: MemberTable;
   /** Null while no field has an expiry. */
   #expiring: ExpiringFields | null;
+  /** The number of changes in the running `batch`; null outside of one. */
+  #batchChanges: number | null = null;
 
   /** With a `nowMs` of 0, the handle shows all stored fields, expired or not. */
   constructor(collection: Collection, nowMs?: number) {
@@ -110,7 +112,7 @@ export class Hash {
       if (persistentTag !== null) this.#table.delete(field);
       expiring?.put({ member: field, value, tag, expiresAtMs }, before);
     }
-    expiring?.summarize();
+    this.#onChange();
     return ordinal === null;
   }
 
@@ -123,8 +125,25 @@ export class Hash {
       this.#expiring?.delete(entry);
     }
     this.collection.length--;
-    this.#expiring?.summarize();
+    this.#onChange();
     return true;
+  }
+
+  #onChange(): void {
+    if (this.#batchChanges === null) this.#expiring?.commit();
+    else this.#batchChanges++;
+  }
+
+  /**
+   * Runs `work`, and orders the expiries that it has changed in one pass, which is several times faster for many fields.
+   * It may only look up, set and delete single fields.
+   */
+  batch<T>(work: () => T): T {
+    this.#batchChanges = 0;
+    const result = work();
+    if (this.#batchChanges > 0) this.#expiring?.commit();
+    this.#batchChanges = null;
+    return result;
   }
 
   /** Deletes up to `limit` expired fields, and adds their number to `reclaimed`. */
@@ -133,7 +152,7 @@ export class Hash {
     if (count === 0) return;
     this.reclaimed += count;
     this.collection.length -= count;
-    this.#expiring?.summarize();
+    this.#expiring?.commit();
   }
 
   /** Yields all fields in bounded pages: those of a small hash in one page, in the order of insertion. */
@@ -208,7 +227,7 @@ export class Hash {
 export function copyLiveFields(source: Hash, target: Hash): void {
   expectRecords(target.collection, source.length);
   for (const page of source.pages()) {
-    for (const { expiresAtMs, member, value } of page) target.set(member, value, expiresAtMs);
+    target.batch(() => page.forEach(({ expiresAtMs, member, value }) => target.set(member, value, expiresAtMs)));
   }
 }
 
