@@ -135,10 +135,12 @@ function eachField(
   replyOf: (entry: HashEntry, hash: Hash) => number,
 ): number[] {
   if (hash === null) return mapMetered(fields, tx.budget, HEAP.slot, () => FIELD.absent);
-  return hash.batch(() => mapMetered(fields, tx.budget, HEAP.slot, (field) => {
-    const entry = hash.find(field);
-    return entry === null ? FIELD.absent : replyOf(entry, hash);
-  }));
+  return hash.batch(() =>
+    mapMetered(fields, tx.budget, HEAP.slot, (field) => {
+      const entry = hash.find(field);
+      return entry === null ? FIELD.absent : replyOf(entry, hash);
+    }),
+  );
 }
 
 function expire(command: string, unit: ExpiryUnit): Run {
@@ -196,11 +198,13 @@ function takeValues(
 ): (Uint8Array | null)[] | ErrorReply {
   if (hash === null) return collect(tx, [fields], () => null);
   let changes = 0;
-  const values = hash.batch(() => collect(tx, [fields], (field) => {
-    const entry = hash.find(field);
-    if (entry !== null && change(entry, hash)) changes++;
-    return entry?.value ?? null;
-  }));
+  const values = hash.batch(() =>
+    collect(tx, [fields], (field) => {
+      const entry = hash.find(field);
+      if (entry !== null && change(entry, hash)) changes++;
+      return entry?.value ?? null;
+    }),
+  );
   // An error reply would keep the records that are staged by now.
   if (isError(values)) throw new CommandAborted(values.error);
   if (changes > 0) storeHash(tx, args, hash, event);
@@ -251,10 +255,10 @@ const hsetex: Run = (tx, args) => {
   const keepsExpiry = options.chosen.get('expiry') === 'keepttl';
   const hasPassed = atMs !== undefined && atMs <= tx.nowMs;
   hash.batch(() => {
-  for (let at = 0; at < fields.length; at += 2) {
-    const field = fields[at] as Uint8Array;
-    hash.set(field, fields[at + 1] as Uint8Array, keepsExpiry ? hash.expiryOf(field) : hasPassed ? undefined : atMs);
-  }
+    for (let at = 0; at < fields.length; at += 2) {
+      const field = fields[at] as Uint8Array;
+      hash.set(field, fields[at + 1] as Uint8Array, keepsExpiry ? hash.expiryOf(field) : hasPassed ? undefined : atMs);
+    }
   });
   storeHash(tx, args, hash, 'hset');
   if (atMs !== undefined) tx.notify(EXPIRY_SET, hash.collection.key);

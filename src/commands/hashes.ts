@@ -55,7 +55,8 @@ function setFields(command: 'hset' | 'hmset'): Run {
     const hash = openHash(tx, args) ?? createHash(tx, args);
     let added = 0;
     hash.batch(() => {
-      for (let at = 1; at < args.length; at += 2) added += Number(hash.set(args[at] as Uint8Array, args[at + 1] as Uint8Array));
+      for (let at = 1; at < args.length; at += 2)
+        added += Number(hash.set(args[at] as Uint8Array, args[at + 1] as Uint8Array));
     });
     storeHash(tx, args, hash, 'hset');
     return command === 'hset' ? added : OK;
@@ -74,7 +75,7 @@ const hdel: Run = (tx, args) => {
   if (hash === null) return 0;
   let deleted = 0;
   hash.batch(() => {
-  for (let at = 1; at < args.length; at++) if (hash.delete(args[at] as Uint8Array)) deleted++;
+    for (let at = 1; at < args.length; at++) if (hash.delete(args[at] as Uint8Array)) deleted++;
   });
   if (deleted > 0) storeHash(tx, args, hash, 'hdel');
   return deleted;

@@ -17,7 +17,12 @@ function expiry(d: Draw): readonly [option: string, time: string] {
   return rarely(d, [d.one('EX', 'PX', 'EXAT'), d.one(...ODD)], [option, time]);
 }
 
-const SETTERS: Readonly<Record<string, string>> = { EX: 'HEXPIRE', PX: 'HPEXPIRE', EXAT: 'HEXPIREAT', PXAT: 'HPEXPIREAT' };
+const SETTERS: Readonly<Record<string, string>> = {
+  EX: 'HEXPIRE',
+  PX: 'HPEXPIRE',
+  EXAT: 'HEXPIREAT',
+  PXAT: 'HPEXPIREAT',
+};
 
 function shapes(field: (d: Draw) => string): Family['shapes'] {
   const fields = (d: Draw, each: () => Words = () => [field(d)]): Words => {
@@ -26,11 +31,18 @@ function shapes(field: (d: Draw) => string): Family['shapes'] {
     const count = rarely(d, d.one('0', '-1', 'x', '4', '9223372036854775807'), String(list.length));
     return [rarely(d, d.one('fields', 'other'), 'FIELDS'), count, ...list.flat()];
   };
-  const options = (d: Draw, ...choices: Words): Words => d.times(0, rarely(d, 3, 1), () => d.one<Words>(expiry(d), [d.one(...choices)]));
+  const options = (d: Draw, ...choices: Words): Words =>
+    d.times(0, rarely(d, 3, 1), () => d.one<Words>(expiry(d), [d.one(...choices)]));
   const pair = (d: Draw) => (): Words => [field(d), d.one('1', 'text')];
   const expire = (d: Draw): Words => {
     const [option, time] = expiry(d);
-    return [SETTERS[option] ?? '', d.key(), time, ...d.times(0, rarely(d, 2, 1), () => rarely(d, 'x', d.one('NX', 'XX', 'GT', 'LT'))), ...fields(d)];
+    return [
+      SETTERS[option] ?? '',
+      d.key(),
+      time,
+      ...d.times(0, rarely(d, 2, 1), () => rarely(d, 'x', d.one('NX', 'XX', 'GT', 'LT'))),
+      ...fields(d),
+    ];
   };
   return [
     expire,
@@ -39,11 +51,24 @@ function shapes(field: (d: Draw) => string): Family['shapes'] {
     (d) => [d.one('HPERSIST', 'HEXPIRETIME', 'HPEXPIRETIME'), d.key(), ...fields(d)],
     (d) => ['HGETEX', d.key(), ...options(d, 'PERSIST', 'PERSIST', 'KEEPTTL'), ...fields(d)],
     (d) => ['HSETEX', d.key(), ...options(d, 'KEEPTTL', 'KEEPTTL', 'PERSIST'), ...fields(d, pair(d))],
-    (d) => ['HSETEX', d.key(), ...d.times(1, 2, () => d.one('FNX', 'FXX', 'NX', 'XX')), ...d.maybe(...expiry(d)), ...fields(d, pair(d))],
+    (d) => [
+      'HSETEX',
+      d.key(),
+      ...d.times(1, 2, () => d.one('FNX', 'FXX', 'NX', 'XX')),
+      ...d.maybe(...expiry(d)),
+      ...fields(d, pair(d)),
+    ],
     (d) => ['HSET', d.key(), ...d.times(1, 4, pair(d))],
     (d) => [d.one('HINCRBY', 'HINCRBYFLOAT', 'HSETNX'), d.key(), field(d), '2'],
     (d) => d.one(['HDEL', d.key(), field(d)], ['HLEN', d.key()], ['HGETALL', d.key()], ['HRANDFIELD', d.key(), '2']),
-    (d) => ['HSCAN', d.key(), '0', 'COUNT', '1000', ...d.times(0, 2, () => d.one<Words>(['NOVALUES'], ['NOSCORES'], ['MATCH', d.one('f*', 'novalues')]))],
+    (d) => [
+      'HSCAN',
+      d.key(),
+      '0',
+      'COUNT',
+      '1000',
+      ...d.times(0, 2, () => d.one<Words>(['NOVALUES'], ['NOSCORES'], ['MATCH', d.one('f*', 'novalues')])),
+    ],
   ];
 }
 
@@ -57,14 +82,21 @@ function normalise(name: string, reply: Tree): Tree {
 
 const inspect = (key: string): Words[] => [['HPEXPIRETIME', key, 'FIELDS', '6', 'f', 'g', 'h', '', 'fields', 'nx']];
 
-t.test('expiring fields behave as in Valkey', (t) => compareWithValkey(t, {
-  'small hashes': { shapes: shapes(short), length: 250, normalise, inspect },
-  'large hashes': { shapes: shapes(mixed), length: 100, normalise, inspect },
-  'NOSCORES': {
-    shapes: [
-      (d) => ['ZADD', d.key(), '1', short(d)],
-      (d) => ['ZSCAN', d.key(), '0', ...d.times(0, 2, () => d.one<Words>(['NOSCORES'], ['NOVALUES'], ['COUNT', d.one('5', '0')]))],
-    ],
-    length: 30,
-  },
-}));
+t.test('expiring fields behave as in Valkey', (t) =>
+  compareWithValkey(t, {
+    'small hashes': { shapes: shapes(short), length: 250, normalise, inspect },
+    'large hashes': { shapes: shapes(mixed), length: 100, normalise, inspect },
+    NOSCORES: {
+      shapes: [
+        (d) => ['ZADD', d.key(), '1', short(d)],
+        (d) => [
+          'ZSCAN',
+          d.key(),
+          '0',
+          ...d.times(0, 2, () => d.one<Words>(['NOSCORES'], ['NOVALUES'], ['COUNT', d.one('5', '0')])),
+        ],
+      ],
+      length: 30,
+    },
+  }),
+);
