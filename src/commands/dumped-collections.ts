@@ -73,8 +73,9 @@ export function fillFromDump(collection: Collection, value: DumpedCollection): v
       return void new MemberSet(collection).add([...value.elements]);
     case 'hash': {
       const hash = new Hash(collection);
-      for (const field of value.elements) hash.set(field.member, field.value, field.expiresAtMs);
-      return;
+      return hash.batch(() => {
+        for (const field of value.elements) hash.set(field.member, field.value, field.expiresAtMs);
+      });
     }
     case 'zset': {
       const entries = [...value.elements];

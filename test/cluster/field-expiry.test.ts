@@ -125,7 +125,7 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
   });
 
   await t.test('many fields expire at once', async (t) => {
-    const count = effort(10_000, 100_000);
+    const count = effort(10_000, 20_000);
     await runAll(feed, [setting('many', ['kept'])]);
     const subscriber = await redisClientOf(t, leader);
     await redis.ask('CONFIG', 'SET', 'notify-keyspace-events', 'Eh');

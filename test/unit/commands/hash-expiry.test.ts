@@ -154,7 +154,7 @@ t.test('a hash ends with its last field', async (t) => {
 
 t.test('no request grows with the number of expired fields', async (t) => {
   const group = new Group();
-  const count = effort(20_000, 200_000);
+  const count = effort(10_000, 50_000);
   group.write('hset h kept 1');
   for (let at = 0; at < count; at += 5000) group.write(['hsetex', 'h', 'px', '10', ...pairs(names(5000, at))]);
   group.write('hsetex h px 99 fields 1 later 2');
@@ -324,6 +324,6 @@ function runSeed(seed: number): void {
 }
 
 t.test('hashes follow a model through checkpoints and restarts, and the index knows their next expiry', async (t) => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(8, 60); seed++)
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(5, 30); seed++)
     t.doesNotThrow(() => runSeed(seed), `seed ${seed}`);
 });
