@@ -72,6 +72,8 @@ async function run(files: readonly NamedFile[], flags: RestoreFlags, command: Co
     const { summary } = chain;
     if (flags.verify === true) return showSummary(command, summary, progress);
     const names = targetsOf(summary, flags);
+    // Each client of the login overwrites `flags.keyspace`.
+    const isWhole = flags.keyspace === undefined && flags.into === undefined;
     const login = new RestoreLogin((keyspace, token) => {
       command.setOptionValue('keyspace', keyspace);
       if (token !== undefined) command.parent?.setOptionValue('token', token);
@@ -82,7 +84,7 @@ async function run(files: readonly NamedFile[], flags: RestoreFlags, command: Co
     const warnings: string[] = [];
     const restored = await restoreBackup(chain, login, {
       names,
-      isWhole: flags.keyspace === undefined && flags.into === undefined,
+      isWhole,
       overwrite: flags.overwrite === true,
       keys: flags.keys,
       users: flags.users,
