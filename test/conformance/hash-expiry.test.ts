@@ -12,7 +12,7 @@ const rarely = <T>(d: Draw, odd: T, usual: T): T => (d.prng.between(0, 9) === 0 
 
 /** An expiry option with a time that is the same on both sides: absolute, or 0. */
 function expiry(d: Draw): readonly [option: string, time: string] {
-  const [option, time] = d.one(['EXAT', d.one(...AT_SECONDS, '1')], ['PXAT', d.one(...AT_MS, '1')]) as [string, string];
+  const [option, time] = d.one<[string, string]>(['EXAT', d.one(...AT_SECONDS, '1')], ['PXAT', d.one(...AT_MS, '1')]);
   // The largest time in milliseconds is valid, and Kvorum clamps it.
   return rarely(d, [d.one('EX', 'PX', 'EXAT'), d.one(...ODD)], [option, time]);
 }

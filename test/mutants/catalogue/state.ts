@@ -110,8 +110,8 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/state.js',
-        find: 'return allOf([items, this.#expiries.frozenMarks(), this.elements.freeze()]);',
-        replace: 'return allOf([items, this.elements.freeze()]);',
+        find: 'this.#expiries.frozenMarks(),',
+        replace: '',
       },
     ],
   },

@@ -1,7 +1,6 @@
 import { deepStrictEqual, ok } from 'node:assert/strict';
 import t from 'tap';
 import { eventsOf } from '../../../src/api/resp/notifications.js';
-import type { Revision } from '../../../src/base/brand.js';
 import { createPrng } from '../../../src/base/prng.js';
 import { limitsOf } from '../../../src/commands/budget.js';
 import { loadCall, readChunkCall, readChunkOf, type ReadChunk } from '../../../src/commands/chunks.js';
@@ -86,9 +85,7 @@ class Group {
     const found: string[] = [];
     let at = history.last;
     for (work(); at++ < history.last;) {
-      const revision = at as Revision;
-      for (const [{ name }, key] of eventsOf(history.at(revision), history.causeOf(revision)))
-        found.push(`${name} ${key}`);
+      for (const [{ name }, key] of eventsOf(history.at(at), history.causeOf(at))) found.push(`${name} ${key}`);
     }
     return found;
   }
