@@ -24,8 +24,15 @@ for (const engine of SIMULATED_ENGINES) {
     },
     rare: ({ crashes, cuts, mixed, pauses }) => {
       const { collectionsRenamed, drops, historiesRefused, jobsPopped, jobsPoppedBlocking, locksLost } = mixed;
-      const { moves, transfersOverLimit } = mixed;
-      const ordered = { collectionsRenamed, jobsPopped, jobsPoppedBlocking, locksLost, transfersOverLimit };
+      const { firstWrites, moves, transfersOverLimit } = mixed;
+      const ordered = {
+        collectionsRenamed,
+        firstWrites,
+        jobsPopped,
+        jobsPoppedBlocking,
+        locksLost,
+        transfersOverLimit,
+      };
       return above({ crashes, cuts, drops, historiesRefused, moves, pauses, ...(isOrdered && ordered) });
     },
   });
