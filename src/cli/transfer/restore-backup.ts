@@ -5,7 +5,7 @@ import type { RestoredItems } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import { itemsOf, type BackupChain } from './backup-chain.js';
 import { CollectionSupport } from './collection-support.js';
-import { compareNumbers, compareRedisSettings, createDatabases } from './restore-databases.js';
+import { compareNumbers, compareRedisSettings, createDatabases, spareNumber } from './restore-databases.js';
 import {
   alignKeyspace,
   createKeyspace,
@@ -85,8 +85,9 @@ export async function restoreBackup(
       const wanted = savedOptions(summary, saved);
       const database = saved === name ? keyspaceIn(summary.settings, saved)?.database : undefined;
       if (database !== undefined) numbers.set(name, database);
+      const stated = saved === name ? database : spareNumber(summary.settings, target.keyspaces);
       if (existing.includes(name)) await alignKeyspace(client, name, wanted, present?.options, !filled.has(name), warn);
-      else await createKeyspace(client, name, database === undefined ? wanted : { ...wanted, database }, warn);
+      else await createKeyspace(client, name, stated === undefined ? wanted : { ...wanted, database: stated }, warn);
       const revision = revisionAfter(summary, saved, present, { bump, nowMs: systemClock.wallMs() });
       if (revision !== null && (await raiseRevision(client, name, revision, warn))) revisions.push([name, revision]);
     }

@@ -3,6 +3,7 @@ import type { BackupHead } from '../../backup/documents.js';
 import { parseDatabaseName } from '../../base/databases.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
+import { KEYSPACES_MAX } from '../../config/options.js';
 import { visible } from '../output/visible.js';
 import type { Warn } from './restore-keyspaces.js';
 import { withRetries } from './retries.js';
@@ -40,6 +41,16 @@ function taken(saved: string, database: number, owner: string): KvorumError {
   const remedy = `Restore the other keyspaces with --keyspace, and this one with --keyspace ${saved} --into <name>`;
   const detail = `${saved} is database ${database}, which is keyspace ${owner} here. Nothing was restored. ${remedy}`;
   return new KvorumError('keyspace_exists', detail);
+}
+
+/**
+ * A number for a keyspace that is restored under another name, which leaves those of the backup free for a later
+ * restore. Undefined if the cluster's own choice does.
+ */
+export function spareNumber(saved: BackupHead['settings'], present: BackupHead['settings']): number | undefined {
+  const highest = (keyspaces: BackupHead['settings']): number =>
+    Math.max(0, ...Object.values(keyspaces ?? {}).map(({ database = 0 }) => database));
+  return highest(saved) < KEYSPACES_MAX ? undefined : Math.max(highest(saved), highest(present)) + 1;
 }
 
 /** Warns of keyspaces whose number differs from that in the backup. */
