@@ -17,6 +17,13 @@ export interface FoundFunction {
 
 export const OVER_LIMITS: ErrorReply = { error: `ERR ${LIBRARY_LIMITS}` };
 
+/** The roles that subcommands of FUNCTION need. The others check them once they meet a library. */
+export const LIBRARY_ROLES: ReadonlyMap<string, 'read' | 'write'> = new Map([
+  ['function|dump', 'read'],
+  ['function|load', 'write'],
+  ['function|restore', 'write'],
+]);
+
 /** Sums up libraries for their limits. */
 export class LibraryTotals {
   #libraries = 0;

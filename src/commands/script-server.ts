@@ -7,11 +7,12 @@ import type { ScriptCaller } from '../kv/script-caller.js';
 import type { ScriptMessage } from '../kv/types.js';
 import type { ScriptServer } from '../lua/index.js';
 import { VERSION } from '../version.js';
-import { parseWaitAof } from './acknowledgements.js';
+import { parseWait, parseWaitAof } from './acknowledgements.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
 import type { Budget } from './budget.js';
 import { calledCommand } from './container.js';
 import { derivesKeys } from './facts.js';
+import { LIBRARY_ROLES } from './libraries.js';
 import { memoryUsage, usageError } from './memory-usage.js';
 import { isError, NOT_AN_INTEGER, wrongArity, type ErrorReply } from './replies.js';
 import { callerMay } from './script-caller.js';
@@ -56,6 +57,7 @@ type Right =
   | 'write-key'
   | 'publish'
   | 'subscribe'
+  | 'libraries'
   | { readonly admin: readonly string[] };
 
 function needing(right: Right, names: string): readonly (readonly [string, Right])[] {
@@ -73,10 +75,11 @@ const SERVER_COMMANDS: ReadonlyMap<string, Right> = new Map([
     'admin',
     'bgrewriteaof bgsave debug failover module monitor psync replconf replicaof save shutdown slaveof sync',
   ),
-  ...needing('write-all', 'eval evalsha fcall function script'),
+  ...needing('write-all', 'eval evalsha fcall script'),
   ...needing('write-key', 'move'),
   ...needing('publish', 'publish spublish'),
   ...needing('subscribe', 'psubscribe ssubscribe subscribe'),
+  ['function', 'libraries'],
   ['acl', { admin: ['deluser', 'dryrun', 'getuser', 'list', 'load', 'log', 'save', 'setuser', 'users'] }],
   ['client', { admin: ['kill', 'list', 'no-evict', 'pause', 'unblock', 'unpause'] }],
   ['config', { admin: ['get', 'resetstat', 'rewrite', 'set'] }],
@@ -90,9 +93,12 @@ export class ScriptCommands implements ScriptServer {
   readonly #tx: Transaction;
   readonly #host: ScriptHost;
   readonly #caller: ScriptCaller;
+  /** A function may call blocking commands, which then do not wait, as in Valkey. Scripts refuse them as Redis 7.0 does. */
+  readonly #isFunction: boolean;
   #isReadOnly = false;
 
-  constructor(tx: Transaction, host: ScriptHost, caller: ScriptCaller) {
+  constructor(tx: Transaction, host: ScriptHost, caller: ScriptCaller, isFunction = false) {
+    this.#isFunction = isFunction;
     this.budget = tx.budget;
     this.#tx = tx;
     this.#host = host;
@@ -130,11 +136,12 @@ export class ScriptCommands implements ScriptServer {
     const called = calledCommand(spec, args);
     if (called === undefined) return { error: UNKNOWN };
     if (!hasArity(called, args)) return WRONG_ARITY;
-    if (spec.flags.includes('noscript')) return NOT_ALLOWED;
+    const skipsWait = this.#isFunction && spec.blocks !== undefined;
+    if (!skipsWait && spec.flags.includes('noscript')) return NOT_ALLOWED;
     if (this.#caller.rights !== null && called.flags.includes('admin')) return NO_COMMAND;
     if (this.#isReadOnly && spec.writes) return READ_ONLY;
     if (host.isElsewhere(spec, args)) return NOT_LOCAL;
-    return spec.scriptRefusal?.(args) ?? host.run(spec, args);
+    return (skipsWait ? null : spec.scriptRefusal?.(args)) ?? host.run(spec, args);
   }
 
   #callServer(name: string, args: readonly Uint8Array[]): Reply {
@@ -148,6 +155,9 @@ export class ScriptCommands implements ScriptServer {
         return args.length === 0 ? timeReply(this.#tx.nowMs) : WRONG_ARITY;
       case 'select':
         return args.length === 1 ? this.#select(args[0]) : WRONG_ARITY;
+      case 'wait':
+        if (!this.#isFunction) return NOT_ALLOWED;
+        return args.length === 2 ? waitReply(args) : WRONG_ARITY;
       case 'waitaof':
         return args.length === 3 ? waitAofReply(args) : WRONG_ARITY;
       case 'info':
@@ -234,6 +244,11 @@ export class ScriptCommands implements ScriptServer {
     }
     if (typeof right === 'object') return !right.admin.includes(wordOf(args[0]));
     if (right === 'write-all') return mayWrite('');
+    if (right === 'libraries') {
+      // Like libraries, all channels are covered only by a grant without keyspace and prefix.
+      const role = LIBRARY_ROLES.get(`${name}|${wordOf(args[0])}`);
+      return role === undefined || callerMay(caller, role === 'write' ? 'publish' : 'subscribe', '');
+    }
     if (right === 'write-key') return mayWrite(stringOf(args[0]));
     if (right === 'publish') return callerMay(caller, 'publish', stringOf(args[0]));
     if (right !== 'subscribe') return right === 'none';
@@ -245,7 +260,12 @@ export class ScriptCommands implements ScriptServer {
   }
 }
 
-/** WAITAOF does not block in a script, and no copy has the script's writes before it has ended. */
+/** WAIT and WAITAOF do not block in Lua, and no copy has its writes before it has ended. */
+function waitReply(args: readonly Uint8Array[]): Reply {
+  const wanted = parseWait(args);
+  return isError(wanted) ? wanted : 0;
+}
+
 function waitAofReply(args: readonly Uint8Array[]): Reply {
   const wanted = parseWaitAof(args);
   return isError(wanted) ? wanted : [0, 0];

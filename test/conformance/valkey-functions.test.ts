@@ -84,6 +84,12 @@ const BODIES = [
   ...['call("nosuch")', 'call("get")', 'pcall("multi")', 'call()', 'call("get", {})', 'setresp()', 'acl_check_cmd("x")', 'log()', 'log("x", "y")', 'log(9, "x")', 'set_repl()'].map(
     (call) => `return server.${call}`,
   ),
+  ...['"blpop", "l", 0', '"brpoplpush", "l", "m", 0', '"blmove", "l", "m", "left", "left", 0', '"blmpop", 0, 1, "l", "left"'].map(
+    (words) => `redis.call("rpush", "l", "a") return {redis.call(${words}), redis.call(${words})}`,
+  ),
+  'redis.call("zadd", "z", 1, "a") return {redis.call("bzpopmin", "z", 0), redis.call("bzpopmax", "z", 0)}', 'return redis.call("wait", 1, 0)',
+  'return {redis.call("xread", "block", 0, "streams", "s", "$")}',
+  'redis.call("del", "s") redis.call("xadd", "s", "1-1", "a", "b") redis.call("xgroup", "create", "s", "g", 0) return redis.call("xreadgroup", "group", "g", "c", "block", 0, "streams", "s", ">")',
   'return type(os.clock())', 'error({})',
 ]; // prettier-ignore
 

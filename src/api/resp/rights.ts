@@ -3,6 +3,7 @@ import { KvorumError } from '../../base/errors/error.js';
 import { isSentinelEvent } from '../../base/sentinel-events.js';
 import { stringOf } from '../../commands/arguments.js';
 import { argumentsAt, derivesKeys } from '../../commands/facts.js';
+import { LIBRARY_ROLES } from '../../commands/libraries.js';
 import { keysOf } from '../../commands/table.js';
 import { mayUseLibraries } from '../libraries.js';
 import { keyspaceOf, type Client } from './client.js';
@@ -18,13 +19,6 @@ const NO_CHANNELS: readonly string[] = [];
  * Channels belong to no keyspace, so only grants without one cover them. A pattern is checked by its literal prefix.
  */
 const NO_KEYSPACE = '';
-
-/** The roles that subcommands of FUNCTION need. The others check them once they meet a library (commands/functions.ts). */
-const LIBRARY_ROLES: ReadonlyMap<string, 'read' | 'write'> = new Map([
-  ['function|dump', 'read'],
-  ['function|load', 'write'],
-  ['function|restore', 'write'],
-]);
 
 /** The reason why a user may not run a command, for the reply and for ACL LOG. */
 export interface Denial {
