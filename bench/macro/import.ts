@@ -13,6 +13,7 @@ import { Launcher } from '../../src/host/launcher.js';
 import type { SupervisedReplica } from '../../src/host/supervisor.js';
 import { checkUsage, hasFlag, numberArgument } from '../arguments.js';
 import { print, type Row } from './output.js';
+import { processorUs } from './processes.js';
 
 /**
  * `kvorum import` of a dump.rdb beside `redis-cli --pipe` of the same data, each into three new replicas on disk, at their leader.
@@ -127,12 +128,24 @@ async function measure(way: 'import' | 'import, leader killed' | 'redis-cli --pi
   const importing = (...flags: string[]): ChildProcess =>
     start(process.execPath, [EXECUTABLE, 'import', rdbFile, '--node', nodes.join(), ...flags]);
   const rowOf = async (name: string, child: ChildProcess): Promise<Row> => {
+    const [before, ofAll] = [process.cpuUsage(), processorUs(process.pid)];
     const { peakMiB, seconds } = await finished(child);
+    const { system, user } = process.cpuUsage(before);
+    const processor = {
+      'CPU s of the replicas': ((user + system) / 1e6).toFixed(1),
+      'of the client': ((processorUs(process.pid) - ofAll - user - system) / 1e6).toFixed(1),
+    };
     const rates = {
       'MiB/s': (statSync(rdbFile).size / MIB / seconds).toFixed(1),
       'keys/s': Math.round(keys / seconds),
     };
-    return { way: name, seconds: seconds.toFixed(1), ...rates, 'peak MiB of the client': Math.round(peakMiB) };
+    return {
+      way: name,
+      seconds: seconds.toFixed(1),
+      ...rates,
+      ...processor,
+      'peak MiB of the client': Math.round(peakMiB),
+    };
   };
   const killLeader = async (): Promise<void> => {
     while ((await stored()) < keys / 3) await sleep(POLL_MS);

@@ -10,7 +10,7 @@
 import { Buffer } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { beginsKey, type BackupItem } from '../../backup/items.js';
+import { beginsKey, type BackupItem, type BackupValue } from '../../backup/items.js';
 import type { KvorumClient } from '../../client/client.js';
 import { ChunkBuilder, elementsOf, type Element } from '../../kv/collections/chunk.js';
 import { STAGING_PREFIX } from '../../replica/routing/collection-load.js';
@@ -28,6 +28,8 @@ const BATCH_RECORDS = 50_000;
 const EXPIRING_MS = 1000;
 /** The digest of a collection is two sums of 48 bits over the hashes of its elements, so their order is irrelevant. */
 const SUM_MODULUS = 2 ** 48;
+/** "HYLL". */
+const HYPERLOGLOG_MAGIC = 0x48594c4c;
 
 type Side = 's' | 't';
 /** The type, the digest, the expiry, and the time at which the key or field is gone at the latest; 0 for never. */
@@ -58,6 +60,13 @@ export interface Comparison {
 
 function u16(value: number): string {
   return String.fromCharCode(value >> 8, value & 0xff);
+}
+
+/** Hashes a string, without the cached count of a HyperLogLog: in Redis, PFCOUNT changes it. */
+function digestOf({ end, source, start }: BackupValue): string {
+  const bytes = Buffer.from(source.buffer, source.byteOffset + start, end - start);
+  const isHyperLogLog = bytes.length >= 16 && bytes.readUInt32BE() === HYPERLOGLOG_MAGIC;
+  return hash('sha1', isHyperLogLog ? Buffer.from(bytes).fill(0, 8, 16) : bytes, 'base64');
 }
 
 /** Reduces the items of one side to records. */
@@ -97,12 +106,7 @@ class Recorder {
     } = item;
     if (value !== undefined) {
       const atMs = value.expiresAtMs ?? 0;
-      this.#record(`${id}\0`, [
-        'string',
-        hash('sha1', value.source.subarray(value.start, value.end), 'base64'),
-        atMs,
-        atMs,
-      ]);
+      this.#record(`${id}\0`, ['string', digestOf(value), atMs, atMs]);
     }
     if (chunk === undefined) return;
     if (beginsKey(item)) this.#open = { count: 0, high: 0, low: 0, lastFieldMs: 0 };

@@ -1,6 +1,7 @@
 /** Reads the collections of a Redis server as elements (kv/collections/chunk.ts). */
 import type { Buffer } from 'node:buffer';
 import { KvorumError } from '../../base/errors/error.js';
+import { entriesUpTo } from '../../commands/algorithms/dump-stream.js';
 import type { Element } from '../../kv/collections/chunk.js';
 import { idAfter, MIN_ID, type StreamId, type Uint64 } from '../../kv/collections/stream-id.js';
 import type { CollectionType } from '../../kv/types.js';
@@ -103,13 +104,17 @@ export class PagedCollection {
     // Redis before 7.0 keeps neither the number of added entries nor the largest deleted id.
     const entriesAdded = countOf(info.get('entries-added') ?? info.get('length')) ?? 0;
     yield [{ kind: 'counters', lastId, entriesAdded, maxDeletedId: idOf(info.get('max-deleted-entry-id') ?? '0-0') }];
-    for (const group of groups) yield* this.#group(fieldsOf(group));
+    const first = (info.get('first-entry') as readonly unknown[] | null)?.[0];
+    const extent = { firstId: first === undefined ? null : idOf(first), length: Number(info.get('length')) };
+    for (const group of groups) yield* this.#group(fieldsOf(group), (id) => entriesUpTo(id, extent, lastId));
   }
 
-  async *#group(info: ReadonlyMap<string, unknown>): Pages {
+  /** `derived` gives the read counter that a server before Redis 7.0 lacks, as an import of its file does. */
+  async *#group(info: ReadonlyMap<string, unknown>, derived: (id: StreamId) => number | null): Pages {
     const group = info.get('name') as Buffer;
     const lastDeliveredId = idOf(info.get('last-delivered-id'));
-    yield [{ kind: 'group', group, lastDeliveredId, entriesRead: countOf(info.get('entries-read')) }];
+    const entriesRead = info.has('entries-read') ? countOf(info.get('entries-read')) : derived(lastDeliveredId);
+    yield [{ kind: 'group', group, lastDeliveredId, entriesRead }];
     const consumers = (await this.#ask<unknown[][]>('XINFO', 'CONSUMERS', this.#key, group)) ?? [];
     yield consumers.map(fieldsOf).map((each) => {
       return { kind: 'consumer', group, consumer: each.get('name') as Buffer, seenMs: this.#ago(each.get('idle')) };

@@ -147,7 +147,7 @@ export function wholeStream(parts: Iterable<StreamPart>, meter: Meter): DumpedSt
 }
 
 /** The read counter of a group in version 1, which Redis can derive only at the two ends of the stream. */
-function entriesUpTo(id: StreamId, { firstId, length }: Extent, lastId: StreamId): number | null {
+export function entriesUpTo(id: StreamId, { firstId, length }: Extent, lastId: StreamId): number | null {
   if (firstId === null || compareIds(id, firstId) < 0) return 0;
   if (compareIds(id, lastId) === 0) return length;
   return compareIds(id, firstId) === 0 ? 1 : null;

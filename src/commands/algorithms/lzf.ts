@@ -1,4 +1,4 @@
-import { ALLOCATION_WORK, UNMETERED, type Meter } from '../../kv/collections/meter.js';
+import { UNMETERED, type Meter } from '../../kv/collections/meter.js';
 
 const LITERALS_MAX = 32;
 const LENGTH_EXTENDED = 7;
@@ -12,12 +12,11 @@ export function decompressLzf(source: Uint8Array, length: number, meter: Meter =
   while (from < source.length) {
     const control = source[from++] as number;
     if (control < LITERALS_MAX) {
-      meter.chargeLocal(ALLOCATION_WORK);
-      const literals = source.subarray(from, from + control + 1);
-      if (literals.length !== control + 1 || to + literals.length > length) return null;
-      result.set(literals, to);
-      from += literals.length;
-      to += literals.length;
+      meter.chargeLocal(LITERALS_MAX);
+      const end = from + control + 1;
+      if (end > source.length || to + control >= length) return null;
+      // A view of so few bytes would cost more than the loop.
+      while (from < end) result[to++] = source[from++] as number;
       continue;
     }
     let copied = (control >> 5) + 2;

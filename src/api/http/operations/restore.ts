@@ -92,24 +92,28 @@ function shownKey(key: KeyString): string {
 }
 
 function check({ limits, name }: Keyspace, { chunk, key, values }: BackupItem, load: number | undefined): void {
-  const shown = shownKey(key);
   if (key.length > limits.keyBytes) {
     throw new KvorumError(
       'key_too_large',
-      `${shown} has ${key.length} bytes, keyspace ${name} takes ${limits.keyBytes}`,
+      `${shownKey(key)} has ${key.length} bytes, keyspace ${name} takes ${limits.keyBytes}`,
     );
   }
   if (chunk !== undefined) {
     if (load === undefined && !isWhole(chunk))
-      throw new KvorumError('bad_request', `The ${chunk.type} ${shown} has several chunks, and "load" is missing`);
+      throw new KvorumError(
+        'bad_request',
+        `The ${chunk.type} ${shownKey(key)} has several chunks, and "load" is missing`,
+      );
     for (const element of elementsOf(chunk)) {
       const problem = sizeProblemOf(element, limits.valueBytes);
-      if (problem !== null) throw new KvorumError('value_too_large', `The ${chunk.type} ${shown} has ${problem}`);
+      if (problem !== null)
+        throw new KvorumError('value_too_large', `The ${chunk.type} ${shownKey(key)} has ${problem}`);
     }
   }
-  const longest = Math.max(...values.map(({ end, start }) => end - start));
+  let longest = 0;
+  for (const { end, start } of values) longest = Math.max(longest, end - start);
   if (longest <= limits.valueBytes) return;
-  const detail = `The value of ${shown} has ${longest} bytes, keyspace ${name} takes ${limits.valueBytes}`;
+  const detail = `The value of ${shownKey(key)} has ${longest} bytes, keyspace ${name} takes ${limits.valueBytes}`;
   throw new KvorumError('value_too_large', detail);
 }
 
