@@ -122,6 +122,8 @@ function add(tx: Transaction, collection: Collection, chunk: CollectionChunk): v
       throw new CommandAborted(`ERR Expiring hash fields need feature level ${FIELD_EXPIRY_LEVEL}`);
     }
   }
+  // A group keeps time only once a command has read it, and its fields would not expire before.
+  if (elements.some(isExpiringField)) void tx.nowMs;
   addElements(collection, elements);
 }
 

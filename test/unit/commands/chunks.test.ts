@@ -218,3 +218,15 @@ t.test('a staging key is short and in the hash slot of its destination', async (
     }
   }
 });
+
+t.test('a loaded field expires in a group that has never read the time', async (t) => {
+  const group = new Group();
+  const [field, value] = [Buffer.from('f'), Buffer.from('v')];
+  const expiresAtMs = group.nowMs + 5;
+  const elements: Element[] = [
+    { kind: 'field', field, value, expiresAtMs },
+    { kind: 'field', field: value, value },
+  ];
+  t.equal(group.call(loadCall(TARGET, cut('hash', elements)[0] as CollectionChunk), 3), 'loaded');
+  t.same([group.machine.timeMs, group.machine.nextExpiryMs], [group.nowMs, expiresAtMs]);
+});
