@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import t, { type Test } from 'tap';
 import { run, type Outcome, type RunOptions } from '../cli/program.js';
+import { effort, IS_LONG } from '../fixtures/effort.js';
 import { startRedisServer, startValkeyServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import {
@@ -180,7 +181,7 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     });
   });
 
-  await t.test('the file of Valkey 9, and the running server', async (t) => {
+  await t.test('the file of Valkey 9, and in the long tier the running server', async (t) => {
     const { client, folder, url } = await serverOf(
       t,
       startValkeyServer,
@@ -195,11 +196,13 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     t.match(await kvorum(['import', join(folder, 'dump.rdb')]), { exit: 0, stdout: `${KEYS + 2} keys imported` });
     t.same(differences(await everything(target), wanted), []);
     t.same(await fieldExpiries(target), FIELD_EXPIRIES);
-    t.match(await kvorum(['import', url, '--verify']), { exit: 0, stdout: `${KEYS + 2} keys are equal` });
 
     const back = await serverOf(t, startValkeyServer, await exported(t, 'rdb-valkey-9', 0, /1 function libraries/));
     t.same(differences(await everything(back.client), wanted), [], 'Valkey loads the export');
     t.same(await fieldExpiries(back.client), FIELD_EXPIRIES);
+    if (!IS_LONG) return;
+
+    t.match(await kvorum(['import', url, '--verify']), { exit: 0, stdout: `${KEYS + 2} keys are equal` });
     const common = await serverOf(
       t,
       startValkeyServer,
@@ -239,10 +242,11 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     t.ok(Math.max(...offsets) < PATIENCE_MS, 'times to live count from the cluster time');
   });
 
-  for (const [name, start, preamble] of [
+  const bases = [
     ['Redis, with commands as its base', startRedisServer, 'no'],
     ['Valkey, with an RDB file as its base', startValkeyServer, 'yes'],
-  ] as const) {
+  ] as const;
+  for (const [name, start, preamble] of bases.slice(0, effort(1, 2))) {
     await t.test(`the append-only directory of ${name}`, async (t) => {
       const options = ['--appendonly', 'yes', '--aof-use-rdb-preamble', preamble, '--aof-timestamp-enabled', 'yes'];
       const { client, folder } = await serverOf(t, start, testDirectory(t), ...options);
