@@ -166,8 +166,8 @@ export const OPTIONS: readonly OptionSpec[] = [
     min: 0,
     max: DATABASE_MAX,
     defaultDoc:
-      '`0` for the default keyspace; its position among the others at the first start; the next free number from 16 ' +
-      'if it is added later, and from 64 if it is created at run time',
+      '`0` for the default keyspace; its position among the others, or the next free number from 16 if that ' +
+      'one is taken; the next free one from 64 if it is created at run time',
     doc:
       'The Redis database number. A keyspace keeps its first number, and a number its first keyspace, whatever the ' +
       'file says later. `kvorum start` shows the numbers.',

@@ -38,8 +38,8 @@ export function readClaims(reader: KvReader): Claims {
 
 /**
  * The number of each keyspace name, dropped ones included. A topology keyspace without a claim gets the number that
- * `claimsFor` will claim. One that is added later gets none below DATABASES unless it states it: a client may be using
- * that database without having written to it.
+ * `claimsFor` will claim: the one that it states, or its position as in releases up to 0.3, or else a free one from
+ * DATABASES on.
  */
 export function numbersOf(
   [first, ...others]: readonly Pick<KeyspaceConfig, 'database' | 'name'>[],
@@ -57,7 +57,7 @@ export function numbersOf(
   if (first !== undefined) take(first.name, 0);
   const unclaimed = others.filter(({ name }) => !areFixed || !numbers.has(name));
   const unstated = unclaimed.filter(({ database, name }) => !take(name, database));
-  const late = unstated.filter((config) => areFixed || !take(config.name, others.indexOf(config) + 1));
+  const late = unstated.filter((config) => !take(config.name, others.indexOf(config) + 1));
   for (const { name } of late) take(name, firstFree(taken, DATABASES));
   // A placed or split keyspace outlives its entry in the topology.
   for (const { config, database } of areFixed ? [] : records) {

@@ -28,17 +28,22 @@ t.test('before the claims, keyspaces are numbered by position unless they state 
   t.same(numbers({ default: {}, made: {} }, claimsOf(false, { 64: 'made' })), { default: 0, made: 1 });
 });
 
-t.test('claims outweigh the file, and a later keyspace gets a database below 16 only by stating it', async (t) => {
-  const claims = claimsOf(true, { 1: 'a', 2: 'gone', 3: 'default.3' });
-  const later = { default: {}, b: {}, c: { database: 3 }, d: { database: 4 }, a: { database: 5 } };
-  t.same(numbers(later, claims), { default: 0, a: 1, gone: 2, 'default.3': 3, d: 4, b: 16, c: 17 });
-  t.match(claimsFor(numbersOf(topologyOf(later).keyspaces, [], claims), claims), [
-    { key: 'database/4', condition: { kind: 'absent' } },
-    { key: 'database/16', condition: { kind: 'absent' } },
-    { key: 'database/17', condition: { kind: 'absent' } },
-  ]);
-  t.same(claimsFor(numbersOf(topologyOf({ default: {}, a: {} }).keyspaces, [], claims), claims), []);
-});
+t.test(
+  'claims outweigh the file, and a later keyspace gets its position or stated number only if that is free',
+  async (t) => {
+    const claims = claimsOf(true, { 1: 'a', 2: 'gone', 3: 'default.3' });
+    const later = { default: {}, b: {}, c: { database: 3 }, d: { database: 4 }, a: { database: 5 } };
+    t.same(numbers(later, claims), { default: 0, a: 1, gone: 2, 'default.3': 3, d: 4, b: 16, c: 17 });
+    t.match(claimsFor(numbersOf(topologyOf(later).keyspaces, [], claims), claims), [
+      { key: 'database/4', condition: { kind: 'absent' } },
+      { key: 'database/16', condition: { kind: 'absent' } },
+      { key: 'database/17', condition: { kind: 'absent' } },
+    ]);
+    t.match(numbers({ default: {}, a: {}, appended: {} }, claimsOf(true, { 1: 'a' })), { a: 1, appended: 2 });
+    t.match(numbers({ default: {}, inserted: {}, a: {} }, claimsOf(true, { 1: 'a' })), { a: 1, inserted: 16 });
+    t.same(claimsFor(numbersOf(topologyOf({ default: {}, a: {} }).keyspaces, [], claims), claims), []);
+  },
+);
 
 t.test('a topology may not state a number twice, nor move the default keyspace', async (t) => {
   t.throws(() => topologyOf({ default: {}, a: { database: 2 }, b: { database: 2 } }), /the number of keyspace a/);
