@@ -138,7 +138,7 @@ const lcs: Run = (tx, args) => {
 // SET and its variants
 
 /** The feature level that added comparisons to SET. */
-const COMPARISON_LEVEL = 3;
+export const COMPARISON_LEVEL = 3;
 
 /** The option IFEQ or IFNE with its value. */
 interface Comparison {

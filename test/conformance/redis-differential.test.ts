@@ -154,7 +154,9 @@ function mask(words: readonly Word[], reply: string): string {
     (command === 'command info' && reply.includes('+')) ||
     (/^command( docs)?$/.test(command) && reply.includes('$'));
   if (describesCommands && !reply.startsWith('-')) return reply.slice(0, 1);
-  if (command.startsWith('hello')) return reply.replace(/(\$2\r\nid\r\n):\d+/, '$1:id');
+  // Kvorum reports the version whose commands it has.
+  if (command.startsWith('hello'))
+    return reply.replace(/(\$2\r\nid\r\n):\d+/, '$1:id').replace(/\$\d\r\n7\.0\.\d+\r\n/, '$$5\r\n7.4.0\r\n');
   return command === 'client id' || command === 'command count' ? reply.replace(/^:\d+/, ':number') : reply;
 }
 

@@ -174,6 +174,7 @@ export class Dispatcher {
   #holds(command: RespCommand): boolean {
     if (this.#isPrepared || (command.before === undefined && command.group !== 'scripting')) return false;
     const connection = this.#connection;
+    if (command.needsBefore?.(connection.request) === false) return false;
     // The `before` of a command that is not ready must not overtake the commands that it waits for.
     if (command.kind === 'write' && command.isReady?.(connection, connection.replies.pending) === false) return true;
     const settling = connection.server.router.featureLevel?.settling ?? null;

@@ -11,6 +11,7 @@ import type { Arguments, CallSpec, OperationContext, OperationForm } from '../..
 import { FALLBACKS } from '../../../commands/fallbacks.js';
 import { readCall } from '../../../commands/read.js';
 import { isError, WRONG_TYPE, type ErrorReply } from '../../../commands/replies.js';
+import { COMPARISON_LEVEL } from '../../../commands/strings.js';
 import { callNamed, COLLECTIONS_LEVEL, keysOf, sizeError, type SizeLimits } from '../../../commands/table.js';
 import type { Reply } from '../../../commands/types.js';
 import type { CallRequest, Calls, CommandResult, Item, KvReader } from '../../../kv/types.js';
@@ -22,7 +23,7 @@ import { Refusal } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import type { Settings } from '../settings.js';
-import { availabilityOf } from './availability.js';
+import { availabilityOf, awaitLevel } from './availability.js';
 import { readCommand, type AnyReadCommand, type RespCommand, type WriteCommand, type WritePlan } from './command.js';
 
 /** `isPartition` is true if the keyspace has several partitions. */
@@ -187,4 +188,11 @@ export const OBJECT: RespCommand = readCommand<readonly [Arguments, Settings], R
 });
 
 /** SET with options. The dispatcher has a shortcut for `SET key value`, with or without EX or PX. */
-export const SET: RespCommand = writeCommandOf(callNamed('set'));
+export const SET: RespCommand = {
+  ...writeCommandOf(callNamed('set')),
+  before: (client) => awaitLevel(client, COMPARISON_LEVEL),
+  needsBefore(request) {
+    for (let at = 3; at + 1 < request.count; at++) if (request.is(at, 'ifeq') || request.is(at, 'ifne')) return true;
+    return false;
+  },
+};

@@ -43,6 +43,24 @@ t.test('below feature level 3 the options get the replies of 0.3, and INFO repor
   ]);
 });
 
+t.test('SET with a comparison waits until the feature level of a starting replica has settled', async (t) => {
+  const { client, expect, router } = await openRespSession(t, { featureLevel: 0 });
+  const level = { current: 0, waitsFor: [], settling: null as Promise<void> | null };
+  let settle = (): void => undefined;
+  level.settling = new Promise((resolve) => (settle = resolve));
+  Object.assign(router, { featureLevel: level });
+  await expect([['SET k a NX EX 100', OK]]);
+  const waited = new Promise<void>((resolve) => {
+    const { settling } = level;
+    Object.defineProperty(level, 'settling', { get: () => (resolve(), level.current === 0 ? settling : null) });
+  });
+  const reply = client.ask('SET', 'k', 'b', 'IFEQ', 'a');
+  await waited;
+  level.current = router.defaultKeyspace.featureLevel = 3;
+  settle();
+  t.equal(await reply, OK);
+});
+
 t.test('a leaderless keyspace refuses a comparison', async (t) => {
   const { expect } = await openRespSession(t, { leaderless: true });
   await expect([
