@@ -28,6 +28,7 @@ for (const engine of SIMULATED_ENGINES) {
       const ordered = {
         collectionsRenamed,
         firstWrites,
+        functionsCalled: mixed.functionsCalled,
         jobsPopped,
         jobsPoppedBlocking,
         locksLost,

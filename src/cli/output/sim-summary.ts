@@ -117,6 +117,8 @@ function mixedRows({ mixed }: Statistics): (readonly [string, number])[] {
     ['collections renamed', mixed.collectionsRenamed],
     ['hash fields seen to expire', mixed.fieldsExpired],
     ['collections compared with their model', mixed.collectionsCompared],
+    ['function libraries loaded', mixed.librariesLoaded],
+    ['functions called', mixed.functionsCalled],
   ];
 }
 
