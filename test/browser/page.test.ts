@@ -211,6 +211,7 @@ if (IS_LONG) {
     const markup = '<img src=x onerror=alert(1)>';
     const commands = [
       ['HSET', 'queue:job', markup, { base64: '/wA=' }, 'data', 'x'.repeat(500)],
+      ['HEXPIRE', 'queue:job', '3600', 'FIELDS', '1', 'data'],
       ['RPUSH', 'queue:wait', ...Array.from({ length: 60 }, (_, at) => `job-${at}`)],
     ];
     await ask('POST', '/commands', { commands });
@@ -220,6 +221,7 @@ if (IS_LONG) {
     const elements = page.getByRole('table', { name: 'Elements' });
     await sees(elements, markup);
     await sees(elements, '\\xff\\x00');
+    await sees(elements, 'Expires in');
     t.equal(await page.locator('main img').count(), 0);
     await audit(t, page, 'a hash');
     await click(page, 'queue:wait', 'link');

@@ -39,11 +39,12 @@ async function wrongIn(ask: (...words: Words) => Promise<readonly string[]>): Pr
   return wrong;
 }
 
-/** Waits until a replica stores only one field of a hash. A stale read logs nothing, so the leader must act by itself. */
+/** Waits until a replica stores only one field of a hash. A local read logs nothing, so the leader must act by itself. */
 function reclaimed(url: string): Promise<true> {
   return eventually(`the removal of the expired fields of ${url}`, PATIENCE_MS, async () => {
-    const { length } = (await (await fetch(`${url}?consistency=stale`)).json()) as { length?: number };
-    return length === 1 || undefined;
+    const text = await (await fetch(`${url}?consistency=one`)).text();
+    if ((JSON.parse(text) as { length?: number }).length !== 1) throw new Error(text);
+    return true as const;
   });
 }
 
