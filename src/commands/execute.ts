@@ -114,8 +114,9 @@ function limitReasonOfAbort(error: unknown, { valueBytes }: Transaction): string
 function replyBytesOf({ budget }: Transaction, spec: CallSpec | undefined, replyLimit: Replies): number {
   // A script's own limits bound the replies that it receives.
   if (spec === undefined) return Number.POSITIVE_INFINITY;
-  // The space left for replies differs between replicas, and the work that a logged budget counts must not.
-  return budget.isLimited && !budget.isLocal ? LIMITS.replyBytes : replyLimit.bytes;
+  // The space left for replies differs between replicas. Neither the effect of a logged write nor the work that a logged
+  // budget counts may depend on it.
+  return !budget.isLocal && (budget.isLimited || spec.writes) ? LIMITS.replyBytes : replyLimit.bytes;
 }
 
 function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits): Reply {

@@ -17,6 +17,7 @@ import {
 } from './expiry.js';
 import { createHash, openHash, storeHash } from './hashes.js';
 import { collect } from './members.js';
+import { deliveryRoom } from './reply-limit.js';
 import { invalidExpiry, isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply } from './replies.js';
 import { block, integer, key, multiple, oneOf, optional, stored, string, unixTime, VALUE, word } from './syntax.js';
 import type { Argument } from './syntax.js';
@@ -198,13 +199,12 @@ function takeValues(
 ): (Uint8Array | null)[] | ErrorReply {
   if (hash === null) return collect(tx, [fields], () => null);
   let changes = 0;
-  const values = hash.batch(() =>
-    collect(tx, [fields], (field) => {
-      const entry = hash.find(field);
-      if (entry !== null && change(entry, hash)) changes++;
-      return entry?.value ?? null;
-    }),
-  );
+  const take = (field: Uint8Array): Uint8Array | null => {
+    const entry = hash.find(field);
+    if (entry !== null && change(entry, hash)) changes++;
+    return entry?.value ?? null;
+  };
+  const values = hash.batch(() => collect(tx, [fields], take, deliveryRoom()));
   // An error reply would keep the records that are staged by now.
   if (isError(values)) throw new CommandAborted(values.error);
   if (changes > 0) storeHash(tx, args, hash, event);

@@ -31,8 +31,8 @@ export function collect<T, Part extends Reply>(
   tx: Transaction,
   pages: Iterable<readonly T[]>,
   partOf: (element: T) => Part,
+  room = new ReplyRoom(tx),
 ): Part[] | ErrorReply {
-  const room = new ReplyRoom(tx);
   const parts: Part[] = [];
   for (const page of pages) {
     for (const element of page) {

@@ -5,6 +5,7 @@ import { commandsOf, commandText } from '../../../src/cli/commands/stored-text.j
 import { CHUNK_COMMANDS } from '../../../src/commands/chunks.js';
 import { isError } from '../../../src/commands/replies.js';
 import { CALLS } from '../../../src/commands/table.js';
+import { ADMISSION_LEVEL } from '../../../src/kv/feature-level.js';
 import { KvStateMachine } from '../../../src/state-machine/index.js';
 import { effort } from '../../fixtures/effort.js';
 import { MapBase } from '../../unit/kv/support.js';
@@ -47,8 +48,16 @@ t.test('each command has a record', async (t) => {
   t.same(missing, [], 'add calls to calls.ts, and record their level as CONTRIBUTING.md describes');
 });
 
+t.test('a member at which no client waits for the replies reaches the same states', async (t) => {
+  for (const { entries, name } of LOGS.filter(({ level }) => level >= ADMISSION_LEVEL)) {
+    const machine = KvStateMachine.open(NO_CHECKPOINT, null);
+    for (const { payload } of entries) machine.applyBatch(payload, null);
+    t.equal(machine.digest(), entries.at(-1)?.outcome.digest, name);
+  }
+});
+
 t.test('a follower that restarts from checkpoints reaches the same states with the same work', async (t) => {
-  for (const { entries, name } of LOGS.filter((_, at) => at % effort(7, 1) === 0)) {
+  for (const { entries, level, name } of LOGS.filter((_, at) => at % effort(7, 1) === 0)) {
     const base = new MapBase();
     let machine = KvStateMachine.open(base, null);
     let work = 0;
@@ -62,6 +71,8 @@ t.test('a follower that restarts from checkpoints reaches the same states with t
       machine = KvStateMachine.open(base, frozen.meta);
     }
     const recordedWork = entries.reduce((sum, { outcome }) => sum + outcome.work, 0);
-    t.same([machine.digest(), work], [entries.at(-1)?.outcome.digest, recordedWork], name);
+    t.equal(machine.digest(), entries.at(-1)?.outcome.digest, name);
+    // From this level on no budget applies to an entry, and a read whose reply nobody wants stops early.
+    if (level < ADMISSION_LEVEL) t.equal(work, recordedWork, name);
   }
 });
