@@ -3,7 +3,7 @@ import t, { type Test } from 'tap';
 import { createPrng, type Prng } from '../../src/base/prng.js';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { startRedisServer, withReportedVersion } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 
 /** Runs for about three seconds: thousands of commands against two servers. */
@@ -154,9 +154,7 @@ function mask(words: readonly Word[], reply: string): string {
     (command === 'command info' && reply.includes('+')) ||
     (/^command( docs)?$/.test(command) && reply.includes('$'));
   if (describesCommands && !reply.startsWith('-')) return reply.slice(0, 1);
-  // Kvorum reports the version whose commands it has.
-  if (command.startsWith('hello'))
-    return reply.replace(/(\$2\r\nid\r\n):\d+/, '$1:id').replace(/\$\d\r\n7\.0\.\d+\r\n/, '$$5\r\n7.4.0\r\n');
+  if (command.startsWith('hello')) return withReportedVersion(reply).replace(/(\$2\r\nid\r\n):\d+/, '$1:id');
   return command === 'client id' || command === 'command count' ? reply.replace(/^:\d+/, ':number') : reply;
 }
 

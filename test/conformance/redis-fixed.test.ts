@@ -1,7 +1,7 @@
 import t from 'tap';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { startRedisServer, withReportedVersion } from '../fixtures/redis-server.js';
 import { stopMonotonicClock } from '../fixtures/resp-session.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 
@@ -95,13 +95,7 @@ async function repliesOf(port: number, commands: readonly string[]): Promise<str
 async function repliesOfRedis(port: number, commands: readonly string[], attempts = 5): Promise<string[]> {
   const replies = await repliesOf(port, commands);
   const hasAged = replies.includes('OBJECT IDLETIME a → :1\r\n');
-  return hasAged && attempts > 1 ? repliesOfRedis(port, commands, attempts - 1) : replies.map(withOurVersion);
-}
-
-/** Kvorum reports the version whose commands it has, which is one byte shorter. */
-function withOurVersion(reply: string): string {
-  const banner = /(\d+)(\r\n(?:txt:)?Redis ver\. )7\.0\.15/;
-  return reply.replace(banner, (_all, length: string, text: string) => `${Number(length) - 1}${text}7.4.0`);
+  return hasAged && attempts > 1 ? repliesOfRedis(port, commands, attempts - 1) : replies.map(withReportedVersion);
 }
 
 t.test('these sequences of commands are answered as by redis-server', async (t) => {

@@ -2,7 +2,7 @@ import t from 'tap';
 import { createPrng, type Prng } from '../../src/base/prng.js';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { startRedisServer, withReportedVersion } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 
 const CLIENTS = 3;
@@ -32,7 +32,7 @@ function randomCommand(prng: Prng): string[] {
 
 /** Names come in the order of a hash table where all of a kind are listed, and so do their counts: lines are compared without an order. */
 function comparable(replies: readonly string[]): readonly string[] {
-  const masked = replies.map((reply) => reply.replace(/(\$2\r\nid\r\n):\d+/, '$1:id'));
+  const masked = replies.map((reply) => withReportedVersion(reply).replace(/(\$2\r\nid\r\n):\d+/, '$1:id'));
   return masked.flatMap((reply) => reply.split('\r\n')).sort();
 }
 

@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { startRedisServer, withReportedVersion } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 
 /** Sends the commands in one piece to both servers. Null, with the reason reported, where there is no redis-server 7.0 to compare with. */
@@ -97,7 +97,10 @@ t.test('scripts get the same replies as from redis-server, and leave the same ke
   ]);
   const replies = await runOnBoth(t, commands);
   // Connection ids differ, and only Kvorum names an unknown command.
-  const comparable = (reply: string): string => reply.replace(/id\r\n:\d+/, 'id').replace("script: 'nosuch'", 'script');
+  const comparable = (reply: string): string =>
+    withReportedVersion(reply)
+      .replace(/id\r\n:\d+/, 'id')
+      .replace("script: 'nosuch'", 'script');
   compare(t, commands.slice(1), replies?.map((each) => each.slice(1).map(comparable)) ?? null);
 });
 
