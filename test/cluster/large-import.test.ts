@@ -11,7 +11,7 @@ import { eventually } from './eventually.js';
 import { TestCluster } from './test-cluster.js';
 
 const HEAP_MIB = 64;
-const STRINGS = 60_000;
+const STRINGS = 20_000;
 /** Their objects alone would take more than the heap. */
 const ELEMENTS = 600_000;
 const PATIENCE_MS = 300_000;

@@ -1,5 +1,4 @@
 import { Buffer } from 'node:buffer';
-import { DATABASES } from '../../base/databases.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { HASH_SLOTS } from '../../base/hash-slot.js';
 import { ChunkCutter } from '../../backup/chunks.js';
@@ -17,6 +16,8 @@ const FETCH_BYTES = 8 * 1024 * 1024;
 const PAGE_ELEMENTS = 1024;
 /** The size of an element if the server denies MEMORY USAGE. */
 const ASSUMED_ELEMENT_BYTES = 16 * 1024;
+/** Bounds the search for databases at a proxy that accepts every number. */
+const PROBED_MAX = 1024;
 /** How far two readings of a time to live may differ, through the time that a pipeline takes. */
 const TOLERANCE_MS = 3000;
 const WRONG_TYPE = /^WRONGTYPE/;
@@ -92,9 +93,11 @@ async function describe(
   // A node of a Redis Cluster counts only its own keys.
   if (info.get('cluster_enabled') === '1')
     sizes.set(0, (sizes.get(0) ?? 0) * Math.max(1, mastersOf((await redis.slots()) ?? []).length));
-  // Without INFO, the databases of a default configuration are tried.
-  for (let database = 0; info.size === 0 && address.database === null && database < DATABASES; database++) {
-    if (database > 0 && (await redis.ifAllowed((connection) => connection.select(database))) === null) break;
+  // Without INFO, the databases are tried up to the first one that does not exist.
+  for (let database = 0; info.size === 0 && address.database === null && database < PROBED_MAX; database++) {
+    const selected = database === 0 ? 'OK' : await redis.ifKnown((connection) => connection.select(database));
+    if (selected === 'denied') findings.warn(`${redis.name} denies INFO and SELECT: other databases are not read`);
+    if (selected !== 'OK') break;
     const keys = (await redis.ifAllowed((connection) => connection.dbsize())) ?? 1;
     if (keys > 0) sizes.set(database, keys);
   }

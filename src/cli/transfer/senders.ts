@@ -67,6 +67,9 @@ class FrameSender {
 /** Bound on the keys tracked to keep writes to the same key in order. */
 const REMEMBERED_KEYS = 100_000;
 
+/** The frames of one burst of collections. Only the strings in the few frames around it are run by the leader. */
+const HELD_FRAMES = 32;
+
 /** A collection of several chunks that is being sent. Its frames go one at a time, and hold nothing else. */
 interface Load {
   readonly id: number;
@@ -82,6 +85,9 @@ interface Load {
 export class ItemSender {
   readonly #frames: FrameSender;
   readonly #open = new Map<string, ItemWriter>();
+  readonly #openCollections = new Map<string, ItemWriter>();
+  /** Full frames of small collections that await their burst. */
+  readonly #held: (readonly [keyspace: string, body: Uint8Array])[] = [];
   /** The keys of frames that may be in flight. */
   readonly #sent = new Set<string>();
   /** The keys of frames that are still being filled. */
@@ -92,24 +98,27 @@ export class ItemSender {
     this.#frames = new FrameSender(client, onProgress);
   }
 
-  /** Like `add`, for items whose keys come only once: those of strings and small collections need no tracking. */
+  /**
+   * Like `add`, for items whose keys come only once, so that their order is free. Small collections get frames of their
+   * own, which go in bursts: the leader then logs them as long change sets, and need not run the strings between them.
+   */
   async addDistinct(keyspace: string, items: readonly BackupItem[]): Promise<void> {
-    const writer = this.#writerOf(keyspace);
+    const [strings, collections] = [writerOf(this.#open, keyspace), writerOf(this.#openCollections, keyspace)];
     for (const item of items) {
       const { chunk } = item;
       const isSmall = chunk === undefined || (isWhole(chunk) && chunk.elements.length <= ITEMS_BYTES);
       if (!isSmall || this.#load !== null) await this.add(keyspace, item);
       else {
-        writer.add(item);
-        if (writer.bytes >= ITEMS_BYTES) await this.#flush();
+        (chunk === undefined ? strings : collections).add(item);
+        if (strings.bytes >= ITEMS_BYTES) await this.#frames.send(keyspace, strings.take());
+        if (collections.bytes >= ITEMS_BYTES) this.#held.push([keyspace, collections.take()]);
+        if (this.#held.length === HELD_FRAMES) await this.#release();
       }
     }
   }
 
-  #writerOf(keyspace: string): ItemWriter {
-    const writer = this.#open.get(keyspace) ?? new ItemWriter();
-    this.#open.set(keyspace, writer);
-    return writer;
+  async #release(): Promise<void> {
+    for (const [keyspace, body] of this.#held.splice(0)) await this.#frames.send(keyspace, body);
   }
 
   async add(keyspace: string, item: BackupItem): Promise<void> {
@@ -123,7 +132,7 @@ export class ItemSender {
       await this.#frames.idle();
       this.#sent.clear();
     }
-    const writer = this.#writerOf(keyspace);
+    const writer = writerOf(this.#open, keyspace);
     writer.add(item);
     this.#waiting.add(name);
     if (writer.bytes >= ITEMS_BYTES) await this.#flush();
@@ -157,7 +166,10 @@ export class ItemSender {
   async #flush(): Promise<void> {
     for (const name of this.#waiting) this.#sent.add(name);
     this.#waiting.clear();
-    for (const [keyspace, writer] of this.#open) if (writer.items > 0) await this.#frames.send(keyspace, writer.take());
+    await this.#release();
+    for (const [keyspace, writer] of [...this.#open, ...this.#openCollections]) {
+      if (writer.items > 0) await this.#frames.send(keyspace, writer.take());
+    }
   }
 
   async finish(): Promise<RestoredItems> {
@@ -165,4 +177,10 @@ export class ItemSender {
     await this.#flush();
     return await this.#frames.idle();
   }
+}
+
+function writerOf(writers: Map<string, ItemWriter>, keyspace: string): ItemWriter {
+  const writer = writers.get(keyspace) ?? new ItemWriter();
+  writers.set(keyspace, writer);
+  return writer;
 }

@@ -141,3 +141,34 @@ t.test(
     t.same(requests, ['q@0', 'q0@1', 'q1@1', 'q1@1', 'q2@1', 'cut0@2', 'cut!@2', 'q@0']);
   },
 );
+
+t.test('distinct keys all arrive, with strings and small collections in separate frames', async (t) => {
+  const frames: BackupItem[][] = [];
+  const restoreItems: KvorumClient['restoreItems'] = async (_keyspace, body) => {
+    const items = [...readItems(body)];
+    frames.push(items);
+    return { keys: items.filter(({ chunk }) => chunk?.isLast !== false).length, expired: 0 };
+  };
+  const sender = new ItemSender({ restoreItems } as KvorumClient, () => undefined);
+  const source = Buffer.alloc(100_000);
+  const pairs = Array.from({ length: 110 }, (_, at): BackupItem[] => {
+    const cutter = new ChunkCutter(`list${at}`, 'list');
+    const values = [{ source, start: 0, end: source.length, expiresAtMs: null }];
+    return [
+      { key: `string${at}`, revision: 0, values },
+      ...cutter.add([{ kind: 'value', value: source }]),
+      cutter.end(null),
+    ];
+  });
+  const items = [...pairs.flat(), ...chunksOf('large')];
+  await sender.addDistinct('k', items);
+  t.same(await sender.finish(), { keys: 221, expired: 0 });
+  t.same(
+    frames
+      .flat()
+      .map(({ key }) => key)
+      .sort(),
+    items.map(({ key }) => key).sort(),
+  );
+  t.ok(frames.every((frame) => new Set(frame.map(({ chunk }) => chunk === undefined)).size === 1));
+});
