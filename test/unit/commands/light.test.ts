@@ -13,7 +13,7 @@ const MIB = 1024 * 1024;
 const LIGHT = `set text v; setnx text v; incr text; decr text; incrby text 1; decrby text 1;
   hset hash new v; hset hash field v; hmset hash new v; hsetnx hash new v; hdel hash field; hincrby hash n 1;
   hsetex hash ex 1 fields 1 field v; hsetex hash keepttl fields 1 expiring v; hset hash expiring v;
-  sadd set new; srem set short; zadd zset 2 new; zincrby zset 5 short; zrem zset short;
+  sadd set new; srem set short; zadd zset 2 new; zincrby zset 5 short; zrem zset short; geoadd zset 1 1 short;
   lpush list new; rpush list new; lpop list; rpop list; xadd stream * field v`.split(/;\s+/);
 
 function callsOf(...lines: readonly string[]): Calls {

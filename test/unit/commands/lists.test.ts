@@ -5,7 +5,7 @@ import { createPrng } from '../../../src/base/prng.js';
 import { BUDGET } from '../../../src/commands/budget.js';
 import { stageCalls } from '../../../src/commands/execute.js';
 import { isError } from '../../../src/commands/replies.js';
-import { callNamed, COMMANDS_LEVEL, runCall } from '../../../src/commands/table.js';
+import { callNamed, COLLECTIONS_LEVEL, runCall } from '../../../src/commands/table.js';
 import type { Reply } from '../../../src/commands/types.js';
 import { CollectionState } from '../../fixtures/collection-state.js';
 import { effort, FIRST_SEED } from '../../fixtures/effort.js';
@@ -94,7 +94,7 @@ t.test('a pop that no reply can carry is refused, and removes nothing', (t) => {
 
 function sortIn(state: CollectionState, isPartition: boolean, ...words: readonly Word[]): unknown {
   const list = [{ name: 'sort', args: words.map(argumentOf) }];
-  const calls = { list, isPartition, keyBytes: 16, valueBytes: LIMITS.valueBytes, level: COMMANDS_LEVEL };
+  const calls = { list, isPartition, keyBytes: 16, valueBytes: LIMITS.valueBytes, level: COLLECTIONS_LEVEL };
   return plain(stageCalls(state.state, calls, { wantsReplies: true }).replies[0]);
 }
 

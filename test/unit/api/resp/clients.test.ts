@@ -25,7 +25,7 @@ for (const protocol of [2, 3] as const) {
     t.equal(await redis.incr('n'), 42);
     t.equal(await redis.exists('k', 'k', 'none'), 2);
     t.equal(await redis.client('GETNAME'), 'tests');
-    t.match(await redis.info('server'), /redis_version:7\.0\.15\r\nkvorum_version:/);
+    t.match(await redis.info('server'), /redis_version:7\.4\.0\r\nkvorum_version:/);
     const bytes = Buffer.from([0, 255, 13, 10]);
     await redis.set(bytes, bytes);
     t.same(await redis.getBuffer(bytes), bytes);

@@ -5,7 +5,8 @@ import { RuntimeKeyspaces, type RuntimeKeyspacesOptions } from '../../../../src/
 function splitting() {
   const record = { config: { name: 'orders', partitions: 1 }, created: 1, revision: 2, splitting: { isHeld: false } };
   let looks = 0;
-  const state = { records: [record] as readonly object[], member: { closed: false, reader: new Map() } };
+  const reader = Object.assign(new Map(), { scan: () => ({ items: [], next: null }) });
+  const state = { records: [record] as readonly object[], member: { closed: false, reader } };
   const group = {
     member: state.member,
     get records() {

@@ -4,7 +4,7 @@ import { openRespSession } from '../../../../fixtures/resp-session.js';
 t.test('HELLO changes the dialect', async (t) => {
   const { expect } = await openRespSession(t);
   await expect([
-    ['HELLO 3', /^%7\r\n\$6\r\nserver\r\n\$5\r\nredis\r\n\$7\r\nversion\r\n\$6\r\n7\.0\.15\r\n\$5\r\nproto\r\n:3\r\n/],
+    ['HELLO 3', /^%7\r\n\$6\r\nserver\r\n\$5\r\nredis\r\n\$7\r\nversion\r\n\$5\r\n7\.4\.0\r\n\$5\r\nproto\r\n:3\r\n/],
     ['GET none', '_\r\n'],
     ['MGET none', '*1\r\n_\r\n'],
     ['CONFIG GET save', '%1\r\n$4\r\nsave\r\n$0\r\n\r\n'],

@@ -23,6 +23,7 @@ function holding(t: Test) {
     raft: { role: 'follower' },
     reader: {
       get: () => undefined,
+      has: () => false,
       scan: ({ start }: { start: string }) => ({
         items: [...items].filter(([key]) => key.startsWith(start)),
         next: null,

@@ -26,6 +26,7 @@ t.test('a start deletes only what the newest records do not list', async (t) => 
     raft: { role: 'follower' },
     reader: {
       get: () => undefined,
+      has: () => false,
       scan: ({ start }: { start: string }) => ({
         items: system.revision > 0 && start.startsWith('keyspace/') ? [['keyspace/likes', item]] : [],
         next: null,
