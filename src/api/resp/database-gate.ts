@@ -45,6 +45,10 @@ export class DatabaseGate {
     this.#connection = connection;
   }
 
+  get isRefusing(): boolean {
+    return this.#refusal !== null;
+  }
+
   onSelected(): void {
     this.isOpen = this.#isOpening = this.#hasWaited = false;
     this.#refusal = this.#prepared = null;

@@ -3,6 +3,7 @@ import t from 'tap';
 import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { numbersAt, start } from '../../fixtures/database-cluster.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
+import { encodeRequest } from '../../fixtures/resp-wire.js';
 
 t.test('undeclared databases of a raft cluster', async (t) => {
   const cluster = await start(t, { default: {} });
@@ -146,6 +147,12 @@ t.test('a number keeps its keyspace when the topology changes, and when a keyspa
   const ofDropped = await talkTo(t, cluster, 'n1', 'SET k 0', 'SELECT 64');
   for (const name of ['first', 'five']) await client.dropKeyspace(name);
   t.match(await ofDropped('MOVE k 6', 'FLUSHALL', 'SELECT 0', 'GET k'), [/was dropped/, /was dropped/, '+OK', '0']);
+  await ofDropped('SELECT 5', 'MULTI');
+  ofDropped.client.send(
+    encodeRequest('FUNCTION', 'LOAD', "#!lua name=l\nredis.register_function('f', function() end)"),
+  );
+  t.equal(await ofDropped.next(), '+QUEUED');
+  t.match(await ofDropped('EXEC', 'FUNCTION LIST'), [/^-EXECABORT .* SELECT 5 was refused/, /^\*0$/]);
   t.match(await client.createKeyspace('second'), { database: 65 });
   t.match(await client.createKeyspace('first'), { database: 64 });
   await t.rejects(client.database(5), { code: 'unknown_keyspace' });
