@@ -119,7 +119,10 @@ export interface SettingControl {
 }
 
 export interface StoredSetting {
-  readonly value: string;
+  /** Null stands for the default, where that differs between replicas. */
+  readonly value: string | null;
+  /** The replica that received the CONFIG SET. */
+  readonly origin: ReplicaId;
   /** The value that the topology gave when this one was set; null if it gave none. */
   readonly overrides: string | null;
   readonly revision: Revision;

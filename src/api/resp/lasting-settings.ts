@@ -11,9 +11,9 @@ type Host = Pick<ServerView, 'notifications' | 'router' | 'scheduler' | 'setting
 
 /** A value of CONFIG SET that holds at this replica only. */
 interface Unstored {
-  readonly value: string;
+  readonly value: string | null;
   /** The revision of the stored value that it is to replace; null if there is none. */
-  readonly replaces: Revision | null;
+  replaces: Revision | null;
   isInFlight: boolean;
   hasFailed: boolean;
 }
@@ -46,7 +46,7 @@ export class LastingSettings implements SettingChanges {
     return [...this.#unstored].flatMap(([name, { hasFailed }]) => (hasFailed ? name : []));
   }
 
-  set(values: ReadonlyMap<string, string>): Promise<void> | null {
+  set(values: ReadonlyMap<string, string | null>): Promise<void> | null {
     const changes = [...values].map(([name, value]): [string, Unstored] => [
       name,
       { value, replaces: this.#revisionOf(name), isInFlight: false, hasFailed: false },
@@ -66,6 +66,7 @@ export class LastingSettings implements SettingChanges {
     const stored = changes.map(([name, { replaces, value }]) => ({
       name,
       value,
+      origin: this.#host.router.self,
       overrides: this.#ofTopology.get(name) ?? null,
       ...(isLate && { ifRevision: replaces }),
     }));
@@ -92,18 +93,20 @@ export class LastingSettings implements SettingChanges {
   }
 
   #apply(): void {
-    const { notifications, settings } = this.#host;
-    const values = new Map(this.#ofTopology);
+    const { notifications, router, settings } = this.#host;
+    const values = new Map<string, string | null>(this.#ofTopology);
     for (const [name, { overrides, value }] of this.#control?.stored ?? []) {
       if ((this.#ofTopology.get(name) ?? overrides) === overrides) values.set(name, value);
     }
-    for (const [name, { isInFlight, replaces, value }] of this.#unstored) {
-      if (isInFlight || replaces === this.#revisionOf(name)) values.set(name, value);
+    for (const [name, change] of this.#unstored) {
+      // An earlier CONFIG SET at this replica, whose outcome was unknown, may be committed after this one has failed.
+      if (this.#control?.stored.get(name)?.origin === router.self) change.replaces = this.#revisionOf(name);
+      if (change.isInFlight || change.replaces === this.#revisionOf(name)) values.set(name, change.value);
       else this.#unstored.delete(name);
     }
     const events = settings.notifyKeyspaceEvents;
     Object.assign(settings, new Settings());
-    for (const [name, value] of values) SETTINGS.get(name)?.change?.(settings, value);
+    for (const [name, value] of values) if (value !== null) SETTINGS.get(name)?.change?.(settings, value);
     if (settings.notifyKeyspaceEvents !== events) notifications.follow();
   }
 

@@ -21,8 +21,8 @@ export function shownFlags(flags: string): string {
 
 /** The means of CONFIG to change Settings (lasting-settings.ts). */
 export interface SettingChanges {
-  /** Applies valid values here. Resolves when they hold at every connected replica, or cannot be stored now. */
-  set(values: ReadonlyMap<string, string>): Promise<void> | null;
+  /** Applies valid values here, null being the default. Resolves when they hold at every connected replica, or cannot be stored now. */
+  set(values: ReadonlyMap<string, string | null>): Promise<void> | null;
   /** The names of the settings whose values could not be stored so far. */
   readonly failed: readonly string[];
 }

@@ -56,8 +56,8 @@ export class StoredSettings implements SettingControl {
   }
 }
 
-function putOf({ ifRevision, name, overrides, value }: SettingChange): Operation {
-  const put = { op: 'put', key: PREFIX + name, value: Buffer.from(JSON.stringify({ value, overrides })) } as const;
+function putOf({ ifRevision, name, ...setting }: SettingChange): Operation {
+  const put = { op: 'put', key: PREFIX + name, value: Buffer.from(JSON.stringify(setting)) } as const;
   if (ifRevision === undefined) return { ...put, returnPrevious: true }; // `submitTo` takes no plain put.
   return { ...put, condition: ifRevision === null ? { kind: 'absent' } : { kind: 'revision', revision: ifRevision } };
 }

@@ -1,4 +1,5 @@
 import t from 'tap';
+import type { ClusterSettings } from '../../../src/backup/settings.js';
 import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
@@ -67,4 +68,34 @@ t.test('without a majority a value holds here, and is stored later', async (t) =
   await talkTo(t, cluster, 'n2', 'CONFIG SET latency-monitor-threshold 6');
   await untilAll('latency-monitor-threshold', '6');
   await eventually('REWRITE', PATIENCE_MS, async () => (await talk('CONFIG REWRITE'))[0] === '+OK' || undefined);
+});
+
+t.test('of two values that were set without a majority, the later one is stored', async (t) => {
+  const { id } = await eventually('the system group has a leader', PATIENCE_MS, async () =>
+    cluster.running.find((each) => cluster.node(each.id).replica.system?.member.raft.role === 'leader'),
+  );
+  const talk = await talkTo(t, cluster, id);
+  const [other = '', third = ''] = cluster.ids.filter((each) => each !== id);
+  await Promise.all([cluster.kill(other), cluster.kill(third)]);
+  // The first value enters the leader's log, and is committed when a follower is back.
+  t.same(await talk('CONFIG SET hz 11'), ['+OK']);
+  t.same(await talk('CONFIG SET hz 12'), ['+OK']);
+  await cluster.start(other);
+  await eventually('REWRITE', PATIENCE_MS, async () => (await talk('CONFIG REWRITE'))[0] === '+OK' || undefined);
+  t.same(await valuesOf('hz'), ['12', '12']);
+  await cluster.startAll();
+});
+
+t.test('setting maxmemory back to the heap limit stores no cap for replicas with another heap', async (t) => {
+  const talk = await talkTo(t, cluster, 'n1');
+  const [limit] = await valuesOf('maxmemory');
+  const saved = async (): Promise<unknown> => {
+    const response = await fetch(`${cluster.url('n2')}/admin/backup/settings`);
+    return ((await response.json()) as ClusterSettings).redis?.['maxmemory'];
+  };
+  t.match(await talk('CONFIG SET maxmemory 1', 'SET k v'), ['+OK', /^-OOM/]);
+  t.equal(await saved(), '1');
+  t.same(await talk(`CONFIG SET maxmemory ${limit}`, 'SET k v'), ['+OK', '+OK']);
+  t.same(await valuesOf('maxmemory'), [limit, limit, limit]);
+  t.equal(await saved(), undefined);
 });

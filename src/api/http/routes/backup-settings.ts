@@ -37,7 +37,9 @@ function settingsOf(router: Router, current: boolean): ClusterSettings {
     const saved = { options, ...(database !== -1 && { database }) };
     return [[name, { ...saved, ...(isKnown && { lineage: historyText(lineage.history) }) }]];
   });
-  const redis = [...(router.system?.settings.stored ?? [])].map(([name, { value }]) => [name, value] as const);
+  const redis = [...(router.system?.settings.stored ?? [])].flatMap(([name, { value }]) =>
+    value === null ? [] : [[name, value] as const],
+  );
   return {
     keyspaces: Object.fromEntries(keyspaces),
     ...(redis.length > 0 && { redis: Object.fromEntries(redis) }),

@@ -68,7 +68,7 @@ function set(client: Client, request: Request, out: ReplyWriter): void {
     given.set(name, request.text(at + 1));
   }
   const scratch = new Settings();
-  const values = new Map<string, string>();
+  const values = new Map<string, string | null>();
   for (const [name, text] of given) {
     const error = changeOne(client, scratch, name, text);
     if (error !== null) return out.error(error);

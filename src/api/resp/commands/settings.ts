@@ -13,8 +13,8 @@ export interface Setting {
   value(client: Client): string;
   /** Applies a new value, or returns the reason why it is invalid. Immutable settings have no such function. */
   readonly change?: (settings: Settings, text: string) => string | null;
-  /** The name and the text under which a valid value is stored, if they may differ from the given ones. */
-  readonly stored?: (text: string) => readonly [name: string, text: string];
+  /** The name and the text under which a valid value is stored, if they may differ from the given ones. Null is the default. */
+  readonly stored?: (text: string) => readonly [name: string, text: string | null];
 }
 
 /** Immutable settings, with the values that describe this server. */
@@ -156,10 +156,11 @@ function memoryOf(text: string): number | null {
   return factor === undefined ? null : Number(digits) * factor;
 }
 
-/** `maxmemory` reports the heap limit by default. Setting that same value leaves the cap disabled. */
+/** `maxmemory` reports the heap limit by default. Setting that same value disables the cap, also where the heap has another size. */
 const MAX_MEMORY: Setting = {
   name: 'maxmemory',
   value: ({ server }) => String(server.settings.maxMemoryBytes ?? memoryLimitBytes()),
+  stored: (text) => ['maxmemory', memoryOf(text) === memoryLimitBytes() ? null : text],
   change: (settings, text) => {
     const bytes = memoryOf(text);
     if (bytes === null) return 'argument must be a memory value';
