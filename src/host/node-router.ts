@@ -129,8 +129,9 @@ export class NodeRouter implements Router {
     return system === null || cluster.ownStatus === 'removed' || system.hasAllMembers;
   }
 
-  get isInMemory(): boolean {
-    return this.#options.topology.memory;
+  get skipsFsync(): boolean {
+    const { memory, storage } = this.#options.topology;
+    return memory || !storage.fsync;
   }
 
   get lateKeyspaces(): readonly string[] {

@@ -102,8 +102,8 @@ export interface Router {
   readonly certificates?: Certificates;
   /** Whether the system group's members match the cluster's; absent if there is no system group. */
   readonly hasSystemMembers?: boolean;
-  /** True if the topology has `memory: true`, so that no write is durable. */
-  readonly isInMemory?: boolean;
+  /** True if the topology has `memory: true` or `storage.fsync: false`, so that no write is known to be durable. */
+  readonly skipsFsync?: boolean;
   /** Keyspaces whose members do not yet match the cluster's voters. */
   readonly lateKeyspaces?: readonly string[];
   /** Authentication and authorization; if absent, every client may do everything. */

@@ -56,7 +56,7 @@ t.test('WAITAOF has the replies and errors of Valkey', async (t) => {
   const theirs = await RawClient.open(valkey.port);
   t.teardown(() => theirs.close());
   const { client, router } = await openRespSession(t);
-  Object.assign(router, { isInMemory: true });
+  Object.assign(router, { skipsFsync: true });
   const lines = ['0 0 0', '0 1 10', '1 0 0', '2 0 0', '-1 0 0', 'x 0 0', '0 -1 0', '0 x 0', '0 0 -1', '0 0 x', '0 0'];
   for (const line of lines) {
     const call = ['WAITAOF', ...line.split(' ')];

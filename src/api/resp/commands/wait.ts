@@ -38,13 +38,13 @@ function holdersOf(keyspace: Keyspace): () => number {
   };
 }
 
-/** The errors of Redis for a wait on a follower, whose leader has stepped down, or for a disk that is not there. */
+/** The errors of Redis for a wait on a follower, whose leader has stepped down, or for an fsync that never comes. */
 const onFollower = (name: string): Refusal =>
   new Refusal(`ERR ${name} cannot be used with replica instances: nothing is written here`);
 const UNBLOCKED: Reply = {
   error: 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)',
 };
-const NO_DISK = new Refusal('ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.');
+const NO_FSYNC = new Refusal('ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.');
 
 function follows(keyspace: Keyspace): boolean {
   return keyspace.can.writeQuorum && keyspace.leader()?.isSelf !== true;
@@ -103,17 +103,17 @@ function prepareWait(request: Request, client: Client): Waiting | Refusal {
   );
 }
 
-/** WAITAOF counts like WAIT, since a replica acknowledges only what it has fsynced. A cluster in memory has no copy. */
+/** WAITAOF counts like WAIT, since a replica acknowledges only what it has fsynced. Without fsync no copy counts. */
 function prepareWaitAof(request: Request, client: Client): Waiting | Refusal {
   const wanted = parseWaitAof(request.shortLivedArguments());
   if (isError(wanted)) return Refusal.ofReply(wanted);
   const keyspace = keyspaceOf(client);
   if (follows(keyspace)) return onFollower('WAITAOF');
-  const hasDisks = client.server.router.isInMemory !== true;
-  if (wanted.needsLocal && !hasDisks) return NO_DISK;
+  const fsyncs = client.server.router.skipsFsync !== true;
+  if (wanted.needsLocal && !fsyncs) return NO_FSYNC;
   const isDurable = localCopyOf(keyspace);
   return waitFor(keyspace, wanted.timeoutMs, (holders, isLast) => {
-    const [local, replicas] = hasDisks ? [Number(isDurable()), holders] : [0, 0];
+    const [local, replicas] = fsyncs ? [Number(isDurable()), holders] : [0, 0];
     return (local >= Number(wanted.needsLocal) && replicas >= wanted.replicas) || isLast ? [local, replicas] : null;
   });
 }

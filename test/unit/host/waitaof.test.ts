@@ -1,0 +1,14 @@
+import t from 'tap';
+import { start } from '../../fixtures/database-cluster.js';
+import { talkTo } from '../../fixtures/redis-connections.js';
+
+t.test('WAITAOF reports a durable copy only if the replica fsyncs', async (t) => {
+  for (const [fsync, counted, awaited] of [
+    [true, '*2 :1 :0', '*2 :1 :0'],
+    [false, '*2 :0 :0', '-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.'],
+  ] as const) {
+    const cluster = await start(t, { default: { engine: 'raft' } }, 1, { storage: { fsync } });
+    const talk = await talkTo(t, cluster, 'n1', 'SET k v');
+    t.same(await talk('WAITAOF 1 0 0', 'WAITAOF 0 0 0'), [awaited, counted]);
+  }
+});
