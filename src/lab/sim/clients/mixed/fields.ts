@@ -18,6 +18,8 @@ const POLL_MS = 250;
 /** The time within which a healed cluster must reclaim a field that is known to have expired. */
 const RECLAIM_MS = 6000;
 const PERSISTENT = 'persistent';
+/** A field that HGETDEL removes in the transaction that sets it. */
+const TAKEN = 'taken';
 
 interface Life {
   readonly key: string;
@@ -78,13 +80,27 @@ export class FieldsClient implements MixedClient {
   async #write(key: string, lasts: boolean): Promise<Pick<Life, 'fields' | 'history'>> {
     const { cluster, connection, prng } = this.#parts;
     const added = Array.from({ length: prng.between(2, 5) }, () => [`f${++this.#names}`, pick(prng, TTL_MS)] as const);
-    const calls = added.map(([name, ttlMs]): Words => {
-      return ['hsetex', key, 'px', String(ttlMs), 'fields', '1', name, padded(name, pick(prng, VALUE_BYTES))];
-    });
+    const calls: Words[] = [];
+    /** The value that a call must return, by the call's position. */
+    const returned = new Map<number, string>();
+    const setAndGet = (name: string, value: string, get: Words): void => {
+      calls.push(['hset', key, name, value], [...get, 'fields', '1', name]);
+      returned.set(calls.length - 1, value);
+    };
+    for (const [name, ttlMs] of added) {
+      const value = padded(name, pick(prng, VALUE_BYTES));
+      if (chance(prng, 0.3)) setAndGet(name, value, ['hgetex', key, 'px', String(ttlMs)]);
+      else calls.push(['hsetex', key, 'px', String(ttlMs), 'fields', '1', name, value]);
+    }
+    if (chance(prng, 0.5)) setAndGet(TAKEN, padded(TAKEN, pick(prng, VALUE_BYTES)), ['hgetdel', key]);
     if (lasts) calls.push(['hset', key, PERSISTENT, 'value']);
     const calledMs = cluster.nowMs;
     const { history, result } = await connection.write(commandOf(calls));
     checkSucceeded(result.replies);
+    for (const [at, value] of returned) {
+      if (elementsIn('hash', result.replies?.[at]).join() === value) continue;
+      throw new Violation('fields-agree', `${calls[at]?.join(' ')} does not return the value that was just set`);
+    }
     const checkOf = (name: string, ttlMs: number): ExpiryCheck =>
       new ExpiryCheck(`field ${name} of ${key}`, ttlMs, calledMs, cluster.nowMs, cluster.expiryRules);
     return { history, fields: new Map(added.map(([name, ttlMs]) => [name, checkOf(name, ttlMs)])) };
@@ -102,7 +118,8 @@ export class FieldsClient implements MixedClient {
     checkSucceeded(result.replies);
     const [names, length, exists] = result.replies ?? [];
     const found = elementsIn('hash', names);
-    if (length !== found.length || exists !== Number(found.length > 0) || found.includes(PERSISTENT) !== lasts) {
+    const isCounted = length === found.length && exists === Number(found.length > 0);
+    if (!isCounted || found.includes(PERSISTENT) !== lasts || found.includes(TAKEN)) {
       const shown = `${Number(length)} fields by HLEN, ${Number(exists)} by EXISTS, and the fields [${found.join(' ')}]`;
       throw new Violation('fields-agree', `${key} has ${shown}`);
     }
