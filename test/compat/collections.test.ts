@@ -90,6 +90,18 @@ async function checkNoFunctions(t: Test, id: string): Promise<void> {
   }
 }
 
+const SET_FIELD = ['HSETEX', 'session', 'PX', '1', 'FIELDS', '1', 'token', 'secret'];
+const ADD_PLACE = ['GEOADD', 'places', '13.361389', '38.115556', 'Palermo'];
+
+/** An upgraded replica refuses expiring fields and geo commands below their level, also in a script. */
+async function checkNoLaterCommands(t: Test, id: string): Promise<void> {
+  for (const words of [SET_FIELD, ADD_PLACE]) {
+    t.match(await ask(id, 'default', words), new RegExp(`^-ERR ${words[0]} needs feature level 3`));
+    t.match(await ask(id, 'default', ['EVAL', 'return redis.call(unpack(ARGV))', '0', ...words]), /^-ERR /);
+  }
+  t.equal(await ask(id, 'default', ['DEL', 'session', 'places']), ':0\r\n');
+}
+
 t.test('the level rises with the last replica, and an upgraded one can go back until then', async (t) => {
   for (const [id, cli] of [
     ['n1', CURRENT_CLI],
@@ -101,7 +113,9 @@ t.test('the level rises with the last replica, and an upgraded one can go back u
     await moreRounds();
     t.match(await cluster.status('n2'), { feature_level: { current: 2 } });
     await restart(cluster, id, cli);
-    if (id === 'n2') await checkNoFunctions(t, id);
+    if (id !== 'n2') continue;
+    await checkNoFunctions(t, id);
+    await checkNoLaterCommands(t, id);
   }
   await eventually('the raised groups', PATIENCE_MS, async () => {
     const { keyspaces } = await cluster.status('n2');
@@ -114,6 +128,16 @@ t.test('functions run once the level has risen', async (t) => {
   t.equal(await ask('n1', 'default', ['FUNCTION', 'LOAD', LIBRARY]), '$1\r\na\r\n');
   for (const [at, id] of cluster.ids.entries())
     t.equal(await ask(id, 'default', ['FCALL', 'f', '0']), `:${at + 1}\r\n`);
+});
+
+t.test('fields expire and geo commands run once the level has risen', async (t) => {
+  t.equal(await ask('n1', 'default', ['HSET', 'session', 'user', 'ada'], SET_FIELD), ':1\r\n');
+  t.equal(await ask('n2', 'default', ADD_PLACE), ':1\r\n');
+  const search = ['GEOSEARCHSTORE', 'near', 'places', 'FROMLONLAT', '15', '37', 'BYRADIUS', '200', 'km', 'STOREDIST'];
+  t.equal(await ask('n3', 'default', search), ':1\r\n');
+  await eventually('the expired field', PATIENCE_MS, async () => {
+    return (await ask('n3', 'default', ['HKEYS', 'session'])) === '*1\r\n$4\r\nuser\r\n' || undefined;
+  });
 });
 
 t.test('each acknowledged script has run once', async (t) => {
