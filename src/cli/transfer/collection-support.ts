@@ -1,3 +1,4 @@
+import { parseDatabaseName } from '../../base/databases.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { COLLECTIONS_LEVEL } from '../../commands/table.js';
@@ -35,9 +36,16 @@ export class CollectionSupport {
     return new CollectionSupport(await client.keyspaces(), level === null ? COLLECTIONS_LEVEL : (reachable ?? 0));
   }
 
-  /** Says why a keyspace cannot hold collections; null if it can. A missing one is taken to have a leader. */
+  #viewOf(name: string | undefined): KeyspaceView | undefined {
+    return this.#keyspaces.find(({ keyspace }) => keyspace === name);
+  }
+
+  /**
+   * Says why a keyspace cannot hold collections; null if it can. An unwritten database is judged by the default
+   * keyspace, and any other missing one is taken to have a leader.
+   */
   refusal(name: string, hasExpiringFields = false): CollectionRefusal | null {
-    const view = this.#keyspaces.find(({ keyspace }) => keyspace === name);
+    const view = this.#viewOf(name) ?? this.#viewOf(parseDatabaseName(name)?.like);
     if (view !== undefined && !hasLeader(view)) {
       const able = this.#keyspaces.filter(hasLeader).map(({ keyspace }) => keyspace);
       const remedy = `a raft or semisync keyspace can${able.length === 0 ? '' : `: ${able.join(', ')}`}`;

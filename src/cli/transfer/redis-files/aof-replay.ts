@@ -41,6 +41,13 @@ function hasTimeToLive(name: string, args: Words): boolean {
   return from === undefined ? RELATIVE_EXPIRY.has(name) : args.slice(from).some((word) => /^[ep]x$/.test(wordOf(word)));
 }
 
+/** The keys that a command which Kvorum lacks has written: its first argument, unless its name says otherwise. */
+function keysOfUnknown(name: string, args: Words): Words {
+  if (name === 'msetex') return args.filter((_, at) => at % 2 === 1 && at < 2 * Number(stringOf(args[0])));
+  if (name === 'json.mset') return args.filter((_, at) => at % 3 === 0);
+  return WITHOUT_KEY.test(name) ? [] : args.slice(0, 1);
+}
+
 function databaseOf(word: Uint8Array | undefined): number {
   const text = word === undefined ? '' : stringOf(word);
   check(/^\d{1,9}$/.test(text), 'the number of a database');
@@ -185,7 +192,7 @@ export class AofReplay {
   #lose(name: string, args: Words, loss: Loss): void {
     const spec = CALLS.get(name);
     const known = spec !== undefined && hasArity(spec, args) ? keysOf(spec, args) : null;
-    const named = known ?? (WITHOUT_KEY.test(name) ? [] : args.slice(0, 1).map(stringOf));
+    const named = known ?? keysOfUnknown(name, args).map(stringOf);
     const written = name.endsWith('store') ? named.slice(0, 1) : named;
     if (written.length === 0) this.#findings.omit(`the effect of the command ${name.toUpperCase()}`);
     for (const key of written) if (this.#isStorable(key)) this.#database().lose(key, loss);

@@ -2,6 +2,7 @@ import { beginsKey } from '../../../backup/items.js';
 import { DATABASES } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { KvorumClient } from '../../../client/client.js';
+import { STAGING_PREFIX } from '../../../replica/routing/collection-load.js';
 import { Findings } from '../findings.js';
 import { librariesOf } from '../import-source.js';
 import { copyKeyspace } from '../keyspace-copy.js';
@@ -27,7 +28,8 @@ export async function exportRdb(client: KvorumClient, format: RdbFormat, only: s
         continue;
       }
       let keys = 0;
-      for await (const items of copyKeyspace(client, view)) {
+      for await (const copied of copyKeyspace(client, view)) {
+        const items = copied.filter(({ key }) => !key.startsWith(STAGING_PREFIX));
         // Redis refuses a file that selects a database beyond its last one, even without keys.
         if (keys === 0 && items.length > 0) output.select(database);
         keys += items.filter(beginsKey).length;
