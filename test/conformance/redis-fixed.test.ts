@@ -35,7 +35,7 @@ const SEQUENCES: Readonly<Record<string, readonly string[]>> = {
     'SET field 1',
     'OBJECT ENCODING field',
   ],
-  'idle times and access frequencies': ['SET a 1', 'OBJECT IDLETIME a', 'OBJECT IDLETIME none', 'OBJECT FREQ a'],
+  'idle times and access frequencies': ['SET a text', 'OBJECT IDLETIME a', 'OBJECT IDLETIME none', 'OBJECT FREQ a'],
   'a memory limit that is exceeded': [
     'SET a 1',
     'CONFIG SET maxmemory 1',

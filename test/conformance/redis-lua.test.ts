@@ -196,7 +196,7 @@ const STATEMENTS = lines(`
   return cjson.encode_max_depth(0)
   return {1, 'a', {ok = 'b'}, {err = 'c d'}, {map = {a = 1}}, {set = {a = 1}}, {double = 0.1}, ('x'):rep(100), 2^63}
   local s = ('y'):rep(20000) return {s, redis.call('echo', s), s}
-  local r = {} for _, t in ipairs({redis, cjson, math, string, table, bit, struct, coroutine}) do for k in pairs(t) do r[#r + 1] = k end end table.sort(r) return r
+  local r = {} for _, t in ipairs({redis, cjson, math, string, table, bit, struct, coroutine}) do for k in pairs(t) do if k ~= 'SERVER_NAME' and k ~= 'VALKEY_VERSION' and k ~= 'VALKEY_VERSION_NUM' then r[#r + 1] = k end end end table.sort(r) return r
 `);
 
 const SCRIPTS = [

@@ -41,10 +41,12 @@ t.test('a running replica replaces its IDENTITY and its whole WAL from memory, i
   for (const client of clients) await client.put('before', 'kept');
   rmSync(join(dataDir, 'n1', 'IDENTITY'));
   t.equal(await repaired(), 'IDENTITY');
+  const segments = readdirSync(join(dataDir, 'n1', 'log')).filter((name) => name.startsWith('segment-'));
   rmSync(join(dataDir, 'n1', 'log'), { recursive: true });
   for (const client of clients) await client.put('meanwhile', 'kept');
   t.match(await repaired(), /^segment-/);
-  t.match(await (await fetch(`http://${http}/metrics`)).text(), /kvorum_scrub_damage_total\{.*kind="segment".*\} 1/);
+  const counted = new RegExp(`kvorum_scrub_damage_total\\{.*kind="segment".*\\} ${segments.length}\n`);
+  t.match(await (await fetch(`http://${http}/metrics`)).text(), counted);
   await first.close();
   t.match(readdirSync(join(dataDir, 'n1', 'log')), [/^newest-/, /^segment-/]);
   await using again = await createCluster({ topology });
