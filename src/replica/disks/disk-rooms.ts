@@ -89,7 +89,9 @@ export class DiskRooms {
   }
 
   get own(): DiskState {
-    return { ...this.space.room, isLagging: this.isLagging(this.self), isCongested: this.isCongested };
+    // Read in every turn, where a spread with further fields takes V8's slow path.
+    const { deleteBytes, drainBytes, writeBytes } = this.space.room;
+    return { writeBytes, drainBytes, deleteBytes, isLagging: this.isLagging(this.self), isCongested: this.isCongested };
   }
 
   get peers(): ReadonlyMap<ReplicaId, DiskState> {
