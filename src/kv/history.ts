@@ -21,8 +21,15 @@ export interface Change {
 /** The origin of one revision's changes, from which keyspace events are named. */
 export type Cause = { readonly operations: readonly Operation[] } | { readonly events: readonly KeyNotice[] };
 
-/** The note on the last row of a revision that has removed keys: they have expired, or the last of their fields. */
-export type Expired = 'keys' | 'fields';
+/** The note on the last row of a revision that has removed expired keys. */
+interface Expired {
+  /** The hashes among the keys that have ended with their last field. */
+  readonly emptied: ReadonlySet<KeyString>;
+}
+
+const ONLY_KEYS: Expired = { emptied: new Set() };
+
+export const EXPIRED_EVENT: KeyEvent = { type: 'x', name: 'expired' };
 
 /** The keyspace events of a hash whose last field has expired. */
 const EMPTIED: readonly KeyEvent[] = [
@@ -158,7 +165,8 @@ export class ChangeHistory {
   }
 
   /** Marks the last revision as the removal of expired keys. */
-  markExpired(expired: Expired): void {
+  markExpired(emptied: ReadonlySet<KeyString>): void {
+    const expired = emptied.size === 0 ? ONLY_KEYS : { emptied };
     if (this.#rows.length > 0) this.#rows.setNote(this.#rows.length - 1, expired);
   }
 
@@ -167,14 +175,17 @@ export class ChangeHistory {
     if (this.keepsCauses && this.#rows.length > 0) this.#rows.setNote(this.#rows.length - 1, cause);
   }
 
-  /** Returns the cause of a revision; null for a put without expiry, for expired keys, and if it was not kept. */
+  /** Returns the cause of a revision; null for a put without expiry, for expired keys alone, and if it was not kept. */
   causeOf(revision: Revision): Cause | null {
     const row = this.#lastRowOf(revision);
     const source = this.#payloadAt(row);
     if (source === null) {
       const note = this.#rows.noteAt(row);
-      if (note !== 'fields') return note === 'keys' ? null : note;
-      return { events: this.at(revision).flatMap(({ key }) => EMPTIED.map((event): KeyNotice => [event, key])) };
+      if (note === null || !('emptied' in note)) return note;
+      if (note === ONLY_KEYS) return null;
+      const noticesOf = ({ key }: Change): KeyNotice[] =>
+        (note.emptied.has(key) ? EMPTIED : [EXPIRED_EVENT]).map((event) => [event, key]);
+      return { events: this.at(revision).flatMap(noticesOf) };
     }
     const at = this.#slotOf(revision) * NUMBERS;
     if (this.#numbers[at + EXPIRES_AT_MS] === 0) return null;
@@ -224,7 +235,8 @@ export class ChangeHistory {
     const last = this.#lastRowOf(revision);
     const payload = this.#payloadAt(last);
     if (payload !== null) return [this.#putAt(payload, this.#slotOf(revision) * NUMBERS, revision)];
-    const hasExpired = typeof rows.noteAt(last) === 'string';
+    const note = rows.noteAt(last);
+    const hasExpired = note !== null && 'emptied' in note;
     const changes: Change[] = [];
     for (let row = last; row >= 0 && rows.revisionAt(row) === revision; row--) {
       const key = rows.keyAt(row);

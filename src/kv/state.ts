@@ -12,7 +12,7 @@ import { collectionId, PACKED } from './collections/header.js';
 import { renewSlabs } from './collections/record-slabs.js';
 import { localError } from './containment.js';
 import { Expiries, FIELD_EXPIRIES, KEY_EXPIRIES } from './expiries.js';
-import type { ChangeHistory, Expired } from './history.js';
+import type { ChangeHistory } from './history.js';
 import { stageOf } from './closing.js';
 import { ItemMemtable } from './item-memtable.js';
 import { allOf, Layers, type LayerCodec } from './layers.js';
@@ -630,14 +630,14 @@ export class KvState implements KvReader {
   }
 
   /**
-   * Removes up to `limit` expired keys, earliest first: those with an expiry of their own under one revision, and hashes
-   * whose last field has expired under another. Every member removes the same keys at the same log position.
+   * Removes up to `limit` expired keys, earliest first, under one revision. Among them are hashes whose last field has
+   * expired. Every member removes the same keys at the same log position.
    */
   removeExpired(limit: number): void {
     if (!this.hasExpired || this.closed !== 0) return;
     const { active } = this.#layers;
     const removed = new Map<KeyString, null>();
-    const emptied = new Map<KeyString, null>();
+    const emptied = new Set<KeyString>();
     const needsOld = this.elements.isUsed || !this.#fieldExpiries.isEmpty;
     for (let count = 1; count <= limit; count++) {
       const first = this.#expiries.firstUntil(this.#timeMs);
@@ -647,19 +647,14 @@ export class KvState implements KvReader {
       this.#release(old);
       active.store(found < 0 ? this.#add(first.atMs, firstFieldExpiryOf(old)) : found, null);
       this.#countExpired();
-      (old === null || old.expiresAtMs === first.atMs ? removed : emptied).set(first.key, null);
+      removed.set(first.key, null);
+      if (old !== null && old.expiresAtMs !== first.atMs) emptied.add(first.key);
       if (count % PROGRESS_CHANGES === 0) this.onProgress?.();
     }
-    this.#hasDeletes = true;
-    this.#commitRemoval(removed, 'keys');
-    this.#commitRemoval(emptied, 'fields');
-  }
-
-  #commitRemoval(keys: ReadonlyMap<KeyString, null>, expired: Expired): void {
-    if (keys.size === 0) return;
     this.#revision = (this.#revision + 1) as Revision;
-    this.history?.commit(keys);
-    this.history?.markExpired(expired);
+    this.#hasDeletes = true;
+    this.history?.commit(removed);
+    this.history?.markExpired(emptied);
   }
 
   /** Lists all keys as deletions for the history; null if there is no history or there are too many. */

@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import type { Revision } from '../../base/brand.js';
 import { systemScheduler } from '../../base/scheduler.js';
 import { EVENT } from '../../commands/values.js';
-import type { Cause, Change } from '../../kv/history.js';
+import { EXPIRED_EVENT, type Cause, type Change } from '../../kv/history.js';
 import type { KeyEvent, KeyNotice, Operation } from '../../kv/types.js';
 import type { ChangeFeed } from '../../replica/change-feed.js';
 import type { Keyspace } from '../../replica/router.js';
@@ -14,7 +14,6 @@ import type { ClientSubscriber } from './subscriber.js';
 const FOLLOW_MS = 1000;
 
 const MISSED: KeyEvent = { type: 'm', name: 'keymiss' };
-const EXPIRED: KeyEvent = { type: 'x', name: 'expired' };
 
 const CHANNEL_PREFIX = '__key';
 
@@ -54,7 +53,7 @@ export function eventsOf(changes: readonly Change[], cause: Cause | null): Itera
   if (cause !== null) return 'events' in cause ? cause.events : eventsOfOperations(cause.operations, changes);
   return changes.flatMap((change): KeyNotice[] => {
     const { hasExpired, item, key } = change;
-    if (item === null) return [[hasExpired === true ? EXPIRED : EVENT.del, key]];
+    if (item === null) return [[hasExpired === true ? EXPIRED_EVENT : EVENT.del, key]];
     // The change of a collection does not tell which command caused it.
     const events = item.type === undefined ? [EVENT.set] : [];
     return (isCreation(change) ? [EVENT.created, ...events] : events).map((event) => [event, key]);

@@ -131,6 +131,17 @@ t.test('a write over an expired field starts anew, and publishes the expiry firs
   t.same([group.read('httl h fields 2 a b'), group.reclaim()], [[-1, -2], null]);
 });
 
+t.test('expired keys and emptied hashes are removed under one revision, each with its own events', async (t) => {
+  const group = new Group();
+  for (const line of ['set a v px 10', 'hsetex b px 10 fields 1 f v', 'set c v px 10']) group.write(line);
+  const { revision } = group.kv.reader;
+  t.same(
+    group.eventsOf(() => group.pass(10)),
+    ['expired a', 'hexpired b', 'del b', 'expired c'],
+  );
+  t.equal(group.kv.reader.revision, revision + 1);
+});
+
 t.test('a hash ends with its last field', async (t) => {
   const group = new Group();
   for (const key of ['h', 'other']) group.write(['hsetex', key, 'px', '10', ...pairs(names(500))]);
