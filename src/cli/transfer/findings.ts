@@ -117,7 +117,7 @@ export class Findings {
       throw new KvorumError(code, `${count} keys do not fit the limits of their keyspace; ${rest}`);
     }
     if (faults.length === 0 && ![...this.#omissions.values()].includes(false)) return;
-    throw new KvorumError('data_left_out', `The lines with "left out:" name it; ${rest}`);
+    throw new KvorumError('data_left_out', `Not everything fits, as the lines with "left out:" say; ${rest}`);
   }
 }
 
