@@ -39,15 +39,17 @@ export async function noticedByTest(mutant: Mutant, file: string, timeoutMs: num
 async function run(file: string, mutant: string | null, timeoutMs: number): Promise<Run> {
   const here = (name: string): string => new URL(name, import.meta.url).href;
   const compiled = fileURLToPath(new URL(`../../${file.replace(/\.ts$/, '.js')}`, import.meta.url));
-  // The runner that started us speaks to its own tests by these.
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('TAP')));
+  // The runner's settings are for its own tests. The cases that CI runs must notice the mutant, not only the long sweeps.
+  const env = Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !/^(TAP|KVORUM_TEST_(LONG|SEED))/.test(name)),
+  );
   // tap names a test's directory after the test, and several mutants may run the same file at once.
   const root = fileURLToPath(new URL(`../../../.out/mutants/${process.pid}`, import.meta.url));
   const child = spawn(
     process.execPath,
     ['--import', here('./register.js'), '--import', here('./witness.js'), compiled],
     {
-      env: { ...env, TAP: '1', TAP_CWD: root, KVORUM_MUTANT: mutant ?? undefined },
+      env: { ...env, TAP: '1', TAP_TIMEOUT: '0', TAP_CWD: root, KVORUM_MUTANT: mutant ?? undefined },
       stdio: ['ignore', 'pipe', 'inherit', 'pipe'],
       timeout: timeoutMs,
       killSignal: 'SIGKILL',
