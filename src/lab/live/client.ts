@@ -36,6 +36,12 @@ export class RecordingClient {
     this.#send = send;
   }
 
+  /** Drops the session token, and with it the guarantees of the session. */
+  beginSession(): void {
+    this.#token = null;
+    this.#session++;
+  }
+
   /** Writes a key. `context` names the siblings that the write replaces. */
   put(history: History, replica: string, key: string, value: string, context?: string): Promise<Attempt> {
     const body = { value, ...(context !== undefined && { context }) };
@@ -54,7 +60,8 @@ export class RecordingClient {
     body?: JsonObject,
   ): Promise<Attempt> {
     const { key, kind, replica } = invocation;
-    const complete = history.invoke({ ...invocation, client: this.#name, session: this.#session });
+    const session = this.#session;
+    const complete = history.invoke({ ...invocation, client: this.#name, session });
     const reply = await this.#send(replica, {
       method: kind === 'put' ? 'PUT' : 'GET',
       path: keyPath(this.#keyspace, key) + query,
@@ -62,12 +69,9 @@ export class RecordingClient {
       ...(body !== undefined && { body }),
     });
     const error = reply.error?.code === 'key_not_found' ? null : reply.error;
-    this.#token = reply.session ?? this.#token;
-    if (error?.code === 'causal_history_lost') {
-      // The session has seen writes that were wiped, and its guarantees end with them.
-      this.#token = null;
-      this.#session++;
-    }
+    if (session === this.#session) this.#token = reply.session ?? this.#token;
+    // The session has seen writes that were wiped.
+    if (error?.code === 'causal_history_lost') this.beginSession();
     const outcome = error === null ? 'ok' : error.spec.retry === 'outcome-unknown' ? 'unknown' : 'failed';
     const found = reply.body['value'];
     const value = kind === 'put' ? invocation.value : typeof found === 'string' ? found : null;

@@ -151,6 +151,7 @@ export class Lab implements Stage {
       this.#hasServed = false;
       this.#isSampling = false;
       this.clear();
+      for (const { load } of this.#engines) load.beginSessions();
       this.#cluster = this.#newCluster();
     });
   }

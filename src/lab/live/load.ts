@@ -66,6 +66,11 @@ export class Load {
     }));
   }
 
+  /** Called for a new cluster, which would wait for ever for the writes of a token that names no cluster yet. */
+  beginSessions(): void {
+    for (const { client } of this.#clients) client.beginSession();
+  }
+
   /** Gives the next client its turn, which it skips while it waits for an answer or its replica is down. */
   async step(replicas: readonly ReplicaDocument[]): Promise<void> {
     const at = this.#turn++ % this.#clients.length;
