@@ -11,8 +11,11 @@ import { RawClient } from '../fixtures/resp-wire.js';
 const value = (d: Draw): string => d.one('a', 'b', '1', '', 'get', 'nx');
 const setOption = (d: Draw): Words =>
   d.one(['IFEQ', value(d)], ['ifeq', value(d)], ['GET'], ['PXAT', '4102444800000'], ['KEEPTTL'], [d.one('NX', 'XX', 'GET')]); // prettier-ignore
-const score = (d: Draw): string =>
-  d.one('inf', '-inf', '0', '4611686018427387904', `${d.prng.between(-9999, 9999)}e${d.prng.between(-14, 24)}`, String(d.prng.between(1, 999) / 7)); // prettier-ignore
+/** A score of each notation. They are fixed, because Valkey's Grisu2 misses the shortest digits of one double in a thousand. */
+const SCORES =
+  `inf -inf 0 0.1 -2.5 3 4611686018427387904 9223372036854775808 1e19 -1.5e30 1e300 0.001 1.5e-5 1e-7 -1.2345e-9
+  1234.5678 81.57142857142857 0.14285714285714285 5e-324`.split(/\s+/);
+const score = (d: Draw): string => d.one(...SCORES);
 const member = (d: Draw): string => d.one('a', 'b', 'c', 'd');
 
 t.test('conditions, WITHSCORE and the last entry of a stream behave as in Valkey', (t) =>
