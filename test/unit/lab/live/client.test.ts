@@ -5,8 +5,11 @@ import type { Send } from '../../../../src/lab/live/requests.js';
 
 t.test('a new session takes no token from the one before it, not even from a late reply', async (t) => {
   const sent: unknown[] = [];
-  const send: Send = async (_replica, { session }) =>
-    ({ error: null, body: {}, session: `token ${sent.push(session)}` }) as Awaited<ReturnType<Send>>;
+  const send: Send = async (_replica, { session }) => ({
+    error: null,
+    body: {},
+    session: `token ${sent.push(session)}`,
+  });
   const history = { invoke: () => () => ({}) } as unknown as History;
   const client = new RecordingClient('n1', 'lww', send);
   await client.get(history, 'n1', 'k');
