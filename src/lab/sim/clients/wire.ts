@@ -85,8 +85,7 @@ export class ClientWire {
   #enter(process: SimProcess, request: Request, reply: (answer: Answer) => void): boolean {
     return process.request((keyspace) => {
       // Only locally served requests are checked here. A request may still be forwarded once the leader is known.
-      const wasHere = isServedHere(process, keyspace, keyOf(request));
-      const isHere = (): boolean => wasHere && isServedHere(process, keyspace, keyOf(request));
+      const isHere = followServing(process, keyspace, keyOf(request));
       if (request.type === 'write') {
         for (const command of request.ahead ?? [])
           keyspace.submit(
@@ -146,8 +145,19 @@ export class ClientWire {
   }
 }
 
+/** Called when a request arrives. The returned function tells, at its answer, whether the replica's own member served it. */
+export function followServing(process: SimProcess, keyspace: Keyspace, key: string): () => boolean {
+  // A partitioned semisync keyspace forwards to the presumed leader while its member knows none.
+  const presumesLeader = (): boolean => {
+    const { can, partitions } = keyspace;
+    return can.writeQuorum && partitions?.groups[partitions.of(key)]?.leader() === null;
+  };
+  const [wasHere, presumedLeader] = [isServedHere(process, keyspace, key), presumesLeader()];
+  return () => wasHere && isServedHere(process, keyspace, key) && !(presumedLeader && presumesLeader());
+}
+
 /** True if the replica serves the key from its own member, without forwarding. */
-export function isServedHere({ served }: SimProcess, keyspace: Keyspace, key: string): boolean {
+function isServedHere({ served }: SimProcess, keyspace: Keyspace, key: string): boolean {
   if (served === null) return true; // A replica without a router forwards nothing.
   if (!served.admission.open || ![...served.members.keys()].every((group) => served.repair.serves(group))) return false;
   const { can, partitions } = keyspace;

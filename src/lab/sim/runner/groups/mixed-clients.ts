@@ -4,7 +4,7 @@ import { Cluster } from '../../clients/mixed/cluster.js';
 import { Connection } from '../../clients/mixed/connection.js';
 import { MixedWorkload } from '../../clients/mixed/index.js';
 import type { Done, Failed, Request } from '../../clients/mixed/messages.js';
-import { hasChanged, isServedHere } from '../../clients/wire.js';
+import { hasChanged, followServing } from '../../clients/wire.js';
 import { HEALED_CLIENT_LINKS } from '../../plan/healed.js';
 import type { MixedPlan } from '../../plan/plan.js';
 import { MIXED_KEYSPACE } from '../../world/options.js';
@@ -64,11 +64,11 @@ function acknowledging({ checks }: ClientsOptions, at: SimProcess, request: Requ
   const keyspace = at.served?.keyspace(MIXED_KEYSPACE);
   if (request.type !== 'write' || keyspace === undefined) return () => undefined;
   const [key = ''] = keysOfCommand(request.command);
-  const wasHere = isServedHere(at, keyspace, key);
+  const isHere = followServing(at, keyspace, key);
   return (answer) => {
     if (answer.type !== 'done' || answer.result === null || !hasChanged(answer.result)) return;
     const { dot, revision } = answer.result;
-    if (dot === undefined && !(wasHere && isServedHere(at, keyspace, key))) return;
+    if (dot === undefined && !isHere()) return;
     const { partitions } = keyspace;
     const { observer } = checks.ofPartition(answer.history, partitions?.groups.length ?? 1, partitions?.of(key) ?? 0);
     observer.onAcknowledged?.(at, revision, dot);
