@@ -1,4 +1,4 @@
-/** What both client protocols do with undeclared databases. */
+/** The handling of undeclared databases that both client protocols share. */
 import { parseDatabaseName } from '../base/databases.js';
 import { KvorumError } from '../base/errors/error.js';
 import type { Keyspace, Router } from '../replica/router.js';

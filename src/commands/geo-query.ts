@@ -8,7 +8,7 @@ import type { Arguments } from './definition.js';
 import { parsePosition, parseUnit } from './geo-values.js';
 import { isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply } from './replies.js';
 
-/** What a command's name decides. */
+/** The argument layout that a geo command's name implies. */
 export interface QueryForm {
   readonly name: string;
   /** The GEORADIUS commands begin with a centre and a radius; GEOSEARCH takes both as options. */

@@ -99,7 +99,7 @@ async function withRun(flags: ImportFlags, command: Command, use: (run: Run) => 
 async function fromServer(address: RedisAddress, flags: ImportFlags, run: Run): Promise<void> {
   const silenceMs = flags.timeout ?? SILENCE_MS;
   if (flags.dryRun === true) {
-    // It loads the whole Redis service, which nothing else here needs.
+    // Imported lazily: the module loads the whole Redis service, which nothing else here needs.
     const { reportLackingCommands } = await import('../transfer/redis-usage.js');
     const redis = await RedisConnection.open(address, silenceMs);
     await reportLackingCommands(redis, run.findings).finally(() => redis.close());

@@ -44,7 +44,7 @@ export class KeySample {
 
 type Samples = Map<string, { readonly reason: Reason; readonly sample: KeySample }>;
 
-/** What an import or export could not carry over, and its warnings. */
+/** The omissions and warnings of an import or export. */
 export class Findings {
   /** The keys that had expired, and so were not sent. */
   expired = 0;

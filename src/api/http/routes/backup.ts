@@ -81,7 +81,7 @@ function withCopy(exchange: Exchange, keyspace: Keyspace, use: (copy: StateCopy,
   else group.read('linearizable', reading, 0);
 }
 
-/** What a snapshot holds besides strings, or which of that a client reads. */
+/** The kinds of data besides strings that a snapshot holds, or that a client can read. */
 interface Contents {
   readonly collections: boolean;
   readonly expiring_fields: boolean;
