@@ -6,6 +6,7 @@ import { keysOfCommand } from '../../../commands/command-keys.js';
 import type { Command, CommandResult, KvReader } from '../../../kv/types.js';
 import type { Consistency, Keyspace, ReadWaiter, Seen, WriteWaiter } from '../../../replica/router.js';
 import type { ClientLinks } from '../plan/plan.js';
+import type { Served } from '../world/served.js';
 import type { Observer, SimProcess, World } from '../world/types.js';
 import { answerOfError, answerOfResult, type Answer, type ShownItem } from './answer.js';
 import { ClientNetwork, guarded } from './client-network.js';
@@ -147,18 +148,19 @@ export class ClientWire {
 
 /** Called when a request arrives. The returned function tells, at its answer, whether the replica's own member served it. */
 export function followServing(process: SimProcess, keyspace: Keyspace, key: string): () => boolean {
+  const { served } = process;
+  if (served === null) return () => true; // A replica without a router forwards nothing.
   // A partitioned semisync keyspace forwards to the presumed leader while its member knows none.
   const presumesLeader = (): boolean => {
     const { can, partitions } = keyspace;
     return can.writeQuorum && partitions?.groups[partitions.of(key)]?.leader() === null;
   };
-  const [wasHere, presumedLeader] = [isServedHere(process, keyspace, key), presumesLeader()];
-  return () => wasHere && isServedHere(process, keyspace, key) && !(presumedLeader && presumesLeader());
+  const [wasHere, presumedLeader] = [isServedHere(served, keyspace, key), presumesLeader()];
+  return () => wasHere && isServedHere(served, keyspace, key) && !(presumedLeader && presumesLeader());
 }
 
 /** True if the replica serves the key from its own member, without forwarding. */
-function isServedHere({ served }: SimProcess, keyspace: Keyspace, key: string): boolean {
-  if (served === null) return true; // A replica without a router forwards nothing.
+function isServedHere(served: Served, keyspace: Keyspace, key: string): boolean {
   if (!served.admission.open || ![...served.members.keys()].every((group) => served.repair.serves(group))) return false;
   const { can, partitions } = keyspace;
   const partition = partitions?.of(key) ?? 0;
