@@ -32,7 +32,7 @@ const folder = mkdtempSync(join(ROOT, '.out/import-'));
 const [commandsFile, rdbFile] = [join(folder, 'commands'), join(folder, 'dump.rdb')];
 const TEXT = randomBytes(MIB).toString('base64');
 
-/** Of 100 keys, 60 are strings, 20 strings that expire, 14 hashes, and 2 each lists, sets and sorted sets. */
+/** The keys are 60 % strings, 20 % expiring strings, 14 % hashes, and 2 % each lists, sets and sorted sets. */
 function commandOf(at: number): string[] {
   let taken = at * 7919;
   const text = (length: number): string => {

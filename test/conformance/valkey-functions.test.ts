@@ -32,7 +32,7 @@ function ordered(reply: string): string {
   return reply.slice(0, start) + (isListing ? parts.toSorted() : parts).join('');
 }
 
-/** Of several functions whose names are taken, Valkey reports the first in its hash table. */
+/** Valkey names the first duplicate function in the order of its hash table. */
 const TAKEN = /Function \w already exists/g;
 
 /** Sends the commands to both servers in one piece, and returns those whose replies differ. */

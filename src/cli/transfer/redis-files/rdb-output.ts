@@ -74,7 +74,7 @@ type OpenGroup = Omit<DumpedGroup, 'consumers'> & {
   >;
 };
 
-/** What the format needs to know of a collection before its elements, and the end of a stream. */
+/** A collection's metadata, which RDB stores ahead of its elements, and the trailer of a stream. */
 class Outline {
   /** The elements, or the entries of a stream. */
   length = 0;
