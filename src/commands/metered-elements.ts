@@ -36,8 +36,15 @@ export class MeteredElements implements ElementAccess {
 
   get(key: string): Uint8Array | null {
     const value = this.find(key);
-    this.budget.chargeStep(WORK.elementRead + Math.floor((value?.length ?? 0) / BYTES_PER_UNIT), SURCHARGE.elementRead);
+    this.chargeRead(value);
     return value;
+  }
+
+  chargeRead(record: Uint8Array | null): void {
+    this.budget.chargeStep(
+      WORK.elementRead + Math.floor((record?.length ?? 0) / BYTES_PER_UNIT),
+      SURCHARGE.elementRead,
+    );
   }
 
   scan(range: RecordRange): readonly SubRecord[] {

@@ -40,6 +40,8 @@ export interface Collection extends Meter {
   setField(index: number, value: number): void;
   /** A point read: a few microseconds at most, whatever was deleted before. */
   get(subKey: SubKey): Uint8Array | null;
+  /** Charges what `get` would for a record that the caller already has. */
+  chargeRead(record: Uint8Array): void;
   set(subKey: SubKey, value: Uint8Array): void;
   delete(subKey: SubKey): void;
   /**

@@ -16,9 +16,11 @@ import type { Collection, SubKey } from './collection.js';
 import { concatenated, HEAP } from './meter.js';
 import { allocateRecord } from './record-slabs.js';
 import {
+  addToChildCount,
   build,
   childCount,
   childId,
+  copyOf,
   countBefore,
   entryCount,
   entryFor,
@@ -45,6 +47,9 @@ import {
 const NODE_BYTES = 1536;
 /** A node that shrinks below this share of the node size merges with a neighbour that has room. */
 const UNDERFULL_SHARE = 1 / 3;
+
+/** The searches before an edit whose paths are kept for it. More edits share so many ancestors that one pass is as fast. */
+const SEARCHES_MAX = 8;
 
 /** Work units (commands/budget.ts). The collection charges for reading and writing records. */
 const WORK = { element: 10, searchedElement: 3, innerNode: 20, comparedBytesPerUnit: 4 } as const;
@@ -83,6 +88,9 @@ interface Visit {
   readonly node: Node;
   readonly start: number;
   readonly end: number;
+  /** The visit from which a descent came, and this node's entry there; null where the descent began. */
+  readonly parent: Visit | null;
+  readonly entry: number;
 }
 
 /** A new version of a stored node, which has not been written yet. */
@@ -127,6 +135,8 @@ export class CountedTree {
   #isTailStale = false;
   /** The node last visited at each height, since the last edit. */
   #path: (Visit | undefined)[] = [];
+  /** The leaves that `lowerBound` has reached since the last edit, in the order of the searches. */
+  #searched: Visit[] = [];
 
   /**
    * No other sub-key of the collection may start with `prefix`. Inner nodes keep the first `keyBytes` of each child's
@@ -191,6 +201,7 @@ export class CountedTree {
       const start = visit.start + countBefore(visit.node, entry) + drift;
       visit = this.#child(visit, entry, start);
     }
+    if (this.#searched.length < SEARCHES_MAX) this.#searched.push(visit);
     const { node } = visit;
     let low = Math.max(0, -visit.start);
     let high = visit.end - visit.start;
@@ -240,8 +251,9 @@ export class CountedTree {
     this.#collection.charge(WORK.element * (edits.length + inserted));
     this.#collection.hold(2 * HEAP.slot * inserted);
 
-    if (this.#height > 0 && edits.length === 1 && this.#editAtEnd(first)) {
+    if (this.#height > 0 && ((edits.length === 1 && this.#editAtEnd(first)) || this.#editSearched(edits))) {
       this.#length = length;
+      this.#forgetVisits();
       return this.#writeAnchor();
     }
     const filling = first.index === this.#length ? 'from-left' : end === 0 ? 'from-right' : 'evenly';
@@ -259,8 +271,13 @@ export class CountedTree {
       root = { id: SOLE_LEAF, before: new Uint8Array(0), nodes: this.#pack(0, values, filling) };
     }
     this.#length = length;
-    this.#path = [];
+    this.#forgetVisits();
     this.#replaceRoot(root, filling);
+  }
+
+  #forgetVisits(): void {
+    this.#path = [];
+    this.#searched = [];
   }
 
   #pack(height: number, parts: readonly Part[], filling: Filling): Node[] {
@@ -290,9 +307,9 @@ export class CountedTree {
     return id === this.#tailId && !this.#isTailStale ? { node, from: 0, to: this.#tailCount } : whole(node);
   }
 
-  #visit(id: number, height: number, start: number, end: number): Visit {
+  #visit(id: number, height: number, start: number, end: number, parent: Visit | null = null, entry = 0): Visit {
     const popped = id === this.#headId ? this.#headPopped : 0;
-    const visit = { id, node: this.#read(id, height), start: start - popped, end };
+    const visit = { id, node: this.#read(id, height), start: start - popped, end, parent, entry };
     this.#path[height] = visit;
     return visit;
   }
@@ -313,7 +330,8 @@ export class CountedTree {
     this.#collection.charge(WORK.innerNode);
     this.#collection.chargeLocal(SURCHARGE.innerNode);
     const { node } = parent;
-    return this.#visit(childId(node, entry), heightOf(node) - 1, start, this.#endOfChild(parent, entry, start));
+    const end = this.#endOfChild(parent, entry, start);
+    return this.#visit(childId(node, entry), heightOf(node) - 1, start, end, parent, entry);
   }
 
   #endOfChild(parent: Visit, entry: number, start: number): number {
@@ -386,8 +404,57 @@ export class CountedTree {
     }
     if (isHead) this.#headCount = remaining;
     else this.#tailCount = remaining;
-    this.#path = [];
     return true;
+  }
+
+  /**
+   * Applies edits along the paths of the searches that found their indexes, if they change only counts in the inner nodes.
+   * Returns false for any others. The records and the charges equal those of `#rewrite`, as feature level 2 requires.
+   */
+  #editSearched(edits: readonly TreeEdit[]): boolean {
+    const searched = this.#searched;
+    if (searched.length !== edits.length) return false;
+    for (let at = 0; at < edits.length; at++) {
+      const { count, index } = edits[at] as TreeEdit;
+      const { end, id, start } = searched[at] as Visit;
+      // A leaf's first element is its separator, and the ancestors' counts of the head and the tail may be stale.
+      if (index <= start || index + count >= end || id === this.#headId || id === this.#tailId) return false;
+    }
+    const visits: Visit[] = [];
+    const nodes: Node[] = [];
+    for (const pass: Pass = { edits, next: 0, filling: 'evenly' }; pass.next < edits.length;) {
+      const leaf = searched[pass.next] as Visit;
+      const parts = this.#editedLeaf(leaf, pass);
+      const size = sizeOf(parts);
+      if (size > this.#nodeBytes || size < this.#nodeBytes * UNDERFULL_SHARE) return false;
+      visits.push(leaf);
+      nodes.push(build(0, parts));
+    }
+    // The lists grow level by level, so the children of one parent are adjacent.
+    const growths = nodes.map((node, at) => entryCount(node) - entryCount((visits[at] as Visit).node));
+    for (let at = 0, visit = visits[0] as Visit; visit.parent !== null; visit = visits[++at] as Visit) {
+      this.#revisit(visit);
+      if (visit.parent.id !== (visits[visits.length - 1] as Visit).id) {
+        visits.push(visit.parent);
+        nodes.push(copyOf(visit.parent.node));
+        growths.push(0);
+      }
+      const [last, growth] = [visits.length - 1, growths[at] as number];
+      addToChildCount(nodes[last] as Node, visit.entry, growth);
+      growths[last] = (growths[last] as number) + growth;
+    }
+    for (let at = 0; at < visits.length; at++) {
+      this.#collection.set(this.#keyOf((visits[at] as Visit).id), nodes[at] as Node);
+    }
+    return true;
+  }
+
+  /** Charges what `#child` would for a node that is already at hand. */
+  #revisit(visit: Visit): void {
+    const height = heightOf(visit.node);
+    this.#collection.charge(WORK.innerNode);
+    if (this.#path[height]?.id !== visit.id) this.#collection.chargeRead(visit.node);
+    this.#path[height] = visit;
   }
 
   /** The next edit, if it starts before `end`. An append belongs to the last node of each level. */
@@ -563,7 +630,8 @@ export class CountedTree {
     this.#nextId = SOLE_LEAF + 1;
     this.#rootId = this.#headId = this.#tailId = SOLE_LEAF;
     this.#length = leaf === undefined ? 0 : entryCount(leaf);
-    this.#path = leaf === undefined ? [] : [{ id: SOLE_LEAF, node: leaf, start: 0, end: this.#length }];
+    this.#path =
+      leaf === undefined ? [] : [{ id: SOLE_LEAF, node: leaf, start: 0, end: this.#length, parent: null, entry: 0 }];
   }
 
   #readAnchor(anchor: Uint8Array): void {

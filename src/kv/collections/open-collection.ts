@@ -32,6 +32,8 @@ export interface ElementAccess {
   /** See Collection.nowMs. */
   nowMs(): number;
   get(key: string): Uint8Array | null;
+  /** See Collection.chargeRead. */
+  chargeRead(record: Uint8Array): void;
   scan(range: ElementScan): readonly SubRecord[];
   /** Writes a record; null deletes it. */
   set(key: string, value: Uint8Array | null): void;
@@ -115,6 +117,11 @@ export class OpenCollection implements Collection, Header {
     }
     this.#chargeSearch(this.#packed);
     return this.#packed.get(subKey);
+  }
+
+  chargeRead(record: Uint8Array): void {
+    if (this.#packed === null) this.#elements.chargeRead(record);
+    else this.#chargeSearch(this.#packed);
   }
 
   set(subKey: SubKey, value: Uint8Array): void {
@@ -219,6 +226,7 @@ export function collectionIn(base: KvBase, key: KeyString, item: Item): Collecti
       }
       return records;
     },
+    chargeRead: () => undefined,
     set: refuseWrite,
     allocate: refuseWrite,
     budget: UNMETERED,

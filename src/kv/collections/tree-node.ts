@@ -99,6 +99,19 @@ export function childCount(node: Node, entry: number): number {
   return readCount(node, startOf(node, entry) + ID_BYTES);
 }
 
+/** Copies a node for `addToChildCount`. */
+export function copyOf(node: Node): Node {
+  const copied = allocateRecord(node.length);
+  copied.set(node);
+  return copied;
+}
+
+/** Changes a child's count in a node that has not been stored yet. */
+export function addToChildCount(node: Node, entry: number, growth: number): void {
+  const at = startOf(node, entry) + ID_BYTES;
+  writeCount(node, at, readCount(node, at) + growth);
+}
+
 /** The sum of the counts of an inner node's first `entries` children. */
 export function countBefore(node: Node, entries: number): number {
   const firstAt = startOf(node, 0) + ID_BYTES;

@@ -17,6 +17,7 @@ class Records implements Collection {
   length = 0;
   readonly records = new Map<SubKey, Uint8Array>();
   traffic = { reads: 0, readBytes: 0, writes: 0, writtenBytes: 0 };
+  work = 0;
 
   field(): number {
     throw new Error('a tree uses no fields');
@@ -30,12 +31,18 @@ class Records implements Collection {
     const value = this.records.get(subKey) ?? null;
     this.traffic.reads++;
     this.traffic.readBytes += value?.length ?? 0;
+    if (value !== null) this.chargeRead(value);
     return value;
+  }
+
+  chargeRead(record: Uint8Array): void {
+    this.work += record.length;
   }
 
   set(subKey: SubKey, value: Uint8Array): void {
     this.traffic.writes++;
     this.traffic.writtenBytes += value.length;
+    this.work += value.length;
     this.records.set(subKey, value);
   }
 
@@ -49,6 +56,7 @@ class Records implements Collection {
 
   charge(work: number): void {
     assert.ok(Number.isInteger(work) && work >= 0);
+    this.work += work;
   }
 
   measure(action: () => void): Records['traffic'] {
@@ -116,6 +124,41 @@ t.test('a positional tree behaves like an array, and leaves no record behind', (
     tree.clear();
     assert.equal(store.records.size, 0, `seed ${seed}`);
   }
+  t.end();
+});
+
+t.test('an edit along the paths of its searches writes and charges what one from the root does', (t) => {
+  let withoutReads = 0;
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(8, 60); seed++) {
+    const random = createPrng(seed);
+    const [keyBytes, nodeBytes] = [random.between(2, 6), random.between(70, 160)];
+    const [searched, unsearched] = [new Records(), new Records()];
+    const present = new Set<string>();
+    for (let step = 0; step < 500; step++) {
+      const drawn = Array.from({ length: [1, 2, 2, 6][random.between(0, 3)] ?? 1 }, () => random.between(0, 600));
+      const texts = [...new Set(drawn.map(String))].sort();
+      const [one, other] = [searched, unsearched].map((store) => {
+        const tree = new CountedTree(store, 'T', keyBytes, nodeBytes);
+        // With one search too many, the tree cannot pair searches with edits.
+        if (store === unsearched) tree.lowerBound(bytesOf(''));
+        const edits = texts.map((text) => {
+          const index = tree.lowerBound(bytesOf(text));
+          return present.has(text) ? { index, count: 1, values: [] } : { index, count: 0, values: [bytesOf(text)] };
+        });
+        store.work = 0;
+        return store.measure(() => tree.edit(edits));
+      });
+      for (const text of texts) if (!present.delete(text)) present.add(text);
+      if (one?.reads === 0 && other?.reads !== 0) withoutReads++;
+      assert.equal(searched.work, unsearched.work, `seed ${seed}, step ${step}`);
+      if (step % 10 === 9) assert.deepEqual(searched.records, unsearched.records, `seed ${seed}, step ${step}`);
+    }
+    assert.deepEqual(
+      [...new CountedTree(searched, 'T', keyBytes, nodeBytes).entries()].map(textOf),
+      [...present].sort(),
+    );
+  }
+  t.ok(withoutReads > 200, `${withoutReads} edits have read no node again`);
   t.end();
 });
 
