@@ -114,7 +114,7 @@ function ElementTable({
                 </td>
               ))
             )}
-            {hasExpiries && <td>{timeLeftText(expiresAtMs, nowMs)}</td>}
+            {hasExpiries && <td class="expiry">{timeLeftText(expiresAtMs, nowMs)}</td>}
           </tr>
         ))}
       </tbody>
