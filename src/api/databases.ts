@@ -6,6 +6,12 @@ import type { Keyspace, Router } from '../replica/router.js';
 /** The reads that a replica serves from its own state, however old. */
 const LOCAL_READS: ReadonlySet<string> = new Set(['stale', 'follower', 'session', 'one']);
 
+/** The Redis database number of a keyspace; null if it has none. */
+export function databaseOf(router: Router, keyspace: Keyspace): number | null {
+  const database = (router.databases ?? router.keyspaces).indexOf(keyspace);
+  return database === -1 ? null : database;
+}
+
 /** Looks up a keyspace by name, including an undeclared database that has not been written. */
 export function keyspaceOrDatabase(router: Router, name: string): Keyspace | undefined {
   const known = router.keyspace(name);

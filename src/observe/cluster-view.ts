@@ -52,6 +52,8 @@ export interface ReplicaView {
 
 export interface KeyspaceView {
   readonly name: string;
+  /** The Redis database number; null if the keyspace has none. */
+  readonly database: number | null;
   readonly engine: 'raft' | 'semisync' | 'causal' | 'lww';
   readonly siblings: boolean;
   /** The default read consistency at the serving replica. */

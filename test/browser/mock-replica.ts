@@ -90,10 +90,11 @@ export function viewOf({ down = [], isolated, partitions, regions, replicasPerRe
       keys: 20_000 + partition,
     };
   };
-  const keyspaces = Object.entries(partitions).map(([name, count]): KeyspaceView => {
+  const keyspaces = Object.entries(partitions).map(([name, count], database): KeyspaceView => {
     const groups = Array.from({ length: count }, (_, partition) => groupOf(partition));
     return {
       name,
+      database,
       engine: 'raft',
       siblings: false,
       reads: 'linearizable',

@@ -206,6 +206,18 @@ t.test('markup and odd bytes stay text, and survive an edit', async (t) => {
   t.match(await stored('/keyspaces/feed/kv?prefix=..'), { items: [{ key: '..', value: 'edited' }] });
 });
 
+t.test('undeclared databases are listed by number, and browsed', async (t) => {
+  for (const database of [9, 7]) await ask('PUT', `/keyspaces/default.${database}/kv/in:${database}`, { value: 'x' });
+  const page = await open(t, 'keyspaces');
+  const rows = card(page, 'All keyspaces').getByRole('row', { name: /^default/ });
+  await rows.nth(2).waitFor();
+  t.same(await rows.locator('td:nth-child(2)').allTextContents(), ['0', '7', '9']);
+  await click(page, 'default.7', 'link');
+  await click(page, 'Browse keys', 'link');
+  await sees(card(page, 'Keys of default.7'), 'in:7');
+  t.equal(await page.locator('option[value="default.7"]').textContent(), 'default.7 (db 7, raft)');
+});
+
 if (IS_LONG) {
   t.test('collections are listed with type and length, shown in pages as text, and deleted', async (t) => {
     const markup = '<img src=x onerror=alert(1)>';
@@ -222,6 +234,8 @@ if (IS_LONG) {
     await sees(elements, markup);
     await sees(elements, '\\xff\\x00');
     await sees(elements, 'Expires in');
+    const isClipped = '[...document.querySelectorAll(".expiry")].some((cell) => cell.scrollWidth > cell.clientWidth)';
+    t.notOk(await page.evaluate(isClipped), 'times to live fit their column');
     t.equal(await page.locator('main img').count(), 0);
     await audit(t, page, 'a hash');
     await click(page, 'queue:wait', 'link');

@@ -38,6 +38,7 @@ export function Keyspaces({ cluster, parameters }: ViewProps): JSX.Element {
             <thead>
               <tr>
                 <th>Keyspace</th>
+                <th class="number">Redis database</th>
                 <th>Health</th>
                 <th>Engine</th>
                 <th>Leaders</th>
@@ -75,7 +76,7 @@ function KeyspaceRow({
   readonly keyspace: KeyspaceView;
   readonly isSelected: boolean;
 }): JSX.Element {
-  const { engine, groups, name, split } = keyspace;
+  const { database, engine, groups, name, split } = keyspace;
   const moves = keyspace.moves.length + keyspace.moves_left;
   const counts = groups.flatMap(({ keys }) => keys ?? []);
   return (
@@ -85,6 +86,7 @@ function KeyspaceRow({
           {name}
         </a>
       </th>
+      <td class="number">{database ?? UNKNOWN}</td>
       <td>
         <HealthBadge groups={groups} />
       </td>

@@ -13,6 +13,7 @@ import { SECONDS_BUCKETS } from '../../../observe/histogram.js';
 import { mergeEvents } from '../../../observe/journal.js';
 import type { Keyspace, ReplicaInfo, Router } from '../../../replica/router.js';
 import { groupsOf, membershipsOf } from '../../../replica/routing/keyspace-admin.js';
+import { databaseOf } from '../../databases.js';
 import type { MemberSample, RequestCounts, Sample } from './sample.js';
 import type { Observation } from './sampler.js';
 
@@ -47,7 +48,7 @@ export function assembleView(router: Router, observed: Observed): ClusterView {
     cluster: router.cluster,
     time_ms: Math.round(router.nowMs()),
     replicas,
-    keyspaces: router.keyspaces.map((keyspace) => keyspaceView(router, keyspace, known)),
+    keyspaces: router.keyspaces.map((keyspace) => keyspaceView(router, keyspace, known)).sort(byDatabase),
     traffic: trafficOf(observed.flatMap(([, { rates }]) => rates ?? [])),
     findings: findingsOf(examined).slice(0, FINDINGS_MAX),
     events: mergeEvents(observed.flatMap(([, { events }]) => events)),
@@ -113,7 +114,12 @@ function groupName(keyspace: string, partitions: number, partition: number): str
   return `${keyspace} ${partitions} ${partition}`;
 }
 
-function keyspaceView({ system }: Router, keyspace: Keyspace, known: Known): KeyspaceView {
+function byDatabase(one: KeyspaceView, other: KeyspaceView): number {
+  return (one.database ?? Number.MAX_SAFE_INTEGER) - (other.database ?? Number.MAX_SAFE_INTEGER);
+}
+
+function keyspaceView(router: Router, keyspace: Keyspace, known: Known): KeyspaceView {
+  const { system } = router;
   const { defaultConsistency, engine, leaderless, name } = keyspace;
   const groups = groupsOf(keyspace);
   const members = groups.map((_, at): Members => known.groups.get(groupName(name, groups.length, at)) ?? new Map());
@@ -121,6 +127,7 @@ function keyspaceView({ system }: Router, keyspace: Keyspace, known: Known): Key
   const moves = system?.placement.progress.keyspaces.find((each) => each.keyspace === name);
   return {
     name,
+    database: databaseOf(router, keyspace),
     engine,
     siblings: leaderless?.conflicts === 'siblings',
     reads: defaultConsistency,

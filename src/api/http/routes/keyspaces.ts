@@ -4,7 +4,7 @@ import { membershipsOf } from '../../../replica/routing/keyspace-admin.js';
 import { historyText } from '../../../replica/routing/position/text.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system-control.js';
-import { prepareUnwritten } from '../../databases.js';
+import { databaseOf, prepareUnwritten } from '../../databases.js';
 import type { Exchange } from '../exchange.js';
 import { integer, needed, type Field } from '../schema/fields.js';
 import { isJsonObject, member } from '../format/json.js';
@@ -26,10 +26,10 @@ function controlOf({ system }: Router): SystemControl {
 
 function view(router: Router, keyspace: Keyspace): Record<string, unknown> {
   const { engine, leaderless, limits, lineage, name, partitions } = keyspace;
-  const database = (router.databases ?? router.keyspaces).indexOf(keyspace);
+  const database = databaseOf(router, keyspace);
   return {
     keyspace: name,
-    ...(database !== -1 && { database }),
+    ...(database !== null && { database }),
     engine,
     partitions: partitions?.groups.length ?? 1,
     created: router.system?.isCreated(name) === true,

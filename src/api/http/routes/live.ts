@@ -64,6 +64,7 @@ const GROUP = part.record({
 
 const KEYSPACE = part.record({
   name: part.TEXT,
+  database: { ...part.MAYBE_COUNT, description: 'The Redis database number' },
   engine: part.TEXT,
   siblings: part.FLAG,
   reads: part.TEXT,

@@ -135,9 +135,9 @@ function Toolbar({ keyspaces, onLocal, onRefresh, prefix, source: { isLocal, key
           value={keyspace.name}
           onChange={({ currentTarget }) => navigate('keys', { keyspace: currentTarget.value })}
         >
-          {keyspaces.map(({ engine, name }) => (
+          {keyspaces.map(({ database, engine, name }) => (
             <option key={name} value={name}>
-              {name} ({engine})
+              {name} ({database === null ? engine : `db ${database}, ${engine}`})
             </option>
           ))}
         </select>
