@@ -29,7 +29,7 @@ export const FUNCTION_NOT_FOUND = { error: 'ERR Function not found' } as const;
 export const NOT_READ_ONLY = { error: 'ERR Can not execute a script with write flag using *_ro command.' } as const;
 
 /** The Lua heap that may stay between calls: all libraries compiled, their upvalues, and garbage. */
-export const LIBRARY_STATE_BYTES_MAX = 64 * 1024 * 1024;
+const LIBRARY_STATE_BYTES_MAX = 64 * 1024 * 1024;
 /** The bytes that are kept of an error that a library has raised while loading. */
 const ERROR_BYTES_MAX = 4096;
 const NEWLINE = 10;
@@ -57,27 +57,14 @@ export class FunctionRuntime extends Interpreter<CompiledLibrary> {
 
   /** Runs the code of a library, and keeps it compiled. Returns its functions or an error line. Throws like `call`. */
   load(library: Script, budget: Meter): Functions | string {
-    this.enter(budget);
-    try {
-      const compiled = this.compiledOf(library);
-      this.leave();
-      return typeof compiled === 'string' ? compiled : compiled.functions;
-    } catch (error) {
-      throw this.abort(error);
-    }
+    return this.withCode(library, budget, (code) => (typeof code === 'string' ? code : code.functions));
   }
 
   /** Runs a function. Throws ScriptAborted, or whatever the budget or a command throws; it cannot catch these. */
   call(call: FunctionCall, server: ScriptServer): Reply {
-    this.enter(server.budget);
-    try {
-      const compiled = this.compiledOf(call.library);
-      const reply = typeof compiled === 'string' ? { error: compiled } : this.#call(compiled, call, server);
-      this.leave();
-      return reply;
-    } catch (error) {
-      throw this.abort(error);
-    }
+    return this.withCode(call.library, server.budget, (code) =>
+      typeof code === 'string' ? { error: code } : this.#call(code, call, server),
+    );
   }
 
   #call({ functions, reference }: CompiledLibrary, call: FunctionCall, server: ScriptServer): Reply {

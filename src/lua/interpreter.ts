@@ -133,14 +133,19 @@ export abstract class Interpreter<Code extends Compiled> {
   /** Compiles a source, and stores the result in the registry. Returns an error line if that fails. */
   protected abstract compile(source: Uint8Array): Code | string;
 
-  /**
-   * Attaches the budget of a run. An exhausted one throws before the Lua state is touched, so nothing has to be
-   * restored.
-   */
-  protected enter(budget: Meter): void {
+  /** Compiles a source if necessary, and passes its code or error line to `use`. Both are charged to `budget`. */
+  protected withCode<T>(script: Script, budget: Meter, use: (code: Code | string) => T): T {
+    // An exhausted budget throws before the Lua state is touched, so nothing has to be restored.
     budget.charge(RUN_STEPS);
     this.lua.meter = budget;
     this.lua.hasRunOut = false;
+    try {
+      const result = use(this.#compiledOf(script));
+      this.#leave();
+      return result;
+    } catch (error) {
+      throw this.#abort(error);
+    }
   }
 
   /** Calls the Lua function below `argumentCount` arguments on the stack. Errors refer to it as `name`, unless that is empty. */
@@ -154,7 +159,7 @@ export abstract class Interpreter<Code extends Compiled> {
     return status === 0 ? this.values.read(server.hasTypedReplies === true) : { error: this.#errorLine(name) };
   }
 
-  protected leave(): void {
+  #leave(): void {
     const { lua } = this;
     lua.exports.lua_settop(lua.state, GLOBALS_BEHIND_PROXY);
     lua.settle();
@@ -163,7 +168,7 @@ export abstract class Interpreter<Code extends Compiled> {
   }
 
   /** Restores the Lua state after an exception, and returns the exception to throw. */
-  protected abort(error: unknown): unknown {
+  #abort(error: unknown): unknown {
     this.#release();
     this.#restore();
     if (isTrap(error)) return new ScriptAborted('the interpreter failed');
@@ -191,7 +196,7 @@ export abstract class Interpreter<Code extends Compiled> {
   }
 
   /** Returns the compiled code of a source, or an error line if it does not compile. */
-  protected compiledOf(script: Script): Code | string {
+  #compiledOf(script: Script): Code | string {
     const { sha } = script;
     const code = this.#compiled.get(sha) ?? this.#added(script.source);
     if (typeof code === 'string' || code === this.#newest) return code;

@@ -47,36 +47,20 @@ export class ScriptRuntime extends Interpreter<CompiledScript> {
 
   /** Compiles a script and keeps it. Returns the error line if it does not compile. Throws like `run`. */
   check(script: Script, budget: Meter): string | null {
-    this.enter(budget);
-    try {
-      const compiled = this.compiledOf(script);
-      this.leave();
-      return typeof compiled === 'string' ? compiled : null;
-    } catch (error) {
-      throw this.abort(error);
-    }
+    return this.withCode(script, budget, (code) => (typeof code === 'string' ? code : null));
   }
 
   /** Runs a script. Throws ScriptAborted, or whatever the budget or a command throws; the script cannot catch these. */
   run(script: Script, keys: readonly Uint8Array[], args: readonly Uint8Array[], server: ScriptServer): Reply {
-    this.enter(server.budget);
-    try {
-      const compiled = this.compiledOf(script);
-      let reply: Reply;
-      if (typeof compiled === 'string') reply = { error: compiled };
-      else {
-        if (compiled.isReadOnly) server.forbidWrites();
-        if (this.#lacksAlias || server.lacksAlias === true) this.#setAlias(server.lacksAlias === true);
-        this.#setGlobalList(this.#names.keys, keys);
-        this.#setGlobalList(this.#names.args, args);
-        this.lua.exports.lua_rawgeti(this.lua.state, REGISTRY, compiled.reference);
-        reply = this.invoke(script.sha, 0, server, keys[0]);
-      }
-      this.leave();
-      return reply;
-    } catch (error) {
-      throw this.abort(error);
-    }
+    return this.withCode(script, server.budget, (code) => {
+      if (typeof code === 'string') return { error: code };
+      if (code.isReadOnly) server.forbidWrites();
+      if (this.#lacksAlias || server.lacksAlias === true) this.#setAlias(server.lacksAlias === true);
+      this.#setGlobalList(this.#names.keys, keys);
+      this.#setGlobalList(this.#names.args, args);
+      this.lua.exports.lua_rawgeti(this.lua.state, REGISTRY, code.reference);
+      return this.invoke(script.sha, 0, server, keys[0]);
+    });
   }
 
   #setAlias(isAbsent: boolean): void {

@@ -3,7 +3,7 @@ import { assertDefined } from '../../../src/base/assert.js';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import { createPrng } from '../../../src/base/prng.js';
 import { crc64 } from '../../../src/commands/algorithms/crc64.js';
-import { Budget, BudgetExceeded } from '../../../src/commands/budget.js';
+import { BudgetExceeded } from '../../../src/commands/budget.js';
 import { boundCall, withCurrentCode } from '../../../src/commands/function-calls.js';
 import { decodeLibraries, encodeLibraries } from '../../../src/commands/function-dump.js';
 import { Libraries, type Library } from '../../../src/commands/libraries.js';
@@ -11,7 +11,7 @@ import { LibraryCompiler } from '../../../src/commands/library-compiler.js';
 import { UNMETERED } from '../../../src/kv/collections/meter.js';
 import { DEFAULT_CALLER } from '../../../src/kv/script-caller.js';
 import { functionRuntime } from '../../../src/lua/index.js';
-import { plain, run } from './support.js';
+import { nilServer, plain, run } from './support.js';
 
 let nonces = 0;
 
@@ -25,14 +25,7 @@ async function libraryOf(body: string): Promise<Library> {
 }
 
 function call(library: Library, argument = ''): unknown {
-  const server = {
-    budget: new Budget(),
-    seed: 1,
-    nowMs: 1,
-    forbidWrites: () => {},
-    call: () => null,
-    isPermitted: () => true,
-  };
+  const server = nilServer();
   const args = [Buffer.from(argument)];
   return plain(functionRuntime().call({ library, name: 'f', keys: [], args, isReadOnly: false }, server));
 }

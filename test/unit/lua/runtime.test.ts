@@ -8,7 +8,7 @@ import { COMPILED_BYTES_MAX } from '../../../src/lua/runtime.js';
 import { ScriptLog } from '../../../src/lua/script-log.js';
 import { effort } from '../../fixtures/effort.js';
 import { choose, hostileScript } from '../kv/hostile-input.js';
-import { evaluate, run, scriptOf } from './support.js';
+import { evaluate, nilServer, run, scriptOf } from './support.js';
 
 function limited(work: number, onProgress?: () => void): { readonly budget: Budget } {
   return { budget: new Budget({ ...BUDGET, work }, onProgress) };
@@ -47,14 +47,7 @@ return {table.concat(lines, ' '), #KEYS, tostring(getmetatable(ARGV)), cjson.enc
 t.test('a script is compiled once, and its source is not read again', async (t) => {
   const script = scriptOf('return "kept"');
   t.equal(scriptRuntime().check(script, new Budget()), null);
-  const server = {
-    budget: new Budget(),
-    seed: 1,
-    nowMs: 1,
-    forbidWrites: () => {},
-    call: () => null,
-    isPermitted: () => true,
-  };
+  const server = nilServer();
   const withoutSource = {
     sha: script.sha,
     get source(): never {

@@ -20,17 +20,14 @@ export function plain(reply: Reply): unknown {
   return Array.isArray(reply) ? (reply as readonly Reply[]).map(plain) : reply;
 }
 
-/** Runs a script in the runtime alone. Unless `server` says otherwise, every command replies nil. */
+/** A server at which every command replies nil. */
+export function nilServer(): ScriptServer {
+  return { budget: new Budget(), seed: 1, nowMs: 1, forbidWrites: () => {}, call: () => null, isPermitted: () => true };
+}
+
+/** Runs a script in the runtime alone, against `nilServer` with the given overrides. */
 export function run(text: string, server: Partial<ScriptServer> = {}): unknown {
-  const defaults = {
-    budget: new Budget(),
-    seed: 1,
-    nowMs: 1,
-    forbidWrites: () => {},
-    call: () => null,
-    isPermitted: () => true,
-  };
-  return plain(scriptRuntime().run(scriptOf(text), [], [], { ...defaults, ...server }));
+  return plain(scriptRuntime().run(scriptOf(text), [], [], { ...nilServer(), ...server }));
 }
 
 interface EvalOptions {
