@@ -6,7 +6,8 @@
 import { LIMITS } from '../base/limits.js';
 import type { Meter } from '../kv/collections/meter.js';
 import { DecodeError } from '../kv/decode-error.js';
-import { crc64 } from './algorithms/crc64.js';
+import { checkedBody, withFooter } from './algorithms/dump.js';
+import { RDB_VERSION } from './algorithms/rdb-values.js';
 import { ElementTooLong, RdbReader, RdbWriter } from './algorithms/rdb.js';
 import { OVER_LIMITS } from './libraries.js';
 import type { ErrorReply } from './replies.js';
@@ -14,31 +15,25 @@ import type { ErrorReply } from './replies.js';
 const LIBRARY = 245;
 /** The opcode that the release candidates of Redis 7.0 wrote. */
 const PRERELEASE_LIBRARY = 246;
-/** The RDB version of Redis 7.0, which every server with functions reads. */
-const RDB_VERSION = 10;
-const FOOTER_BYTES = 10;
 
 const CORRUPT: ErrorReply = { error: 'ERR DUMP payload version or checksum are wrong' };
 
+/** Writes the RDB version of Redis 7.0, which every server with functions reads. */
 export function encodeLibraries(sources: readonly Uint8Array[], meter: Meter): Uint8Array {
   const writer = new RdbWriter();
   for (const source of sources) {
     writer.byte(LIBRARY);
     writer.string(source);
   }
-  writer.littleEndian(RDB_VERSION, 2);
-  writer.raw(crc64(writer.buffer.subarray(0, writer.at), meter));
-  return writer.take();
+  return withFooter(writer, RDB_VERSION.redis70, meter);
 }
 
 /** Returns the code of each library. Any version is accepted: another layout of libraries would have another opcode. */
 export function decodeLibraries(payload: Uint8Array, meter: Meter): readonly Uint8Array[] | ErrorReply {
-  const end = payload.length - FOOTER_BYTES;
-  if (end < 0 || crc64(payload.subarray(0, end + 2), meter).some((byte, at) => byte !== payload[end + 2 + at])) {
-    return CORRUPT;
-  }
+  const body = checkedBody(payload, meter);
+  if (body === null) return CORRUPT;
   try {
-    return readSources(new RdbReader(payload.subarray(0, end), { meter, elementBytesMax: LIMITS.libraryBytes }));
+    return readSources(new RdbReader(body, { meter, elementBytesMax: LIMITS.libraryBytes }));
   } catch (error) {
     if (error instanceof ElementTooLong) return OVER_LIMITS;
     if (error instanceof DecodeError) return { error: 'ERR Failed loading library payload' };

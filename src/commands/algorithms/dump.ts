@@ -49,7 +49,12 @@ export type DumpFault = 'corrupt' | 'other' | 'too_long';
 function encode(type: number, writer: RdbWriter, meter: Meter, write: () => void): Uint8Array {
   writer.byte(type);
   write();
-  writer.littleEndian(type === TYPE.hashWithExpiries ? RDB_VERSION.redis74 : RDB_VERSION.redis70, 2);
+  return withFooter(writer, type === TYPE.hashWithExpiries ? RDB_VERSION.redis74 : RDB_VERSION.redis70, meter);
+}
+
+/** Ends a payload with its RDB version and checksum, and returns it. */
+export function withFooter(writer: RdbWriter, version: number, meter: Meter): Uint8Array {
+  writer.littleEndian(version, 2);
   writer.raw(crc64(writer.buffer.subarray(0, writer.at), meter));
   return writer.take();
 }
@@ -113,6 +118,14 @@ function typesOf(version: number, level: number): TypeTable | null {
   return version <= RDB_VERSION.redis70 || (level >= 2 && LATER_VERSIONS.includes(version)) ? COMMON_TYPES : null;
 }
 
+/** A payload without its footer; null if the footer is missing or its checksum is wrong. */
+export function checkedBody(payload: Uint8Array, meter: Meter): Uint8Array | null {
+  const end = payload.length - FOOTER_BYTES;
+  const isIntact =
+    end >= 0 && crc64(payload.subarray(0, end + 2), meter).every((byte, at) => byte === payload[end + 2 + at]);
+  return isIntact ? payload.subarray(0, end) : null;
+}
+
 /** Checks the footer, and reads the rest. Like Redis, it ignores bytes between the value and the footer. */
 function decode<T>(
   payload: Uint8Array,
@@ -125,9 +138,10 @@ function decode<T>(
   const version = (payload[end] as number) | ((payload[end + 1] as number) << 8);
   const types = typesOf(version, level);
   if (types === null) return 'corrupt';
-  if (crc64(payload.subarray(0, end + 2), meter).some((byte, at) => byte !== payload[end + 2 + at])) return 'corrupt';
+  const body = checkedBody(payload, meter);
+  if (body === null) return 'corrupt';
   try {
-    return read(payload.subarray(0, end), types);
+    return read(body, types);
   } catch (error) {
     if (error instanceof ElementTooLong) return 'too_long';
     if (error instanceof DecodeError) return 'other';
