@@ -1,4 +1,4 @@
-import { notOffered } from '../../../commands/unsupported.js';
+import type { ErrorReply } from '../../../commands/replies.js';
 import type { CommandFlag, LocalCommand } from './command.js';
 
 /** Redis commands that are refused, each with the way in which Kvorum does their work. */
@@ -22,6 +22,11 @@ const REASONS: Readonly<Record<string, string>> = {
 
 /** The refused commands that Redis also rejects inside MULTI. */
 const NEVER_QUEUED: ReadonlySet<string> = new Set(['psync', 'save', 'shutdown', 'sync']);
+
+/** The error for a command of Redis that Kvorum refuses by name. */
+export function notOffered(name: string, reason: string): ErrorReply {
+  return { error: `ERR ${name.toUpperCase()} is not offered: ${reason}` };
+}
 
 function refused(name: string, reason: string, flags: readonly CommandFlag[]): LocalCommand {
   return {

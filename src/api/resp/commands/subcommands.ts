@@ -1,13 +1,13 @@
 import { wordOf } from '../../../commands/arguments.js';
 import { unknownSubcommand } from '../../../commands/container.js';
 import { arityMatches } from '../../../commands/facts.js';
-import { notOffered } from '../../../commands/unsupported.js';
 import type { Client } from '../client.js';
 import { describedSubcommand, subcommandNamed } from '../metadata.js';
 import { Refusal, wrongArity } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import type { CommandFacts, LocalCommand, Subcommand } from './command.js';
+import { notOffered } from './refused.js';
 
 export type { Subcommand };
 
