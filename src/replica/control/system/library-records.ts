@@ -10,11 +10,11 @@
 import { Buffer } from 'node:buffer';
 import { assertDefined } from '../../../base/assert.js';
 import type { Revision } from '../../../base/brand.js';
-import { LIMITS } from '../../../base/limits.js';
 import { Libraries, NO_LIBRARIES, type Library } from '../../../commands/libraries.js';
 import type { Item, KvReader, Operation } from '../../../kv/types.js';
 import type { FunctionInfo } from '../../../lua/registration.js';
 import { isDamage } from '../../damage-errors.js';
+import { itemsUnder } from './records.js';
 
 const GUARD = 'libraries';
 const CODE_PREFIX = 'library/';
@@ -60,13 +60,9 @@ export class AppliedLibraries {
     const { all, revision } = this.#libraries;
     const known = new Map(all.map((library) => [library.name, library]));
     const found: Library[] = [];
-    for (let start: string | null = INFO_PREFIX; start !== null;) {
-      const page = reader.scan({ start, end: `${INFO_PREFIX}~`, limit: LIMITS.scanKeys, maxBytes: LIMITS.scanBytes });
-      for (const [key, item] of page.items) {
-        const name = key.slice(INFO_PREFIX.length);
-        found.push((item.modRevision <= revision ? known.get(name) : undefined) ?? decoded(reader, name, item));
-      }
-      start = page.next;
+    for (const [key, item] of itemsUnder(reader, INFO_PREFIX)) {
+      const name = key.slice(INFO_PREFIX.length);
+      found.push((item.modRevision <= revision ? known.get(name) : undefined) ?? decoded(reader, name, item));
     }
     return found;
   }
