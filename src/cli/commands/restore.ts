@@ -13,7 +13,7 @@ import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-comman
 
 const HELP = `
 List the full backup first, then its incremental backups in order. All files are verified before anything is written.
-Missing keyspaces are created. An interrupted restore can be repeated with --overwrite.
+Missing keyspaces and function libraries are created. An interrupted restore can be repeated with --overwrite.
 A new cluster gets the users and tokens of the backup before the first key. Revisions, and thus fencing tokens, continue
 above any that the old cluster can have issued.
 
