@@ -155,7 +155,7 @@ export class AdminClient {
     return (await this.backupContents(keyspace, options)).collections;
   }
 
-  /** Tells what a backup of a keyspace, or of one partition, would hold besides strings. It decides the backup's format. */
+  /** Returns the kinds of data besides strings in a keyspace or partition, which decide the format of its backup. */
   async backupContents(
     keyspace: string,
     options: CallOptions = {},

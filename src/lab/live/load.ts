@@ -66,7 +66,7 @@ export class Load {
     }));
   }
 
-  /** Called for a new cluster, which would wait for ever for the writes of a token that names no cluster yet. */
+  /** Drops all session tokens. A new cluster would wait for ever for the writes of an old token that names no cluster. */
   beginSessions(): void {
     for (const { client } of this.#clients) client.beginSession();
   }

@@ -89,7 +89,7 @@ export class DiskRooms {
   }
 
   get own(): DiskState {
-    // Read in every turn, where a spread with further fields takes V8's slow path.
+    // This getter runs in every turn, and an object spread with further fields takes V8's slow path.
     const { deleteBytes, drainBytes, writeBytes } = this.space.room;
     return { writeBytes, drainBytes, deleteBytes, isLagging: this.isLagging(this.self), isCongested: this.isCongested };
   }

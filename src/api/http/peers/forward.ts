@@ -181,8 +181,8 @@ export function failOrForward(
 }
 
 /**
- * Returns a partition that the named replica leads, or else the keyspace: partitions may have different leaders. One
- * that this replica holds is preferred, because a remote partition does not know its leader's address.
+ * Returns a partition that the named replica leads, or else the keyspace: partitions may have different leaders. A
+ * local partition is preferred, because a remote one does not know its leader's address.
  */
 export function groupLedBy(keyspace: Keyspace, leader: unknown): Keyspace {
   const led = keyspace.partitions?.groups.filter((group) => group.leader()?.id === leader) ?? [];

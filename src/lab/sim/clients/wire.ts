@@ -146,7 +146,7 @@ export class ClientWire {
   }
 }
 
-/** Called when a request arrives. The returned function tells, at its answer, whether the replica's own member served it. */
+/** Observes a request from its arrival. The returned function tells whether the replica's own member has served it. */
 export function followServing(process: SimProcess, keyspace: Keyspace, key: string): () => boolean {
   const { served } = process;
   if (served === null) return () => true; // A replica without a router forwards nothing.

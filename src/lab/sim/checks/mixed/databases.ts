@@ -9,7 +9,7 @@ export class DatabaseCheck {
     this.written.set(database, [...(this.written.get(database) ?? []), key]);
   }
 
-  /** Throws Violation unless a listing of `database` that begins now has all acknowledged keys, and none of another. */
+  /** Returns the check for a listing that begins now: it must have all acknowledged keys, and none of another database. */
   beforeListing(database: number): (keys: readonly string[]) => void {
     const due = this.written.get(database) ?? [];
     return (keys) => {

@@ -16,7 +16,7 @@ interface OriginLog {
   readonly held: Map<string, number>;
 }
 
-/** Tracks the leaderless writes whose only copy was in a data directory that latent damage has cost its replica. */
+/** Tracks the leaderless writes whose only copy was in a data directory that was wiped after latent damage. */
 export class LostWrites implements Observer {
   readonly #logs = new Map<string, OriginLog>();
 
@@ -35,7 +35,7 @@ export class LostWrites implements Observer {
     for (const { held } of this.#logs.values()) held.delete(id);
   }
 
-  /** Whether the replica has made such a write, and no data directory holds it any more. */
+  /** Whether the named replica has made the write, and no data directory holds it any more. */
   readonly isLost = ({ need, replica }: MissingWrite): boolean =>
     [...this.#logs.values()].some(
       ({ held, last, origin }) => replicaOf(origin) === replica && last >= need && Math.max(0, ...held.values()) < need,

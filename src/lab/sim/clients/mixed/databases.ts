@@ -5,7 +5,7 @@ import { partsOf } from '../collection-calls.js';
 import type { ClientParts, MixedClient } from './client.js';
 import { RedisConnection, shown } from './redis.js';
 
-/** Numbers that no keyspace of the simulated topology has. Each costs a group, so there are few. */
+/** The undeclared databases that the client writes. Each costs a group, so there are few. */
 const DATABASES = [3, 9, 15];
 /** The chance of going on to the next database after a round, which spreads the first writes over the faults. */
 const NEXT_CHANCE = 0.3;

@@ -132,7 +132,7 @@ export class FieldsClient implements MixedClient {
     }
   }
 
-  /** A chunk shows the stored fields, including expired ones. */
+  /** Whether the hash stores a field with an expiry. It is read as a chunk, which includes expired fields. */
   async #storesExpiring({ history, key }: Life): Promise<boolean> {
     const done = await this.#parts.connection.query(['chunk.read', key, '0', '0']);
     checkSucceeded([done.reply ?? null]);

@@ -11,7 +11,7 @@ const REPLACE_CHANCE = 0.2;
 /** Bytes of comment in a library: none, or so many that calls do not carry it. */
 const PADDINGS = [0, 5000];
 
-/** Replaces a library again and again, and calls its function, which counts the calls and tells its version. */
+/** Repeatedly replaces a library, and calls its function, which counts the calls and returns its version. */
 export function functionsClient(parts: ClientParts): MixedClient {
   const { cluster, connection, prng } = parts;
   const { name } = connection;
