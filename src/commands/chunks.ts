@@ -33,6 +33,7 @@ import { genericEvent, remove } from './values.js';
 
 /** The bound for the random id of a load. */
 export const LOAD_ID_MAX = 2 ** 48 - 1;
+export const STAGING_PREFIX = 'kvorum:loading:';
 /** The time to live of a staging key after its latest chunk: twice as long as a client may retry one request. */
 export const STAGING_MS = 240_000;
 const LOAD_FIELD = 15;

@@ -13,7 +13,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { beginsKey, type BackupItem, type BackupValue } from '../../backup/items.js';
 import type { KvorumClient } from '../../client/client.js';
 import { ChunkBuilder, elementsOf, type Element } from '../../kv/collections/chunk.js';
-import { STAGING_PREFIX } from '../../replica/routing/collection-load.js';
+import { STAGING_PREFIX } from '../../commands/chunks.js';
 import type { CheckpointChange } from '../../storage/storage.js';
 import { KeySample } from './findings.js';
 import { librariesOf, type ImportContext, type ImportSource } from './import-source.js';

@@ -26,6 +26,11 @@ export function firstFieldExpiryOf(item: Expiring | null): number {
   return item?.type === 'hash' ? headerField(item as Item, EXPIRY_FIELD.firstMs) : 0;
 }
 
+/** Whether a hash stores a field with an expiry, also one that `suspendFieldExpiry` keeps out of the index. */
+export function storesExpiringFields(item: Item): boolean {
+  return item.type === 'hash' && headerField(item, EXPIRY_FIELD.count) > 0;
+}
+
 /** The time from which a key is absent: its own expiry, or that of its last field if it is earlier; 0 for never. */
 export function endOf(item: Expiring | null): number {
   if (item === null) return 0;

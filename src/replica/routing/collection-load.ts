@@ -1,7 +1,7 @@
 /** The commands that write a collection in chunks (commands/chunks.ts), whichever protocol asks for it. */
 import { KvorumError } from '../../base/errors/error.js';
 import { HASH_SLOTS, hashTag, partitionOf } from '../../base/hash-slot.js';
-import { loadCall, type LoadOutcome, type LoadTarget } from '../../commands/chunks.js';
+import { loadCall, STAGING_PREFIX, type LoadOutcome, type LoadTarget } from '../../commands/chunks.js';
 import { isError } from '../../commands/replies.js';
 import { COLLECTIONS_LEVEL } from '../../commands/table.js';
 import { hasExpiringFields, isWhole, type CollectionChunk } from '../../kv/collections/chunk.js';
@@ -9,7 +9,6 @@ import { FIELD_EXPIRY_LEVEL } from '../../kv/feature-level.js';
 import type { Command, CommandResult, KeyString } from '../../kv/types.js';
 import type { Keyspace, Router } from '../router.js';
 
-export const STAGING_PREFIX = 'kvorum:loading:';
 /** The longest hash tag that a staging key takes over from its destination. */
 const TAG_BYTES_MAX = 64;
 

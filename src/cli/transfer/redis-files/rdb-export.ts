@@ -2,7 +2,7 @@ import { beginsKey } from '../../../backup/items.js';
 import { DATABASES } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { KvorumClient } from '../../../client/client.js';
-import { STAGING_PREFIX } from '../../../replica/routing/collection-load.js';
+import { STAGING_PREFIX } from '../../../commands/chunks.js';
 import { Findings } from '../findings.js';
 import { librariesOf } from '../import-source.js';
 import { copyKeyspace } from '../keyspace-copy.js';

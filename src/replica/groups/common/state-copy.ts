@@ -1,8 +1,10 @@
 import { assertDefined } from '../../../base/assert.js';
 import type { GroupId } from '../../../base/brand.js';
+import { STAGING_PREFIX } from '../../../commands/chunks.js';
 import { COLLECTIONS_LEVEL } from '../../../commands/table.js';
 import type { CollectionChunk } from '../../../kv/collections/chunk.js';
 import { chunksOf } from '../../../kv/collections/chunk-copy.js';
+import { storesExpiringFields } from '../../../kv/collections/field-expiry.js';
 import { collectionIn } from '../../../kv/collections/open-collection.js';
 import { isTombstone, versionsOf, type DottedItem } from '../../../kv/dotted/item.js';
 import { decodeDottedMeta } from '../../../kv/dotted/meta.js';
@@ -59,9 +61,19 @@ function contentsOf(base: KvBase): Contents {
     searchCollections: () => search(base),
     hasExpiringFields() {
       const [mark] = base.range(PREFIX.fieldExpiry, PREFIX_END.fieldExpiry);
-      return mark !== undefined;
+      return mark !== undefined || stagesExpiringFields(base);
     },
   };
+}
+
+/** A hash that is being loaded in chunks has no mark yet. Staging keys are few; with too many to read, any may be one. */
+function stagesExpiringFields(base: KvBase): boolean {
+  const start = PREFIX.data + STAGING_PREFIX;
+  let keys = 0;
+  for (const [key, record] of base.range(start, `${start}\xff`)) {
+    if (++keys > SEARCH_STEP.keys || storesExpiringFields(decodeItem(key, record))) return true;
+  }
+  return false;
 }
 
 /** No cursor stays open between two steps, since the store may be closed meanwhile. */
