@@ -5,7 +5,14 @@ import type { RestoredItems } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import { itemsOf, type BackupChain } from './backup-chain.js';
 import { CollectionSupport } from './collection-support.js';
-import { compareNumbers, compareRedisSettings, createDatabases, spareNumber } from './restore-databases.js';
+import {
+  compareGrants,
+  compareNumbers,
+  compareRedisSettings,
+  createDatabases,
+  spareNumber,
+  withDatabaseGrants,
+} from './restore-databases.js';
 import {
   alignKeyspace,
   createKeyspace,
@@ -70,8 +77,14 @@ export async function restoreBackup(
     const detail = `Keyspace ${inTheWay} holds keys already. If they are those of a restore that was interrupted, repeat it with --overwrite`;
     throw new KvorumError('keyspace_not_empty', detail);
   }
-  const plan = planUsers(summary, { wanted: options.users, isWhole, overwrites: filled.size > 0, target });
+  const { access } = summary;
+  const carried = access && { access: { ...access, users: withDatabaseGrants(access.users, names) } };
+  const plan = planUsers(
+    { ...summary, ...carried },
+    { wanted: options.users, isWhole, overwrites: filled.size > 0, target },
+  );
   for (const warning of plan.warnings) warn(warning);
+  compareGrants(plan.users, names, warn);
   try {
     await restoreUsers(login, plan, !target.protected, systemClock.wallMs());
     if (!target.protected && plan.users.length > 0) options.onProtected();

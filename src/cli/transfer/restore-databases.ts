@@ -1,6 +1,8 @@
-/** Gives restored keyspaces the Redis database numbers that they had. */
+/** Gives restored keyspaces the Redis database numbers that they had, and users their rights in those databases. */
+import { sameGrant, type Grant } from '../../access/grants.js';
+import type { User } from '../../access/users.js';
 import type { BackupHead } from '../../backup/documents.js';
-import { parseDatabaseName } from '../../base/databases.js';
+import { isKeyspaceOrLike, parseDatabaseName } from '../../base/databases.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
 import { KEYSPACES_MAX } from '../../config/options.js';
@@ -35,6 +37,42 @@ export async function createDatabases(
     targets.set(saved, keyspace);
   }
   return targets;
+}
+
+/**
+ * Carries the saved users' grants over to the undeclared databases that have another name here, since the default
+ * keyspace has. A grant for the saved default keyspace gets a copy for each of them: moving it to the default keyspace of
+ * this cluster would open that keyspace, which is not the restored one.
+ */
+export function withDatabaseGrants(users: readonly User[], names: ReadonlyMap<string, string>): readonly User[] {
+  const renamed = renamedDatabases(names);
+  const carried = (grant: Grant): readonly Grant[] =>
+    renamed.flatMap(([saved, keyspace]) =>
+      grant.keyspace !== undefined && isKeyspaceOrLike(saved, grant.keyspace) ? { ...grant, keyspace } : [],
+    );
+  return users.map((user) => {
+    const grants = [...user.grants];
+    for (const grant of user.grants.flatMap(carried)) if (!grants.some((g) => sameGrant(g, grant))) grants.push(grant);
+    return { ...user, grants };
+  });
+}
+
+/** Warns of restored users whose grant for an ordinary keyspace covers more here, where it is the default keyspace. */
+export function compareGrants(users: readonly User[], names: ReadonlyMap<string, string>, warn: Warn): void {
+  const databases = renamedDatabases(names).map(([, name]) => name);
+  const like = parseDatabaseName(databases[0] ?? '')?.like;
+  const gaining = like === undefined ? [] : users.filter(({ grants }) => grants.some((g) => g.keyspace === like));
+  if (gaining.length === 0) return;
+  const who = gaining.map(({ name }) => name).join(', ');
+  warn(`Keyspace ${like} is the default one here, so the grants of ${who} for it also cover ${databases.join(', ')}.`);
+}
+
+/** The saved and the new name of each undeclared database that keeps its number under another name. */
+function renamedDatabases(names: ReadonlyMap<string, string>): readonly (readonly [string, string])[] {
+  return [...names].filter(([saved, name]) => {
+    const database = parseDatabaseName(saved)?.database;
+    return saved !== name && database !== undefined && database === parseDatabaseName(name)?.database;
+  });
 }
 
 function taken(saved: string, database: number, owner: string): KvorumError {
