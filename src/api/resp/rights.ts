@@ -133,7 +133,9 @@ export function refusedTo(client: Client, command: CommandMetadata, request: Req
   const { principal, server } = client;
   const { missing } = server.access;
   if (missing !== null) {
-    return denialOf(principal, keyspaceOf(client).name, asked) && new Refusal(errorLine(missing), missing.code);
+    // FUNCTION shows the names of libraries to any user, so it must not answer a client that may turn out to be none.
+    const needsUser = command.name === 'function' || denialOf(principal, keyspaceOf(client).name, asked) !== null;
+    return needsUser ? new Refusal(errorLine(missing), missing.code) : null;
   }
   if (principal.isNobody && !asked.flags.includes('no_auth')) {
     return NOT_AUTHENTICATED;
