@@ -83,7 +83,7 @@ export class Dispatcher {
       if (admission === false) return false;
       const refusal =
         (admission === true ? null : admission) ??
-        (server.quota === null ? null : this.#exceeded(server.quota, nowMs)) ??
+        (server.quota === null ? null : this.#exceeded(server.quota, command, nowMs)) ??
         (connection.principal.unlimited ? null : refusedTo(connection, command, request)) ??
         server.memoryCap.refusal(command, request, nowMs, isQueued(connection, command));
       if (refusal !== null) {
@@ -161,13 +161,16 @@ export class Dispatcher {
     return true;
   }
 
-  /** Refuses the request if the client is over its quota. A request that is retried is charged only once. */
-  #exceeded(quota: Quota, nowMs: number): Refusal | null {
+  /**
+   * Refuses the request if the client is over its quota. A request that is retried is charged only once. SELECT is never
+   * refused, because a client that ignores the error would go on in another database.
+   */
+  #exceeded(quota: Quota, command: RespCommand, nowMs: number): Refusal | null {
     if (this.#isCounted) return null;
     this.#isCounted = true;
     const name = this.#connection.quotaName;
     const waitMs = name === null ? 0 : quota.request(name, nowMs);
-    return waitMs === 0 ? null : Refusal.of(tooMuch(waitMs));
+    return waitMs === 0 || command.name === 'select' ? null : Refusal.of(tooMuch(waitMs));
   }
 
   /** True if the request has to wait for its command's `before`. Scripts and EXEC first wait for the feature level. */
