@@ -18,6 +18,8 @@ export interface QuorumChanged {
   readonly keyspace: string;
   /** The number of partitions changed, of which the other fields describe one. Absent if unpartitioned. */
   readonly partitions?: number;
+  /** The undeclared databases that were changed with the default keyspace. Absent if there are none. */
+  readonly databases?: readonly string[];
   readonly follower_count: number;
   readonly old: number;
   readonly new: number;
@@ -39,6 +41,8 @@ export interface Promoted {
   readonly keyspace: string;
   /** The number of partitions promoted: all that the replica holds. Absent if unpartitioned. */
   readonly partitions?: number;
+  /** The undeclared databases that a forced promotion in the default keyspace has included. Absent if there are none. */
+  readonly databases?: readonly string[];
   readonly leader: string;
   readonly epoch: number;
   readonly promised: readonly string[];

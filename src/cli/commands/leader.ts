@@ -142,9 +142,10 @@ async function promoteByForce(command: Command, { keyspace, to, writeQuorum }: T
     printJson(promoted);
     return;
   }
-  const { keyspace: name, leader, loss_possible: loss, promised, required } = promoted;
+  const { databases, keyspace: name, leader, loss_possible: loss, promised, required } = promoted;
   const how = promised.length === 0 ? 'as before' : `by ${promised.length} of ${required} promises`;
   const quorum = writeQuorum === undefined ? '' : `, write quorum ${promoted.write_quorum}`;
   process.stdout.write(`${leader} leads${shareOf(promoted.partitions)} (keyspace ${name}) ${how}${quorum}\n`);
+  if (databases !== undefined) process.stdout.write(`${leader} also leads ${databases.join(', ')}\n`);
   if (loss) process.stderr.write('acknowledged writes may be lost: see kvorum failovers on each replica\n');
 }

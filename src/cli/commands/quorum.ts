@@ -48,8 +48,9 @@ async function change(command: Command, followers: number, keyspace: string | un
   const changed = await clientOf(command).setWriteQuorum(followers, keyspace);
   if (wantsJson(command)) printJson(changed);
   else {
-    const { effective_offset: offset, keyspace: name, new: now, old, partitions } = changed;
+    const { databases, effective_offset: offset, keyspace: name, new: now, old, partitions } = changed;
     const where = partitions === undefined ? `after offset ${offset}` : `in ${partitions} partitions`;
     process.stdout.write(`write quorum ${now} ${where}, was ${old} (keyspace ${name})\n`);
+    if (databases !== undefined) process.stdout.write(`write quorum ${now} also in ${databases.join(', ')}\n`);
   }
 }

@@ -54,6 +54,19 @@ export async function inEachGroup<T>(
   });
 }
 
+/** The first error of a task in several keyspaces, with `intro` and the names of all that failed; null if none did. */
+export function failureIn(
+  keyspaces: readonly Keyspace[],
+  outcomes: readonly PromiseSettledResult<unknown>[],
+  intro: string,
+): KvorumError | null {
+  const first = outcomes.find((outcome) => outcome.status === 'rejected');
+  if (first === undefined) return null;
+  const { code, message } = toKvorumError(first.reason);
+  const names = keyspaces.filter((_, at) => outcomes[at]?.status === 'rejected').map(({ name }) => name);
+  return new KvorumError(code, `${intro} ${names.join(', ')}: ${message}`);
+}
+
 /** An administrative POST from one replica to another. */
 export interface AdminRequest {
   readonly path: string;

@@ -1,19 +1,71 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { assertDefined } from '../../../base/assert.js';
 import type { ReplicaId } from '../../../base/brand.js';
-import { KvorumError } from '../../../base/errors/error.js';
+import { parseDatabaseName } from '../../../base/databases.js';
+import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import type { Keyspace, Promotion, Router } from '../../../replica/router.js';
-import { adminOf } from '../../../replica/routing/keyspace-admin.js';
-import { askReplica } from './each-partition.js';
+import { adminOf, heldGroups } from '../../../replica/routing/keyspace-admin.js';
+import { askReplica, failureIn, inEachGroup } from './each-partition.js';
 import type { JsonObject } from '../format/json.js';
-import { notLeader, semisyncView } from '../views/semisync.js';
+import { databasesLike, heldViews, notLeader, semisyncView } from '../views/semisync.js';
 
 /** Timeout for a semisync promotion, which waits for the promises of the other members. */
 export const PROMOTION_MS_MAX = 60_000;
 
-export function promotionDocument(keyspace: Keyspace, promotion: Promotion): JsonObject {
+/** The pause before a database's promotion is repeated, which is shorter than that between its automatic ones. */
+const BUSY_PAUSE_MS = 50;
+
+function promotionDocument(keyspace: Keyspace, promotion: Promotion): JsonObject {
   const { epoch, leader, lossPossible, promised, required, writeQuorum } = promotion;
   const how = { promised, required, loss_possible: lossPossible, write_quorum: writeQuorum };
   return { keyspace: keyspace.name, leader, epoch, ...how };
+}
+
+/**
+ * Promotes this replica in all partitions of a keyspace that it holds. The document shows the promotion with the
+ * greatest risk of loss. A forced promotion in the default keyspace includes the undeclared databases, which by
+ * themselves follow its leader only if that loses no write.
+ */
+export async function promoteSelf(
+  router: Router,
+  keyspace: Keyspace,
+  force: boolean,
+  writeQuorum: number | undefined,
+): Promise<JsonObject> {
+  const databases = force ? databasesLike(router, keyspace).filter((each) => heldGroups(each).length > 0) : [];
+  const promoteIn = (each: Keyspace): Promise<readonly Promotion[]> => promoteHeld(router, each, force, writeQuorum);
+  const [own, others] = await Promise.all([promoteIn(keyspace), Promise.allSettled(databases.map(promoteIn))]);
+  const shown = own.reduce((one, other) => (one.lossPossible || other.promised.length === 0 ? one : other));
+  const all = [...own, ...others.flatMap((other) => (other.status === 'fulfilled' ? other.value : []))];
+  const lossPossible = all.some((promotion) => promotion.lossPossible);
+  const loss = lossPossible ? ', and acknowledged writes may be lost' : '';
+  const failure = failureIn(databases, others, `${router.self} leads ${keyspace.name}${loss}. It does not lead`);
+  if (failure !== null) throw failure;
+  return {
+    ...promotionDocument(keyspace, { ...shown, lossPossible }),
+    ...(keyspace.partitions !== undefined && { partitions: own.length }),
+    ...(databases.length > 0 && { databases: databases.map(({ name }) => name) }),
+  };
+}
+
+async function promoteHeld(
+  router: Router,
+  keyspace: Keyspace,
+  force: boolean,
+  writeQuorum: number | undefined,
+): Promise<readonly Promotion[]> {
+  // An undeclared database is busy while it tries to follow the default keyspace's leader without force.
+  const untilMs = force && parseDatabaseName(keyspace.name) !== null ? performance.now() + PROMOTION_MS_MAX / 2 : 0;
+  const groups = heldViews(router, keyspace).map((view) => view.keyspace);
+  return await inEachGroup(groups, async (group) => {
+    for (; ; await sleep(BUSY_PAUSE_MS)) {
+      try {
+        return await heldViews(router, group)[0].control.promote(force, writeQuorum);
+      } catch (error) {
+        if (toKvorumError(error).code !== 'busy' || performance.now() >= untilMs) throw error;
+      }
+    }
+  });
 }
 
 /**

@@ -3,15 +3,16 @@ import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import type { Keyspace, QuorumChange, Router } from '../../../replica/router.js';
 import { groupsOf, membershipsOf } from '../../../replica/routing/keyspace-admin.js';
 import { nearestFirst } from '../../slot-ranges.js';
-import { atLeader, inEachGroup } from '../admin/each-partition.js';
+import { atLeader, failureIn, inEachGroup } from '../admin/each-partition.js';
 import type { Exchange } from '../exchange.js';
 import { flag, number } from '../schema/fields.js';
 import { forward, wasForwarded } from '../peers/forward.js';
 import type { JsonObject } from '../format/json.js';
-import { PROMOTION_MS_MAX, promotionDocument } from '../admin/promote.js';
+import { promoteSelf, PROMOTION_MS_MAX } from '../admin/promote.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema/json-schema.js';
 import {
+  databasesLike,
   heldViews,
   leaderMembers,
   notLeader,
@@ -102,22 +103,43 @@ function followersOf(group: Keyspace): number {
   return group.admin?.semisync?.followers ?? Math.max(0, membershipsOf(group).latest.membership.voters.length - 1);
 }
 
-/** Sends a quorum change to the leader of each partition. The response shows the figures of one of them. */
-function setQuorumOfPartitions(exchange: Exchange, keyspace: Keyspace, given: unknown): void {
-  const { router } = exchange;
-  const groups = groupsOf(keyspace);
-  const writeQuorum = writeQuorumOf(given, Math.min(...groups.map(followersOf)));
+/** Sends a quorum change to the leader of each partition. */
+function changeAtLeaders(router: Router, keyspace: Keyspace, writeQuorum: number): Promise<readonly JsonObject[]> {
   const request = { path: '/admin/quorum', body: { write_quorum: writeQuorum }, timeoutMs: PROMOTION_MS_MAX };
-  const changed = inEachGroup(groups, (group) =>
+  return inEachGroup(groupsOf(keyspace), (group) =>
     atLeader(router, group, request, async () => {
       const [{ control }] = heldViews(router, group);
       return changeDocument(group, control.followers, await control.setWriteQuorum(writeQuorum));
     }),
   );
+}
+
+/** Answers a quorum change once the undeclared databases have it too, which are as durable as the default keyspace. */
+function answerChange(exchange: Exchange, keyspace: Keyspace, writeQuorum: number, document: JsonObject): void {
+  const { router } = exchange;
+  const databases = databasesLike(router, keyspace);
+  const names = databases.map(({ name }) => name);
+  const changes = Promise.allSettled(databases.map((each) => changeAtLeaders(router, each, writeQuorum)));
   exchange.extendTimeout(PROMOTION_MS_MAX);
-  changed.then(
+  exchange.later(changes, (outcomes) => {
+    const failure = failureIn(
+      databases,
+      outcomes,
+      `${keyspace.name} has the write quorum ${writeQuorum}. It is not set in`,
+    );
+    if (failure !== null) exchange.fail(failure);
+    else exchange.json(200, { ...document, ...(names.length > 0 && { databases: names }) });
+  });
+}
+
+/** The response shows the figures of one of the partitions. */
+function setQuorumOfPartitions(exchange: Exchange, keyspace: Keyspace, given: unknown): void {
+  const { router } = exchange;
+  const writeQuorum = writeQuorumOf(given, Math.min(...groupsOf(keyspace).map(followersOf)));
+  exchange.extendTimeout(PROMOTION_MS_MAX);
+  changeAtLeaders(router, keyspace, writeQuorum).then(
     (all) =>
-      exchange.json(200, {
+      answerChange(exchange, keyspace, writeQuorum, {
         ...(all.find(({ old }) => old !== writeQuorum) ?? all[0]),
         keyspace: keyspace.name,
         partitions: all.length,
@@ -137,15 +159,12 @@ function setQuorum(exchange: Exchange, keyspace: Keyspace, given: unknown): void
     return;
   }
   control.setWriteQuorum(writeQuorumOf(given, control.followers)).then(
-    (change) => exchange.json(200, changeDocument(keyspace, control.followers, change)),
+    (change) =>
+      answerChange(exchange, keyspace, change.writeQuorum, changeDocument(keyspace, control.followers, change)),
     (failure: unknown) => exchange.run(() => failHere(exchange, keyspace, failure)),
   );
 }
 
-/**
- * Promotes this replica, in all partitions that it holds. The response shows the promotion with the greatest risk of
- * loss.
- */
 function promote(exchange: Exchange, keyspace: Keyspace, force: boolean, given: unknown): void {
   const { router } = exchange;
   const views = heldViews(router, keyspace);
@@ -158,22 +177,17 @@ function promote(exchange: Exchange, keyspace: Keyspace, force: boolean, given: 
   const leaving = exchange.router.readiness().some(({ name, ok }) => name === 'draining' && !ok);
   if (leaving) throw new KvorumError('draining', `${exchange.router.self} is about to stop`);
   exchange.extendTimeout(PROMOTION_MS_MAX);
-  const groups = views.map((view) => view.keyspace);
-  const promoted = inEachGroup(groups, (group) => heldViews(router, group)[0].control.promote(force, writeQuorum));
-  exchange.jsonLater(
-    promoted.then((all) => {
-      const shown = all.reduce((one, other) => (one.lossPossible || other.promised.length === 0 ? one : other));
-      return {
-        ...promotionDocument(keyspace, shown),
-        ...(keyspace.partitions !== undefined && { partitions: all.length }),
-      };
-    }),
-  );
+  exchange.jsonLater(promoteSelf(router, keyspace, force, writeQuorum));
 }
 
 const PARTITIONS = part.maybe({
   ...part.COUNT,
   description: 'The number of partitions that the answer covers',
+});
+
+const DATABASES = part.maybe({
+  ...part.list(part.TEXT),
+  description: 'The undeclared databases that were changed with the default keyspace',
 });
 
 const QUORUM = {
@@ -215,7 +229,8 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
     summary: 'Change how many followers have a write before it is answered; leader only',
     description:
       'Answered when the change itself is committed, with the old quorum. Writes in progress keep theirs. It is part of the ' +
-      'log: it survives restarts and promotions. For a keyspace with partitions any replica may be asked, and changes all of them.',
+      'log: it survives restarts and promotions. For a keyspace with partitions any replica may be asked, and changes all of them. ' +
+      'A change in the default keyspace includes its undeclared databases.',
     fields: {
       writeQuorum: { ...number('write_quorum', { description: '1 to the number of followers' }), isNeeded: true },
       keyspace: WITH_QUORUM,
@@ -223,6 +238,7 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
     response: part.responses([400, 403, 404, 415, 503, 504], {
       200: part.json('In force for every later write', {
         ...QUORUM,
+        databases: DATABASES,
         old: part.COUNT,
         new: part.COUNT,
         effective_offset: { ...part.COUNT, description: 'Entries after it take the new quorum' },
@@ -238,7 +254,8 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
     description:
       'Refused when too few members promise to follow it for every acknowledged write to be among theirs. force: with ' +
       'the members that answer, even if acknowledged writes may be lost; /admin/failovers lists those. write_quorum, with force only: ' +
-      'where followers are gone for good, and too few are left to change it. The leader itself may be asked for that.',
+      'where followers are gone for good, and too few are left to change it. The leader itself may be asked for that. ' +
+      'A forced promotion in the default keyspace includes its undeclared databases.',
     fields: {
       keyspace: WITH_QUORUM,
       force: flag('force'),
@@ -250,6 +267,7 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
         keyspace: part.TEXT,
         leader: part.TEXT,
         partitions: PARTITIONS,
+        databases: DATABASES,
         epoch: part.COUNT,
         promised: { ...part.list(part.TEXT), description: 'Members that promised to follow' },
         required: { ...part.COUNT, description: 'The number of promises that preserves all acknowledged writes' },

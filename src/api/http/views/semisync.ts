@@ -1,5 +1,6 @@
 import { assert } from '../../../base/assert.js';
 import type { ReplicaId } from '../../../base/brand.js';
+import { parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { FollowerStatus, SemisyncStatus } from '../../../engines/semisync/semisync.js';
 import type { Keyspace, Router, SemisyncControl } from '../../../replica/router.js';
@@ -59,6 +60,11 @@ export function heldViews(router: Router, keyspace: Keyspace): readonly [Semisyn
   const [first, ...others] = groups.flatMap((group) => semisyncView(group) ?? []);
   if (first === undefined) throw new KvorumError('not_member', `${router.self} holds no partition of ${keyspace.name}`);
   return [first, ...others];
+}
+
+/** The semisync databases that take their leader and write quorum from `keyspace`: none unless it is the default one. */
+export function databasesLike(router: Router, { name }: Keyspace): readonly Keyspace[] {
+  return router.keyspaces.filter((each) => parseDatabaseName(each.name)?.like === name && each.can.writeQuorum);
 }
 
 const NAMED = {

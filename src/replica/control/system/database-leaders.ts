@@ -19,6 +19,7 @@ export class DatabaseLeaders {
   #pairs: readonly (readonly [like: GroupId, database: GroupId])[] = [];
   /** The time of the next attempt in each group. */
   readonly #dueMs = new Map<GroupId, number>();
+  readonly #promoting = new Set<GroupId>();
 
   constructor(members: ReadonlyMap<GroupId, AnyMember>) {
     this.#members = members;
@@ -41,14 +42,19 @@ export class DatabaseLeaders {
     }
   }
 
-  /** The promotion is never forced, so it loses no write. */
+  /** The promotion is never forced, so it loses no write. The pause after a failed one lets an operator's begin. */
   #promote({ core }: SemisyncMember, member: SemisyncMember, nowMs: number): void {
     if (core?.role !== 'leader' || member.core?.role === 'leader') return;
     // A leader that is cut off may have been replaced.
     const { available, writeQuorum } = core.status();
-    if (available < writeQuorum || nowMs < (this.#dueMs.get(member.group) ?? 0)) return;
-    this.#dueMs.set(member.group, nowMs + AGAIN_MS);
-    void member.operators.promote(false).catch(() => undefined);
+    const { group } = member;
+    const isPromoting = this.#promoting.has(group);
+    if (!isPromoting && (available < writeQuorum || nowMs < (this.#dueMs.get(group) ?? 0))) return;
+    this.#dueMs.set(group, nowMs + AGAIN_MS);
+    if (isPromoting) return;
+    this.#promoting.add(group);
+    const end = (): void => void this.#promoting.delete(group);
+    member.operators.promote(false).then(end, end);
   }
 
   /** The first attempt waits too, so that a replica which hands over all its groups before it stops gets none back. */
