@@ -3,6 +3,7 @@ import { groupId, parseGroupId, type GroupId, type ReplicaId, type Revision } fr
 import { databaseName, DATABASES } from '../../base/databases.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { Scheduler } from '../../base/scheduler.js';
+import type { Libraries } from '../../commands/libraries.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import { PartitionedKeyspace } from './partitioned/keyspace.js';
 import type { Keyspace } from '../router.js';
@@ -22,6 +23,8 @@ export interface KeyspaceTableOptions extends PlacedPartitionsOptions {
   level(): number;
   /** The cluster time. */
   nowMs(): number;
+  /** The function libraries that this replica has applied. */
+  libraries(): Libraries;
   /** Whether the replica serves forwarded requests for partitions that every replica holds. */
   canAsk(replica: ReplicaId): boolean;
 }

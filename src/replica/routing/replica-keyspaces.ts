@@ -4,6 +4,7 @@ import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
+import { NO_LIBRARIES } from '../../commands/libraries.js';
 import type { Topology } from '../../config/topology.js';
 import type { Storage } from '../../storage/storage.js';
 import type { Transport } from '../../transport/transport.js';
@@ -83,6 +84,7 @@ export class ReplicaKeyspaces {
       scheduler: scheduler ?? systemScheduler,
       level: () => replica.level.current,
       nowMs: () => replica.time.expiryMs(0),
+      libraries: () => replica.system?.libraries.current ?? NO_LIBRARIES,
       onSwitched: () => this.lineages.follow(),
       canAsk: (id) => !peerLacks(transport, id, CAPABILITY.partitionLeaders),
       remote: (config, group) => {

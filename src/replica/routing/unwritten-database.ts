@@ -1,6 +1,9 @@
 import { revision, type ReplicaId } from '../../base/brand.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { withCurrentCode } from '../../commands/function-calls.js';
+import type { Libraries } from '../../commands/libraries.js';
 import { putOperation } from '../../kv/batch-builder.js';
+import { withTime } from '../../kv/batch-time.js';
 import type { KvBase } from '../../kv/records.js';
 import type { Command, KvReader, ValueRef } from '../../kv/types.js';
 import { BatchBuilder, KvStateMachine } from '../../state-machine/index.js';
@@ -23,6 +26,8 @@ export interface UnwrittenDatabaseOptions extends Unwritten {
   readonly self: ReplicaId;
   level(): number;
   nowMs(): number;
+  /** The function libraries that this replica has applied. */
+  libraries(): Libraries;
 }
 
 /**
@@ -59,7 +64,8 @@ export class UnwrittenDatabase implements Keyspace {
 
   /** Runs a command that can only read or remove on an empty state machine, which gives it its usual replies. */
   submit(command: Command, waiter: WriteWaiter, token: number): void {
-    const { calls } = command;
+    const calls = command.calls && withCurrentCode(command.calls, () => this.#options.libraries());
+    if (calls instanceof KvorumError) return waiter.onError(token, calls);
     const builder = new BatchBuilder();
     try {
       builder.addCommand(
@@ -69,7 +75,7 @@ export class UnwrittenDatabase implements Keyspace {
       return waiter.onError(token, toKvorumError(error));
     }
     const refuse = (): void => waiter.onError(token, new KvorumError('starting', `${this.name} is not created yet`));
-    KvStateMachine.open(NO_RECORDS, null).applyBatch(builder.take(), {
+    KvStateMachine.open(NO_RECORDS, null).applyBatch(withTime(builder.take(), Math.floor(this.#options.nowMs())), {
       onPut: refuse,
       onFailed: (_position, error) => waiter.onError(token, error),
       onResult: (_position, result) => (result.revision === 0 ? waiter.onResult(token, result) : refuse()),

@@ -1,5 +1,6 @@
 import { Redis } from 'ioredis';
 import t from 'tap';
+import { KvorumError } from '../../../src/base/errors/error.js';
 import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { numbersAt, start } from '../../fixtures/database-cluster.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
@@ -35,6 +36,17 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     t.equal(await cluster.client('n2', { keyspace: 'default.4' }).get('k'), null);
     t.same(await numbersAt(cluster, 'n1'), { default: 0 });
     t.equal(cluster.node('n1').replica.members.size, 2, 'the default keyspace and the system group');
+  });
+
+  await t.test('a transaction in an unwritten database has the time and the functions', async (t) => {
+    const talk = await talkTo(t, cluster, 'n1', 'SELECT 1');
+    const register =
+      "redis.register_function{function_name='f', callback=function() return 7 end, flags={'no-writes'}}";
+    talk.client.send(encodeRequest('FUNCTION', 'LOAD', `#!lua name=long\n--${'x'.repeat(5000)}\n${register}`));
+    t.equal(await talk.next(), 'long');
+    const replies = await talk('MULTI', 'FCALL_RO f 0', 'EVAL_RO return(#redis.call("time")[1]) 0', 'EXEC');
+    t.equal(replies.at(-1), '*2 :7 :10');
+    t.same(await numbersAt(cluster, 'n1'), { default: 0 });
   });
 
   await t.test('concurrent first writes make one keyspace, and pipelines keep their order', async (t) => {
@@ -118,6 +130,18 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'GET kept'), [/^-ERR/, '1']);
   });
 
+  await t.test('ioredis without a handshake does not flush database 0 after a refused SELECT', async (t) => {
+    const options = { db: 16, disableClientInfo: true, enableReadyCheck: false };
+    const redis = new Redis({ port: cluster.replica('n1').redisPort, ...options }).on('error', () => undefined);
+    t.teardown(() => redis.disconnect());
+    t.equal(await redis.get('kept'), '1');
+    await t.rejects(redis.flushdb(), /SELECT 16 was refused/);
+    await t.rejects(redis.multi().flushdb().exec(), /SELECT 16 was refused/);
+    t.equal(await redis.get('kept'), '1');
+    t.match(await (await talkTo(t, cluster, 'n1'))('PING', 'SELECT 16', 'FLUSHDB'), ['PONG', /^-ERR/, '+OK']);
+    t.same([await redis.select(0), await redis.flushdb()], ['OK', 'OK']);
+  });
+
   await t.test('without a majority the first write fails, and leaves a transaction closed', async (t) => {
     const talk = await talkTo(t, cluster, 'n1', 'SELECT 14');
     await Promise.all([cluster.kill('n2'), cluster.kill('n3')]);
@@ -155,6 +179,11 @@ t.test('a number keeps its keyspace when the topology changes, and when a keyspa
   t.match(await ofDropped('EXEC', 'FUNCTION LIST'), [/^-EXECABORT .* SELECT 5 was refused/, /^\*0$/]);
   t.match(await client.createKeyspace('second'), { database: 65 });
   t.match(await client.createKeyspace('first'), { database: 64 });
+  const claims = (): number | undefined => cluster.node('n1').replica.system?.claims.owners.size;
+  const claimed = claims();
+  t.match(await client.createKeyspace('five'), { database: 5 });
+  await client.dropKeyspace('five');
+  t.equal(claims(), claimed, 'a name has one claim, however often it is created');
   await t.rejects(client.database(5), { code: 'unknown_keyspace' });
   t.match(await client.database(7), { keyspace: 'default.7', database: 7, engine: 'raft', created: false });
 
@@ -230,4 +259,22 @@ t.test('where a database cannot exist, its client works in no other', async (t) 
     /^-ERR SELECT 1 was refused/,
     '*2 databases 1',
   ]);
+});
+
+t.test('a client above its rate limit still gets the database that it selects', async (t) => {
+  const cluster = await start(t, { default: {} }, 1, { api: { clientRequestsPerSecond: 5 } });
+  const talk = await talkTo(t, cluster, 'n1');
+  const replies = await talk(...Array.from({ length: 50 }, () => 'PING'), 'SELECT 1');
+  t.match(replies.slice(-2), [/^-BUSY/, '+OK']);
+});
+
+t.test('FUNCTION answers no client while a new replica does not know the users', async (t) => {
+  const cluster = await start(t, { default: {} }, 1);
+  const talk = await talkTo(t, cluster, 'n1');
+  cluster.node('n1').router.access.wait(() => new KvorumError('starting'));
+  const [refusal = ''] = await talk('GET k');
+  t.match(refusal, /^-/);
+  for (const command of ['LIST', 'STATS', 'DUMP', 'DELETE l', 'FLUSH'])
+    t.same(await talk(`FUNCTION ${command}`), [refusal]);
+  t.match(await talk('MULTI', 'FUNCTION LIST', 'EXEC', 'PING'), ['+OK', refusal, /^-EXECABORT/, '+PONG']);
 });
