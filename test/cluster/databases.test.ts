@@ -1,6 +1,9 @@
 /** Undeclared databases with backups, splits, changes of leader and other engines. unit/host/databases.test.ts has the rest. */
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { ItemWriter } from '../../src/backup/items.js';
+import { ChunkBuilder } from '../../src/kv/collections/chunk.js';
 import { run } from '../cli/program.js';
 import { numbersAt, start } from '../fixtures/database-cluster.js';
 import { talkTo } from '../fixtures/redis-connections.js';
@@ -37,6 +40,102 @@ t.test('a backup restores databases and keyspaces under their numbers', async (t
   t.match(await run(['restore', file, '--node', taken.url('n1')]), {
     stderr: /default.1 is database 1, which is keyspace likes/,
   });
+});
+
+t.test('a restore under another default keyspace carries the grants over to the restored databases', async (t) => {
+  const password = 'a-long-password';
+  const cluster = await start(t, { default: {}, cache: { database: 20 } }, 1);
+  await talkTo(t, cluster, 'n1', 'SELECT 5', 'SET app:k 5', 'SELECT 6', 'SET app:k 6');
+  await cluster.client('n1').createUser({ name: 'root', password, role: 'admin' });
+  const admin = cluster.client('n1', { user: 'root', password });
+  await admin.createUser({ name: 'app', password, role: 'read', keyspace: 'default', prefix: 'app:' });
+  await admin.createUser({ name: 'five', password, role: 'write', keyspace: 'default.5' });
+  await admin.createUser({ name: 'guest', password, role: 'read', keyspace: 'cache' });
+  const file = join(cluster.folder, 'all.backup');
+  const login = { env: { KVORUM_USER: 'root', KVORUM_PASSWORD: password } };
+  t.match(await run(['backup', file, '--node', cluster.url('n1')], login), { exit: 0 });
+  const target = await start(t, { cache: {} }, 1);
+  const restore = ['restore', file, '--node', target.url('n1')];
+  t.match(await run(restore), { exit: 0, stderr: /the grants of guest for it also cover cache.5, cache.6/ });
+  const app = await talkTo(t, target, 'n1', `AUTH app ${password}`, 'SELECT 6');
+  const denied = /^-NOPERM/;
+  t.match(await app('GET app:k', 'GET k', 'SET app:k v', 'SELECT 0', 'GET app:k'), [
+    /^6$/,
+    denied,
+    denied,
+    'OK',
+    denied,
+  ]);
+  const five = await talkTo(t, target, 'n1', `AUTH five ${password}`, 'SELECT 5');
+  t.match(await five('GETSET app:k v', 'SELECT 6', 'GET app:k'), [/^5$/, 'OK', denied]);
+  const repeated = await run([...restore, '--overwrite', '--users'], login);
+  t.equal(repeated.exit, 0);
+  t.notMatch(repeated.stderr, /other rights/);
+});
+
+t.test('a backup of a half-loaded hash with expiring fields has their format', async (t) => {
+  const cluster = await start(t, { default: {} }, 1);
+  const builder = new ChunkBuilder();
+  builder.add({ kind: 'field', field: Buffer.from('f'), value: Buffer.from('v'), expiresAtMs: 4_102_444_800_000 });
+  const chunk = { type: 'hash', index: 0, isLast: false, expiresAtMs: null, elements: builder.take() } as const;
+  const writer = new ItemWriter();
+  writer.add({ key: 'h', revision: 0, values: [], chunk });
+  const headers = { 'content-type': 'application/octet-stream' };
+  t.ok((await fetch(`${cluster.url('n1')}/admin/restore?load=7`, { method: 'POST', headers, body: writer.take() })).ok);
+  await t.rejects(cluster.client('n1').openBackup('default', { collections: true }), /expiring hash fields/);
+  const file = join(cluster.folder, 'all.backup');
+  t.match(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
+  t.equal(readFileSync(file, 'latin1').slice(0, 16), 'KVORUM-BACKUP 4\n');
+});
+
+t.test('a write quorum and a forced promotion in the default keyspace include its databases', async (t) => {
+  const cluster = await start(
+    t,
+    { default: { engine: 'semisync', leader: 'n1', writeQuorum: 2, promotion: 'manual' } },
+    4,
+    {
+      timing: { electionTimeoutMs: [200, 300] },
+    },
+  );
+  await talkTo(t, cluster, 'n1', 'SELECT 2', 'SET k 2', 'SELECT 9', 'SET k 9');
+  t.match(await cluster.client('n1').setWriteQuorum(1), { new: 1, databases: ['default.2', 'default.9'] });
+  t.match(await cluster.client('n1').writeQuorum('default.9'), { write_quorum: 1 });
+  await Promise.all([cluster.kill('n1'), cluster.kill('n2')]);
+  const force = ['leader', 'transfer', '--force', '--to', 'n3', '--write-quorum', '1', '--node', cluster.url('n3')];
+  t.match(await run(force), { exit: 0, stdout: /n3 also leads default.2, default.9\n/, stderr: /may be lost/ });
+  const talk = await talkTo(t, cluster, 'n3');
+  t.same(await talk('SELECT 2', 'SET k new', 'SELECT 9', 'SET k new'), ['+OK', '+OK', '+OK', '+OK']);
+
+  // Promoted alone, the default keyspace keeps its databases busy with promotions that lack promises.
+  await cluster.node('n4').router.defaultKeyspace.admin?.semisync?.promote(true);
+  const { admin } = cluster.node('n4').router.keyspace('default.2') ?? {};
+  await eventually('an automatic promotion', PATIENCE_MS, async () => {
+    const engine = admin?.status().engine;
+    return (engine?.engine === 'semisync' && engine.role === 'pre-candidate') || undefined;
+  });
+  t.match(await cluster.client('n4').promote({ force: true }), { databases: ['default.2', 'default.9'] });
+  t.same(await (await talkTo(t, cluster, 'n4', 'SELECT 2'))('SET k newer'), ['+OK']);
+});
+
+t.test('a survivor recovers the databases that were created after a member had left', async (t) => {
+  const cluster = await start(t, { default: {} }, 4);
+  await cluster.client('n1').removeMember('n4');
+  await talkTo(t, cluster, 'n1', 'SELECT 1', 'SET k 1');
+  await cluster.client('n1').removeMember('n3');
+  await talkTo(t, cluster, 'n1', 'SELECT 2', 'SET k 2');
+  await cluster.stopAll('kill');
+  t.match(await run(['recover', join(cluster.dataDir, 'n1'), '--yes']), { exit: 0 });
+  await cluster.start('n1');
+  await cluster.ready(['n1']);
+  const talk = await talkTo(t, cluster, 'n1');
+  t.same(await talk('SELECT 1', 'INCR k', 'SELECT 2', 'INCR k', 'SELECT 3', 'INCR k'), [
+    '+OK',
+    ':2',
+    '+OK',
+    ':3',
+    '+OK',
+    ':1',
+  ]);
 });
 
 t.test('a database follows the leader of the default keyspace, and can be split', async (t) => {

@@ -151,11 +151,15 @@ function recoveredRaft(self: ReplicaId, membership: Membership, recovered: Retur
   });
 }
 
-/** The initial membership of a group. That of a partition may be fewer replicas than have formed the cluster. */
+/**
+ * The initial membership of a group. It differs from the replicas that have formed the cluster if the group is a placed
+ * partition, or was created after a membership change; it then includes the learners and removed ids of that time.
+ */
 function formedWith(formation: BootstrapRecord | null, recorded: Membership | null): Membership {
   const prepared = formation?.prepared.map(({ id }) => id) ?? [];
   if (prepared.length === 0) return recorded ?? UNKNOWN_MEMBERSHIP;
-  return votersOnly(recorded !== null && recorded.voters.length > 0 ? recorded.voters : prepared);
+  if (recorded === null || recorded.voters.length === 0) return votersOnly(prepared);
+  return { ...recorded, members: votersOnly(recorded.members.map(({ id }) => id)).members };
 }
 
 /**
