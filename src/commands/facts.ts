@@ -91,8 +91,8 @@ export interface Description extends KeySpec {
   readonly name: string;
   /** The number of words including the name; a negative number is a minimum. */
   readonly arity: number;
-  /** An option, in lower case, that may follow a fixed arity. Any other surplus word remains an error of arity. */
-  readonly lastWord?: string;
+  /** An option, in lower case, that may follow a fixed arity from a feature level on. Other words are errors of arity. */
+  readonly lastWord?: { readonly word: string; readonly level: number };
   readonly flags: readonly CommandFlag[];
   /** The Redis version that introduced the command. */
   readonly since: string;
@@ -125,8 +125,13 @@ export function arityMatches(arity: number, count: number): boolean {
 }
 
 /** True if a call consists of its command's fixed arguments and `lastWord`. */
-export function hasLastWord({ arity, lastWord }: Pick<Description, 'arity' | 'lastWord'>, args: ArgumentList): boolean {
-  return args.length === arity && wordOf(args.at(arity - 1)) === lastWord;
+export function hasLastWord(
+  { arity, lastWord }: Pick<Description, 'arity' | 'lastWord'>,
+  args: ArgumentList,
+  level = Number.POSITIVE_INFINITY,
+): boolean {
+  if (lastWord === undefined || level < lastWord.level) return false;
+  return args.length === arity && wordOf(args.at(arity - 1)) === lastWord.word;
 }
 
 /** The arguments at `positions`. Positions beyond the last argument are skipped. */

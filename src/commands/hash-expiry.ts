@@ -117,7 +117,7 @@ function parseOptions(words: Arguments, groups: ReadonlyMap<string, string>): Op
 /** Gives a live field a new expiry, or deletes it if that has passed. Returns the reply for the field. */
 function expireField(tx: Transaction, hash: Hash, { member, value }: HashEntry, atMs: number): number {
   if (atMs <= tx.nowMs) {
-    hash.delete(member);
+    hash.expire(member);
     return FIELD.deleted;
   }
   hash.set(member, value, atMs);
@@ -264,8 +264,9 @@ const hsetex: Run = (tx, args) => {
   if (atMs !== undefined) tx.notify(EXPIRY_SET, hash.collection.key);
   if (!hasPassed) return 1;
   // Subscribers see the fields being set and then expiring.
-  for (let at = 0; at < fields.length; at += 2) hash.delete(fields[at] as Uint8Array);
-  tx.store(hash.collection, 'hexpired');
+  const { reclaimed } = hash;
+  for (let at = 0; at < fields.length; at += 2) hash.expire(fields[at] as Uint8Array);
+  tx.store(hash.collection, 'hexpired', hash.reclaimed - reclaimed);
   return 1;
 };
 
@@ -325,7 +326,7 @@ export const HASH_EXPIRY_COMMANDS = defineCommands('hash', [
     name: 'hgetex',
     summary: 'Return fields of a hash, and set or remove their expiry',
     flags: ['write', 'fast'],
-    arguments: [key('RW access update'), optional(oneOf('expiration', [...EXPIRY_OPTIONS, word('PERSIST')])), FIELDS],
+    arguments: [key('RW access'), optional(oneOf('expiration', [...EXPIRY_OPTIONS, word('PERSIST')])), FIELDS],
     work: 'value',
     run: hgetex,
   },

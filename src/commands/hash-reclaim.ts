@@ -34,7 +34,7 @@ const reclaim: Run = (tx, args) => {
     if (tx.get(key)?.type !== 'hash') continue;
     const hash = new Hash(tx.collection(key, 'hash') as Collection);
     hash.reclaim(limit - reclaimed);
-    if (hash.reclaimed > 0) tx.store(hash.collection, 'hexpired');
+    if (hash.reclaimed > 0) tx.store(hash.collection, 'hexpired', hash.reclaimed);
     reclaimed += hash.reclaimed;
   }
   return reclaimed;

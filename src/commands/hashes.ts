@@ -33,7 +33,7 @@ const FIELDS_EXPIRED: KeyEvent = { type: 'h', name: 'hexpired' };
 export function storeHash(tx: Transaction, args: Arguments, hash: Hash, event: string): void {
   hash.reclaim(args.length);
   if (hash.reclaimed > 0 && event !== FIELDS_EXPIRED.name) tx.notify(FIELDS_EXPIRED, hash.collection.key);
-  tx.store(hash.collection, event);
+  tx.store(hash.collection, event, hash.reclaimed);
 }
 
 /** The value of the field that the second argument names. */

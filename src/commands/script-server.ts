@@ -135,7 +135,7 @@ export class ScriptCommands implements ScriptServer {
     if (spec === undefined) return this.#callServer(name, args);
     const called = calledCommand(spec, args);
     if (called === undefined) return { error: UNKNOWN };
-    if (!hasArity(called, args)) return WRONG_ARITY;
+    if (!hasArity(called, args, host.level)) return WRONG_ARITY;
     const skipsWait = this.#isFunction && spec.blocks !== undefined;
     if (!skipsWait && spec.flags.includes('noscript')) return NOT_ALLOWED;
     if (this.#caller.rights !== null && called.flags.includes('admin')) return NO_COMMAND;

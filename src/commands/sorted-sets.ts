@@ -7,15 +7,7 @@ import type { ReplyPairs } from '../lua/reply.js';
 import { doubleOf, integerOf, stringOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Definition, type Run } from './definition.js';
 import { parseRandomCount, SCAN_ARGUMENTS, scanMembers } from './members.js';
-import {
-  formatDouble,
-  isError,
-  NOT_A_FLOAT,
-  NULL_ARRAY,
-  SYNTAX_ERROR,
-  wrongArity,
-  type ErrorReply,
-} from './replies.js';
+import { formatDouble, isError, NOT_A_FLOAT, NULL_ARRAY, SYNTAX_ERROR, type ErrorReply } from './replies.js';
 import { deliveryRoom, REPLY_TOO_LARGE } from './reply-limit.js';
 import { ALGEBRA_DEFINITIONS } from './sorted-set-algebra.js';
 import { RANGE_DEFINITIONS } from './sorted-set-ranges.js';
@@ -106,9 +98,6 @@ const zmscore: Run = (tx, args) => {
   return mapMetered(args.slice(1), tx.budget, HEAP.object, (member) => scoreReply(set?.scoreOf(member) ?? null));
 };
 
-/** The feature level that added the option WITHSCORE. */
-const WITHSCORE_LEVEL = 3;
-
 /** ZRANK and ZREVRANK. */
 function rank(name: 'zrank' | 'zrevrank'): Omit<Definition, 'summary'> {
   return {
@@ -118,11 +107,10 @@ function rank(name: 'zrank' | 'zrevrank'): Omit<Definition, 'summary'> {
     flags: ['readonly', 'fast'],
     arguments: [key('RO access'), string('member'), { ...optional(word('WITHSCORE')), since: '7.2.0' }],
     arity: 3,
-    lastWord: 'withscore',
+    lastWord: { word: 'withscore', level: 3 },
     shown: { arity: -3 },
     run(tx, args) {
       const withScore = args.length === 3;
-      if (withScore && tx.level < WITHSCORE_LEVEL) return wrongArity(name);
       const set = openSortedSet(tx, args[0]);
       const found = set?.rankOf(args[1] as Uint8Array) ?? null;
       if (set === null || found === null) return withScore ? NULL_ARRAY : null;

@@ -95,8 +95,8 @@ export function callNamed(name: string): CallSpec {
   return assertDefined(CALLS.get(name), `the command ${name} is defined`);
 }
 
-export function hasArity(spec: Pick<CallSpec, 'arity' | 'lastWord'>, args: Arguments): boolean {
-  return arityMatches(spec.arity, args.length + 1) || hasLastWord(spec, args);
+export function hasArity(spec: Pick<CallSpec, 'arity' | 'lastWord'>, args: Arguments, level?: number): boolean {
+  return arityMatches(spec.arity, args.length + 1) || hasLastWord(spec, args, level);
 }
 
 /** The keys of a call as byte strings, in their order, with repetitions. */
@@ -117,7 +117,7 @@ const UNMETERED_ARGUMENTS_MAX = 1000;
 
 /** Checks the arity and runs the command. */
 export function runCall(tx: Transaction, spec: CallSpec, args: Arguments): Reply {
-  if (!hasArity(spec, args)) return wrongArity(spec.name);
+  if (!hasArity(spec, args, tx.level)) return wrongArity(spec.name);
   try {
     if (args.length <= UNMETERED_ARGUMENTS_MAX) return spec.run(tx, args);
     return withMeteredParsers(tx.budget, () => spec.run(tx, args));

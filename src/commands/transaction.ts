@@ -63,9 +63,10 @@ export interface Transaction {
   create(key: KeyString, type: CollectionType): Collection;
   /**
    * Ends the call's writes to a collection, and publishes `event` in the class of its type. An empty collection other
-   * than a stream is deleted, and `del` is published, too.
+   * than a stream is deleted, and `del` is published, too. `expiredFields` counts the fields of a hash that the call has
+   * removed for their expiry.
    */
-  store(collection: Collection, event?: string): void;
+  store(collection: Collection, event?: string, expiredFields?: number): void;
   /** Changes the expiry of an existing key of any type; null makes the key persistent. */
   setExpiry(key: KeyString, expiresAtMs: number | null): void;
   /** Moves an existing key of any type, with its expiry, to another key, in constant time. */
@@ -199,6 +200,7 @@ interface Savepoint {
   readonly sizeDelta: number;
   readonly sizeBelow: number | null;
   readonly stagedBytes: number;
+  readonly expiredFields: number;
   readonly messages: number;
   readonly events: number;
   readonly done: number;
@@ -229,6 +231,8 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   replyBytes = Number.POSITIVE_INFINITY;
   /** A counter of staged changes, which shows whether a call has written. */
   writeCount = 0;
+  /** The number of expired hash fields that the staged changes remove, for INFO. */
+  expiredFields = 0;
   /** The calls that changed something, including those of scripts. Filled only in the leader's run. */
   readonly done: CallRequest[] = [];
   /** The arguments that the running call has given to `logAs`. */
@@ -360,10 +364,11 @@ export class StagedTransaction extends MeteredReads implements Transaction {
     return new OpenCollection(this.elementsOf(), key, type, null);
   }
 
-  store(collection: Collection, event?: string): void {
+  store(collection: Collection, event?: string, expiredFields = 0): void {
     assert(collection instanceof OpenCollection, 'a stored collection was opened by a transaction');
     const { isNew, key, length, type } = collection;
     const isEmpty = length === 0 ? type !== 'stream' : hasOnlyExpiredFields(collection);
+    this.expiredFields += expiredFields + (isEmpty ? length : 0);
     if (!isEmpty) {
       const value = collection.encode();
       this.#write(key, value, value.length, isNew ? null : (this.#current(key)?.expiresAtMs ?? null), type);
@@ -531,6 +536,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
       sizeDelta: this.#sizeDelta,
       sizeBelow: this.#sizeBelow,
       stagedBytes: this.#stagedBytes,
+      expiredFields: this.expiredFields,
       messages: this.published.length,
       events: this.events?.length ?? 0,
       done: this.done.length,
@@ -563,10 +569,11 @@ export class StagedTransaction extends MeteredReads implements Transaction {
     this.#replace(new SmallMap(), false);
     this.#elements = null;
     this.#sizeDelta = this.#stagedBytes = 0;
-    this.#truncate({ messages: 0, events: 0, done: 0 });
+    this.#truncate({ expiredFields: 0, messages: 0, events: 0, done: 0 });
   }
 
-  #truncate(to: Pick<Savepoint, 'messages' | 'events' | 'done'>): void {
+  #truncate(to: Pick<Savepoint, 'expiredFields' | 'messages' | 'events' | 'done'>): void {
+    this.expiredFields = to.expiredFields;
     this.published.length = to.messages;
     if (this.events !== null) this.events.length = to.events;
     this.done.length = to.done;

@@ -7,7 +7,7 @@ import { Cache, type CacheBudget } from './cache.js';
 import type { ChangeSetReader } from './change-set.js';
 import { ElementStore } from './collections/element-store.js';
 import { FIRST_ID, type ElementChanges } from './collections/elements.js';
-import { endOf, firstFieldExpiryOf, isExpired } from './collections/field-expiry.js';
+import { endOf, fieldsEndingKey, firstFieldExpiryOf, isExpired } from './collections/field-expiry.js';
 import { collectionId, PACKED } from './collections/header.js';
 import { renewSlabs } from './collections/record-slabs.js';
 import { localError } from './containment.js';
@@ -56,6 +56,8 @@ export interface CommandChanges {
   readonly sizeDelta: number;
   /** True if all keys are deleted before the changes apply. */
   readonly clears: boolean;
+  /** The number of expired hash fields that the command has removed. */
+  readonly expiredFields: number;
 }
 
 /** The size of an item in the cache. A closure of the constructor would let the cache budget retain the whole state. */
@@ -96,6 +98,8 @@ export class KvState implements KvReader {
   level: number;
   /** The number of expired keys removed since the state was opened, including during replay. */
   expiredKeys = 0;
+  /** The same for hash fields. A hash that ends with its last field is not an expired key. */
+  expiredFields = 0;
   readonly elements: ElementStore;
   /** Whether puts may be blind, deferring their lookup in the checkpoint. */
   defers = false;
@@ -411,6 +415,7 @@ export class KvState implements KvReader {
     const oldVersion = below === null ? active.versionAt(entry) : below.version;
     const oldMs = below === null ? active.expiryAt(entry) : active.expiryBelowAt(entry);
     const hasExpired = oldMs > 0 && oldMs <= this.#timeMs;
+    if (hasExpired) this.#countExpired(below ?? active.valueAt(entry));
     const isNew = oldVersion === 0 || hasExpired;
     const modRevision = (this.#revision = (this.#revision + 1) as Revision);
     const createRevision = isNew ? modRevision : (below?.createRevision ?? active.createRevisionAt(entry));
@@ -419,7 +424,6 @@ export class KvState implements KvReader {
     active.setMetadata(entry, createRevision, modRevision, version, expiresAtMs);
     active.writtenBytes += put.valueEnd - command;
     if (oldVersion === 0) this.#keys++;
-    else if (hasExpired) this.expiredKeys++;
     this.history?.put(put.source, command, createRevision, version, expiresAtMs);
     return isNew;
   }
@@ -507,7 +511,7 @@ export class KvState implements KvReader {
   }
 
   /** Commits the changes of one command under the next revision. */
-  commit({ changes, clears, elementChanges, sizeDelta }: CommandChanges): void {
+  commit({ changes, clears, elementChanges, expiredFields, sizeDelta }: CommandChanges): void {
     assert(changes.size > 0 || clears, 'a command that changes nothing takes no revision');
     assert(Math.abs(sizeDelta) <= changes.size, 'a change creates or deletes at most one key');
     this.#revision = (this.#revision + 1) as Revision;
@@ -526,6 +530,7 @@ export class KvState implements KvReader {
     // Without expiries and unpacked collections, the old items need no second lookup.
     const needsOld = this.elements.isUsed || this.#hasExpiries;
     this.#keys += sizeDelta;
+    this.expiredFields += expiredFields;
     let count = 0;
     changes.forEach((item, key) => {
       assert(item === null || item.modRevision === this.#revision, 'an item carries the revision of its command');
@@ -552,7 +557,10 @@ export class KvState implements KvReader {
     const oldId = collectionId(found >= 0 && active.isCollectionAt(found) ? active.valueAt(found) : below);
     const entry = found < 0 ? this.#addOver(below) : found;
     // The command took an expired key for absent, so its size delta counts the key again.
-    if (oldMs > 0 && oldMs <= this.#timeMs) this.#countExpired();
+    if (oldMs > 0 && oldMs <= this.#timeMs) {
+      this.#keys--;
+      this.#countExpired(below ?? active.valueAt(entry));
+    }
     this.#store(entry, key, item);
     return oldId;
   }
@@ -610,16 +618,18 @@ export class KvState implements KvReader {
     if (old !== null) {
       const id = collectionId(old);
       if (id !== PACKED) orphans.add(id);
-      if (liveAt(this.#timeMs, old) === null) this.expiredKeys++;
+      if (liveAt(this.#timeMs, old) === null) this.#countExpired(old);
       else set.setCreateRevision(index, old.createRevision);
       this.#keys--;
     }
     return found < 0 ? this.#addOver(old) : found;
   }
 
-  #countExpired(): void {
-    this.#keys--;
-    this.expiredKeys++;
+  /** Counts the removal of an expired item, which may be null unless it is a hash with expiring fields. */
+  #countExpired(item: OldMetadata | null): void {
+    const fields = fieldsEndingKey(item);
+    if (fields === 0) this.expiredKeys++;
+    else this.expiredFields += fields;
   }
 
   /** Raises the state's revision to at least `revision`, without changing a key. */
@@ -646,9 +656,10 @@ export class KvState implements KvReader {
       const old = !needsOld ? null : found < 0 ? this.#layers.metadataBelow(this.#probe) : active.valueAt(found);
       this.#release(old);
       active.store(found < 0 ? this.#add(first.atMs, firstFieldExpiryOf(old)) : found, null);
-      this.#countExpired();
+      this.#keys--;
+      this.#countExpired(old);
       removed.set(first.key, null);
-      if (old !== null && old.expiresAtMs !== first.atMs) emptied.add(first.key);
+      if (fieldsEndingKey(old) > 0) emptied.add(first.key);
       if (count % PROGRESS_CHANGES === 0) this.onProgress?.();
     }
     this.#revision = (this.#revision + 1) as Revision;

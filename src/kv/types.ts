@@ -315,6 +315,8 @@ export interface KvReader {
   readonly heapBytes?: number;
   /** The number of keys that have expired since the replica started. Absent where they are not counted. */
   readonly expiredKeys?: number;
+  /** The same for hash fields. */
+  readonly expiredFields?: number;
   /** The estimated size of a remote state; set when the request named no key. */
   readonly dataBytes?: number;
   readonly revision: Revision;

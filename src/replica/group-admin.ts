@@ -90,6 +90,8 @@ export interface KeyspaceStatus {
   readonly isCounting?: boolean;
   /** Number of keys that have expired since the replica started; absent if they are not counted. */
   readonly expiredKeys?: number | undefined;
+  /** The same for hash fields. */
+  readonly expiredFields?: number | undefined;
   /** The log index of the last checkpoint; in a leaderless keyspace, the number of checkpoints written. */
   readonly checkpointIndex: LogIndex;
   /** Estimated size of the checkpoint plus the log after it; absent if the partition is on other replicas. */

@@ -14,7 +14,7 @@ import type { FailedLogin } from '../logins.js';
 import type { ArgumentHeap } from './argument-heap.js';
 import type { CommandTimes } from './command-times.js';
 import type { Denials } from './denials.js';
-import type { ExpiringKeys } from './expiring-keys.js';
+import type { Expired, ExpiringKeys } from './expiring-keys.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
 import type { AccessTimes } from './access-times.js';
 import type { RespLimits } from './limits.js';
@@ -42,7 +42,7 @@ export interface ServerStats {
   keyspaceHits: number;
   keyspaceMisses: number;
   /** The number of expired keys at the last CONFIG RESETSTAT, which INFO subtracts. */
-  expiredBefore: number;
+  expiredBefore: Expired;
   /** The number of connections blocked in WAIT or in a blocking data command. */
   blockedClients: number;
   readonly commandRate: Rate;
@@ -157,6 +157,8 @@ export interface Client extends PushTarget {
   readonly keyspace: Keyspace;
   readonly gate: { readonly refusesExec: boolean; onSelectRefused(database: number, isUnexpected: boolean): void };
   noEvict: boolean;
+  /** True if reads other than TOUCH leave the idle times of keys as they are. */
+  noTouch: boolean;
   /** The connection has sent MONITOR. */
   monitoring: boolean;
   /** The connection has sent READONLY, so followers serve its reads. */

@@ -83,6 +83,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   libName = '';
   libVersion = '';
   noEvict = false;
+  noTouch = false;
   monitoring = false;
   readOnly = false;
   transactionRefused = false;
@@ -446,7 +447,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const { slots } = this.replies;
     const command = slots.command(token);
     assert(command?.kind === 'read', 'a read is answered to a command that reads');
-    const shown = this.server.lookups.through(reader, command, this.database);
+    const shown = this.server.lookups.through(reader, command, this);
     if (command === GET && reply === undefined) {
       this.replies.settleValue(token, shown.get(slots.state(token) as string));
       return this.scheduleFlush();

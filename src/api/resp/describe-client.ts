@@ -9,6 +9,7 @@ function flagsOf(client: Client): string {
     client.blocked ? 'b' : '',
     client.readOnly ? 'r' : '',
     client.noEvict ? 'e' : '',
+    client.noTouch ? 'T' : '',
   ].join('');
   return flags === '' ? 'N' : flags;
 }

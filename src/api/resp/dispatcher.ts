@@ -8,6 +8,7 @@ import { heapOfRequest, tooMuchHeap, UNCOUNTED_BYTES } from './argument-heap.js'
 import { Blocked } from './blocked.js';
 import { tooManyArguments } from './checks.js';
 import { findCommand, fullName, unknownCommand } from './command-lookup.js';
+import { possibleLevelOf } from './commands/availability.js';
 import type {
   AnyReadCommand,
   LaterCommand,
@@ -75,7 +76,10 @@ export class Dispatcher {
     } else if (command === undefined) {
       this.#abort();
       connection.replies.refuse(null, unknownCommand(request), nowMs, true);
-    } else if (!arityMatches(command.arity, request.count) && !hasLastWord(command, request.argumentsAfter(0))) {
+    } else if (
+      !arityMatches(command.arity, request.count) &&
+      !hasLastWord(command, request.argumentsAfter(0), possibleLevelOf(connection))
+    ) {
       this.#abort();
       connection.replies.refuse(command, wrongArity(command.name), nowMs, true);
     } else {

@@ -1,4 +1,5 @@
 import { systemClock } from '../../base/clock.js';
+import { firstFieldExpiryOf } from '../../kv/collections/field-expiry.js';
 import type { KeyString, KvReader } from '../../kv/types.js';
 import type { Keyspace, ReadWaiter } from '../../replica/router.js';
 import { statusOf } from '../../replica/routing/keyspace-admin.js';
@@ -9,10 +10,12 @@ const SLICE_KEYS = 5000;
 const RECOUNT_MS = 10_000;
 const PAGE_BYTES = 4 * 1024 * 1024;
 
-interface Count {
+export interface Count {
   keys: number;
   /** The sum of the remaining times to live, for their mean. */
   leftMs: number;
+  /** The number of hashes with an expiring field. */
+  hashes: number;
 }
 
 interface Counted {
@@ -23,15 +26,15 @@ interface Counted {
 }
 
 /**
- * Counts the keys with an expiry, for INFO. The state has no such counter, so a large keyspace is scanned in slices and
- * its last complete count is reported.
+ * Counts the keys with an expiry and the hashes with expiring fields, for INFO. The state has no such counters, so a
+ * large keyspace is scanned in slices and its last complete count is reported.
  */
 export class ExpiringKeys {
   readonly #counted = new Map<string, Counted>();
 
   /** The count for a keyspace, or null until its first scan is complete. */
-  of(keyspace: Keyspace): { readonly keys: number; readonly meanLeftMs: number } | null {
-    if (!keyspace.can.expiry) return { keys: 0, meanLeftMs: 0 };
+  of(keyspace: Keyspace): Readonly<Count> | null {
+    if (!keyspace.can.expiry) return { keys: 0, leftMs: 0, hashes: 0 };
     let counted = this.#counted.get(keyspace.name);
     if (counted === undefined) {
       counted = { last: null, countedMs: Number.NEGATIVE_INFINITY, running: false };
@@ -41,17 +44,14 @@ export class ExpiringKeys {
     if (!counted.running && (isSmall || performance.now() - counted.countedMs > RECOUNT_MS)) {
       new Counting(keyspace, counted).go();
     }
-    const { last } = counted;
-    return last === null
-      ? null
-      : { keys: last.keys, meanLeftMs: last.keys === 0 ? 0 : Math.round(last.leftMs / last.keys) };
+    return counted.last;
   }
 }
 
 class Counting implements ReadWaiter {
   readonly #keyspace: Keyspace;
   readonly #counted: Counted;
-  readonly #count: Count = { keys: 0, leftMs: 0 };
+  readonly #count: Count = { keys: 0, leftMs: 0, hashes: 0 };
   #next: KeyString | null = '';
 
   constructor(keyspace: Keyspace, counted: Counted) {
@@ -77,7 +77,9 @@ class Counting implements ReadWaiter {
       });
       // Other replicas hold the rest, and would have to send all of it.
       if (page.items.length === 0 && page.next === this.#next) return this.onError();
-      for (const [, { expiresAtMs }] of page.items) {
+      for (const [, item] of page.items) {
+        const { expiresAtMs } = item;
+        if (firstFieldExpiryOf(item) > 0) this.#count.hashes++;
         if (expiresAtMs === undefined) continue;
         this.#count.keys++;
         this.#count.leftMs += Math.max(0, expiresAtMs - nowMs);
@@ -100,18 +102,26 @@ class Counting implements ReadWaiter {
   }
 }
 
+export interface Expired {
+  readonly keys: number;
+  readonly fields: number;
+}
+
+export const NONE_EXPIRED: Expired = { keys: 0, fields: 0 };
+
 /**
- * The number of local keys that have expired since the replica started. Null if a keyspace does not count them, because
- * it is leaderless or remote.
+ * The numbers of local keys and hash fields that have expired since the replica started. Null if a keyspace does not
+ * count them, because it is leaderless or remote.
  */
-export function countExpired({ databases }: { readonly databases: readonly (Keyspace | undefined)[] }): number | null {
-  let sum = 0;
+export function countExpired({ databases }: { readonly databases: readonly (Keyspace | undefined)[] }): Expired | null {
+  const sum = { ...NONE_EXPIRED };
   for (const keyspace of databases) {
     if (keyspace === undefined || !keyspace.can.expiry) continue;
     for (const group of keyspace.partitions?.groups ?? [keyspace]) {
-      const { expiredKeys } = statusOf(group);
+      const { expiredFields = 0, expiredKeys } = statusOf(group);
       if (expiredKeys === undefined) return null;
-      sum += expiredKeys;
+      sum.keys += expiredKeys;
+      sum.fields += expiredFields;
     }
   }
   return sum;

@@ -2,7 +2,7 @@ import type { Revision } from '../../base/brand.js';
 import { isError, WRONG_TYPE } from '../../commands/replies.js';
 import type { ElementReader } from '../../kv/collections/elements.js';
 import type { CommandResult, Item, KeyString, KeyVersion, KvReader, ScanOptions, ScanPage } from '../../kv/types.js';
-import type { ServerStats } from './client.js';
+import type { Client, ServerStats } from './client.js';
 import type { WritePlan } from './commands/command.js';
 import type { AccessTimes } from './access-times.js';
 import type { CommandMetadata } from './metadata.js';
@@ -24,6 +24,8 @@ export class Lookups implements KvReader {
   readonly #host: LookupHost;
   #reader: KvReader | null = null;
   #lookup: CommandMetadata['lookup'];
+  /** True if a lookup resets the idle time of its key. */
+  #touches = true;
   #database = 0;
 
   constructor(host: LookupHost) {
@@ -31,9 +33,14 @@ export class Lookups implements KvReader {
   }
 
   /** Wraps `reader` for the duration of one command. */
-  through(reader: KvReader, { lookup }: CommandMetadata, database: number): KvReader {
+  through(
+    reader: KvReader,
+    { lookup, name }: CommandMetadata,
+    { database, noTouch }: Pick<Client, 'database' | 'noTouch'>,
+  ): KvReader {
     this.#reader = reader;
     this.#lookup = lookup;
+    this.#touches = lookup === undefined && (!noTouch || name === 'touch');
     this.#database = database;
     return this;
   }
@@ -46,7 +53,7 @@ export class Lookups implements KvReader {
     const { accessTimes, stats } = this.#host;
     if (found) {
       stats.keyspaceHits++;
-      if (this.#lookup === undefined) accessTimes.use(this.#database, key);
+      if (this.#touches) accessTimes.use(this.#database, key);
       return;
     }
     stats.keyspaceMisses++;
@@ -59,6 +66,7 @@ export class Lookups implements KvReader {
     const oldValue = replies === undefined ? operations[0]?.previous : replies[0];
     if (isError(oldValue) && oldValue.error !== WRONG_TYPE.error) return;
     this.#lookup = undefined;
+    this.#touches = true;
     this.#database = database;
     this.#count(oldValueKey, (oldValue ?? null) !== null);
   }

@@ -21,7 +21,7 @@ import { CommandTimes } from './command-times.js';
 import { Connection, type ConnectionHost } from './connection.js';
 import { Denials } from './denials.js';
 import { describeClient } from './describe-client.js';
-import { countExpired, ExpiringKeys } from './expiring-keys.js';
+import { countExpired, ExpiringKeys, NONE_EXPIRED } from './expiring-keys.js';
 import { AccessTimes } from './access-times.js';
 import { LastingSettings } from './lasting-settings.js';
 import { LARGE_LISTINGS_MAX, PROTOCOL_LIMITS, RESP_LIMITS, type RespLimits } from './limits.js';
@@ -70,7 +70,7 @@ export class RespService implements ConnectionHost {
     errorReplies: 0,
     keyspaceHits: 0,
     keyspaceMisses: 0,
-    expiredBefore: 0,
+    expiredBefore: NONE_EXPIRED,
     blockedClients: 0,
     commandRate: new Rate(),
   };
@@ -186,7 +186,7 @@ export class RespService implements ConnectionHost {
     stats.errorReplies = 0;
     stats.keyspaceHits = 0;
     stats.keyspaceMisses = 0;
-    stats.expiredBefore = countExpired(this) ?? 0;
+    stats.expiredBefore = countExpired(this) ?? NONE_EXPIRED;
     this.times.usage.reset();
     const { receivedBytes, sentBytes } = this.traffic();
     this.#receivedBytes -= receivedBytes;

@@ -39,6 +39,11 @@ export function endOf(item: Expiring | null): number {
   return lastMs > 0 && (ownMs === 0 || lastMs < ownMs) ? lastMs : ownMs;
 }
 
+/** The number of stored fields of a hash that ends with its last field; 0 for any other item. */
+export function fieldsEndingKey(item: Expiring | null): number {
+  return endOf(item) === (item?.expiresAtMs ?? 0) ? 0 : headerField(item as Item, EXPIRY_FIELD.count);
+}
+
 export function isExpired(item: Expiring | null, timeMs: number): boolean {
   const endMs = endOf(item);
   return endMs > 0 && endMs <= timeMs;

@@ -129,6 +129,11 @@ export class Hash {
     return true;
   }
 
+  /** Deletes a field that has been given an expiry in the past, and counts it in `reclaimed`. */
+  expire(field: Uint8Array): void {
+    if (this.delete(field)) this.reclaimed++;
+  }
+
   #onChange(): void {
     if (this.#batchChanges === null) this.#expiring?.commit();
     else this.#batchChanges++;

@@ -91,6 +91,34 @@ class Group {
   }
 }
 
+t.test('each expired field is counted once, however it is removed', async (t) => {
+  const counted = (...steps: (string | number | ((group: Group) => unknown))[]): unknown => {
+    const group = new Group();
+    group.write('hsetex h px 10 fields 2 a 1 b 2');
+    for (const step of steps) {
+      if (typeof step === 'string') group.write(step);
+      else if (typeof step === 'number') group.pass(step);
+      else step(group);
+    }
+    group.pass(1000);
+    group.reclaim();
+    return [group.kv.reader.expiredFields, group.kv.reader.expiredKeys];
+  };
+  t.same(counted(), [2, 0], 'with their hash, which is no expired key');
+  t.same(
+    counted((group) => group.restart()),
+    [2, 0],
+    'with a hash in the checkpoint',
+  );
+  t.same(counted('hset h kept 1'), [2, 0], 'by the leader');
+  t.same(counted('hset h kept 1', 10, 'hset h a 3'), [2, 0], 'by a write');
+  t.same(counted('hset h kept 1', 10, 'hdel h kept'), [2, 0], 'with the last live field');
+  t.same(counted('hpexpire h 0 fields 3 a a none', 'hgetex h pxat 1 fields 1 b'), [2, 0], 'by a time in the past');
+  t.same(counted('hsetex h pxat 1 fields 2 a 1 c 3'), [3, 0], 'as they are set');
+  t.same(counted('hdel h a', 'hpersist h fields 1 b'), [0, 0], 'deleted and persistent fields do not count');
+  t.same(counted('pexpire h 5'), [0, 1], 'nor do those of a key that expires first');
+});
+
 t.test('a field is absent from the millisecond of its expiry, before it is reclaimed', async (t) => {
   const group = new Group();
   group.write('hset h kept 1 gone 2');

@@ -1,5 +1,6 @@
 /** The conditions for the commands of collections: a keyspace with a leader, and a cluster at their feature level. */
 import type { CallSpec } from '../../../commands/definition.js';
+import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { admitCall, isBootstrapping } from '../../call-checks.js';
 import { keyspaceOf, levelOf, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
@@ -21,6 +22,14 @@ async function bootstrapped(client: Client): Promise<void> {
 /** Waits while a cluster that is being bootstrapped has not reached the level. Null: there is nothing to wait for. */
 export function awaitLevel(client: Client, level: number): Promise<void> | null {
   return levelOf(client) < level && isBootstrapping(client.server.router) ? bootstrapped(client) : null;
+}
+
+/** The highest feature level at which a command may run once it has waited for the level of a starting replica. */
+export function possibleLevelOf(client: Pick<Client, 'server'>): number {
+  const { router } = client.server;
+  const level = levelOf(client);
+  if (level === SUPPORTED_LEVEL) return level;
+  return (router.featureLevel?.settling ?? null) !== null || isBootstrapping(router) ? SUPPORTED_LEVEL : level;
 }
 
 export function refusalBelowLevel({ server }: Client, spec: Pick<CallSpec, 'level' | 'name'>): Refusal | null {

@@ -88,20 +88,14 @@ function unknownForm(name: string): string {
   return `ERR unknown subcommand or wrong number of arguments for '${name}'. Try CLIENT HELP.`;
 }
 
-/** CLIENT NO-TOUCH is accepted and ignored, because no eviction depends on idle times. */
-function noTouch(_client: Client, request: Request, out: ReplyWriter): void {
-  if (request.is(2, 'on') || request.is(2, 'off')) out.ok();
-  else out.error(SYNTAX_ERROR.message);
-}
-
-function noEvict(client: Client, request: Request, out: ReplyWriter): void {
-  const on = request.is(2, 'on');
-  if (!on && !request.is(2, 'off')) {
-    out.error(SYNTAX_ERROR.message);
-    return;
-  }
-  client.noEvict = on;
-  out.ok();
+/** A subcommand that turns a mode of the connection on or off. */
+function switchOf(mode: 'noEvict' | 'noTouch'): Subcommand['run'] {
+  return (client, request, out) => {
+    const on = request.is(2, 'on');
+    if (!on && !request.is(2, 'off')) return out.error(SYNTAX_ERROR.message);
+    client[mode] = on;
+    out.ok();
+  };
 }
 
 function reply(client: Client, request: Request, out: ReplyWriter): void {
@@ -276,6 +270,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
       'Kill the connection from <ip:port>, or all that every option fits. Options are:',
       '* ID <client-id>, ADDR <ip:port>, LADDR <ip:port>, USER <username>',
       '* TYPE (NORMAL|MASTER|REPLICA|PUBSUB)',
+      '* MAXAGE <seconds>: connections that are at least that old',
       '* SKIPME (YES|NO): whether the current connection is spared (default: yes).',
     ],
     run: kill,
@@ -304,7 +299,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     since: '7.0.0',
     summary: 'Set client eviction mode for the current connection',
     help: ['(ON|OFF)', 'Accepted, as no connection is ever evicted.'],
-    run: noEvict,
+    run: switchOf('noEvict'),
   },
   {
     ...FACTS,
@@ -313,8 +308,8 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     arguments: [oneOf('enabled', [word('ON'), word('OFF')])],
     since: '7.2.0',
     summary: 'Controls whether commands sent by the client affect the LRU/LFU of accessed keys.',
-    help: ['(ON|OFF)', 'Accepted, as no command changes how long a key counts as idle.'],
-    run: noTouch,
+    help: ['(ON|OFF)', 'Whether reads other than TOUCH leave the idle time of a key as it is.'],
+    run: switchOf('noTouch'),
   },
   {
     ...ADMIN,

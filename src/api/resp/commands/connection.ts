@@ -85,7 +85,7 @@ function beforeSelect({ server }: Client, request: Request): Promise<void> | nul
 function reset(client: Client, _request: Request, out: ReplyWriter): void {
   client.database = 0;
   client.name = '';
-  client.noEvict = false;
+  client.noEvict = client.noTouch = false;
   client.readOnly = false;
   endTransaction(client);
   client.replyMode.reset();

@@ -6,7 +6,7 @@ import { scriptCache } from '../../../lua/index.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { VERSION } from '../../../version.js';
 import { keyspaceOf, type Client } from '../client.js';
-import { countExpired } from '../expiring-keys.js';
+import { countExpired, type Count } from '../expiring-keys.js';
 import { humanBytes, memoryLimitBytes, TOTAL_SYSTEM_MEMORY_BYTES } from '../memory.js';
 import { redisAddress } from '../redis-address.js';
 import type { ReplyWriter } from '../reply-writer.js';
@@ -153,9 +153,20 @@ function persistence(client: Client): Fields {
   ];
 }
 
+/** The counts of expired keys and hash fields. Valkey and Redis have different names for the second. */
+function expirations({ server }: Client): Fields {
+  const expired = countExpired(server);
+  if (expired === null) return [];
+  const before = server.stats.expiredBefore;
+  return [
+    ['expired_keys', expired.keys - before.keys],
+    ['expired_fields', expired.fields - before.fields],
+    ['expired_subkeys', expired.fields - before.fields],
+  ];
+}
+
 function stats(client: Client): Fields {
   const { pubsub, stats: counted } = client.server;
-  const expired = countExpired(client.server);
   const { subscriptions } = pubsub;
   const { receivedBytes, sentBytes } = client.server.traffic();
   return [
@@ -165,7 +176,7 @@ function stats(client: Client): Fields {
     ['total_net_input_bytes', receivedBytes],
     ['total_net_output_bytes', sentBytes],
     ['rejected_connections', counted.connectionsRejected],
-    ...(expired === null ? [] : ([['expired_keys', expired - counted.expiredBefore]] as const)),
+    ...expirations(client),
     ['evicted_keys', 0],
     ['keyspace_hits', counted.keyspaceHits],
     ['keyspace_misses', counted.keyspaceMisses],
@@ -230,6 +241,13 @@ function errorStats({ server }: Client): Fields {
   return codes.map(([code, count]) => [`errorstat_${code.replace(/[:#\n\r]/g, '_')}`, `count=${count}`] as const);
 }
 
+/** The end of a database's line. redis_exporter skips a line of five fields, so Redis' `subexpiry` is left out. */
+function shownCounts(counts: readonly Readonly<Count>[]): string {
+  const total = (field: keyof Count): number => counts.reduce((sum, count) => sum + count[field], 0);
+  const keys = `,expires=${total('keys')},avg_ttl=${Math.round(total('leftMs') / Math.max(1, total('keys')))}`;
+  return total('hashes') === 0 ? keys : `${keys},keys_with_volatile_items=${total('hashes')}`;
+}
+
 /**
  * The section Keyspace omits empty databases, as Redis does, and those that the user may not read in full. The expiring
  * keys of a large database are omitted until they have been counted.
@@ -244,11 +262,7 @@ function keyspace(client: Client): Fields {
     const keys = groups.reduce((sum, group) => sum + statusOf(group).keys, 0);
     if (keys === 0) return [];
     const counts = groups.flatMap((group) => expiring.of(group) ?? []);
-    const expires = counts.reduce((sum, count) => sum + count.keys, 0);
-    const leftMs = counts.reduce((sum, count) => sum + count.keys * count.meanLeftMs, 0);
-    const counted =
-      counts.length < groups.length ? '' : `,expires=${expires},avg_ttl=${Math.round(leftMs / Math.max(1, expires))}`;
-    return [[`db${at}`, `keys=${keys}${counted}`] as const];
+    return [[`db${at}`, `keys=${keys}${counts.length < groups.length ? '' : shownCounts(counts)}`] as const];
   });
 }
 

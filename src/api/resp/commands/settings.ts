@@ -88,6 +88,7 @@ const TUNING: Readonly<Record<string, string>> = {
   'lua-time-limit': '5000',
   'maxmemory-eviction-tenacity': '10',
   'maxmemory-samples': '5',
+  'sanitize-dump-payload': 'no', // RESTORE validates every payload.
   'stream-node-max-bytes': '4096',
   'stream-node-max-entries': '100',
 };

@@ -75,6 +75,7 @@ const NOT_OFFERED: ReadonlyMap<string, string> = new Map([
   ...SLOT_MANAGEMENT.map((name) => [`cluster ${name}`, NO_SLOT_MANAGEMENT] as const),
   ['memory malloc-stats', NO_ALLOCATOR],
   ['memory purge', NO_ALLOCATOR],
+  ['script debug', 'a script runs at the leader, which cannot stop for a debugger'],
 ]);
 
 /** Refuses a request with an unknown subcommand, or with the wrong number of arguments for its subcommand. */

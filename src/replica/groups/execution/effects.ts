@@ -12,7 +12,10 @@ const JOINS = { changesMax: 1024, bytesMax: 64 * 1024 } as const;
 /** The least framing of a command, of its limits, of a call and of an argument in the log. */
 const FRAMING = { command: 8, limits: 8, call: 4, argument: 2 } as const;
 
-type Staged = Pick<StagedTransaction, 'changes' | 'clears' | 'done' | 'elementChanges' | 'events' | 'hasChanges'>;
+type Staged = Pick<
+  StagedTransaction,
+  'changes' | 'clears' | 'done' | 'elementChanges' | 'events' | 'expiredFields' | 'hasChanges'
+>;
 type Limits = Pick<Calls, 'keyBytes' | 'level' | 'valueBytes'>;
 
 /** A command that changes nothing, in place of calls that were refused or have written nothing. */
@@ -67,6 +70,8 @@ export class Effects {
   defer(tx: Staged, limits: Limits): boolean {
     const { level = 0 } = limits;
     if (!this.#allowsChangeSets || level < CHANGE_SET_LEVEL || tx.clears) return false;
+    // Members count expired fields as they remove them, and records do not tell those from deleted ones.
+    if (tx.expiredFields > 0) return false;
     const { changes, done, events } = tx;
     if (events === null || events.length >= LEADER_EVENTS_MAX) return false;
     if (Math.max(done.length, changes.size + tx.elementChanges.size) > JOINS.changesMax) return false;

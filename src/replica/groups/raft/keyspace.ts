@@ -122,6 +122,7 @@ export class RaftKeyspace extends OrderedKeyspace {
       ...this.keyCount,
       featureLevel: this.reader.level,
       expiredKeys: this.#member.reader.expiredKeys,
+      expiredFields: this.#member.reader.expiredFields,
       checkpointIndex: this.#member.checkpointIndex,
       dataBytes: this.#member.dataBytes,
     };

@@ -142,6 +142,7 @@ export class SemisyncKeyspace extends OrderedKeyspace {
       ...this.keyCount,
       featureLevel: this.reader.level,
       expiredKeys: this.#member.reader.expiredKeys,
+      expiredFields: this.#member.reader.expiredFields,
       checkpointIndex: this.#member.checkpointIndex,
       dataBytes: this.#member.dataBytes,
     };

@@ -185,7 +185,8 @@ t.test('change sets give the states, revisions, changes and events that the writ
       }
       leader.apply();
       for (const { kv } of [leader.member, replaying]) deepStrictEqual(kv.digest(), plain.kv.digest());
-      for (const { kv } of [follower, flushing]) deepStrictEqual(kv.reader.expiredKeys, plain.kv.reader.expiredKeys);
+      const expiredIn = ({ kv: { reader } }: Member): unknown => [reader.expiredKeys, reader.expiredFields];
+      for (const member of [follower, flushing]) deepStrictEqual(expiredIn(member), expiredIn(plain));
     }, `seed ${seed}`);
   }
   t.ok(kinds.sets > kinds.others, JSON.stringify(kinds));
