@@ -31,7 +31,7 @@ import {
   type ErrorReply,
 } from './replies.js';
 import { REPLY_TOO_LARGE } from './reply-limit.js';
-import { block, double, integer, key, multiple, oneOf, optional, string, VALUE, word } from './syntax.js';
+import { block, double, integer, key, multiple, NO_POSITIONS, oneOf, optional, string, VALUE, word } from './syntax.js';
 import type { Transaction, Reply } from './types.js';
 import { EVENT, putUnlessExpired, remove, stringEvent, update } from './values.js';
 
@@ -325,6 +325,44 @@ function setPairs(command: 'mset' | 'msetnx'): Run {
   };
 }
 
+const BAD_KEY_COUNT: ErrorReply = { error: 'ERR invalid numkeys value or out of range' };
+const KEY_COUNT_MAX = 2n ** 31n - 1n;
+
+/** The index of the first argument after the pairs of MSETEX. */
+function endOfPairs(args: ArgumentList): number | ErrorReply {
+  const count = integerOf(args.at(0)) ?? 0n;
+  if (count < 1n || count > KEY_COUNT_MAX) return BAD_KEY_COUNT;
+  const end = 1 + 2 * Number(count);
+  return end > args.length ? SYNTAX_ERROR : end;
+}
+
+function keysOfPairs(args: ArgumentList): number[] {
+  const end = endOfPairs(args);
+  const indices: number[] = [];
+  if (!isError(end)) for (let at = 1; at < end; at += 2) indices.push(at);
+  return indices;
+}
+
+const msetex: Run = (tx, args) => {
+  const end = endOfPairs(args);
+  if (isError(end)) return end;
+  // The last pair stands in for the key and the value of SET.
+  const options = parseSetOptions(args.slice(end - 2), 'set');
+  if (options === null || options.get || options.comparison !== null) return SYNTAX_ERROR;
+  const { condition, expiry, ttl } = options;
+  const expiresAtMs = expiry === null ? null : expiryOf(tx, expiry.argument, expiry.unit, 'msetex');
+  if (isError(expiresAtMs)) return expiresAtMs;
+  for (let at = 1; at < end; at += 2) {
+    if ((args[at + 1] as Uint8Array).length > tx.valueBytes) return TOO_LONG;
+    if (condition !== null && tx.has(stringOf(args[at])) !== (condition === 'xx')) return 0;
+  }
+  for (let at = 1; at < end; at += 2) {
+    const name = stringOf(args[at]);
+    store(tx, name, args[at + 1], ttl === 'keepttl' ? tx.get(name) : expiresAtMs, OK);
+  }
+  return 1;
+};
+
 export function putsOf(args: Arguments): Put[] {
   return Array.from({ length: args.length / 2 }, (_, pair) => put(args[2 * pair], args[2 * pair + 1]));
 }
@@ -527,7 +565,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     since: '9.0.0',
     summary: 'Delete a key if it holds the given value',
     flags: ['write', 'fast'],
-    arguments: [key('RW access delete'), string('value')],
+    arguments: [key('RM delete'), string('value')],
     run: (tx, [name, value]) => deleteIf(tx, name, { isEqual: true, value: value as Uint8Array }),
   },
   {
@@ -567,6 +605,22 @@ export const STRING_COMMANDS = defineCommands('string', [
     flags: ['write', 'denyoom'],
     arguments: [multiple(block('key_value', [key('OW insert'), VALUE]))],
     run: setPairs('msetnx'),
+  },
+  {
+    name: 'msetex',
+    level: 3,
+    since: '8.4.0',
+    summary: 'Set multiple keys to multiple values, with one expiry and one condition for all',
+    flags: ['write', 'denyoom', 'movablekeys'],
+    arguments: [
+      integer('numkeys'),
+      multiple(block('key_value', [key('OW update'), VALUE])),
+      optional(oneOf('condition', [word('NX'), word('XX')])),
+      optional(oneOf('expiration', [...EXPIRY_OPTIONS, word('KEEPTTL')])),
+    ],
+    keys: NO_POSITIONS,
+    movableKeys: keysOfPairs,
+    run: msetex,
   },
   {
     name: 'append',

@@ -29,6 +29,21 @@ t.test('conditions, WITHSCORE and the last entry of a stream behave as in Valkey
         (d) => d.one(['GET', d.key()], ['GET', d.key()], ['SADD', d.key(), 'm']),
       ],
     },
+    'several keys with an expiry': {
+      shapes: [
+        (d) => ['MSETEX', '1', d.key(), value(d), ...d.times(0, 2, () => setOption(d))],
+        (d) => [
+          'MSETEX',
+          d.one('2', '2', '2', '0', '3'),
+          d.key(),
+          'v',
+          d.key(),
+          'w',
+          ...d.times(0, 2, () => setOption(d)),
+        ],
+        (d) => d.one(['PEXPIRETIME', d.key()], ['DEL', d.key()], ['SADD', d.key(), 'm']),
+      ],
+    },
     ranks: {
       shapes: [
         (d) => ['ZADD', d.key(), score(d), member(d)],
@@ -98,8 +113,12 @@ t.test('every command of the version that INFO reports is offered or refused by 
   // A transaction checks a command without running it.
   for (const name of names.filter((each) => !['quit', 'reset'].includes(each))) {
     await client.ask('MULTI');
-    if (/unknown (sub)?command/i.test(await client.ask(...name.split('|')))) unknown.push(name);
+    const words = name.split('|');
+    let reply = await client.ask(...words);
     await client.ask('DISCARD');
+    // The subcommand of a container that cannot be queued has not been checked.
+    if (words.length > 1 && reply.includes('inside a transaction')) reply = await client.ask(...words);
+    if (/unknown (sub)?command/i.test(reply)) unknown.push(name);
   }
   t.same(unknown, []);
 });

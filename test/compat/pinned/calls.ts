@@ -84,6 +84,7 @@ export const GEO_CALLS = callsOf(`
 export const LATER_CALLS = callsOf(`
   SET a 1; SET a 2 IFEQ 0; SET a 2 IFEQ 1 EX 100; SET a 3 IFNE 2 GET; SET b 1 IFNE 1; DELIFEQ a 1; DELIFEQ a 2; DELEX b IFNE 1
   DELEX b IFEQ 1; ZADD z 0.1 m; ZRANK z m WITHSCORE; DELEX z; XADD s 1-1 f 1; XREAD STREAMS s +
+  MSETEX 2 a 1 b 2 EX 100; MSETEX 2 b 3 c 4 NX; MSETEX 2 a 5 b 6 XX KEEPTTL; MSETEX 1 a 7 PXAT 1
 `);
 
 /** Calls that take a collection of any type in the key `a`. */

@@ -337,10 +337,11 @@ t.test('an append-only file is replayed as Redis loads it', async (t) => {
     'a key that an unknown command has written is lost, until it is replaced',
   );
   await expect(
-    ['SET a old', 'MSETEX 2 a 1 b 2 KEEPTTL'],
-    ['a', 'b'].map((key) => `0/${key} lost: command MSETEX, which Kvorum lacks`),
+    ['SET a old', 'JSON.MSET a $ 1 b $ 2'],
+    ['a', 'b'].map((key) => `0/${key} lost: command JSON.MSET, which Kvorum lacks`),
     'an unknown command with several keys',
   );
+  await expect(['SET a old PXAT 1000', 'MSETEX 2 a 1 b 2 KEEPTTL'], ['0/a@1000 1', '0/b 2'], 'MSETEX');
   const preamble = fileOf('REDIS0009', 'fe 01  fc e803000000000000 01 016c 01 0161');
   t.same(await replay(Buffer.concat([preamble, logOf('SET a 1', 'SELECT 1', 'RPUSH l b')]), logOf('INCR a')), [
     '0/a 2',

@@ -23,7 +23,7 @@ export const LARGE_CALLS: readonly string[] = `
   get big; mget <keys>; strlen big; getrange big 0 -1; substr big 1 -2; lcs text text2 idx; lcs text text2
   set big <big> get; setex new 100 <big>; psetex new 100 <big>; setnx new <big>; getset big <big>; getdel big
   getex big ex 100; mset <keysAndValues>; msetnx <newPairs>; append half <half>; setrange big 1 <half>
-  set big <big> ifeq <big>; delifeq big <big>; delex big ifne <big>
+  set big <big> ifeq <big>; delifeq big <big>; delex big ifne <big>; msetex <halfCount> <newPairs> nx ex 100
   incr big!; decr big!; incrby big 1!; decrby big 1!; incrbyfloat digits 1!; incrbyfloat new <digits>!
   setbit big ${LAST_BIT} 1; getbit big ${LAST_BIT}; bitcount big; bitpos zeros 1; bitop xor new big zeros half
   bitop or new <keys>; bitfield big <fieldWrites>; bitfield_ro big <fieldReads>

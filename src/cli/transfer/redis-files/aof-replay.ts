@@ -43,7 +43,6 @@ function hasTimeToLive(name: string, args: Words): boolean {
 
 /** The keys that a command which Kvorum lacks has written: its first argument, unless its name says otherwise. */
 function keysOfUnknown(name: string, args: Words): Words {
-  if (name === 'msetex') return args.filter((_, at) => at % 2 === 1 && at < 2 * Number(stringOf(args[0])));
   if (name === 'json.mset') return args.filter((_, at) => at % 3 === 0);
   return WITHOUT_KEY.test(name) ? [] : args.slice(0, 1);
 }

@@ -31,13 +31,18 @@ t.test('below feature level 3 the options get the replies of 0.3, and INFO repor
     ['SET k a', OK],
     ['SET k b IFEQ a', '-ERR syntax error\r\n'],
     ['DELIFEQ k a', /^-ERR DELIFEQ needs feature level 3/],
+    ['MSETEX 1 k b', /^-ERR MSETEX needs feature level 3/],
     ['GEOADD g 1 1 m', /^-ERR GEOADD needs feature level 3/],
     ['GEOPOS g m', /^-ERR GEOPOS needs feature level 3/],
     ['MULTI', OK],
     ['SET k b IFEQ a', '+QUEUED\r\n'],
-    ['ZRANK z m WITHSCORE', '+QUEUED\r\n'],
     ['XREAD STREAMS s +', '+QUEUED\r\n'],
-    ['EXEC', /^\*3\r\n-ERR syntax error\r\n-ERR wrong number [^\r]*\r\n-ERR Invalid stream ID/],
+    ['EXEC', /^\*2\r\n-ERR syntax error\r\n-ERR Invalid stream ID/],
+    ['MULTI', OK],
+    ['SET k b', '+QUEUED\r\n'],
+    ['ZRANK z m WITHSCORE', "-ERR wrong number of arguments for 'zrank' command\r\n"],
+    ['EXEC', /^-EXECABORT /],
+    ['EVAL return(redis.pcall("ZRANK","z","m","WITHSCORE")) 0', /^-ERR Wrong number of args calling /],
     ['GET k', '$1\r\na\r\n'],
     ['INFO server', /redis_version:7\.0\.15\r\n/],
   ]);
@@ -61,6 +66,62 @@ t.test('SET with a comparison waits until the feature level of a starting replic
   t.equal(await reply, OK);
 });
 
+t.test('WITHSCORE is not refused before the feature level of a starting replica has settled', async (t) => {
+  const { client, router } = await openRespSession(t, { featureLevel: 2 });
+  const level = {
+    current: 2,
+    waitsFor: [],
+    get settling(): Promise<void> | null {
+      if (this.current === 3) return null;
+      return Promise.resolve().then(() => void (this.current = router.defaultKeyspace.featureLevel = 3));
+    },
+  };
+  Object.assign(router, { featureLevel: level });
+  t.equal(await client.ask('ZRANK', 'z', 'm', 'WITHSCORE'), '*-1\r\n');
+});
+
+t.test('INFO counts expired fields, and the hashes that have expiring ones', async (t) => {
+  const { expect, router } = await openRespSession(t);
+  router.defaultKeyspace.expiredFields = 3;
+  await expect([
+    ['HSET plain f v', ':1\r\n'],
+    ['HSETEX h EX 100 FIELDS 2 a 1 b 2', ':1\r\n'],
+    ['INFO keyspace', /\ndb0:keys=2,expires=0,avg_ttl=0,keys_with_volatile_items=1\r\n/],
+    ['HPERSIST h FIELDS 2 a b', '*2\r\n:1\r\n:1\r\n'],
+    ['INFO keyspace', /\ndb0:keys=2,expires=0,avg_ttl=0\r\n/],
+    ['INFO stats', /\nexpired_keys:0\r\nexpired_fields:3\r\nexpired_subkeys:3\r\n/],
+    ['CONFIG RESETSTAT', OK],
+    ['INFO stats', /\nexpired_fields:0\r\n/],
+  ]);
+});
+
+t.test('with CLIENT NO-TOUCH only TOUCH resets the idle time of a key that is read', async (t) => {
+  let nowMs = performance.now();
+  t.capture(performance, 'now', () => nowMs);
+  const { expect } = await openRespSession(t);
+  await expect([['MSET a 1 b 1 c 1', OK]]);
+  nowMs += 5000;
+  await expect([
+    ['CLIENT NO-TOUCH on', OK],
+    ['CLIENT INFO', / flags=T /],
+    ['GET a', '$1\r\n1\r\n'],
+    ['TOUCH b', ':1\r\n'],
+    ['RESET', '+RESET\r\n'],
+    ['GET c', '$1\r\n1\r\n'],
+    ['OBJECT IDLETIME a', ':5\r\n'],
+    ['OBJECT IDLETIME b', ':0\r\n'],
+    ['OBJECT IDLETIME c', ':0\r\n'],
+  ]);
+});
+
+t.test('sanitize-dump-payload is accepted, and the Lua debugger is refused by name', async (t) => {
+  const { expect } = await openRespSession(t);
+  await expect([
+    ['CONFIG SET sanitize-dump-payload yes', OK],
+    ['SCRIPT DEBUG yes', /^-ERR SCRIPT DEBUG is not offered: /],
+  ]);
+});
+
 t.test('a leaderless keyspace refuses a comparison', async (t) => {
   const { expect } = await openRespSession(t, { leaderless: true });
   await expect([
@@ -72,7 +133,7 @@ t.test('a leaderless keyspace refuses a comparison', async (t) => {
   ]);
 });
 
-t.test('the destination of GEORADIUS needs the right to write it', async (t) => {
+t.test('the destination of GEORADIUS and each key of MSETEX need the right to write them', async (t) => {
   const { text, token } = tokenOf('maps');
   const users = [userWith('maps', { role: 'write', prefix: 'maps:' })];
   const { expect } = await openRespSession(t, { access: accessWith({ users, tokens: [token] }) });
@@ -83,6 +144,8 @@ t.test('the destination of GEORADIUS needs the right to write it', async (t) => 
     ['GEORADIUS maps:a 1 1 1 km STORE maps:b STOREDIST other', /^-NOPERM /],
     ['GEORADIUSBYMEMBER maps:a m 1 km STORE other', /^-NOPERM /],
     ['GEOSEARCHSTORE other maps:a FROMMEMBER m BYRADIUS 1 km', /^-NOPERM /],
+    ['MSETEX 2 maps:c other maps:d other EX 100', ':1\r\n'],
+    ['MSETEX 2 maps:c 1 other 2', /^-NOPERM /],
   ]);
 });
 
