@@ -5,72 +5,18 @@ import type { RestoredItems } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import { abandoning, LOAD_ID_MAX } from '../../commands/chunks.js';
 import { isWhole, type CollectionChunk } from '../../kv/collections/chunk.js';
-import { withRetries } from './retries.js';
-
-/** Frames of about 256 KiB in flight, which keeps the replica supplied while it waits for its disk. */
-const PARALLEL = 4;
-/** The time for which a write is retried, enough to outlast elections and restarts. */
-const RETRY_TIMEOUT_MS = 60_000;
-
-/** Writes frames of items concurrently, retrying each until it succeeds. */
-class FrameSender {
-  readonly #client: KvorumClient;
-  readonly #onProgress: (keys: number) => void;
-  readonly #running = new Set<Promise<void>>();
-  #failure: unknown = null;
-  #keys = 0;
-  #expired = 0;
-
-  constructor(client: KvorumClient, onProgress: (keys: number) => void) {
-    this.#client = client;
-    this.#onProgress = onProgress;
-  }
-
-  /**
-   * Sends a frame, and resolves when there is room for another. `body` is retained. Rejects if an earlier frame failed.
-   */
-  async send(keyspace: string, body: Uint8Array, load?: number): Promise<void> {
-    const sent = this.#sendOne(keyspace, body, load).finally(() => this.#running.delete(sent));
-    this.#running.add(sent);
-    if (this.#running.size >= PARALLEL) await Promise.race(this.#running);
-    this.#check();
-  }
-
-  /** Writes one frame without counting its keys. */
-  write(keyspace: string, body: Uint8Array, load: number | undefined): Promise<RestoredItems> {
-    return withRetries(RETRY_TIMEOUT_MS, () => this.#client.restoreItems(keyspace, body, { load }));
-  }
-
-  async #sendOne(keyspace: string, body: Uint8Array, load: number | undefined): Promise<void> {
-    try {
-      const { expired, keys } = await this.write(keyspace, body, load);
-      this.#keys += keys;
-      this.#expired += expired;
-      this.#onProgress(this.#keys);
-    } catch (error) {
-      this.#failure ??= error;
-    }
-  }
-
-  /** Resolves when all that was sent is written. */
-  async idle(): Promise<RestoredItems> {
-    await Promise.all(this.#running);
-    this.#check();
-    return { keys: this.#keys, expired: this.#expired };
-  }
-
-  #check(): void {
-    if (this.#failure !== null) throw this.#failure;
-  }
-}
+import { FrameSender } from './frame-sender.js';
 
 /** Bound on the keys tracked to keep writes to the same key in order. */
 const REMEMBERED_KEYS = 100_000;
 
-/** The frames of one burst of collections. Only the strings in the few frames around it are run by the leader. */
+/**
+ * The frames of small collections in one burst. The leader must project the unapplied strings before each burst, which
+ * a long burst amortizes.
+ */
 const HELD_FRAMES = 32;
 
-/** A collection of several chunks that is being sent. Its frames go one at a time, and hold nothing else. */
+/** A collection of several chunks that is being sent. Its frames hold nothing else. */
 interface Load {
   readonly id: number;
   readonly keyspace: string;
@@ -88,7 +34,7 @@ export class ItemSender {
   readonly #openCollections = new Map<string, ItemWriter>();
   /** Full frames of small collections that await their burst. */
   readonly #held: (readonly [keyspace: string, body: Uint8Array])[] = [];
-  /** The keys of frames that may be in flight. */
+  /** The keys of frames that may be queued or in flight. */
   readonly #sent = new Set<string>();
   /** The keys of frames that are still being filled. */
   readonly #waiting = new Set<string>();
@@ -128,18 +74,26 @@ export class ItemSender {
     if (chunk !== undefined && !isWhole(chunk)) return await this.#addChunk(keyspace, { ...item, chunk }, name);
     // The largest element fits a request only if little else is in it.
     if (chunk !== undefined && chunk.elements.length > ITEMS_BYTES) await this.#flush();
-    if (this.#sent.has(name) || this.#sent.size > REMEMBERED_KEYS) {
-      await this.#frames.idle();
-      this.#sent.clear();
-    }
+    if (this.#mayBeInFlight(name)) await this.#drain();
     const writer = writerOf(this.#open, keyspace);
     writer.add(item);
     this.#waiting.add(name);
     if (writer.bytes >= ITEMS_BYTES) await this.#flush();
   }
 
+  /** Also true when the tracked keys exceed their bound, so that `#drain` forgets them. */
+  #mayBeInFlight(name: string): boolean {
+    return this.#sent.has(name) || this.#sent.size > REMEMBERED_KEYS;
+  }
+
+  async #drain(): Promise<void> {
+    await this.#frames.idle();
+    this.#sent.clear();
+  }
+
   async #addChunk(keyspace: string, item: Load['first'], name: string): Promise<void> {
     if (this.#waiting.has(name)) await this.#flush();
+    if (this.#mayBeInFlight(name)) await this.#drain();
     const load = (this.#load ??= { id: randomInt(1, LOAD_ID_MAX), keyspace, first: item, writer: new ItemWriter() });
     const { elements, isLast } = item.chunk;
     if (load.writer.items > 0 && load.writer.bytes + elements.length > ITEMS_BYTES) await this.#sendLoad(load);
@@ -151,7 +105,6 @@ export class ItemSender {
   }
 
   async #sendLoad({ id, keyspace, writer }: Load): Promise<void> {
-    await this.#frames.idle();
     await this.#frames.send(keyspace, writer.take(), id);
   }
 

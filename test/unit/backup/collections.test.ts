@@ -5,6 +5,7 @@ import { FRAME, FrameDecoder, sealFrame, sealJson } from '../../../src/backup/fr
 import { ItemWriter, readItems, type BackupItem } from '../../../src/backup/items.js';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import { LineJoiner, lineOf, readLine } from '../../../src/cli/transfer/json-lines.js';
+import { BACKLOG_BYTES, FrameSender } from '../../../src/cli/transfer/frame-sender.js';
 import { ItemSender } from '../../../src/cli/transfer/senders.js';
 import type { KvorumClient } from '../../../src/client/client.js';
 import type { Element } from '../../../src/kv/collections/chunk.js';
@@ -121,26 +122,64 @@ t.test('JSON lines with an incomplete or impossible collection are refused', asy
 t.test(
   'the chunks of a collection are sent one request at a time, in order with other writes of its key',
   async (t) => {
-    const requests: string[] = [];
+    const requests: Record<string, string[]> = {};
     const loads: unknown[] = [];
-    let isRunning = false;
+    const running = new Set<string>();
     const restoreItems: KvorumClient['restoreItems'] = async (_keyspace, body, options) => {
       const items = [...readItems(body)];
       if (!loads.includes(options?.load)) loads.push(options?.load);
       const shown = items.map(({ chunk, key }) => `${key}${chunk?.expiresAtMs === 1 ? '!' : (chunk?.index ?? '')}`);
-      requests.push(`${isRunning ? 'concurrently ' : ''}${shown.join()}@${loads.indexOf(options?.load)}`);
-      isRunning = true;
+      const key = items[0]?.key ?? '';
+      const own = (requests[key] ??= []);
+      own.push(`${running.has(key) ? 'concurrently ' : ''}${shown.join()}@${loads.indexOf(options?.load)}`);
+      running.add(key);
       await new Promise(setImmediate);
-      isRunning = false;
-      if (requests.length === 3) throw new KvorumError('outcome_unknown');
+      running.delete(key);
+      if (own.length === 3) throw new KvorumError('outcome_unknown');
       return { keys: items.filter(({ chunk }) => chunk?.isLast !== false).length, expired: 0 };
     };
     const sender = new ItemSender({ restoreItems } as KvorumClient, () => undefined);
     for (const item of [STRING, ...chunksOf('q'), ...chunksOf('cut').slice(0, 2), STRING]) await sender.add('k', item);
     t.same(await sender.finish(), { keys: 3, expired: 0 });
-    t.same(requests, ['q@0', 'q0@1', 'q1@1', 'q1@1', 'q2@1', 'cut0@2', 'cut!@2', 'q@0']);
+    t.same(requests, { q: ['q@0', 'q0@1', 'q1@1', 'q1@1', 'q2@1', 'q@0'], cut: ['cut0@2', 'cut!@2'] });
   },
 );
+
+/** A client whose requests end only when the test settles them. */
+function stalledClient(): { readonly client: KvorumClient; readonly pending: ((failure?: Error) => void)[] } {
+  const pending: ((failure?: Error) => void)[] = [];
+  const restoreItems: KvorumClient['restoreItems'] = () =>
+    new Promise((resolve, reject) => {
+      pending.push((failure) => (failure === undefined ? resolve({ keys: 1, expired: 0 }) : reject(failure)));
+    });
+  return { client: { restoreItems } as KvorumClient, pending };
+}
+
+t.test('large collections with different keys are loaded concurrently', async (t) => {
+  const { client, pending } = stalledClient();
+  await new ItemSender(client, () => undefined).addDistinct('k', [...chunksOf('a'), ...chunksOf('b')]);
+  t.equal(pending.length, 2, 'the first frame of each');
+});
+
+t.test('the source runs ahead of the cluster by a bounded backlog, which a failure discards', async (t) => {
+  const { client, pending } = stalledClient();
+  const sender = new FrameSender(client, () => undefined);
+  const body = new Uint8Array(BACKLOG_BYTES / 64);
+  let accepted = 0;
+  const sending = (async (): Promise<never> => {
+    for (; ; accepted++) await sender.send('k', body);
+  })();
+  await new Promise(setImmediate);
+  t.same([accepted, pending.length], [63, 4]);
+  pending.shift()?.();
+  await new Promise(setImmediate);
+  t.equal(accepted, 64, 'a written frame makes room for one more');
+  pending.shift()?.(new KvorumError('forbidden'));
+  await t.rejects(sending, { code: 'forbidden' });
+  for (const settle of pending.splice(0)) settle();
+  await t.rejects(sender.idle(), { code: 'forbidden' });
+  t.equal(pending.length, 0);
+});
 
 t.test('distinct keys all arrive, with strings and small collections in separate frames', async (t) => {
   const frames: BackupItem[][] = [];
