@@ -283,6 +283,16 @@ t.test('an append-only file is replayed as Redis loads it', async (t) => {
   );
   await expect(
     [
+      'XADD s 1-0 limit 1',
+      'XADD s 2-0 f v',
+      'XADD s NOMKSTREAM MAXLEN = 2 LIMIT 100 3-0 limit 3',
+      'XTRIM s LIMIT 100 MINID = 3-0',
+    ],
+    ['0/s stream 3-0 limit 3 counters'],
+    'an approximate trim is logged as an exact one with its LIMIT',
+  );
+  await expect(
+    [
       'SET old 1',
       'SELECT 2',
       'SET old 2',

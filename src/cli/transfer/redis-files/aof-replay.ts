@@ -47,6 +47,20 @@ function keysOfUnknown(name: string, args: Words): Words {
   return WITHOUT_KEY.test(name) ? [] : args.slice(0, 1);
 }
 
+/**
+ * Drops the LIMIT of XADD or XTRIM. Redis logs an approximate trim as the exact one that it came to, yet keeps the
+ * LIMIT, which clients may give only with `~`, and which it ignores when it loads the file.
+ */
+function withoutTrimLimit(args: Words): Words {
+  for (let at = 1; at < args.length; at++) {
+    const option = wordOf(args[at]);
+    if (option === 'limit') return args.toSpliced(at, 2);
+    if (option === 'maxlen' || option === 'minid') at += /^[=~]$/.test(wordOf(args[at + 1])) ? 2 : 1;
+    else if (option !== 'nomkstream') break;
+  }
+  return args;
+}
+
 function databaseOf(word: Uint8Array | undefined): number {
   const text = word === undefined ? '' : stringOf(word);
   check(/^\d{1,9}$/.test(text), 'the number of a database');
@@ -161,6 +175,7 @@ export class AofReplay {
     else if (copiesTo > 0 && databaseOf(args[copiesTo]) !== this.#selected)
       await this.#copy(args, databaseOf(args[copiesTo]));
     else if (copiesTo > 0) this.#runCall(name, args.toSpliced(copiesTo - 1, 2));
+    else if (name === 'xadd' || name === 'xtrim') this.#runCall(name, withoutTrimLimit(args));
     else if (name === 'function') this.#runFunction(wordOf(args[0]), args.slice(1));
     else if (name === 'eval' || name === 'evalsha' || name === 'script') this.#runScript(name, args);
     else if (!WITHOUT_EFFECT.has(name)) this.#runCall(name, args);
