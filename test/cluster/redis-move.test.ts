@@ -2,8 +2,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import t, { type Test } from 'tap';
+import { connect } from '../../src/client/client.js';
 import { run, type Outcome, type RunOptions } from '../cli/program.js';
 import { effort, IS_LONG } from '../fixtures/effort.js';
+import { startRedisCluster } from '../fixtures/redis-cluster.js';
 import { startRedisServer, startValkeyServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import {
@@ -242,6 +244,20 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     t.ok(Math.max(...offsets) < PATIENCE_MS, 'times to live count from the cluster time');
   });
 
+  await t.test('a database that only another master of a Valkey Cluster has', async (t) => {
+    const ports = await startRedisCluster(t, startValkeyServer, ['--cluster-databases', '4']);
+    const other = await RawClient.open(ports[1] ?? 0);
+    t.teardown(() => other.close());
+    await runAll(other, [
+      ['SELECT', '3'],
+      ['SET', 'foo', 'in slot 12182'],
+    ]);
+    await empty();
+    t.match(await kvorum(['import', `redis://127.0.0.1:${ports[0]}`]), { exit: 0, stdout: /^1 keys imported/ });
+    await runAll(target, [['SELECT', '3']]);
+    t.same(await leavesOf(target, 'GET', 'foo'), ['in slot 12182']);
+  });
+
   const bases = [
     ['Redis, with commands as its base', startRedisServer, 'no'],
     ['Valkey, with an RDB file as its base', startValkeyServer, 'yes'],
@@ -284,4 +300,70 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
       if (preamble === 'yes') t.match(await kvorum(['import', directory, '--verify']), { exit: 0 });
     });
   }
+});
+
+t.test('a dry run lists what the import then leaves out', async (t) => {
+  const cluster = await startCalmCluster({ default: { engine: 'raft' } });
+  t.teardown(() => cluster.close());
+  const leader = await cluster.leader();
+  const admin = cluster.client(leader);
+  const kvorum = (args: readonly string[], options: RunOptions = {}): Promise<Outcome> =>
+    run(['import', ...args, '--node', leader.endpoints.http ?? ''], options);
+  const { client, folder } = await serverOf(t, startRedisServer, testDirectory(t));
+  await runAll(client, [
+    ['FUNCTION', 'LOAD', LIBRARY],
+    ['FUNCTION', 'LOAD', LIBRARY.replace('moved', 'fits').replace('answer', 'other')],
+    ['MSET', 'a', '1', 'k'.repeat(1025), '1', 'l'.repeat(1901), '1'],
+    ...['7', '8'].flatMap((database) => [
+      ['SELECT', database],
+      ['SET', 'a', '1'],
+    ]),
+    ['SAVE'],
+  ]);
+  const file = join(folder, 'dump.rdb');
+  await admin.createKeyspace('gone', { database: 7 });
+  await admin.dropKeyspace('gone');
+  await admin.loadFunctionLibrary(Buffer.from(LIBRARY.replace('moved', 'present')));
+
+  const [dry, real] = [await kvorum([file, '--dry-run', '-o', 'json']), await kvorum([file, '-o', 'json'])];
+  const [foreseen, found] = [dry, real].map(({ exit, stdout }) => {
+    const { keys, left_out: leftOut, libraries } = JSON.parse(stdout) as Record<string, unknown>;
+    return { exit, keys, libraries, leftOut: (leftOut as string[]).sort() };
+  });
+  t.same(foreseen, found);
+  t.match(found, {
+    exit: 2,
+    keys: 2,
+    libraries: 1,
+    leftOut: [
+      /^1 with a name of more than 1024 bytes \(k+\S+\): raise limits.keyBytes in the topology, up to 1900$/,
+      /^1 with a name of more than 1900 bytes \(l+\S+\), which no value of limits.keyBytes admits$/,
+      /^database 7, as that number is reserved/,
+      /^the function library moved: Function answer already exists/,
+    ],
+  });
+  t.match(await kvorum(['-', '--dry-run'], { input: Buffer.from('{"keyspace":"default.7","key":"a","value":"1"}') }), {
+    stderr: /keyspace default.7, which does not exist/,
+  });
+
+  const bytes = readFileSync(file);
+  const base = join(folder, 'appendonly.aof.1.base.rdb');
+  writeFileSync(base, Buffer.concat([bytes, bytes]));
+  const { stderr } = await kvorum([base, '--dry-run']);
+  t.match(stderr, new RegExp(`left out: the ${bytes.length} bytes of .* behind the end of its RDB data`));
+  t.match(stderr, 'holds only the writes before the last rewrite');
+  const marked = await kvorum(['-', '--dry-run'], { input: Buffer.concat([bytes, Buffer.alloc(40, 'f')]) });
+  t.notMatch(marked.stderr, 'behind the end', 'the mark of redis-cli --rdb is no data');
+
+  const [node, root] = [leader.endpoints.http ?? '', { user: 'root', password: 'a long password' }];
+  await connect({ node }).createUser({ name: root.user, password: root.password });
+  await connect({ node, ...root }).createUser({ name: 'app', password: root.password, role: 'write' });
+  const line = {
+    input: Buffer.from('{"key":"a","value":"1"}'),
+    env: { KVORUM_USER: 'app', KVORUM_PASSWORD: root.password },
+  };
+  t.match(await kvorum(['-', '--dry-run'], line), {
+    exit: 2,
+    stderr: 'left out: all keys, as an import takes the role admin',
+  });
 });

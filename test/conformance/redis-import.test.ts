@@ -37,7 +37,7 @@ async function open(t: Test): Promise<Opened> {
   const into = { keyspace: 'default', limits: { key_bytes: LIMITS.keyBytes, value_bytes: LIMITS.valueBytes } };
   const cluster: object = { keyspaces: async () => [into], status: async () => ({ feature_level: null }) };
   const findings = new Findings();
-  const targets = await Targets.of(cluster as KvorumClient, undefined, findings);
+  const targets = await Targets.of(cluster as KvorumClient, () => cluster as KvorumClient, undefined, findings);
   const options = { targets, findings, progress: new Progress(), silenceMs: 60_000, nowMs: Date.now };
   async function* items(): AsyncGenerator<BackupItem> {
     const source = await redisSource(redisAddress(`redis://127.0.0.1:${server?.port}`), options);

@@ -72,11 +72,12 @@ export function wantsJson(command: Command): boolean {
 }
 
 /**
- * Creates a client for the replicas in --node, or for the address `at`. `waitMs` is the default for --timeout. Throws
- * `usage` for an invalid address.
+ * Creates a client for the replicas in --node, or for the address `at`. `waitMs` is the default for --timeout, and
+ * `inKeyspace` overrides --keyspace. Throws `usage` for an invalid address.
  */
-export function clientOf(command: Command, waitMs?: number, at?: string): KvorumClient {
-  const { keyspace, node, session, timeout = waitMs } = command.optsWithGlobals<ClientOptions>();
+export function clientOf(command: Command, waitMs?: number, at?: string, inKeyspace?: string): KvorumClient {
+  const { keyspace: given, node, session, timeout = waitMs } = command.optsWithGlobals<ClientOptions>();
+  const keyspace = inKeyspace ?? given;
   const tls = tlsOf(command);
   const [first = '', ...others] = nodesOf(at ?? node, tls === null ? 'http' : 'https');
   const where: ConnectOptions = others.length === 0 ? { node: first } : { nodes: [first, ...others] };

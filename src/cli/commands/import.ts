@@ -88,7 +88,8 @@ export function importCommand(): Command {
 
 async function withRun(flags: ImportFlags, command: Command, use: (run: Run) => Promise<void>): Promise<void> {
   const [client, findings, progress] = [clientOf(command, REQUEST_MS), new Findings(), new Progress()];
-  const targets = await Targets.of(client, flags.keyspace, findings);
+  const connect = (keyspace: string): KvorumClient => clientOf(command, REQUEST_MS, undefined, keyspace);
+  const targets = await Targets.of(client, connect, flags.keyspace, findings);
   try {
     await use({ client, command, findings, progress, targets, nowMs: await clusterClock(client) });
   } finally {
@@ -139,7 +140,9 @@ function librariesText(count: number): string {
 }
 
 async function dryRun(source: ImportSource, run: Run): Promise<void> {
-  const { findings, progress, targets } = run;
+  const { client, findings, progress, targets } = run;
+  // Imported lazily: the module loads the Lua runtime.
+  const { countLoadable, reportRefusals } = await import('../transfer/preflight.js');
   const types: Record<string, number> = {};
   let keys = 0;
   for await (const { done, items } of source.pages()) {
@@ -151,7 +154,8 @@ async function dryRun(source: ImportSource, run: Run): Promise<void> {
     }
     progress.show(() => `${barText(done)} ${keys} keys`);
   }
-  const libraries = targets.takenLibraries(source.libraries).length;
+  const libraries = await countLoadable(client, targets.takenLibraries(source.libraries), findings);
+  await reportRefusals(client, source.targets, findings);
   const kinds = Object.entries(types).map(([type, count]) => `${count} ${type}`);
   const text = `${keys} keys would be imported${keys > 0 ? ` (${kinds.join(', ')})` : ''}, ${findings.expired} have expired`;
   report(run, source, `${text}${librariesText(libraries)}`, { keys, expired: findings.expired, libraries, types });

@@ -13,7 +13,7 @@ export interface Reason {
   readonly because?: string;
   /** The section and the field under which `-o json` counts the keys. */
   readonly json?: readonly ['others' | 'changed', string] | readonly ['over_limits', SizeCode];
-  /** True if the exit code stays 0, as release 0.3 had it. */
+  /** True if the exit code stays 0, for compatibility with release 0.3. */
   readonly isTolerated?: boolean;
 }
 

@@ -15,7 +15,7 @@ export interface ImportContext {
   readonly nowMs: () => number;
 }
 
-/** Items that their target takes. A collection may continue in the next page; without a last chunk it is void. */
+/** Items that their target takes. A collection may continue in the next page; one without a last chunk is discarded. */
 export interface Page {
   readonly target: Target;
   readonly items: readonly BackupItem[];

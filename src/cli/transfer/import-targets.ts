@@ -1,16 +1,17 @@
 /** The keyspaces into which an import writes: which one a database of the source goes to, and what each one takes. */
 import { assertDefined } from '../../base/assert.js';
-import { databaseName, DATABASES, DATABASES_LEVEL } from '../../base/databases.js';
-import { KvorumError } from '../../base/errors/error.js';
+import { databaseName, DATABASES, DATABASES_LEVEL, parseDatabaseName } from '../../base/databases.js';
+import { isKvorumError, KvorumError } from '../../base/errors/error.js';
+import { LIMITS } from '../../base/limits.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { isExpiringField, sizeProblemOf, type Element } from '../../kv/collections/chunk.js';
 import { FUNCTIONS_LEVEL } from '../../kv/feature-level.js';
 import { COLLECTION_TYPES, type KeyString } from '../../kv/types.js';
-import { CollectionSupport, type CollectionRefusal } from './collection-support.js';
+import { CollectionSupport, hasLeader, type CollectionRefusal } from './collection-support.js';
 import type { Findings } from './findings.js';
 import type { Library } from './import-source.js';
-import { limitsOf, sizeProblem } from './key-limits.js';
+import { limitsOf, sizeProblem, type SizeCode } from './key-limits.js';
 
 /** The engines from the strongest guarantee to the weakest. */
 const ENGINES: readonly string[] = ['raft', 'semisync', 'causal', 'lww'];
@@ -58,13 +59,22 @@ export class Target {
   takes(key: KeyString, valueBytes: number): boolean {
     const code = sizeProblem(this.view, key, valueBytes);
     if (code === null) return true;
-    const sizes = {
-      empty_key: 'an empty name',
-      key_too_large: `a name of more than ${limitsOf(this.view).key_bytes} bytes`,
-      value_too_large: `a value of more than ${this.#valueBytes} bytes`,
-    };
-    this.#findings.leaveOut(key, { subject: `with ${sizes[code]}`, because: this.where, json: ['over_limits', code] });
+    const [size, remedy] = this.#excessOf(code, code === 'key_too_large' ? key.length : valueBytes);
+    const because = `${this.where}${remedy}`;
+    this.#findings.leaveOut(key, { subject: `with ${size}`, because, json: ['over_limits', code] });
     return false;
+  }
+
+  /** Describes the limit that `bytes` exceed, and says whether an option lifts it far enough. */
+  #excessOf(code: SizeCode, bytes: number): readonly [size: string, remedy: string] {
+    if (code === 'empty_key') return ['an empty name', ''];
+    const [what, option, limit, ceiling] =
+      code === 'key_too_large'
+        ? ['a name', 'limits.keyBytes', limitsOf(this.view).key_bytes, LIMITS.keyBytesCeiling]
+        : ['a value', 'limits.valueBytes', this.#valueBytes, LIMITS.valueBytesCeiling];
+    return bytes > ceiling
+      ? [`${what} of more than ${ceiling} bytes`, `, which no value of ${option} admits`]
+      : [`${what} of more than ${limit} bytes`, `: raise ${option} in the topology, up to ${ceiling}`];
   }
 
   /** `type` is that of a collection or of a module. */
@@ -83,7 +93,10 @@ export class Target {
   }
 
   takesElement(key: KeyString, element: Element): boolean {
-    if (sizeProblemOf(element, this.#valueBytes) !== null) return this.takes(key, Infinity);
+    if (sizeProblemOf(element, this.#valueBytes) !== null) {
+      const fitsCeiling = sizeProblemOf(element, LIMITS.valueBytesCeiling) === null;
+      return this.takes(key, fitsCeiling ? LIMITS.valueBytesCeiling : Infinity);
+    }
     if (this.fieldExpiryRefusal === null || !isExpiringField(element)) return true;
     const because = `${this.where}, as ${this.fieldExpiryRefusal.reason}`;
     this.#findings.leaveOut(key, { subject: 'with expiring fields', because, json: ['others', 'hash'] });
@@ -91,34 +104,48 @@ export class Target {
   }
 }
 
+/** Returns a new client of a keyspace. */
+type Connect = (keyspace: string) => KvorumClient;
+
 export class Targets {
-  /** True if `--keyspace` has chosen the one keyspace for all keys. */
-  readonly isChosen: boolean;
-  readonly #chosen: string | undefined;
+  readonly #connect: Connect;
   readonly #views: readonly KeyspaceView[];
   readonly #support: CollectionSupport;
   readonly #findings: Findings;
+  /** The keyspace of `--keyspace`. */
+  #chosen: Target | null = null;
 
   private constructor(
-    chosen: string | undefined,
+    connect: Connect,
     views: readonly KeyspaceView[],
     support: CollectionSupport,
     findings: Findings,
   ) {
-    this.#chosen = chosen;
-    this.isChosen = chosen !== undefined;
+    this.#connect = connect;
     this.#views = views;
     this.#support = support;
     this.#findings = findings;
   }
 
   /** Reads the cluster's keyspaces, and changes nothing. Throws `unknown_keyspace`. */
-  static async of(client: KvorumClient, name: string | undefined, findings: Findings): Promise<Targets> {
+  static async of(
+    client: KvorumClient,
+    connect: Connect,
+    name: string | undefined,
+    findings: Findings,
+  ): Promise<Targets> {
     const views = await client.keyspaces();
-    const targets = new Targets(name, views, await CollectionSupport.of(client), findings);
-    if (name === undefined || targets.named(name) !== null) return targets;
+    const targets = new Targets(connect, views, await CollectionSupport.of(client), findings);
+    if (name === undefined) return targets;
+    targets.#chosen = await targets.named(name);
+    if (targets.isChosen) return targets;
     const known = views.map(({ keyspace }) => keyspace).join(', ');
     throw new KvorumError('unknown_keyspace', `There is no keyspace ${name}; there are: ${known}`);
+  }
+
+  /** True if `--keyspace` has chosen the one keyspace for all keys. */
+  get isChosen(): boolean {
+    return this.#chosen !== null;
   }
 
   get #default(): KeyspaceView {
@@ -127,49 +154,66 @@ export class Targets {
 
   /** The keyspace of `--keyspace`, or else the default one. */
   chosen(database: number | null, toleratesStringsOnly = false): Target {
-    const { exists, view } = assertDefined(this.named(this.#chosen ?? this.#default.keyspace), 'the name was checked');
+    const { exists, view } = this.#chosen ?? { view: this.#default, exists: true };
     return this.#target({ view, exists, database, toleratesStringsOnly });
   }
 
   /** The keyspace of a name, which may be that of an unwritten database; null if there is none. */
-  named(name: string): Target | null {
+  async named(name: string): Promise<Target | null> {
     const view = this.#views.find(({ keyspace }) => keyspace === name);
     if (view !== undefined) return this.#target({ view, exists: true, database: null });
-    const planned = this.#unwritten(Number(/\.([1-9]\d*)$/.exec(name)?.[1] ?? DATABASES));
-    return planned?.keyspace === name ? this.#target({ view: planned, exists: false, database: null }) : null;
+    const parsed = parseDatabaseName(name);
+    const planned = parsed?.like === this.#default.keyspace ? await this.#unwritten(parsed.database) : null;
+    return planned === null || typeof planned === 'string'
+      ? null
+      : this.#target({ view: planned, exists: false, database: null });
   }
 
   /** The keyspace of each database's number. A database without one is listed as left out. */
-  byNumber(databases: readonly number[]): ReadonlyMap<number, Target> {
+  async byNumber(databases: readonly number[]): Promise<ReadonlyMap<number, Target>> {
     const targets = new Map<number, Target>();
     for (const database of databases) {
       const view = this.#views.find((each) => each.database === database) ?? (database === 0 ? this.#default : null);
-      const planned = view ?? this.#unwritten(database);
-      if (planned !== null) targets.set(database, this.#target({ view: planned, exists: view !== null, database }));
-      else {
-        const remedy = `kvorum keyspace create NAME --database ${database}`;
-        const why =
-          this.#support.level < DATABASES_LEVEL
-            ? `below feature level ${DATABASES_LEVEL}`
-            : `until one is created (${remedy})`;
-        this.#findings.omit(`database ${database}, as no keyspace has that number ${why}`);
-      }
+      const planned = view ?? (await this.#unwritten(database));
+      if (typeof planned === 'string') this.#findings.omit(`database ${database}, as ${planned}`);
+      else targets.set(database, this.#target({ view: planned, exists: view !== null, database }));
     }
     return targets;
   }
 
-  /** The keyspace that the first write to a database creates; null if the cluster creates none. */
-  #unwritten(database: number): KeyspaceView | null {
-    if (database >= DATABASES || this.#support.level < DATABASES_LEVEL) return null;
-    if (this.#views.some((view) => view.database === database)) return null;
-    return { ...this.#default, keyspace: databaseName(this.#default.keyspace, database), database, default: false };
+  /** The keyspace that the first write to a database creates, or a clause that says why the cluster creates none. */
+  async #unwritten(database: number): Promise<KeyspaceView | string> {
+    const absent = 'no keyspace has that number';
+    if (!this.#views.some(hasLeader)) return `${absent}: add one to the topology`;
+    if (this.#support.level < DATABASES_LEVEL) return `${absent} below feature level ${DATABASES_LEVEL}`;
+    if (database >= DATABASES)
+      return `${absent} until one is created (kvorum keyspace create NAME --database ${database})`;
+    const keyspace = databaseName(this.#default.keyspace, database);
+    if (await this.#resolves(keyspace)) return { ...this.#default, keyspace, database, default: false };
+    return 'that number is reserved for a dropped or removed keyspace: create it again under its name';
+  }
+
+  /** False if the name of an undeclared database is unknown, because another keyspace has or had its number. */
+  async #resolves(keyspace: string): Promise<boolean> {
+    using client = this.#connect(keyspace);
+    try {
+      // A local read creates no database, and needs no quorum.
+      await client.get('k', { consistency: hasLeader(this.#default) ? 'stale' : 'one' });
+      return true;
+    } catch (error) {
+      // Other failures, such as a lack of rights, say nothing about the number.
+      return !isKvorumError(error) || error.code !== 'unknown_keyspace';
+    }
   }
 
   /** The libraries that the cluster can hold. The others are listed as left out. */
   takenLibraries(libraries: readonly Library[]): readonly Library[] {
     if (libraries.length === 0 || this.#support.level >= FUNCTIONS_LEVEL) return libraries;
     const names = libraries.map(({ name }) => name).join(', ');
-    this.#findings.omit(`the function libraries (${names}), as the cluster is below feature level ${FUNCTIONS_LEVEL}`);
+    const lack = this.#views.some(hasLeader)
+      ? `is below feature level ${FUNCTIONS_LEVEL}`
+      : 'has no raft or semisync keyspace';
+    this.#findings.omit(`the function libraries (${names}), as the cluster ${lack}`);
     return [];
   }
 

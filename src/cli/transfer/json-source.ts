@@ -17,9 +17,9 @@ export async function jsonSource(file: string, name: string, context: ImportCont
   const { findings, progress, targets } = context;
   const standard = targets.chosen(null);
   const known = new Map([[standard.view.keyspace, standard]]);
-  const targetOf = (keyspace: string | null, place: string): Target => {
+  const targetOf = async (keyspace: string | null, place: string): Promise<Target> => {
     if (keyspace === null || targets.isChosen) return standard;
-    const target = known.get(keyspace) ?? targets.named(keyspace);
+    const target = known.get(keyspace) ?? (await targets.named(keyspace));
     if (target === null) {
       const detail = `${place} is for keyspace ${visible(keyspace)}, which does not exist: create it, or choose one with --keyspace`;
       throw new KvorumError('unknown_keyspace', detail);
@@ -37,7 +37,7 @@ export async function jsonSource(file: string, name: string, context: ImportCont
       const read = readLine(line, name);
       if (read === null) continue;
       const place = `${name}:${line.number}`;
-      const target = targetOf(read.keyspace, place);
+      const target = await targetOf(read.keyspace, place);
       checkLine(read, target, place);
       if (page?.target !== target || characters > pageEnd) {
         if (page !== null) yield page;

@@ -53,7 +53,7 @@ export async function redisSource(address: RedisAddress, options: RedisSourceOpt
   const single = address.database ?? 0;
   const all = isSingle
     ? [targets.chosen(single, true)]
-    : [...targets.byNumber(sizes.size > 0 ? [...sizes.keys()] : [0]).values()];
+    : [...(await targets.byNumber(sizes.size > 0 ? [...sizes.keys()] : [0])).values()];
   for (const [database, keys] of isSingle && address.database === null ? sizes : []) {
     if (database !== 0) findings.omit(`${keys} in database ${database}: add /${database} to the address`, true);
   }
@@ -78,21 +78,35 @@ export async function redisSource(address: RedisAddress, options: RedisSourceOpt
   return { targets: all, libraries: isSingle ? [] : libraries, toleranceMs: TOLERANCE_MS, mayRepeatKeys: true, pages };
 }
 
+type Info = ReadonlyMap<string, string>;
+
+async function infoOf(address: RedisAddress, silenceMs: number): Promise<Info> {
+  const redis = await RedisConnection.open(address, silenceMs);
+  return await redis.info().finally(() => redis.close());
+}
+
+/** Sums up the keys of each database that has any, over the INFO of several servers. */
+function sizesOf(infos: readonly Info[]): Map<number, number> {
+  const sizes = new Map<number, number>();
+  for (const [name, value] of infos.flatMap((info) => [...info])) {
+    const [, database, keys] = /^db(\d+):keys=([1-9]\d*)/.exec(`${name}:${value}`) ?? [];
+    if (database !== undefined) sizes.set(Number(database), (sizes.get(Number(database)) ?? 0) + Number(keys));
+  }
+  return sizes;
+}
+
 /** Returns the number of keys of each database that has any, and the function libraries. */
 async function describe(
   redis: RedisConnection,
   address: RedisAddress,
-  { findings }: ImportContext,
+  { findings, silenceMs }: RedisSourceOptions,
 ): Promise<readonly [ReadonlyMap<number, number>, readonly Library[]]> {
   const info = await redis.info();
-  const sizes = new Map<number, number>();
-  for (const [name, value] of info) {
-    const [, database, keys] = /^db(\d+):keys=([1-9]\d*)/.exec(`${name}:${value}`) ?? [];
-    if (database !== undefined) sizes.set(Number(database), Number(keys));
-  }
-  // A node of a Redis Cluster counts only its own keys.
-  if (info.get('cluster_enabled') === '1')
-    sizes.set(0, (sizes.get(0) ?? 0) * Math.max(1, mastersOf((await redis.slots()) ?? []).length));
+  // A node of a Redis Cluster counts only its own keys, and from Valkey 9 on it may lack a database that others have.
+  const masters = info.get('cluster_enabled') === '1' ? mastersOf((await redis.slots()) ?? []) : [];
+  const sizes = sizesOf(
+    masters.length === 0 ? [info] : await Promise.all(masters.map((each) => infoOf(each, silenceMs))),
+  );
   // Without INFO, the databases are tried up to the first one that does not exist.
   for (let database = 0; info.size === 0 && address.database === null && database < PROBED_MAX; database++) {
     const selected = database === 0 ? 'OK' : await redis.ifKnown((connection) => connection.select(database));

@@ -7,6 +7,7 @@ import type { BackupItem } from '../../../backup/items.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { ElementTooLong } from '../../../commands/algorithms/rdb.js';
 import { ChunkBuilder, type Element } from '../../../kv/collections/chunk.js';
+import type { KeyString } from '../../../kv/types.js';
 import { libraryOf, type ImportContext, type ImportSource, type Library, type Page } from '../import-source.js';
 import type { Target } from '../import-targets.js';
 import { barText } from '../progress.js';
@@ -20,6 +21,8 @@ import { isRdb, readRdb, type StoredElements, type StoredKey, type StoredRecord 
 const TURN_BYTES = 4 * 1024 * 1024;
 /** The bytes that an item counts in a page besides its key and value. */
 const ITEM_BYTES = 64;
+/** The delimiter of a diskless replication stream, which `redis-cli --rdb -` leaves behind the file. */
+const EOF_MARK = /^[\da-f]{40}$/;
 
 /** Keeps files open, and the scratch disk, until the import ends. */
 export class RedisFiles implements AsyncDisposable {
@@ -37,13 +40,13 @@ export class RedisFiles implements AsyncDisposable {
     const head = new FileReader(file).ahead(9);
     const text = Buffer.from(head).toString('latin1');
     if (name.endsWith('.manifest') && !text.startsWith('{')) return await this.sourceOfManifest(name);
-    if (/\.\d+\.incr\.aof$/.test(name)) {
-      this.#context.findings.warn(
-        `${name} holds only the writes since the last rewrite: name its directory for all keys`,
-      );
+    const part = /\.\d+\.(base|incr)\.(?:aof|rdb)(?:\.gz)?$/.exec(name)?.[1];
+    if (part !== undefined) {
+      const writes = `the writes ${part === 'base' ? 'before' : 'since'} the last rewrite`;
+      this.#context.findings.warn(`${name} holds only ${writes}: name its directory for all keys`);
     }
     if (isAof(head)) return await this.#replayed([file]);
-    // A file of JSON lines may have any name, but no file of Redis begins like one.
+    // JSON lines may be in a file named *.rdb. They begin with white space, a brace, a byte order mark or UTF-16.
     const isMisnamed = /^[\s{\0\xef\xfe\xff]/.test(text);
     return isRdb(head) || (/\.rdb(?:\.gz)?$/.test(name) && !isMisnamed) ? await this.#checked(file) : null;
   }
@@ -77,12 +80,22 @@ export class RedisFiles implements AsyncDisposable {
       await this.#turn('checking', reader);
     }
     if (isAof(reader.ahead(2))) return await this.#replayed([file]);
-    const targets = this.#targetsOf([...databases], file.name);
+    this.#checkTrailer(reader);
+    const targets = await this.#targetsOf([...databases], file.name);
     const pages = (): AsyncIterable<Page> => {
       const again = new FileReader(file);
       return new Pager(this.#context, targets).pages(readRdb(again), () => again.offset / again.size);
     };
     return { targets: [...targets.values()], libraries, toleranceMs: 0, pages };
+  }
+
+  /** Lists bytes behind the checksum, which may be a second file, or commands whose beginning is damaged. */
+  #checkTrailer(reader: FileReader): void {
+    const { name, offset, size } = reader;
+    if (offset === size || EOF_MARK.test(Buffer.from(reader.ahead(64)).toString('latin1'))) return;
+    this.#context.findings.omit(
+      `the ${size - offset} bytes of ${name} behind the end of its RDB data at offset ${offset}`,
+    );
   }
 
   async #replayed(files: readonly OpenFile[]): Promise<ImportSource> {
@@ -93,16 +106,16 @@ export class RedisFiles implements AsyncDisposable {
       await replay.replay(reader, file === files.at(-1), () => this.#turn('replaying', reader));
     }
     const { hasRelativeTimes, libraries, sizes } = replay;
-    const targets = this.#targetsOf([...sizes.keys()], 'The append-only file');
+    const targets = await this.#targetsOf([...sizes.keys()], 'The append-only file');
     const total = [...sizes.values()].reduce((sum, size) => sum + size, 0);
     const pages = (): AsyncIterable<Page> =>
       new Pager(this.#context, targets).pages(replay.keys(), (keys) => keys / total);
     return { targets: [...targets.values()], libraries, toleranceMs: hasRelativeTimes ? Infinity : 0, pages };
   }
 
-  #targetsOf(databases: readonly number[], name: string): ReadonlyMap<number, Target> {
+  async #targetsOf(databases: readonly number[], name: string): Promise<ReadonlyMap<number, Target>> {
     const { targets } = this.#context;
-    if (!targets.isChosen) return targets.byNumber(databases);
+    if (!targets.isChosen) return await targets.byNumber(databases);
     if (databases.length <= 1) return new Map(databases.map((database) => [database, targets.chosen(database)]));
     const remedy = 'Without --keyspace, each goes to the database of its number';
     throw new KvorumError(
@@ -191,22 +204,9 @@ class Pager {
     { elements, type }: StoredElements,
   ): Generator<BackupItem, void, undefined> {
     const cutter = new ChunkCutter(key, type, this.#builder);
-    const nowMs = this.#nowMs;
     const counts = { live: 0, expired: 0, refused: 0 };
-    function* fitting(): Generator<Element, void, undefined> {
-      for (const element of elements) {
-        if (element.kind === 'field' && (element.expiresAtMs ?? Infinity) <= nowMs) counts.expired++;
-        else if (target.takesElement(key, element)) {
-          counts.live++;
-          yield element;
-        } else {
-          counts.refused++;
-          return;
-        }
-      }
-    }
     try {
-      yield* cutter.add(fitting());
+      yield* cutter.add(this.#fitting(target, key, elements, counts));
     } catch (error) {
       if (!(error instanceof ElementTooLong)) throw error;
       target.takes(key, Infinity);
@@ -217,5 +217,28 @@ class Pager {
     if (counts.refused > 0) return;
     if (counts.live > 0) yield last;
     else if (counts.expired > 0) this.#context.findings.expired++;
+  }
+
+  /**
+   * Yields the live elements up to the first one that the target refuses. It is no closure, because V8 gives the
+   * generators of each closure a hidden class of their own.
+   */
+  *#fitting(
+    target: Target,
+    key: KeyString,
+    elements: Iterable<Element>,
+    counts: Record<'expired' | 'live' | 'refused', number>,
+  ): Generator<Element, void, undefined> {
+    const nowMs = this.#nowMs;
+    for (const element of elements) {
+      if (element.kind === 'field' && (element.expiresAtMs ?? Infinity) <= nowMs) counts.expired++;
+      else if (target.takesElement(key, element)) {
+        counts.live++;
+        yield element;
+      } else {
+        counts.refused++;
+        return;
+      }
+    }
   }
 }
