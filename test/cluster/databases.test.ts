@@ -117,13 +117,16 @@ t.test('a write quorum and a forced promotion in the default keyspace include it
   t.same(await (await talkTo(t, cluster, 'n4', 'SELECT 2'))('SET k newer'), ['+OK']);
 });
 
-t.test('a survivor recovers the databases that were created after a member had left', async (t) => {
+t.test('a survivor recovers after members have left, and after a split and a drop', async (t) => {
   const cluster = await start(t, { default: {} }, 4);
   await cluster.client('n1').removeMember('n4');
   await talkTo(t, cluster, 'n1', 'SELECT 1', 'SET k 1');
   await cluster.client('n1').removeMember('n3');
   await talkTo(t, cluster, 'n1', 'SELECT 2', 'SET k 2');
-  await cluster.stopAll('kill');
+  await cluster.client('n1').createKeyspace('brief');
+  await cluster.client('n1').dropKeyspace('brief');
+  await cluster.client('n1').splitKeyspace('default');
+  await cluster.stopAll('drain');
   t.match(await run(['recover', join(cluster.dataDir, 'n1'), '--yes']), { exit: 0 });
   await cluster.start('n1');
   await cluster.ready(['n1']);

@@ -10,8 +10,8 @@ import type { Collection } from '../../kv/collections/collection.js';
 import { chunksOf } from '../../kv/collections/chunk-copy.js';
 import type { Item, KeyString, KvReader } from '../../kv/types.js';
 import { StoppedDirectory, type StoppedGroup } from '../../replica/control/offline/directory.js';
-import { itemsOf, stateOf } from '../../replica/control/offline/state.js';
-import { readRecords, SYSTEM_GROUP, type PlacedRecord } from '../../replica/control/system/records.js';
+import { itemsOf, recordsIn, stateOf } from '../../replica/control/offline/state.js';
+import { SYSTEM_GROUP } from '../../replica/control/system/records.js';
 import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
 import { exportedGroups } from '../transfer/exported-groups.js';
 import { lineOf } from '../transfer/json-lines.js';
@@ -113,12 +113,6 @@ async function exportAll(dir: string, { committed = false, keyspace }: ExportFla
   } finally {
     await stopped.close();
   }
-}
-
-function recordsIn(stopped: StoppedDirectory): readonly PlacedRecord[] {
-  const system = stopped.groups.find(({ group }) => group === SYSTEM_GROUP);
-  if (system === undefined) return [];
-  return readRecords(stateOf(stopped, system, { committedOnly: false, nowMs: systemClock.wallMs() }).reader);
 }
 
 async function exportGroup(stopped: StoppedDirectory, group: StoppedGroup, committedOnly: boolean): Promise<void> {

@@ -4,6 +4,7 @@ import { assert } from '../../../base/assert.js';
 import {
   indexAfter,
   logIndex,
+  parseGroupId,
   term,
   type GroupId,
   type LogIndex,
@@ -29,11 +30,13 @@ import { nodeFileSystem as fs } from '../../../storage/node-file-system.js';
 import type { BootstrapRecord, CheckpointMark, LogRecord } from '../../../storage/storage.js';
 import { SegmentedLog } from '../../../storage/wal/segmented-log.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
+import { isOfRecord } from '../../groups/groups.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
 import { identityPut } from '../cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
-import { SYSTEM_GROUP } from '../system/records.js';
+import { groupBetween, participantsOf, SYSTEM_GROUP } from '../system/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
+import { recordsIn } from './state.js';
 import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
 
 /** The state of one group on a surviving replica, and the WAL records that make the survivor its only voter. */
@@ -67,9 +70,23 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
     throw new KvorumError('not_member', `${detail}: recover another survivor, or save its data with kvorum export`);
   }
   return stopped.groups.flatMap((group) => {
-    if (group.engine === 'leaderless') return [];
+    if (group.engine === 'leaderless' || wasDeleted(stopped, group)) return [];
     return group.engine === 'raft' ? planRaft(stopped, group) : planSemisync(stopped, group);
   });
+}
+
+/**
+ * Whether the replica has deleted the group after a split, a move or a drop. The WAL keeps its compacted log for a while,
+ * which only the cluster metadata tells from that of a live group with a missing checkpoint.
+ */
+function wasDeleted(stopped: StoppedDirectory, { group, keyspace, log, mark }: StoppedGroup): boolean {
+  if (mark !== null || (log?.baseIndex ?? 0) === 0 || group === SYSTEM_GROUP) return false;
+  const { self } = stopped;
+  const record = recordsIn(stopped).find(({ config }) => config.name === keyspace);
+  if (record === undefined) return isOfRecord(group);
+  const { partition } = parseGroupId(group);
+  const isHere = record.assignment === undefined || participantsOf(record, partition).includes(self);
+  return partition >= record.config.partitions || !isHere || groupBetween(record, partition, self) !== group;
 }
 
 function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): GroupPlan {

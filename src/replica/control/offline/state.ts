@@ -11,6 +11,7 @@ import type { Item, KeyString, KvReader } from '../../../kv/types.js';
 import type { Replay } from '../../../storage/wal/replay.js';
 import { recoverLogs } from '../../groups/leaderless/recover.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
+import { readRecords, SYSTEM_GROUP, type PlacedRecord } from '../system/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
 
 /** The keys and values of one group, read from a stopped replica. */
@@ -32,6 +33,13 @@ const EMPTY: KvBase = { get: () => undefined, has: () => false, range: () => [] 
 /** Rebuilds a group's state from its checkpoint and the log after it. Throws checkpoint_corrupt or log_corrupt. */
 export function stateOf(stopped: StoppedDirectory, group: StoppedGroup, options: StateOptions): StoppedState {
   return group.engine === 'leaderless' ? leaderlessState(stopped, group, options) : orderedState(group, options);
+}
+
+/** The keyspace records in the stopped replica's copy of the system group. */
+export function recordsIn(stopped: StoppedDirectory): readonly PlacedRecord[] {
+  const system = stopped.groups.find(({ group }) => group === SYSTEM_GROUP);
+  // Records do not expire.
+  return system === undefined ? [] : readRecords(stateOf(stopped, system, { committedOnly: false, nowMs: 0 }).reader);
 }
 
 function orderedState({ group, log, mark, store }: StoppedGroup, { committedOnly, nowMs }: StateOptions): StoppedState {
