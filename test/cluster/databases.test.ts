@@ -128,7 +128,9 @@ t.test('a survivor recovers after members have left, and after a split and a dro
   await cluster.client('n1').splitKeyspace('default');
   await cluster.stopAll('drain');
   t.match(await run(['recover', join(cluster.dataDir, 'n1'), '--yes']), { exit: 0 });
-  await cluster.start('n1');
+  // The topology of a survivor that had joined the cluster marks it as joining.
+  const { replicas } = JSON.parse(readFileSync(cluster.file('n1'), 'utf8')) as { replicas: object[] };
+  await cluster.start('n1', { settings: { replicas: replicas.with(0, { ...replicas[0], joining: true }) } });
   await cluster.ready(['n1']);
   const talk = await talkTo(t, cluster, 'n1');
   t.same(await talk('SELECT 1', 'INCR k', 'SELECT 2', 'INCR k', 'SELECT 3', 'INCR k'), [

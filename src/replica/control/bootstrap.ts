@@ -52,7 +52,9 @@ export class Bootstrap {
     const own = record?.prepared.find(({ id }) => id === self);
     const named = own === undefined ? (record?.prepared.length ?? 0) === 0 : [folder, null].includes(own.folder);
     assert(named, 'a replica prepares only lists that name its own data directory');
-    assert(joining || options.first.includes(self), 'a replica is either an initial replica or joining');
+    // After `kvorum recover`, a replica whose topology marks it as joining is the one initial replica of its record.
+    const isInitial = options.first.includes(self) || (record?.formed === true && own !== undefined);
+    assert(joining || isInitial, 'a replica is either an initial replica or joining');
   }
 
   /** Whether the bootstrap is complete, so that this replica may tick, vote and receive messages. */
