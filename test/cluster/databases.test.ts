@@ -143,6 +143,21 @@ t.test('a survivor recovers after members have left, and after a split and a dro
   ]);
 });
 
+t.test('a survivor recovers a semisync database that was created after a member had left', async (t) => {
+  const cluster = await start(t, {
+    default: { engine: 'semisync', leader: 'n2', writeQuorum: 1, promotion: 'manual' },
+  });
+  await cluster.client('n2').removeMember('n1');
+  await talkTo(t, cluster, 'n2', 'SELECT 1', 'SET k 1');
+  await cluster.stopAll('kill');
+  const { exit, stdout } = await run(['recover', join(cluster.dataDir, 'n2'), '--yes']);
+  t.equal(exit, 0);
+  t.match(stdout, /default\.1~0\/0 +semisync +n2 n3 /);
+  await cluster.start('n2');
+  await cluster.ready(['n2']);
+  t.same(await (await talkTo(t, cluster, 'n2', 'SELECT 1'))('INCR k'), [':2']);
+});
+
 t.test('a database follows the leader of the default keyspace, and can be split', async (t) => {
   const cluster = await start(t, { default: {} });
   await talkTo(t, cluster, 'n1', 'SELECT 10', 'SET first v');

@@ -34,7 +34,7 @@ import { isOfRecord } from '../../groups/groups.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
 import { identityPut } from '../cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
-import { groupBetween, participantsOf, SYSTEM_GROUP } from '../system/records.js';
+import { groupBetween, participantsOf, startOf, SYSTEM_GROUP, type PlacedRecord } from '../system/records.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
 import { recordsIn } from './state.js';
 import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
@@ -69,9 +69,11 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
     const detail = `${stopped.self} was rebuilding ${lacking} from other replicas, so its copy is incomplete`;
     throw new KvorumError('not_member', `${detail}: recover another survivor, or save its data with kvorum export`);
   }
+  const records = recordsIn(stopped);
   return stopped.groups.flatMap((group) => {
-    if (group.engine === 'leaderless' || wasDeleted(stopped, group)) return [];
-    return group.engine === 'raft' ? planRaft(stopped, group) : planSemisync(stopped, group);
+    const record = records.find(({ config }) => config.name === group.keyspace);
+    if (group.engine === 'leaderless' || wasDeleted(stopped.self, group, record)) return [];
+    return group.engine === 'raft' ? planRaft(stopped, group) : planSemisync(stopped, group, record);
   });
 }
 
@@ -79,10 +81,8 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
  * Whether the replica has deleted the group after a split, a move or a drop. The WAL keeps its compacted log for a while,
  * which only the cluster metadata tells from that of a live group with a missing checkpoint.
  */
-function wasDeleted(stopped: StoppedDirectory, { group, keyspace, log, mark }: StoppedGroup): boolean {
+function wasDeleted(self: ReplicaId, { group, log, mark }: StoppedGroup, record: PlacedRecord | undefined): boolean {
   if (mark !== null || (log?.baseIndex ?? 0) === 0 || group === SYSTEM_GROUP) return false;
-  const { self } = stopped;
-  const record = recordsIn(stopped).find(({ config }) => config.name === keyspace);
   if (record === undefined) return isOfRecord(group);
   const { partition } = parseGroupId(group);
   const isHere = record.assignment === undefined || participantsOf(record, partition).includes(self);
@@ -225,12 +225,20 @@ function restartOf(
  * that writes may be missing, and then a quorum entry in which all other members have left. A replica that never was a
  * member starts the group anew.
  */
-function planSemisync({ identity, self }: StoppedDirectory, group: StoppedGroup): GroupPlan {
+function planSemisync(
+  { identity, self }: StoppedDirectory,
+  group: StoppedGroup,
+  record: PlacedRecord | undefined,
+): GroupPlan {
   const recovered = recoverLog(group.group, group.log, group.mark, true);
   const last = recovered.entries.at(-1) ?? { index: recovered.baseIndex, term: recovered.baseTerm };
   const hardState = group.log?.hardState ?? null;
   const formed = group.log?.memberships?.committed.membership ?? group.mark?.membership.membership;
-  const first = (formed?.voters.length ?? 0) > 0 ? formed?.voters : identity.formation?.prepared.map(({ id }) => id);
+  // A group that was created at run time began with the members of that time.
+  const created =
+    record && isOfRecord(group.group) ? startOf(record, parseGroupId(group.group).partition, self, false) : null;
+  const known = [formed, created?.membership].find((each) => (each?.voters.length ?? 0) > 0);
+  const first = known?.voters ?? identity.formation?.prepared.map(({ id }) => id);
   const members = membersIn(recovered.entries, group.mark) ?? firstMembers(sortedMembers(first ?? []));
   const slot = slotOf(members, self);
   const next = nextBallot(term(Math.max(hardState?.term ?? 0, last.term)), Math.max(slot, 0));
