@@ -24,7 +24,7 @@ export interface KeyRights {
   readonly writePrefixes: readonly string[];
 }
 
-/** The grants that apply to a keyspace. Those for the default keyspace also cover the undeclared databases. */
+/** The grants that apply to a keyspace. A grant for the default keyspace also covers the undeclared databases. */
 export function grantsIn(grants: readonly Grant[], keyspace: string): readonly Grant[] {
   return grants.filter((grant) => isKeyspaceOrLike(keyspace, grant.keyspace ?? keyspace));
 }

@@ -3,7 +3,7 @@ import { parseDatabaseName } from '../base/databases.js';
 import { KvorumError } from '../base/errors/error.js';
 import type { Keyspace, Router } from '../replica/router.js';
 
-/** The reads that a replica serves from its own state, however old. */
+/** The consistency levels at which a replica reads its own state, however stale. */
 const LOCAL_READS: ReadonlySet<string> = new Set(['stale', 'follower', 'session', 'one']);
 
 /** The Redis database number of a keyspace; null if it has none. */
@@ -21,8 +21,8 @@ export function keyspaceOrDatabase(router: Router, name: string): Keyspace | und
 }
 
 /**
- * Prepares a request to an unwritten database: creates the database if the request `addsKeys`, and otherwise learns
- * whether another replica has. Null if the request need not wait.
+ * Prepares a request to an unwritten database: creates the database if the request `addsKeys`, and otherwise checks
+ * whether another replica has created it. Null if the request need not wait.
  */
 export function prepareUnwritten(
   { system }: Router,

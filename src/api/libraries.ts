@@ -6,7 +6,7 @@ import type { Router } from '../replica/router.js';
 import type { FunctionControl } from '../replica/system-control.js';
 import { admitCall } from './call-checks.js';
 
-/** A grant covers this name only if it is limited to no keyspace. */
+/** A name that no keyspace has, so that only a grant for all keyspaces covers it. */
 const EVERY_KEYSPACE = '';
 
 /**

@@ -41,7 +41,7 @@ const CUT_OFF = 'a collection without its last chunk';
 
 /** Checks that the collections among a sequence of items are complete and can be loaded. */
 export class ChunkSequence {
-  /** The number of hash fields with an expiry that it has seen. */
+  /** The number of expiring hash fields in the items so far. */
   expiringFields = 0;
   /** The collection that has further chunks to come. */
   #open: { readonly key: KeyString; readonly type: CollectionType; readonly order: StreamOrder; next: number } | null =

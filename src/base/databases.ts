@@ -1,4 +1,4 @@
-/** The numbers of Redis databases, and the names of those that nobody has declared. */
+/** The numbers of Redis databases, and the keyspace names of undeclared databases. */
 
 /** Databases 0 to 15 exist without a declaration, as in a default Redis. */
 export const DATABASES = 16;

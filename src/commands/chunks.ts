@@ -123,7 +123,7 @@ function add(tx: Transaction, collection: Collection, chunk: CollectionChunk): v
       throw new CommandAborted(`ERR Expiring hash fields need feature level ${FIELD_EXPIRY_LEVEL}`);
     }
   }
-  // A group keeps time only once a command has read it, and its fields would not expire before.
+  // Reading the time makes the group log timestamps, without which the fields would never expire.
   if (elements.some(isExpiringField)) void tx.nowMs;
   addElements(collection, elements);
 }

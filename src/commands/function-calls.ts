@@ -9,11 +9,11 @@ import type { CallRequest, Calls } from '../kv/types.js';
 import type { Script } from '../lua/index.js';
 import type { FoundFunction, Libraries } from './libraries.js';
 
-/** Stands for the code in a call that does not carry it. */
+/** The placeholder for the library in a call that does not carry its code. */
 const NO_CODE: Script = { sha: '-', source: new Uint8Array(0) };
 
 export interface Binding {
-  /** Undefined makes the call answer that there is no such function. */
+  /** The function to call; undefined makes the call answer that there is none. */
   readonly found: FoundFunction | undefined;
   /** See FunctionTarget. */
   readonly revision: number;

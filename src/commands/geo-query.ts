@@ -24,7 +24,7 @@ export interface Query {
   readonly unit: number;
   /** 1 for the nearest first, -1 for the farthest first, and 0 for the order in which members are found. */
   readonly order: number;
-  /** The most members of the result; Infinity for all. */
+  /** The limit for the number of matches; Infinity for none. */
   readonly count: number;
   readonly destination: Uint8Array | null;
   /** The options without a value that were given. */
@@ -205,7 +205,7 @@ class QueryParser {
   }
 }
 
-/** `set` is the searched index, in which a member that is the centre is looked up. */
+/** Parses a query. If its centre is a member, the position is looked up in `set`. */
 export function parseQuery(form: QueryForm, args: Arguments, set: SortedSet | null, meter: Meter): Query | ErrorReply {
   return new QueryParser(form, args, set, meter).parse();
 }

@@ -38,7 +38,7 @@ function* matchesIn(set: SortedSet, area: Area): Generator<Match, void> {
   }
 }
 
-/** Collects the result. With COUNT its memory does not grow with the members in the area. Ties keep their order. */
+/** Collects the matches; ties keep their order. With COUNT, memory does not grow with the members in the area. */
 function search({ budget }: Transaction, set: SortedSet | null, { area, count, flags, order }: Query): Match[] {
   const found: Match[] = [];
   if (set === null || area === null) return found;

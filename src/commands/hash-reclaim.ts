@@ -1,6 +1,6 @@
 /**
- * The internal call with which a leader has expired hash fields removed: `hash.reclaim limit key…`. They are already
- * absent for all commands, so the call only returns their space, and shows the expiry to watches and keyspace events.
+ * The internal call by which a leader reclaims expired hash fields: `hash.reclaim limit key…`. They are already
+ * absent for all commands, so the call only frees their space, and shows the expiry to watches and keyspace events.
  */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';

@@ -17,14 +17,14 @@ export interface FoundFunction {
 
 export const OVER_LIMITS: ErrorReply = { error: `ERR ${LIBRARY_LIMITS}` };
 
-/** The roles that subcommands of FUNCTION need. The others check them once they meet a library. */
+/** The roles that subcommands of FUNCTION need. The other subcommands check one only if they reveal or change a library. */
 export const LIBRARY_ROLES: ReadonlyMap<string, 'read' | 'write'> = new Map([
   ['function|dump', 'read'],
   ['function|load', 'write'],
   ['function|restore', 'write'],
 ]);
 
-/** Sums up libraries for their limits. */
+/** Running totals of libraries, for checking the cluster's limits. */
 export class LibraryTotals {
   #libraries = 0;
   #functions = 0;

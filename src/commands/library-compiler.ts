@@ -26,7 +26,7 @@ export interface CompilerHost {
   readonly onProgress: () => void;
 }
 
-/** Turns the code of one request into libraries. Together they stay within the limits of a cluster. */
+/** Compiles the libraries of one request, and refuses them once they exceed the cluster's limits together. */
 export class LibraryCompiler {
   readonly #host: CompilerHost;
   readonly #totals = new LibraryTotals();

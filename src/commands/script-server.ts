@@ -245,7 +245,7 @@ export class ScriptCommands implements ScriptServer {
     if (typeof right === 'object') return !right.admin.includes(wordOf(args[0]));
     if (right === 'write-all') return mayWrite('');
     if (right === 'libraries') {
-      // Like libraries, all channels are covered only by a grant without keyspace and prefix.
+      // The right to all channels stands in: like the right to libraries, it takes a grant without keyspace and prefix.
       const role = LIBRARY_ROLES.get(`${name}|${wordOf(args[0])}`);
       return role === undefined || callerMay(caller, role === 'write' ? 'publish' : 'subscribe', '');
     }
@@ -260,7 +260,7 @@ export class ScriptCommands implements ScriptServer {
   }
 }
 
-/** WAIT and WAITAOF do not block in Lua, and no copy has its writes before it has ended. */
+/** WAIT and WAITAOF count no copy in Lua, because a script's writes are logged only after it has ended. */
 function waitReply(args: readonly Uint8Array[]): Reply {
   const wanted = parseWait(args);
   return isError(wanted) ? wanted : 0;

@@ -402,7 +402,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
     const source = new OpenCollection(this.elementsOf(), from, type, item);
     const firstMs = firstFieldExpiryOf(item);
     if (firstMs === 0 || firstMs > this.nowMs) return source.encodeCopy(to, item);
-    // Millions of expired fields may await their removal.
+    // Only the live fields are copied, because millions of expired ones may not be reclaimed yet.
     const copy = new OpenCollection(this.elementsOf(), to, type, null);
     copyLiveFields(new Hash(source), new Hash(copy));
     return copy.encode();

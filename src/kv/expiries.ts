@@ -21,7 +21,7 @@ export interface Expiry {
   readonly atMs: number;
 }
 
-/** The records and the memtable structures of one index. */
+/** The record prefix and the memtable structures of one expiry index. */
 interface Subject {
   readonly prefix: string;
   readonly prefixEnd: string;
@@ -99,7 +99,7 @@ export class Expiries {
     return frozen === null ? first : earlier(first, this.#heapOf(frozen), timeMs);
   }
 
-  /** Up to `limit` keys that expire at or before `timeMs`, and at least one if there is any. The choice is local. */
+  /** Up to `limit` keys that expire at or before `timeMs`, at least one if any does. Replicas may list different ones. */
   listUntil(timeMs: number, limit: number): KeyString[] {
     const { active, frozen } = this.#layers;
     const keys: KeyString[] = [];

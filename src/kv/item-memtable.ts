@@ -17,7 +17,7 @@ const EXPIRES_AT_MS = 3;
 const EXPIRY_BELOW_MS = 4;
 const START = 10;
 const END = 11;
-/** RAW, HAS_EXPIRING_FIELDS or 0. */
+/** The trait of the value: RAW, HAS_EXPIRING_FIELDS or 0. */
 const TRAIT = 12;
 /** The position of a collection's type in COLLECTION_TYPES plus 1; 0 for a string or a tombstone. */
 const TYPE = 13;
@@ -39,7 +39,7 @@ const FIRST_ROWS = 8;
 export class ItemMemtable extends Memtable<Item> {
   /** The entries that expire, unless a later memtable has changed their keys. */
   readonly expiring = new ExpiryHeap(this.keys);
-  /** Likewise the hashes with expiring fields, by their first expiry. */
+  /** The hashes with expiring fields by their first expiry, unless a later memtable has changed their keys. */
   readonly expiringFields = new ExpiryHeap(this.keys);
   protected readonly entryBytes = ROW_BYTES;
   /** The buffer that holds each entry's value: usually the payload of a log entry. */
@@ -57,7 +57,7 @@ export class ItemMemtable extends Memtable<Item> {
     return Math.min(this.#stored, this.keys.size);
   }
 
-  /** The times are those of the marks that the key has in the layers below, which the next checkpoint deletes. */
+  /** Adds an entry, with the times of its key's marks in the layers below. The next checkpoint deletes those marks. */
   override add(probe: KeyProbe, expiryBelowMs = 0, fieldsBelowMs = 0): number {
     const entry = super.add(probe);
     if (fieldsBelowMs > 0) this.#fieldsBelowMs.set(entry, fieldsBelowMs);

@@ -98,7 +98,7 @@ export class KvState implements KvReader {
   level: number;
   /** The number of expired keys removed since the state was opened, including during replay. */
   expiredKeys = 0;
-  /** The same for hash fields. A hash that ends with its last field is not an expired key. */
+  /** The number of expired hash fields removed. A hash that ends with its last field is not an expired key. */
   expiredFields = 0;
   readonly elements: ElementStore;
   /** Whether puts may be blind, deferring their lookup in the checkpoint. */
@@ -247,7 +247,7 @@ export class KvState implements KvReader {
     return keyMs === null ? fieldMs : Math.min(keyMs, fieldMs ?? keyMs);
   }
 
-  /** Up to `limit` hashes with expired fields that await their removal. The choice differs between replicas. */
+  /** Up to `limit` hashes with expired fields that are not reclaimed yet. Replicas may list different ones. */
   hashesWithExpiredFields(limit: number): readonly KeyString[] {
     return this.#fieldExpiries.hasUntil(this.#timeMs) ? this.#fieldExpiries.listUntil(this.#timeMs, limit) : [];
   }

@@ -301,7 +301,7 @@ export interface KvReader {
   scan(options: ScanOptions): ScanPage;
   /** The element map with the records of a key's collection; absent or undefined unless the partition is local. */
   elementsOf?(key: KeyString): ElementReader | undefined;
-  /** The time by which the key and its fields are judged, which may be before `nowMs`; absent like `elementsOf`. */
+  /** The time by which the key and its fields expire, which may be before `nowMs`; absent unless the partition is local. */
   expiryTimeOf?(key: KeyString): number | undefined;
   /** The number of keys. */
   readonly size: number;
@@ -315,7 +315,7 @@ export interface KvReader {
   readonly heapBytes?: number;
   /** The number of keys that have expired since the replica started. Absent where they are not counted. */
   readonly expiredKeys?: number;
-  /** The same for hash fields. */
+  /** The number of expired hash fields removed, counted like `expiredKeys`. */
   readonly expiredFields?: number;
   /** The estimated size of a remote state; set when the request named no key. */
   readonly dataBytes?: number;

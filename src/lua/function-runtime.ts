@@ -20,7 +20,7 @@ export interface FunctionCall {
   readonly isReadOnly: boolean;
 }
 
-/** `reference` is that of a table from the names of the functions to their callbacks. */
+/** A compiled library. Its `reference` names a table from function names to callbacks. */
 interface CompiledLibrary extends Compiled {
   readonly functions: Functions;
 }
@@ -36,7 +36,7 @@ const NEWLINE = 10;
 
 /**
  * Runs the functions of libraries, in a Lua state apart from that of scripts. A library stays compiled between calls, and
- * its upvalues with it. They are local to the thread, and never reach the log: replicas apply only a call's writes.
+ * its upvalues with it. Upvalues are local to the thread, and never reach the log: replicas apply only a call's writes.
  */
 export class FunctionRuntime extends Interpreter<CompiledLibrary> {
   readonly #chunkName: Address;
@@ -60,7 +60,7 @@ export class FunctionRuntime extends Interpreter<CompiledLibrary> {
     return this.withCode(library, budget, (code) => (typeof code === 'string' ? code : code.functions));
   }
 
-  /** Runs a function. Throws ScriptAborted, or whatever the budget or a command throws; it cannot catch these. */
+  /** Runs a function. Throws ScriptAborted, or whatever the budget or a command throws; Lua cannot catch these. */
   call(call: FunctionCall, server: ScriptServer): Reply {
     return this.withCode(call.library, server.budget, (code) =>
       typeof code === 'string' ? { error: code } : this.#call(code, call, server),

@@ -25,7 +25,7 @@ export interface Script {
 export interface Compiled {
   /** The reference of the compiled code in the Lua registry. */
   readonly reference: number;
-  /** Its size in the cache, in bytes of source. */
+  /** The code's size in the cache, in bytes of source. */
   readonly weight: number;
 }
 
@@ -148,7 +148,7 @@ export abstract class Interpreter<Code extends Compiled> {
     }
   }
 
-  /** Calls the Lua function below `argumentCount` arguments on the stack. Errors refer to it as `name`, unless that is empty. */
+  /** Calls the Lua function below `argumentCount` arguments on the stack. A non-empty `name` appears in its errors. */
   protected invoke(name: string, argumentCount: number, server: ScriptServer, firstKey: Uint8Array | undefined): Reply {
     const { lua } = this;
     this.#redis.bind(server);

@@ -126,7 +126,7 @@ export class Sandbox {
 
   /**
    * Seals the libraries that are defined by now. Leaves the error handler and the table of globals on the stack. With
-   * `keepsState`, what would taint the state is refused where Redis refuses it.
+   * `keepsState`, raw writes to globals and libraries are refused as in Redis, since undoing them would reset all upvalues.
    */
   constructor(lua: FueledLua, keepsState: boolean) {
     this.#lua = lua;

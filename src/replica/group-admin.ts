@@ -90,7 +90,7 @@ export interface KeyspaceStatus {
   readonly isCounting?: boolean;
   /** Number of keys that have expired since the replica started; absent if they are not counted. */
   readonly expiredKeys?: number | undefined;
-  /** The same for hash fields. */
+  /** The number of expired hash fields removed, counted like `expiredKeys`. */
   readonly expiredFields?: number | undefined;
   /** The log index of the last checkpoint; in a leaderless keyspace, the number of checkpoints written. */
   readonly checkpointIndex: LogIndex;

@@ -233,7 +233,7 @@ export interface Keyspace {
 
 export interface Unwritten {
   readonly database: number;
-  /** The default keyspace, whose replication the database will have, and shows meanwhile. */
+  /** The default keyspace, whose options the database will get, and whose status it reports until then. */
   readonly like: Keyspace;
 }
 

@@ -59,7 +59,7 @@ export interface FunctionControl {
   readonly isCutOff: boolean;
   /** Resolves when every acknowledged change is in `known`, or the attempt has failed. Null: there is no quorum. */
   catchUp(): Promise<void> | null;
-  /** Whether every replica is known to have applied `known`. If not, it starts to find out. */
+  /** Whether every replica is known to have applied `known`. If not, the call starts a confirmation round. */
   isEverywhere(): boolean;
   /**
    * Stores the libraries that `edit` derives from the newest ones, atomically, and calls it again after a conflict.
@@ -93,7 +93,7 @@ export interface ScriptControl {
   flush(): Promise<void>;
 }
 
-/** The Redis databases that nobody has declared, and the numbers of all keyspaces. */
+/** The undeclared databases, and the database numbers of all keyspaces. */
 export interface DatabaseControl {
   /** Resolves when the topology's keyspaces have their final numbers, or there is no quorum. Null: no need to wait. */
   settle(): Promise<void> | null;
@@ -119,7 +119,7 @@ export interface SettingControl {
 }
 
 export interface StoredSetting {
-  /** Null stands for the default, where that differs between replicas. */
+  /** The text of the value; null for a default that differs between replicas. */
   readonly value: string | null;
   /** The replica that received the CONFIG SET. */
   readonly origin: ReplicaId;

@@ -184,7 +184,7 @@ export function route<const F extends Fields = Fields>(
 /** The socket timeout of a request that waits for the system group, and for the first leaders of a database. */
 const UNWRITTEN_MS = 25_000;
 
-/** Runs a request to an unwritten database once that is created, or known to be still empty. */
+/** Runs a request to an unwritten database once the database is created, or confirmed to be still unwritten. */
 function runUnwritten(exchange: Exchange, keyspace: Keyspace, creates: boolean, run: () => void): void {
   const asked = exchange.query.get('consistency') ?? keyspace.defaultConsistency;
   // A session may have written through another replica.

@@ -177,7 +177,7 @@ export interface Client extends PushTarget {
   readonly closed: boolean;
   /** Holds back all replies until the other replicas know the connection's subscriptions. */
   announceSubscriptions(): void;
-  /** Holds back all replies and later commands until `work` has resolved; it must not reject. */
+  /** Holds back all replies and later commands until `work` has resolved. `work` must not reject. */
   holdReplies(work: Promise<void>): void;
   /** The connection reads no more commands, and closes after sending its pending replies. */
   closing: boolean;

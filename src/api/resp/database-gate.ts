@@ -6,7 +6,7 @@ import { needsMemory, type CommandMetadata } from './metadata.js';
 import { Refusal } from './replies.js';
 import type { Request } from './request.js';
 
-/** The commands with which ioredis begins a connection, and those that it sends next without regard to their replies. */
+/** The handshake of ioredis: it sends the GREETING commands after the OPENING ones, even if SELECT has failed. */
 const OPENING: ReadonlySet<string> = new Set(['auth', 'hello', 'select']);
 const GREETING: ReadonlySet<string> = new Set(['client|setinfo', 'client|setname', 'info', 'readonly']);
 
@@ -25,7 +25,7 @@ interface Preparation {
 
 /**
  * Keeps a connection's data commands out of the wrong database. They wait while an unwritten database is confirmed or
- * created, which keeps a pipeline in order, and are refused after a failed SELECT that the client has not heeded.
+ * created, which keeps a pipeline in order, and are refused after a failed SELECT that the client has ignored.
  */
 export class DatabaseGate {
   /** True if no command needs `check`: the selected database has a keyspace, and nothing is refused. */

@@ -4,7 +4,7 @@ import type { ServerView } from './client.js';
 import { SETTINGS } from './commands/settings.js';
 import { Settings, type SettingChanges } from './settings.js';
 
-/** The interval at which values that the system group has not taken are offered again. */
+/** The interval between attempts to store a value in the system group. */
 const RETRY_MS = 1000;
 
 type Host = Pick<ServerView, 'notifications' | 'router' | 'scheduler' | 'settings' | 'warn'>;
@@ -12,7 +12,7 @@ type Host = Pick<ServerView, 'notifications' | 'router' | 'scheduler' | 'setting
 /** A value of CONFIG SET that holds at this replica only. */
 interface Unstored {
   readonly value: string | null;
-  /** The revision of the stored value that it is to replace; null if there is none. */
+  /** The revision of the stored value that this value replaces; null if there is none. */
   replaces: Revision | null;
   isInFlight: boolean;
   hasFailed: boolean;

@@ -133,7 +133,7 @@ export function refusedTo(client: Client, command: CommandMetadata, request: Req
   const { principal, server } = client;
   const { missing } = server.access;
   if (missing !== null) {
-    // FUNCTION shows the names of libraries to any user, so it must not answer a client that may turn out to be none.
+    // FUNCTION shows library names to any user, so it must not answer a client that may turn out to need a login.
     const needsUser = command.name === 'function' || denialOf(principal, keyspaceOf(client).name, asked) !== null;
     return needsUser ? new Refusal(errorLine(missing), missing.code) : null;
   }

@@ -164,8 +164,8 @@ export class RespService implements ConnectionHost {
   }
 
   /**
-   * Refuses the data commands of a dropped keyspace's clients. Disconnects those whose number has another keyspace now:
-   * it was not final, or it was an unwritten database that a keyspace has stated.
+   * Refuses the data commands of a dropped keyspace's clients. Disconnects the clients whose database number now
+   * names another keyspace: the number was not final, or a new keyspace has claimed that of an unwritten database.
    */
   #onMetadataChanged(): void {
     for (const connection of this.#connections) {

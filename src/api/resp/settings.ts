@@ -19,9 +19,9 @@ export function shownFlags(flags: string): string {
   return flags.startsWith(EVENT_CLASSES) ? `A${flags.slice(EVENT_CLASSES.length).replace('n', '')}` : flags;
 }
 
-/** The means of CONFIG to change Settings (lasting-settings.ts). */
+/** The interface through which CONFIG changes Settings (lasting-settings.ts). */
 export interface SettingChanges {
-  /** Applies valid values here, null being the default. Resolves when they hold at every connected replica, or cannot be stored now. */
+  /** Applies valid values; null is the default. Resolves when every connected replica has them, or storing has failed. */
   set(values: ReadonlyMap<string, string | null>): Promise<void> | null;
   /** The names of the settings whose values could not be stored so far. */
   readonly failed: readonly string[];

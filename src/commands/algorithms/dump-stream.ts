@@ -108,7 +108,7 @@ export function* readStream(reader: RdbReader, version: StreamVersion): Generato
     extent.length += entries.length;
     yield { kind: 'entries', entries };
   }
-  // The work of a logged call that fails here includes that of all nodes.
+  // Checked only after all nodes are charged, because feature level 2 pins the work of a failing call.
   check(isAscending, 'ascending ids');
   check(reader.length() === extent.length || reader.ignoresCounts, 'the length of the stream');
   const lastId = readNumericId(reader);

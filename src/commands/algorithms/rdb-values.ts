@@ -59,17 +59,17 @@ const SPECIAL_SCORES: ReadonlyMap<number, number> = new Map([
 ]);
 /** The latest expiry of a field that Redis loads. */
 const REDIS_EXPIRY_MS_MAX = 2 ** 48 - 1;
-/** The expiry with which Valkey stores a permanent field. */
+/** The expiry with which Valkey stores a persistent field. */
 const VALKEY_NO_EXPIRY = -1n;
 
 export interface HashField {
   readonly member: Uint8Array;
   readonly value: Uint8Array;
-  /** Milliseconds since 1970; absent for a permanent field. */
+  /** Milliseconds since 1970; absent for a persistent field. */
   readonly expiresAtMs?: number | undefined;
 }
 
-/** A collection whose elements are decoded as they are taken. The reader is behind it only after the last one. */
+/** A collection whose elements are decoded as they are taken. The reader reaches its end only with the last one. */
 export type LazyCollection =
   | { readonly type: 'list' | 'set'; readonly elements: Iterable<Uint8Array> }
   | { readonly type: 'hash'; readonly elements: Iterable<HashField> }
@@ -154,7 +154,7 @@ function plainHash(readField: (reader: RdbReader) => HashField): Read {
   return (reader) => ({ type: 'hash', elements: reader.each(() => readField(reader)) });
 }
 
-/** Checks and clamps the expiry of a field. A time of 0 has passed like one of 1, which Kvorum can store. */
+/** Checks and clamps the expiry of a field. A time of 0 becomes 1, because a stored 0 means no expiry. */
 function fieldExpiry(given: PackedElement): number {
   check(typeof given !== 'object' && given >= 0, 'the expiry of a field');
   return Math.max(1, Math.min(Number(given), Number.MAX_SAFE_INTEGER));

@@ -120,7 +120,7 @@ export type Unpack = (
   payload: Pick<RdbReader, 'acceptsShortLengths' | 'ignoresCounts' | 'meter'>,
 ) => PackedElement[];
 
-/** Stands for a string that was passed over. */
+/** The placeholder for a string that `refuse` has skipped. */
 const REFUSED = new Uint8Array(0);
 
 export function elementBytes(element: PackedElement): Uint8Array {

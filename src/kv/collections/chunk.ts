@@ -68,7 +68,7 @@ export function isWhole({ index, isLast }: CollectionChunk): boolean {
 /** The first byte of a stream's element is its kind's position here. */
 const STREAM_KINDS: readonly Element['kind'][] = ['entry', 'counters', 'group', 'consumer', 'pending'];
 const KIND_OF = { hash: 'field', list: 'value', set: 'value', zset: 'scored' } as const;
-/** Stands before the expiry that precedes a field. No field is this long, so readers that predate expiries refuse it. */
+/** The field length that announces an expiry. No field is this long, so releases without expiring fields refuse it. */
 const EXPIRY_MARK = 2 ** 28 - 1;
 const SCORE = new DataView(new ArrayBuffer(8));
 const SCORE_BYTES = new Uint8Array(SCORE.buffer);

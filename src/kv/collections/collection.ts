@@ -33,7 +33,7 @@ export interface Collection extends Meter {
   readonly type: CollectionType;
   /** The number of elements, which the type maintains. Storing an empty collection other than a stream deletes it. */
   length: number;
-  /** The time by which the state judges expiry, in milliseconds since 1970. Reading it may make it part of the state. */
+  /** The time by which fields expire, in milliseconds since 1970. Reading it in a write makes the group log timestamps. */
   readonly nowMs: number;
   /** Reads one of the type's non-negative safe integers in the header; 0 until it is set. `index` is below 16. */
   field(index: number): number;

@@ -1,5 +1,5 @@
 /**
- * The fields of a hash that have an expiry. They lie apart from the persistent ones, in two structures:
+ * The expiring fields of a hash. They are stored apart from the persistent ones, in two structures:
  *
  *   a MemberTable   field  →  tag, varint expiry, value
  *   a CountedTree   expiry (7 bytes, big endian), the field's sub-key in the table
@@ -47,8 +47,8 @@ function subKeyIn(element: Uint8Array): SubKey {
 }
 
 /**
- * The owner maintains `Collection.length`, and calls `commit` after its changes to the hash. In between, the order of
- * expiries is out of date, and only `find`, `put` and `delete` may be used.
+ * The `Hash` maintains `Collection.length`, and calls `commit` after its changes. Until then the tree is out of
+ * date, and only `find`, `put` and `delete` may be used.
  */
 export class ExpiringFields {
   readonly #collection: Collection;

@@ -1,6 +1,6 @@
 /**
- * What the header of a hash says about its expiring fields (expiring-fields.ts). The state reads it without opening the
- * hash: a hash is gone with its last field, and its first expiry is indexed so that the leader finds it.
+ * The header fields that summarize a hash's expiring fields (expiring-fields.ts). The state reads them without opening
+ * the hash: a hash is gone with its last field, and its first expiry is indexed so that the leader finds it.
  */
 import type { Item } from '../types.js';
 import type { Collection } from './collection.js';

@@ -32,7 +32,7 @@ export interface HashEntry extends Entry {
   readonly expiresAtMs?: number;
 }
 
-/** The time by which the fields of an opened hash expire. It reads the collection's time only if a field depends on it. */
+/** The time by which the fields of an opened hash expire. The collection's time is read only if a field has an expiry. */
 function timeOf(collection: Collection): number {
   if (collection.field(EXPIRY_FIELD.firstMs) === 0) return 0;
   const lastMs = collection.field(EXPIRY_FIELD.lastMs);
@@ -59,7 +59,7 @@ export class Hash {
     this.#expiring = hasExpiries ? new ExpiringFields(collection, nowMs ?? timeOf(collection)) : null;
   }
 
-  /** The number of live fields. `Collection.length` also counts the expired ones that await their removal. */
+  /** The number of live fields. `Collection.length` also counts the expired ones that are not reclaimed yet. */
   get length(): number {
     return this.collection.length - (this.#expiring?.expired ?? 0);
   }
@@ -141,7 +141,7 @@ export class Hash {
 
   /**
    * Runs `work`, and orders the expiries that it has changed in one pass, which is several times faster for many fields.
-   * It may only look up, set and delete single fields.
+   * `work` may only look up, set and delete single fields.
    */
   batch<T>(work: () => T): T {
     this.#batchChanges = 0;

@@ -26,7 +26,7 @@ export interface DatabasesOptions {
 /** Claims the database numbers of the topology's keyspaces, and creates undeclared databases at their first write. */
 export class Databases implements DatabaseControl {
   readonly #options: DatabasesOptions;
-  /** The creations in progress, which all first writes at this replica share. */
+  /** The creations in progress by database number. Concurrent first writes at this replica share one. */
   readonly #creating = new Map<number, Promise<void>>();
   #claiming: Promise<void> | null = null;
   #hasFailed = false;
@@ -59,7 +59,7 @@ export class Databases implements DatabaseControl {
   }
 
   settle(): Promise<void> | null {
-    // Without a quorum only the first request waits in vain, since leaderless keyspaces need none.
+    // After a failed claim no request waits again, so that leaderless keyspaces stay available without a quorum.
     return this.#needsClaims && !this.#hasFailed ? this.#claim() : null;
   }
 

@@ -55,7 +55,7 @@ export class FunctionLibraries implements FunctionControl {
     return this.#options.group.member.caughtUp;
   }
 
-  /** Without a quorum only the first request waits in vain, so that keyspaces which still have theirs are not held up. */
+  /** After a failure no request waits until the system group has a leader, so keyspaces with a quorum stay available. */
   catchUp(): Promise<void> | null {
     if (this.isCutOff && this.#options.store.leader() === null) return null;
     return this.#readIndex().catch(() => undefined);
@@ -96,7 +96,7 @@ export class FunctionLibraries implements FunctionControl {
     onProgress: () => void,
   ): Promise<Edited> {
     await this.#readIndex();
-    // The workers of an application all load their library when they start, and would keep conflicting.
+    // Changes are serialized here: workers that all load their library at their start would otherwise keep conflicting.
     const stored = this.#lastChange.then(() => this.#store(edit, onProgress));
     this.#lastChange = stored.then(
       () => undefined,

@@ -31,7 +31,7 @@ export interface UnwrittenDatabaseOptions extends Unwritten {
 }
 
 /**
- * An undeclared database before its first write: an empty state without a group. It answers at once, so the client
+ * An undeclared database before its first write: an empty state without a group. It consults no quorum, so the client
  * protocols call `DatabaseControl.confirm` before a read, and `create` before a write that can add a key.
  */
 export class UnwrittenDatabase implements Keyspace {

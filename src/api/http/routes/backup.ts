@@ -93,7 +93,7 @@ function backup(exchange: Exchange, keyspace: Keyspace, earlier: EarlierEnd | nu
   });
 }
 
-/** Rejects, and closes the copy, if it holds what the client does not read. An older client would take that for damage. */
+/** Rejects, and closes the copy, if it holds a kind of data that the client cannot read and would take for damage. */
 async function refuseUnread(exchange: Exchange, copy: StateCopy, place: PartPlace, reads: Contents): Promise<void> {
   const refuse = (what: string, flag: keyof Contents): never => {
     const detail = `Keyspace ${place.keyspace} holds ${what}, which this client cannot copy: upgrade it, or ask with ${flag}=true`;

@@ -64,7 +64,7 @@ function load(exchange: Exchange, sources: readonly Uint8Array[]): void {
   exchange.jsonLater(changed.then(({ names }) => ({ names })));
 }
 
-/** The error may quote a library, and is shown in terminals. */
+/** Converts a Redis error to printable ASCII, because it may quote a library and is shown in terminals. */
 function refusal(line: string): KvorumError {
   return new KvorumError('bad_request', line.replace(/^ERR /, '').replace(/[^ -~]/g, '?'));
 }

@@ -58,8 +58,8 @@ function select(client: Client, request: Request, out: ReplyWriter): void {
 const LEADER_POLL_MS = 10;
 
 /**
- * SELECT waits until the numbers are final. At the new leader of a semisync default keyspace it also waits until an
- * undeclared database has followed, so that a client which Sentinel has sent here can write.
+ * SELECT waits until the database numbers are final. At the new leader of a semisync default keyspace it also waits for
+ * the leadership of an undeclared database, so that a client which Sentinel has sent here can write.
  */
 function beforeSelect({ server }: Client, request: Request): Promise<void> | null {
   const { clock, router, scheduler, sentinel } = server;

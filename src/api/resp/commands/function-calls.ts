@@ -61,7 +61,7 @@ function unavailable(client: Client, name: string): Refusal | null {
   );
 }
 
-/** Builds the call of a function in the libraries of this replica. A read may run where there is no leader to supply code. */
+/** Binds a call to a function of this replica's libraries. A read always carries the code, as no leader supplies it. */
 function bound(client: Client, call: CallRequest, found: FoundFunction | undefined, isRead = false): CallRequest {
   const isLarge = !isRead && found !== undefined && found.library.source.length > CARRIED_BYTES_MAX;
   const carriesCode = !isLarge || client.server.router.system?.functions.isEverywhere() !== true;
@@ -101,7 +101,7 @@ export function withFunctions(calls: readonly CallRequest[], client: Client): re
 
 /**
  * Runs the FUNCTION commands of a transaction that changes libraries, and stores their outcome atomically. The system
- * group cannot be part of the keyspace's entry, so this precedes it. Null: the transaction changes no library.
+ * group cannot be part of the keyspace's entry, so its change commits first. Null: the transaction changes no library.
  */
 export function changeQueued(client: Client, transaction: Transaction): Promise<void> | null {
   const requests = transaction.queued.map((each) =>

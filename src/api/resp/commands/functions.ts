@@ -28,7 +28,7 @@ import { awaitLevel } from './availability.js';
 import type { Answer, CommandFlag, LaterCommand } from './command.js';
 import { container, subcommandRefusal, type Subcommand } from './subcommands.js';
 
-/** A subcommand with its arguments, on some libraries. */
+/** The input of a subcommand: its arguments, and the libraries on which it runs. */
 interface Asked {
   readonly client: Client;
   /** The subcommand's name as the client has spelt it. */
@@ -45,7 +45,7 @@ export interface Outcome {
 
 type Edit = (asked: Asked, compiler: LibraryCompiler) => Promise<Outcome | ErrorReply> | Outcome | ErrorReply;
 
-/** `run` answers while the cluster cannot have libraries. */
+/** A subcommand of FUNCTION. `run` is its fallback while the cluster cannot have libraries. */
 type FunctionSubcommand = Subcommand & { readonly read?: (asked: Asked) => Reply; readonly edit?: Edit };
 
 const OK: Reply = { status: 'OK' };
@@ -64,7 +64,7 @@ function tooManyArguments(name: string): ErrorReply {
 
 /**
  * Refuses a user who lacks the role for libraries. Subcommands that earlier releases answered to every user call this
- * only if they meet a library.
+ * only if they reveal or change a library.
  */
 function denial(client: Client, role: 'read' | 'write', name: string): ErrorReply | null {
   if (mayUseLibraries(client.principal, role)) return null;

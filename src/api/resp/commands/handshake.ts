@@ -15,7 +15,7 @@ import { ownShard } from '../shards.js';
 import { SESSION_FLAGS, type Answer, type RespCommand } from './command.js';
 import { cString } from './subcommands.js';
 
-/** A cluster that is forming will have the highest level, and a client asks for the version only once. */
+/** The reported Redis version. During bootstrap it is that of the highest feature level, since clients ask only once. */
 export function redisVersionOf(client: Client): string {
   const level = levelOf(client);
   return redisVersionAt(level === 0 && isBootstrapping(client.server.router) ? SUPPORTED_LEVEL : level);

@@ -13,7 +13,7 @@ export interface Setting {
   value(client: Client): string;
   /** Applies a new value, or returns the reason why it is invalid. Immutable settings have no such function. */
   readonly change?: (settings: Settings, text: string) => string | null;
-  /** The name and the text under which a valid value is stored, if they may differ from the given ones. Null is the default. */
+  /** Normalizes a valid value for the system group: the setting's canonical name, and its text or null for the default. */
   readonly stored?: (text: string) => readonly [name: string, text: string | null];
 }
 

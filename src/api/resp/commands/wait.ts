@@ -38,7 +38,7 @@ function holdersOf(keyspace: Keyspace): () => number {
   };
 }
 
-/** The errors of Redis for a wait on a follower, whose leader has stepped down, or for an fsync that never comes. */
+/** The errors of Redis for a wait at a follower, at a deposed leader, and without fsync. */
 const onFollower = (name: string): Refusal =>
   new Refusal(`ERR ${name} cannot be used with replica instances: nothing is written here`);
 const UNBLOCKED: Reply = {

@@ -42,7 +42,7 @@ export class DatabaseLeaders {
     }
   }
 
-  /** The promotion is never forced, so it loses no write. The pause after a failed one lets an operator's begin. */
+  /** The promotion is never forced, so it loses no write. The pause after a failure admits an operator's promotion. */
   #promote({ core }: SemisyncMember, member: SemisyncMember, nowMs: number): void {
     if (core?.role !== 'leader' || member.core?.role === 'leader') return;
     // A leader that is cut off may have been replaced.
@@ -57,7 +57,7 @@ export class DatabaseLeaders {
     member.operators.promote(false).then(end, end);
   }
 
-  /** The first attempt waits too, so that a replica which hands over all its groups before it stops gets none back. */
+  /** Even the first transfer is delayed, so that a stopping replica, which hands over all its groups, gets none back. */
   #transfer({ raft }: RaftMember, member: RaftMember, nowMs: number): void {
     const { group } = member;
     if (member.raft.role !== 'leader' || raft.role === 'leader' || raft.leader === null) {

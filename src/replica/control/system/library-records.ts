@@ -29,7 +29,7 @@ interface LibraryInfo {
 export class AppliedLibraries {
   readonly #member: { readonly reader: KvReader; readonly revision: number };
   #libraries = NO_LIBRARIES;
-  /** The member's revision at the last look at the guard. */
+  /** The member's revision when the guard was last read. */
   #checkedRevision = -1;
 
   constructor(member: { readonly reader: KvReader; readonly revision: number }) {

@@ -24,7 +24,7 @@ const DRAINED = 'drained';
 export interface KeyspaceRecord {
   /** The keyspace's options, resolved at its creation. */
   readonly config: KeyspaceConfig;
-  /** The Redis database number at creation, or the position in the topology. database-numbers.ts has the valid one. */
+  /** The database number at creation, or the position in the topology. A claim (database-numbers.ts) overrides it. */
   readonly database: number;
   /** Set for a keyspace that an operator has created with a number below KEYSPACES_MAX. Read it with `isDroppable`. */
   readonly isCreated?: true;
@@ -88,7 +88,7 @@ export interface CancelledSplit {
   readonly reason: string;
 }
 
-/** Whether an operator has created the keyspace. Those of the topology and undeclared databases have only one history. */
+/** Whether an operator has created the keyspace. Topology keyspaces and undeclared databases cannot be dropped. */
 export function isDroppable({ database, isCreated }: KeyspaceRecord): boolean {
   return database >= KEYSPACES_MAX || isCreated === true;
 }
