@@ -232,6 +232,10 @@ t.test('only a grant for all keyspaces covers libraries, and a call needs the ri
 });
 
 t.test('without a quorum of the system group, known functions run where a keyspace still takes writes', async (t) => {
+  // A replica that stops hands over its leaderships, so the restarts above may have moved this one.
+  const feed = nodes.node('n1').router.keyspaces.find(({ name }) => name === 'feed');
+  const leader = await until('a leader of feed', () => feed?.leader() ?? undefined);
+  if (!leader.isSelf) await feed?.admin?.semisync?.promote(false);
   await ask('n1', 'SELECT feed');
   await nodes.stop('n2', 'n3');
   await until('n1 has no leader', () => nodes.node('n1').router.system?.group.leader() === null || undefined);
