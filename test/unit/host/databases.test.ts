@@ -239,6 +239,8 @@ t.test('a semisync database is written at the master of the default keyspace, al
   t.match(await (await talkTo(t, cluster, 'n1', 'SELECT 3'))('INCR n'), [/^-READONLY .* n2 /]);
   await cluster.client('n2').transferLeader('n3');
   t.same(await (await talkTo(t, cluster, 'n3', 'SELECT 3'))('INCR n'), [':2']);
+  const isAtMaster = (): boolean => redis.status === 'ready' && redis.stream.remotePort === sentinels[2]?.port;
+  await eventually('the client follows', PATIENCE_MS, async () => isAtMaster() || undefined);
   await cluster.kill('n3');
   await cluster.leader('default');
   t.equal(await redis.incr('n'), 3);
