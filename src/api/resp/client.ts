@@ -155,7 +155,7 @@ export interface Client extends PushTarget {
   database: number;
   /** The keyspace of `database` at the time of SELECT. */
   readonly keyspace: Keyspace;
-  readonly gate: { readonly refusesExec: boolean; onSelectRefused(database: number, isUnexpected: boolean): void };
+  readonly gate: { readonly isRefusing: boolean; onSelectRefused(database: number, isUnexpected: boolean): void };
   noEvict: boolean;
   /** True if reads other than TOUCH leave the idle times of keys as they are. */
   noTouch: boolean;

@@ -34,10 +34,7 @@ export class DatabaseGate {
   readonly #connection: GatedConnection;
   /** The connection has sent only OPENING commands, and selected no database. */
   #isOpening = true;
-  /**
-   * The error after a refused opening SELECT: for all data commands if the client's handshake shows that it ignores the
-   * refusal, and otherwise for FLUSHDB alone.
-   */
+  /** The error for data commands, if the client turns out to ignore the refusal of its opening SELECT. */
   #ifIgnored: Refusal | null = null;
   #refusal: Refusal | null = null;
   #prepared: Preparation | null = null;
@@ -48,13 +45,13 @@ export class DatabaseGate {
     this.#connection = connection;
   }
 
-  get refusesExec(): boolean {
-    return this.#refusal !== null || (this.#ifIgnored !== null && this.#flushes('exec'));
+  get isRefusing(): boolean {
+    return this.#refusal !== null;
   }
 
   onSelected(): void {
     this.isOpen = this.#isOpening = this.#hasWaited = false;
-    this.#ifIgnored = this.#refusal = this.#prepared = null;
+    this.#refusal = this.#prepared = null;
   }
 
   /**
@@ -66,7 +63,7 @@ export class DatabaseGate {
       `ERR SELECT ${database} was refused, so this connection has no database: select one that exists`,
       'unknown_keyspace',
     );
-    if (this.#isOpening) this.#ifIgnored = refusal;
+    this.#ifIgnored = refusal;
     if (isUnexpected) this.refuse(refusal);
   }
 
@@ -85,7 +82,6 @@ export class DatabaseGate {
     }
     if (!usesKeys(command, request)) return true;
     if (this.#refusal !== null) return this.#refusal;
-    if (this.#ifIgnored !== null) return this.#flushes(command.name) ? this.#ifIgnored : true;
     if (keyspace.unwritten === undefined) return (this.isOpen = true);
     const addsKeys = this.#addsKeys(command);
     const known = this.#hasWaited || this.#prepared?.receivedMs === lastActiveMs ? this.#prepared : null;
@@ -109,11 +105,6 @@ export class DatabaseGate {
     this.#hasWaited = true;
     this.isHeld = false;
     this.#connection.scheduleFlush();
-  }
-
-  #flushes(name: string): boolean {
-    const queued = name === 'exec' ? this.#connection.transaction?.queued : undefined;
-    return name === 'flushdb' || queued?.some(({ command }) => command.name === 'flushdb') === true;
   }
 
   #addsKeys(command: RespCommand): boolean {

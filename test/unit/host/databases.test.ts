@@ -130,16 +130,8 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'GET kept'), [/^-ERR/, '1']);
   });
 
-  await t.test('ioredis without a handshake does not flush database 0 after a refused SELECT', async (t) => {
-    const options = { db: 16, disableClientInfo: true, enableReadyCheck: false };
-    const redis = new Redis({ port: cluster.replica('n1').redisPort, ...options }).on('error', () => undefined);
-    t.teardown(() => redis.disconnect());
-    t.equal(await redis.get('kept'), '1');
-    await t.rejects(redis.flushdb(), /SELECT 16 was refused/);
-    await t.rejects(redis.multi().flushdb().exec(), /SELECT 16 was refused/);
-    t.equal(await redis.get('kept'), '1');
-    t.match(await (await talkTo(t, cluster, 'n1'))('PING', 'SELECT 16', 'FLUSHDB'), ['PONG', /^-ERR/, '+OK']);
-    t.same([await redis.select(0), await redis.flushdb()], ['OK', 'OK']);
+  await t.test('a client that handles a refused SELECT may flush database 0, as in Redis and in 0.3', async (t) => {
+    t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'FLUSHDB', 'EXISTS kept'), [/^-ERR/, '+OK', /0/]);
   });
 
   await t.test('without a majority the first write fails, and leaves a transaction closed', async (t) => {

@@ -162,7 +162,7 @@ function beforeExec(client: Client, request: Request): Promise<void> | null {
   if (transaction === null || transaction.aborted) return null;
   const has = (name: string): boolean => transaction.queued.some(({ command }) => command.name === name);
   const mayRun = (): boolean =>
-    !client.gate.refusesExec &&
+    !client.gate.isRefusing &&
     execRefusal(client, request) === null &&
     writeRefusal({ keyspace: keyspaceOf(client), readOnly: false, server: client.server }) === null;
   const changed =
