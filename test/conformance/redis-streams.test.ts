@@ -147,7 +147,9 @@ function normalise(name: string, reply: Tree, words: Words, { isReference, isScr
 }
 
 function family(shapes: Family['shapes'], more: Partial<Family> = {}): Family {
-  return { shapes, normalise, inspect: (key) => [['XINFO', 'STREAM', key, 'FULL', 'COUNT', '0']], ...more };
+  // Redis 7.0 lacks `XREAD … +`, which valkey-commands.test.ts compares.
+  const accepts = (words: Words): boolean => words[0] !== 'xread' || !words.includes('+');
+  return { shapes, normalise, accepts, inspect: (key) => [['XINFO', 'STREAM', key, 'FULL', 'COUNT', '0']], ...more };
 }
 
 /** The segment families need long streams, which generic commands would delete. */
