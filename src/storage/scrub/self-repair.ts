@@ -52,6 +52,7 @@ export class SelfRepair implements Scrubbing {
   constructor(options: SelfRepairOptions) {
     const { fs, logger, rateBytes, scheduler } = options;
     this.#options = options;
+    options.log.mayRecreateDirectory = () => !this.#isGone();
     this.#scrubber = new Scrubber({
       fs,
       logger,

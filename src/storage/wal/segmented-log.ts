@@ -3,7 +3,7 @@ import type { GroupId, LogIndex, Term } from '../../base/brand.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
-import { syncDir, type File } from '../file-system.js';
+import { errorCode, syncDir, type File } from '../file-system.js';
 import { isOutOfSpace } from '../machine-failure.js';
 import type { Log, LogRecord, RecoveredGroup, RecoveryReport } from '../storage.js';
 import type { LiveGroups } from './live-groups.js';
@@ -33,6 +33,8 @@ const DISK_FULL_RETRY_MS = 250;
  */
 export class SegmentedLog implements Log {
   readonly report: RecoveryReport;
+  /** Tells whether a deleted directory may be created again. Set by the scrubber, which repairs the missing segments. */
+  mayRecreateDirectory: (() => boolean) | null = null;
   readonly #options: LogOptions;
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
@@ -351,6 +353,7 @@ export class SegmentedLog implements Log {
       );
     } catch (error) {
       if (isOutOfSpace(error)) return;
+      if (this.#recreatesDirectory(error)) return await this.#roll(formatVersion);
       throw error;
     }
     await this.#sync(created.file);
@@ -386,9 +389,23 @@ export class SegmentedLog implements Log {
     try {
       await this.#old.removeCut(this.#groups, (file) => this.#options.logger?.('log_segment_removed', { file }));
     } catch (error) {
+      if (this.#recreatesDirectory(error)) return await this.#removeSegments();
       this.#fail(error);
     }
     if (!this.#busy) this.#idle();
+  }
+
+  /** Creates the directory again if `error` stems from its deletion, which a busy log meets before the scrubber does. */
+  #recreatesDirectory(error: unknown): boolean {
+    const { dir, fs } = this.#options;
+    try {
+      if (errorCode(error) !== 'ENOENT' || fs.existsSync(dir) || this.mayRecreateDirectory?.() !== true) return false;
+      fs.makeDirSync(dir);
+      return true;
+    } catch (failure) {
+      if (errorCode(failure) === '') throw failure;
+      return false; // The caller fails the log with `error`.
+    }
   }
 
   /** Handles an empty queue: wakes `close`, and starts the idle timer for a sync mark. */

@@ -209,7 +209,9 @@ class Subject {
 function harmFiles(t: Test, subject: Subject, id: string, kind: Kind, harm: Harm, state: State): () => boolean {
   const paths = kind.files(subject.dirOf(id));
   t.ok(paths.length > 0, 'there are such files');
-  const repairs = (): readonly Logged[] => logged(subject.cluster, id, 'damage_repaired', 'group_rebuilt');
+  // Log compaction may retire a deleted segment before the scrubber misses it.
+  const repairs = (): readonly Logged[] =>
+    logged(subject.cluster, id, 'damage_repaired', 'group_rebuilt', 'log_segment_removed');
   const before = repairs().length;
   // The descriptors keep a new file from getting the inode of a harmed one.
   const files = paths.map((path) => ({ path, fd: openSync(path, 'r') }));

@@ -1,12 +1,16 @@
 import { EventEmitter, once } from 'node:events';
+import { existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { logIndex, term } from '../../../src/base/brand.js';
 import { isDirectoryDamage, openStorage, type StorageOptions } from '../../../src/storage/index.js';
 import type { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
+import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
 import { encodeManifest } from '../../../src/storage/runs/manifest.js';
 import type { Reclaimable, Scrubbing, Storage } from '../../../src/storage/storage.js';
 import { virtualTime, type TestTime } from '../../fixtures/replica/test-time.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import {
   append,
   AREA,
@@ -256,4 +260,46 @@ t.test('a data directory that is renamed or replaced as a whole is left alone', 
   await passes(1);
   t.same(scrubber.stats.damaged, NO_DAMAGE);
   await storage.close();
+});
+
+/** The entries that fill several segments. */
+const ENTRIES = 100;
+
+/** Opens a storage with several segments on the real file system, since the simulated one has no directories. */
+async function onDisk(t: Test): Promise<{ dir: string; storage: Storage; events: EventEmitter }> {
+  const [dir, events] = [join(testDirectory(t), 'data'), new EventEmitter()];
+  const logger = (event: string, fields: object): void => void events.emit(event, fields);
+  const overrides = { dir, fs: nodeFileSystem, logger, scrubRateBytes: 1_000_000 };
+  const storage = await openStorage(optionsOn(good, overrides));
+  // The scrubber's timers do not keep the process alive.
+  const keepAlive = setInterval(() => undefined, 1000);
+  t.teardown(() => clearInterval(keepAlive));
+  t.teardown(() => storage.close());
+  storage.onFailed((error) => events.emit('error', error));
+  for (let index = 1; index <= ENTRIES; index++) await append(storage, entryAt(GROUP, index));
+  return { dir, storage, events };
+}
+
+t.test('a rollover or log compaction that meets a deleted directory before the scrubber goes on', async (t) => {
+  await t.test('rollover', async (t) => {
+    const { dir, events, storage } = await onDisk(t);
+    rmSync(join(dir, 'log'), { recursive: true });
+    for (let index = ENTRIES + 1; index <= 2 * ENTRIES; index++)
+      storage.log.append([entryAt(GROUP, index)], true, () => {});
+    t.match(await once(events, 'log_segment_begun'), [{ file: /segment-/ }]);
+    t.match(await once(events, 'damage_found'), [{ detail: 'the file is missing' }]);
+  });
+  await t.test('log compaction', async (t) => {
+    const { dir, events, storage } = await onDisk(t);
+    rmSync(join(dir, 'log'), { recursive: true });
+    storage.log.cut(GROUP, logIndex(ENTRIES), term(1));
+    t.match(await once(events, 'log_segment_removed'), [{ file: /segment-/ }]);
+  });
+  await t.test('a data directory that is gone as a whole is not created again', async (t) => {
+    const { dir, events, storage } = await onDisk(t);
+    rmSync(dir, { recursive: true });
+    storage.log.cut(GROUP, logIndex(ENTRIES), term(1));
+    await t.rejects(once(events, 'log_segment_removed'), /ENOENT/);
+    t.notOk(existsSync(dir));
+  });
 });
