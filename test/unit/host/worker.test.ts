@@ -32,6 +32,7 @@ async function start(t: Test): Promise<Running> {
       dataDir,
       replicas: [{ id: SELF, peer: '127.0.0.1:0', http: '127.0.0.1:0', redis: '127.0.0.1:0' }],
       storage: { segmentBytes: 65_536, checkpointBytes: 65_536 },
+      repair: { scrubRateBytes: 0 }, // With the scrubber, the replica would survive the loss of its log directory.
       log: { level: 'silent' },
     }),
   });
