@@ -40,17 +40,24 @@ export const RELEASE_0_3: Release = {
 };
 export const RELEASE_0_4: Release = {
   name: '0.4',
-  commit: null,
+  commit: 'c9509517',
   protocol: 9,
   level: 3,
   formats: { ...RELEASE_0_3.formats, checkpoint: 4, backup: 4 },
 };
+export const RELEASE_0_5: Release = {
+  name: '0.5',
+  commit: null,
+  protocol: 10,
+  level: 4,
+  formats: RELEASE_0_4.formats,
+};
 
 /** All versions, oldest first. */
-export const RELEASES: readonly Release[] = [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4];
+export const RELEASES: readonly Release[] = [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_5];
 /** The oldest release that upgrades directly: this build opens its files, and shares a cluster with it. */
 export const OLDEST_RELEASE = RELEASE_0_1;
-export const CURRENT_RELEASE = RELEASE_0_4;
+export const CURRENT_RELEASE = RELEASE_0_5;
 
 /** Versions of the peer protocol, both ends included. */
 export interface VersionRange {

@@ -19,6 +19,10 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
     'Make a backup first. A replica can go back to 0.3 only until the last one has started with 0.4: then the cluster rises to feature level 3, and 0.3 can neither open its data directories nor connect.',
     'From feature level 3 the smallest heap among the replicas bounds what one request may write, and a script or transaction that meets a limit changes nothing.',
   ],
+  '0.5.0': [
+    'Replicas of 0.1 to 0.4 work together with 0.5.',
+    'Make a backup first. A replica can go back to 0.4 only until the last one has started with 0.5: then the cluster rises to feature level 4, and 0.4 can neither open its data directories nor connect.',
+  ],
 };
 
 export interface UpgradeStep {

@@ -8,6 +8,7 @@
  * - 2: collections.
  * - 3: the leader executes all calls under its own policy, and replicas apply their effects without a budget,
  *   or store them as records.
+ * - 4: commands behave as in Redis 7.4, and keys may be longer than 1,900 bytes.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -30,8 +31,11 @@ export const FIELD_EXPIRY_LEVEL = 3;
 /** The feature level from which there are function libraries: every possible leader can then run their calls. */
 export const FUNCTIONS_LEVEL = 3;
 
+/** The feature level from which commands have the replies and encodings of Redis 7.4. */
+export const REDIS_7_4_LEVEL = 4;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
-export const FORMAT_LEVEL = ADMISSION_LEVEL;
+export const FORMAT_LEVEL = REDIS_7_4_LEVEL;
 
 /** The feature level that `command` was written for. */
 export function levelOf({ calls, level }: Pick<Command, 'calls' | 'level'>): number {
