@@ -28,3 +28,6 @@ session: { waitMs: 1000 }
 
 # A lost or damaged disk is rebuilt from the other replicas.
 repair: { auto: true }
+
+# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
+api: { redisStandalone: true }

@@ -36,3 +36,6 @@ timing: { heartbeatMs: 100, electionTimeoutMs: [500, 1000], diskStallMs: 3000, g
 # A lost or damaged disk is rebuilt from the other replicas. The partitions of a replica that has been unreachable for
 # ten minutes are copied to the other replica of its region.
 repair: { auto: true, deadAfterMs: 600000 }
+
+# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
+api: { redisStandalone: true }

@@ -25,3 +25,6 @@ timing: { gossipMs: 200 }
 
 # A lost or damaged disk is rebuilt from the other replicas.
 repair: { auto: true }
+
+# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
+api: { redisStandalone: true }

@@ -32,3 +32,6 @@ network: { delaySeed: 1 }
 
 # A lost or damaged disk is rebuilt from the other replicas.
 repair: { auto: true }
+
+# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
+api: { redisStandalone: true }

@@ -34,3 +34,6 @@ timing: { heartbeatMs: 50, electionTimeoutMs: [200, 400] }
 
 # A lost or damaged disk is rebuilt from the other replicas.
 repair: { auto: true }
+
+# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
+api: { redisStandalone: true }

@@ -20,3 +20,6 @@ keyspaces:
 
 # A lost or damaged disk is rebuilt from the other replicas.
 repair: { auto: true }
+
+# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
+api: { redisStandalone: true }

@@ -307,6 +307,9 @@ tls: { cert: ${cert}, key: ${key}, ca: ${ca}, clients: required }
 # replica that has been unreachable for ten minutes are copied to others.
 repair: { auto: true, deadAfterMs: 600000 }
 
+# Redis clients see a standalone server. Cluster clients need \`redisCluster: true\` instead.
+api: { redisStandalone: true }
+
 # The same on all hosts.
 replicas:
 ${lines.join('')}

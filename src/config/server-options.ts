@@ -419,6 +419,16 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     doc: 'Answer Redis clients as a node of Redis Cluster does: `KEYS`, `SCAN`, `DBSIZE`, `RANDOMKEY` and `FLUSHDB` cover the hash slots of this replica only, and keys of other masters get `-MOVED`. All Redis clients then have to be cluster clients. Give every replica the same value.',
   },
   {
+    path: 'api.redisStandalone',
+    scope: 'api',
+    type: 'boolean',
+    default: false,
+    doc:
+      'Describe each replica as a standalone Redis, for clients that detect their server: `CLUSTER` is refused, and ' +
+      'only replicas whose role is `slave` are listed as slaves. `api.redirect` and `api.redisCluster` enable ' +
+      '`CLUSTER` again. `kvorum init` and the example topologies set it.',
+  },
+  {
     path: 'repair.auto',
     scope: 'repair',
     type: 'boolean',

@@ -273,6 +273,8 @@ export interface ApiConfig {
   readonly redirect: boolean;
   /** Whether each replica answers Redis clients as a Redis Cluster node. */
   readonly redisCluster: boolean;
+  /** Whether Redis clients are told of no cluster and no slave that INFO and ROLE would deny. */
+  readonly redisStandalone: boolean;
 }
 
 /** The initial values of Redis settings (redis-options.ts); null where the topology gives none. */

@@ -314,8 +314,8 @@ async function startResp(
   if (config.redis === null) return null;
   const { host, port } = config.redis.listen;
   const tls = router.certificates?.redis ?? null;
-  const { connectionsMax, redirect: redirects, redisCluster: isCluster } = topology.api;
-  const api = { connectionsMax, redirects, isCluster, leaderWaitMs: leaderWaitMsOf(topology.timing) };
+  const { connectionsMax, redirect: redirects, redisCluster: isCluster, redisStandalone: isStandalone } = topology.api;
+  const api = { connectionsMax, redirects, isCluster, isStandalone, leaderWaitMs: leaderWaitMsOf(topology.timing) };
   const settings = redisSettingsOf(topology.redis);
   return createRespServer(router, { host, port, logger, tls, settings, ...shared, ...api });
 }

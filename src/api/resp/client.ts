@@ -85,6 +85,8 @@ export interface ServerView {
   readonly redirects: boolean;
   /** The replica answers as a node of Redis Cluster, for the keys of its shard (option api.redisCluster). */
   readonly isCluster: boolean;
+  /** Clients are told of no cluster and no slave that INFO and ROLE would deny (option api.redisStandalone). */
+  readonly isStandalone: boolean;
   readonly stats: ServerStats;
   /** Keyspaces by database number, with gaps. Unwritten databases are not among them. */
   readonly databases: readonly (Keyspace | undefined)[];

@@ -155,6 +155,10 @@ export class RespService implements ConnectionHost {
     return this.#options.isCluster === true;
   }
 
+  get isStandalone(): boolean {
+    return this.#options.isStandalone === true;
+  }
+
   get databases(): readonly (Keyspace | undefined)[] {
     return this.router.databases ?? this.#databases;
   }

@@ -24,6 +24,8 @@ export interface RespServerOptions {
   readonly redirects?: boolean;
   /** Answer as a node of Redis Cluster (option api.redisCluster). */
   readonly isCluster?: boolean;
+  /** Describe no cluster and no slave that INFO and ROLE would deny (option api.redisStandalone). */
+  readonly isStandalone?: boolean;
   /** How long an election may take before Sentinel reports that a keyspace has no master. */
   readonly leaderWaitMs?: number;
   /** The cluster's pub/sub. Without it, messages reach only the clients of this port. */

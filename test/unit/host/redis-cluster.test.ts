@@ -122,3 +122,39 @@ t.test('with api.redisCluster the masters list each key once', async (t) => {
   t.match(JSON.stringify(await first.call('CLUSTER', 'SHARDS')), /"health"[,:]"fail"/);
   t.match(await first.call('CLUSTER', 'NODES'), / slave,fail \w{40} 0 0 1 disconnected\n/);
 });
+
+t.test('with api.redisStandalone no reply describes a cluster or a slave that another reply denies', async (t) => {
+  const semisync = { engine: 'semisync', leader: 'n1', writeQuorum: 1 };
+  const keyspaces = {
+    default: { engine: 'raft' },
+    many: { engine: 'raft', partitions: 2 },
+    likes: { engine: 'lww' },
+    feed: semisync,
+    copies: { ...semisync, reads: 'follower' },
+  };
+  const { clients } = await start(t, keyspaces, { redisStandalone: true });
+  const [first] = clients as [Redis];
+  for (const subcommand of ['SLOTS', 'SHARDS', 'NODES', 'INFO', 'MYID']) {
+    await t.rejects(first.call('CLUSTER', subcommand), { message: 'ERR This instance has cluster support disabled' });
+  }
+  const at = (port: unknown): Redis => clients.find(({ options }) => options.port === Number(port)) as Redis;
+  const counts: Record<string, readonly number[]> = {};
+  for (const [database, name] of Object.keys(keyspaces).entries()) {
+    for (const client of clients) await client.select(database);
+    const [, port] = (await first.call('SENTINEL', 'GET-PRIMARY-ADDR-BY-NAME', name)) as string[];
+    await until(async () => (await at(port).set('k', 'v')) === 'OK');
+    const slaves = (await first.call('SENTINEL', 'SLAVES', name)) as string[][];
+    const bySentinel = slaves.map((fields) => fields[fields.indexOf('port') + 1]);
+    const byInfo = [...(await at(port).info('replication')).matchAll(/,port=(\d+)/g)].map((found) => found[1]);
+    for (const slave of [...bySentinel, ...byInfo]) t.equal((await at(slave).role())[0], 'slave', name);
+    for (const slave of bySentinel) await t.resolves(at(slave).get('k'), name);
+    t.equal((await at(port).role())[0], 'master', name);
+    counts[name] = [bySentinel.length, byInfo.length];
+  }
+  t.strictSame(counts, { default: [0, 0], many: [0, 0], likes: [0, 0], feed: [0, 2], copies: [2, 2] });
+});
+
+t.test('api.redisCluster enables CLUSTER in a topology that `kvorum init` has written', async (t) => {
+  const { clients } = await start(t, { default: { engine: 'raft' } }, { redisStandalone: true, redisCluster: true });
+  t.equal((await mastersOf(clients[0] as Redis))[0]?.length, 1);
+});

@@ -134,6 +134,9 @@ function info(client: Client): string {
     .join('');
 }
 
+/** The error of a standalone Redis. Clients that detect their server by CLUSTER compare its text, so it names no option. */
+const NO_CLUSTER = 'ERR This instance has cluster support disabled';
+
 function subcommand(
   name: string,
   arity: number,
@@ -149,7 +152,11 @@ function subcommand(
     since,
     summary,
     help: [usage, `${summary}.`],
-    run,
+    run: (client, request, out) => {
+      const { isStandalone, redirects } = client.server;
+      if (isStandalone && !redirects) out.error(NO_CLUSTER);
+      else run(client, request, out);
+    },
   };
 }
 

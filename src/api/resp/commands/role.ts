@@ -4,6 +4,7 @@ import { keyspaceOf, type Client } from '../client.js';
 import { redisAddress, type RedisAddress } from '../redis-address.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
+import { writesOnlyAtLeader } from '../semisync.js';
 import { isUp, ownShard } from '../shards.js';
 import type { RespCommand } from './command.js';
 import { masterFollowed, roleOf } from './handshake.js';
@@ -73,7 +74,9 @@ function slavesOf(client: Client): readonly Progress[] {
  * does, and so does every leaderless member.
  */
 export function followersOf(client: Client): readonly Follower[] {
-  const { isCluster, router } = client.server;
+  const { isCluster, isStandalone, router } = client.server;
+  // Members that take writes report the role master.
+  if (isStandalone && !isCluster && !writesOnlyAtLeader(keyspaceOf(client))) return [];
   return (isCluster ? slavesOf(client) : progressOf(client)).flatMap((progress) => {
     const address = redisAddress(router, progress.peer);
     return address === null ? [] : [{ ...progress, ...address }];

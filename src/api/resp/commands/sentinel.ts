@@ -5,6 +5,7 @@ import { membershipsOf, statusOf } from '../../../replica/routing/keyspace-admin
 import type { Client } from '../client.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
+import { writesOnlyAtLeader } from '../semisync.js';
 import { isUp } from '../shards.js';
 import { nodeId } from './cluster.js';
 import type { LocalCommand } from './command.js';
@@ -66,12 +67,22 @@ function roleFields(role: string): Fields {
   return { 'info-refresh': 0, 'role-reported': role, 'role-reported-time': 0 };
 }
 
+/**
+ * True if the followers act as Redis' slaves do: they report that role, and answer reads without READONLY.
+ * Predis sends its reads to any listed slave, and fails unless both hold.
+ */
+function hasUsableSlaves({ server }: Client, keyspace: Keyspace): boolean {
+  return !server.isCluster && writesOnlyAtLeader(keyspace) && keyspace.defaultConsistency === 'follower';
+}
+
 /** The members of the keyspace other than its master. Every replica serves a keyspace with partitions. */
-function slavesOf({ server }: Client, { instance, keyspace }: NamedMaster): readonly Instance[] {
+function slavesOf(client: Client, { instance, keyspace }: NamedMaster): readonly Instance[] {
+  const { isStandalone, sentinel } = client.server;
+  if (isStandalone && !hasUsableSlaves(client, keyspace)) return [];
   const { learners, voters } = membershipsOf(keyspace).latest.membership;
   const serves = ({ id }: Instance): boolean =>
     keyspace.partitions !== undefined || voters.includes(id) || learners.includes(id);
-  return server.sentinel.instances().filter((each) => each.id !== instance.id && serves(each));
+  return sentinel.instances().filter((each) => each.id !== instance.id && serves(each));
 }
 
 function otherSentinels({ server }: Client): readonly Instance[] {
@@ -141,6 +152,21 @@ function ofMaster(
   };
 }
 
+function allMasters(name: string, summary: string): Subcommand {
+  return {
+    ...FACTS,
+    name: `sentinel|${name}`,
+    arity: 2,
+    summary,
+    help: ['', `${summary}.`],
+    run: (client, _request, out) => {
+      const masters = [...client.server.sentinel.named()].map((named) => describe(client, ...named));
+      const all = masters.map((master) => masterFields(client, master));
+      writeAll(out, all);
+    },
+  };
+}
+
 function address(_client: Client, { downSinceMs, instance }: NamedMaster, out: ReplyWriter): void {
   // Nil makes clients ask the next sentinel.
   if (downSinceMs !== null) return out.nilArray();
@@ -174,19 +200,9 @@ function checkQuorum({ server }: Client, master: NamedMaster, out: ReplyWriter):
 const DISCOVERY: readonly Subcommand[] = [
   ofMaster('ckquorum', 'Check that the keyspace has a leader with a quorum', checkQuorum),
   ofMaster('get-master-addr-by-name', 'Return the address of a master', address, (out) => out.nilArray()),
+  ofMaster('get-primary-addr-by-name', "Valkey's name of GET-MASTER-ADDR-BY-NAME", address, (out) => out.nilArray()),
   ofMaster('master', 'Return the state of a master', state),
-  {
-    ...FACTS,
-    name: 'sentinel|masters',
-    arity: 2,
-    summary: 'Return the state of all masters',
-    help: ['', 'Return the state of all masters: one for each keyspace, and mymaster for the default keyspace.'],
-    run: (client, _request, out) => {
-      const masters = [...client.server.sentinel.named()].map(([name, keyspace]) => describe(client, name, keyspace));
-      const all = masters.map((master) => masterFields(client, master));
-      writeAll(out, all);
-    },
-  },
+  allMasters('masters', 'Return the state of all masters, one for each keyspace'),
   {
     ...FACTS,
     name: 'sentinel|myid',
@@ -195,6 +211,8 @@ const DISCOVERY: readonly Subcommand[] = [
     help: ['', 'Return the id of this replica.'],
     run: ({ server: { router } }, _request, out) => out.text(nodeId(router, router.self)),
   },
+  allMasters('primaries', "Valkey's name of MASTERS"),
+  ofMaster('primary', "Valkey's name of MASTER", state),
   ofMaster('replicas', 'Return the replicas of a master', slaves),
   ofMaster('sentinels', 'Return the other sentinels', sentinels),
   ofMaster('slaves', 'The same as REPLICAS', slaves),
@@ -211,6 +229,7 @@ const REFUSALS: Readonly<Record<string, string>> = {
   flushconfig: FROM_TOPOLOGY,
   'info-cache': 'ask each replica for its INFO',
   'is-master-down-by-addr': BY_ENGINE,
+  'is-primary-down-by-addr': BY_ENGINE,
   monitor: FROM_TOPOLOGY,
   'pending-scripts': BY_ENGINE,
   remove: FROM_TOPOLOGY,
@@ -232,6 +251,8 @@ const REFUSED = Object.entries(REFUSALS).map(([name, reason]): Subcommand => ({
   },
 }));
 
+const ASKING_FOR_MASTER = ['get-master-addr-by-name', 'get-primary-addr-by-name', 'master', 'primary'];
+
 /**
  * Holds a request for a master during an election, because most clients fail a command when no sentinel names one. The
  * first reply also waits until the other replicas know that Sentinel is in use.
@@ -239,8 +260,8 @@ const REFUSED = Object.entries(REFUSALS).map(([name, reason]): Subcommand => ({
 function awaitMaster(client: Client, request: Request): Promise<void> | null {
   const { sentinel } = client.server;
   if (sentinel.onRequest()) client.announceSubscriptions();
-  if (request.is(1, 'masters')) return sentinel.elections(client.server.router.keyspaces);
-  const asksForMaster = request.is(1, 'get-master-addr-by-name') || request.is(1, 'master');
+  if (request.is(1, 'masters') || request.is(1, 'primaries')) return sentinel.elections(client.server.router.keyspaces);
+  const asksForMaster = ASKING_FOR_MASTER.some((name) => request.is(1, name));
   const keyspace = asksForMaster ? keyspaceNamed(client, request) : undefined;
   return keyspace === undefined ? null : sentinel.elections([keyspace]);
 }
