@@ -10,6 +10,7 @@ import * as kvorum from '../../src/index.js';
 import { METRICS } from '../../src/observe/catalogue.js';
 import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
+import { digestsOf } from './digests.js';
 import { buildReleased, CURRENT_CLI, RELEASES, type Release, releasedCli } from './build.js';
 import { checkpointFiles, EVERY_ENGINE, KEYSPACES, PATIENCE_MS, restart, SETTINGS } from './hosts.js';
 import { everything, Load } from './load.js';
@@ -268,4 +269,7 @@ TESTS.set('a cluster is upgraded replica by replica while it takes writes', asyn
       (await fetch(`${cluster.url(id)}/kv/n1-0`)).status === 401 ? true : undefined,
     );
   }
+  await cluster.stopAll('drain');
+  const digests = await digestsOf(cluster);
+  for (const keyspace of ['default', 'feed']) t.equal(digests.get(`${keyspace}/0`)?.size, 1, `${keyspace} has one digest`);
 });

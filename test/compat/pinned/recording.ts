@@ -66,7 +66,7 @@ export function readRecordings(): readonly RecordedLog[] {
 }
 
 /** Hashes and shows values without the encoders of the build, which are not part of the log format. */
-class Description {
+export class Description {
   shown = '';
   readonly hash: Hash = createHash('sha256');
   #text = '';

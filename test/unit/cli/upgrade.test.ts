@@ -24,7 +24,9 @@ t.test('leaders are restarted last, and replicas that run the version not at all
 t.test('notes are of the versions that are crossed', async (t) => {
   t.same(upgradePlan([replica('n1', '0.2.0')], '0.2.0'), { steps: [], notes: [] });
   t.same(upgradePlan([replica('n1', '0.2.0')], '0.2.1').notes, []);
-  t.equal(upgradePlan([replica('n1', '0.1.0')], '0.10.0').notes.length, 11);
+  const notesOf = (from: string, to: string): readonly string[] => upgradePlan([replica('n1', from)], to).notes;
+  const steps = RELEASES.slice(1).flatMap(({ name }, at) => notesOf(`${RELEASES[at]?.name}.0`, `${name}.0`));
+  t.strictSame(notesOf('0.1.0', '0.10.0'), steps);
   t.equal(upgradePlan([replica('n1', '0.2.0')], '0.3.0').notes.length, 6);
 });
 

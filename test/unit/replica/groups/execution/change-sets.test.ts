@@ -256,7 +256,7 @@ const SAMPLE = [
 ];
 
 t.test('the format is pinned, and tools show the keys that each command has written', async (t) => {
-  const entry = new Leader().execute(SAMPLE);
+  const entry = new Leader().execute(SAMPLE.map(({ calls }) => ({ operations: [], calls: { ...calls!, level: 3 } })));
   const pinned = [
     '1100505c18a30100000a89010a04080660036a8001010003016b00046c6973740a000100016c04000001620372617700076e',
     '036e6577240373657467066578706972656c057270757368670364656c6c046c706f702406617070656e640302003101e8a7',

@@ -1,0 +1,184 @@
+/**
+ * Samples of the messages and records that are newer than those of test/unit/wire/recorded.ts. All numbers and texts of a
+ * sample differ, and each flag is set in a sample of its own, so that no two fields can change places.
+ */
+import { logIndex, term, type GroupId, type Revision } from '../../../src/base/brand.js';
+import type { CommandResult } from '../../../src/kv/types.js';
+import { ROUTE } from '../../unit/wire/arbitraries.js';
+import type { Modules } from './modules.js';
+
+export interface Sample {
+  readonly name: string;
+  readonly value: unknown;
+  encode(build: Modules): Uint8Array;
+  decode(build: Modules, bytes: Uint8Array): unknown;
+}
+
+function sample<T>(
+  name: string,
+  value: T,
+  encode: (build: Modules, value: T) => Uint8Array,
+  decode: Sample['decode'],
+): Sample {
+  return { name, value, encode: (build) => encode(build, value), decode };
+}
+
+const FRAME_HEAD_BYTES = 12;
+const UNIT_HEAD_BYTES = 32;
+const GROUP = 'feed/0' as GroupId;
+const payload = Buffer.from('payload');
+const nonce = Uint8Array.from({ length: 16 }, (_, at) => at);
+const [folder, retired] = ['0123456789abcdef'.repeat(2), 'fedcba9876543210'.repeat(2)];
+const tail = { lastIndex: 90, lastTerm: 66, commit: 70, writeQuorum: 2, quorums: [], forcedTerm: 65, isFloor: true };
+
+/** The fields of each message, and the group that its envelope names. */
+const MESSAGES: Readonly<Record<string, readonly [fields: object, group?: string]>> = {
+  diskReport: [{ writeBytes: 7, drainBytes: 8, deleteBytes: 2 ** 35, isLagging: false, isCongested: false }, '~disk/0'],
+  incarnations: [
+    { epoch: 7, replicas: [{ id: 'n3', folder, retired: [retired] }], asks: false, claims: false, refusal: 'full' },
+    '~incarnations/0',
+  ],
+  rebuildRequest: [{ id: 7, isDamaged: false, needsFloor: false, handsOver: false, lastIndex: 300 }],
+  rebuildResponse: [
+    {
+      id: 7,
+      isSound: false,
+      ballot: 9,
+      index: 300,
+      term: 8,
+      founders: payload,
+      vector: [{ origin: 'n1~a', seq: 301 }],
+      isVerified: false,
+      isInEveryQuorum: false,
+    },
+  ],
+  digestRequest: [{ id: 7, index: 300, entryTerm: 8, pageStart: payload, digest: 2 ** 52, agreed: ['n1', 'n3'] }],
+  digestResponse: [{ id: 7, digest: 2 ** 52, versions: [8, 2 ** 51], isCopy: false }],
+  digestVerdict: [{ id: 7, index: 300, majority: ['n1', 'n3'], differing: ['n2'] }],
+  replayRequest: [{ index: 300, term: 7 }],
+  replayResponse: [{ index: 300, term: 7, results: payload }],
+  heartbeatResponse: [{ term: 7, readRound: 9, promisesLease: true }],
+  promiseResponse: [{ term: 194, ask: false, granted: true, tail }],
+};
+
+function envelopeSamples([type, [fields, group = GROUP]]: [string, (typeof MESSAGES)[string]]): Sample[] {
+  const flags = Object.entries(fields).flatMap(([name, value]) => (value === false ? name : []));
+  return ['', ...flags].map((flag) =>
+    sample(
+      `${type} ${flag}`.trim(),
+      [{ group, message: { type, ...ROUTE, ...fields, ...(flag !== '' && { [flag]: true }) } }],
+      ({ codec }, envelopes) => Buffer.concat(codec.encodeFrames(envelopes as never).buffers),
+      ({ codec }, bytes) => codec.decodeFrame(bytes.subarray(FRAME_HEAD_BYTES), ROUTE).envelopes,
+    ),
+  );
+}
+
+const peer = { cluster: 'demo', from: 'n1', incarnation: 5, folder, levels: { current: 2, supported: 3 }, heapMib: 128 };
+
+const LINK_SAMPLES: readonly Sample[] = [
+  sample(
+    'Blocked',
+    { blockedMs: 300, intervalMs: 50, repeatMs: 9000 },
+    ({ codec }, blocked) => codec.encodeBlocked(blocked),
+    ({ codec }, bytes) => codec.decodeFrame(bytes.subarray(FRAME_HEAD_BYTES), ROUTE).blocked,
+  ),
+  sample(
+    'Hello',
+    { ...peer, versions: { min: 4, max: 9 }, to: 'n2', nonce },
+    ({ handshake }, hello) => handshake.encodeHello(hello),
+    ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
+  ),
+  sample(
+    'HelloAccepted',
+    { ...peer, outcome: 'accepted', version: 9 } as const,
+    ({ handshake }, answer) => handshake.encodeAnswer(answer, nonce),
+    ({ handshake }, bytes) => handshake.decodeAnswer(bytes.subarray(FRAME_HEAD_BYTES), nonce),
+  ),
+];
+
+const script = { sha: 'ab'.repeat(20), caller: { database: 5, rights: null } };
+const limits = { keyBytes: 1024, valueBytes: 4096, level: 3, isForwarded: true };
+const fcall = { name: 'fcall', args: [payload], script: { ...script, target: { name: 'run', revision: 11 } } };
+const result: CommandResult = { revision: 8 as Revision, operations: [], error: 'stale_seq', duplicate: false };
+
+/** The encodings within the opaque fields of messages. */
+const BODY_SAMPLES: readonly Sample[] = [
+  sample(
+    'Request',
+    { ticket: 7, commands: [true, false].map((precedesRead) => ({ precedesRead, calls: { list: [fcall], ...limits } })) },
+    ({ machine, request }, { commands, ticket }) => {
+      const builder = new machine.BatchBuilder(true);
+      builder.addCommand({ operations: [{ op: 'delete', key: 'skipped' }] });
+      for (const { calls } of commands) builder.addCommand({ operations: [], calls });
+      return request.encodeRequest(ticket, 1, builder.take(true), [2]);
+    },
+    ({ request }, bytes) => {
+      const { commands = [], ticket } = request.decodeRequest(bytes) ?? {};
+      return { ticket, commands: commands.map(({ command, precedesRead }) => ({ precedesRead, ...command })) };
+    },
+  ),
+  sample(
+    'ClientRead',
+    {
+      kind: 'read',
+      consistency: 'stale',
+      options: { call: { ...fcall, name: 'fcall_ro', script: { ...script, target: { name: 'run', revision: 0 } } } },
+    } as const,
+    ({ forwarded }, read) => forwarded.encodeRequest(read),
+    ({ forwarded }, bytes) => forwarded.decodeRequest(bytes),
+  ),
+  sample(
+    'the results of a ReplayResponse',
+    [
+      { kind: 'put', created: true, revision: 7 },
+      { kind: 'result', result: { ...result, replies: [9, { double: 1.5, text: '1.50' }] } },
+      { kind: 'error', error: { code: 'internal', message: 'failed' } },
+    ] as const,
+    ({ results }, [put, other, { error }]) => {
+      const encoder = new results.ResultEncoder();
+      encoder.onPut(0, put.created, put.revision as Revision);
+      encoder.onResult(1, other.result);
+      encoder.onFailed(2, error as never);
+      return encoder.take();
+    },
+    ({ results }, bytes) => results.decodeResults(bytes),
+  ),
+  sample(
+    'a Receipt with refusals',
+    {
+      ticket: 7,
+      answers: ['busy', 'checkpoint_corrupt', 'disk_full'].map((code) => ({ refusal: { code, message: `by ${code}` } })),
+    },
+    ({ receipt, writer }, value) => Buffer.concat(receipt.withReceipt(value as never, Buffer.alloc(0), new writer.ByteWriter())),
+    ({ receipt }, bytes) => {
+      const chunk = receipt.readChunk(bytes);
+      return chunk && new receipt.ReceiptAssembler().add(chunk);
+    },
+  ),
+];
+
+const STORED_SAMPLES: readonly Sample[] = [
+  sample(
+    'the WAL record reset',
+    [{ kind: 'checkpoint', group: GROUP, index: logIndex(0), term: term(0), replaces: true, resets: true }] as const,
+    ({ unitEncoder }, records) => {
+      const encoder = new unitEncoder.UnitEncoder();
+      encoder.unit(2, 1, 3, records);
+      return Buffer.concat(encoder.parts());
+    },
+    ({ unitDecoder }, bytes) => unitDecoder.decodeUnit(bytes.subarray(UNIT_HEAD_BYTES)).records,
+  ),
+  sample(
+    'checkpoint metadata with a lag',
+    { revision: 9 as Revision, size: 8, sessionClock: 7, evictions: 6, hasForgotten: true, closed: 2, timeMs: 2 ** 41, level: 3, lag: 500 },
+    ({ records }, meta) => records.encodeMeta(meta),
+    ({ records }, bytes) => records.decodeMeta(bytes),
+  ),
+];
+
+export const SAMPLES: readonly Sample[] = [
+  ...Object.entries(MESSAGES).flatMap(envelopeSamples),
+  ...LINK_SAMPLES,
+  ...BODY_SAMPLES,
+  ...STORED_SAMPLES,
+];

@@ -1,0 +1,70 @@
+/**
+ * Records the files and messages of a release with its own build: `node dist/test/compat/pinned/record-files.js <release>`.
+ * The archive holds the WAL of a leader of three replicas, the data directory of a single replica, a backup of it with
+ * an increment, the samples of messages.ts, and what the release reads from each of them.
+ */
+import { execFileSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { assertDefined } from '../../../src/base/assert.js';
+import { TestCluster } from '../../cluster/test-cluster.js';
+import { releasedCli, RELEASES, requireReleased } from '../build.js';
+import { writeArchive } from './archive.js';
+import { contentOf, SETTINGS, writeRound } from './content.js';
+import { batchesOf, factsOf } from './leader-log.js';
+import { SAMPLES } from './messages.js';
+import { loadModules } from './modules.js';
+
+const ROUNDS = 6;
+/** A slow clock at one replica makes the leaders' time lag behind the cluster time. */
+const SLOW_CLOCK = '--import=data:text/javascript,{const{now}=Date;Date.now=()=>now()-700}';
+
+const release = assertDefined(
+  RELEASES.find((commit) => commit === process.argv[2]),
+  'the argument is a release',
+);
+const cli = releasedCli(requireReleased(release));
+const build = await loadModules(requireReleased(release));
+const scratch = mkdtempSync(join(tmpdir(), 'kvorum-pinned-'));
+const out = join(scratch, 'out');
+
+function save(name: string, value: unknown): void {
+  writeFileSync(join(out, name), JSON.stringify(value));
+}
+
+async function recordLeader(): Promise<void> {
+  const cluster = await TestCluster.create(join(scratch, 'three'), { settings: SETTINGS });
+  await cluster.start('n2', { cli, env: { NODE_OPTIONS: SLOW_CLOCK } });
+  await cluster.startAll({ cli });
+  // The writes at followers have receipts.
+  for (let round = 0; round < ROUNDS; round++) await writeRound(cluster, `n${1 + (round % 3)}`, round);
+  const leader = await cluster.agreedLeader();
+  await cluster.close();
+  const log = join(out, 'leader-log');
+  cpSync(join(cluster.dataDir, leader, 'log'), log, { recursive: true });
+  const groups = ['default/0', 'feed/0'];
+  save('leader-log.json', Object.fromEntries(groups.map((id) => [id, factsOf(build, batchesOf(build, log, id))])));
+}
+
+async function recordDirectory(): Promise<void> {
+  const cluster = await TestCluster.create(join(scratch, 'one'), { replicas: 1, settings: SETTINGS });
+  const backup = (...args: string[]): unknown =>
+    execFileSync(process.execPath, [cli, 'backup', ...args, '--node', cluster.url('n1')], { cwd: out });
+  await cluster.startAll({ cli });
+  for (let round = 0; round < ROUNDS; round++) {
+    if (round === ROUNDS - 1) backup('full.backup');
+    await writeRound(cluster, 'n1', round);
+  }
+  backup('increment.backup', '--since', 'full.backup');
+  save('content.json', await contentOf(cluster));
+  await cluster.close(); // A kill, so that the WAL has entries beyond the checkpoints.
+  cpSync(join(cluster.dataDir, 'n1'), join(out, 'data/n1'), { recursive: true, filter: (path) => !/LOCK|RESERVE/.test(basename(path)) });
+}
+
+mkdirSync(out);
+save('messages.json', Object.fromEntries(SAMPLES.map((it) => [it.name, Buffer.from(it.encode(build)).toString('hex')])));
+await recordLeader();
+await recordDirectory();
+process.stdout.write(`${writeArchive(release, out)}\n`);
+rmSync(scratch, { recursive: true });
