@@ -1,13 +1,19 @@
 // Tells from a request alone whether it can free space, for a disk that refuses other writes.
 
-import type { CallRequest, Command, Operation } from '../kv/types.js';
+import type { CallRequest, Calls, Command, Operation } from '../kv/types.js';
+import { isLight } from './light.js';
 import { ALL_CALLS } from './table.js';
 import { BatchReader } from '../kv/batch-reader.js';
 
 /** The framing of an operation, a call or an argument in the log, and of its record in a table. */
 const FIELD_BYTES = 16;
 
-/** True if a command only removes keys or elements. */
+/** The longest value of a key whose revision guards other changes. */
+const GUARD_BYTES_MAX = 64;
+/** The size from which a request that looks like a plain write is not sent to the leader to be judged. */
+const JUDGED_BYTES_MAX = 64 * 1024;
+
+/** True if a command only reads or removes keys or elements. */
 export function onlyRemoves({
   calls,
   operations,
@@ -16,7 +22,13 @@ export function onlyRemoves({
   const all = [...operations, ...otherwise];
   const list = calls?.list ?? [];
   if (all.length + list.length === 0) return false;
-  return all.every(({ op }) => op === 'delete') && list.every(isRemoval);
+  const guarded = isGuard(all[0]) && all[1]?.op === 'delete' ? all.slice(1) : all;
+  return guarded.every(({ op }) => op === 'delete' || op === 'get') && list.every(isRemoval);
+}
+
+/** True for the conditional put with which the cluster metadata orders the deletion of users or libraries. */
+function isGuard(operation: Operation | undefined): boolean {
+  return operation?.op === 'put' && operation.condition !== undefined && operation.value.length <= GUARD_BYTES_MAX;
 }
 
 /** True if all commands of a well-formed batch only remove keys or elements. */
@@ -38,9 +50,11 @@ export function takesOut({ name }: CallRequest): boolean {
   return ALL_CALLS.get(name)?.removes !== undefined;
 }
 
-/** True for a call that takes something out, or a script, which may. */
-export function mayTakeOut(call: CallRequest): boolean {
-  return call.script !== undefined || takesOut(call);
+/** True for calls that plainly add data. Only a run shows what others do: `EXPIRE` and `SINTERSTORE` may delete a key. */
+export function plainlyAdds(calls: Calls): boolean {
+  const adds = (call: CallRequest): boolean => ALL_CALLS.get(call.name)?.creates === true;
+  if (calls.list.some((call) => call.script !== undefined || takesOut(call)) || !calls.list.every(adds)) return false;
+  return calls.list.every((call) => isLight({ ...calls, list: [call] })) || bytesOfCalls(calls.list) > JUDGED_BYTES_MAX;
 }
 
 /** Estimates the bytes of a command in the log. */

@@ -235,6 +235,8 @@ export interface Unwritten {
   readonly database: number;
   /** The default keyspace, whose options the database will get, and whose status it reports until then. */
   readonly like: Keyspace;
+  /** A new keyspace that stays empty. It answers at once, and refuses a command that would change it as `starting`. */
+  empty(): Keyspace;
 }
 
 /** The partitions of a keyspace whose keys are spread over several groups. */

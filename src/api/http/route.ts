@@ -4,7 +4,7 @@
 // Invariant: a route's own handler runs only after all its fields are valid and the client's rights are checked, so a
 // refused request has no effect.
 
-import type { Keyspace } from '../../replica/router.js';
+import type { Keyspace, Unwritten } from '../../replica/router.js';
 import { prepareUnwritten } from '../databases.js';
 import { refusedWithoutOrder } from '../leaderless.js';
 import { checkNeed, checkUse, type Need, type Used } from './middleware/authorize.js';
@@ -87,8 +87,8 @@ interface Declaration<F> extends Shared {
    * Makes leaderless keyspaces refuse the route. The text begins the error message, and says why a leader is needed.
    */
   readonly needsOrder?: string;
-  /** Makes the route create an unwritten database although it only reads. */
-  readonly needsGroups?: true;
+  /** Whether a write may add a key, and so creates an unwritten database. By default all but a DELETE may. */
+  readonly addsKeys?: (values: ValuesOf<F>, unwritten: Unwritten) => boolean;
   /** The write honours If-Match and If-None-Match; other writes refuse them. */
   readonly conditional?: true;
   /** Turns off the check for misspelt parameters and members. */
@@ -174,9 +174,11 @@ export function route<const F extends Fields = Fields>(
         exchange.checkRights();
       }
       const run = (): void => handle(exchange, values as ValuesOf<F>, keyspace);
-      if (keyspace.unwritten === undefined || perKeyspace !== true) return run();
-      const kinds = [declared.uses?.(values as ValuesOf<F>) ?? {}].flat().map(({ kind }: Used) => kind ?? needs);
-      runUnwritten(exchange, keyspace, kinds.includes('write') || declared.needsGroups === true, run);
+      const { unwritten } = keyspace;
+      if (unwritten === undefined || perKeyspace !== true) return run();
+      const creates =
+        needs === 'write' && (declared.addsKeys?.(values as ValuesOf<F>, unwritten) ?? method !== 'DELETE');
+      runUnwritten(exchange, keyspace, creates, run);
     },
   };
 }

@@ -1,5 +1,7 @@
 import { toKvorumError } from '../../base/errors/error.js';
-import { prepareUnwritten } from '../databases.js';
+import { CALLS } from '../../commands/table.js';
+import type { Unwritten } from '../../replica/router.js';
+import { callsAddKeys, prepareUnwritten, TRIED_ARGUMENTS_MAX } from '../databases.js';
 import type { Client } from './client.js';
 import type { RespCommand } from './commands/command.js';
 import { needsMemory, type CommandMetadata } from './metadata.js';
@@ -83,7 +85,7 @@ export class DatabaseGate {
     if (!usesKeys(command, request)) return true;
     if (this.#refusal !== null) return this.#refusal;
     if (keyspace.unwritten === undefined) return (this.isOpen = true);
-    const addsKeys = this.#addsKeys(command);
+    const addsKeys = this.#addsKeys(command, keyspace.unwritten);
     const known = this.#hasWaited || this.#prepared?.receivedMs === lastActiveMs ? this.#prepared : null;
     this.#hasWaited = false;
     if (known?.addsKeys === addsKeys) return known.refusal ?? true;
@@ -107,9 +109,14 @@ export class DatabaseGate {
     this.#connection.scheduleFlush();
   }
 
-  #addsKeys(command: RespCommand): boolean {
+  #addsKeys(command: RespCommand, unwritten: Unwritten): boolean {
     const { request, transaction } = this.#connection;
-    if (command.name !== 'exec') return runsWritingScript(command) || needsMemory(command, request);
+    const { name } = command;
+    if (name !== 'exec') {
+      if (!needsMemory(command, request)) return runsWritingScript(command);
+      const isTried = CALLS.get(name)?.writes === true && request.count <= TRIED_ARGUMENTS_MAX;
+      return !isTried || callsAddKeys(unwritten, [{ name, args: request.copyArguments() }]);
+    }
     if (transaction === null || transaction.aborted) return false;
     return transaction.needsMemory || transaction.queued.some((queued) => runsWritingScript(queued.command));
   }

@@ -18,6 +18,7 @@ import { Databases } from './databases.js';
 import { StoredSettings } from './stored-settings.js';
 import { claim, release } from './system/database-numbers.js';
 import { candidatesOf, firstPlacement } from './system/first-placement.js';
+import { admitGroups } from './system/heap-room.js';
 import {
   attemptOf,
   cancelledSplitOf,
@@ -51,6 +52,7 @@ export interface RuntimeKeyspacesOptions {
     readonly self: ReplicaId;
     readonly cluster: Pick<ClusterMembers, 'committed' | 'ids'>;
     readonly level: ClusterLevelView;
+    readonly smallestHeapBytes: number;
   };
   readonly group: SystemGroup;
   /** The system group as a keyspace, for reads and writes. */
@@ -157,12 +159,24 @@ export class RuntimeKeyspaces implements SystemControl {
       const isCreated = origin === 'created' && database < KEYSPACES_MAX;
       const record: KeyspaceRecord = { config, membership, database, ...placement, ...(isCreated && { isCreated }) };
       const claims = origin === 'topology' ? [] : [claim(group.claims, database, name)];
-      const { operations } = await this.#submit([...creation(record), ...claims]);
+      const guard = origin === 'topology' ? [] : this.#admit(record);
+      const { operations } = await this.#submit([...creation(record), ...claims, ...guard]);
       if (operations[0]?.status === 'created') return;
       if (attempt === ATTEMPTS_MAX)
         throw new KvorumError('busy', 'Other keyspaces are being created concurrently: try again');
       await this.#until(() => group.isFollowed);
     }
+  }
+
+  #admit(record: KeyspaceRecord): readonly Operation[] {
+    const { group, replica, topology } = this.#options;
+    const { cluster, smallestHeapBytes: heapBytes } = replica;
+    return admitGroups(record, {
+      reader: group.member.reader,
+      declared: topology.keyspaces,
+      replicas: cluster.ids,
+      heapBytes,
+    });
   }
 
   /**
@@ -199,7 +213,8 @@ export class RuntimeKeyspaces implements SystemControl {
       if (operations === null) return;
       if (attempt > ATTEMPTS_MAX)
         throw new KvorumError('busy', `Keyspace ${name} keeps being changed concurrently: try again`);
-      await this.#submit(operations);
+      const result = await this.#submit(operations);
+      if (result.operations[0]?.status === 'skipped') continue; // Another key has changed, not the record.
       await this.#until(() => this.#find(name)?.revision !== record?.revision);
     }
   }
@@ -257,9 +272,8 @@ export class RuntimeKeyspaces implements SystemControl {
   #beginning(config: KeyspaceConfig, record: PlacedRecord | undefined): readonly Operation[] {
     this.#refuseSplit(config, record);
     const mayRollBack = this.#absent(CAPABILITY.splitRollback).length === 0;
-    return record === undefined
-      ? this.#adoption(config, mayRollBack)
-      : replacement(record, splitBegun(record, mayRollBack));
+    const begun = splitBegun(record ?? this.#adopted(config), mayRollBack);
+    return [...(record === undefined ? creation(begun) : replacement(record, begun)), ...this.#admit(begun)];
   }
 
   async cancelSplit(name: string): Promise<Keyspace> {
@@ -342,12 +356,12 @@ export class RuntimeKeyspaces implements SystemControl {
     return replica.cluster.ids.filter((id) => id !== replica.self && !this.#options.isCurrent(id, capability));
   }
 
-  /** Creates the first record of a topology keyspace that every replica holds, with a split begun. */
-  #adoption(config: KeyspaceConfig, mayRollBack: boolean): readonly Operation[] {
+  /** The first record of a topology keyspace that every replica holds. */
+  #adopted(config: KeyspaceConfig): KeyspaceRecord {
     const membership = this.#options.replica.cluster.committed;
     if (!membership?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
     const database = this.#positionOf(config.name);
-    return creation(splitBegun({ config, database, membership, isOfTopology: true }, mayRollBack));
+    return { config, database, membership, isOfTopology: true };
   }
 
   #positionOf(name: string): number {

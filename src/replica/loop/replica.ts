@@ -225,6 +225,10 @@ export class Replica implements ReplicaView {
     });
   }
 
+  get smallestHeapBytes(): number {
+    return this.#heaps.smallestBytes(this.cluster.ids.map((id) => ({ id })));
+  }
+
   #smallestHeapBytes(group: GroupId): number {
     const member = this.members.get(group);
     if (member === undefined) return this.#heaps.smallestBytes([]);

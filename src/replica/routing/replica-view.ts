@@ -17,6 +17,8 @@ export interface ReplicaView {
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly cluster: ClusterMembers;
   readonly level: ClusterLevelView;
+  /** The smallest old-space limit among the members of the cluster; Infinity if none is known. */
+  readonly smallestHeapBytes: number;
   /** The system group; null if the replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null;
   readonly admission: Pick<ClusterAdmission, 'notBootstrapped' | 'open'>;

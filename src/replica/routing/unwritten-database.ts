@@ -21,7 +21,7 @@ const NO_CHANGES: ChangeFeed = {
   listen: () => () => undefined,
 };
 
-export interface UnwrittenDatabaseOptions extends Unwritten {
+export interface UnwrittenDatabaseOptions extends Omit<Unwritten, 'empty'> {
   readonly name: string;
   readonly self: ReplicaId;
   level(): number;
@@ -48,7 +48,8 @@ export class UnwrittenDatabase implements Keyspace {
 
   constructor(options: UnwrittenDatabaseOptions) {
     const { like } = options;
-    this.#options = this.unwritten = options;
+    this.#options = options;
+    this.unwritten = { database: options.database, like, empty: () => new UnwrittenDatabase(options) };
     this.name = options.name;
     this.engine = like.engine;
     this.can = like.can;

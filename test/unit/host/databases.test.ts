@@ -1,5 +1,5 @@
 import { Redis } from 'ioredis';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { numbersAt, start } from '../../fixtures/database-cluster.js';
@@ -147,6 +147,88 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     await cluster.startAll();
     t.same(await talk('SET k v', 'SELECT 10', 'GET watched'), ['+OK', '+OK', 'v']);
   });
+});
+
+/** Opens a watch, and returns the function that reads its events until one matches. */
+async function watchAt(t: Test, url: string): Promise<(pattern: RegExp) => Promise<string>> {
+  const reader = (await fetch(url)).body?.getReader();
+  t.teardown(() => reader?.cancel().catch(() => undefined));
+  let text = '';
+  return async (pattern) => {
+    while (!pattern.test(text)) {
+      const chunk = await reader?.read();
+      if (chunk?.done !== false) throw new Error(`the watch has ended: ${text}`);
+      text += Buffer.from(chunk.value).toString();
+    }
+    return text;
+  };
+}
+
+for (const [engine, partitions] of [
+  ['raft', 1],
+  ['raft', 4],
+  ['semisync', 2],
+] as const) {
+  t.test(`${engine}, ${partitions} partitions: nothing but a new key creates a database`, async (t) => {
+    const cluster = await start(t, { default: { engine, partitions } });
+    const base = `${cluster.url('n2')}/keyspaces/default.3`;
+    const until = await watchAt(t, `${base}/watch?prefix=`);
+    const withState = await watchAt(t, `${base}/watch?key=first&state=true`);
+    const last = `${base}/watch?prefix=&partition=${partitions - 1}`;
+    const [, id = ''] = /^id: (.+)$/m.exec(await until(/^id: .+\n/m)) ?? [];
+    const [, idOfLast = ''] = /^id: (.+)$/m.exec(await (await watchAt(t, last))(/^id: .+\n/m)) ?? [];
+    await withState(/event: state/);
+    const statusOf = async (method: string, path: string, body?: object): Promise<number> => {
+      const sent = body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
+      const response = await fetch(`${base}${path}`, { method, ...sent });
+      await response.text();
+      return response.status;
+    };
+    const statuses = [
+      await statusOf('GET', '/watch?prefix=&from=5'),
+      await statusOf('DELETE', '/kv/k'),
+      await statusOf('DELETE', '/range?prefix=k'),
+      await statusOf('POST', '/kv/mdelete', { keys: ['k'] }),
+      await statusOf('POST', '/kv/k/expire', { ttl_ms: 5 }),
+      await statusOf('POST', '/kv/k/persist'),
+      await statusOf('POST', '/txn', JSON.parse('{"then":[{"op":"get","key":"k"},{"op":"delete","key":"k"}]}')),
+      await statusOf('POST', '/commands', { command: ['LPOP', 'l'] }),
+      await statusOf('POST', '/commands', { command: ['LPUSHX', 'l', 'x'] }),
+    ];
+    t.same(statuses, [410, 404, 200, 200, 404, 404, 200, 200, 200]);
+    const talk = await talkTo(t, cluster, 'n1', 'SELECT 3');
+    const replies = await talk('SORT l', 'BITFIELD b GET u8 0', 'SET k v XX', 'BLMOVE l {l}2 LEFT LEFT 0.01');
+    t.same(replies, ['*0', '*1 :0', '$-1', '*-1']);
+    t.same(await numbersAt(cluster, 'n1'), { default: 0 });
+
+    t.same(await talk('SET first 1'), ['+OK']);
+    t.notMatch(await until(/"type":"put","key":"first"/), /event: end/);
+    await withState(/"type":"put","key":"first"/);
+    await (
+      await watchAt(t, `${base}/watch?prefix=&after=${encodeURIComponent(id)}`)
+    )(/"key":"first"/);
+    t.notMatch(await (await watchAt(t, `${last}&after=${encodeURIComponent(idOfLast)}`))(/^id: /m), /event: end/);
+  });
+}
+
+t.test('databases, keyspaces and splits that do not fit the smallest heap are refused', async (t) => {
+  const cluster = await start(t, { default: { partitions: 8 } });
+  // Room for 25 groups.
+  for (const id of ['n1', 'n2', 'n3'])
+    Object.defineProperty(cluster.node(id).replica, 'smallestHeapBytes', { value: ((44 * 1024 + 1410) * 1024) / 0.7 });
+  const talks = await Promise.all([1, 2, 3, 4, 5, 6].map((n) => talkTo(t, cluster, `n${(n % 3) + 1}`, `SELECT ${n}`)));
+  const replies = (await Promise.all(talks.map((talk) => talk('SET k v')))).flat();
+  t.equal(replies.filter((reply) => reply === '+OK').length, 2, 'concurrent first writes count each other');
+  t.equal(replies.filter((reply) => /^-OOM .* does not fit the smallest heap/.test(reply)).length, 4);
+  const client = cluster.client('n1');
+  await t.rejects(client.createKeyspace('two', { partitions: 2 }), { code: 'memory_full' });
+  await client.createKeyspace('one', {});
+  await t.rejects(
+    cluster.node('n1').router.system?.split('one') as Promise<unknown>,
+    /The split of keyspace one does not fit/,
+  );
+  await client.dropKeyspace('one');
+  t.match(await client.createKeyspace('other', {}), { created: true });
 });
 
 t.test('a number keeps its keyspace when the topology changes, and when a keyspace is dropped', async (t) => {

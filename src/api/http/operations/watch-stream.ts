@@ -3,7 +3,7 @@ import type { ServerResponse } from 'node:http';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { collectionLength } from '../../../kv/collections/header.js';
 import type { Change } from '../../../state-machine/index.js';
-import type { KeyspaceWatch, WatchSink } from '../../../replica/streams/watch/keyspace-watch.js';
+import type { OpenedWatch, WatchSink } from '../../../replica/streams/watch/keyspace-watch.js';
 import { UNCOUNTED_BYTES, type StreamBudgets } from '../middleware/buffer-budget.js';
 import { keyMembers, valueChunks } from '../format/bytes.js';
 import { itemMembers, revisionMembers } from '../views/item.js';
@@ -71,7 +71,7 @@ function documentOf(changes: readonly Change[]): string {
 export class WatchStream implements WatchSink {
   readonly #response: ServerResponse;
   readonly #requestId: string;
-  readonly #watch: KeyspaceWatch;
+  readonly #watch: OpenedWatch;
   readonly #budgets: StreamBudgets;
   #text = `retry: ${RETRY_MS}\n`;
   /** Queued output that precedes `#text`: large events, and long runs of small ones. */
@@ -85,7 +85,7 @@ export class WatchStream implements WatchSink {
   #countedBytes = 0;
   #ended = false;
 
-  constructor(response: ServerResponse, requestId: string, watch: KeyspaceWatch, budgets: StreamBudgets) {
+  constructor(response: ServerResponse, requestId: string, watch: OpenedWatch, budgets: StreamBudgets) {
     this.#response = response;
     this.#requestId = requestId;
     this.#watch = watch;

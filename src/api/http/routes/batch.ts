@@ -160,6 +160,7 @@ export const BATCH_ROUTES: readonly RouteSpec[] = [
     id: 'mdelete',
     needs: 'write',
     uses: ({ keys }) => ({ keys }),
+    addsKeys: () => false,
     tag: 'kv',
     operation: 'mdelete',
     summary: 'Delete many keys at once',

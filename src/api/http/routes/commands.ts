@@ -18,6 +18,7 @@ import type { Reply } from '../../../lua/reply.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { admitCall, collectionPartitions } from '../../call-checks.js';
+import { callsAddKeys } from '../../databases.js';
 import type { Exchange } from '../exchange.js';
 import { decodeBase64 } from '../format/bytes.js';
 import { isJsonObject, member, type JsonObject } from '../format/json.js';
@@ -213,6 +214,7 @@ export const COMMAND_ROUTES: readonly RouteSpec[] = [
     id: 'commands',
     needs: 'write',
     uses: ({ calls }) => calls.list.map(usedBy),
+    addsKeys: ({ calls }, unwritten) => callsAddKeys(unwritten, calls.list),
     tag: 'kv',
     operation: 'commands',
     summary: 'Run Redis data commands',

@@ -212,6 +212,8 @@ export const TXN_ROUTES: readonly RouteSpec[] = [
     uses: ({ conditions, operations, otherwise }) => ({
       keys: [...conditions, ...operations, ...otherwise].map(({ key }) => key),
     }),
+    addsKeys: ({ operations, otherwise }) =>
+      [...operations, ...otherwise].some(({ op }) => op !== 'get' && op !== 'delete'),
     tag: 'kv',
     operation: 'txn',
     summary: 'Compare keys, and change or read others, at once',

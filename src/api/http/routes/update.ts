@@ -130,6 +130,7 @@ export const UPDATE_ROUTES: readonly RouteSpec[] = [
   route('POST', '/kv/:key/expire', {
     ...SHARED,
     id: 'expire',
+    addsKeys: () => false,
     uses: ({ key }) => ({ keys: [key] }),
     operation: 'expire',
     summary: 'Set or renew the time to live of a key',
@@ -142,6 +143,7 @@ export const UPDATE_ROUTES: readonly RouteSpec[] = [
   route('POST', '/kv/:key/persist', {
     ...SHARED,
     id: 'persist',
+    addsKeys: () => false,
     uses: ({ key }) => ({ keys: [key] }),
     operation: 'expire',
     summary: 'Remove the time to live of a key',

@@ -7,7 +7,8 @@ import type { KeyString } from '../../../kv/types.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { holdersOf } from '../../../replica/routing/keyspace-admin.js';
 import type { Filter } from '../../../replica/streams/watch/filter.js';
-import { openWatch, type KeyspaceWatch } from '../../../replica/streams/watch/keyspace-watch.js';
+import type { OpenedWatch } from '../../../replica/streams/watch/keyspace-watch.js';
+import { openAnyWatch } from '../../../replica/streams/watch/unwritten-watch.js';
 import type { Exchange } from '../exchange.js';
 import { flag, inQuery, integer, queryText } from '../schema/fields.js';
 import { baseUrl } from '../peers/peer-requests.js';
@@ -64,7 +65,7 @@ function watch(
 ): void {
   const filter = filterOf(key, prefix);
   exchange.session = null; // The session header is sent first, so it cannot cover the events of the stream.
-  openWatch(
+  openAnyWatch(
     { ...start, keyspace, filter, after: lastId ?? after, scheduler: systemScheduler },
     {
       onOpened: (opened) => exchange.run(() => stream(exchange, opened)),
@@ -94,7 +95,7 @@ function sendToHolder(exchange: Exchange, groups: readonly Keyspace[]): void {
   exchange.json(307, { replica: holder.id, location }, ['location', location]);
 }
 
-function stream(exchange: Exchange, opened: KeyspaceWatch): void {
+function stream(exchange: Exchange, opened: OpenedWatch): void {
   const response = exchange.stream(EVENT_STREAM, (reason) => events.onEnd(reason));
   if (response === null) return;
   const events = new WatchStream(response, exchange.request.id, opened, exchange.budgets);
@@ -145,7 +146,6 @@ export const WATCH_ROUTES: readonly RouteSpec[] = [
       'watch is while nothing changes, and one named end has the problem document with which the server ends it. Watched again with the last id, at ' +
       'any replica, nothing is missed and nothing comes twice.',
     perKeyspace: true,
-    needsGroups: true,
     needsOrder: 'Keys that are watched change one after another',
     fields: FIELDS,
     response: part.responses([400, 404, 409, 410, 503], {

@@ -20,7 +20,7 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../../router.js';
-import { loggedBytesOf, mayTakeOut, onlyRemoves } from '../../../commands/removals.js';
+import { loggedBytesOf, onlyRemoves, plainlyAdds } from '../../../commands/removals.js';
 import { diskBytesOf } from '../../disks/disk-rooms.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
 import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
@@ -109,7 +109,7 @@ export abstract class GroupKeyspace implements Keyspace, GroupAdmin {
       return refusal ?? this.#admitBytes(loggedBytesOf(command));
     }
     // The leader judges calls by what they stage (execution/disk-admission.ts). Those that cannot pass are spared the trip.
-    if (calls.list.some(mayTakeOut)) return disks.laggingRefusal;
+    if (!plainlyAdds(calls)) return disks.laggingRefusal;
     return refusal ?? disks.laggingRefusal ?? disks.refusal('writeBytes', loggedBytesOf(command));
   }
 

@@ -1,26 +1,35 @@
 /** The leader's decision whether the disks have room for a request, from what the request has staged. */
 import type { ReplicaId } from '../../../base/brand.js';
 import type { KvorumError } from '../../../base/errors/error.js';
+import { keysOfCall } from '../../../commands/command-keys.js';
 import { bytesOfCalls, isRemoval, takesOut } from '../../../commands/removals.js';
 import type { KeysBelow, StagedTransaction } from '../../../commands/transaction.js';
 import { prefixOf } from '../../../kv/collections/elements.js';
 import { collectionId, PACKED } from '../../../kv/collections/header.js';
 import { RECORD_BYTES } from '../../../kv/memtable.js';
 import { PROGRESS_CHANGES } from '../../../kv/overlay.js';
-import type { Item } from '../../../kv/types.js';
+import type { CallRequest, Item } from '../../../kv/types.js';
 import type { Room } from '../../../storage/disk-space.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
 
 /** The most that a request may add after it has taken something out: a job's state, events and result. */
 const DRAINING_GROWTH_BYTES = 64 * 1024;
+/** The most that a script may add after it has taken a lock: the bookkeeping for thousands of running jobs. */
+const LOCKED_GROWTH_BYTES = 1024 * 1024;
+/** A lock is a short string that expires soon. */
+const LOCK_BYTES_MAX = 64;
+const LOCK_MS_MAX = 10 * 60_000;
+/** The most that a request may log to count as a removal from collections, rather than as a replacement. */
+const SHRINKING_BYTES_MAX = 64 * 1024;
 /** The records of a deleted collection that one scan reads to measure it. */
 const SCANNED_RECORDS = 1024;
 
-type Staged = Pick<StagedTransaction, 'changes' | 'clears' | 'done' | 'elementChanges' | 'hasChanges'>;
+type Staged = Pick<StagedTransaction, 'changes' | 'clears' | 'done' | 'elementChanges' | 'hasChanges' | 'nowMs'>;
 type Stored = Pick<KeysBelow, 'elements' | 'find'> & { onProgress(): void };
 
 export interface StagedRequest {
   readonly tx: Staged;
+  readonly hasScripts: boolean;
   /** The replica that the client has asked. */
   readonly askedAt: ReplicaId;
   /** The bytes of the replies that travel in the log. */
@@ -29,24 +38,39 @@ export interface StagedRequest {
 
 /** Admits a request that is staged on top of `stored`, or returns its error. */
 export function admitStaged(disks: GroupDisks, stored: Stored, request: StagedRequest): KvorumError | null {
-  const { askedAt, receiptBytes, tx } = request;
+  const { askedAt, hasScripts, receiptBytes, tx } = request;
   const writtenBytes = tx.hasChanges ? writtenBytesOf(tx) : 0;
   const bytes = bytesOfCalls(tx.done) + writtenBytes + receiptBytes;
   if (disks.fits('writeBytes', bytes, askedAt)) return disks.admit('writeBytes', bytes, askedAt);
-  return disks.admit(roomFor(tx, stored), bytes, askedAt);
+  return disks.admit(roomFor(tx, stored, hasScripts), bytes, askedAt);
 }
 
 /**
- * The room that a request may use. One that frees more than it logs counts as a delete. One that only replaces data, or
- * begins by taking something out and adds little, is a queue's worker: a producer begins by adding.
+ * The room that a request may use. One that only removes, or frees more than it logs, counts as a delete. One that only
+ * replaces data, or begins by taking something out and adds little, is a queue's worker: a producer begins by adding.
+ * A script that begins by taking a lock is maintenance, such as the search for the jobs of a crashed worker.
  */
-export function roomFor(tx: Staged, stored: Stored): keyof Room {
+function roomFor(tx: Staged, stored: Stored, hasScripts: boolean): keyof Room {
   const [first] = tx.done;
   if (first === undefined || tx.clears || tx.done.every(isRemoval)) return 'deleteBytes';
+  const kept = [...tx.changes.values()].filter((item) => item !== null);
+  if (kept.length === 0) return 'deleteBytes';
   const loggedBytes = bytesOfCalls(tx.done);
   const growth = growthOf(tx, stored, -loggedBytes);
-  if (growth <= -loggedBytes) return 'deleteBytes';
-  return growth <= (takesOut(first) ? DRAINING_GROWTH_BYTES : 0) ? 'drainBytes' : 'writeBytes';
+  const shrinks = growth < 0 && loggedBytes <= SHRINKING_BYTES_MAX && kept.every(({ type }) => type !== undefined);
+  if (shrinks || growth <= -loggedBytes) return 'deleteBytes';
+  if (growth <= (takesOut(first) ? DRAINING_GROWTH_BYTES : 0)) return 'drainBytes';
+  return hasScripts && growth <= LOCKED_GROWTH_BYTES && takesLock(first, tx) ? 'drainBytes' : 'writeBytes';
+}
+
+function takesLock(call: CallRequest, { changes, nowMs }: Staged): boolean {
+  const [key] = call.name === 'set' ? keysOfCall(call) : [];
+  const lock = key === undefined ? null : (changes.get(key) ?? null);
+  return (
+    lock?.expiresAtMs !== undefined &&
+    lock.expiresAtMs - nowMs <= LOCK_MS_MAX &&
+    lock.end - lock.start <= LOCK_BYTES_MAX
+  );
 }
 
 function lengthOf(item: Item | null): number | undefined {

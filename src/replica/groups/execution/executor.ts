@@ -357,9 +357,9 @@ export class Executor {
   #admitter(projection: Projection, askedAt: ReplicaId): AdmitStaged | undefined {
     const { disks = null, self } = this.#options;
     if (disks === null || disks.rooms.areAmple) return undefined;
-    return (tx, replies) => {
+    return (staged, replies) => {
       const receiptBytes = askedAt === self ? 0 : sizeOfReply(replies);
-      return admitStaged(disks, projection, { tx, askedAt, receiptBytes });
+      return admitStaged(disks, projection, { ...staged, askedAt, receiptBytes });
     };
   }
 

@@ -20,7 +20,10 @@ import { isScriptRequest, needsLeader, type RequestCommand } from './request.js'
 import { isDamage } from '../../damage-errors.js';
 
 /** Decides whether the disks have room for a staged request with these replies. Returns its error, or null. */
-export type AdmitStaged = (tx: StagedRequest['tx'], replies: readonly Reply[]) => KvorumError | null;
+export type AdmitStaged = (
+  request: Pick<StagedRequest, 'hasScripts' | 'tx'>,
+  replies: readonly Reply[],
+) => KvorumError | null;
 
 export interface SliceOptions {
   readonly limits: BudgetLimits;
@@ -127,7 +130,7 @@ export class Slice {
     const { replies, tx } = staged;
     const { level = 0 } = calls;
     // A proposer below this level cannot read the refusal, and has judged the request by its arguments.
-    const refusal = level >= ADMISSION_LEVEL ? (this.#admit?.(tx, replies) ?? null) : null;
+    const refusal = level >= ADMISSION_LEVEL ? (this.#admit?.({ tx, hasScripts }, replies) ?? null) : null;
     if (refusal !== null) return this.#fail(calls, refusal);
     try {
       if (!this.#effects.defer(tx, calls)) this.#write(effectsCommand(tx.done, calls));

@@ -22,10 +22,12 @@ export interface WatchOptions extends WatchRequest {
   readonly scheduler: Pick<Scheduler, 'nextTurn'>;
 }
 
+export type OpenedWatch = Pick<KeyspaceWatch, 'close' | 'progress' | 'resume' | 'start'>;
+
 /** The callbacks for opening a watch, of which exactly one is called. */
 export interface WatchOpening {
   /** Passes the opened watch, which must be started within this call or never. */
-  onOpened(watch: KeyspaceWatch): void;
+  onOpened(watch: OpenedWatch): void;
   /** Reports that this replica does not hold all of `groups`. */
   onElsewhere(groups: readonly Keyspace[]): void;
   onError(error: KvorumError): void;

@@ -171,6 +171,40 @@ for (const [place, disksMib] of [
   });
 }
 
+/** The writes of BullMQ's search for stalled jobs: the first run marks the active ones, the second puts them back. */
+const RECOVER = `
+  redis.call('set', 'stalled-check', '1', 'px', 30000)
+  local stalled = redis.call('smembers', 'stalled')
+  for _, id in ipairs(stalled) do
+    redis.call('lrem', 'active', 1, id); redis.call('hincrby', id, 'stc', 1); redis.call('rpush', 'wait', id)
+  end
+  for _, id in ipairs(redis.call('lrange', 'active', 0, -1)) do redis.call('sadd', 'stalled', id) end
+  return #stalled`;
+
+t.test('a full disk accepts whatever only removes, and the recovery of stalled jobs', async (t) => {
+  const cluster = await start(t, 'raft', DISK_MIB, DISK_MIB);
+  const ask = (...list: readonly CallRequest[]): Promise<string> => run(cluster.at('n2').keyspace, ...list);
+  await ask(call('mset', ...'a 1 b 1 c 1 d 1 e 1 f 1 g 1'.split(' ')), call('hset', 'h', 'f', '1', 'g', '1'));
+  await ask(call('rpush', 'active', 'job'), call('hset', 'job', 'data', 'small'));
+  await fill(t, cluster, 'n2', (n) => put(`k${n}`));
+  await fill(t, cluster, 'n2', (n) => put(`s${n}`, VALUE.slice(0, 16 * KIB)));
+  t.equal(await ask(call('expire', 'a', '0')), '1');
+  t.equal(await ask(call('pexpireat', 'b', '1')), '1');
+  t.equal(await ask(call('getex', 'c', 'pxat', '1')), '1');
+  t.equal(await ask(call('sinterstore', 'd', 'absent')), '0');
+  t.equal(await ask(call('hexpire', 'h', '0', 'fields', '1', 'f')), '2');
+  t.equal(await ask(call('get', 'e'), call('expire', 'e', '-1')), '1 1');
+  t.equal(await ask(call('get', 'f'), call('exists', 'a', 'b', 'c', 'd', 'e')), '1 0', 'a transaction that reads');
+  const taken = await submit(cluster.at('n2').keyspace, {
+    operations: [{ op: 'get', key: 'g' }, ...remove('g').operations],
+  });
+  t.notOk(taken instanceof KvorumError);
+  t.same([await ask(script(RECOVER)), await ask(script(RECOVER)), await ask(call('rpop', 'wait'))], ['0', '1', 'job']);
+  t.equal(await ask(call('append', 'f', 'more')), 'disk_full');
+  t.equal(await ask(call('set', 'lock', '1', 'px', '1000'), call('append', 'f', 'more')), 'disk_full');
+  t.equal(await ask(script("redis.call('set', 'session', '1', 'ex', 86400); return 1")), 'disk_full');
+});
+
 t.test('a quiet leaderless keyspace returns the space of deleted and expired keys on a disk with room', async (t) => {
   const cluster = await start(t, 'lww', 100_000);
   const { keyspace, replica } = cluster.at('n1');
