@@ -11,6 +11,8 @@ export interface Clock {
    * tell; accurate to a few milliseconds.
    */
   asleepMs?(): number;
+  /** The processor time that this process has used. Reading it takes a system call. */
+  cpuMs?(): number;
 }
 
 /** The cluster time (0 without an agreement) and its floor, in milliseconds since 1970. */
@@ -54,5 +56,9 @@ function createAsleepMs(): () => number {
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
+  cpuMs: () => {
+    const { system, user } = process.cpuUsage();
+    return (system + user) / 1000;
+  },
   ...(process.platform === 'linux' ? { asleepMs: createAsleepMs() } : {}),
 };

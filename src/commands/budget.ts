@@ -149,6 +149,8 @@ export function budgetRefusal(replies: readonly Reply[]): string | null {
  */
 export class Budget {
   readonly isLocal: boolean;
+  /** True if the request has ended at its limit of time or work. */
+  isOutOfTime = false;
   readonly #limits: BudgetLimits;
   readonly #onProgress: (() => void) | undefined;
   #spent = 0;
@@ -319,6 +321,7 @@ export class Budget {
   }
 
   #refuseWork(): never {
+    this.isOutOfTime ||= this.#exceeded === null;
     const { policy, work } = this.#limits;
     const limit = policy === undefined ? `${work} work units` : `${policy.timeMs} ms (limits.commandTimeMs)`;
     this.refuse(`it needs more than the ${limit} of one command, script or transaction`);

@@ -5,7 +5,7 @@ import type { ElementReader } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
 import { CommandAborted, CommandFailure, contained } from '../kv/containment.js';
 import type { CollectionType, Item, KeyString, KvReader, ScanOptions, ScanPage } from '../kv/types.js';
-import { Budget, DEFAULT_LIMITS, limitsOf, type RequestPolicy, UNLIMITED, WORK } from './budget.js';
+import { Budget, type BudgetLimits, DEFAULT_LIMITS, limitsOf, type RequestPolicy, UNLIMITED, WORK } from './budget.js';
 import { MeteredElements } from './metered-elements.js';
 import { REPLY_TOO_LARGE, ReplyRoom } from './reply-limit.js';
 import { runCall } from './table.js';
@@ -27,6 +27,10 @@ let readLimits = DEFAULT_LIMITS;
 /** Sets the policy for all reads of this thread, whose heap and event loop they share. */
 export function limitReads(policy: RequestPolicy): void {
   readLimits = limitsOf(policy);
+}
+
+export function limitsOfReads(): BudgetLimits {
+  return readLimits;
 }
 
 /** The transaction of read-only commands, which run outside the log. */

@@ -275,6 +275,10 @@ export class NodeRouter implements Router {
     ];
   }
 
+  get share(): Replica['share'] {
+    return this.#options.replica.share;
+  }
+
   keepAlive(): void {
     this.#options.replica.keepAlive();
   }

@@ -9,6 +9,7 @@ import type { FeatureLevels } from '../wire/handshake.js';
 import type { Keyspace } from './keyspace.js';
 import type { SessionTokens } from './session-tokens.js';
 import type { SystemControl } from './system-control.js';
+import type { TimeShare } from './time-share.js';
 
 export type * from './group-admin.js';
 export * from './keyspace.js';
@@ -128,6 +129,8 @@ export interface Router {
   atTurnEnd(flush: () => void): void;
   /** Sends heartbeats that are due. A long read calls it every few milliseconds. */
   keepAlive?(): void;
+  /** Decides when heavy reads run. Without it they run at once. */
+  readonly share?: TimeShare;
   links(): readonly PeerLinkStatus[];
   /** This replica's metrics in the Prometheus text format. */
   metricsText(): Promise<string>;

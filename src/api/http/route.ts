@@ -174,11 +174,9 @@ export function route<const F extends Fields = Fields>(
         exchange.checkRights();
       }
       const run = (): void => handle(exchange, values as ValuesOf<F>, keyspace);
-      const { unwritten } = keyspace;
-      if (unwritten === undefined || perKeyspace !== true) return run();
-      const creates =
-        needs === 'write' && (declared.addsKeys?.(values as ValuesOf<F>, unwritten) ?? method !== 'DELETE');
-      runUnwritten(exchange, keyspace, creates, run);
+      if (keyspace.unwritten === undefined || perKeyspace !== true) return run();
+      const adds = declared.addsKeys?.(values as ValuesOf<F>, keyspace.unwritten) ?? method !== 'DELETE';
+      runUnwritten(exchange, keyspace, needs === 'write' && adds, run);
     },
   };
 }

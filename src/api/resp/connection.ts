@@ -14,7 +14,7 @@ import type { BufferHolder, BufferPool } from './buffer-pool.js';
 import { addressText, type Client, type ClientBuffers, type ServerView } from './client.js';
 import { lingeringClose } from './lingering-close.js';
 import { GET } from './commands/calls.js';
-import type { WritePlan } from './commands/command.js';
+import type { AnyReadCommand, WritePlan } from './commands/command.js';
 import type { DataCommands } from './data-commands.js';
 import { DatabaseGate } from './database-gate.js';
 import { descriptorOf } from './direct-socket.js';
@@ -27,6 +27,7 @@ import { ReplyQueue } from './reply-queue.js';
 import { Request } from './request.js';
 import { RequestScanner } from './request-scanner.js';
 import type { ReplyMode } from './reply-mode.js';
+import { isHeavyRead } from './postponed-reads.js';
 import { PushLimit } from './push-limit.js';
 import type { RespVersion } from './reply-writer.js';
 import { lostRights } from './rights.js';
@@ -434,6 +435,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   onReadable(token: number, reader: KvReader, reply?: Reply): void {
+    const command = this.#closed ? null : this.replies.slots.command(token);
+    if (command?.kind === 'read' && !this.#data.postponed.admits(token, command, reply === undefined)) return;
     try {
       this.serve(token, reader, reply);
     } catch (error) {
@@ -443,6 +446,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   serve(token: number, reader: KvReader, reply?: Reply): void {
     if (this.#closed) return this.replies.releaseHeap(token);
+    this.#data.postponed.onAnswered(token);
     if (token < this.#revokedBefore) return this.fail(token, lostRights());
     const { slots } = this.replies;
     const command = slots.command(token);
@@ -452,11 +456,16 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       this.replies.settleValue(token, shown.get(slots.state(token) as string));
       return this.scheduleFlush();
     }
-    const { work } = command;
-    const startMs = work === undefined ? 0 : this.server.clock.monotonicMs();
+    const isHeavy = isHeavyRead(command);
+    const startMs = isHeavy ? this.server.clock.monotonicMs() : 0;
     this.replies.settle(token, PHASE.found, reply === undefined ? command.look(shown, slots.state(token)) : reply);
-    if (work !== undefined) this.#data.heavy.onRead(work, this.server.clock.monotonicMs() - startMs);
+    if (isHeavy) this.#onHeavyRead(command, this.server.clock.monotonicMs() - startMs);
     this.scheduleFlush();
+  }
+
+  #onHeavyRead(command: AnyReadCommand, elapsedMs: number): void {
+    if (command.work !== undefined) this.#data.heavy.onRead(command.work, elapsedMs);
+    this.server.router.share?.charge(this.#data.postponed.kindOf(command), elapsedMs);
   }
 
   onError(token: number, error: KvorumError): void {
@@ -467,6 +476,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   fail(token: number, error: KvorumError): void {
     if (this.#closed) return this.replies.releaseHeap(token);
+    this.#data.postponed.onAnswered(token);
     this.replies.fail(token, error);
     this.scheduleFlush();
   }

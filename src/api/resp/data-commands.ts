@@ -17,6 +17,7 @@ import type { DatabaseGate } from './database-gate.js';
 import { HeavyWindow } from './heavy-window.js';
 import { leaderlessRefusal } from './leaderless.js';
 import { inSession, PlacedSession } from './placed-session.js';
+import { PostponedReads } from './postponed-reads.js';
 import { keysRead, readKeys } from './read-scope.js';
 import { redirection } from './redirection.js';
 import { RepeatedReads, type RepeatingConnection } from './repeated-reads.js';
@@ -64,6 +65,7 @@ export interface DispatchedConnection extends Client, ReadWaiter, RepeatingConne
 export class DataCommands {
   readonly heavy = new HeavyWindow();
   readonly repeated: RepeatedReads;
+  readonly postponed: PostponedReads;
   /** A read waits for the blocked clients that the connection's writes have woken. */
   isHeld = false;
   readonly #connection: DispatchedConnection;
@@ -74,6 +76,8 @@ export class DataCommands {
   #mayHaveWoken = false;
   /** The slot of the last read of a range of keys. */
   #rangeSlot = -1;
+  /** The slot of the last read that no write may follow while it is pending. */
+  #holdingSlot = -1;
   /** The keyspace of all pending writes, or null if they go to several. */
   #writesTo: Keyspace | null = null;
   /** The sessions in leaderless keyspaces with placed partitions. */
@@ -82,6 +86,7 @@ export class DataCommands {
   constructor(connection: DispatchedConnection) {
     this.#connection = connection;
     this.repeated = new RepeatedReads(connection, (...read) => this.#readAgain(...read));
+    this.postponed = new PostponedReads(connection, connection.server.router.share, (token) => this.#resume(token));
   }
 
   /** The blocking data command in progress, during which no other command may start. */
@@ -94,7 +99,7 @@ export class DataCommands {
   start(command: AnyReadCommand | WriteCommand, nowMs: number): boolean {
     const { keyspace, replies, request } = this.#connection;
     const { pending, pendingWrites } = replies;
-    if (this.repeated.areWaiting) return false;
+    if (this.repeated.areWaiting || this.postponed.areWaiting) return false;
     // After the end of the input nobody may be left to wait, so the command runs as in a transaction.
     if (command.blocks !== undefined && !this.#connection.hasInputEnded) {
       const args = request.copyArguments();
@@ -109,6 +114,7 @@ export class DataCommands {
         if (this.#rangeSlot >= replies.slots.head && pending > 0) return false;
         this.#rangeSlot = replies.slots.tail;
       }
+      if (pendingWrites > 0 && this.postponed.holdsWrites(command)) this.#holdingSlot = replies.slots.tail;
       if (pendingWrites > 0) return this.#writesTo === keyspace && this.#readInOrder(command, nowMs);
       this.#read(command, nowMs);
       return true;
@@ -116,9 +122,11 @@ export class DataCommands {
     if (command.isReady?.(this.#connection, pending) === false) return false;
     // Only reads ordered among pending writes to this keyspace are certain not to see this write.
     if (pending > pendingWrites && (pendingWrites === 0 || this.#writesTo !== keyspace)) return false;
+    if (pending > pendingWrites && this.#holdingSlot >= replies.slots.head) return false;
     const isHeavy = command.work === 'unbounded' || this.#connection.transaction?.isHeavy === true;
     if (isHeavy && !this.heavy.admit('unbounded', false, pending)) return false;
     this.#writesTo = pendingWrites === 0 || this.#writesTo === keyspace ? keyspace : null;
+    this.postponed.lastWrite = replies.slots.tail;
     const ttlMs = keyspace.leaderless === null ? timeToLiveOf(command, request) : 0;
     if (ttlMs > 0 || (command === SET && request.count === 3)) this.#put(command, ttlMs, nowMs);
     else this.#write(command, nowMs);
@@ -220,6 +228,16 @@ export class DataCommands {
     }
     const token = connection.replies.open(command, state, nowMs);
     readKeys(connection, consistency, command, state, token, this.sessionIn(connection.keyspace));
+  }
+
+  #resume(token: number): void {
+    const connection = this.#connection;
+    if (connection.closed) return connection.replies.releaseHeap(token);
+    const keyspace = this.repeated.keyspaceOf(token);
+    const { slots } = connection.replies;
+    const command = slots.command(token) as AnyReadCommand;
+    const joined = this.sessionIn(keyspace)?.request(command.keysIn?.(slots.state(token)));
+    this.#readAgain(keyspace, command, token, joined?.waiter ?? connection);
   }
 
   #readAgain(keyspace: Keyspace, command: AnyReadCommand, token: number, waiter: ReadWaiter): void {

@@ -57,6 +57,11 @@ export class RepeatedReads {
     if (replies.pending > 0) this.#selected.push({ keyspace, end: replies.slots.tail });
   }
 
+  /** The keyspace that was selected when the command in a slot began. */
+  keyspaceOf(token: number): Keyspace {
+    return this.#selected.find(({ end }) => token < end)?.keyspace ?? this.#connection.keyspace;
+  }
+
   add(token: number, error: KvorumError, revision: number | null): void {
     this.#waiting.push({ token, error, revision });
     this.#connection.scheduleFlush();
@@ -81,7 +86,7 @@ export class RepeatedReads {
     const connection = this.#connection;
     const { slots } = connection.replies;
     const command = slots.command(token) as AnyReadCommand;
-    const keyspace = this.#selected.find(({ end }) => token < end)?.keyspace ?? connection.keyspace;
+    const keyspace = this.keyspaceOf(token);
     // A read must not see a later write. Only the revision of a value can prove that it does not.
     const isProvable = command === GET && keyspace.can.order && revision !== null;
     if (precedesWrite && !isProvable) return connection.fail(token, error);

@@ -34,6 +34,7 @@ import type { ReplicaOptions } from '../replica-options.js';
 import { SemisyncMember } from './semisync/member.js';
 import { semisyncOptions } from './semisync/options.js';
 import type { TickCounter } from './common/tick-counter.js';
+import type { TimeShare } from '../time-share.js';
 
 /** The replica's services that members need beyond ReplicaOptions. */
 export interface MemberHost {
@@ -47,6 +48,7 @@ export interface MemberHost {
   wakerOf(group: GroupId): () => void;
   /** Sends heartbeats during long work that blocks the event loop (loop/keep-alive.ts). */
   keepAlive(): void;
+  readonly share: TimeShare;
   dueMs(nowMs: number): number;
   send(group: GroupId, message: EngineMessage): void;
   onFailed(group: GroupId, error: unknown): void;
@@ -148,6 +150,7 @@ export class MemberFactory {
       wake: this.#host.wakerOf(group),
       dueMs: (nowMs: number) => this.#host.dueMs(nowMs),
       keepAlive: () => this.#host.keepAlive(),
+      share: this.#host.share,
       onReplayProgress: () => this.#options.onReplayProgress?.(),
       send: (message: EngineMessage) => this.#host.send(group, message),
       expectsHandover: (damage: KvorumError) => this.#host.expectsHandover(group, damage),

@@ -44,6 +44,7 @@ import { createReplicaStats } from '../groups/common/stats.js';
 import { SYSTEM_CONFIG, SystemGroup } from '../control/system/system-group.js';
 import { isSplit, SYSTEM_GROUP } from '../control/system/records.js';
 import { TickTimer } from './tick-timer.js';
+import { TimeShare } from '../time-share.js';
 import { Turns } from './turns.js';
 import { Repair } from '../control/repair/repair.js';
 import { copiesOf } from '../control/system/first-placement.js';
@@ -84,6 +85,7 @@ export class Replica implements ReplicaView {
   readonly #scheduler: Scheduler;
   /** Sends due heartbeats from within a long command, so that no election timeout fires (keep-alive.ts). */
   readonly keepAlive: () => void;
+  readonly share: TimeShare;
   readonly #deadlines: DeadlineDelay;
   readonly #outbox: Outbox;
   readonly #turns: Turns;
@@ -138,6 +140,7 @@ export class Replica implements ReplicaView {
     });
     this.#deadlines = new DeadlineDelay(this.#clock, topology);
     this.keepAlive = this.#createKeepAlive(options);
+    this.share = this.#createShare(options);
     this.#readRounds = this.#createReadRounds(options);
     this.#probes = this.#createProbes(options);
     this.#heaps = new MemberHeaps(options);
@@ -204,6 +207,7 @@ export class Replica implements ReplicaView {
       systemGroup: SYSTEM_GROUP,
       wakerOf: (group) => this.#turns.wakerOf(group),
       keepAlive: this.keepAlive,
+      share: this.share,
       dueMs: (nowMs) => this.#deadlines.dueMs(nowMs),
       send: (group, message) => this.#send(group, message),
       isRebuilding: (group) => this.repair.isRebuilding(group),
@@ -314,6 +318,11 @@ export class Replica implements ReplicaView {
     });
   }
 
+  #createShare({ topology }: ReplicaOptions): TimeShare {
+    const { commandTimeMs } = topology.limits;
+    return new TimeShare({ clock: this.#clock, scheduler: this.#scheduler, commandTimeMs, keepAlive: this.keepAlive });
+  }
+
   #createReadRounds({ prng, self, topology, transport }: ReplicaOptions): SharedReadRounds {
     return new SharedReadRounds({
       self,
@@ -387,6 +396,7 @@ export class Replica implements ReplicaView {
     const { forwarder, requests } = (this.#forwarding = new Forwarding({
       ...groups,
       keepAlive: this.keepAlive,
+      share: this.share,
       publish: (message) => this.#options.onPublished?.(message),
       limits: heapBytes === undefined ? undefined : limitsOf({ timeMs: topology.limits.commandTimeMs, heapBytes }),
       self,

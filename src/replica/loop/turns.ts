@@ -6,6 +6,7 @@ import type { Log, LogRecord } from '../../storage/storage.js';
 import type { Envelope } from '../../transport/transport.js';
 import type { AnyMember } from '../groups/any-member.js';
 import type { GroupMember, MemberOutput, MemberRecords } from '../groups/group-member.js';
+import { SLOW_MS } from '../time-share.js';
 import type { Outbox } from './outbox.js';
 import type { ReplicaStats } from '../groups/common/stats.js';
 import type { TickCounter } from '../groups/common/tick-counter.js';
@@ -85,6 +86,8 @@ export class Turns {
   /** The rank that the next group gets. */
   #position = 0;
   #woken: Slot[] = [];
+  /** The members that a slow round has left out, which the next one takes first. */
+  #left: readonly AnyMember[] = [];
   #allTickedMs = 0;
   /** The WAL's size when all members last got a tick, or its smallest size since. */
   #allTickedBytes = 0;
@@ -146,7 +149,18 @@ export class Turns {
       const member = this.#options.members.get(slot.group);
       if (member !== undefined) members.push(member); // The group may have been dropped since its request.
     }
-    return members;
+    if (this.#left.length === 0) return members;
+    const left = this.#left.filter((member) => this.#options.members.get(member.group) === member && !member.closed);
+    this.#left = [];
+    return [...new Set([...left, ...members])];
+  }
+
+  /** Leaves `members` to the next round if this one has become slow: the work of each is bounded, but not their number. */
+  #leaves(members: readonly AnyMember[], from: number, endMs: number): boolean {
+    if (from === 0 || this.#options.clock.monotonicMs() < endMs) return false;
+    this.#left = [...members.slice(from), ...this.#left];
+    this.#awake = true;
+    return true;
   }
 
   /** Stops scheduling a group that was dropped, or whose member was stopped. */
@@ -250,13 +264,19 @@ export class Turns {
   }
 
   #round(): void {
-    const { outbox } = this.#options;
-    const woken = this.#takeWoken();
+    const { clock, outbox } = this.#options;
+    let woken = this.#takeWoken();
+    let endMs = woken.length > 1 ? clock.monotonicMs() + SLOW_MS : 0;
     const records: LogRecord[] = [];
     const persisted: Persisted[] = [];
     const held: Held[] = [];
     let mustSync = false;
-    for (const member of woken) {
+    for (let at = 0; at < woken.length; at++) {
+      const member = woken[at] as AnyMember;
+      if (this.#leaves(woken, at, endMs)) {
+        woken = woken.slice(0, at);
+        break;
+      }
       const output = this.#drain(member);
       if (output === null) continue;
       for (const message of output.messages) outbox.add(member.group, message);
@@ -274,7 +294,8 @@ export class Turns {
     }
     outbox.flush(); // The leader replicates in parallel with its own fsync (rule R2).
     if (records.length > 0 || held.length > 0) this.#append(records, mustSync || held.length > 0, persisted, held);
-    for (const member of woken) this.#apply(member);
+    if (woken.length > 1) endMs = clock.monotonicMs() + SLOW_MS;
+    for (let at = 0; at < woken.length && !this.#leaves(woken, at, endMs); at++) this.#apply(woken[at] as AnyMember);
   }
 
   #drain(member: AnyMember): MemberOutput | null {

@@ -87,9 +87,9 @@ export class KeyspaceTable {
   }
 
   #routed(target: Keyspace, config: Parameters<Lineages['track']>[0]): RoutedKeyspace {
-    const { lineages, scheduler, topology } = this.#options;
+    const { lineages, replica, scheduler, topology } = this.#options;
     const holdMs = topology.timing.requestTimeoutMs;
-    return new RoutedKeyspace(target, { scheduler, holdMs, lineage: lineages.track(config) });
+    return new RoutedKeyspace(target, { scheduler, holdMs, lineage: lineages.track(config), share: replica.share });
   }
 
   /** As `Router.database`. */
@@ -105,6 +105,8 @@ export class KeyspaceTable {
       const target = new UnwrittenDatabase({
         ...this.#options,
         self: this.#options.replica.self,
+        share: this.#options.replica.share,
+        keepAlive: this.#options.replica.keepAlive,
         name,
         database,
         like,

@@ -19,6 +19,7 @@ import type { CallRequest, KeyString, KvReader } from '../../kv/types.js';
 import { scriptCache, scriptsFailure } from '../../lua/index.js';
 import type { Consistency, Keyspace, ReadOptions, ReadWaiter } from '../router.js';
 import { runSupplyCall, SUPPLY_CALL } from './supply.js';
+import type { TimeShare } from '../time-share.js';
 
 /**
  * Maximum number of fetches for one call. A script needs another one whenever it reads a key's name from an undeclared
@@ -60,10 +61,12 @@ export class ReadCall implements ReadWaiter {
   readonly #consistency: Consistency;
   readonly #waiter: ReadWaiter;
   readonly #call: CallRequest;
+  readonly #share: TimeShare | undefined;
   #options: ReadOptions;
   /** The missed keys of each partial copy in the current fetch. */
   readonly #misses: ReadonlySet<KeyString | null>[] = [];
   #fetches = 0;
+  #hasWaited = false;
 
   constructor(
     keyspace: Pick<Keyspace, 'limits' | 'partitions' | 'read'>,
@@ -71,7 +74,9 @@ export class ReadCall implements ReadWaiter {
     waiter: ReadWaiter,
     call: CallRequest,
     options: ReadOptions,
+    share?: TimeShare,
   ) {
+    this.#share = share;
     this.#keyspace = keyspace;
     this.#consistency = consistency;
     this.#waiter = waiter;
@@ -92,7 +97,15 @@ export class ReadCall implements ReadWaiter {
       return this.#waiter.onReadable(token, reader, remoteReply);
     }
     const { limits, partitions } = this.#keyspace;
-    const reply = runReadCall(reader, this.#call, limits, partitions !== undefined);
+    const share = this.#share;
+    const kind = `fetched ${this.#call.name}`;
+    if (share?.admits(kind, this.#hasWaited) === false) {
+      this.#hasWaited = true;
+      this.#fetches--;
+      return share.wait(kind, () => this.start(token));
+    }
+    const run = (): Reply => runReadCall(reader, this.#call, limits, partitions !== undefined);
+    const reply = share === undefined ? run() : share.run(kind, run);
     const missed = this.#misses.flatMap((misses) => [...misses]);
     const keys = missed.filter((key) => key !== null).filter(({ length }) => length <= LIMITS.keyBytesCeiling);
     if (missed.includes(null)) return this.#waiter.onReadable(token, reader, NOT_LOCAL);

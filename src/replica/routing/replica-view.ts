@@ -10,6 +10,7 @@ import type { SemisyncMember } from '../groups/semisync/member.js';
 import type { ClusterLevelView } from '../router.js';
 import type { Forwarder, HeldGroups } from './forwarding/index.js';
 import type { Repair } from '../control/repair/repair.js';
+import type { TimeShare } from '../time-share.js';
 
 /** The part of a replica that routing uses. `Replica` in loop/ implements it. */
 export interface ReplicaView {
@@ -19,6 +20,9 @@ export interface ReplicaView {
   readonly level: ClusterLevelView;
   /** The smallest old-space limit among the members of the cluster; Infinity if none is known. */
   readonly smallestHeapBytes: number;
+  readonly share: TimeShare;
+  /** Sends heartbeats that are due, from within a long command. */
+  readonly keepAlive: () => void;
   /** The system group; null if the replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null;
   readonly admission: Pick<ClusterAdmission, 'notBootstrapped' | 'open'>;

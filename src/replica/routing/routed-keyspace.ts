@@ -35,12 +35,14 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../router.js';
+import type { TimeShare } from '../time-share.js';
 
 export interface RoutedKeyspaceOptions {
   readonly scheduler: Scheduler;
   /** The longest time for which a request is held back. */
   readonly holdMs: number;
   readonly lineage?: LineageTracker;
+  readonly share?: TimeShare;
 }
 
 /** Interval for polling whether the groups after a split have elected their leaders. */
@@ -157,7 +159,7 @@ export class RoutedKeyspace implements Keyspace {
 
   #read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
     if (options?.call !== undefined && options.onFetched === undefined && this.#mayFetch(options))
-      return new ReadCall(this, consistency, waiter, options.call, options).start(token);
+      return new ReadCall(this, consistency, waiter, options.call, options, this.#options.share).start(token);
     if (options?.unlistedMs !== undefined && this.can.order)
       return this.#readBounded(consistency, waiter, token, options);
     const located = this.#located(options);

@@ -5,10 +5,15 @@ import type { Libraries } from '../../commands/libraries.js';
 import { putOperation } from '../../kv/batch-builder.js';
 import { withTime } from '../../kv/batch-time.js';
 import type { KvBase } from '../../kv/records.js';
-import type { Command, KvReader, ValueRef } from '../../kv/types.js';
+import type { Command, CommandResult, KvReader, ValueRef } from '../../kv/types.js';
 import { BatchBuilder, KvStateMachine } from '../../state-machine/index.js';
 import type { ChangeFeed } from '../change-feed.js';
 import type { Consistency, Keyspace, ReadWaiter, Unwritten, WriteWaiter } from '../router.js';
+import { limitsOfReads } from '../../commands/read.js';
+import { emptyCommand } from '../groups/execution/effects.js';
+import { Projection } from '../groups/execution/projection.js';
+import type { TimeShare } from '../time-share.js';
+import { keptCommand } from './kept-command.js';
 
 const NO_RECORDS: KvBase = { get: () => undefined, has: () => false, range: () => [] };
 
@@ -24,6 +29,9 @@ const NO_CHANGES: ChangeFeed = {
 export interface UnwrittenDatabaseOptions extends Omit<Unwritten, 'empty'> {
   readonly name: string;
   readonly self: ReplicaId;
+  /** Without it, every command runs at once. */
+  readonly share: TimeShare | undefined;
+  readonly keepAlive: () => void;
   level(): number;
   nowMs(): number;
   /** The function libraries that this replica has applied. */
@@ -49,7 +57,11 @@ export class UnwrittenDatabase implements Keyspace {
   constructor(options: UnwrittenDatabaseOptions) {
     const { like } = options;
     this.#options = options;
-    this.unwritten = { database: options.database, like, empty: () => new UnwrittenDatabase(options) };
+    this.unwritten = {
+      database: options.database,
+      like,
+      empty: () => new UnwrittenDatabase({ ...options, share: undefined }),
+    };
     this.name = options.name;
     this.engine = like.engine;
     this.can = like.can;
@@ -63,24 +75,55 @@ export class UnwrittenDatabase implements Keyspace {
     this.submit({ operations: [putOperation(key, value)] }, waiter, token);
   }
 
-  /** Runs a command that can only read or remove on an empty state machine, which gives it its usual replies. */
+  /** Runs a command that can only read or remove on an empty state, which gives it its usual replies. */
   submit(command: Command, waiter: WriteWaiter, token: number): void {
-    const calls = command.calls && withCurrentCode(command.calls, () => this.#options.libraries());
-    if (calls instanceof KvorumError) return waiter.onError(token, calls);
+    const { share } = this.#options;
+    const kind = 'unwritten';
+    if (command.calls !== undefined && share?.admits(kind) === false) {
+      const kept = keptCommand(command);
+      return share.wait(kind, () => this.submit(kept, waiter, token));
+    }
+    const result = share === undefined ? this.#run(command) : share.run(kind, () => this.#run(command));
+    if (result instanceof KvorumError) waiter.onError(token, result);
+    else waiter.onResult(token, result);
+  }
+
+  /** As at a leader, calls run under a budget, and the rest of the command is applied. */
+  #run(command: Command): CommandResult | KvorumError {
+    const options = this.#options;
+    const nowMs = Math.floor(options.nowMs());
+    const kv = KvStateMachine.open(NO_RECORDS, null);
+    if (command.calls === undefined) return this.#apply(kv, command, nowMs);
+    const calls = withCurrentCode({ ...command.calls, level: options.level() }, () => options.libraries());
+    if (calls instanceof KvorumError) return calls;
+    const { calls: _calls, ...rest } = command;
+    const result = this.#apply(kv, { ...emptyCommand(calls), ...rest }, nowMs);
+    if (result instanceof KvorumError || result.held === false) return result;
+    const projection = new Projection(kv.projectionBase, options.keepAlive);
+    projection.begin(nowMs);
+    const { replies, tx } = projection.stage(calls, limitsOfReads());
+    if (tx.changes.size > 0) return this.#notCreated();
+    return { ...result, replies, ...(tx.published.length > 0 && { published: tx.published }) };
+  }
+
+  #apply(kv: KvStateMachine, command: Command, nowMs: number): CommandResult | KvorumError {
     const builder = new BatchBuilder();
     try {
-      builder.addCommand(
-        calls === undefined ? command : { ...command, calls: { ...calls, level: this.#options.level() } },
-      );
+      builder.addCommand(command);
     } catch (error) {
-      return waiter.onError(token, toKvorumError(error));
+      return toKvorumError(error);
     }
-    const refuse = (): void => waiter.onError(token, new KvorumError('starting', `${this.name} is not created yet`));
-    KvStateMachine.open(NO_RECORDS, null).applyBatch(withTime(builder.take(), Math.floor(this.#options.nowMs())), {
-      onPut: refuse,
-      onFailed: (_position, error) => waiter.onError(token, error),
-      onResult: (_position, result) => (result.revision === 0 ? waiter.onResult(token, result) : refuse()),
+    let outcome: CommandResult | KvorumError | undefined;
+    kv.applyBatch(withTime(builder.take(), nowMs), {
+      onPut: () => undefined,
+      onFailed: (_position, error) => void (outcome = error),
+      onResult: (_position, result) => void (outcome = result.revision === 0 ? result : undefined),
     });
+    return outcome ?? this.#notCreated();
+  }
+
+  #notCreated(): KvorumError {
+    return new KvorumError('starting', `${this.name} is not created yet`);
   }
 
   read(_consistency: Consistency, waiter: ReadWaiter, token: number): void {
@@ -91,6 +134,7 @@ export class UnwrittenDatabase implements Keyspace {
       size: 0,
       revision: revision(0),
       nowMs: Math.floor(this.#options.nowMs()),
+      onProgress: this.#options.keepAlive,
     };
     waiter.onReadable(token, reader);
   }

@@ -118,11 +118,23 @@ export function readByCall(
 ): void {
   const asked = askedFor(exchange, keyspace);
   if (wasSentToLeader(exchange, keyspace, asked)) return;
+  const { share } = exchange.router;
+  const kind = `${exchange.principal.user ?? ''} ${call.name}`;
+  let attempts = 0;
+  const start = (): void => {
+    attempts++;
+    readAt(exchange, keyspace, asked, { keys, call }, responder);
+  };
   const responder = new ReadResponder(exchange, keyspace, (reader, remoteReply) => {
-    observeReading(exchange, keyspace, reader, keys);
-    use(remoteReply === undefined ? run(reader) : remoteReply, reader.revision);
+    const answer = (): void => {
+      observeReading(exchange, keyspace, reader, keys);
+      use(remoteReply === undefined ? run(reader) : remoteReply, reader.revision);
+    };
+    if (share === undefined || remoteReply !== undefined) answer();
+    else if (share.admits(kind, attempts > 1)) share.run(kind, answer);
+    else share.wait(kind, () => exchange.run(start));
   });
-  readAt(exchange, keyspace, asked, { keys, call }, responder);
+  start();
 }
 
 /** Forwards or redirects a read that only the leader can serve, and returns true if it did. */

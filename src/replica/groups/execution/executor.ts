@@ -20,11 +20,11 @@ import { Projection } from './projection.js';
 import { withReceipt, type Receipt } from './receipt.js';
 import { decodeRequest, isRequest, type Request } from './request.js';
 import { Slice, type AdmitStaged } from './slice.js';
+import { TurnAllowance } from './turn-allowance.js';
+import { EXECUTED, SLOW_MS, type TimeShare } from '../../time-share.js';
 import { isDamage } from '../../damage-errors.js';
 
 const MIB = 1024 * 1024;
-/** Execution time of one turn, far below the heartbeat interval. A single command may take longer. */
-const TURN_MS = 10;
 /** Staged values and replies after which a slice ends. */
 const SLICE_BYTES = MIB;
 /**
@@ -95,6 +95,8 @@ export interface ExecutorOptions {
   readonly disks?: GroupDisks | null;
   /** Sends heartbeats during long work. */
   readonly keepAlive: () => void;
+  /** Without it, no request waits for a pause, and none is hurried. */
+  readonly share?: TimeShare | undefined;
   readonly wake: () => void;
 }
 
@@ -106,9 +108,10 @@ interface Job {
   done: number;
   /** True once the engine has been given the job's first entry, and so reports an outcome to the proposer. */
   isSubmitted: boolean;
-  /** The time and the executor's count of slices when the job was queued. */
+  /** The time, the executor's count of slices and the replica's time of slow requests when the job was queued. */
   readonly queuedMs: number;
   readonly slicesBefore: number;
+  readonly slowBeforeMs: number;
 }
 
 /** An executed slice of the first job, until all of its entries are appended. */
@@ -141,6 +144,8 @@ export class Executor {
   #barrier = 0;
   #progressMs = 0;
   #slices = 0;
+  /** True while the queue waits for the end of the pause after a slow request. */
+  #isPaused = false;
   /** The first damage that a call has met. */
   #damage: KvorumError | null = null;
 
@@ -176,7 +181,8 @@ export class Executor {
     else {
       const queuedMs = this.#options.clock.monotonicMs();
       if (this.isIdle) this.#progressMs = queuedMs;
-      this.#jobs.push({ proposal, request: null, done: 0, isSubmitted: false, queuedMs, slicesBefore: this.#slices });
+      const before = { queuedMs, slicesBefore: this.#slices, slowBeforeMs: this.#options.share?.slowMs ?? 0 };
+      this.#jobs.push({ proposal, request: null, done: 0, isSubmitted: false, ...before });
       this.#queuedBytes += payload.length;
       this.#options.wake();
     }
@@ -230,16 +236,16 @@ export class Executor {
     if (this.isIdle || !this.checkLeadership()) return;
     const { clock, wake } = this.#options;
     const log = this.#options.log() as LeaderLog;
-    const endMs = clock.monotonicMs() + TURN_MS;
+    const allowance = new TurnAllowance(clock, (this.#jobs[0] as Job).queuedMs);
     for (let job = this.#jobs[0]; job !== undefined; job = this.#jobs[0]) {
-      if (!this.#advance(job, log, endMs)) return;
+      if (!this.#advance(job, log, allowance)) return;
       this.#progressMs = clock.monotonicMs();
-      if (this.#progressMs >= endMs) return wake();
+      if (allowance.isOver(this.#progressMs)) return wake();
     }
   }
 
   /** Appends the first job's next entry. Returns false if the job has to wait. */
-  #advance(job: Job, log: LeaderLog, endMs: number): boolean {
+  #advance(job: Job, log: LeaderLog, allowance: TurnAllowance): boolean {
     const { proposal } = job;
     if (this.#output === null && this.#mustWait(proposal.payload)) return false;
     const isPlain = !isRequest(proposal.payload);
@@ -253,8 +259,22 @@ export class Executor {
     if (this.#output !== null && hasBatchAfter(log, this.#output.after, this.#options.applied.index)) {
       this.#projection = this.#output = null;
     }
-    this.#output ??= this.#executeUnlessDamaged(job, job.request, log, endMs);
+    if (this.#output === null && this.#pauses()) return false;
+    this.#output ??= this.#executeUnlessDamaged(job, job.request, log, allowance);
     return this.#output !== null && this.#appendNext(job, this.#output, log);
+  }
+
+  #pauses(): boolean {
+    const { clock, share, wake } = this.#options;
+    if (share === undefined || share.admits(EXECUTED)) return false;
+    this.#progressMs = clock.monotonicMs();
+    if (this.#isPaused) return true;
+    this.#isPaused = true;
+    share.wait(EXECUTED, () => {
+      this.#isPaused = false;
+      wake();
+    });
+    return true;
   }
 
   #decode(payload: Uint8Array): Request | null {
@@ -288,10 +308,10 @@ export class Executor {
   }
 
   /** Leaves a job that meets a damaged block in the queue. The next leader gets it from its proposer. */
-  #executeUnlessDamaged(job: Job, request: Request, log: LeaderLog, endMs: number): Output | null {
+  #executeUnlessDamaged(job: Job, request: Request, log: LeaderLog, allowance: TurnAllowance): Output | null {
     if (this.#damage !== null && this.#options.expectsHandover?.(this.#damage) === true) return null;
     try {
-      return this.#execute(job, request, log, endMs);
+      return this.#execute(job, request, log, allowance);
     } catch (error) {
       if (!isDamage(error) || this.#damage !== null) throw error;
       this.#damage = error;
@@ -303,10 +323,10 @@ export class Executor {
   }
 
   /** Executes the job's next commands. Returns null if none can run now. */
-  #execute(job: Job, { commands, source, ticket }: Request, log: LeaderLog, endMs: number): Output | null {
+  #execute(job: Job, request: Request, log: LeaderLog, allowance: TurnAllowance): Output | null {
     const projection = this.#project(log);
     if (projection === null) return null;
-    const { clock, compressor, keepAlive, limits, self, time } = this.#options;
+    const { compressor, keepAlive, limits, self, time } = this.#options;
     const writer = this.#writer;
     const { lag, timeMs } = time.take();
     const bytesMax = projection.bytes + SLICE_BYTES;
@@ -323,24 +343,45 @@ export class Executor {
     slice.sheds = this.#isOverdue(job);
     slice.refusesDamage = this.#damage !== null;
     this.#slices++;
-    for (let at = job.done, next = commands[at]; next !== undefined; next = commands[++at]) {
-      if (!slice.add(next, source) || !slice.isPredicted) break;
-      if (slice.bytes >= LIMITS.entryPayloadBytes || projection.bytes >= bytesMax || clock.monotonicMs() >= endMs)
-        break;
-    }
-    slice.end();
+    this.#fill(slice, job, request, (nowMs) => projection.bytes >= bytesMax || allowance.isOver(nowMs));
     const { answers } = slice;
     // Nothing runs before a large slice is applied, so its layer is dropped rather than held beside the applied copy.
     const isPredicted = slice.isPredicted && projection.bytes < bytesMax + AHEAD_BYTES;
     if (answers.length === 0) return this.#waitFor(log.lastIndex);
     projection.hold(writer.at);
-    const receipt = { ticket, answers };
+    const receipt = { ticket: request.ticket, answers };
     const batches = job.proposal.from === self ? [takeTimed(writer)] : withReceipt(receipt, writer.take(), writer);
     const payloads = batches.map((batch) => {
       keepAlive();
       return withTime(compressor.pack(batch, answers.length), timeMs, lag);
     });
     return { receipt, payloads, timeMs, isPredicted, after: log.lastIndex };
+  }
+
+  #fill(slice: Slice, job: Job, { commands, source }: Request, isOver: (nowMs: number) => boolean): void {
+    const { clock, share } = this.#options;
+    const hasWaited = this.#hasWaitedForSlow(job);
+    let startMs = clock.monotonicMs();
+    for (let at = job.done, next = commands[at]; next !== undefined; next = commands[++at]) {
+      slice.isHurried = hasWaited && (at + 1 < commands.length || this.#jobs.length > 1);
+      const isAdded = slice.add(next, source);
+      const nowMs = clock.monotonicMs();
+      share?.charge(EXECUTED, nowMs - startMs);
+      if (!isAdded || !slice.isPredicted || slice.bytes >= LIMITS.entryPayloadBytes) break;
+      if (nowMs - startMs >= SLOW_MS || isOver(nowMs)) break;
+      startMs = nowMs;
+    }
+    slice.end();
+  }
+
+  /**
+   * True if slow requests have delayed a job for as long as one may run. The queue keeps its order, so the job must not
+   * make those behind it wait for the sum of all time limits.
+   */
+  #hasWaitedForSlow({ slowBeforeMs }: Job): boolean {
+    const { limits, share } = this.#options;
+    const waitedMs = (share?.slowMs ?? 0) - slowBeforeMs;
+    return waitedMs > 0 && waitedMs >= (limits().policy?.timeMs ?? Infinity);
   }
 
   /**

@@ -1,5 +1,5 @@
 import { KvorumError } from '../../../base/errors/error.js';
-import { BudgetExceeded, heapReason, type BudgetLimits } from '../../../commands/budget.js';
+import { BudgetExceeded, heapReason, limitsOf, type BudgetLimits } from '../../../commands/budget.js';
 import { withCurrentCode } from '../../../commands/function-calls.js';
 import { NO_LIBRARIES, type Libraries } from '../../../commands/libraries.js';
 import { isLight } from '../../../commands/light.js';
@@ -18,6 +18,9 @@ import type { Projection } from './projection.js';
 import type { Answer } from './receipt.js';
 import { isScriptRequest, needsLeader, type RequestCommand } from './request.js';
 import { isDamage } from '../../damage-errors.js';
+
+/** The time limit of a hurried command. */
+const HURRIED_MS = 100;
 
 /** Decides whether the disks have room for a staged request with these replies. Returns its error, or null. */
 export type AdmitStaged = (
@@ -41,6 +44,8 @@ export class Slice {
   isPredicted = true;
   /** True if calls that may be heavy are refused instead of run, because the request has waited too long. */
   sheds = false;
+  /** True if the next command gets only HURRIED_MS, and is refused like a shed one if it needs more. */
+  isHurried = false;
   /** True if calls that meet a damaged block are refused. Otherwise `add` throws `checkpoint_corrupt`. */
   refusesDamage = true;
   readonly #projection: Projection;
@@ -115,9 +120,7 @@ export class Slice {
 
   #run(calls: Calls): Answer {
     const projection = this.#projection;
-    if (this.sheds && (calls.level ?? 0) >= ADMISSION_LEVEL && !isLight(calls)) {
-      return this.#fail(calls, new KvorumError('busy', 'The command has waited too long behind heavy ones'));
-    }
+    if (this.sheds && (calls.level ?? 0) >= ADMISSION_LEVEL && !isLight(calls)) return this.#fail(calls, shed());
     const hasScripts = calls.list.some(isScriptRequest);
     const failure = hasScripts ? scriptsFailure() : null;
     if (failure !== null) return this.#refuse(calls, calls.list.length, lineOf(failure));
@@ -153,7 +156,16 @@ export class Slice {
 
   #stage(calls: Calls): ReturnType<Projection['stage']> | KvorumError {
     try {
-      return this.#projection.stage(calls, this.#limits);
+      const { policy } = this.#limits;
+      if (
+        !this.isHurried ||
+        policy === undefined ||
+        policy.timeMs <= HURRIED_MS ||
+        (calls.level ?? 0) < ADMISSION_LEVEL
+      )
+        return this.#projection.stage(calls, this.#limits);
+      const staged = this.#projection.stage(calls, limitsOf({ ...policy, timeMs: HURRIED_MS }));
+      return staged.tx.budget.isOutOfTime ? shed() : staged;
     } catch (error) {
       if (this.refusesDamage && isDamage(error)) return error;
       throw error;
@@ -170,6 +182,10 @@ export class Slice {
     this.#write(emptyCommand(at));
     return { replies: Array.from({ length: callCount }, () => refusal), published: [] };
   }
+}
+
+function shed(): KvorumError {
+  return new KvorumError('busy', 'The command has waited too long behind heavy ones');
 }
 
 function lineOf({ message, spec }: KvorumError): string {

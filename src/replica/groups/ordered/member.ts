@@ -233,6 +233,7 @@ export abstract class OrderedMember<
           clock: options.clock,
         }),
       keepAlive,
+      share: options.share,
       wake: () => options.wake(),
     });
   }

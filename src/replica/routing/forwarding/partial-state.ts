@@ -120,6 +120,7 @@ export class PartialReader implements KvReader {
   readonly reply: Reply | undefined;
   /** Keys that were looked up although they were not fetched; null stands for a scan beyond the fetched range. */
   readonly misses = new Set<KeyString | null>();
+  readonly onProgress: KvReader['onProgress'];
   readonly #fetched: ReadonlySet<KeyString>;
   readonly #items = new Map<KeyString, Item>();
   readonly #versions = new Map<KeyString, KeyVersion>();
@@ -140,6 +141,7 @@ export class PartialReader implements KvReader {
       throw new KvorumError('unsupported_operation', detail);
     }
     this.reply = isGiven(state.reply) ? readReplies(state.reply, onProgress)[0] : undefined;
+    this.onProgress = onProgress;
     this.#fetched = new Set(keys);
     this.size = state.size;
     this.dataBytes = state.bytes;

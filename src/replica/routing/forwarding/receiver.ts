@@ -36,6 +36,7 @@ import { stateOf } from './partial-state.js';
 import { encodePlainPutAnswer } from './plain-write.js';
 import { decodeRequest, type ForwardedRead, type ForwardedWrite } from './request.js';
 import { asDamage } from '../../damage-errors.js';
+import type { TimeShare } from '../../time-share.js';
 
 export interface ReceiverHost {
   readonly self: ReplicaId;
@@ -53,6 +54,8 @@ export interface ReceiverHost {
   send(group: GroupId, message: ClientMessage): void;
   /** Sends due heartbeats while a large command is decoded, or a large reply encoded. */
   readonly keepAlive?: () => void;
+  /** Decides when forwarded calls run. Without it they run at once. */
+  readonly share?: TimeShare;
   /** Publishes a script's message on this replica, since answers do not carry such messages. */
   publish(message: ScriptMessage): void;
 }
@@ -68,16 +71,18 @@ const REPLY_BYTES_MAX = ANSWER_BYTES_MAX / 2;
 const TOO_LARGE_TO_FORWARD = {
   error: 'ERR Reply too large to forward: ask for less at once, or ask a replica that holds the partition',
 };
-/** Time budget per turn for forwarded calls, so that a pipeline of slow scripts does not delay heartbeats. */
-const CALLS_MS_PER_TURN = 5;
+
+interface CallAnswer {
+  readonly reply: Reply;
+  /** Undefined if the reply does not fit an answer. */
+  readonly encoded: Uint8Array | undefined;
+}
 
 /** Serves the requests that other replicas forward, on this replica's groups. */
 export class ForwardedRequests {
   /** The handler for forwarded HTTP API requests, which are refused while it is null. */
   apiHandler: ApiHandler | null = null;
   readonly #host: ReceiverHost;
-  /** Time spent on calls in this turn; null before the first one. */
-  #callsMs: number | null = null;
   readonly #held: HeldReads;
 
   constructor(host: ReceiverHost) {
@@ -123,7 +128,7 @@ export class ForwardedRequests {
   }
 
   /**
-   * Serves a read. A call that exceeds the turn's budget is retried in the next turn: every consistency allows a newer
+   * Serves a read. A call that has to wait for its share of the time is read again: every consistency allows a newer
    * state.
    */
   #read(keyspace: Keyspace, request: ForwardedRead, answer: AnswerSender, untilMs = this.#deadlineMs()): void {
@@ -141,15 +146,18 @@ export class ForwardedRequests {
   }
 
   #serve(keyspace: Keyspace, request: ForwardedRead, answer: AnswerSender, untilMs: number, reader: KvReader): void {
-    const { clock, scheduler, self } = this.#host;
+    const { clock, self, share } = this.#host;
     const { options } = request;
-    if (options.call === undefined) answer.state(reader, options);
-    else if ((this.#callsMs ?? 0) < CALLS_MS_PER_TURN) {
-      const { encoded, reply } = this.#run(keyspace, reader, options.call);
+    const { call } = options;
+    if (call === undefined) return answer.state(reader, options);
+    const kind = `forwarded ${call.name}`;
+    if (share === undefined || share.admits(kind)) {
+      const run = (): CallAnswer => this.#run(keyspace, reader, call);
+      const { encoded, reply } = share === undefined ? run() : share.run(kind, run);
       if (options.holds === true && wakesNobody(reply) && this.#hold(keyspace, request, answer, untilMs)) return;
       answer.state(reader, options, encoded);
     } else if (clock.monotonicMs() < untilMs) {
-      scheduler.nextTurn(() => this.#read(keyspace, request, answer, untilMs));
+      share.wait(kind, () => this.#read(keyspace, request, answer, untilMs));
     } else answer.fail(new KvorumError('read_timeout', `${self} is busy with other read calls`));
   }
 
@@ -176,14 +184,9 @@ export class ForwardedRequests {
     return this.#host.clock.monotonicMs() + this.#host.requestTimeoutMs;
   }
 
-  /** Runs a read call. `encoded` is undefined if the reply does not fit an answer. */
-  #run(keyspace: Keyspace, reader: KvReader, call: CallRequest): { reply: Reply; encoded: Uint8Array | undefined } {
-    const { clock, scheduler } = this.#host;
-    if (this.#callsMs === null) scheduler.nextTurn(() => (this.#callsMs = null));
-    const startMs = clock.monotonicMs();
+  #run(keyspace: Keyspace, reader: KvReader, call: CallRequest): CallAnswer {
     const reply = runReadCall(reader, call, keyspace.limits, isPartition(keyspace));
     const encoded = encodeReplies([reply], new ReportingWriter(this.#host.keepAlive));
-    this.#callsMs = (this.#callsMs ?? 0) + clock.monotonicMs() - startMs;
     if (encoded.length <= REPLY_BYTES_MAX) return { reply, encoded };
     // The sender can fetch strings and run the call itself, but it cannot fetch elements.
     const readsElements = keysOfCall(call).some((key) => reader.get(key)?.type !== undefined);

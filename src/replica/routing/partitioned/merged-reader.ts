@@ -40,6 +40,11 @@ export class MergedReader implements KvReader {
     this.#partitionOf = partitionOf;
   }
 
+  get onProgress(): KvReader['onProgress'] {
+    for (const { onProgress } of this.#readers.values()) if (onProgress !== undefined) return onProgress;
+    return undefined;
+  }
+
   #of(key: KeyString): KvReader | undefined {
     return this.#readers.get(this.#partitionOf(key));
   }

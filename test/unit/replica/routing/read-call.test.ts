@@ -12,6 +12,7 @@ import { Forwarding, RemotePartition } from '../../../../src/replica/routing/for
 import { decodeRequest } from '../../../../src/replica/routing/forwarding/request.js';
 import { PartitionedKeyspace } from '../../../../src/replica/routing/partitioned/keyspace.js';
 import { RoutedKeyspace } from '../../../../src/replica/routing/routed-keyspace.js';
+import { TimeShare } from '../../../../src/replica/time-share.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
 import { FakeFeed } from '../../../fixtures/fake-router-resp.js';
 import { bytes } from '../../../fixtures/replica/caller.js';
@@ -27,12 +28,15 @@ function pair(runsCalls: boolean, stepMs = 0) {
   const sentCalls: boolean[] = [];
   const nextTurn: (() => void)[] = [];
   let nowMs = 0;
+  const clock = { monotonicMs: () => (nowMs += stepMs), wallMs: () => 0 };
+  const scheduler = { after: () => () => undefined, nextTurn: (task: () => void) => void nextTurn.push(task) };
   const sides = [asker, holder].map(
     (self, at): Forwarding =>
       new Forwarding({
         self,
-        clock: { monotonicMs: () => (nowMs += stepMs), wallMs: () => 0 },
-        scheduler: { after: () => () => undefined, nextTurn: (task) => void nextTurn.push(task) },
+        clock,
+        scheduler,
+        share: new TimeShare({ clock, scheduler, commandTimeMs: 1000, keepAlive: () => undefined }),
         prng: createPrng(1),
         requestTimeoutMs: 5000,
         sessionWaitMs: 1000,
@@ -122,7 +126,7 @@ t.test('a script whose keys an older holder cannot supply fails instead of answe
 });
 
 t.test('slow calls are spread over the turns of the holder', async (t) => {
-  const link = pair(true, 10);
+  const link = pair(true, 30);
   link.put('{a}1', 'one');
   for (let count = 0; count < 3; count++) link.call('get', '{a}1');
   for (let turns = 1; turns <= 3; turns++) {
