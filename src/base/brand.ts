@@ -83,3 +83,9 @@ export function parseGroupId(group: string): { readonly keyspace: string; readon
 export function indexAfter(index: LogIndex, count = 1): LogIndex {
   return (index + count) as LogIndex;
 }
+
+/** The name of a group for people: `<keyspace>/<partition>`, without the numbers of its creation, splits and moves. */
+export function groupLabel(group: string): string {
+  const { keyspace, partition } = parseGroupId(group);
+  return keyspace.startsWith('~') ? 'the system group' : `${keyspace}/${partition}`;
+}

@@ -126,6 +126,10 @@ export const CAPABILITY = {
   leasePromises: since(RELEASE_0_4),
   /** Follows replaced data directories, compares copies and rebuilds members (`Incarnations` and later in peer.proto). */
   repair: since(RELEASE_0_4),
+  /** Follows the recovery of a placed partition (`recoveries` in the record of its keyspace). */
+  partitionRecovery: since(RELEASE_0_5),
+  /** Answers the surveys of a rebuild that lacks room (`RebuildRequest.is_survey` in peer.proto). */
+  surveys: since(RELEASE_0_5),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

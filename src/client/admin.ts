@@ -7,7 +7,14 @@ import type { Body } from './answers.js';
 import { percentEncode, toBytes } from './bytes.js';
 import type { MemberChangeOptions, MembersChanged, MembersView, NewMember } from './members.js';
 import { checkOptions, type CallOptions, type OptionName } from './options.js';
-import type { PlacementView, RebalanceOptions, RebalancePlan, RebalanceProgress } from './placement.js';
+import type {
+  PartitionRecovery,
+  PlacementView,
+  RebalanceOptions,
+  RebalancePlan,
+  RebalanceProgress,
+  RecoverOptions,
+} from './placement.js';
 import { defined, query } from './query.js';
 import type { FailoversView, Promoted, PromoteOptions, QuorumChanged, QuorumView } from './quorum.js';
 import type { Request, Requests } from './requests.js';
@@ -20,6 +27,8 @@ const CATCH_UP_MS = 60_000;
 const CREATE_MS = 20_000;
 /** The timeout for a split, which copies all data on every replica. */
 const SPLIT_MS = 600_000;
+/** The timeout for a recovery, which waits for the elections of the survivors. */
+const RECOVER_MS = 120_000;
 /** The timeout for a backup's initial checkpoint, and afterwards for silence on its stream. */
 const CHECKPOINT_MS = 600_000;
 /** The margin by which the client's timeout exceeds the server's, so that the response arrives. */
@@ -235,6 +244,15 @@ export class AdminClient {
     checkOptions('cancelSplit', options, CALL);
     const path = `/admin/keyspaces/${percentEncode(toBytes(name))}/split`;
     return (await this.#change('DELETE', path, {}, { timeoutMs: CREATE_MS, ...options })) as unknown as KeyspaceView;
+  }
+
+  /** Lets the placed partitions that have lost their majority go on from a survivor, which may lack the latest writes. */
+  async recoverPartitions(options: RecoverOptions = {}): Promise<readonly PartitionRecovery[]> {
+    checkOptions('recoverPartitions', options, [...CALL, 'dryRun', 'keyspace', 'lost']);
+    const { dryRun = false, keyspace, lost, ...call } = options;
+    const body = { ...defined({ keyspace, lost }), dry_run: dryRun };
+    const { partitions } = await this.#change('POST', '/admin/recover', body, { timeoutMs: RECOVER_MS, ...call });
+    return partitions as readonly PartitionRecovery[];
   }
 
   /** Deletes a keyspace with all its data. */

@@ -63,7 +63,15 @@ export type {
   MemberView,
   NewMember,
 } from './members.js';
-export type { PartitionMove, PlacementView, RebalanceOptions, RebalancePlan, RebalanceProgress } from './placement.js';
+export type {
+  PartitionMove,
+  PartitionRecovery,
+  PlacementView,
+  RebalanceOptions,
+  RebalancePlan,
+  RebalanceProgress,
+  RecoverOptions,
+} from './placement.js';
 export type { CertificateView, Health, KeyspaceStatus, KeyspaceView, LinkStatus, Status } from './status.js';
 export type { NewUser, TokenCreated, TokenView, UserCreated, UserGrant, UserView } from './users.js';
 export { ERRORS, type ErrorCode, type ErrorSpec, type RetryHint } from '../base/errors/catalogue.js';

@@ -79,6 +79,7 @@ const KINDS = {
   cursor: TEXT,
   dataDir: TEXT,
   drain: IDS,
+  lost: IDS,
   dryRun: FLAG,
   end: KEY,
   force: FLAG,

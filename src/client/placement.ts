@@ -65,3 +65,25 @@ export interface RebalanceProgress {
     readonly running: readonly (PartitionMove & { readonly arrived: boolean })[];
   }[];
 }
+
+export interface RecoverOptions extends CallOptions {
+  /** Restricts the recovery to this keyspace. */
+  readonly keyspace?: string | undefined;
+  /** The replicas that are down, and whose copies are given up. */
+  readonly lost?: readonly string[] | undefined;
+  /** Only returns the plan. */
+  readonly dryRun?: boolean | undefined;
+}
+
+export interface PartitionRecovery {
+  readonly keyspace: string;
+  readonly engine: string;
+  readonly partition: number;
+  /** The replicas whose data is kept. Without any, the partition starts empty. */
+  readonly survivors: readonly string[];
+  readonly given_up: readonly string[];
+  /** The replicas that hold the partition once its copies are made. */
+  readonly holders: readonly string[];
+  /** The holders that are down and were not named as lost. With any, the partition is left as it is. */
+  readonly waits_for: readonly string[];
+}

@@ -120,6 +120,8 @@ export interface RebuildRequest {
   /** Asks the receiver to take over if the sender led the group last. */
   readonly handsOver: boolean;
   readonly lastIndex: LogIndex;
+  /** Asks only for the size of the receiver's copy, and that it be verified. */
+  readonly isSurvey?: boolean;
 }
 
 export interface RebuildResponse {
@@ -129,7 +131,7 @@ export interface RebuildResponse {
   readonly id: number;
   /** False if the sender's own copy is damaged or being rebuilt. */
   readonly isSound: boolean;
-  /** For a damaged requester: the sender has read all tables of its copy since the request first arrived. */
+  /** For a damaged requester or a survey: the sender has read all tables of its copy since the request first arrived. */
   readonly isVerified: boolean;
   /** True if the sender is in every quorum. `ballot`, `index` and `term` are then the floor, whether or not it leads. */
   readonly isInEveryQuorum: boolean;
@@ -140,6 +142,8 @@ export interface RebuildResponse {
   readonly term: Term;
   /** The group's initial membership, encoded; without voters if the log records the members. */
   readonly founders: Uint8Array;
+  /** For a survey: the size of the sender's checkpoint. */
+  readonly bytes?: number;
   /** Leaderless groups: the sender's version vector. */
   readonly vector: readonly Dot[];
 }

@@ -21,7 +21,7 @@ import type { Storage } from '../storage/storage.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { PeerLinkStatus, Transport } from '../transport/transport.js';
 import type { DatabaseSummary } from './messages.js';
-import { groupChecks, repairChecks } from './readiness.js';
+import { groupChecks, partitionChecks, repairChecks } from './readiness.js';
 import { ReplicaAccess } from './replica-access.js';
 
 /** Duration of a stalled WAL fsync beyond which the liveness check fails. */
@@ -250,14 +250,19 @@ export class NodeRouter implements Router {
     return this.#options.warnings.all;
   }
 
+  get unsoundCopies(): NonNullable<Router['unsoundCopies']> {
+    const { damaged, differing, rebuilding } = this.#options.replica.repair.status();
+    return [
+      ...rebuilding.map(({ group }) => ({ ...parseGroupId(group), state: 'rebuilding' as const })),
+      ...[...damaged, ...differing].map(({ group }) => ({ ...parseGroupId(group), state: 'damaged' as const })),
+    ];
+  }
+
   readiness(): readonly HealthCheck[] {
     const stalled = [...this.#options.replica.members.values()].find(({ stallTrouble }) => stallTrouble !== null);
     const full = this.#full()?.message ?? stalled?.stallTrouble ?? null;
     const { unplaced } = this.#keyspaces.table;
-    return [
-      ...this.liveness(),
-      { name: 'draining', ok: !this.leaving, detail: this.leaving ? 'shutting down' : 'taking requests' },
-      ...this.#options.replica.admission.checks(),
+    const ofGroups = [
       ...repairChecks(this.#options.replica.repair.status()),
       ...groupChecks({
         replica: this.#options.replica,
@@ -265,6 +270,13 @@ export class NodeRouter implements Router {
         joining: () => this.#keyspaces.joining,
         admissionError: () => this.#keyspaces.admissionError(),
       }),
+    ];
+    return [
+      ...this.liveness(),
+      { name: 'draining', ok: !this.leaving, detail: this.leaving ? 'shutting down' : 'taking requests' },
+      ...this.#options.replica.admission.checks(),
+      ...ofGroups,
+      ...partitionChecks(this.#options.replica, ofGroups),
       ...(unplaced.length > 0
         ? [{ name: 'placement', ok: false, detail: `replicas are being chosen for ${unplaced.join(', ')}` }]
         : []),

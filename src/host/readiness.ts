@@ -1,4 +1,4 @@
-import { parseGroupId, type GroupId, type ReplicaId } from '../base/brand.js';
+import { groupLabel, parseGroupId, type GroupId, type ReplicaId } from '../base/brand.js';
 import type { KvorumError } from '../base/errors/error.js';
 import type { LeaderlessMember } from '../replica/groups/leaderless/member.js';
 import type { RaftMember } from '../replica/groups/raft/member.js';
@@ -7,6 +7,7 @@ import type { RepairStatus } from '../replica/repair-status.js';
 import type { HealthCheck } from '../replica/router.js';
 import type { SemisyncMember } from '../replica/groups/semisync/member.js';
 import type { PeerLinkStatus } from '../transport/transport.js';
+import { unavailableText } from './partition-warnings.js';
 import { rebuildText } from './repair-warnings.js';
 
 export interface ReadinessSources {
@@ -36,7 +37,7 @@ export function groupChecks(sources: ReadinessSources): HealthCheck[] {
   const add = (member: { readonly group: GroupId }, trouble: string | null, detail: string): void => {
     const { keyspace } = parseGroupId(member.group);
     const checks = all.get(keyspace);
-    const check = { name: `group ${member.group}`, ok: trouble === null, detail: trouble ?? detail };
+    const check = { name: `group ${groupLabel(member.group)}`, ok: trouble === null, detail: trouble ?? detail };
     if (checks === undefined) all.set(keyspace, [check]);
     else checks.push(check);
   };
@@ -56,14 +57,27 @@ export function groupChecks(sources: ReadinessSources): HealthCheck[] {
 
 /**
  * The check that fails from the loss of a data directory until every group is rebuilt, so that the next replica may be
- * taken down once this one is ready. The repair of a single group leaves the replica ready: it forwards those requests.
+ * taken down once this one is ready. The repair of a single group leaves the replica ready, since it forwards those
+ * requests, unless that repair lacks room.
  */
 export function repairChecks(status: RepairStatus): HealthCheck[] {
-  const { isNewIncarnation, waitsBecause } = status;
-  if (waitsBecause === null && !isNewIncarnation) return [];
+  const { isNewIncarnation, rebuilding, waitsBecause } = status;
+  const lacksRoom = rebuilding.some(({ lackingBytes }) => lackingBytes > 0);
+  if (waitsBecause === null && !isNewIncarnation && !lacksRoom) return [];
   const detail =
     waitsBecause === null ? rebuildText(status) : `the empty data directory is not admitted: ${waitsBecause}`;
   return [{ name: 'repair', ok: false, detail }];
+}
+
+/**
+ * The check that names the partitions that cannot go on, and the way out. It does not take every replica out of service for one
+ * partition: it fails where `others` fail already, where a copy is lost, and everywhere only if no holder is left to report it.
+ */
+export function partitionChecks({ self, system }: Replica, others: readonly HealthCheck[]): HealthCheck[] {
+  const unavailable = system?.unavailable ?? [];
+  const isUnready = others.some(({ ok }) => !ok);
+  if (!unavailable.some(({ isOrphaned, lost }) => isUnready || isOrphaned || lost.includes(self))) return [];
+  return [{ name: 'partitions', ok: false, detail: unavailableText(unavailable) }];
 }
 
 /**

@@ -1,22 +1,43 @@
+import { groupLabel } from '../base/brand.js';
+import { listed } from '../base/listed.js';
 import type { Warning } from '../observe/warnings.js';
-import type { RepairStatus } from '../replica/repair-status.js';
+import type { RebuildStatus, RepairStatus } from '../replica/repair-status.js';
+
+const MIB = 1024 ** 2;
+
+function namesOf(rebuilds: readonly RebuildStatus[]): string {
+  return listed(rebuilds.map(({ group }) => groupLabel(group)));
+}
 
 /** Describes the progress of the rebuilds, and what the most hindered one waits for. */
 export function rebuildText({ isNewIncarnation, rebuilding, rebuilt }: RepairStatus): string {
-  const lost = rebuilding.find(({ isOnlyCopy, waitsForPeers }) => isOnlyCopy && waitsForPeers);
-  if (lost !== undefined)
-    return `${lost.group} had its only copy here: drop its keyspace, and restore it from a backup`;
-  const mib = Math.round(rebuilding.reduce((sum, { receivedBytes }) => sum + receivedBytes, 0) / 1024 ** 2);
-  const names = rebuilding.slice(0, 3).map(({ group }) => group);
-  const left = `${names.join(', ')}${rebuilding.length > 3 ? ` and ${rebuilding.length - 3} more` : ''}`;
+  const short = rebuilding.filter(({ lackingBytes }) => lackingBytes > 0);
+  if (short.length > 0) {
+    const mib = Math.ceil(short.reduce((sum, { lackingBytes }) => sum + lackingBytes, 0) / MIB);
+    return `the rebuild of ${namesOf(short)} lacks room: add at least ${mib} MiB of space to the disk, and it goes on. Keep the other replicas running until then`;
+  }
+  const lost = rebuilding.filter(({ isOnlyCopy, waitsForPeers }) => isOnlyCopy && waitsForPeers);
+  if (lost.length > 0)
+    return `the only copy of ${namesOf(lost)} was on the lost disk. If that is gone for good, \`kvorum keyspace recover\` starts it empty, for a restore or an import`;
+  const mib = Math.round(rebuilding.reduce((sum, { receivedBytes }) => sum + receivedBytes, 0) / MIB);
   // `rebuilt` counts from the start of the replica, which only for a new incarnation is the start of this repair.
   const progress = [mib > 0 && `${mib} MiB received`, isNewIncarnation && rebuilt > 0 && `${rebuilt} done`].filter(
     (part) => part !== false,
   );
   const waiting = rebuilding.find(({ waitsForPeers }) => waitsForPeers);
   const blocks = isNewIncarnation ? ', and no other replica can be replaced until then' : '';
-  const why = waiting === undefined ? '' : `; ${waiting.group} waits for a quorum of intact members${blocks}`;
-  return `rebuilding ${left} from other replicas${progress.length > 0 ? ` (${progress.join(', ')})` : ''}${why}`;
+  const why =
+    waiting === undefined
+      ? ''
+      : `; ${groupLabel(waiting.group)} waits for a quorum of intact members${blocks}. ${wayOutOf(waiting)}`;
+  return `rebuilding ${namesOf(rebuilding)} from other replicas${progress.length > 0 ? ` (${progress.join(', ')})` : ''}${why}`;
+}
+
+function wayOutOf({ engine, isPlaced }: RebuildStatus): string {
+  const recover = isPlaced ? '`kvorum keyspace recover --plan`' : '`kvorum recover` on a survivor';
+  const promote = engine === 'semisync' ? '`kvorum leader transfer --force`, or ' : '';
+  const last = engine === 'raft' || engine === 'semisync' || isPlaced ? promote + recover : '`kvorum member remove`';
+  return `If that lasts, start those that are down; if they are gone for good, see ${last}`;
 }
 
 function differenceWarnings({ differing }: RepairStatus): Warning[] {
@@ -24,7 +45,7 @@ function differenceWarnings({ differing }: RepairStatus): Warning[] {
   if (first === undefined) return [];
   const others = differing.length > 1 ? ` (and ${differing.length - 1} more)` : '';
   const detail =
-    `the copies of ${first.group}${others} here and at ${first.peers.join(', ')} differ, and no majority agrees. ` +
+    `the copies of ${groupLabel(first.group)}${others} here and at ${first.peers.join(', ')} differ, and no majority agrees. ` +
     'Start the members that are down, or replace the replica with the wrong data';
   return [{ name: 'copies_differ', detail }];
 }
@@ -48,7 +69,7 @@ export function repairWarnings(status: RepairStatus): Warning[] {
   const others = damaged.length > 1 ? ` (and ${damaged.length - 1} more)` : '';
   const remedy = first.isRepaired
     ? 'It is rebuilt once another replica reports a sound copy; if none has one, restore a backup'
-    : 'Replace this replica, or set repair.auto if other replicas hold the group';
-  const detail = `the copy of ${first.group}${others} is damaged: ${first.detail}. ${remedy}`;
+    : 'Set repair.auto or replace this replica, if another one has a sound copy. Otherwise keep its data, and restore a backup';
+  const detail = `the copy of ${groupLabel(first.group)}${others} is damaged: ${first.detail}. ${remedy}`;
   return [...warnings, { name: 'copy_damaged', detail }];
 }

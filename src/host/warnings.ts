@@ -1,6 +1,7 @@
 import { systemClock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
+import type { Topology } from '../config/topology.js';
 import type { Metrics } from '../observe/metrics.js';
 import {
   certificateWarnings,
@@ -12,12 +13,14 @@ import {
 import type { Replica } from '../replica/loop/replica.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { Transport } from '../transport/transport.js';
+import { partitionWarnings } from './partition-warnings.js';
 import { repairWarnings } from './repair-warnings.js';
 
 const POLL_MS = 5000;
 
 export interface WarningSources {
   readonly replica: Replica;
+  readonly topology: Pick<Topology, 'replicas'>;
   readonly transport: Pick<Transport, 'status'>;
   readonly metrics: Metrics;
   readonly logger: Logger;
@@ -51,20 +54,29 @@ export class Warnings {
    * a reload or a repair.
    */
   get all(): readonly Warning[] {
-    const others = this.#all.filter(({ name }) => !/^(certificate_|copy_|replica_empty$)/.test(name));
+    const others = this.#all.filter(
+      ({ name }) => !/^(certificate_|copy_|copies_|partitions_|replica_empty$)/.test(name),
+    );
     const certificates = certificateWarnings({ certificates: this.#certificates() });
-    return [...others, ...certificates, ...repairWarnings(this.#sources.replica.repair.status())];
+    return [...others, ...certificates, ...this.#ofRepair()];
+  }
+
+  #ofRepair(): readonly Warning[] {
+    const { replica, topology } = this.#sources;
+    return [...repairWarnings(replica.repair.status()), ...partitionWarnings(replica, topology)];
   }
 
   #poll(): void {
     const { logger } = this.#sources;
     const before = new Set(this.#all.map(({ name }) => name));
-    this.#all = [...this.#judge.judge(this.#vitals()), ...repairWarnings(this.#sources.replica.repair.status())];
+    this.#all = [...this.#judge.judge(this.#vitals()), ...this.#ofRepair()];
+    const ended = new Set(before);
     for (const { detail, name } of this.#all) {
+      ended.delete(name);
       // FsyncMonitor has already logged `slow_disk`.
-      if (!before.delete(name) && name !== 'slow_disk') logger.warn(name, { detail });
+      if (!before.has(name) && name !== 'slow_disk') logger.warn(name, { detail });
     }
-    for (const name of before) logger.info('warning_ended', { warning: name });
+    for (const name of ended) logger.info('warning_ended', { warning: name });
   }
 
   #vitals(): Vitals {

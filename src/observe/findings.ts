@@ -106,7 +106,8 @@ function ofReplica({ id, node, status }: Examined, down: ReadonlySet<string>): F
 }
 
 const STAY_REASONS: Readonly<Record<DeadReplicaStatus['staying'][number]['reason'], string>> = {
-  no_quorum: 'too few holders are up, or none leads (start them, or in semisync, kvorum leader transfer --to <holder>)',
+  no_quorum:
+    'too few holders are up, or none leads (start them, or in semisync, kvorum leader transfer --to <holder>; if they are gone for good, kvorum keyspace recover --plan)',
   no_replica: 'no other replica is up and not drained (kvorum member add)',
   placement_rules: 'no replica is up in a region and rack that placement allows (kvorum member add)',
 };

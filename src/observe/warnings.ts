@@ -1,3 +1,5 @@
+import { groupLabel } from '../base/brand.js';
+
 /** A problem of a replica that still serves. Reported in GET /status, the log, a metric and `kvorum doctor`. */
 export interface Warning {
   readonly name: WarningName;
@@ -22,6 +24,8 @@ export const WARNING_NAMES = [
   'copy_damaged',
   'copy_rebuilding',
   'replica_empty',
+  'partitions_unavailable',
+  'copies_missing',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 
@@ -165,7 +169,7 @@ export class WarningJudge {
     this.#positions = positions;
     return [...stuck.values()].map(({ follower: { group, has, last, peer }, groups, lastsMs }) => {
       const others = groups === 1 ? '' : `, and of ${groups - 1} further groups`;
-      const detail = `${peer} has been at entry ${has} of ${last} of ${group}${others} for ${seconds(lastsMs)}: its log says why`;
+      const detail = `${peer} has been at entry ${has} of ${last} of ${groupLabel(group)}${others} for ${seconds(lastsMs)}: its log says why`;
       return { name: 'member_stuck', detail, peer };
     });
   }

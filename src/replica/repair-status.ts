@@ -19,10 +19,14 @@ export interface RepairStatus {
 
 export interface RebuildStatus {
   readonly group: string;
+  readonly engine: 'raft' | 'semisync' | 'causal' | 'lww';
+  readonly isPlaced: boolean;
   /** True while too few peers with a sound copy have answered. */
   readonly waitsForPeers: boolean;
   /** True if no other replica holds the partition, so that its data is lost. */
   readonly isOnlyCopy: boolean;
   /** The bytes of snapshots that the member has received. */
   readonly receivedBytes: number;
+  /** An estimate of the disk space that the rebuild lacks; 0 if it lacks none. */
+  readonly lackingBytes: number;
 }

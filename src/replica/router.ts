@@ -20,6 +20,8 @@ export interface HealthCheck {
   readonly detail: string;
 }
 
+export type CopyState = 'damaged' | 'rebuilding';
+
 /** A condition that needs an operator's attention although the replica serves (src/observe/warnings.ts). */
 export interface Warning {
   readonly name: string;
@@ -121,6 +123,12 @@ export interface Router {
   readiness(): readonly HealthCheck[];
   /** The active warnings; absent if the replica is not monitored. */
   readonly warnings?: readonly Warning[];
+  /** The local copies that are damaged, differ from their peers' or are being rebuilt. */
+  readonly unsoundCopies?: readonly {
+    readonly keyspace: string;
+    readonly partition: number;
+    readonly state: CopyState;
+  }[];
   readonly draining: boolean;
   /**
    * Runs `flush` once at the end of the current turn of the replica's loop, after every waiter of the turn was called:

@@ -44,6 +44,7 @@ export interface SystemControl {
   readonly databases: DatabaseControl;
   readonly settings: SettingControl;
   readonly placement: PlacementControl;
+  readonly recovery: RecoveryControl;
   readonly users: UserControl;
   readonly scripts: ScriptControl;
   readonly functions: FunctionControl;
@@ -202,6 +203,49 @@ export interface PlacementControl {
   announceDowntime(replica: ReplicaId, durationMs: number): Promise<number>;
   readonly downtimes: readonly Downtime[];
   readonly dead: readonly DeadReplica[];
+}
+
+/** Recovers placed partitions that have lost their majority. Any replica accepts requests. */
+export interface RecoveryControl {
+  /** The partitions that cannot go on with the holders that are up, as far as this replica knows. */
+  readonly unavailable: readonly UnavailablePartition[];
+  /**
+   * Resolves when the partitions serve again; their copies are then made by moves. Rejects with no_leader, unknown_replica,
+   * bad_request, busy, not_enough_replicas or outcome_unknown.
+   */
+  recover(request: RecoveryRequest): Promise<readonly PartitionRecoveryPlan[]>;
+}
+
+export interface UnavailablePartition {
+  readonly keyspace: string;
+  readonly partition: number;
+  /** The holders whose data a recovery keeps: the one with the most complete log, or all sound ones if leaderless. */
+  readonly survivors: readonly ReplicaId[];
+  /** The holders that have lost their copy, or were removed from the cluster. */
+  readonly lost: readonly ReplicaId[];
+  /** The holders that may come back with their copy. */
+  readonly down: readonly ReplicaId[];
+  /** True if all holders were removed from the cluster. */
+  readonly isOrphaned: boolean;
+}
+
+export interface RecoveryRequest {
+  /** The name of the keyspace to recover; all by default. */
+  readonly keyspace?: string | undefined;
+  /** The replicas that are down, and whose copies are given up. */
+  readonly lost: readonly ReplicaId[];
+  /** Whether to compute the plan without recording it. */
+  readonly dryRun: boolean;
+}
+
+export interface PartitionRecoveryPlan extends Pick<UnavailablePartition, 'keyspace' | 'partition' | 'survivors'> {
+  readonly engine: Keyspace['engine'];
+  /** The holders whose copies no longer count. */
+  readonly givenUp: readonly ReplicaId[];
+  /** The holders afterwards. */
+  readonly holders: readonly ReplicaId[];
+  /** The holders that are down, and were not named as lost. The partition is recovered only if there is none. */
+  readonly waitsFor: readonly ReplicaId[];
 }
 
 export interface Downtime {

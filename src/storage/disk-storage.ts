@@ -509,12 +509,13 @@ class DiskStorage implements Storage {
     });
   }
 
-  pruneSetAside(): void {
+  pruneSetAside(wantedBytes = 0): void {
     const { area, dir, measure } = this.#opened;
     const space = measure();
     if (space === null) return;
     try {
-      area.prune(space, -bytesToSpare(space, false, () => dataBytesOf(this.#checkpoints, this.log)));
+      const lackingBytes = -bytesToSpare(space, false, () => dataBytesOf(this.#checkpoints, this.log));
+      area.prune(space, Math.max(wantedBytes, lackingBytes));
     } catch (error) {
       throw storageError(join(dir, DATA_DIR.setAside), error);
     }

@@ -361,9 +361,10 @@ export interface Storage {
   setAside(group: GroupId): void;
   /**
    * Deletes the oldest entries of `set-aside/` beyond 8 or a tenth of the disk, and even the newest if writes need its
-   * room. Call it only while all groups are whole, since an entry may hold the last good copy. Throws storage_failed.
+   * room, or to free `wantedBytes`. Call it only while every group has a sound copy, since an entry may hold the last good one.
+   * Throws storage_failed.
    */
-  pruneSetAside(): void;
+  pruneSetAside(wantedBytes?: number): void;
   /** Size of the files in `set-aside/`. */
   readonly setAsideBytes: number;
   /** Registers a listener for the first storage failure, after which the replica must stop. */

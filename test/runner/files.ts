@@ -23,6 +23,7 @@ const QUICK = {
     'cli/data',
     'installation/',
     'cluster/repair/lost-disk',
+    'cluster/repair/lost-majority',
     'cluster/repair/comparison',
     'cluster/restore',
     'cluster/redis-move',

@@ -31,6 +31,7 @@ import { MEMBER_ROUTES } from './routes/members.js';
 import { PLACEMENT_ROUTES } from './routes/placement.js';
 import { RANGE_ROUTES } from './routes/range.js';
 import { REBALANCE_ROUTES } from './routes/rebalance.js';
+import { RECOVER_ROUTES } from './routes/recover.js';
 import { QUORUM_ROUTES } from './routes/quorum.js';
 import { REGION_ROUTES } from './routes/regions.js';
 import { REPLICA_STATUS_ROUTES } from './routes/replica-status.js';
@@ -131,6 +132,7 @@ function registerAll(app: FastifyInstance, routes: RouteTable, context: ServerCo
     ...MEMBER_ROUTES,
     ...PLACEMENT_ROUTES,
     ...REBALANCE_ROUTES,
+    ...RECOVER_ROUTES,
     ...LEADERLESS_ROUTES,
     ...QUORUM_ROUTES,
     ...REPLICA_STATUS_ROUTES,

@@ -1,3 +1,4 @@
+import { groupLabel } from '../../base/brand.js';
 import { once } from 'node:events';
 import { statSync } from 'node:fs';
 import { Option, type Command } from 'commander';
@@ -122,7 +123,7 @@ async function exportGroup(stopped: StoppedDirectory, group: StoppedGroup, commi
     keys++;
     for (const exported of exportedItems(reader, key, item)) await print(lineOf(group.keyspace, exported));
   }
-  process.stderr.write(`${group.group}: ${keys} keys${unsureText(group, unsure, committedOnly)}\n`);
+  process.stderr.write(`${groupLabel(group.group)}: ${keys} keys${unsureText(group, unsure, committedOnly)}\n`);
 }
 
 function unsureText({ engine }: StoppedGroup, unsure: number, committedOnly: boolean): string {

@@ -6,6 +6,7 @@ import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-command.js';
 import { confirm, yesOption } from './confirm.js';
+import { keyspaceRecoverCommand } from './keyspace-recover.js';
 
 /** The timeout for creating a keyspace, which waits for its first leaders. */
 const CREATE_MS = 20_000;
@@ -22,10 +23,11 @@ interface CreateFlags {
 
 export function keyspaceCommand(): Command {
   return new Command('keyspace')
-    .description('Create, list, split and drop keyspaces while the cluster runs')
+    .description('Create, list, split, recover and drop keyspaces while the cluster runs')
     .addCommand(listCommand())
     .addCommand(createCommand())
     .addCommand(splitCommand())
+    .addCommand(keyspaceRecoverCommand())
     .addCommand(dropCommand())
     .addHelpText(
       'after',

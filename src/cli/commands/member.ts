@@ -143,7 +143,7 @@ function removeCommand(): Command {
       const listed = changed.members.some(
         (member) => member.id === id && member.role === 'removed' && member.peer !== null,
       );
-      process.stderr.write(`stop its process, and delete its data directory\n`);
+      process.stderr.write('stop its process; keep its data directory until you miss no data\n');
       if (listed) {
         process.stderr.write(
           `take ${id} out of the topology files as well: the next \`kvorum start\` with one that lists it starts a replica ` +

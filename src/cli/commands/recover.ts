@@ -1,9 +1,17 @@
 import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { Command } from 'commander';
+import { groupLabel } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { StoppedDirectory } from '../../replica/control/offline/directory.js';
-import { planRecovery, recoverAlone, type GroupPlan } from '../../replica/control/offline/recover.js';
+import {
+  missingPartitions,
+  planRecovery,
+  recoverAlone,
+  type GroupPlan,
+  type MissingPartition,
+} from '../../replica/control/offline/recover.js';
+import { SYSTEM_GROUP } from '../../replica/control/system/records.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { wantsJson } from './client-command.js';
@@ -12,6 +20,7 @@ import { confirm, yesOption } from './confirm.js';
 const HELP = `
 For a cluster that has lost a majority of its voters for good. The replica whose data directory is named becomes the only
 voter of every keyspace, with what it has. Stop all survivors first, and make sure that the lost replicas never run again.
+If only some partitions have lost their majority, use kvorum keyspace recover, which keeps the rest of the cluster.
 
 Examples:
   $ kvorum recover --plan data/n1 /mnt/host2/data/n2     # which one has the most complete log? Nothing is changed
@@ -24,6 +33,7 @@ interface Survivor {
   /** The time of the last write to the survivor's WAL. */
   readonly writtenAt: string;
   readonly groups: readonly GroupPlan[];
+  readonly missing: readonly MissingPartition[];
 }
 
 /** `kvorum recover`: rebuilds a cluster that lost its majority from one survivor. */
@@ -56,7 +66,7 @@ function survivorOf(stopped: StoppedDirectory): Survivor {
       `${stopped.dir} holds no keyspace that decides by votes: its replica serves alone, just start it`,
     );
   }
-  return { dir: stopped.dir, replica, cluster, writtenAt, groups };
+  return { dir: stopped.dir, replica, cluster, writtenAt, groups, missing: missingPartitions(stopped) };
 }
 
 async function recover(dir: string, command: Command): Promise<void> {
@@ -77,15 +87,30 @@ async function recover(dir: string, command: Command): Promise<void> {
 }
 
 /** The operator's remaining steps after a recovery. */
-function nextSteps({ replica }: Survivor): string {
+function nextSteps({ missing, replica }: Survivor): string {
+  const refill =
+    '\nThe partitions that it lacks are out of service until they are started empty, and filled again:\n' +
+    '  kvorum keyspace recover\n' +
+    '  kvorum import <file of kvorum export>';
   return (
     `${replica} is the only voter now. Start it, then add replicas under new ids, with empty data directories:\n` +
     '  kvorum start <topology.yaml> --replica <new id>\n' +
-    '  kvorum member add <new id> --peer <host:port> --http <host:port> --promote'
+    '  kvorum member add <new id> --peer <host:port> --http <host:port> --promote' +
+    (missing.length > 0 ? refill : '')
   );
 }
 
-function describeLoss({ groups, replica, writtenAt }: Survivor, others: readonly string[]): string {
+/** Lists every partition that the survivor lacks, with the replicas that hold it. */
+function describeMissing({ missing, replica }: Survivor): readonly string[] {
+  if (missing.length === 0) return [];
+  return [
+    `Given up: ALL keys of these partitions, which ${replica} does not hold. If one of their holders still has its data, save that with \`kvorum export\`.`,
+    ...missing.map(({ holders, keyspace, partition }) => `  ${keyspace}/${partition}  ${holders.join(' ')}`),
+  ];
+}
+
+function describeLoss(survivor: Survivor, others: readonly string[]): string {
+  const { groups, replica, writtenAt } = survivor;
   const lines = [
     `Lost: every write that was acknowledged after these entries and is only on ${others.join(', ') || 'no other replica'}.`,
     `The log of ${replica} was written last at ${writtenAt}.`,
@@ -100,7 +125,7 @@ function describeLoss({ groups, replica, writtenAt }: Survivor, others: readonly
         'raise that with `kvorum quorum`.',
     );
   }
-  return lines.join('\n');
+  return [...lines, ...describeMissing(survivor)].join('\n');
 }
 
 function othersOf(survivors: readonly Survivor[]): readonly string[] {
@@ -126,11 +151,20 @@ async function showPlan(dirs: readonly string[], json: boolean): Promise<void> {
   if (json) printJson({ survivors: survivors.map(documentOf), most_complete: best?.dir ?? null, majority: quorate });
   else {
     printSurvivors(survivors);
+    for (const line of survivors.flatMap(describeMissing)) process.stderr.write(`${line}\n`);
     process.stdout.write(best === null ? `\n${NO_BEST}\n` : `\nmost complete: ${best.dir}\n`);
   }
   if (quorate) process.stderr.write('these replicas are a majority: start them, and nothing is lost\n');
+  else if (hasMajority(survivors.map(ofSystemGroup))) process.stderr.write(`${ONLY_PARTITIONS}\n`);
 }
 
+/** The survivor without its placed partitions. */
+function ofSystemGroup(survivor: Survivor): Survivor {
+  return { ...survivor, groups: survivor.groups.filter(({ group }) => group === SYSTEM_GROUP), missing: [] };
+}
+
+const ONLY_PARTITIONS =
+  'these replicas are a majority of the cluster: start them, and `kvorum keyspace recover` gives up less than this command';
 const NO_BEST =
   'none is the most complete in every keyspace: choose by the keyspace that matters, and export the others first';
 
@@ -156,8 +190,11 @@ export function mostComplete<T extends Pick<Survivor, 'groups'>>(survivors: read
 
 function hasMajority(survivors: readonly Survivor[]): boolean {
   const present = new Set(survivors.map(({ replica }) => replica));
-  const groups = survivors.flatMap((survivor) => survivor.groups);
-  return groups.every(({ voters }) => 2 * voters.filter((id) => present.has(id)).length > voters.length);
+  const all = survivors.flatMap(({ groups, missing }) => [
+    ...groups.map(({ voters }) => voters),
+    ...missing.map(({ holders }) => holders),
+  ]);
+  return all.length > 0 && all.every((voters) => 2 * voters.filter((id) => present.has(id)).length > voters.length);
 }
 
 function printSurvivors(survivors: readonly Survivor[]): void {
@@ -165,18 +202,19 @@ function printSurvivors(survivors: readonly Survivor[]): void {
     ['directory', 'replica', 'keyspace', 'engine', 'voters', 'term', 'last entry', 'log written'],
     survivors.flatMap(({ dir, groups, replica, writtenAt }) =>
       groups.map(({ engine, group, lastIndex, lastTerm, voters }) =>
-        [dir, replica, group, engine, voters.join(' '), lastTerm, lastIndex, writtenAt].map(String),
+        [dir, replica, groupLabel(group), engine, voters.join(' '), lastTerm, lastIndex, writtenAt].map(String),
       ),
     ),
   );
 }
 
-function documentOf({ cluster, dir, groups, replica, writtenAt }: Survivor): Record<string, unknown> {
+function documentOf({ cluster, dir, groups, missing, replica, writtenAt }: Survivor): Record<string, unknown> {
   return {
     dir,
     replica,
     cluster,
     log_written_at: writtenAt,
+    missing_partitions: missing,
     keyspaces: groups.map(({ committed, engine, group, keyspace, lastIndex, lastTerm, voters }) => ({
       keyspace,
       group,

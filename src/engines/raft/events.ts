@@ -124,6 +124,8 @@ export type RaftEvent =
   | { readonly type: 'transfer'; readonly target: ReplicaId | null }
   /** Makes the preferred leader of a new group campaign without waiting for an election timeout. */
   | { readonly type: 'stand' }
+  /** Makes this member the only one, with all entries of its log committed (alone.ts). */
+  | { readonly type: 'continueAlone' }
   /** A link to `peer` is up. */
   | { readonly type: 'reachable'; readonly peer: ReplicaId }
   /**

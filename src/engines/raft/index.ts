@@ -33,6 +33,7 @@ import { activeSinceTick, createState, emptyOutbox, membershipOf, type RaftState
 import { sendToAll } from './deferred-replication.js';
 import { hasQuorum, onTick } from './tick.js';
 import { startTransfer } from './transfer.js';
+import { continueAlone } from './alone.js';
 import { forgetPeer, isInEveryQuorum } from './rejoin.js';
 
 export type { Raft } from './raft.js';
@@ -214,6 +215,8 @@ function step(state: RaftState, event: RaftEvent): void {
       if (state.role !== 'leader' && state.leader === null && !isBoundByPromise(state) && mayCampaign(state))
         preCampaign(state);
       return;
+    case 'continueAlone':
+      return continueAlone(state);
     case 'reachable':
       return resendAcknowledged(state, event.peer);
     case 'silent':

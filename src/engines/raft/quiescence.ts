@@ -57,6 +57,7 @@ function isIdleEvent(state: RaftState, event: RaftEvent): boolean {
     case 'leaseRead':
     case 'transfer':
     case 'stand':
+    case 'continueAlone':
     case 'changeMembership':
     case 'snapshotSent':
     case 'snapshotInstalled':

@@ -86,6 +86,8 @@ export type SemisyncEvent =
    * set a new write quorum, also on the current leader.
    */
   | { readonly type: 'promote'; readonly id: number; readonly force: boolean; readonly writeQuorum?: number }
+  /** Makes this member the only one, with all entries of its log committed (alone.ts). */
+  | { readonly type: 'continueAlone' }
   /** All writes up to and including number `batch` are durable. */
   | { readonly type: 'persisted'; readonly batch: number }
   /** The state machine has applied all entries up to `index`. */

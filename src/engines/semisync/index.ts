@@ -10,6 +10,7 @@ import { assert, unreachable } from '../../base/assert.js';
 import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../base/brand.js';
 import { onLinkLost } from '../log/election-timeout.js';
 import { ownerOf } from './ballot.js';
+import { continueAlone } from './alone.js';
 import { onBallotPersisted, promote } from './candidacy.js';
 import { requestChange } from './change.js';
 import { advanceCommit, followersWith, requiredAcks } from './commit.js';
@@ -199,6 +200,8 @@ function step(state: SemisyncState, event: SemisyncEvent): void {
       return requestRead(state, event.id);
     case 'promote':
       return promote(state, { id: event.id, force: event.force, writeQuorum: event.writeQuorum ?? null });
+    case 'continueAlone':
+      return continueAlone(state);
     case 'persisted':
       return onPersisted(state, event.batch);
     case 'applied':

@@ -34,6 +34,7 @@ import type { SystemGroup } from './system/system-group.js';
 import { FunctionLibraries } from './function-libraries.js';
 import { LoadedScripts, type LoadedScriptsOptions } from './loaded-scripts.js';
 import { PlacementControl } from './placement-control.js';
+import { RecoveryControl } from './recovery-control.js';
 import { UserControl } from './user-control.js';
 
 /** Timeout for a metadata change to take effect on this replica. */
@@ -74,6 +75,7 @@ export class RuntimeKeyspaces implements SystemControl {
   readonly databases: Databases;
   readonly settings: StoredSettings;
   readonly placement: PlacementControl;
+  readonly recovery: RecoveryControl;
   readonly users: UserControl;
   readonly scripts: LoadedScripts;
   readonly functions: FunctionLibraries;
@@ -95,6 +97,13 @@ export class RuntimeKeyspaces implements SystemControl {
     this.databases = new Databases({ ...options, until, create, catchUp: () => this.#catchUp() });
     this.settings = new StoredSettings({ ...options, member: options.group.member, level: options.replica.level });
     this.placement = new PlacementControl({ ...options, clock: this.#clock, submit, until });
+    this.recovery = new RecoveryControl({
+      ...options,
+      submit,
+      until,
+      catchUp: () => this.#catchUp(),
+      older: () => this.#absent(CAPABILITY.partitionRecovery).filter((id) => options.group.isUp(id)),
+    });
     this.scripts = new LoadedScripts({
       store: options.store,
       member: options.group.member,
@@ -331,7 +340,7 @@ export class RuntimeKeyspaces implements SystemControl {
     if (2 * partitions > PARTITIONS_MAX) {
       throw new KvorumError('unsupported_operation', `A keyspace has at most ${PARTITIONS_MAX} partitions`);
     }
-    if (record?.target !== undefined || (record?.moves?.length ?? 0) > 0 || record?.stranded !== undefined) {
+    if ((record?.target ?? record?.stranded ?? record?.recoveries) !== undefined || (record?.moves?.length ?? 0) > 0) {
       throw new KvorumError('busy', `Partitions of ${name} are being moved: kvorum rebalance --status`);
     }
     this.#requireAll(record !== undefined && attemptOf(record) > 0 ? CAPABILITY.splitRollback : undefined);

@@ -52,7 +52,7 @@ class InFlight {
 export interface DiskRoomsOptions {
   readonly self: ReplicaId;
   readonly clock: Clock;
-  readonly space: Pick<DiskSpace, 'addUnflushed' | 'beginFlush' | 'pendingBytes' | 'refusal' | 'room'>;
+  readonly space: Pick<DiskSpace, 'addUnflushed' | 'beginFlush' | 'left' | 'pendingBytes' | 'refusal' | 'room'>;
   /** Called when the replica begins to ignore entries (true), and when it has room for them again (false). */
   onLagging(isLagging: boolean): void;
   /** Called when a request is refused for lack of room on this replica's disk. */

@@ -376,6 +376,7 @@ export class Replica implements ReplicaView {
       closed: (group) => this.#turns.forget(group),
       connected: (member) => this.#connect(member),
       serves: (group) => this.repair.serves(group),
+      lost: this.repair,
       isLost: (child) => this.repair.isLost(child),
       onPrepared: (children) => this.repair.onPrepared(children),
       scheduler: this.#scheduler,

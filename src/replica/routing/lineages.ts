@@ -21,8 +21,8 @@ export interface LineagesOptions {
 /** Keeps the lineage of each keyspace of a replica in step with the cluster metadata. */
 export class Lineages {
   readonly #options: LineagesOptions;
-  /** The trackers, with their keyspace names. A recreated name has two trackers until the next `follow`. */
-  readonly #trackers = new Map<LineageTracker, string>();
+  /** The trackers, with the names and creations of their keyspaces. A recreated name has two trackers until the next `follow`. */
+  readonly #trackers = new Map<LineageTracker, { readonly name: string; readonly created: number }>();
   /**
    * Replicas that spoke an older protocol when they were last seen connected. One that is down may come back unchanged.
    */
@@ -59,19 +59,19 @@ export class Lineages {
       hasIdentity: replica.system !== null,
       hasOlderPeers: () => this.#hasOlderPeers(),
     });
-    this.#trackers.set(tracker, name);
+    this.#trackers.set(tracker, { name, created: creationOf(this.#recordOf(name)) });
     return tracker;
   }
 
   /** Updates all trackers. Call it after the keyspaces have switched to the groups that the records name. */
   follow(): void {
     const cluster = this.#identity;
-    for (const [tracker, name] of this.#trackers) {
+    for (const [tracker, { created, name }] of this.#trackers) {
       const record = this.#recordOf(name);
       const unwritten = parseDatabaseName(name) === null ? undefined : tracker.current;
       const config = record?.config ?? this.#options.topology.keyspaces.find((each) => each.name === name) ?? unwritten;
       const lineage = config === undefined ? null : this.#lineageOf(config, record, cluster);
-      if (lineage?.history.created === tracker.history.created) tracker.follow(lineage);
+      if (lineage !== null && creationOf(record) === created) tracker.follow(lineage);
       else {
         this.#trackers.delete(tracker);
         tracker.end(lineage?.history ?? null);
@@ -88,9 +88,9 @@ export class Lineages {
     return this.#options.replica.system?.records.find(({ config }) => config.name === name);
   }
 
-  /** Derives a lineage from a record. A topology keyspace keeps its history when it gets a record. */
+  /** Derives a lineage from a record. The recovery of a partition begins a new history, as a creation does. */
   #lineageOf({ hashSeed, partitions }: Layout, record: PlacedRecord | undefined, cluster: string | null): Lineage {
-    const created = record !== undefined && isDroppable(record) ? record.created : 0;
+    const created = record?.recoveredAt ?? creationOf(record);
     return {
       history: { cluster, created },
       partitions,
@@ -109,4 +109,9 @@ export class Lineages {
     }
     return peers.some((id) => this.#older.has(id));
   }
+}
+
+/** The revision that tells a keyspace from others of its name. A topology keyspace keeps it when it gets a record. */
+function creationOf(record: PlacedRecord | undefined): number {
+  return record !== undefined && isDroppable(record) ? record.created : 0;
 }

@@ -19,7 +19,7 @@ function controlOf({ router }: Exchange): PlacementControl {
 }
 
 /** Declares a list of replica ids: an array in the body, or comma-separated in the query. */
-function ids(name: string, description: string): Field<readonly ReplicaId[]> {
+export function ids(name: string, description: string): Field<readonly ReplicaId[]> {
   return {
     body: { [name]: { ...part.list(part.TEXT), description } },
     read: (exchange, body) => {

@@ -2,6 +2,7 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assert } from '../../../base/assert.js';
 import {
+  groupLabel,
   indexAfter,
   logIndex,
   parseGroupId,
@@ -17,12 +18,12 @@ import { createPrng } from '../../../base/prng.js';
 import type { Entry } from '../../../engines/entry.js';
 import { createRaft } from '../../../engines/raft/index.js';
 import { UNKNOWN_MEMBERSHIP, votersOnly, type Membership } from '../../../engines/raft/membership.js';
-import { changed, finalOf } from '../../../engines/raft/membership-rules.js';
+import { stepsToAlone } from '../../../engines/raft/alone.js';
 import type { Raft } from '../../../engines/raft/raft.js';
 import { MEMBERS_MAX, nextBallot, sortedMembers } from '../../../engines/semisync/ballot.js';
 import { formedWith as firstMembers, idsOf, slotOf, type Members } from '../../../engines/semisync/members.js';
-import { encodeEpochHeader } from '../../../engines/semisync/epoch-header.js';
-import { quorumPayload, readQuorum } from '../../../engines/semisync/quorum-history.js';
+import { forcedOpening, othersLeft } from '../../../engines/semisync/alone.js';
+import { readQuorum } from '../../../engines/semisync/quorum-history.js';
 import { BatchBuilder, KvStateMachine } from '../../../state-machine/index.js';
 import { DATA_DIR } from '../../../storage/disk-storage.js';
 import { writeIdentity } from '../../../storage/identity.js';
@@ -64,7 +65,7 @@ export interface GroupPlan {
 /** Plans the recovery of every leader-based group. Throws not_member if this replica does not belong to one of them. */
 export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
   const { groups = {}, rebuildsAll = false } = stopped.identity.repair ?? {};
-  const [lacking = rebuildsAll ? 'its data' : null] = Object.keys(groups);
+  const [lacking = rebuildsAll ? 'its data' : null] = Object.keys(groups).map(groupLabel);
   if (lacking !== null) {
     const detail = `${stopped.self} was rebuilding ${lacking} from other replicas, so its copy is incomplete`;
     throw new KvorumError('not_member', `${detail}: recover another survivor, or save its data with kvorum export`);
@@ -75,6 +76,22 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
     if (group.engine === 'leaderless' || wasDeleted(stopped.self, group, record)) return [];
     return group.engine === 'raft' ? planRaft(stopped, group) : planSemisync(stopped, group, record);
   });
+}
+
+/** A placed partition of which the replica holds no copy. */
+export interface MissingPartition {
+  readonly keyspace: string;
+  readonly partition: number;
+  readonly holders: readonly ReplicaId[];
+}
+
+/** The partitions that a recovery from this replica gives up, since it retires their holders. */
+export function missingPartitions(stopped: StoppedDirectory): readonly MissingPartition[] {
+  return recordsIn(stopped).flatMap(({ assignment = [], config }) =>
+    assignment.flatMap((holders, partition) =>
+      holders.includes(stopped.self) ? [] : { keyspace: config.name, partition, holders },
+    ),
+  );
 }
 
 /**
@@ -179,26 +196,12 @@ function formedWith(formation: BootstrapRecord | null, recorded: Membership | nu
   return { ...recorded, members: votersOnly(recorded.members.map(({ id }) => id)).members };
 }
 
-/**
- * Builds a sequence of ordinary membership changes (rule M1) from `from` to `self` as the only voter. A member that
- * replays the log later sees nothing unusual, and the other ids are retired (rule M3).
- */
+/** The membership changes that make `self` the only voter, with the new identity of its data directory. */
 export function stepsTo(self: ReplicaId, from: Membership, folder: string): readonly Membership[] {
-  const steps: Membership[] = [];
-  let now = from;
-  const take = (next: Membership | string): void => {
-    if (typeof next === 'string') throw leaving(self, next);
-    now = next;
-    steps.push(now);
-    if (now.outgoing.length > 0) take(finalOf(now));
-  };
-  if (now.outgoing.length > 0) take(finalOf(now));
-  if (!now.voters.includes(self)) take(changed(now, { op: 'promote', replica: self, folder }));
-  for (const replica of [...now.voters, ...now.learners]) {
-    if (replica !== self) take(changed(now, { op: 'remove', replica }));
-  }
-  take({ ...now, members: now.members.map((info) => (info.id === self ? { ...info, folder } : info)) });
-  return steps;
+  const steps = stepsToAlone(self, from, folder, false);
+  if (typeof steps === 'string') throw leaving(self, steps);
+  const alone = steps.at(-1) ?? from;
+  return [...steps, { ...alone, members: alone.members.map((info) => ({ ...info, folder })) }];
 }
 
 /** The error for a survivor whose removal had begun when the majority was lost. */
@@ -242,15 +245,10 @@ function planSemisync(
   const members = membersIn(recovered.entries, group.mark) ?? firstMembers(sortedMembers(first ?? []));
   const slot = slotOf(members, self);
   const next = nextBallot(term(Math.max(hardState?.term ?? 0, last.term)), Math.max(slot, 0));
-  const opening = { index: indexAfter(last.index), term: next, kind: 'noop' } as const;
-  const left = members.slots.flatMap((_, other) => (other === slot ? [] : [other]));
-  const alone = quorumPayload(0, { ...members, left, changing: [] });
-  const entries: readonly Entry[] = [
-    { ...opening, payload: encodeEpochHeader({ lossPossible: true, writeQuorum: 0 }) },
-    ...(left.length > 0 && slot >= 0
-      ? [{ index: indexAfter(opening.index), term: next, kind: 'quorum', payload: alone } as const]
-      : []),
-  ];
+  const opening = forcedOpening({ index: indexAfter(last.index), term: next });
+  const hasOthers = members.slots.length > 1 && slot >= 0;
+  const alone = hasOthers ? [othersLeft({ index: indexAfter(opening.index), term: next }, members, slot)] : [];
+  const entries: readonly Entry[] = [opening, ...alone];
   const voters = idsOf(members);
   return {
     ...placeOf(group),

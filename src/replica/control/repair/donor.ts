@@ -19,6 +19,8 @@ export interface DonorOptions {
   isSound(group: GroupId): boolean;
   /** Reads all tables of the group, and reports damage. Null if this replica does not scrub. */
   verify(group: GroupId): Promise<void> | null;
+  /** The size of the group's checkpoint. */
+  storedBytes(group: GroupId): number;
   send(group: GroupId, response: RebuildResponse): void;
 }
 
@@ -46,7 +48,7 @@ export class Donor {
   onRequest(member: AnyMember, request: RebuildRequest): void {
     const { from, id, isDamaged, lastIndex } = request;
     const isSound = this.#options.isSound(member.group);
-    const isVerified = isDamaged && isSound && this.#isVerified(member, request);
+    const isVerified = isDamaged && isSound && this.#isVerified(member, request, true);
     const head = { type: 'rebuildResponse', from: this.#options.self, to: from, id, isSound, isVerified } as const;
     if (isLeaderless(member)) {
       if (id === 0) return;
@@ -64,6 +66,24 @@ export class Donor {
     this.#options.send(member.group, { ...head, ...this.#floorFor(member, request), founders, vector: [] });
   }
 
+  /** Answers a peer that would delete its damaged files for room. A copy that is not scrubbed is not vouched for. */
+  onSurvey(member: AnyMember, request: RebuildRequest): void {
+    const { group } = member;
+    const isSound = this.#options.isSound(group);
+    this.#options.send(group, {
+      type: 'rebuildResponse',
+      from: this.#options.self,
+      to: request.from,
+      id: request.id,
+      isSound,
+      isVerified: isSound && this.#isVerified(member, request, false),
+      bytes: isSound ? this.#options.storedBytes(group) : 0,
+      founders: membershipCodec.encode(UNKNOWN_MEMBERSHIP),
+      vector: [],
+      ...NO_FLOOR,
+    });
+  }
+
   /** True for the first request after a member's silence. */
   #hasRejoined(member: AnyMember, { from, id }: RebuildRequest): boolean {
     const silent = this.#silent.get(member) ?? new Set<ReplicaId>();
@@ -73,14 +93,14 @@ export class Donor {
     return false;
   }
 
-  /** Starts to verify the local copy for a request, and tells whether that is done. */
-  #isVerified(member: AnyMember, { from, id }: RebuildRequest): boolean {
+  /** Starts to verify the local copy for a request, and tells whether that is done. `unscrubbed` is the answer without a scrubber. */
+  #isVerified(member: AnyMember, { from, id }: RebuildRequest, unscrubbed: boolean): boolean {
     const all = this.#verifications.get(member) ?? new Map<ReplicaId, { readonly id: number; isDone: boolean }>();
     this.#verifications.set(member, all);
     const known = all.get(from);
     if (known?.id === id) return known.isDone;
     const verifying = this.#options.verify(member.group);
-    const verification = { id, isDone: verifying === null };
+    const verification = { id, isDone: verifying === null && unscrubbed };
     all.set(from, verification);
     void verifying?.then(() => (verification.isDone = true));
     return verification.isDone;

@@ -23,7 +23,10 @@ import { coreOf } from '../system/move-driver.js';
 export const SUCCESSOR_MS = 3000;
 
 /** The fields of a request that depend on the state of its sender. */
-export type RequestFields = Pick<RebuildRequest, 'handsOver' | 'id' | 'isDamaged' | 'lastIndex' | 'needsFloor'>;
+export type RequestFields = Pick<
+  RebuildRequest,
+  'handsOver' | 'id' | 'isDamaged' | 'isSurvey' | 'lastIndex' | 'needsFloor'
+>;
 
 export interface RebuildsOptions {
   readonly self: ReplicaId;

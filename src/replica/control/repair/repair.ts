@@ -27,6 +27,7 @@ import { DamagedCopies } from './damaged-copies.js';
 import { RestartToRepair } from './directory.js';
 import { Donor } from './donor.js';
 import { IncarnationLinks } from './incarnation-links.js';
+import { RebuildRoom } from './rebuild-room.js';
 import { Rebuilds, type RequestFields } from './rebuilds.js';
 import { Replacer } from './replacer.js';
 import { isDamage } from '../../damage-errors.js';
@@ -78,10 +79,12 @@ export class Repair {
   readonly #rebuilds: Rebuilds;
   readonly #damaged: DamagedCopies;
   readonly #donor: Donor;
+  readonly #room: RebuildRoom;
   /** The arguments with which each member was created. */
   readonly #created = new WeakMap<AnyMember, { readonly config: KeyspaceConfig; readonly start: MemberStart }>();
   #checkedMs = Number.NEGATIVE_INFINITY;
   #pruneAtMs = 0;
+  #canPrune = true;
 
   constructor(options: ReplicaOptions, host: RepairHost) {
     this.#options = options;
@@ -106,6 +109,7 @@ export class Repair {
       isAuto: topology.repair.auto,
       replacementsMax: topology.repair.replacementsMax,
       links: this.links,
+      isRebuildStuck: () => (host.system()?.unavailable.length ?? 0) > 0,
       admission: () => host.admission(),
       system: () => host.system()?.member ?? null,
       isEmpty: () => [...members.values()].every((member) => isLeaderless(member) || member.logEnd.index === 0),
@@ -135,9 +139,28 @@ export class Repair {
       self,
       isSound: (group) => this.isSound(group),
       verify: (group) => storage.scrubber?.verify(group).catch((error: unknown) => host.onFailed(error)) ?? null,
+      storedBytes: (group) => storage.checkpoint(group, 'none').bytes,
       send: (...sent) => host.send(...sent),
     });
+    this.#room = this.#createRoom(prng);
     this.comparison = this.#createComparison(prng);
+  }
+
+  #createRoom(prng: Prng): RebuildRoom {
+    const { disks, self, storage } = this.#options;
+    return new RebuildRoom({
+      prng,
+      freeBytes: () => disks?.space.left?.freeBytes ?? 0,
+      isLagging: () => disks?.isLagging(self) === true,
+      storedBytes: (group) => storage.checkpoint(group, 'none').bytes,
+      prune: (bytes) => this.#pruneSetAside(bytes),
+      ask: (group, fields) => {
+        for (const to of this.links.connected) {
+          if (peerSupports(this.links, to, CAPABILITY.surveys))
+            this.#host.send(group, { type: 'rebuildRequest', from: self, to, ...fields });
+        }
+      },
+    });
   }
 
   #createComparison(prng: Prng): Comparison {
@@ -171,6 +194,16 @@ export class Repair {
 
   isRebuilding(group: GroupId): boolean {
     return this.#rebuilds.isRebuilding(group);
+  }
+
+  /** Whether the member's rebuild cannot proceed until more peers with a sound copy answer. */
+  waitsForPeers(member: AnyMember): boolean {
+    return this.isRebuilding(member.group) && this.#rebuilds.waitsForPeers(member);
+  }
+
+  /** Whether the peer runs with an empty data directory that is not admitted. */
+  isEmpty(peer: ReplicaId): boolean {
+    return this.#replacer.claimants.includes(peer);
   }
 
   /** Whether the local copy of the group is neither damaged nor being rebuilt. */
@@ -248,9 +281,12 @@ export class Repair {
       isNewIncarnation: lacking.length > 0,
       rebuilding: this.#incomplete.map((member) => ({
         group: member.group,
-        waitsForPeers: this.isRebuilding(member.group) && this.#rebuilds.waitsForPeers(member),
+        engine: member.engine,
+        isPlaced: this.#host.system()?.isPlaced(member.group) === true,
+        waitsForPeers: this.waitsForPeers(member),
         isOnlyCopy: this.#copiesOf(member) === 1,
         receivedBytes: member.stats.transferBytesReceived,
+        lackingBytes: this.#room.lackingBytes(member),
       })),
       rebuilt: this.#rebuilds.completed,
       damaged: this.#damaged.all.map(({ error, group }) => ({
@@ -428,10 +464,12 @@ export class Repair {
   onMessage(member: AnyMember, message: RebuildMessage | DigestMessage): void {
     if (isDigestMessage(message)) return this.comparison.onMessage(member, message, this.#host.clock.monotonicMs());
     if (message.type === 'rebuildResponse') {
+      if (this.#room.onResponse(member, message, this.#host.clock.monotonicMs())) return;
       this.#rebuilds.onResponse(member, message);
       this.#damaged.onResponse(member.group, message);
       return;
     }
+    if (message.isSurvey === true) return this.#donor.onSurvey(member, message);
     this.#damaged.onRequest(member.group, message);
     if (!this.isSilent(member)) this.#donor.onRequest(member, message);
   }
@@ -447,6 +485,7 @@ export class Repair {
     this.#checkedMs = nowMs;
     this.#replacer.check();
     this.#rebuilds.check();
+    this.#room.check(this.#rebuilds.pending, nowMs);
     this.#damaged.check(nowMs);
     this.comparison.tick(nowMs);
     this.#prune(nowMs);
@@ -454,19 +493,27 @@ export class Repair {
 
   /** Keeps the set-aside files within their bounds, but only while every local copy is whole. */
   #prune(nowMs: number): void {
-    const { logger, storage } = this.#options;
-    if (storage.repair.rebuildsAll || this.#rebuilds.pending.length > 0) this.#pruneAtMs = 0;
+    if (this.#options.storage.repair.rebuildsAll || this.#rebuilds.pending.length > 0) this.#pruneAtMs = 0;
     else if (nowMs >= this.#pruneAtMs) {
       this.#pruneAtMs = nowMs + PRUNE_MS;
-      try {
-        if (storage.setAsideBytes > 0) storage.pruneSetAside();
-      } catch (error) {
-        if (!isKvorumError(error)) throw error;
-        // The files may belong to an operator by now, which is no reason to stop.
-        this.#pruneAtMs = Number.POSITIVE_INFINITY;
-        logger.warn('set_aside_kept', { detail: error.message });
-      }
+      this.#pruneSetAside(0);
     }
+  }
+
+  /** `wantedBytes` is the room that rebuilds lack. */
+  #pruneSetAside(wantedBytes: number): void {
+    const { logger, storage } = this.#options;
+    const before = this.#canPrune ? storage.setAsideBytes : 0;
+    try {
+      if (before > 0) storage.pruneSetAside(wantedBytes);
+    } catch (error) {
+      if (!isKvorumError(error)) throw error;
+      // The files may belong to an operator by now, which is no reason to stop.
+      this.#canPrune = false;
+      logger.warn('set_aside_kept', { detail: error.message });
+    }
+    const bytes = wantedBytes > 0 ? before - storage.setAsideBytes : 0;
+    if (bytes > 0) logger.warn('set_aside_deleted', { bytes });
   }
 }
 

@@ -34,6 +34,8 @@ export interface ReplacerOptions {
   isEmpty(): boolean;
   /** Whether this replica has regained every group that has another member. */
   isRebuilt(): boolean;
+  /** Whether a partition cannot go on without an operator. */
+  isRebuildStuck(): boolean;
   /** Called before this directory's admission as a new incarnation is recorded. */
   onAdmitting(): void;
   /** Called when a new table is durable, with the peers whose earlier votes and acknowledgements are void. */
@@ -84,10 +86,11 @@ export class Replacer {
 
   /** The peers that wait with an empty directory, and why. */
   get waiting(): readonly { readonly replica: ReplicaId; readonly reason: string }[] {
-    return this.#claimants.map((replica) => ({ replica, reason: this.#reasonFor(replica) }));
+    return this.claimants.map((replica) => ({ replica, reason: this.#reasonFor(replica) }));
   }
 
-  get #claimants(): readonly ReplicaId[] {
+  /** The connected peers that have claimed their name with an empty directory. */
+  get claimants(): readonly ReplicaId[] {
     const { links } = this.#options;
     return links.quarantined.filter((peer) => this.#claims.get(peer) === links.folderOf(peer));
   }
@@ -156,7 +159,7 @@ export class Replacer {
    */
   async #confirmAndGrant(): Promise<void> {
     const system = this.#options.system();
-    const id = this.#claimants.find((peer) => this.#obstacleTo(peer) === null);
+    const id = this.claimants.find((peer) => this.#obstacleTo(peer) === null);
     if (system === null || id === undefined) return;
     this.#isWriting = true;
     const isConfirmed = await new Promise<boolean>((resolve) => {
@@ -164,7 +167,7 @@ export class Replacer {
     });
     this.#isWriting = false;
     const mayGrant = isConfirmed && system.raft.role === 'leader' && system.revision === this.#revision;
-    if (mayGrant && this.#record !== null && this.#claimants.includes(id)) this.#grant(this.#record, id);
+    if (mayGrant && this.#record !== null && this.claimants.includes(id)) this.#grant(this.#record, id);
   }
 
   #follow(): Replacements | null {
@@ -189,13 +192,16 @@ export class Replacer {
   #obstacleTo(peer: ReplicaId): string | null {
     const system = this.#options.system();
     if (system === null || this.#record === null || !system.raft.hasQuorumContact())
-      return 'a majority of the members must be running with intact data directories, and they have no leader';
+      return 'a majority of the members must be running with intact data directories, and they have no leader. Start those that are down, or bring a disk back; if neither is possible, run `kvorum recover` on a survivor';
     const { voters } = system.memberships.committed.membership;
     return obstacleTo(this.#record, peer, voters, this.#options.clock.wallMs(), this.#options.replacementsMax);
   }
 
   #reasonFor(peer: ReplicaId): string {
-    return this.#obstacleTo(peer) ?? 'the members are agreeing on the replacement';
+    const obstacle = this.#obstacleTo(peer);
+    if (obstacle === null) return 'the members are agreeing on the replacement';
+    const way = '. Some partitions have too few copies to go on: see `kvorum keyspace recover --plan`';
+    return this.#options.isRebuildStuck() ? obstacle + way : obstacle;
   }
 
   /** Stores the record by compare-and-swap. A failure is retried at the next check. */

@@ -33,7 +33,7 @@ export function factorOf({ copies, perRegion }: PlacementConfig, candidates: rea
 export function copiesOf(
   { placement }: KeyspaceConfig,
   replicas: number,
-  topology: Pick<Topology, 'replicas'>,
+  topology: { readonly replicas: readonly { readonly region: string | null }[] },
 ): number {
   if (placement === undefined) return replicas;
   return placement.copies * (placement.perRegion ? new Set(topology.replicas.map(({ region }) => region)).size : 1);

@@ -20,7 +20,9 @@ export class GroupNames {
         // A stranded member gets no name: with its outdated membership it could otherwise gather a quorum of its own.
         const stranded = strandedOf(record, partition);
         const all = participantsOf(record, partition).filter((id) => !stranded.includes(id));
-        const isOriginal = stranded.length === 0 && all.every((id) => tenureOf(record, partition, id) === 0);
+        // Nor does a holder that a recovery has given up.
+        const hasFormer = stranded.length > 0 || record.recoveredAt !== undefined;
+        const isOriginal = !hasFormer && all.every((id) => tenureOf(record, partition, id) === 0);
         if (!all.includes(self) || isOriginal) continue;
         const group = groupBetween(record, partition, self);
         this.#sent.set(group, new Map());

@@ -185,7 +185,7 @@ export function coreOf(member: RaftMember | SemisyncMember): RaftMember['raft'] 
 }
 
 /** The leader's commit position, recorded as the move's floor; null if it has not committed anything yet. */
-function floorOf(member: RaftMember | SemisyncMember): Moved['floor'] | null {
+export function floorOf(member: RaftMember | SemisyncMember): Moved['floor'] | null {
   const core = coreOf(member);
   const index = core?.commitIndex;
   const term = index === undefined ? null : (core?.termOf(index) ?? null);

@@ -3,6 +3,7 @@ import { movesBetween } from '../../../cluster/planner/moves.js';
 import { schedule } from '../../../cluster/planner/schedule.js';
 import type { Candidate, Move } from '../../../cluster/planner/types.js';
 import type { DeadReplicas } from './dead-replicas.js';
+import { recoveryOf } from './lost-majorities.js';
 import { assignmentAfter, begun } from './moves.js';
 import type { RecordStore } from './record-store.js';
 import { strandedOf, type PlacedRecord } from './records.js';
@@ -45,6 +46,7 @@ export class Rebalancer {
     const possible = left.filter(
       ({ partition, to }) =>
         !isStuck(record, partition) &&
+        recoveryOf(record, partition) === undefined &&
         (to === null || (this.#options.isUp(to) && !strandedOf(record, partition).includes(to))),
     );
     if (possible.length === 0) return [];

@@ -43,6 +43,10 @@ export interface KeyspaceRecord {
    * holds back tombstone collection, but counts in no quorum and is not heard, until it returns or is removed.
    */
   readonly stranded?: readonly StrandedCopy[] | undefined;
+  /** The recoveries that their survivors have yet to end, at most one per partition. */
+  readonly recoveries?: readonly Recovery[] | undefined;
+  /** The revision of the last recovery of a partition. It may have reused revisions, so it began a new history. */
+  readonly recoveredAt?: Revision;
   /** The running moves, at most one per partition. */
   readonly moves?: readonly PartitionMove[];
   /** The number of the most recently started move. */
@@ -70,6 +74,16 @@ export interface Repair {
   readonly partition: number;
   readonly from: ReplicaId;
   readonly to: ReplicaId;
+}
+
+/** An operator's order that a leader-based partition go on with one copy (lost-majorities.ts). */
+export interface Recovery {
+  readonly partition: number;
+  readonly survivor: ReplicaId;
+  /** The holders that the partition is to have afterwards. */
+  readonly refill: readonly ReplicaId[];
+  /** Set once the survivor is the only holder. */
+  readonly isAlone: boolean;
 }
 
 export interface StrandedCopy {

@@ -11,6 +11,7 @@ import { isOfRecord, type MemberStart } from '../../groups/groups.js';
 import { RaftKeyspace, type KeyspaceOptions } from '../../groups/raft/keyspace.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { Consistency, ReadOptions, ReadWaiter } from '../../router.js';
+import type { UnavailablePartition } from '../../system-control.js';
 import { DatabaseLeaders } from './database-leaders.js';
 import { NO_CLAIMS, readClaims, type Claims } from './database-numbers.js';
 import { DeadReplicas } from './dead-replicas.js';
@@ -21,6 +22,7 @@ import { GroupNames } from './group-names.js';
 import { LeaderPreference } from './leader-preference.js';
 import { AppliedLibraries } from './library-records.js';
 import { MoveDriver } from './move-driver.js';
+import { PartitionRecovery, type LostCopies } from './partition-recovery.js';
 import { Rebalancer } from './rebalancer.js';
 import { RecordStore } from './record-store.js';
 import {
@@ -67,6 +69,7 @@ export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'on
   isUp(replica: ReplicaId): boolean;
   /** Whether the local member serves its group. One under repair takes no part in moves and splits. */
   serves?(group: GroupId): boolean;
+  readonly lost?: LostCopies;
   /** Counts the forwarded requests that await a response. */
   readonly forwarded: () => number;
   readonly topology: Pick<Topology, 'memory' | 'repair' | 'replicas' | 'timing'>;
@@ -93,6 +96,7 @@ export class SystemGroup {
   readonly #options: SystemGroupOptions;
   readonly store: RecordStore;
   readonly dead: DeadReplicas;
+  readonly recovery: PartitionRecovery;
   readonly libraries: AppliedLibraries;
   /** The wire names of this replica's groups. */
   readonly names = new GroupNames();
@@ -129,7 +133,7 @@ export class SystemGroup {
     };
     const excused: DeadReplicas['excused'] = (record, partition) => this.dead.excused(record, partition);
     this.#moves = new MoveDriver({ ...options, members, store: this.store, cluster, excused });
-    const isUp = (replica: ReplicaId): boolean => replica === options.self || options.isUp(replica);
+    const isUp = (replica: ReplicaId): boolean => this.isUp(replica);
     this.#semisync = new SemisyncMembers({ ...options, isUp, cluster });
     this.#splitter = new Splitter({
       ...options,
@@ -147,7 +151,18 @@ export class SystemGroup {
     };
     this.dead = new DeadReplicas({ ...options, ...placing, awaitedBySplit: (record) => this.awaitedBySplit(record) });
     this.#rebalancer = new Rebalancer({ ...placing, dead: this.dead });
+    this.recovery = new PartitionRecovery({ ...options, ...placing, cluster: () => cluster() ?? UNKNOWN_MEMBERSHIP });
     this.#follow();
+  }
+
+  /** Whether the replica is connected; true for this replica itself. */
+  isUp(replica: ReplicaId): boolean {
+    return replica === this.#options.self || this.#options.isUp(replica);
+  }
+
+  /** The placed partitions that cannot go on with the holders that are up. */
+  get unavailable(): readonly UnavailablePartition[] {
+    return this.recovery.unavailable(this.#records);
   }
 
   /** The keyspace records that this replica has applied. */
@@ -215,6 +230,7 @@ export class SystemGroup {
     this.#databaseLeaders.check(nowMs);
     this.#moves.check(this.#records, nowMs);
     this.dead.check(this.#records, nowMs);
+    this.recovery.check(this.#records, nowMs);
     this.#semisync.check(nowMs);
     this.#advance(nowMs);
     if (this.member.caughtUp && this.isFollowed) {

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.js';
-import type { GroupId } from '../../../base/brand.js';
+import { groupLabel, type GroupId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { PROGRESS_CHANGES } from '../../../kv/overlay.js';
 import type { FrozenState } from '../../../state-machine/index.js';
@@ -331,7 +331,7 @@ export class Checkpointer implements Flushable {
       if (this.stallTrouble !== null) logger.warn('write_stall_ended', { group });
       this.stallTrouble = this.#stalledSinceMs = null;
     } else if (nowMs - (this.#stalledSinceMs ??= nowMs) >= LONG_STALL_MS && this.stallTrouble === null) {
-      this.stallTrouble = `writes to ${group} have waited for ${LONG_STALL_MS / 1000} s for ${this.#stallCause}`;
+      this.stallTrouble = `writes to ${groupLabel(group)} have waited for ${LONG_STALL_MS / 1000} s for ${this.#stallCause}`;
       logger.error('write_stall_lasts', { group, detail: this.stallTrouble });
     }
   }

@@ -2,6 +2,7 @@ import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import type { CheckpointStore, SnapshotSource } from '../../../storage/storage.js';
 import type { Checkpointer } from './checkpointer.js';
 import type { ReclaimOrder } from './log-retention.js';
+import { TransferRoom } from './transfer-room.js';
 
 /**
  * A task that reads the checkpoint. `written` has the keys of the records that changed since the last successful task,
@@ -11,6 +12,7 @@ export type CheckpointTask = (store: CheckpointStore, written: ReadonlySet<strin
 
 /** Coordinates the copies of one member's state: checkpoints, outgoing snapshots and incoming snapshots. */
 export abstract class StateTransfers {
+  readonly room = new TransferRoom();
   protected abstract readonly checkpointer: Checkpointer;
   protected abstract readonly sender: { close(): void };
   protected abstract readonly receiver: { close(): Promise<void> };

@@ -12,6 +12,7 @@ import type {
 } from '../../../engines/leaderless/messages.js';
 import type { ItemShadow } from '../../../kv/dotted/types.js';
 import type { LeaderlessStats } from './stats.js';
+import type { TransferRoom } from '../common/transfer-room.js';
 
 /**
  * Time without a new chunk after which a full sync fails; a link with a full queue may need this long for one chunk.
@@ -48,6 +49,7 @@ export interface FullSyncReceiverOptions {
   openShadow(): ItemShadow;
   /** Whether the disk has room for items of this size. Without it any size is taken. */
   fits?(bytes: number): boolean;
+  readonly room?: TransferRoom;
   have(): readonly Dot[];
   send(message: LeaderlessMessage): void;
   /** The Lamport counter up to which this member has seen every write (see LeaderlessEffects.fullSync). */
@@ -100,7 +102,7 @@ export class FullSyncReceiver {
       finishing: false,
     };
     logger.info('full_sync_started', { from, id, whole });
-    this.#ask(this.#incoming);
+    if (this.#options.room?.isHeld !== true) this.#ask(this.#incoming);
   }
 
   #askAgainMs({ asked }: Incoming): number {
@@ -131,8 +133,10 @@ export class FullSyncReceiver {
       this.#fail(String(error));
       return;
     }
-    if (this.#options.fits?.(incoming.shadow.bytes) === false) this.#fail('the disk has no room for it');
-    else this.#ack(message, false);
+    const { room } = this.#options;
+    if (this.#options.fits?.(incoming.shadow.bytes) !== false) return this.#ack(message, false);
+    if (room !== undefined) room.shortAtBytes = incoming.shadow.bytes;
+    this.#fail('the disk has no room for it');
   }
 
   onEnd(message: FullSyncEnd): void {
@@ -213,6 +217,7 @@ export class FullSyncReceiver {
     const incoming = this.#incoming;
     if (incoming === null || incoming.finishing) return;
     if (!this.#options.isAlive(incoming.from)) this.#fail('the sender is silent');
+    else if (incoming.asked === 0 && this.#options.room?.isHeld === true) incoming.progressMs = nowMs;
     else if (nowMs - incoming.progressMs >= STALL_MS_MAX) this.#fail('no chunk has arrived for too long');
     else if (nowMs - incoming.askedMs < this.#askAgainMs(incoming)) return;
     else if (incoming.next === 0 && incoming.asked >= REQUESTS_MAX) this.#fail('no request was answered');

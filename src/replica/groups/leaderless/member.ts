@@ -23,6 +23,7 @@ import { BoundedReads } from './bounded-reads.js';
 import { Digests } from './digests.js';
 import { ReplicationWaits } from './replication-waits.js';
 import { MeetableLevels, requirementOf, type GroupScope } from '../common/levels.js';
+import type { TransferRoom } from '../common/transfer-room.js';
 import { QuorumReads } from './quorum-reads.js';
 import type { LeaderlessMemberOptions, LeaderlessRenewal } from './options.js';
 import { openEngine } from './open-engine.js';
@@ -356,6 +357,10 @@ export class LeaderlessMember implements GroupMember {
   /** The cause of a long write stall; null if there is none. */
   get stallTrouble(): string | null {
     return this.#transfers.stallTrouble;
+  }
+
+  get transferRoom(): TransferRoom {
+    return this.#transfers.room;
   }
 
   get quiescent(): boolean {

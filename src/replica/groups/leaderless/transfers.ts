@@ -78,6 +78,7 @@ export class Transfers extends StateTransfers {
     this.receiver = new FullSyncReceiver({
       ...shared,
       openShadow: () => kv.openShadow(),
+      room: this.room,
       fits: (bytes) => member.disks?.fitsFullSync(bytes) !== false,
       have: () => dotsOf(kv.vector),
       closedTo: () => core.closedTo,

@@ -19,6 +19,7 @@ import type { KvStateMachine } from '../../../state-machine/index.js';
 import type { CheckpointMark, LogRecord } from '../../../storage/storage.js';
 import type { StateCopy } from '../../group-admin.js';
 import type { BatchPacer } from '../common/batch-pacer.js';
+import type { TransferRoom } from '../common/transfer-room.js';
 import type { MemberOptions } from '../common/options.js';
 import type { CheckpointTask } from '../common/state-transfers.js';
 import { copyOfOrdered } from '../common/state-copy.js';
@@ -424,6 +425,10 @@ export abstract class OrderedMember<
   /** The cause of a long write stall; null if there is none. */
   get stallTrouble(): string | null {
     return this.transfers.stallTrouble;
+  }
+
+  get transferRoom(): TransferRoom {
+    return this.transfers.room;
   }
 
   get quiescent(): boolean {

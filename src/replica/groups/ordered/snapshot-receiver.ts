@@ -6,6 +6,7 @@ import type { SnapshotChunk, SnapshotChunkResponse } from '../../../engines/raft
 import { isDiskFull } from '../../../storage/machine-failure.js';
 import type { CheckpointMark, CheckpointStore, SnapshotSink } from '../../../storage/storage.js';
 import type { MemberStats } from '../common/stats.js';
+import type { TransferRoom } from '../common/transfer-room.js';
 import { BackOff } from './back-off.js';
 
 /**
@@ -28,6 +29,7 @@ interface Incoming {
   readonly replaces: boolean;
   readonly sink: SnapshotSink;
   nextSequence: number;
+  receivedBytes: number;
   /** The bytes that the disk has left for the stream. The room itself is measured too rarely for a fast one. */
   roomBytes: number;
   progressMs: number;
@@ -48,6 +50,7 @@ export interface SnapshotReceiverOptions {
   appliedIndex(): LogIndex;
   /** The bytes that a snapshot may take on the disk now; unlimited if absent. */
   roomBytes?(): number;
+  readonly room?: TransferRoom;
   /**
    * Gates the installation of a complete snapshot, which is abandoned if the promise rejects. Without it, the snapshot
    * is installed at once.
@@ -118,7 +121,8 @@ export class SnapshotReceiver {
     const { from, streamId, index, replaces = false } = chunk;
     const behind = index <= this.#options.appliedIndex() && !replaces;
     const progressMs = this.#options.clock.monotonicMs();
-    if (behind || this.#backOff.paused('store', progressMs) || !this.#options.tryLock()) return false;
+    const isPaused = this.#options.room?.isHeld === true || this.#backOff.paused('store', progressMs);
+    if (behind || isPaused || !this.#options.tryLock()) return false;
     const sink = this.#openSink();
     if (sink === null) return false;
     this.#incoming = {
@@ -128,6 +132,7 @@ export class SnapshotReceiver {
       replaces,
       sink,
       nextSequence: 0,
+      receivedBytes: 0,
       roomBytes: Infinity,
       progressMs,
       finishing: false,
@@ -150,6 +155,9 @@ export class SnapshotReceiver {
 
   #cannotStore(error: unknown): void {
     this.#trouble = error instanceof Error ? error.message : String(error);
+    const { room } = this.#options;
+    const isFull = isDiskFull(error) || (isKvorumError(error) && error.code === 'disk_full');
+    if (isFull && room !== undefined) room.shortAtBytes = this.#incoming?.receivedBytes ?? 0;
     this.#backOff.failed('store', this.#options.clock.monotonicMs());
   }
 
@@ -165,6 +173,7 @@ export class SnapshotReceiver {
       return;
     }
     incoming.nextSequence++;
+    incoming.receivedBytes += chunk.data.length;
     this.#options.stats.transferBytesReceived += chunk.data.length;
     incoming.progressMs = this.#options.clock.monotonicMs();
     if (!chunk.last) {
@@ -191,6 +200,7 @@ export class SnapshotReceiver {
     }
     this.#incoming = null;
     this.#trouble = null;
+    if (this.#options.room !== undefined) this.#options.room.shortAtBytes = null;
     this.#backOff.succeeded('store');
     this.#options.unlock();
     this.#options.stats.snapshotsReceived++;

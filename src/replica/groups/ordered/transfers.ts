@@ -82,6 +82,7 @@ export class Transfers<Extra extends object> extends StateTransfers {
       tryLock: () => this.checkpointer.tryLock(),
       unlock: () => this.checkpointer.unlock(),
       appliedIndex: () => options.state.index,
+      room: this.room,
       roomBytes: () => member.disks?.snapshotBytesMax ?? Infinity,
       ...(readyToInstall === undefined ? {} : { readyToInstall }),
       onInstalled: (mark, chunk) => options.onInstalled(mark, chunk),

@@ -1,4 +1,4 @@
-import type { GroupId, ReplicaId } from '../../../base/brand.js';
+import { groupLabel, type GroupId, type ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { ClientMessage } from '../../../engines/messages.js';
 import { PARKED_MS_MAX } from '../../groups/common/parked.js';
@@ -346,6 +346,6 @@ class HolderRotation {
 /** The error for a request for which no member could be reached. */
 function noMember(host: ForwardingHost, group: GroupId): KvorumError {
   const members = host.holders(group);
-  const detail = `${host.self} does not hold ${group}, and cannot reach a replica that does: ${members.join(', ')}`;
+  const detail = `${host.self} does not hold ${groupLabel(group)}, and cannot reach a replica that does: ${members.join(', ')}`;
   return new KvorumError('not_member', detail, { extra: { members } });
 }

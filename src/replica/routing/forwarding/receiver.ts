@@ -1,4 +1,4 @@
-import type { GroupId, ReplicaId, Revision } from '../../../base/brand.js';
+import { groupLabel, type GroupId, type ReplicaId, type Revision } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
@@ -102,12 +102,14 @@ export class ForwardedRequests {
       if (keyspace === null) {
         // Name the holders, since the sender's partition map may be outdated.
         const members = this.#host.holders(group);
-        return answer.fail(new KvorumError('not_member', `${self} does not hold ${group}`, { extra: { members } }));
+        return answer.fail(
+          new KvorumError('not_member', `${self} does not hold ${groupLabel(group)}`, { extra: { members } }),
+        );
       }
       answer.keyspace = keyspace;
       if (request.kind === 'read') this.#read(keyspace, request, answer);
       else if (this.#host.refusesWrites?.(group) === true)
-        answer.fail(new KvorumError('not_member', `${group} is being split`));
+        answer.fail(new KvorumError('not_member', `${groupLabel(group)} is being split`));
       else write(this.#host, keyspace, request, answer);
     } catch (error) {
       if (!(error instanceof WireError || error instanceof DecodeError)) throw error;

@@ -1,4 +1,4 @@
-import type { GroupId, ReplicaId, Revision, Term } from '../../../base/brand.js';
+import { groupLabel, type GroupId, type ReplicaId, type Revision, type Term } from '../../../base/brand.js';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
@@ -210,7 +210,7 @@ export class RemotePartition implements Keyspace {
   /** The refusal of an operation that needs a member of the group. */
   notHeld(): KvorumError {
     const { group, holders: members } = this;
-    const detail = `${this.#forwarder.self} does not hold ${group}: ask ${members.join(', ')}`;
+    const detail = `${this.#forwarder.self} does not hold ${groupLabel(group)}: ask ${members.join(', ')}`;
     return new KvorumError('not_member', detail, { extra: { members } });
   }
 }

@@ -86,7 +86,7 @@ export function newHistory(name: string, old: History | null, now: History): Kvo
   const isOtherCluster = (old?.cluster ?? now.cluster) !== now.cluster;
   const detail = isOtherCluster
     ? `The position in keyspace ${name} is from another cluster, or from before a restore or a recovery`
-    : `Keyspace ${name} was dropped and created again, and the position is from before that`;
+    : `Keyspace ${name} was recovered, or dropped and created again, and the position is from before that`;
   return new KvorumError('causal_history_lost', detail, { extra: { keyspace: name, new_history: historyText(now) } });
 }
 

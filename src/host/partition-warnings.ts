@@ -1,0 +1,56 @@
+/** The texts about placed partitions that are out of service, or have fewer copies than they should. */
+import { listed } from '../base/listed.js';
+import type { Warning } from '../observe/warnings.js';
+import { copiesOf } from '../replica/control/system/first-placement.js';
+import type { Replica } from '../replica/loop/replica.js';
+import type { UnavailablePartition } from '../replica/system-control.js';
+import type { Topology } from '../config/topology.js';
+
+/** Says which partitions cannot go on and why, and gives the command that recovers them with its price. */
+export function unavailableText(partitions: readonly UnavailablePartition[]): string {
+  const union = (of: (each: UnavailablePartition) => readonly string[]): readonly string[] =>
+    [...new Set(partitions.flatMap(of))].sort();
+  const [lost, down] = [union((each) => each.lost), union((each) => each.down)];
+  const namesOf = (some: readonly UnavailablePartition[]): string =>
+    listed(some.map(({ keyspace, partition }) => `${keyspace}/${partition}`));
+  const causes = [
+    ...(lost.length > 0
+      ? [`the ${lost.length > 1 ? 'copies' : 'copy'} on ${lost.join(', ')} ${lost.length > 1 ? 'are' : 'is'} lost`]
+      : []),
+    ...(down.length > 0 ? [`${down.join(', ')} ${down.length > 1 ? 'are' : 'is'} down`] : []),
+  ];
+  const empty = partitions.filter(({ survivors }) => survivors.length === 0);
+  const prices = [
+    ...(empty.length < partitions.length
+      ? [`continues from ${union((each) => each.survivors).join(', ')}, which may lack the latest writes`]
+      : []),
+    ...(empty.length > 0 ? [`starts ${namesOf(empty)} empty, for a restore or an import`] : []),
+  ];
+  const command = `kvorum keyspace recover${down.length > 0 ? ` --lost ${down.join(',')}` : ''}`;
+  const first = down.length > 0 ? `Start ${down.join(', ')}. If that is impossible` : 'If the data is gone for good';
+  const has = partitions.length > 1 ? 'have' : 'has';
+  return `${namesOf(partitions)} ${has} too few copies to go on: ${causes.join(', and ')}. ${first}, \`${command}\` ${prices.join(', and ')}`;
+}
+
+/** The warnings about the cluster's placed partitions. Only the leader of the system group gives them, so that they appear once. */
+export function partitionWarnings({ cluster, system }: Replica, topology: Pick<Topology, 'replicas'>): Warning[] {
+  if (system?.store.leads !== true) return [];
+  const { unavailable } = system;
+  const warnings: Warning[] = [];
+  if (unavailable.length > 0) warnings.push({ name: 'partitions_unavailable', detail: unavailableText(unavailable) });
+  const removed = cluster.committed?.removed ?? [];
+  const short = system.records.flatMap(({ assignment = [], config, target }) =>
+    assignment.flatMap((holders, partition) => {
+      const copies = holders.filter((id) => !removed.includes(id)).length;
+      if (copies === 0 || copies >= copiesOf(config, holders.length, topology)) return [];
+      return { name: `${config.name}/${partition}`, isPlanned: (target?.[partition]?.length ?? 0) > copies };
+    }),
+  );
+  if (short.length === 0) return warnings;
+  const remedy = short.every(({ isPlanned }) => isPlanned)
+    ? 'They are being made: kvorum rebalance --status'
+    : 'Add replicas if there are too few, then run kvorum rebalance';
+  const names = listed(short.map(({ name }) => name));
+  const detail = `${names} ${short.length > 1 ? 'have' : 'has'} fewer copies than the replication factor. ${remedy}`;
+  return [...warnings, { name: 'copies_missing', detail }];
+}

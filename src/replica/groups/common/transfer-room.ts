@@ -1,0 +1,7 @@
+/** The room on the disk for a member's incoming snapshots, which its receiver and its rebuild tell each other. */
+export class TransferRoom {
+  /** The bytes of the last snapshot that had arrived when the room ran out; null if it did not, or has been noted. */
+  shortAtBytes: number | null = null;
+  /** While set, no snapshot is taken. */
+  isHeld = false;
+}
