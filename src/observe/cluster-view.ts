@@ -68,7 +68,7 @@ export interface KeyspaceView {
   readonly moves_left: number;
 }
 
-/** A `degraded` group accepts writes although a member is down or cut off; an `unavailable` one accepts none. */
+/** A `degraded` group accepts writes although a copy is down, cut off, unsound or missing; an `unavailable` one accepts none. */
 export type GroupHealth = 'healthy' | 'degraded' | 'unavailable';
 
 export interface GroupView {
@@ -78,6 +78,8 @@ export interface GroupView {
   readonly term: number | null;
   readonly voters: readonly string[];
   readonly learners: readonly string[];
+  /** The voters whose copy cannot be relied on. One that is being rebuilt counts in no quorum. */
+  readonly unsound: Readonly<Record<string, 'damaged' | 'rebuilding' | 'removed'>>;
   /** The log entries (leaderless: batches) that each lagging member lacks. */
   readonly lag: Readonly<Record<string, number>>;
   readonly keys: number | null;

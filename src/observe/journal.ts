@@ -1,4 +1,4 @@
-import { parseGroupId } from '../base/brand.js';
+import { groupLabel, parseGroupId } from '../base/brand.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { EventView } from './cluster-view.js';
@@ -8,46 +8,72 @@ import { WARNING_NAMES } from './warnings.js';
 const EVENTS_MAX = 50;
 /** Equal events this close in time are merged, such as the elections of many partitions after one failure. */
 const MERGE_MS = 5000;
-const DETAIL_LENGTH_MAX = 300;
+const DETAIL_LENGTH_MAX = 500;
 
 type Fields = Readonly<Record<string, unknown>>;
-type Described = readonly [message: string, detail?: unknown];
+/** A part is null if the event lacks a field that it needs. */
+type Described = readonly [message: string | null, detail?: unknown];
+
+/** A template that gives null if one of its values is missing. */
+function text(parts: TemplateStringsArray, ...values: readonly unknown[]): string | null {
+  return values.some((value) => value === undefined || value === null) ? null : String.raw({ raw: parts }, ...values);
+}
+
+function labelOf(group: unknown): string | null {
+  return typeof group === 'string' ? groupLabel(group) : null;
+}
+
+/** The keyspace of a group, so that the equal events of its partitions merge. */
+function keyspaceOf(group: unknown): string | null {
+  return labelOf(group)?.replace(/\/\d+$/, '') ?? null;
+}
+
+function partitionOf(group: unknown): number | null {
+  return typeof group === 'string' ? parseGroupId(group).partition : null;
+}
 
 /** The log events that the journal keeps. Every user may read them, so none names a key, a user or a client. */
 const DESCRIPTIONS: Readonly<Record<string, (fields: Fields) => Described | null>> = {
   ...Object.fromEntries(WARNING_NAMES.map((name) => [name, ({ detail }: Fields) => [`reported ${name}`, detail]])),
-  warning_ended: ({ warning }) => [`recovered from ${String(warning)}`],
-  role_changed: ({ group, role, term }) => {
-    if (role !== 'leader') return null;
-    const { keyspace, partition } = parseGroupId(String(group));
-    const led = keyspace.startsWith('~') ? 'the system group' : keyspace;
-    return [`became leader of ${led}`, `partition ${partition}, term ${String(term)}`];
-  },
-  removed_from_group: ({ group }) => [`left a group of ${parseGroupId(String(group)).keyspace}`],
-  snapshot_installed: ({ from }) => [`installed a snapshot from ${String(from)}`],
-  full_sync_done: ({ from }) => [`completed a full sync from ${String(from)}`],
-  feature_level_raised: ({ to }) => [`reached feature level ${String(to)}`],
-  split_rolled_back: ({ keyspace, reason }) => [`rolled back the split of ${String(keyspace)}`, reason],
-  replica_dead: ({ peer }) => [`declared ${String(peer)} dead`],
-  replica_returned: ({ peer }) => [`saw ${String(peer)} return`],
-  moves_planned: ({ keyspace, moves }) => [`replanned the placement of ${String(keyspace)}`, `${String(moves)} moves`],
-  writes_discarded: ({ group }) => ['rolled back writes after a failover', group],
-  acknowledged_writes_discarded: ({ group }) => ['lost acknowledged writes in a forced promotion', group],
-  integrity_mismatch: ({ peer }) => [`found data that differs from ${String(peer)}`],
-  integrity_repaired: ({ peer }) => [`repaired data from ${String(peer)}`],
-  replica_replaced: ({ replaced }) => [`admitted a new data directory of ${String(replaced)}`],
+  warning_ended: ({ warning }) => [text`recovered from ${warning}`],
+  role_changed: ({ group, role, term }) =>
+    role === 'leader'
+      ? [text`became leader of ${keyspaceOf(group)}`, text`partition ${partitionOf(group)}, term ${term}`]
+      : null,
+  removed_from_group: ({ group }) => [text`left a group of ${keyspaceOf(group)}`],
+  snapshot_installed: ({ from }) => [text`installed a snapshot from ${from}`],
+  full_sync_done: ({ from }) => [text`completed a full sync from ${from}`],
+  feature_level_raised: ({ to }) => [text`reached feature level ${to}`],
+  split_rolled_back: ({ keyspace, reason }) => [text`rolled back the split of ${keyspace}`, reason],
+  replica_dead: ({ peer }) => [text`declared ${peer} dead`],
+  replica_returned: ({ peer }) => [text`saw ${peer} return`],
+  moves_planned: ({ keyspace, moves }) => [text`replanned the placement of ${keyspace}`, text`${moves} moves`],
+  partition_recovered: ({ group }) => [text`continued ${labelOf(group)} alone, on an operator's order`],
+  writes_discarded: ({ group }) => ['rolled back writes after a failover', labelOf(group)],
+  acknowledged_writes_discarded: ({ group }) => ['lost acknowledged writes in a forced promotion', labelOf(group)],
+  integrity_mismatch: ({ peer }) => [text`found data that differs from ${peer}`],
+  integrity_repaired: ({ peer }) => [text`repaired data from ${peer}`],
+  replica_replaced: ({ replaced }) => [text`admitted a new data directory of ${replaced}`],
   data_dir_set_aside: ({ detail }) => ['set its data directory aside', detail],
-  damage_found: ({ detail, group }) => [`found damage in ${parseGroupId(String(group)).keyspace}`, detail],
-  group_rebuilt: ({ group, tookMs }) => {
-    const { keyspace, partition } = parseGroupId(String(group));
-    const name = keyspace.startsWith('~') ? 'the system group' : keyspace;
-    return [`rebuilt its copy of ${name}`, `partition ${partition}, in ${String(tookMs)} ms`];
-  },
-  clock_differs: ({ peer }) => [`found the clock of ${String(peer)} to be off`],
+  damage_found: ({ detail, group }) => [`found damage in ${keyspaceOf(group) ?? 'a file'}`, detail],
+  damage_repaired: () => ['rewrote a damaged file'],
+  group_set_aside: ({ group }) => [text`set its damaged copy of ${labelOf(group)} aside`],
+  set_aside_deleted: () => [
+    'deleted files that were set aside',
+    'a rebuild needs their room, and peers have verified copies',
+  ],
+  group_rebuilt: ({ group, tookMs }) => [
+    text`rebuilt its copy of ${keyspaceOf(group)}`,
+    text`partition ${partitionOf(group)}, in ${tookMs} ms`,
+  ],
+  clock_differs: ({ peer }) => [text`found the clock of ${peer} to be off`],
   torn_tail_cut: () => ['truncated a torn write at the tail of the WAL'],
   disk_full: ({ detail }) => ['ran out of disk space', detail],
   disk_has_room: () => ['regained disk space'],
 };
+
+/** The names of the events that the journal describes. */
+export const JOURNAL_EVENTS: readonly string[] = Object.keys(DESCRIPTIONS);
 
 /** The recent operational events of one replica, taken from its log whatever the log level. */
 export class Journal {
@@ -100,7 +126,7 @@ export class Journal {
       return;
     }
     const described = DESCRIPTIONS[event]?.(fields) ?? null;
-    if (described !== null) this.#record(level, described);
+    if (described !== null) this.#record(level, [described[0] ?? `reported ${event}`, described[1]]);
   }
 
   #observeLink(peer: string, isUp: boolean): void {
@@ -111,7 +137,7 @@ export class Journal {
     this.#record(isUp ? 'info' : 'warn', [`${isUp ? 'regained' : 'lost'} the link to ${peer}`]);
   }
 
-  #record(level: EventView['level'], [message, detail]: Described): void {
+  #record(level: EventView['level'], [message, detail]: readonly [string, unknown?]): void {
     const event: EventView = {
       at_ms: Math.round(this.#clock.wallMs()),
       level,

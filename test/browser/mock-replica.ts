@@ -86,6 +86,7 @@ export function viewOf({ down = [], isolated, partitions, regions, replicasPerRe
       term: 3,
       voters: members.map(({ id }) => id),
       learners: [],
+      unsound: {},
       lag: Object.fromEntries(members.filter(({ state }) => state !== 'ready').map(({ id }) => [id, 1250])),
       keys: 20_000 + partition,
     };

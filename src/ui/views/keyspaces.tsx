@@ -267,8 +267,9 @@ function Members({
   const { leader, learners, voters } = group;
   const lags = new Map(Object.entries(group.lag));
   const cutOff = replicas.get(leader ?? '')?.cut_off_from ?? [];
+  const unsound = new Map(Object.entries(group.unsound));
   const troubleOf = (id: string): string | false =>
-    replicas.get(id)?.state === 'down' ? 'down' : cutOff.includes(id) && 'cut off';
+    replicas.get(id)?.state === 'down' ? 'down' : (unsound.get(id) ?? (cutOff.includes(id) && 'cut off'));
   const rank = (id: string): number => (id === leader ? 0 : troubleOf(id) === false ? 2 : 1);
   const all = [...voters, ...learners].toSorted((one, other) => rank(one) - rank(other) || compareNames(one, other));
   return (

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { silentLogger } from '../../../src/base/logger.js';
-import { Journal, mergeEvents } from '../../../src/observe/journal.js';
+import { Journal, JOURNAL_EVENTS, mergeEvents } from '../../../src/observe/journal.js';
 
 function open(replica: string) {
   const clock = { nowMs: 0, wallMs: (): number => clock.nowMs };
@@ -32,6 +32,22 @@ t.test('audit lines and other events stay out, and reach the log', async (t) => 
   logger.warn('audit', { user: 'ann' });
   logger.info('role_changed', { group: 'default/0', role: 'follower', term: 2 });
   t.same([messages(), logged, journal.tag], [['started'], ['audit'], tag]);
+});
+
+t.test('no event shows a missing field or an internal name', async (t) => {
+  for (const fields of [{ role: 'leader' }, { role: 'leader', group: 'default.2~0x2.5/1' }, { group: '~system/0' }]) {
+    const { clock, journal, logger } = open('n1');
+    for (const event of JOURNAL_EVENTS) {
+      clock.nowMs += 10_000;
+      logger.warn(event, fields);
+    }
+    const texts = journal.events.map(({ detail, message }) => `${message}: ${detail ?? ''}`);
+    t.ok(texts.length >= JOURNAL_EVENTS.length);
+    t.same(
+      texts.filter((each) => /undefine|null|NaN|~/.test(each)),
+      [],
+    );
+  }
 });
 
 t.test('a burst is one event, and the journal is bounded', async (t) => {

@@ -11,6 +11,7 @@ import type {
 import { findingsOf } from '../../../observe/findings.js';
 import { SECONDS_BUCKETS } from '../../../observe/histogram.js';
 import { mergeEvents } from '../../../observe/journal.js';
+import { copiesOf } from '../../../replica/control/system/first-placement.js';
 import type { Keyspace, ReplicaInfo, Router } from '../../../replica/router.js';
 import { groupsOf, membershipsOf } from '../../../replica/routing/keyspace-admin.js';
 import { databaseOf } from '../../databases.js';
@@ -31,6 +32,8 @@ interface Known {
   readonly groups: ReadonlyMap<string, Members>;
   /** The replicas whose samples list their members, unlike those of older releases. */
   readonly detailed: ReadonlySet<string>;
+  /** The replicas that have lost their data directory, and have not regained all groups. */
+  readonly refilling: ReadonlySet<string>;
 }
 
 export function assembleView(router: Router, observed: Observed): ClusterView {
@@ -40,6 +43,9 @@ export function assembleView(router: Router, observed: Observed): ClusterView {
     replicas: new Map(replicas.map((replica) => [replica.id, replica])),
     groups: membersByGroup(samples),
     detailed: new Set(samples.flatMap(({ id, members }) => (members === undefined ? [] : id))),
+    refilling: new Set(
+      samples.flatMap(({ id, not_ready: failed = [] }) => (failed.some(({ name }) => name === 'repair') ? id : [])),
+    ),
   };
   const examined = observed.flatMap(([{ http, id }, { answeredMs, askedMs, sample }]) =>
     sample === null ? [] : { id, node: http, askedMs, answeredMs, status: sample },
@@ -123,6 +129,8 @@ function keyspaceView(router: Router, keyspace: Keyspace, known: Known): Keyspac
   const { defaultConsistency, engine, leaderless, name } = keyspace;
   const groups = groupsOf(keyspace);
   const members = groups.map((_, at): Members => known.groups.get(groupName(name, groups.length, at)) ?? new Map());
+  const config = router.configOf(name);
+  const copiesMin = config?.placement === undefined ? 0 : copiesOf(config, 0, router);
   const split = system?.splits.find((each) => each.keyspace === name);
   const moves = system?.placement.progress.keyspaces.find((each) => each.keyspace === name);
   return {
@@ -133,14 +141,14 @@ function keyspaceView(router: Router, keyspace: Keyspace, known: Known): Keyspac
     reads: defaultConsistency,
     // The key count shows expiry in a leaderless group, where it is not a write.
     change_mark: sum(members.flatMap((group) => [...group.values()].map(({ applied, keys }) => 2 * applied + keys))),
-    groups: groups.map((group, at) => groupView(group, members[at] ?? new Map(), known)),
+    groups: groups.map((group, at) => groupView(group, members[at] ?? new Map(), copiesMin, known)),
     split: split === undefined ? null : { holds_writes: split.holdsWrites, waits_for: split.waitsFor },
     moves: (moves?.running ?? []).map(({ arrived, from, partition, to }) => ({ partition, from, to, arrived })),
     moves_left: moves?.left ?? 0,
   };
 }
 
-function groupView(group: Keyspace, members: Members, known: Known): GroupView {
+function groupView(group: Keyspace, members: Members, copiesMin: number, known: Known): GroupView {
   const leader = group.can.order ? leaderOf(group, members, known) : null;
   const led = leader === null ? undefined : members.get(leader);
   const local = membershipsOf(group).latest.membership;
@@ -152,15 +160,36 @@ function groupView(group: Keyspace, members: Members, known: Known): GroupView {
   }
   const terms = all.flatMap(({ term }) => term ?? []);
   const followersMin = group.can.writeQuorum ? (led?.write_quorum ?? 0) : voters.length >> 1;
+  const unsound = Object.fromEntries(
+    voters.flatMap((id) => unsoundStateOf(id, members, known).map((state) => [id, state])),
+  );
+  const counting = voters.filter((id) => (unsound[id] ?? 'damaged') === 'damaged');
+  const health = group.can.order
+    ? orderedHealth(counting, leader, followersMin, known)
+    : leaderlessHealth(counting, known);
+  const isShort = voters.length < copiesMin || Object.keys(unsound).length > 0;
   return {
-    health: group.can.order ? orderedHealth(voters, leader, followersMin, known) : leaderlessHealth(voters, known),
+    health: health === 'healthy' && isShort ? 'degraded' : health,
     leader,
     term: led?.term ?? (terms.length === 0 ? null : Math.max(...terms)),
     voters,
     learners: led?.learners ?? local.learners,
+    unsound,
     lag,
     keys: led?.keys ?? (all.length === 0 ? null : Math.max(...all.map(({ keys }) => keys))),
   };
+}
+
+/** The state of a voter's copy, unless it is sound. A new data directory may not know yet that it holds the group. */
+function unsoundStateOf(
+  id: string,
+  members: Members,
+  { refilling, replicas }: Known,
+): readonly GroupView['unsound'][string][] {
+  if (!replicas.has(id)) return ['removed'];
+  const member = members.get(id);
+  if (member?.state !== undefined) return [member.state];
+  return refilling.has(id) && member === undefined ? ['rebuilding'] : [];
 }
 
 /**

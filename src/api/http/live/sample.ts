@@ -3,7 +3,7 @@ import type { EventView } from '../../../observe/cluster-view.js';
 import type { ExaminedStatus } from '../../../observe/findings.js';
 import { SECONDS_BUCKETS } from '../../../observe/histogram.js';
 import type { RequestTotals } from '../../../observe/request-accounts.js';
-import type { Keyspace, Router } from '../../../replica/router.js';
+import type { CopyState, Keyspace, Router } from '../../../replica/router.js';
 import { groupsOf, membershipsOf, statusOf } from '../../../replica/routing/keyspace-admin.js';
 import type { SampleSources } from '../context.js';
 import { statusDocument } from '../views/status.js';
@@ -38,6 +38,8 @@ export interface MemberSample {
   readonly term: number | null;
   /** The lag of members as far as this one knows it, without zeros. */
   readonly lag: Readonly<Record<string, number>>;
+  /** Absent for a sound copy. */
+  readonly state?: CopyState;
   /** The membership and the semisync write quorum, which only a leader reports. */
   readonly voters?: readonly string[];
   readonly learners?: readonly string[];
@@ -67,11 +69,22 @@ export function takeSample(router: Router, { journal, requests }: SampleSources,
     // Only these fields are read, and the size of both lists over all samples is quadratic in the number of replicas.
     replicas: status.replicas.map(({ id, peer, region }) => ({ id, region, peer })),
     links: status.links.map(({ connected, peer }) => ({ peer, connected })),
-    members: router.keyspaces.flatMap((keyspace) => membersOf(keyspace, router.self)),
+    members: withStates(
+      router.keyspaces.flatMap((keyspace) => membersOf(keyspace, router.self)),
+      router,
+    ),
     requests: countRequests(requests()),
     journal: journal.tag,
     ...(knownJournal !== journal.tag && { events: journal.events }),
   };
+}
+
+function withStates(members: readonly MemberSample[], { unsoundCopies = [] }: Router): readonly MemberSample[] {
+  const states = new Map(unsoundCopies.map(({ keyspace, partition, state }) => [`${keyspace}/${partition}`, state]));
+  return members.map((member) => {
+    const state = states.get(`${member.keyspace}/${member.partition}`);
+    return state === undefined ? member : { ...member, state };
+  });
 }
 
 function membersOf(keyspace: Keyspace, self: string): MemberSample[] {

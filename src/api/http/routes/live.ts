@@ -58,6 +58,11 @@ const GROUP = part.record({
   term: part.MAYBE_COUNT,
   voters: IDS,
   learners: IDS,
+  unsound: {
+    type: 'object',
+    additionalProperties: { enum: ['damaged', 'rebuilding', 'removed'] },
+    description: 'Voters whose copy cannot be relied on',
+  },
   lag: { type: 'object', additionalProperties: part.COUNT, description: 'Entries that each lagging member lacks' },
   keys: part.MAYBE_COUNT,
 });

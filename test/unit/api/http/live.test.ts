@@ -265,6 +265,18 @@ t.test('the view tells dead replicas from broken links, and believes the right l
   t.match(summary(viewOf(follows('n1'), split, follows('n1'))), /healthy n1$/, 'a child of a split is another group');
 });
 
+t.test('a group is healthy only while all its copies are sound', async (t) => {
+  const sound: Answering = { member: { leader: 'n1' } };
+  const groupWith = (...states: readonly NonNullable<MemberSample['state']>[]): unknown => {
+    const [second = sound, third = sound] = states.map((state): Answering => ({ member: { leader: 'n1', state } }));
+    return viewOf(sound, second, third).keyspaces[0]?.groups[0];
+  };
+  t.has(groupWith(), { health: 'healthy' });
+  t.has(groupWith('rebuilding'), { health: 'degraded', unsound: { n2: 'rebuilding' } });
+  t.has(groupWith('damaged', 'damaged'), { health: 'degraded' });
+  t.has(groupWith('rebuilding', 'rebuilding'), { health: 'unavailable' });
+});
+
 t.test('traffic counts the requests for keys', async (t) => {
   const metrics = createMetrics({ replica: 'n1' });
   t.teardown(() => metrics.close());
