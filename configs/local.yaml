@@ -30,7 +30,7 @@ keyspaces:
 timing: { heartbeatMs: 50, electionTimeoutMs: [150, 300], gossipMs: 200 }
 
 # Size limits of keys and values.
-limits: { keyBytes: 1024, valueBytes: 8388608 }
+limits: { keyBytes: 65536, valueBytes: 8388608 }
 
 # A lost or damaged disk is rebuilt from the other replicas.
 repair: { auto: true }

@@ -1,7 +1,7 @@
 import { latin1Slice } from '../bytes/index.js';
 
 /** The longest key that a table holds. A probe for a longer one finds nothing. */
-export const KEY_BYTES_MAX = 4096;
+export const KEY_BYTES_MAX = 2 ** 17 - 1;
 
 const FIRST_ENTRIES = 4;
 const FIRST_KEY_BYTES = 64;

@@ -6,12 +6,18 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 export const LIMITS = {
-  /**
-   * Default maximum key length. The LMDB checkpoints of 0.2 store keys of up to 1978 bytes, with the record prefix.
-   */
-  keyBytes: 1024,
-  /** The hard ceiling for the option `limits.keyBytes`. */
-  keyBytesCeiling: 1900,
+  /** Default maximum key length. Applications build keys from URLs and queries, so it is the ceiling. */
+  keyBytes: 64 * KIB,
+  /** The hard ceiling for the option `limits.keyBytes`: a quarter of an entry's payload. */
+  keyBytesCeiling: 64 * KIB,
+  /** The longest key below feature level 4, which replicas of 0.4 and older can decode. A longer one is a long key. */
+  shortKeyBytes: 1900,
+  /** V8 hashes a longer string by its length alone, so a Map of such strings degenerates into a list. */
+  hashedChars: 16_383,
+  /** The headers of an HTTP request. */
+  httpHeaderBytes: 16 * KIB,
+  /** The headers with the URL, which has room for two percent-encoded keys and a cursor. */
+  httpHeadBytes: 16 * KIB + 8 * 64 * KIB,
   /** Default maximum value length. Redis clients expect no limit, so it is the ceiling. */
   valueBytes: 8 * MIB,
   /** The hard ceiling for the option `limits.valueBytes`: a quarter of a frame, so an entry always fits one. */
@@ -79,6 +85,8 @@ export const LIMITS = {
   clockCeiling: 2 ** 53 - 2 ** 41,
   /** Keys in one version probe to another member. */
   probeKeys: 1024,
+  /** Bytes of the keys in one version probe, which must fit a frame. */
+  probeBytes: 16 * MIB,
   /** Leaves of the range hash of a leaderless group. */
   scrubLeaves: 4096,
   /** Bytes queued towards one peer; beyond it messages are dropped and the protocol sends them again. */

@@ -10,6 +10,7 @@ import { Agent as SecureAgent, request as httpsRequest } from 'node:https';
 import type { Socket } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { KvorumError } from '../base/errors/error.js';
+import { LIMITS } from '../base/limits.js';
 
 export { percentEncode } from './bytes.js';
 
@@ -106,7 +107,8 @@ export class HttpCaller {
     const kept = { keepAlive: true, timeout: IDLE_MS };
     this.#agent = this.#secure ? new SecureAgent({ ...kept, secureContext: contextOf(tls) }) : new Agent(kept);
     const host = url.hostname.replace(/^\[(.*)\]$/, '$1');
-    this.#target = { host, agent: this.#agent, ...(url.port === '' ? {} : { port: url.port }) };
+    // A redirect repeats the URL, with its keys.
+    this.#target = { host, agent: this.#agent, maxHeaderSize: LIMITS.httpHeadBytes, ...(url.port === '' ? {} : { port: url.port }) };
     this.timeoutMs = timeoutMs;
   }
 

@@ -121,12 +121,13 @@ export const PROGRESS_WORK = 250_000;
 const COPIED_BYTES_PER_UNIT = 32;
 
 const REFUSED = 'ERR Request too large: ';
-const ADVICE = '. Nothing was changed. Split it into smaller requests';
+const UNCHANGED = '. Nothing was changed. ';
+const SPLIT_ADVICE = 'Split it into smaller requests';
 
 /** Ends a request that has passed a bound. The message is an error line of the Redis protocol. */
 export class BudgetExceeded extends CommandAborted {
-  constructor(reason: string) {
-    super(`${REFUSED}${reason}${ADVICE}`);
+  constructor(reason: string, advice = SPLIT_ADVICE) {
+    super(`${REFUSED}${reason}${UNCHANGED}${advice}`);
     this.name = 'BudgetExceeded';
   }
 }
@@ -134,7 +135,7 @@ export class BudgetExceeded extends CommandAborted {
 /** Returns why a transaction has exceeded its budget, judging by its replies; null if it has not. */
 export function budgetRefusal(replies: readonly Reply[]): string | null {
   const isRefusal = (reply: Reply | undefined): reply is ErrorReply =>
-    isError(reply) && reply.error.startsWith(REFUSED) && reply.error.endsWith(ADVICE);
+    isError(reply) && reply.error.startsWith(REFUSED) && reply.error.includes(UNCHANGED);
   const [first] = replies;
   return isRefusal(first) && replies.every(isRefusal) ? first.error.slice('ERR '.length) : null;
 }
@@ -286,14 +287,14 @@ export class Budget {
   }
 
   /** Ends the whole request. `reason` names the limit that it has met, and the option if there is one. */
-  refuse(reason: string): never {
-    throw this.exceed(reason);
+  refuse(reason: string, advice?: string): never {
+    throw this.exceed(reason, advice);
   }
 
   /** Like `refuse`, but returns the exception. */
-  exceed(reason: string): BudgetExceeded {
+  exceed(reason: string, advice?: string): BudgetExceeded {
     this.#checkAt = -1;
-    return (this.#exceeded ??= new BudgetExceeded(reason));
+    return (this.#exceeded ??= new BudgetExceeded(reason, advice));
   }
 
   #checkHeap(moreBytes: number): void {

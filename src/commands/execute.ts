@@ -2,14 +2,14 @@ import { varintSize } from '../../native-like/bytes/index.js';
 import { hashTag } from '../base/hash-slot.js';
 import { LIMITS } from '../base/limits.js';
 import { CommandAborted, failureOf } from '../kv/containment.js';
-import { ADMISSION_LEVEL } from '../kv/feature-level.js';
+import { ADMISSION_LEVEL, LONG_KEYS_LEVEL } from '../kv/feature-level.js';
 import type { CallRequest, Calls, KvReader } from '../kv/types.js';
 import { ScriptAborted } from '../lua/index.js';
 import { stringOf } from './arguments.js';
 import { ARGUMENT_HEAP_BYTES, BUDGET, Budget, PROGRESS_WORK, UNLIMITED, type BudgetLimits } from './budget.js';
 import { runLoggedScript } from './logged-scripts.js';
 import { ReadTransaction, readContained } from './read.js';
-import { limitError, limitReasonOf } from './replies.js';
+import { sizeAdviceOf, sizeLimitError, limitReasonOf } from './replies.js';
 import { AdmittedReplies, REPLY_TOO_LARGE, ReplyLimit, sizeOfReply } from './reply-limit.js';
 import {
   callFunction,
@@ -99,9 +99,11 @@ function runContained(tx: StagedTransaction, call: CallRequest, calls: Calls, re
 }
 
 /** Passes on the reply of one of several calls. In the leader's run, the error of a limit ends the request instead. */
-function unlessLimit({ budget, valueBytes }: Transaction, reply: Reply): Reply {
+function unlessLimit({ budget, level, valueBytes }: Transaction, reply: Reply): Reply {
   const reason = budget.isLocal ? limitReasonOf(reply, valueBytes) : undefined;
-  return reason === undefined ? reply : budget.refuse(reason);
+  if (reason === undefined) return reply;
+  // Older replicas recognize a refusal by its usual advice.
+  return budget.refuse(reason, level >= LONG_KEYS_LEVEL ? sizeAdviceOf(reply) : undefined);
 }
 
 function limitReasonOfAbort(error: unknown, { valueBytes }: Transaction): string | undefined {
@@ -198,7 +200,7 @@ function run(tx: StagedTransaction, spec: CallSpec, call: CallRequest, { keyByte
   const bytes = chargeCall(tx.budget, args);
   if (spec.creates && (bytes > Math.min(keyBytes, tx.valueBytes) || args.some(isEmpty))) {
     const refusal = sizeError(spec, args, { keyBytes, valueBytes: tx.valueBytes }, level);
-    if (refusal !== null) return limitError(`${refusal.spec.resp} ${refusal.message}`);
+    if (refusal !== null) return sizeLimitError(refusal);
   }
   const { writeCount } = tx;
   tx.loggedArguments = null;

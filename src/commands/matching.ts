@@ -3,7 +3,7 @@
 import { globMatcher } from '../base/glob.js';
 import { LIMITS } from '../base/limits.js';
 import { afterPrefix } from '../kv/prefix.js';
-import type { Item, KeyString, ScanOptions, ScanPage } from '../kv/types.js';
+import type { Item, KeyString, KvReader, ScanOptions } from '../kv/types.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
 import { type ErrorReply, NOT_AN_INTEGER, SYNTAX_ERROR } from './replies.js';
 
@@ -39,7 +39,7 @@ interface MatchOptions {
  * keys had to be read. `incomplete` means that the reader holds only part of the range.
  */
 export function matchingKeys(
-  reader: { scan(options: ScanOptions): ScanPage },
+  reader: Pick<KvReader, 'onProgress' | 'scan'>,
   pattern: string,
   { onFound, passedMax = Infinity, type = null }: MatchOptions = {},
 ): KeyString[] | 'too_large' | 'incomplete' {
@@ -52,6 +52,7 @@ export function matchingKeys(
     const page = reader.scan({ ...range, start });
     if (page.items.length === 0 && page.next !== null) return 'incomplete';
     for (const [key, item] of page.items) {
+      if (key.length > LIMITS.shortKeyBytes) reader.onProgress?.();
       if (!matches(key) || (type !== null && typeOf(item) !== type)) continue;
       onFound?.(key);
       found.push(key);

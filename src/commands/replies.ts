@@ -1,4 +1,5 @@
 import type { Reply } from '../lua/reply.js';
+import type { KvorumError } from '../base/errors/error.js';
 
 export { formatDouble } from '../lua/reply.js';
 
@@ -18,6 +19,12 @@ export const REDIS_STRING_BYTES = 512 * 1024 * 1024;
 type LimitReason = (valueBytes: number) => string;
 
 const limitReasons = new WeakMap<ErrorReply, LimitReason>();
+const sizeAdvice = new WeakMap<ErrorReply, string>();
+const VALUE_ADVICE = 'Use a shorter value';
+const SIZE_ADVICE: Readonly<Partial<Record<KvorumError['code'], string>>> = {
+  empty_key: 'Use a key of at least one byte',
+  key_too_large: 'Use a shorter key, such as a hash of this one',
+};
 
 /**
  * Creates the error for a limit that Redis lacks. Libraries do not expect it in the middle of a script or transaction,
@@ -29,6 +36,18 @@ export function limitError(error: string, reason = error.slice(error.indexOf(' '
   return reply;
 }
 
+/** Creates the limit error for a key or value that cannot be stored. */
+export function sizeLimitError({ code, message, spec }: KvorumError): ErrorReply {
+  const reply = limitError(`${spec.resp} ${message}`);
+  sizeAdvice.set(reply, SIZE_ADVICE[code] ?? VALUE_ADVICE);
+  return reply;
+}
+
+/** The remedy for a limit on a single key or value, which smaller requests would meet too; undefined for other limits. */
+export function sizeAdviceOf(reply: Reply): string | undefined {
+  return isError(reply) ? sizeAdvice.get(reply) : undefined;
+}
+
 /** The reason of an error that `limitError` or `valueLimitError` has created; undefined for any other reply. */
 export function limitReasonOf(reply: Reply, valueBytes: number): string | undefined {
   return isError(reply) ? limitReasons.get(reply)?.(valueBytes) : undefined;
@@ -38,6 +57,7 @@ export function limitReasonOf(reply: Reply, valueBytes: number): string | undefi
 export function valueLimitError(error: string): ErrorReply {
   const reply = { error };
   limitReasons.set(reply, (valueBytes) => `a value would exceed the limit of ${valueBytes} bytes (limits.valueBytes)`);
+  sizeAdvice.set(reply, VALUE_ADVICE);
   return reply;
 }
 

@@ -5,7 +5,6 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { KvorumError } from '../base/errors/error.js';
 import { hashTag } from '../base/hash-slot.js';
-import { LIMITS } from '../base/limits.js';
 import type { Collection } from '../kv/collections/collection.js';
 import { Hash } from '../kv/collections/hash.js';
 import { List } from '../kv/collections/list.js';
@@ -17,10 +16,11 @@ import type { Reply } from '../lua/reply.js';
 import { cStringOf, doubleOf, integerOf, stringOf, valueOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments } from './definition.js';
 import type { ArgumentList, Facts } from './facts.js';
-import { limitError, isError, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE, type ErrorReply } from './replies.js';
+import { sizeLimitError, isError, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE, type ErrorReply } from './replies.js';
 import { anyNumberWithToken, block, integer, key, oneOf, optional, pattern, word, type Argument } from './syntax.js';
 import type { Transaction } from './transaction.js';
 import { remove } from './values.js';
+import { keyBytesCeilingAt } from '../kv/feature-level.js';
 
 /** Work units (budget.ts). The charges for a value and its bytes bound a logged call of feature level 2 at 160 MiB. */
 const WORK = { value: 25, bytesPerUnit: 4, comparison: 4 } as const;
@@ -120,7 +120,7 @@ class Pattern {
   lookUp(tx: Transaction, element: Uint8Array): Uint8Array | null {
     if (this.#isElement) return element;
     const prefix = this.#prefix;
-    if (prefix === null || prefix.length + element.length + this.#suffix.length > LIMITS.keyBytesCeiling) return null;
+    if (prefix === null || prefix.length + element.length + this.#suffix.length > keyBytesCeilingAt(tx.level)) return null;
     const name = prefix + stringOf(element) + this.#suffix;
     tx.budget.chargeBytes(name.length);
     const item = tx.get(name);
@@ -247,8 +247,7 @@ function store(tx: Transaction, name: KeyString, results: readonly (Uint8Array |
   }
   if (name === '' || name.length > tx.keyBytes) {
     const detail = `The key has ${name.length} bytes, the limit is ${tx.keyBytes} (limits.keyBytes)`;
-    const { message, spec } = name === '' ? new KvorumError('empty_key') : new KvorumError('key_too_large', detail);
-    return limitError(`${spec.resp} ${message}`);
+    return sizeLimitError(name === '' ? new KvorumError('empty_key') : new KvorumError('key_too_large', detail));
   }
   const list = new List(tx.create(name, 'list'));
   list.push(

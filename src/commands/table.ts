@@ -26,6 +26,7 @@ import { SORTED_SET_COMMANDS } from './sorted-sets.js';
 import { STREAM_COMMANDS } from './streams.js';
 import { STRING_COMMANDS } from './strings.js';
 import type { Transaction, Reply } from './types.js';
+import { LIMITS } from '../base/limits.js';
 
 export { keyArguments };
 
@@ -131,14 +132,18 @@ export function runCall(tx: Transaction, spec: CallSpec, args: Arguments): Reply
 
 export interface SizeLimits {
   readonly keyBytes: number;
+  /** The longest key at the cluster's feature level; absent for the highest level. */
+  readonly keyBytesCeiling?: number;
   readonly valueBytes: number;
 }
 
 /** The error for a key of `bytes` bytes that cannot be stored, or null. */
-export function keySizeError(bytes: number, { keyBytes }: SizeLimits): KvorumError | null {
+export function keySizeError(bytes: number, { keyBytes, keyBytesCeiling }: SizeLimits): KvorumError | null {
   if (bytes === 0) return new KvorumError('empty_key');
   if (bytes <= keyBytes) return null;
-  return new KvorumError('key_too_large', `The key has ${bytes} bytes, the limit is ${keyBytes} (limits.keyBytes)`);
+  const awaitsUpgrade = keyBytes === keyBytesCeiling && keyBytes < LIMITS.keyBytesCeiling;
+  const source = awaitsUpgrade ? 'until every replica runs 0.5 or later' : '(limits.keyBytes)';
+  return new KvorumError('key_too_large', `The key has ${bytes} bytes, the limit is ${keyBytes} ${source}`);
 }
 
 /** The error for a value of `bytes` bytes that cannot be stored, or null. */
@@ -162,4 +167,10 @@ export function sizeError(spec: CallSpec, args: Arguments, limits: SizeLimits, l
       ? args.find((argument) => argument.length > limits.valueBytes && !isKey(argument))
       : argumentsAt(spec.values, args).find(({ length }) => length > limits.valueBytes);
   return value === undefined ? null : valueSizeError(value.length, limits);
+}
+
+/** The keys that may exist. Older replicas cannot decode a request for any other. */
+export function storableKeys(keys: readonly string[], { keyBytesCeiling = LIMITS.keyBytesCeiling }: SizeLimits): readonly string[] {
+  const isStorable = (key: string): boolean => key.length <= keyBytesCeiling;
+  return keys.every(isStorable) ? keys : keys.filter(isStorable);
 }

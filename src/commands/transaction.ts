@@ -252,6 +252,8 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   /** The number of underlying keys, without the expired ones that `#changes` replaces; counted by the first `size`. */
   #sizeBelow: number | null = null;
   #stagedBytes = 0;
+  /** The number of staged keys that `#changes` cannot hash. A lookup of such a key may compare it with each of them. */
+  #unhashedKeys = 0;
   #savepoint: Savepoint | null = null;
   /** The last lookup in the underlying state, cached because most writes follow a read of the same key. */
   #readKey: KeyString | null = null;
@@ -345,6 +347,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   }
 
   #current(key: KeyString): Item | null {
+    if (key.length > LIMITS.hashedChars) this.budget.chargeLocal((1 + this.#unhashedKeys) * (key.length >>> 7));
     const staged = this.#changes.get(key);
     if (staged !== undefined) return staged;
     if (this.#clears) return null;
@@ -485,6 +488,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
     if (this.#sizeBelow !== null && staged === undefined && this.#below.countsExpired(key)) this.#sizeBelow--;
     this.#sizeDelta += Number(item !== null) - Number(before !== null);
     this.#stagedBytes += lengthOf(item) + (staged === undefined ? CHANGE_BYTES + key.length : -lengthOf(staged));
+    if (staged === undefined && key.length > LIMITS.hashedChars) this.#unhashedKeys++;
     if (staged === undefined) this.budget.retain(STAGED_CHANGE_HEAP_BYTES + key.length);
     this.budget.chargeStep(WORK.write, SURCHARGE.write);
     this.#onWrite();

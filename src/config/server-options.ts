@@ -109,7 +109,7 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     max: LIMITS.keyBytesCeiling,
     default: LIMITS.keyBytes,
     unit: 'bytes',
-    doc: 'The maximum length of a key.',
+    doc: 'The maximum length of a key. At most 1,900 bytes apply until every replica runs 0.5 or later.',
   },
   {
     path: 'limits.valueBytes',

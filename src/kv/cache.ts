@@ -1,4 +1,5 @@
 import type { KeyString } from './types.js';
+import { LIMITS } from '../base/limits.js';
 
 /** Heap overhead of a cache entry besides its key and value: its objects and its Map slot. */
 const ENTRY_BYTES = 300;
@@ -135,6 +136,7 @@ export class Cache<T> implements Aging {
   }
 
   set(key: KeyString, value: T): void {
+    if (key.length > LIMITS.hashedChars) return;
     this.delete(key);
     this.#young.set(key, value);
     this.#countYoung(this.#bytes(key, value));

@@ -34,6 +34,9 @@ export const FUNCTIONS_LEVEL = 3;
 /** The feature level from which commands have the replies and encodings of Redis 7.4. */
 export const REDIS_7_4_LEVEL = 4;
 
+/** The feature level from which keys may be longer than `LIMITS.shortKeyBytes`. */
+export const LONG_KEYS_LEVEL = 4;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = REDIS_7_4_LEVEL;
 
@@ -45,4 +48,9 @@ export function levelOf({ calls, level }: Pick<Command, 'calls' | 'level'>): num
 /** The most calls of one command. From ADMISSION_LEVEL on, only the size of the command bounds them. */
 export function callsMax(level: number): number {
   return level >= ADMISSION_LEVEL ? Number.POSITIVE_INFINITY : LIMITS.batchOperations;
+}
+
+/** The longest key that any replica can have stored at `level`. */
+export function keyBytesCeilingAt(level: number): number {
+  return level >= LONG_KEYS_LEVEL ? LIMITS.keyBytesCeiling : LIMITS.shortKeyBytes;
 }

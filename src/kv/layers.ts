@@ -9,12 +9,6 @@ import type { Overlay } from './overlay.js';
 import type { FrozenRecords, KvBase, KvChange, KvRange } from './records.js';
 import type { KeyString } from './types.js';
 
-/**
- * The length limit for keys in lookups. LMDB fails on longer ones, and no stored key is this long. Clients may ask for
- * any key, so a longer one is absent, and range bounds are cut to this length, which leaves the range's keys the same.
- */
-const LOOKUP_BYTES_MAX = 1977;
-
 /** The number of tombstones at which a seek drops the range that it has passed. Skipping fewer beats a second seek. */
 const SEEK_TOMBSTONES_MAX = 32;
 
@@ -93,7 +87,6 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
   has(key: KeyString): boolean {
     const known = this.#inMemory(key);
     if (known !== undefined) return known !== null;
-    if (key.length >= LOOKUP_BYTES_MAX) return false;
     return this.#cache?.get(key) !== undefined || this.#base.has(this.#codec.prefix + key);
   }
 
@@ -149,7 +142,7 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
   }
 
   #findInBase(key: KeyString): T | null {
-    const record = key.length < LOOKUP_BYTES_MAX ? this.#base.get(this.#codec.prefix + key) : undefined;
+    const record = this.#base.get(this.#codec.prefix + key);
     return record === undefined ? null : this.#codec.decode(key, record);
   }
 
@@ -160,8 +153,7 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
   }
 
   /** Deletes the keys in [start, end), at a cost that does not depend on their number. A null `end` is unbounded. */
-  drop(from: KeyString, to: KeyString | null): void {
-    const { end, start } = spanOf(from, to, false);
+  drop(start: KeyString, end: KeyString | null): void {
     if (start === '' && end === null) this.#active = new this.#Memtable(true);
     else if (end === null || start < end) this.#active.drop(start, end);
   }
@@ -171,7 +163,7 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
    * be closed.
    */
   cursor(start: KeyString, end: KeyString | null, reverse = false, above: readonly Overlay<T>[] = []): LayerCursor<T> {
-    const span = spanOf(start, end, reverse);
+    const span = { start, end, reverse };
     if (above.length === 0) return this.#seek(span);
     const last = above.findIndex(({ hidesBelow }) => hidesBelow);
     const overlays = overlayChanges(last < 0 ? above : above.slice(0, last + 1), span);
@@ -195,7 +187,7 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
   /** Opens a cursor that ignores the active memtable. It is valid until the freeze ends or the base changes. */
   frozenCursor(start: KeyString, end: KeyString | null, reverse = false): LayerCursor<T> {
     assert(this.#frozen !== null, 'a frozen cursor needs a frozen memtable');
-    return this.#cursorOver([this.#frozen], spanOf(start, end, reverse));
+    return this.#cursorOver([this.#frozen], { start, end, reverse });
   }
 
   #cursorOver(memtables: readonly M[], span: Span): LayerCursor<T> {
@@ -259,10 +251,6 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     frozen.absorb(this.#active);
     this.#active = frozen;
   }
-}
-
-function spanOf(start: KeyString, end: KeyString | null, reverse: boolean): Span {
-  return { start: start.slice(0, LOOKUP_BYTES_MAX), end: end?.slice(0, LOOKUP_BYTES_MAX) ?? null, reverse };
 }
 
 function changesIn({ dropped, keys }: Memtable<unknown>): number {

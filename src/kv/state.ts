@@ -21,6 +21,7 @@ import { PROGRESS_CHANGES, type Overlay } from './overlay.js';
 import { decodeItem, encodeItem, PREFIX, PREFIX_END, type FrozenRecords, type KvBase, type KvMeta } from './records.js';
 import { scanLayers } from './scan.js';
 import type { Closing, Item, KeyString, KvReader, ScanOptions, ScanPage } from './types.js';
+import { LIMITS } from '../base/limits.js';
 
 const ITEMS: LayerCodec<Item> = {
   prefix: PREFIX.data,
@@ -31,6 +32,8 @@ const ITEMS: LayerCodec<Item> = {
 
 /** The most deletions that the history lists for a flush of all keys; listing them takes a few milliseconds. */
 const LISTED_MAX = 10_000;
+/** The bytes of long keys that one entry removes as expired, which is part of the replicated state, or lists for a flush. */
+const LONG_KEYS_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The number of blind puts that `sizeEstimate` looks up, in a few milliseconds. With fewer the estimate is exact. */
 const ESTIMATE_SETTLES = 2000;
@@ -649,9 +652,10 @@ export class KvState implements KvReader {
     const removed = new Map<KeyString, null>();
     const emptied = new Set<KeyString>();
     const needsOld = this.elements.isUsed || !this.#fieldExpiries.isEmpty;
-    for (let count = 1; count <= limit; count++) {
+    for (let count = 1, longBytes = 0; count <= limit && longBytes < LONG_KEYS_BYTES_MAX; count++) {
       const first = this.#expiries.firstUntil(this.#timeMs);
       if (first === null) break;
+      if (first.key.length > LIMITS.shortKeyBytes) longBytes += first.key.length;
       const found = active.find(this.#probe.setText(first.key));
       const old = !needsOld ? null : found < 0 ? this.#layers.metadataBelow(this.#probe) : active.valueAt(found);
       this.#release(old);
@@ -671,8 +675,18 @@ export class KvState implements KvReader {
   /** Lists all keys as deletions for the history; null if there is no history or there are too many. */
   #keysForHistory(): readonly (readonly [KeyString, null])[] | null {
     if (this.history === null || this.#keys + this.#blind > LISTED_MAX) return null;
-    const page = this.scan({ start: '', end: null, limit: LISTED_MAX, maxBytes: Number.POSITIVE_INFINITY });
-    return page.items.map(([key]) => [key, null]);
+    const keys: (readonly [KeyString, null])[] = [];
+    let longBytes = 0;
+    for (let start: KeyString | null = ''; start !== null;) {
+      const page = this.scan({ start, end: null, limit: LISTED_MAX, maxBytes: LIMITS.scanBytes });
+      for (const [key] of page.items) {
+        keys.push([key, null]);
+        if (key.length > LIMITS.shortKeyBytes) longBytes += key.length;
+      }
+      if (longBytes > LONG_KEYS_BYTES_MAX) return null;
+      start = page.next;
+    }
+    return keys;
   }
 
   freeze(): FrozenRecords {

@@ -187,7 +187,8 @@ export interface Keyspace {
   readonly engine: EngineName;
   /** The capabilities of the keyspace's engine. */
   readonly can: Capabilities;
-  readonly limits: { readonly keyBytes: number; readonly valueBytes: number };
+  /** `keyBytesCeiling` bounds the keys that exist, whatever the option was when they were written. */
+  readonly limits: { readonly keyBytes: number; readonly valueBytes: number; readonly keyBytesCeiling?: number };
   /** The consistency of reads that specify none; /admin/read-policy changes it at run time. */
   defaultConsistency: Consistency;
   /**

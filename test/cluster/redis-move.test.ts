@@ -313,7 +313,7 @@ t.test('a dry run lists what the import then leaves out', async (t) => {
   await runAll(client, [
     ['FUNCTION', 'LOAD', LIBRARY],
     ['FUNCTION', 'LOAD', LIBRARY.replace('moved', 'fits').replace('answer', 'other')],
-    ['MSET', 'a', '1', 'k'.repeat(1025), '1', 'l'.repeat(1901), '1'],
+    ['MSET', 'a', '1', 'k'.repeat(65_536), '1', 'l'.repeat(65_537), '1'],
     ...['7', '8'].flatMap((database) => [
       ['SELECT', database],
       ['SET', 'a', '1'],
@@ -333,11 +333,10 @@ t.test('a dry run lists what the import then leaves out', async (t) => {
   t.same(foreseen, found);
   t.match(found, {
     exit: 2,
-    keys: 2,
+    keys: 3,
     libraries: 1,
     leftOut: [
-      /^1 with a name of more than 1024 bytes \(k+\S+\): raise limits.keyBytes in the topology, up to 1900$/,
-      /^1 with a name of more than 1900 bytes \(l+\S+\), which no value of limits.keyBytes admits$/,
+      /^1 with a name of more than 65536 bytes \(l+\S+\), which no value of limits.keyBytes admits$/,
       /^database 7, as that number is reserved/,
       /^the function library moved: Function answer already exists/,
     ],

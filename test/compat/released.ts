@@ -60,7 +60,7 @@ TESTS.set('metrics keep their names, types and labels', async (t, from) => {
 });
 
 /** The defaults of limits that have risen, which refuses nothing that a release accepted. */
-const RAISED: Readonly<Record<string, number>> = { 'limits.valueBytes': LIMITS.valueBytes };
+const RAISED: Readonly<Record<string, number>> = { 'limits.keyBytes': LIMITS.keyBytes, 'limits.valueBytes': LIMITS.valueBytes };
 
 TESTS.set('options keep their names, units and defaults', async (t, from) => {
   const before = (await load(from, 'config/options.js'))['OPTIONS'] as typeof OPTIONS;
@@ -83,8 +83,9 @@ TESTS.set('topology files are read as before', async (t, from) => {
   );
   for (const file of files.filter((path) => path.endsWith('.yaml') && existsSync(path))) {
     const { topology } = before.loadTopology({ file });
-    const isDefault = !readFileSync(file, 'utf8').includes('valueBytes');
-    const limits = { ...topology.limits, ...(isDefault && { valueBytes: LIMITS.valueBytes }) };
+    const text = readFileSync(file, 'utf8');
+    const raised = (['keyBytes', 'valueBytes'] as const).filter((name) => !text.includes(name));
+    const limits = { ...topology.limits, ...Object.fromEntries(raised.map((name) => [name, LIMITS[name]])) };
     t.match(kvorum.loadTopology({ file }).topology, { ...topology, limits }, file.slice(configs.length));
   }
 });
@@ -230,6 +231,19 @@ async function honoursSessions(t: Test, cluster: TestCluster, tokens: ReadonlyMa
   }
 }
 
+const LONG_KEY = 'k'.repeat(LIMITS.shortKeyBytes + 1);
+
+function putLongKey(url: string, keyspace: string): Promise<Response> {
+  return fetch(`${url}/keyspaces/${keyspace}/kv/${LONG_KEY}`, { method: 'PUT', body: 'long' });
+}
+
+/** Older replicas could not decode the entry. */
+async function refusesLongKeys(t: Test, url: string): Promise<void> {
+  for (const keyspace of KEYSPACES) {
+    t.match(await (await putLongKey(url, keyspace)).text(), /key_too_large.*until every replica|until every replica.*key_too_large/s, keyspace);
+  }
+}
+
 /** Upgrades n1, lets it write checkpoints, and starts it with the released version again. */
 async function goesBack(t: Test, from: Released, cluster: TestCluster, load: Load): Promise<void> {
   for (const cli of [CURRENT_CLI, from.cli]) {
@@ -255,6 +269,7 @@ TESTS.set('a cluster is upgraded replica by replica while it takes writes', asyn
     await load.until(load.least + WRITES / 10);
     await honoursSessions(t, cluster, sessions);
     await honoursSessions(t, cluster, await sessionsAt(cluster.url(id)));
+    if (id === cluster.ids[0]) await refusesLongKeys(t, cluster.url(id));
     if (id === cluster.ids.at(-1) || from.release !== RELEASES[0]) continue;
     const early = await createUser(cluster.url(id));
     t.match(early, { status: 503, code: 'not_enough_replicas' }, 'replicas of the first release would ask for no user');
@@ -262,6 +277,10 @@ TESTS.set('a cluster is upgraded replica by replica while it takes writes', asyn
   }
   await isMigrated(t, cluster);
   await load.stop();
+  for (const keyspace of KEYSPACES) {
+    await eventually(`a long key in ${keyspace}`, PATIENCE_MS, async () => (await putLongKey(cluster.url('n1'), keyspace)).ok || undefined);
+    load.acknowledged.get(keyspace)?.set(LONG_KEY, 'long');
+  }
   await holdsAll(t, cluster, load);
   t.match(await createUser(cluster.url('n1')), { status: 201 });
   for (const id of cluster.ids) {

@@ -10,6 +10,18 @@ function bytesOf(all: readonly Uint8Array[]): number {
 
 /** Of snapshots, whatever keeps them. */
 export function snapshotContract(t: Test, open: (t: Test) => Promise<StorageUnderTest>): void {
+  t.test('snapshot: keys on both sides of 64 KiB arrive whole', async (t) => {
+    const { storage } = await open(t);
+    const [from, to] = [storage.checkpoint(GROUP), storage.checkpoint(groupId('copy', 0))];
+    const keys = [65_535, 65_536, 65_545].map((length) => '\xff'.repeat(length));
+    await from.write(markAt(1), keys.map((key) => put(key, `of ${key.length}`)));
+    const sink = to.openInstall();
+    for (const piece of pieces(from, 4096)) sink.write(piece);
+    await sink.finish();
+    t.strictSame(keys.map((key) => Buffer.from(to.get(key) ?? []).toString()), ['of 65535', 'of 65536', 'of 65545']);
+    t.strictSame([...to.range(keys[1] ?? '', null)].map(([key]) => key.length), [65_536, 65_545]);
+  });
+
   t.test('snapshot: pieces rebuild the state elsewhere, replacing what was there', async (t) => {
     const { storage, reopen } = await open(t);
     const from = storage.checkpoint(GROUP);

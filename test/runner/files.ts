@@ -26,6 +26,7 @@ const QUICK = {
     'cluster/repair/lost-majority',
     'cluster/repair/comparison',
     'cluster/restore',
+    'cluster/long-keys',
     'cluster/redis-move',
     'cluster/kill',
     'cluster/failover',

@@ -41,13 +41,14 @@ import { UPDATE_ROUTES } from './routes/update.js';
 import { USER_ROUTES } from './routes/users.js';
 import { WATCH_ROUTES } from './routes/watch.js';
 import { document } from './schema/json-schema.js';
+import { LIMITS } from '../../base/limits.js';
 
 const KIB = 1024;
 /** JSON escapes a byte as up to six characters (`\u0000`). */
 const JSON_EXPANSION = 6;
 const SMALL_BODY_BYTES = 16 * KIB;
 /** Fastify's limit on path parameters, set beyond any URL: key limits are checked in bytes after decoding. */
-const PARAMETER_LENGTH_MAX = 64 * KIB;
+const PARAMETER_LENGTH_MAX = LIMITS.httpHeadBytes;
 
 export interface Application {
   /** The Fastify instance, which node:http calls for each request and tests inject requests into. */

@@ -18,6 +18,7 @@ import { acceptAbsoluteForm, parserRefusal, refusalOf, refuse, refuseSocket } fr
 import { HostAllowlist } from './middleware/host-allowlist.js';
 import { MultiplexedConnection, SelectiveUpgrade, type MultiplexHost } from './multiplex.js';
 import { PeerRequestServer } from './peers/peer-requests.js';
+import { LongHeads } from './middleware/long-heads.js';
 
 export interface HttpServerOptions extends PageOptions {
   readonly host: string;
@@ -59,7 +60,6 @@ export interface HttpServer {
 }
 
 const CONNECTIONS_MAX = 10_000;
-const HEADER_BYTES_MAX = 16 * 1024;
 const IDLE_TIMEOUT_MS = 60_000;
 /** The Allow header for `OPTIONS *`. */
 const METHODS = 'DELETE, GET, HEAD, OPTIONS, POST, PUT';
@@ -99,7 +99,7 @@ function createSocketServer(
   const { buffers, router } = context;
   const settings = {
     IncomingMessage: SelectiveUpgrade,
-    maxHeaderSize: HEADER_BYTES_MAX,
+    maxHeaderSize: LIMITS.httpHeadBytes,
     headersTimeout: options.headersTimeoutMs ?? 10_000,
     requestTimeout: options.requestTimeoutMs ?? 30_000,
     keepAliveTimeout: options.keepAliveTimeoutMs ?? 30_000,
@@ -121,6 +121,7 @@ function createSocketServer(
     router.countRefused('http', error.code);
     refuse(request, response, error);
   };
+  const heads = watchHeads(server, buffers, tls !== null);
   let allowlist: HostAllowlist | null = null;
   server.once('listening', () => {
     const { address } = server.address() as AddressInfo;
@@ -141,7 +142,7 @@ function createSocketServer(
       return;
     }
     acceptAbsoluteForm(request);
-    const refusal = check(request);
+    const refusal = heads.admit(request, response) ?? check(request);
     if (refusal !== null) refuseCounted(request, response, refusal);
     else if (requestHold.isHolding) requestHold.run(() => route(request, response));
     else route(request, response);
@@ -165,6 +166,13 @@ function createSocketServer(
   serveUpgrades(server, context, multiplexed, { check, route });
   drainAcceptQueue(server);
   return sockets;
+}
+
+function watchHeads(server: Server, buffers: ServerContext['buffers'], isSecure: boolean): LongHeads {
+  const heads = new LongHeads(buffers);
+  server.on(isSecure ? 'secureConnection' : 'connection', (socket: Socket) => heads.watch(socket));
+  server.on('upgrade', (_request: IncomingMessage, socket: Socket) => heads.forget(socket));
+  return heads;
 }
 
 /** Turns the connections that ask for it into multiplexed ones, which stay in `open` until they close. */

@@ -3,7 +3,7 @@ import { ScanPositions, type ScanPosition } from '../../commands/scan-positions.
 import type { KeyString } from '../../kv/types.js';
 import { memoryLimitBytes } from './memory.js';
 
-/** The memory limit for unfinished scans. With a heap of 1 GiB it admits over 50,000 scans at the longest keys. */
+/** The memory limit for unfinished scans. With a heap of 1 GiB it admits over 50,000 scans at keys of 1 KiB. */
 const WAITING_BYTES_MAX = Math.min(64 * 1024 * 1024, memoryLimitBytes() / 16);
 const PASSED_MAX = 10_000;
 /** The first cursor is below 2^52, so that clients which parse cursors as doubles get them exactly. */

@@ -12,6 +12,7 @@ import { overShare, Refusal, tooLarge } from './replies.js';
 import type { ReplyWriter } from './reply-writer.js';
 import { Request } from './request.js';
 import type { WatchedKeys, Watcher } from './watched-keys.js';
+import { storableKeys } from '../../commands/table.js';
 
 /** A queued command: a call for the state machine, or a server command that this replica runs. */
 export type Queued = QueuedCall | QueuedLocal;
@@ -240,7 +241,7 @@ export class Watches implements Watcher {
   /** Watches all of the keys, or refuses all. A key that is already watched keeps its first revision. */
   add({ keyspace, openMemory, watched }: WatchContext, keys: readonly KeyString[], reader: KvReader): Refusal | null {
     const added = new Set(
-      keys.filter((key) => key !== '' && key.length <= LIMITS.keyBytesCeiling && !this.#guards.has(key)),
+      storableKeys(keys, keyspace.limits).filter((key) => key !== '' && !this.#guards.has(key)),
     );
     if (this.#guards.size + added.size > LIMITS.batchOperations) {
       return new Refusal(`ERR A connection watches at most ${LIMITS.batchOperations} keys`, 'too_many_operations');

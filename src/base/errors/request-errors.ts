@@ -33,7 +33,7 @@ export const REQUEST_ERRORS = {
     'ERR',
     2,
     'never',
-    'The detail names the limit (option limits.keyBytes).',
+    'The detail names the limit (option limits.keyBytes). Use a shorter key, such as a hash of the long one.',
   ),
   value_too_large: spec(
     'The value is too long',
@@ -213,7 +213,7 @@ export const REQUEST_ERRORS = {
     'ERR',
     2,
     'never',
-    'The headers of a request may total 16 KiB.',
+    'The headers of a request may total 16 KiB, and with the URL 528 KiB.',
   ),
   request_timeout: spec(
     'The request did not arrive in time',

@@ -2,8 +2,8 @@
  * Compares a source with the cluster in bounded memory. The two sides come in different orders, so each is reduced to
  * records in a scratch store, which sorts the records of a key next to each other:
  *
- *   target:u16  key length:u16  key  0  side                      the key's type, digest and expiry
- *   target:u16  key length:u16  key  1  hash of a field  side     the expiry of that field
+ *   target:u16  key length:u24  key  0  side                      the key's type, digest and expiry
+ *   target:u16  key length:u24  key  1  hash of a field  side     the expiry of that field
  *
  * An expiring field has a record of its own, because its time may differ slightly, and it may expire between the readings.
  */
@@ -58,8 +58,15 @@ export interface Comparison {
   readonly differences: readonly Difference[];
 }
 
+/** The offset of the key in a record's name. */
+const KEY_AT = 5;
+
 function u16(value: number): string {
   return String.fromCharCode(value >> 8, value & 0xff);
+}
+
+function u24(value: number): string {
+  return String.fromCharCode(value >> 16) + u16(value & 0xffff);
 }
 
 /** Hashes a string, without the cached count of a HyperLogLog: in Redis, PFCOUNT changes it. */
@@ -86,7 +93,7 @@ class Recorder {
 
   async add(target: number, items: readonly BackupItem[]): Promise<void> {
     for (const item of items)
-      if (!item.key.startsWith(STAGING_PREFIX)) this.#addItem(`${u16(target)}${u16(item.key.length)}${item.key}`, item);
+      if (!item.key.startsWith(STAGING_PREFIX)) this.#addItem(`${u16(target)}${u24(item.key.length)}${item.key}`, item);
     if (this.#records.length >= BATCH_RECORDS) await this.flush();
   }
 
@@ -179,7 +186,7 @@ async function judge(store: ScratchStore, { targets, toleranceMs }: ImportSource
   let equalKey: string | null = null;
   for (const [id, sides] of joined(store)) {
     if (++steps % BATCH_RECORDS === 0) await nextTurn();
-    const end = 4 + 256 * id.charCodeAt(2) + id.charCodeAt(3);
+    const end = KEY_AT + (id.charCodeAt(2) << 16) + (id.charCodeAt(3) << 8) + id.charCodeAt(4);
     const isField = id.length > end + 1;
     if (isField && id.slice(0, end) !== equalKey) continue;
     const verdict = verdictOf(sides, nowMs, toleranceMs);
@@ -190,7 +197,7 @@ async function judge(store: ScratchStore, { targets, toleranceMs }: ImportSource
     const [kind, kinds] = [isField ? 'fields' : verdict, samples[256 * id.charCodeAt(0) + id.charCodeAt(1)]] as const;
     const sample = kinds?.get(kind) ?? new KeySample(NAMES_MAX);
     kinds?.set(kind, sample);
-    sample.add(id.slice(4, end));
+    sample.add(id.slice(KEY_AT, end));
   }
   const differences = targets.flatMap(({ view: { keyspace } }, at) =>
     [...(samples[at] ?? [])].map(([kind, sample]) => {

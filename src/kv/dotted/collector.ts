@@ -13,6 +13,7 @@ import {
 } from './item.js';
 import { markKey, parseMark } from '../marks.js';
 import type { DottedState } from './state.js';
+import { LIMITS } from '../../base/limits.js';
 
 /**
  * Garbage-collects tombstones and expired values with counters up to `counter`, which every member has applied (rule
@@ -33,6 +34,11 @@ export function collect(state: DottedState, counter: number, nowMs: number, limi
   return expired.isDone;
 }
 
+/** A long key counts as several, so that a bound on keys also bounds their bytes. */
+function weightOf({ length }: KeyString): number {
+  return Math.ceil(length / LIMITS.shortKeyBytes);
+}
+
 type MarkCursor = ReturnType<DottedState['garbage']['cursor']>;
 
 /**
@@ -41,10 +47,12 @@ type MarkCursor = ReturnType<DottedState['garbage']['cursor']>;
 function walk(cursor: MarkCursor, limit: number): { keys: Set<KeyString>; last: number; isDone: boolean } {
   const keys = new Set<KeyString>();
   let last = 0;
+  let weight = 0;
   try {
     for (; cursor.key !== null; cursor.advance()) {
       const { number, key } = parseMark(cursor.key);
-      if (keys.size >= limit && number !== last) return { keys, last, isDone: false };
+      if (weight >= limit && number !== last) return { keys, last, isDone: false };
+      if (!keys.has(key)) weight += weightOf(key);
       keys.add(key);
       last = number;
     }
@@ -84,8 +92,8 @@ export function countExpired(state: DottedState, nowMs: number): number {
   const count = (cursor: ReturnType<DottedState['garbage']['cursor']>): void => {
     try {
       for (; cursor.key !== null && left > 0; cursor.advance()) {
-        left--;
         const { key } = parseMark(cursor.key);
+        left -= weightOf(key);
         const item = state.items.find(key);
         if (item !== null && hasValue(item) && !versionsOf(item).some((each) => isVisible(each, nowMs)))
           expired.add(key);

@@ -17,8 +17,7 @@ import type { Overwritten } from './types.js';
 export class ConflictLog {
   readonly #capacity: number;
   readonly #entries: Overwritten[] = [];
-  /** The ring position of the next entry. */
-  #at = 0;
+  #keyBytes = 0;
   #total = 0;
   readonly #seen: SeenMatrix;
 
@@ -48,25 +47,24 @@ export class ConflictLog {
     const valueBytes = loser.end - loser.start;
     const kept = Math.min(valueBytes, LIMITS.conflictValueBytes);
     const isDelete = loser.source === DELETED;
-    this.#entries[this.#at] = {
+    const entries = this.#entries;
+    entries.push({
       key,
       winner: plain(winner),
       loser: plain(loser),
       // A view would keep the whole batch in memory, so the value is copied.
       value: isDelete ? null : copyOfValue({ ...loser, end: loser.start + kept }),
       valueBytes,
-    };
-    this.#at = (this.#at + 1) % this.#capacity;
+    });
+    this.#keyBytes += key.length;
+    // Long keys displace several entries each.
+    const keyBytesMax = Math.max(LIMITS.keyBytesCeiling, this.#capacity * LIMITS.shortKeyBytes);
+    while (entries.length > this.#capacity || this.#keyBytes > keyBytesMax) this.#keyBytes -= entries.shift()?.key.length ?? 0;
   }
 
   /** Returns up to `limit` entries of the conflict log, newest first. */
   last(limit: number): readonly Overwritten[] {
-    const { length } = this.#entries;
-    const entries: Overwritten[] = [];
-    for (let back = 1; back <= Math.min(limit, length); back++) {
-      entries.push(this.#entries[(this.#at - back + length) % length] as Overwritten);
-    }
-    return entries;
+    return this.#entries.slice(Math.max(0, this.#entries.length - limit)).reverse();
   }
 }
 

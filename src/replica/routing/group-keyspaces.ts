@@ -18,6 +18,7 @@ import { SYSTEM_CONFIG, SystemKeyspace, type SystemGroup } from '../control/syst
 import type { ReplicaView } from './replica-view.js';
 import type { AnyMember } from '../groups/any-member.js';
 import { refusalAfter, UnderRepair } from '../damage-errors.js';
+import { keyspaceLimits } from './keyspace-limits.js';
 
 export interface GroupKeyspacesOptions {
   readonly topology: Topology;
@@ -38,10 +39,12 @@ export interface GroupKeyspacesOptions {
 
 /** Wraps this replica's group members as keyspaces, or as partitions of keyspaces. */
 export class GroupKeyspaces {
+  readonly limits: Keyspace['limits'];
   readonly #options: GroupKeyspacesOptions;
 
   constructor(options: GroupKeyspacesOptions) {
     this.#options = options;
+    this.limits = keyspaceLimits(options.topology.limits, () => options.replica.level.current);
   }
 
   create(config: KeyspaceConfig, group: GroupId, divert?: DivertWrite): GroupKeyspace {
@@ -60,7 +63,7 @@ export class GroupKeyspaces {
     return {
       self: replica.self,
       member,
-      limits: topology.limits,
+      limits: this.limits,
       consistency: config.reads,
       replicas: this.#options.replicas,
       older: (members) => this.#options.older(members),
@@ -76,12 +79,12 @@ export class GroupKeyspaces {
   }
 
   #createSemisync(config: SemisyncKeyspaceConfig, group: GroupId): GroupKeyspace {
-    const { replica, topology } = this.#options;
+    const { replica } = this.#options;
     const member = replica.semisyncMember(group);
     return new SemisyncKeyspace({
       self: replica.self,
       member,
-      limits: topology.limits,
+      limits: this.limits,
       consistency: config.reads,
       replicas: this.#options.replicas,
       older: (members) => this.#options.older(members),
@@ -100,7 +103,7 @@ export class GroupKeyspaces {
     return new LeaderlessKeyspace({
       member,
       divert,
-      limits: topology.limits,
+      limits: this.limits,
       consistency: config.reads,
       writes: config.writes,
       conflicts: config.conflicts,

@@ -8,7 +8,6 @@
  * keys are fetched again, so that the final run sees one state of each partition.
  */
 import type { KvorumError } from '../../base/errors/error.js';
-import { LIMITS } from '../../base/limits.js';
 import { stringOf } from '../../commands/arguments.js';
 import { ELEMENT_PAGE_CALL, readElementPage } from '../../commands/element-page.js';
 import { readScript } from '../../commands/execute.js';
@@ -20,6 +19,7 @@ import { scriptCache, scriptsFailure } from '../../lua/index.js';
 import type { Consistency, Keyspace, ReadOptions, ReadWaiter } from '../router.js';
 import { runSupplyCall, SUPPLY_CALL } from './supply.js';
 import type { TimeShare } from '../time-share.js';
+import { storableKeys } from '../../commands/table.js';
 
 /**
  * Maximum number of fetches for one call. A script needs another one whenever it reads a key's name from an undeclared
@@ -107,7 +107,7 @@ export class ReadCall implements ReadWaiter {
     const run = (): Reply => runReadCall(reader, this.#call, limits, partitions !== undefined);
     const reply = share === undefined ? run() : share.run(kind, run);
     const missed = this.#misses.flatMap((misses) => [...misses]);
-    const keys = missed.filter((key) => key !== null).filter(({ length }) => length <= LIMITS.keyBytesCeiling);
+    const keys = storableKeys(missed.filter((key) => key !== null), limits);
     if (missed.includes(null)) return this.#waiter.onReadable(token, reader, NOT_LOCAL);
     if (keys.length === 0) return this.#waiter.onReadable(token, reader, reply);
     if (this.#fetches === FETCHES_MAX) return this.#waiter.onReadable(token, reader, NOT_LOCAL);

@@ -93,7 +93,7 @@ export class ReplicaKeyspaces {
           group,
           ...namesOf(config, group),
           engine,
-          limits: topology.limits,
+          limits: groups.limits,
           consistency: reads,
           forwarder,
           level: () => replica.level.current,

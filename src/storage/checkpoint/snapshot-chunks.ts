@@ -15,6 +15,8 @@ import { decodeMark, encodeMark } from './mark.js';
  *     end     := kind 2: u32 number of preceding chunks, so that a truncated snapshot is detected
  *     packed  := kind 3: the body of kind 1 as a Snappy block; needs peer protocol 5
  *
+ * From feature level 4, the highest bit of a pair's value bytes is bit 16 of its key bytes.
+ *
  * The format `runs` needs peer protocol 8, and has these chunks in place of the pairs:
  *
  *     manifest     := kind 4, number 1: the manifest of a run store (runs/manifest.ts)
@@ -168,8 +170,9 @@ export class SnapshotChunkReader {
     while (at < body.length) {
       if (at + PAIR_HEADER_BYTES > body.length) throw wrong('ends within a pair');
       const keyFrom = at + PAIR_HEADER_BYTES;
-      const valueFrom = keyFrom + body.readUInt16LE(at);
-      const end = valueFrom + body.readUInt32LE(at + 2);
+      const word = body.readUInt32LE(at + 2);
+      const valueFrom = keyFrom + body.readUInt16LE(at) + ((word >>> 31) << 16);
+      const end = valueFrom + (word & 0x7fff_ffff);
       if (end > body.length) throw wrong('ends within a pair');
       const key = body.toString('latin1', keyFrom, valueFrom);
       if (key <= this.#lastKey) throw wrong('has keys out of order');
@@ -186,10 +189,10 @@ export class SnapshotChunkReader {
 }
 
 function pairHead([key, value]: Pair): Buffer {
-  assert(key.length > 0 && key.length <= 0xffff, 'a key has 1 to 65535 bytes');
+  assert(key.length > 0 && key.length < 2 ** 17, 'the length of a key has 17 bits');
   const head = Buffer.allocUnsafe(PAIR_HEADER_BYTES + key.length);
-  head.writeUInt16LE(key.length, 0);
-  head.writeUInt32LE(value.length, 2);
+  head.writeUInt16LE(key.length & 0xffff, 0);
+  head.writeUInt32LE(value.length + (key.length >>> 16) * 2 ** 31, 2);
   head.write(key, PAIR_HEADER_BYTES, 'latin1');
   return head;
 }

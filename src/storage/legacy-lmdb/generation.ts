@@ -11,6 +11,7 @@ import { reserveLockFile } from '../lock/lock-file.js';
 import { decodeMark, encodeMark } from '../checkpoint/mark.js';
 import { copyRecord, damaged, openRecord, sealRecord } from './record.js';
 import { inSlices } from '../checkpoint/time-slices.js';
+import { checkKeyFits, LMDB_KEY_BYTES_MAX } from './long-keys.js';
 
 /** Size of LMDB's reader table: one slot per snapshot stream and reader, far above the number of followers. */
 const MAX_READERS = 126;
@@ -169,6 +170,7 @@ export class Generation {
 
   /** Looks up the stored record without copying; the result is valid until the next read. */
   #find(key: string, pin = this.#pin): SharedRecord | undefined {
+    if (key.length >= LMDB_KEY_BYTES_MAX) return undefined;
     try {
       return this.#reads.getBinaryFast(key, pin);
     } catch (error) {
@@ -176,8 +178,10 @@ export class Generation {
     }
   }
 
-  /** Scans [start, end). The file stays in use until the iterator is exhausted or its `return` is called. */
-  range(start: string, end: string | null, isReverse = false, pin = this.#pin): IterableIterator<Pair> {
+  /** Scans [from, to). The file stays in use until the iterator is exhausted or its `return` is called. */
+  range(from: string, to: string | null, isReverse = false, pin = this.#pin): IterableIterator<Pair> {
+    // No stored key is this long, so the cut bounds enclose the same keys.
+    const [start, end] = [from.slice(0, LMDB_KEY_BYTES_MAX), to?.slice(0, LMDB_KEY_BYTES_MAX) ?? null];
     const low = start === '' ? FIRST_KEY : start;
     const bounds = isReverse
       ? { ...(end !== null && { start: end, exclusiveStart: true }), end: low, inclusiveEnd: true, reverse: true }
@@ -356,6 +360,7 @@ export class Generation {
 
   #change([key, value]: CheckpointChange): void {
     assert(key.length > 0, 'a key is not empty');
+    checkKeyFits(this.path, key);
     // Inside a transaction, put and remove take effect at once and their promises carry no result.
     if (value === null) void this.#state.remove(key);
     else void this.#state.put(key, this.#seal(key, value));

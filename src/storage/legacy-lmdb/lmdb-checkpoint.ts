@@ -17,6 +17,7 @@ import { OpenFiles, type OpenFile } from './open-files.js';
 import { PairsInMemory } from './pairs-in-memory.js';
 import { systemError } from './system-error.js';
 import { createSnapshotSource, SnapshotChunkReader } from '../checkpoint/snapshot-chunks.js';
+import { LongKeyError } from './long-keys.js';
 
 const GENERATION_NAME = /^gen-(\d+)\.mdb$/;
 /** Checkpoint files up to this size are loaded into memory, which costs less than keeping them open. */
@@ -238,7 +239,7 @@ export class LmdbCheckpoint implements CheckpointStore, OpenFile {
         try {
           if (pairs.length > 0) generation.putAll(pairs);
         } catch (error) {
-          throw failed(path, error);
+          throw error instanceof LongKeyError ? error : failed(path, error);
         }
       },
       finish: async (): Promise<CheckpointMark> => {

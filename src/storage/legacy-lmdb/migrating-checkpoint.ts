@@ -1,6 +1,7 @@
 import { RunStore, type BottomLayer, type RunHost } from '../runs/index.js';
 import type { CheckpointMark, CheckpointStore, SnapshotSink, SnapshotSource } from '../storage.js';
 import type { LmdbCheckpoint } from './lmdb-checkpoint.js';
+import { LongKeyError } from './long-keys.js';
 
 /**
  * The checkpoint store of a group that may have an LMDB file. LMDB serves reads and writes until `migrate`. From then on
@@ -16,6 +17,9 @@ export class MigratingCheckpoint implements CheckpointStore {
   #isStopped = false;
   /** Ends the promise of `migrate`. */
   #onEnded: (isMigrated: boolean) => void = () => undefined;
+
+  /** Called when LMDB has refused a key, so that nothing can be stored before the migration. */
+  onLongKey: () => void = () => undefined;
 
   constructor(host: RunHost, dir: string, lmdb: LmdbCheckpoint) {
     this.dir = dir;
@@ -100,6 +104,8 @@ export class MigratingCheckpoint implements CheckpointStore {
     const end = this.#beginWork();
     try {
       await this.#active.write(...checkpoint);
+    } catch (error) {
+      throw this.#noted(error);
     } finally {
       end();
     }
@@ -113,7 +119,13 @@ export class MigratingCheckpoint implements CheckpointStore {
     const sink = this.#active.openInstall();
     const end = this.#beginWork();
     return {
-      write: (chunk) => sink.write(chunk),
+      write: (chunk) => {
+        try {
+          sink.write(chunk);
+        } catch (error) {
+          throw this.#noted(error);
+        }
+      },
       finish: async () => {
         const mark = await sink.finish();
         end();
@@ -124,6 +136,11 @@ export class MigratingCheckpoint implements CheckpointStore {
         end();
       },
     };
+  }
+
+  #noted(error: unknown): unknown {
+    if (error instanceof LongKeyError) this.onLongKey();
+    return error;
   }
 
   /** Notes a write or install, and returns the function that ends it. */

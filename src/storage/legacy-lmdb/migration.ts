@@ -40,6 +40,10 @@ export class Migration {
     const host = this.#host;
     const { compresses, fs } = host.options;
     const store = new MigratingCheckpoint(host, dir, new LmdbCheckpoint(fs, dir, this.#files, compresses));
+    // Such a group cannot wait for its turn.
+    store.onLongKey = () => {
+      if (this.#hasBegun && this.#waiting.delete(store)) void this.#follow(store, store.migrate());
+    };
     try {
       if (RunStore.exists(fs, dir)) void this.#follow(store, store.switchNow());
       else if (this.#hasBegun && store.isEmpty) void store.switchNow();

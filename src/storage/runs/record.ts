@@ -5,6 +5,8 @@ import { assert } from '../../base/assert.js';
  * A record has the same encoding in a batch and in a table, so that flushes and merges copy it whole (little endian):
  *
  *     record := u16 key bytes | u32 (value bytes × 4 + kind) | key | value
+ *
+ * The highest bit of the second field is bit 16 of the key's length.
  */
 export const HEADER_BYTES = 6;
 export const PLAIN = 0;
@@ -13,8 +15,8 @@ export const COMPRESSED = 1;
 export const TOMBSTONE = 2;
 
 /** Longest key: twice the longest that a state machine stores. */
-export const KEY_BYTES_MAX = 4096;
-/** Longest value whose length fits the header as a positive 32-bit integer. */
+export const KEY_BYTES_MAX = 2 ** 17 - 1;
+/** Longest value whose length fits the header. */
 const VALUE_BYTES_MAX = 2 ** 29 - 1;
 /** A bound above all keys, since keys are byte strings. It is compared, but never stored. */
 export const UNBOUNDED = '\u0100';
@@ -68,7 +70,8 @@ export class RecordView {
 }
 
 export function keyEndOf(bytes: Uint8Array, at: number): number {
-  return at + HEADER_BYTES + ((bytes[at] as number) | ((bytes[at + 1] as number) << 8));
+  const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+  return at + HEADER_BYTES + (low | (((bytes[at + 5] as number) & 0x80) << 9));
 }
 
 export function recordEndOf(bytes: Uint8Array, at: number): number {
@@ -77,7 +80,7 @@ export function recordEndOf(bytes: Uint8Array, at: number): number {
 
 function valueWord(bytes: Uint8Array, at: number): number {
   const low = (bytes[at + 2] as number) | ((bytes[at + 3] as number) << 8);
-  return low | ((bytes[at + 4] as number) << 16) | ((bytes[at + 5] as number) << 24);
+  return low | ((bytes[at + 4] as number) << 16) | (((bytes[at + 5] as number) & 0x7f) << 24);
 }
 
 export function recordBytes(key: string, value: Uint8Array | null): number {
@@ -100,7 +103,7 @@ export function writeRecord(
   target[at + 2] = word;
   target[at + 3] = word >>> 8;
   target[at + 4] = word >>> 16;
-  target[at + 5] = word >>> 24;
+  target[at + 5] = (word >>> 24) | ((key.length >>> 16) << 7);
   const keyEnd = latin1Write(target, at + HEADER_BYTES, key);
   if (value === null) return keyEnd;
   target.set(value, keyEnd);

@@ -27,6 +27,7 @@ import type { RunGauges } from './stats.js';
 import type { Table } from './table.js';
 import { manifestOf, VersionSet } from './version-set.js';
 import type { BottomLayer, Pair, Version } from './version.js';
+import { LIMITS } from '../../base/limits.js';
 
 /** The checkpoint store of one group as a log-structured merge tree; see DESIGN.md. */
 export class RunStore implements CheckpointStore {
@@ -226,8 +227,8 @@ export class RunStore implements CheckpointStore {
   openSnapshot(format: SnapshotFormat = 'pairs'): SnapshotSource {
     const mark = assertDefined(this.mark, 'there is a checkpoint to stream');
     const version = this.#pin();
-    const source =
-      format === 'runs' && version.bottom === null ? this.#streamRuns(mark, version) : this.#streamPairs(mark, version);
+    const runs = format === 'runs' && version.bottom === null ? this.#streamRuns(mark, version) : null;
+    const source = runs ?? this.#streamPairs(mark, version);
     const { chunkBytesMax } = this.#host.tuning;
     const next = (maxBytes: number): Uint8Array | null => {
       assert(!this.#isClosed, 'a closed checkpoint is not read');
@@ -262,8 +263,10 @@ export class RunStore implements CheckpointStore {
     });
   }
 
-  #streamRuns(mark: CheckpointMark, version: Version): SnapshotSource {
+  /** Returns null if the manifest, which names the first and last key of each table, is too large for one chunk. */
+  #streamRuns(mark: CheckpointMark, version: Version): SnapshotSource | null {
     const manifest = encodeManifest({ ...manifestOf(version), mark: null });
+    if (manifest.length > LIMITS.frameBytes / 4) return null;
     const pieces = new TablePieces(version);
     return createRunsSource(
       mark,

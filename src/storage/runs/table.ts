@@ -4,7 +4,7 @@ import { uncompress } from '../../base/snappy/index.js';
 import { errorCode } from '../file-system.js';
 import { CachedFile, type DescriptorCache } from './descriptor-cache.js';
 import { corrupt, storageError } from './errors.js';
-import { COMPRESSED, HEADER_BYTES, KEY_BYTES_MAX, keyEndOf, recordEndOf, RecordView } from './record.js';
+import { COMPRESSED, HEADER_BYTES, keyEndOf, recordEndOf, RecordView } from './record.js';
 import { SearchKey, TableIndex } from './table-index.js';
 
 export const MANIFEST_NAME = 'MANIFEST';
@@ -174,7 +174,7 @@ export class Table {
 
   /** The end of the record at `at`, checked against the end of its block. */
   recordEnd(block: number, bytes: Uint8Array, at: number, blockEnd: number): number {
-    if (at + HEADER_BYTES <= blockEnd && keyEndOf(bytes, at) - at <= HEADER_BYTES + KEY_BYTES_MAX) {
+    if (at + HEADER_BYTES <= blockEnd) {
       const end = recordEndOf(bytes, at);
       if (end <= blockEnd) return end;
     }

@@ -11,7 +11,7 @@ export interface Sample {
   readonly name: string;
   readonly value: unknown;
   encode(build: Modules): Uint8Array;
-  decode(build: Modules, bytes: Uint8Array): unknown;
+  decode(build: Modules, bytes: Buffer): unknown;
 }
 
 function sample<T>(

@@ -11,28 +11,14 @@ import { effort, FIRST_SEED as SEED } from '../../fixtures/effort.js';
 
 const ROUNDS = effort(1, 2);
 const LIMITS = { keyBytes: 1024, valueBytes: 1024 * 1024 };
-const LMDB_KEY_BYTES_MAX = 1978;
 
 t.setTimeout(ROUNDS * 120_000);
-
-/** Fails for long keys, as LMDB does. */
-class StrictBase extends MapBase {
-  override get(key: string): Uint8Array | undefined {
-    if (key.length > LMDB_KEY_BYTES_MAX) throw new Error('the key is too long');
-    return super.get(key);
-  }
-
-  override range(start: string, end: string | null): Iterable<readonly [string, Uint8Array]> {
-    if (Math.max(start.length, end?.length ?? 0) > LMDB_KEY_BYTES_MAX) throw new Error('the key is too long');
-    return super.range(start, end);
-  }
-}
 
 /** Two replicas with different histories: one keeps everything in memory, the other restarts from a checkpoint now and then. */
 class Pair {
   readonly problems: string[] = [];
-  readonly first = KvStateMachine.open(new StrictBase(), null);
-  readonly #base = new StrictBase();
+  readonly first = KvStateMachine.open(new MapBase(), null);
+  readonly #base = new MapBase();
   second = KvStateMachine.open(this.#base, null);
 
   fill(): void {

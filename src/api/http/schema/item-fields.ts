@@ -11,12 +11,12 @@ import type { Exchange } from '../exchange.js';
 import { given, inQueryToo, integer, type Field } from './fields.js';
 import { member, type JsonObject } from '../format/json.js';
 import * as part from './json-schema.js';
+import { keySizeError } from '../../../commands/table.js';
 
 export function checkedKey(keyspace: Keyspace, key: KeyString): KeyString {
-  const { keyBytes } = keyspace.limits;
-  if (key.length === 0) throw new KvorumError('empty_key');
-  if (key.length <= keyBytes) return key;
-  throw new KvorumError('key_too_large', `The key has ${key.length} bytes, the limit is ${keyBytes}`);
+  const error = keySizeError(key.length, keyspace.limits);
+  if (error !== null) throw error;
+  return key;
 }
 
 export function checkedValue(keyspace: Keyspace, value: Buffer): Buffer {

@@ -15,7 +15,7 @@ import type { KeyString, KvReader, ScanOptions, ScanPage } from '../../../kv/typ
 import type { Consistency, Keyspace } from '../../../replica/router.js';
 import { groupsOf, statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { keyspaceOf, type Client } from '../client.js';
-import { checkPattern, keysPerMatch } from '../patterns.js';
+import { checkPattern, pagePerMatch } from '../patterns.js';
 import { errorLine, Refusal } from '../replies.js';
 import { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
@@ -83,7 +83,6 @@ function prepareScan(request: Request, client: Client): ScanState | Refusal {
   const tooLong = checkPattern(pattern?.length ?? 0);
   if (tooLong !== null) return tooLong;
   const keyspace = keyspaceOf(client);
-  const { limits } = keyspace;
   // A scan cannot go on when the replica has become the master of other partitions.
   const name = [keyspace.name, ...(ownPartitions(client.server, keyspace)?.partitions ?? [])].join(' ');
   const { scans } = client.server;
@@ -95,13 +94,13 @@ function prepareScan(request: Request, client: Client): ScanState | Refusal {
     keyspace: name,
     start,
     pattern,
-    count: Math.min(Number(count), LIMITS.scanKeys, keysPerMatch(pattern ?? '*', limits.keyBytes)),
+    count: Math.min(Number(count), pagePerMatch(pattern ?? '*').limit),
     type,
   };
 }
 
-function pageOf({ count, start }: ScanState): ScanOptions {
-  return { start, end: null, limit: count, maxBytes: LIMITS.scanBytes, expiredMax: LIMITS.scanKeys };
+function pageOf({ count, pattern, start }: ScanState): ScanOptions {
+  return { start, end: null, limit: count, maxBytes: pagePerMatch(pattern ?? '*').maxBytes, expiredMax: LIMITS.scanKeys };
 }
 
 /** SCAN proceeds in key order, so a key that exists throughout is returned exactly once. */
@@ -164,13 +163,14 @@ async function collectKeys(
   pattern: string,
   bytesMax: number,
 ): Promise<Answer | null> {
-  const limit = Math.min(SLICE_KEYS, keysPerMatch(pattern, keyspace.limits.keyBytes));
+  const { limit, maxBytes } = pagePerMatch(pattern);
+  const range = { ...candidates(pattern), limit: Math.min(SLICE_KEYS, limit), maxBytes };
   const matches = globMatcher(pattern);
   // The keys are encoded immediately, because millions of short strings would fill the heap.
   const found = new ReplyWriter();
   let count = 0;
   let bytes = 0;
-  for await (const items of pagesOf(client, keyspace, consistency, { ...candidates(pattern), limit })) {
+  for await (const items of pagesOf(client, keyspace, consistency, range)) {
     for (const [key] of items) {
       if (!matches(key)) continue;
       bytes += key.length;
@@ -209,11 +209,11 @@ function keysInSlices(facts: CommandFacts): (client: Client, request: Request) =
     if (checkPattern(request.byteLength(1)) !== null) return null;
     const pattern = request.byteString(1);
     const keyspace = keyspaceOf(client);
-    const atOnce = keysPerMatch(pattern, keyspace.limits.keyBytes);
+    const atOnce = pagePerMatch(pattern).limit;
     // The number of keys on other replicas is not known before they are read.
     const isKnown =
       keyspace.partitions?.arePlaced !== true && groupsOf(keyspace).every(({ isRemote }) => isRemote !== true);
-    if (statusOf(keyspace).keys <= Math.min(atOnce, LIMITS.scanKeys) && (isKnown || atOnce >= LIMITS.scanKeys))
+    if (statusOf(keyspace).keys <= atOnce && (isKnown || atOnce >= LIMITS.scanKeys))
       return null;
     const run: LaterCommand['run'] = () => {
       const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });

@@ -29,6 +29,8 @@ import type { LeaderlessMember } from './member.js';
 import { SplitDeletes } from './split-deletes.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
 import { asDamage } from '../../damage-errors.js';
+import { storableKeys } from '../../../commands/table.js';
+import { bytesOfKeys } from './quorum-reads.js';
 
 /** Passes a write that has met a damaged block to another replica; returns false if the write is to fail. */
 export type DivertWrite = (command: Command, waiter: WriteWaiter, token: number, options: WriteOptions) => boolean;
@@ -245,9 +247,14 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       const detail = `At level ${level} at most ${LIMITS.probeKeys} keys are read at a time`;
       return waiter.onError(token, new KvorumError('too_many_operations', detail));
     }
+    const probed = storableKeys(keys, this.limits);
+    if (bytesOfKeys(probed) > LIMITS.probeBytes) {
+      const detail = `At level ${level} the keys of one read have at most ${LIMITS.probeBytes} bytes`;
+      return waiter.onError(token, new KvorumError('request_too_large', detail));
+    }
     const shortage = this.#shortage(level);
     if (shortage !== null) return waiter.onError(token, shortage);
-    this.#whenSeen(options, () => this.#member.reads.read(level, keys, waiter, token), waiter, token);
+    this.#whenSeen(options, () => this.#member.reads.read(level, probed, waiter, token), waiter, token);
   }
 
   #noSuchConsistency(consistency: Consistency): KvorumError {

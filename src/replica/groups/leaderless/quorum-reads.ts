@@ -43,6 +43,11 @@ interface ReadBatch extends ReadRequests {
   readonly waiters: ReadWaiter[];
   readonly tokens: number[];
   readonly keys: KeyString[];
+  keyBytes: number;
+}
+
+export function bytesOfKeys(keys: readonly KeyString[]): number {
+  return keys.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** A batch of reads that waits for the answers of members. */
@@ -77,14 +82,16 @@ export class QuorumReads extends Reads {
   read(level: Level, keys: readonly KeyString[], waiter: ReadWaiter, token: number): void {
     if (!this.admit(waiter, token)) return;
     let open = this.#open.get(level);
-    if (open !== undefined && open.keys.length + keys.length > LIMITS.probeKeys) {
+    const bytes = bytesOfKeys(keys);
+    if (open !== undefined && (open.keys.length + keys.length > LIMITS.probeKeys || open.keyBytes + bytes > LIMITS.probeBytes)) {
       this.#ask(open);
       open = undefined;
     }
     if (open === undefined) {
-      open = { level, waiters: [], tokens: [], keys: [] };
+      open = { level, waiters: [], tokens: [], keys: [], keyBytes: 0 };
       this.#open.set(level, open);
     }
+    open.keyBytes += bytes;
     open.waiters.push(waiter);
     open.tokens.push(token);
     for (const key of keys) open.keys.push(key);

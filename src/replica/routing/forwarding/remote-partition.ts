@@ -24,6 +24,7 @@ import type { Forwarder } from './forwarder.js';
 import { PartialReader } from './partial-state.js';
 import { encodePlainWrite } from './plain-write.js';
 import { encodeRequest, type ForwardedRead } from './request.js';
+import { storableKeys } from '../../../commands/table.js';
 
 export interface RemotePartitionOptions {
   readonly group: GroupId;
@@ -156,7 +157,8 @@ export class RemotePartition implements Keyspace {
       const detail = `A read that is forwarded to another replica has at most ${LIMITS.unmeteredArguments} arguments`;
       return waiter.onError(token, new KvorumError('request_too_large', detail));
     }
-    this.#forwardRead({ kind: 'read', consistency, options }, (answer) => {
+    const asked = storableKeys(keys, this.limits);
+    this.#forwardRead({ kind: 'read', consistency, options: asked === keys ? options : { ...options, keys: asked } }, (answer) => {
       const reader = answer.kind === 'state' ? readerOf(answer, options, this.#forwarder.keepAlive) : errorOf(answer);
       if (reader instanceof KvorumError) return waiter.onError(token, reader);
       this.keys = reader.size;

@@ -266,3 +266,22 @@ t.test('a cluster of leaderless keyspaces reaches feature level 1 once all its r
   for (const id of others) await cluster.startReplica(id);
   await until('the rise', () => !levels().includes(0) || undefined);
 });
+
+t.test('a long key is absent from LMDB, and makes its group migrate out of turn', async (t) => {
+  const upgrade = new Upgrade(t);
+  const storage = await upgrade.open();
+  t.teardown(() => storage.close());
+  const store = storage.checkpoint(LARGE, 'none');
+  const long = `${keyOf(5)}${'k'.repeat(65_000)}`;
+  t.strictSame([store.get(long), store.has(long)], [undefined, false]);
+  t.strictSame([...store.range(long, `${keyOf(7)}${long}`)].map(([key]) => key), [keyOf(6), keyOf(7)]);
+  t.strictSame([...store.range(keyOf(4), long, true)].map(([key]) => key), [keyOf(5), keyOf(4)]);
+  const changes: CheckpointChange[] = [...deletes(0, 3), [long, Buffer.from('long')]];
+  const refused = t.rejects(store.write(markAt(2), changes), /cannot hold a long key/);
+  storage.recordFeatureLevel(4);
+  await refused;
+  t.equal(stateOf(store), stateAfter(LARGE_PAIRS));
+  await store.write(markAt(2), changes);
+  await upgrade.untilMigrated(2);
+  t.equal(stateOf(store), stateAfter(LARGE_PAIRS, changes));
+});
