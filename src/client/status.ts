@@ -119,6 +119,8 @@ export interface KeyspaceView {
   readonly keyspace: string;
   /** The Redis database number. Older replicas omit the field. */
   readonly database?: number;
+  /** Set if the option `database` has chosen the number, and not the keyspace's position. */
+  readonly database_stated?: true;
   readonly engine: string;
   readonly partitions: number;
   /** Whether an operator has created the keyspace; false for those of the topology, and for undeclared databases. */

@@ -24,7 +24,7 @@ import { hasOnlyExpiredFields, suspendFieldExpiry } from '../kv/collections/fiel
 import { uint64 } from '../kv/collections/stream-id.js';
 import { CommandAborted } from '../kv/containment.js';
 import { DecodeError } from '../kv/decode-error.js';
-import { FIELD_EXPIRY_LEVEL } from '../kv/feature-level.js';
+import { FIELD_EXPIRY_LEVEL, REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { COLLECTION_TYPES, type CallRequest, type CollectionType, type KeyString } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import { defineCommands, type Arguments } from './definition.js';
@@ -125,7 +125,7 @@ function add(tx: Transaction, collection: Collection, chunk: CollectionChunk): v
   }
   // Reading the time makes the group log timestamps, without which the fields would never expire.
   if (elements.some(isExpiringField)) void tx.nowMs;
-  addElements(collection, elements);
+  addElements(collection, elements, tx.level >= REDIS_7_4_LEVEL);
 }
 
 function decoded(chunk: CollectionChunk): readonly Element[] {

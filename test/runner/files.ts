@@ -27,6 +27,7 @@ const QUICK = {
     'cluster/repair/comparison',
     'cluster/restore',
     'cluster/long-keys',
+    'cluster/transfer-guards',
     'cluster/redis-move',
     'cluster/kill',
     'cluster/failover',

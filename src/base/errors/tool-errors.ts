@@ -35,6 +35,14 @@ export const TOOL_ERRORS = {
     'never',
     'The detail has the cause. docs/mirror.md says what import and mirror need from the server.',
   ),
+  source_unsupported: spec(
+    'The file holds data that Kvorum cannot read',
+    400,
+    'ERR',
+    9,
+    'never',
+    'Load the file into the server that wrote it, and import from the running server.',
+  ),
   source_damaged: spec(
     'The file of Redis is damaged or truncated',
     400,

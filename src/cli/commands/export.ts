@@ -120,8 +120,10 @@ async function exportGroup(stopped: StoppedDirectory, group: StoppedGroup, commi
   const { reader, unsure } = stateOf(stopped, group, { committedOnly, nowMs: systemClock.wallMs() });
   let keys = 0;
   for (const [key, item] of itemsOf(reader)) {
-    keys++;
-    for (const exported of exportedItems(reader, key, item)) await print(lineOf(group.keyspace, exported));
+    for (const exported of exportedItems(reader, key, item)) {
+      if (beginsKey(exported)) keys++;
+      await print(lineOf(group.keyspace, exported));
+    }
   }
   process.stderr.write(`${groupLabel(group.group)}: ${keys} keys${unsureText(group, unsure, committedOnly)}\n`);
 }

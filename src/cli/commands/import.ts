@@ -23,6 +23,7 @@ import { redisAddress, RedisConnection, type RedisAddress } from '../transfer/re
 import { withRetries } from '../transfer/retries.js';
 import { ItemSender } from '../transfer/senders.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
+import { checkReplacesNothing } from '../transfer/replaced-keys.js';
 
 const HELP = `
 From Redis or Valkey, it reads a running server, all masters of a Redis Cluster, an RDB file, or an append-only file or
@@ -34,7 +35,7 @@ are optional, and binary data goes into "key_base64" and "value_base64". A colle
 of "value": {"key":"q","type":"list","elements":["a","b"]}.
 
 A file is validated before the first write. Existing keys are replaced and others are kept, so an interrupted import can
-be repeated.
+be repeated. Only a keyspace whose database number follows from its position in the topology needs --overwrite for that.
 
 Examples:
   $ kvorum import redis://127.0.0.1:6379 --dry-run
@@ -52,6 +53,7 @@ interface ImportFlags {
   readonly timeout?: number;
   readonly dryRun?: boolean;
   readonly verify?: boolean;
+  readonly overwrite?: boolean;
 }
 
 interface Run extends ImportContext {
@@ -64,6 +66,7 @@ export function importCommand(): Command {
   return clientCommand('import', 'Import from Redis, its files or JSON lines into a running cluster', REQUEST_MS)
     .argument('<source>', 'redis://host:port; an RDB file; an append-only file or directory; JSON lines; - for stdin')
     .option('--keyspace <name>', 'target keyspace, overriding those named in the lines')
+    .option('--overwrite', 'also replace keys in a keyspace whose database number follows only from its position')
     .option('--dry-run', 'write nothing, and report what would not fit')
     .addOption(
       new Option('--verify', 'write nothing, and compare the source with the cluster after an import').conflicts(
@@ -111,7 +114,7 @@ async function fromServer(address: RedisAddress, flags: ImportFlags, run: Run): 
 async function fromFile(file: string, name: string, flags: ImportFlags, run: Run): Promise<void> {
   await using files = new RedisFiles(run);
   const source = await files.sourceOf(file, name).catch((error: unknown) => {
-    if (!isKvorumError(error) || error.code !== 'source_damaged') throw error;
+    if (!isKvorumError(error) || (error.code !== 'source_damaged' && error.code !== 'source_unsupported')) throw error;
     throw new KvorumError(error.code, `${error.message}. Nothing was imported`, { cause: error });
   });
   await fromSource(source ?? (await jsonSource(file, name, run)), flags, run);
@@ -119,8 +122,9 @@ async function fromFile(file: string, name: string, flags: ImportFlags, run: Run
 
 async function fromSource(source: ImportSource, flags: ImportFlags, run: Run): Promise<void> {
   for (const target of source.targets) for (const line of run.targets.planOf(target)) run.progress.line(line);
-  if (flags.verify === true) await verify(source, run);
-  else if (flags.dryRun === true) await dryRun(source, run);
+  if (flags.verify === true) return await verify(source, run);
+  if (flags.overwrite !== true) await checkReplacesNothing(source, run);
+  if (flags.dryRun === true) await dryRun(source, run);
   else await write(source, run);
 }
 

@@ -53,13 +53,21 @@ export class Findings {
   /** Whether each omission other than a key is tolerated, by its text. */
   readonly #omissions = new Map<string, boolean>();
   readonly #warnings = new Set<string>();
+  #isMuted = false;
+
+  /** Counts no keys until the result is disposed, for a pass over the source that another one repeats. */
+  muted(): Disposable {
+    const { expired } = this;
+    this.#isMuted = true;
+    return { [Symbol.dispose]: () => void ([this.#isMuted, this.expired] = [false, expired]) };
+  }
 
   leaveOut(key: KeyString, reason: Reason): void {
-    note(this.#leftOutKeys, key, reason);
+    if (!this.#isMuted) note(this.#leftOutKeys, key, reason);
   }
 
   warnOf(key: KeyString, reason: Reason): void {
-    note(this.#doubtfulKeys, key, reason);
+    if (!this.#isMuted) note(this.#doubtfulKeys, key, reason);
   }
 
   omit(text: string, isTolerated = false): void {

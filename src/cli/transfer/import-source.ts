@@ -37,8 +37,8 @@ export interface ImportSource {
   readonly toleranceMs: number;
   /** True if a key may come again, and then replaces its earlier value. */
   readonly mayRepeatKeys?: boolean;
-  /** Reads the data. What no target takes goes to the findings. */
-  pages(): AsyncIterable<Page>;
+  /** Reads the data. What no target takes goes to the findings. It may pass over the targets that are not `wanted`. */
+  pages(wanted?: ReadonlySet<Target>): AsyncIterable<Page>;
 }
 
 /** Names a function library by its first line, such as `#!lua name=jobs`. */

@@ -49,6 +49,10 @@ export class Target {
     this.#findings = findings;
   }
 
+  get hasLeader(): boolean {
+    return hasLeader(this.view);
+  }
+
   /** Returns the keyspace, and creates that of an unwritten database. */
   async open(client: KvorumClient): Promise<KeyspaceView> {
     return this.exists
@@ -72,9 +76,11 @@ export class Target {
       code === 'key_too_large'
         ? ['a name', 'limits.keyBytes', limitsOf(this.view).key_bytes, LIMITS.keyBytesCeiling]
         : ['a value', 'limits.valueBytes', this.#valueBytes, LIMITS.valueBytesCeiling];
+    // The option may be high enough already, where older replicas hold the limit down.
+    const upgrade = code === 'key_too_large' && limit === LIMITS.shortKeyBytes ? ', once every replica runs 0.5 or later' : '';
     return bytes > ceiling
       ? [`${what} of more than ${ceiling} bytes`, `, which no value of ${option} admits`]
-      : [`${what} of more than ${limit} bytes`, `: raise ${option} in the topology, up to ${ceiling}`];
+      : [`${what} of more than ${limit} bytes`, `: raise ${option} in the topology, up to ${ceiling}${upgrade}`];
   }
 
   /** `type` is that of a collection or of a module. */
@@ -108,7 +114,7 @@ export class Target {
 type Connect = (keyspace: string) => KvorumClient;
 
 export class Targets {
-  readonly #connect: Connect;
+  readonly connect: Connect;
   readonly #views: readonly KeyspaceView[];
   readonly #support: CollectionSupport;
   readonly #findings: Findings;
@@ -121,7 +127,7 @@ export class Targets {
     support: CollectionSupport,
     findings: Findings,
   ) {
-    this.#connect = connect;
+    this.connect = connect;
     this.#views = views;
     this.#support = support;
     this.#findings = findings;
@@ -195,7 +201,7 @@ export class Targets {
 
   /** False if the name of an undeclared database is unknown, because another keyspace has or had its number. */
   async #resolves(keyspace: string): Promise<boolean> {
-    using client = this.#connect(keyspace);
+    using client = this.connect(keyspace);
     try {
       // A local read creates no database, and needs no quorum.
       await client.get('k', { consistency: hasLeader(this.#default) ? 'stale' : 'one' });

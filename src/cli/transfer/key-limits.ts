@@ -18,9 +18,9 @@ export function shownKey(key: KeyString): string {
 
 export type SizeCode = 'empty_key' | 'key_too_large' | 'value_too_large';
 
-/** A keyspace's maximum key and value sizes; the hard ceilings if an older replica does not report them. */
+/** A keyspace's maximum key and value sizes; their ceilings of that time if an older replica does not report them. */
 export function limitsOf({ limits }: KeyspaceView): NonNullable<KeyspaceView['limits']> {
-  return limits ?? { key_bytes: LIMITS.keyBytesCeiling, value_bytes: LIMITS.valueBytesCeiling };
+  return limits ?? { key_bytes: LIMITS.shortKeyBytes, value_bytes: LIMITS.valueBytesCeiling };
 }
 
 /** The error code with which the keyspace would refuse this key and value, or null. */

@@ -62,9 +62,9 @@ export async function redisSource(address: RedisAddress, options: RedisSourceOpt
     findings.omit(`the function libraries (${names}), which only an import of all databases takes`, true);
   }
   const total = all.reduce((sum, { database }) => sum + (sizes.get(database ?? 0) ?? 0), 0);
-  async function* pages(): AsyncGenerator<Page, void, undefined> {
+  async function* pages(wanted?: ReadonlySet<Target>): AsyncGenerator<Page, void, undefined> {
     let keys = 0;
-    for (const target of all) {
+    for (const target of all.filter((each) => wanted?.has(each) ?? true)) {
       for await (const items of new DatabaseReader(
         { ...address, database: target.database },
         target,

@@ -9,16 +9,16 @@ const END = 0xff;
 /** The element count of a listpack or ziplist with too many elements for its header. */
 const UNKNOWN_COUNT = 0xffff;
 
-/** Reads elements up to the end marker, which must be the last byte. */
-function readUntilEnd(reader: ByteReader, meter: Meter, read: () => PackedElement): PackedElement[] {
-  const elements: PackedElement[] = [];
-  while (reader.peek() !== END) {
+/** Yields the elements up to the end marker, which must be the last byte. Returns their count. */
+function* readUntilEnd(reader: ByteReader, meter: Meter, read: () => PackedElement): Generator<PackedElement, number> {
+  let count = 0;
+  for (; reader.peek() !== END; count++) {
     chargeElement(meter);
-    meter.expect({ heapBytes: HEAP.view * elements.length });
-    elements.push(read());
+    meter.expect({ heapBytes: HEAP.view * count });
+    yield read();
   }
   check(reader.at === reader.source.length - 1, 'no bytes after the end marker');
-  return elements;
+  return count;
 }
 
 // listpack:  bytes:u32  count:u16  (encoding  data  backward length)*  0xff
@@ -52,11 +52,11 @@ function readListpackElement(reader: ByteReader): PackedElement {
   return reader.signed(width);
 }
 
-export const readListpack: Unpack = (bytes, { acceptsShortLengths, meter }) => {
+export const readListpack: Unpack = function* (bytes, { acceptsShortLengths, meter }) {
   const reader = new ByteReader(bytes);
   check(reader.unsigned(4) === bytes.length, 'the size of the listpack');
   const count = reader.unsigned(2);
-  const elements = readUntilEnd(reader, meter, () => {
+  const found = yield* readUntilEnd(reader, meter, () => {
     const start = reader.at;
     const element = readListpackElement(reader);
     const length = reader.at - start;
@@ -67,8 +67,7 @@ export const readListpack: Unpack = (bytes, { acceptsShortLengths, meter }) => {
     check(backward === length, 'the length of the element');
     return element;
   });
-  check(count === UNKNOWN_COUNT || count === elements.length, 'the count of the listpack');
-  return elements;
+  check(count === UNKNOWN_COUNT || count === found, 'the count of the listpack');
 };
 
 /** True for a string whose backward length Redis 7.0 and Valkey 9.1 encode in ways that exclude each other. */
@@ -175,30 +174,29 @@ function readZiplistElement(reader: ByteReader): PackedElement {
   return first - ZIPLIST_ZERO;
 }
 
-export const readZiplist: Unpack = (bytes, { meter }) => {
+export const readZiplist: Unpack = function* (bytes, { meter }) {
   const reader = new ByteReader(bytes);
   check(reader.unsigned(4) === bytes.length, 'the size of the ziplist');
   const lastAt = reader.unsigned(4);
   const count = reader.unsigned(2);
   let previousAt = reader.at;
-  const elements = readUntilEnd(reader, meter, () => {
+  const found = yield* readUntilEnd(reader, meter, () => {
     const start = reader.at;
     check(readZipLength(reader) === start - previousAt, 'the length of the previous element');
     previousAt = start;
     return readZiplistElement(reader);
   });
   check(lastAt === previousAt, 'the offset of the last element');
-  check(count === UNKNOWN_COUNT || count === elements.length, 'the count of the ziplist');
-  return elements;
+  check(count === UNKNOWN_COUNT || count === found, 'the count of the ziplist');
 };
 
 // zipmap:  count:u8  (length  field  length  unused bytes:u8  value  unused)*  0xff
 
-export const readZipmap: Unpack = (bytes, { ignoresCounts, meter }) => {
+export const readZipmap: Unpack = function* (bytes, { ignoresCounts, meter }) {
   const reader = new ByteReader(bytes);
   const count = reader.byte();
   let isValue = true;
-  const elements = readUntilEnd(reader, meter, () => {
+  const found = yield* readUntilEnd(reader, meter, () => {
     isValue = !isValue;
     const length = readZipLength(reader);
     const unused = isValue ? reader.byte() : 0;
@@ -206,13 +204,12 @@ export const readZipmap: Unpack = (bytes, { ignoresCounts, meter }) => {
     reader.skip(unused);
     return element;
   });
-  check(ignoresCounts || count === LONG_LENGTH || 2 * count === elements.length, 'the count of the zipmap');
-  return elements;
+  check(ignoresCounts || count === LONG_LENGTH || 2 * count === found, 'the count of the zipmap');
 };
 
 // intset:  width:u32  count:u32  ascending integers
 
-export const readIntset: Unpack = (bytes, { meter }) => {
+export const readIntset: Unpack = function* (bytes, { meter }) {
   const reader = new ByteReader(bytes);
   const width = reader.unsigned(4);
   const count = reader.unsigned(4);
@@ -220,12 +217,12 @@ export const readIntset: Unpack = (bytes, { meter }) => {
   check(reader.at + width * count === bytes.length, 'the size of the intset');
   meter.charge(RDB_WORK.element * count);
   meter.hold((HEAP.slot + HEAP.string) * count);
-  const integers: (number | bigint)[] = [];
-  while (integers.length < count) {
+  let previous: number | bigint = Number.NEGATIVE_INFINITY;
+  for (let left = count; left > 0; left--) {
     meter.chargeLocal(RDB_WORK.element);
     const integer = reader.signed(width);
-    check(integer > (integers.at(-1) ?? Number.NEGATIVE_INFINITY), 'ascending integers');
-    integers.push(integer);
+    check(integer > previous, 'ascending integers');
+    previous = integer;
+    yield integer;
   }
-  return integers;
 };

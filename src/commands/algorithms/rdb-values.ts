@@ -81,28 +81,38 @@ export type TypeTable = ReadonlyMap<number, Read>;
 
 // Reading
 
-function unpack(reader: RdbReader, decoder: Unpack): Uint8Array[] {
-  return reader.packed(decoder).map((element) => reader.unpacked(element));
+function unpack(reader: RdbReader, decoder: Unpack): Iterable<Uint8Array> {
+  return unpackRuns(reader, decoder, 1, (member) => member);
 }
+
+type Convert<T> = (member: Uint8Array, next: PackedElement, last: PackedElement) => T;
 
 /** Converts each run of `width` elements of a compact encoding. */
 function unpackRuns<T>(
   reader: RdbReader,
   decoder: Unpack,
   width: number,
-  convert: (member: Uint8Array, next: PackedElement, last: PackedElement) => T,
-): T[] {
+  convert: Convert<T>,
+): Iterable<T> {
+  if (reader.unpacksLazily) return runsOf(reader, reader.eachPacked(decoder), width, convert);
   const elements = reader.packed(decoder);
   check(elements.length % width === 0, `runs of ${width} elements`);
-  const runs: T[] = [];
-  for (let at = 0; at < elements.length; at += width) {
-    const member = reader.unpacked(elements[at] as PackedElement);
-    runs.push(convert(member, elements[at + 1] as PackedElement, elements[at + width - 1] as PackedElement));
-  }
-  return runs;
+  return [...runsOf(reader, elements, width, convert)];
 }
 
-function readListNode(reader: RdbReader): Uint8Array[] {
+function* runsOf<T>(reader: RdbReader, elements: Iterable<PackedElement>, width: number, convert: Convert<T>): Generator<T, void, undefined> {
+  let [first, next, at]: [PackedElement, PackedElement, number] = [0, 0, 0];
+  for (const element of elements) {
+    if (at === 0) first = element;
+    else if (at === 1) next = element;
+    if (++at < width) continue;
+    at = 0;
+    yield convert(reader.unpacked(first), next, element);
+  }
+  check(at === 0, `runs of ${width} elements`);
+}
+
+function readListNode(reader: RdbReader): Iterable<Uint8Array> {
   const kind = reader.length();
   check(kind === PLAIN_NODE || kind === PACKED_NODE, 'the kind of a node');
   return kind === PLAIN_NODE ? [reader.element()] : unpack(reader, readListpack);
@@ -127,11 +137,11 @@ function packedStrings(type: 'list' | 'set', decoder: Unpack): Read {
   return (reader) => ({ type, elements: unpack(reader, decoder) });
 }
 
-function* flattened<T>(nodes: Iterable<readonly T[]>): Generator<T, void, undefined> {
+function* flattened<T>(nodes: Iterable<Iterable<T>>): Generator<T, void, undefined> {
   for (const node of nodes) yield* node;
 }
 
-function listOfNodes(readNode: (reader: RdbReader) => Uint8Array[]): Read {
+function listOfNodes(readNode: (reader: RdbReader) => Iterable<Uint8Array>): Read {
   return (reader) => ({ type: 'list', elements: flattened(reader.each(() => readNode(reader))) });
 }
 

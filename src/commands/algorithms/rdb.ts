@@ -114,11 +114,11 @@ export class ByteReader {
 /** An element as the compact encodings store it: a string, or an integer that stands for its decimal text. */
 export type PackedElement = Uint8Array | number | bigint;
 
-/** Decodes one compact encoding, and charges for each element before it is created. Throws DecodeError. */
+/** Decodes one compact encoding as its elements are taken, and charges for each before it is created. Throws DecodeError. */
 export type Unpack = (
   bytes: Uint8Array,
   payload: Pick<RdbReader, 'acceptsShortLengths' | 'ignoresCounts' | 'meter'>,
-) => PackedElement[];
+) => Iterable<PackedElement>;
 
 /** The placeholder for a string that `refuse` has skipped. */
 const REFUSED = new Uint8Array(0);
@@ -135,10 +135,14 @@ export class RdbReader extends ByteReader {
   readonly acceptsShortLengths: boolean;
   /** True to ignore the length of a stream and the count of a zipmap, which some old servers wrote wrongly. */
   readonly ignoresCounts: boolean = false;
+  /** True to decode a compact encoding as its elements are taken. The charges of RESTORE depend on decoding it whole. */
+  readonly unpacksLazily: boolean = false;
   /** True if `refuse` has passed over a part of the present value, whose counts then need not add up. */
   hasGap = false;
   /** The limit for a string that is no element, such as a listpack. */
   protected stringBytesMax = Number.POSITIVE_INFINITY;
+  /** The limit for the elements of a compact encoding that is decoded whole. */
+  protected packedElementsMax = Number.POSITIVE_INFINITY;
   readonly #elementBytesMax: number;
 
   constructor(source: Uint8Array, { acceptsShortLengths = false, elementBytesMax, meter }: ReadOptions) {
@@ -188,9 +192,20 @@ export class RdbReader extends ByteReader {
   }
 
   /** Reads a string in a compact encoding. Returns no elements for one that `refuse` has passed over. */
-  packed(unpack: Unpack): PackedElement[] {
+  eachPacked(unpack: Unpack): Iterable<PackedElement> {
     const bytes = this.string();
     return bytes === REFUSED ? [] : unpack(bytes, this);
+  }
+
+  /** Like `eachPacked`, but decodes all elements at once. */
+  packed(unpack: Unpack): PackedElement[] {
+    const elements: PackedElement[] = [];
+    for (const element of this.eachPacked(unpack)) {
+      if (elements.push(element) <= this.packedElementsMax) continue;
+      this.refuse(0);
+      return [];
+    }
+    return elements;
   }
 
   double(): number {

@@ -158,11 +158,11 @@ function ofKind<Kind extends Element['kind']>(
 }
 
 /** Adds the elements of a chunk. Throws CommandAborted if those of a stream do not continue it. */
-export function addElements(collection: Collection, elements: readonly Element[]): void {
+export function addElements(collection: Collection, elements: readonly Element[], keepsNegativeZero: boolean): void {
   const values = ofKind(elements, 'value').map(({ value }) => value);
   if (collection.type === 'list') new List(collection).push('right', values);
   else if (collection.type === 'set') new MemberSet(collection).add(values);
-  else if (collection.type === 'zset') addScored(collection, ofKind(elements, 'scored'));
+  else if (collection.type === 'zset') addScored(collection, ofKind(elements, 'scored'), keepsNegativeZero);
   else if (collection.type === 'stream') addToStream(new Stream(collection), elements);
   else {
     const hash = new Hash(collection, 0);
@@ -172,11 +172,13 @@ export function addElements(collection: Collection, elements: readonly Element[]
   }
 }
 
-function addScored(collection: Collection, members: readonly Extract<Element, { kind: 'scored' }>[]): void {
+function addScored(collection: Collection, members: readonly Extract<Element, { kind: 'scored' }>[], keepsNegativeZero: boolean): void {
   // The high-water marks rise first: a sorted set that counts as small would store a negative zero as zero.
   collection.setField(LENGTH_MAX_FIELD, Math.max(collection.field(LENGTH_MAX_FIELD), members.length));
   for (const { member } of members) raiseHighWaterMarks(collection, member.length);
-  new SortedSet(collection).add(members);
+  const set = new SortedSet(collection);
+  set.keepsNegativeZero = keepsNegativeZero;
+  set.add(members);
 }
 
 function addToStream(stream: Stream, elements: readonly Element[]): void {

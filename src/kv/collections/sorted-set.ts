@@ -59,6 +59,8 @@ const double = new DataView(new ArrayBuffer(SCORE_BYTES));
 
 /** Maintains the collection's length and high-water marks. A call uses one instance per collection. */
 export class SortedSet {
+  /** True while a copy is written, whose scores must equal those of its source. */
+  keepsNegativeZero = false;
   readonly collection: Collection;
   readonly #table: MemberTable;
   readonly #nodeBytes: number | undefined;
@@ -217,7 +219,7 @@ export class SortedSet {
 
   #setScore(member: Uint8Array, given: number): void {
     // A listpack stores a negative zero as the integer 0.
-    const score = given === 0 && this.isListpack ? 0 : given;
+    const score = given === 0 && this.isListpack && !this.keepsNegativeZero ? 0 : given;
     if (Object.is(score, -0)) this.collection.setField(HAS_NEGATIVE_ZERO_FIELD, 1);
     this.#table.set(member, encodeScore(score, new Uint8Array(SCORE_BYTES)));
   }

@@ -10,7 +10,7 @@ import { Findings } from '../../../src/cli/transfer/findings.js';
 import { filesOfManifest } from '../../../src/cli/transfer/redis-files/aof-file.js';
 import { AofReplay } from '../../../src/cli/transfer/redis-files/aof-replay.js';
 import { FileReader } from '../../../src/cli/transfer/redis-files/file-reader.js';
-import { readRdb, type StoredRecord } from '../../../src/cli/transfer/redis-files/rdb-file.js';
+import { readRdb, type MemberExpiries, type StoredRecord } from '../../../src/cli/transfer/redis-files/rdb-file.js';
 import { ScratchDisk } from '../../../src/cli/transfer/scratch-disk.js';
 import { Crc64, crc64 } from '../../../src/commands/algorithms/crc64.js';
 import { ElementTooLong, RdbWriter } from '../../../src/commands/algorithms/rdb.js';
@@ -61,6 +61,7 @@ function wordsOf(element: Element): string {
 
 function describe(record: StoredRecord): string {
   if ('text' in record) return `${record.kind}: ${record.text}`;
+  if (record.kind === 'memberExpiry') return `${record.key}.${record.member}@${record.atMs}${record.isFirstLost ? ' lost' : ''}`;
   if (record.kind !== 'key') return `${record.kind} ${latin1(record.code)}`;
   const { database, expiresAtMs, key, value } = record;
   const name = `${database}/${key}${expiresAtMs === null ? '' : `@${expiresAtMs}`}`;
@@ -119,8 +120,59 @@ t.test('every opcode is read', async (t) => {
   t.same(read(open(Buffer.concat([Buffer.from('REDIS0004'), hex('00 0161 0131 ff')]))), ['0/a 1'], 'before checksums');
   t.throws(
     () => read(open(fileOf('REDIS0014', '21 0161'))),
-    /offset 10: expected a known type, and not 33. RDB version 14/,
+    /is intact. A server wrote it as RDB version 14, and Kvorum cannot read the type or opcode 33 before offset 10/,
   );
+});
+
+const sized = (value: string): Buffer => Buffer.concat([Buffer.of(value.length), Buffer.from(value)]);
+const aux = (name: string, value: string): Buffer => Buffer.concat([hex('fa'), sized(name), sized(value)]);
+
+t.test('an expiry in seconds is converted to milliseconds', async (t) => {
+  t.strictSame(read(opener(t)(fileOf('REDIS0006', 'fd 00943577 00 0161 0131'))), ['0/a@2000000000000 1']);
+});
+
+t.test('only a checksum of eight zero bytes is absent', async (t) => {
+  const open = opener(t);
+  const content = fileOf('REDIS0010', '00 0161 0131').subarray(0, -8);
+  t.strictSame(read(open(Buffer.concat([content, Buffer.alloc(8)]))), ['0/a 1']);
+  for (const checksum of ['00 11111111111111', '00000000000000 01']) {
+    t.throws(() => read(open(Buffer.concat([content, hex(checksum)]))), /its checksum at offset 15 is wrong/);
+  }
+});
+
+t.test('an intact file that cannot be read is not called damaged', async (t) => {
+  const open = opener(t);
+  const files = [
+    [fileOf('REDIS0099', aux('redis-ver', '12.0.1')), /Redis 12.0.1 wrote it as RDB version 99, and Kvorum cannot read the version 99/],
+    [fileOf('REDIS0008', '06 016d 81 45e25238df912c03 0105'), /cannot read a value of the module ReJSON-RL from before Redis 4.0/],
+    [fileOf('REDIS0009', aux('redis-ver', '6.2.11'), aux('df-ver', '1'), '20 0161 01'), /Dragonfly.* cannot read the type or opcode 32/],
+    [fileOf('REDIS0009', '10 0161 03 010203'), /cannot read the encoding before offset 16 \(in the key a/],
+  ] as const;
+  for (const [file, message] of files) {
+    t.throws(() => read(open(file)), { code: 'source_unsupported', message });
+    file.writeUInt8(file.readUInt8(file.length - 1) ^ 1, file.length - 1);
+    t.throws(() => read(open(file)), { code: 'source_damaged' }, 'with a wrong checksum');
+  }
+});
+
+t.test('the expiries that KeyDB stores behind a key reach the fields of a hash, and are otherwise reported', async (t) => {
+  const open = opener(t);
+  const expiry = (member: string, atMs: string): Buffer[] => [aux('keydb-subexpire-key', member), aux('keydb-subexpire-when', atMs)];
+  const file = fileOf('REDIS0009', '04 0168 02 0161 0131 0162 0132', ...expiry('b', '77'), '02 0173 02 0161 0162', ...expiry('a', '5'), ...expiry('b', '6'));
+  const expiries: MemberExpiries = new Map();
+  for (const record of readRdb(open(file))) {
+    if (record.kind === 'memberExpiry') expiries.set(record.keyAt, new Map([[record.member, record.atMs]]));
+  }
+  t.strictSame(Array.from(readRdb(open(file), expiries), describe), ['0/h hash a 1 b 2@77', 'h.b@77', '0/s set a b', 's.a@5 lost', 's.b@6']);
+});
+
+t.test('a listpack is decoded as its elements are taken', async (t) => {
+  // The second element has an unknown encoding.
+  const [record] = readRdb(opener(t)(fileOf('REDIS0010', '12 016b 01 02 0b 0b000000 0200 0701 f500 ff')));
+  const value = record?.kind === 'key' && 'elements' in record.value ? record.value : null;
+  const elements = value?.elements[Symbol.iterator]();
+  t.equal(wordsOf(elements?.next().value as Element), '7');
+  t.throws(() => elements?.next(), /cannot read the encoding/);
 });
 
 t.test('a type means what the server of the header means by it', async (t) => {
@@ -133,7 +185,7 @@ t.test('a type means what the server of the header means by it', async (t) => {
   const owner = `01 0163 ${TIME} ${TIME} 01 ${first}`;
   const body = `1b ${entries.slice(2)} ${counters} ${group} ${pending} ${owner} 01 ${second} 0101 01 0170 01 0169 0501 0100`;
   t.match(read(open(fileOf('REDIS0014', keyed(body)))), [/consumer consumer 5-1>c 6-0>$/, /^omission: .*IDMP/]);
-  t.throws(() => read(open(fileOf('VALKEY080', keyed(`1a ${consumers}`)))), /a known type, and not 26/);
+  t.throws(() => read(open(fileOf('VALKEY080', keyed(`1a ${consumers}`)))), /cannot read the type or opcode 26/);
 });
 
 t.test('a key above every limit is passed over without its bytes', async (t) => {
@@ -160,6 +212,7 @@ const WHOLE = fileOf(
 );
 
 function checkDamaged(error: unknown): void {
+  if (isKvorumError(error) && error.code === 'source_unsupported') return match(error.message, /^file has no checksum.* offset \d+/);
   if (!isKvorumError(error) || error.code !== 'source_damaged') throw error;
   match(error.message, /^file is (truncated|damaged).* offset \d+/);
 }

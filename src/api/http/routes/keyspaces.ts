@@ -30,6 +30,7 @@ function view(router: Router, keyspace: Keyspace): Record<string, unknown> {
   return {
     keyspace: name,
     ...(database !== null && { database }),
+    ...(database !== null && router.configOf(name)?.database === database && { database_stated: true }),
     engine,
     partitions: partitions?.groups.length ?? 1,
     created: router.system?.isCreated(name) === true,
@@ -80,6 +81,7 @@ const OPTIONS: Field<Readonly<Record<string, Json>>> = {
 const KEYSPACE = {
   keyspace: part.TEXT,
   database: part.maybe({ ...part.COUNT, description: 'The Redis database number' }),
+  database_stated: part.maybe({ const: true, description: 'The option `database` has chosen the number' }),
   engine: part.TEXT,
   partitions: part.COUNT,
   created: { ...part.FLAG, description: 'Whether it can be dropped; false for the topology and undeclared databases' },

@@ -54,7 +54,8 @@ export function readCommand(reader: FileReader): LoggedCommand | null {
 
 /** Returns the manifest of an append-only directory. Throws `usage` unless there is exactly one. */
 export function manifestIn(directory: string): string {
-  const names = readdirSync(directory).filter((name) => name.endsWith('.manifest') && !name.startsWith('temp-'));
+  // Redis writes a new manifest as temp-*, and macOS keeps the attributes of a file in ._*.
+  const names = readdirSync(directory).filter((name) => /^(?!temp-|\._).*\.manifest$/i.test(name));
   const [name] = names;
   if (name !== undefined && names.length === 1) return join(directory, name);
   const problem = name === undefined ? 'without the manifest of an append-only file' : 'with several manifests';

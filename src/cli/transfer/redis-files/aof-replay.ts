@@ -17,7 +17,7 @@ import { libraryOf, type Library } from '../import-source.js';
 import type { ScratchDisk } from '../scratch-disk.js';
 import { readCommand, type LoggedCommand } from './aof-file.js';
 import { Truncated, type FileReader } from './file-reader.js';
-import { isRdb, readRdb, type Loss, type StoredKey } from './rdb-file.js';
+import { isRdb, PERMANENT_MEMBERS, readRdb, type Loss, type StoredKey } from './rdb-file.js';
 import { BEFORE_ALL_EXPIRIES_MS, ScratchDatabase } from './scratch-database.js';
 
 type Words = readonly Uint8Array[];
@@ -136,7 +136,9 @@ export class AofReplay {
       if (record.kind === 'key') {
         if (this.#isStorable(record.key)) await this.#database(record.database).put(record);
       } else if ('text' in record) this.#findings.add(record);
-      else if (record.kind === 'script') scriptCache.add(record.code);
+      else if (record.kind === 'memberExpiry') {
+        if (record.isFirstLost) this.#findings.leaveOut(record.key, PERMANENT_MEMBERS);
+      } else if (record.kind === 'script') scriptCache.add(record.code);
       else this.#addLibrary(record.code);
       await this.#step(onTurn);
     }

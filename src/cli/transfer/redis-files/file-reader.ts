@@ -1,4 +1,5 @@
 import { fstatSync, readSync } from 'node:fs';
+import { getHeapStatistics } from 'node:v8';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { Crc64 } from '../../../commands/algorithms/crc64.js';
@@ -7,6 +8,11 @@ import { UNMETERED } from '../../../kv/collections/meter.js';
 import { DecodeError } from '../../../kv/decode-error.js';
 
 const WINDOW_BYTES = 256 * 1024;
+/** The elements of a stream's node, which is decoded whole. Each takes up to 500 bytes of the heap. */
+const PACKED_ELEMENTS_MAX = getHeapStatistics().heap_size_limit / 1000;
+const CHECKSUM_BYTES = 8;
+/** The opcode that ends an RDB file. */
+const END = 0xff;
 /**
  * The longest string that is held in memory, which also bounds what a damaged length allocates. A listpack with the
  * largest element that Kvorum stores is far below it.
@@ -28,6 +34,8 @@ export class FileReader extends RdbReader {
   readonly name: string;
   readonly size: number;
   override readonly ignoresCounts = true;
+  override readonly unpacksLazily = true;
+  protected override packedElementsMax = PACKED_ELEMENTS_MAX;
   protected override stringBytesMax = STRING_BYTES_MAX;
   readonly #fd: number;
   readonly #crc = new Crc64();
@@ -60,6 +68,17 @@ export class FileReader extends RdbReader {
   checksum(): Uint8Array {
     this.refill(0);
     return this.#crc.digest();
+  }
+
+  /** Judges the whole file as an RDB file that ends with its checksum, without reading its structure. */
+  checksumAtEnd(hasChecksum: boolean): 'right' | 'wrong' | 'none' {
+    const whole = new FileReader({ fd: this.#fd, name: this.name });
+    const endAt = whole.size - 1 - (hasChecksum ? CHECKSUM_BYTES : 0);
+    while (whole.offset < endAt) whole.skip(Math.min(WINDOW_BYTES, endAt - whole.offset));
+    if (endAt < 0 || whole.byte() !== END) return 'wrong';
+    const [computed, stored] = [whole.checksum(), whole.ahead(CHECKSUM_BYTES)];
+    if (stored.every((byte) => byte === 0)) return 'none';
+    return stored.every((byte, at) => byte === computed[at]) ? 'right' : 'wrong';
   }
 
   protected override refill(count: number): void {

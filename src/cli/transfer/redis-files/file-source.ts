@@ -1,5 +1,6 @@
 /** An RDB file, or the final state of an append-only file or directory, as the source of an import. */
 import { closeSync, openSync } from 'node:fs';
+import { basename } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ChunkCutter } from '../../../backup/chunks.js';
 import { ITEMS_BYTES } from '../../../backup/frames.js';
@@ -15,7 +16,8 @@ import { ScratchDisk } from '../scratch-disk.js';
 import { filesOfManifest, isAof } from './aof-file.js';
 import { AofReplay } from './aof-replay.js';
 import { FileReader, type OpenFile } from './file-reader.js';
-import { isRdb, readRdb, type StoredElements, type StoredKey, type StoredRecord } from './rdb-file.js';
+import { isRdb, PERMANENT_MEMBERS, readRdb, type MemberExpiries, type StoredElements, type StoredKey, type StoredRecord } from './rdb-file.js';
+import { checkFormat, HEAD_BYTES } from './other-formats.js';
 
 /** The bytes of a file that are checked between two turns of the event loop. */
 const TURN_BYTES = 4 * 1024 * 1024;
@@ -37,18 +39,22 @@ export class RedisFiles implements AsyncDisposable {
   /** Reads a regular file once, to its end. Returns null if it is not one of Redis. Throws `source_damaged`. */
   async sourceOf(path: string, name: string): Promise<ImportSource | null> {
     const file = this.#openFile(path, name);
-    const head = new FileReader(file).ahead(9);
+    const head = new FileReader(file).ahead(HEAD_BYTES);
+    if (!isRdb(head) && !isAof(head)) checkFormat(head, name);
     const text = Buffer.from(head).toString('latin1');
-    if (name.endsWith('.manifest') && !text.startsWith('{')) return await this.sourceOfManifest(name);
-    const part = /\.\d+\.(base|incr)\.(?:aof|rdb)(?:\.gz)?$/.exec(name)?.[1];
+    if (/\.manifest$/i.test(name) && !text.startsWith('{')) return await this.sourceOfManifest(name);
+    const part = /\.\d+\.(base|incr)\.(?:aof|rdb)(?:\.gz)?$/i.exec(name)?.[1];
     if (part !== undefined) {
       const writes = `the writes ${part === 'base' ? 'before' : 'since'} the last rewrite`;
       this.#context.findings.warn(`${name} holds only ${writes}: name its directory for all keys`);
     }
     if (isAof(head)) return await this.#replayed([file]);
     // JSON lines may be in a file named *.rdb. They begin with white space, a brace, a byte order mark or UTF-16.
-    const isMisnamed = /^[\s{\0\xef\xfe\xff]/.test(text);
-    return isRdb(head) || (/\.rdb(?:\.gz)?$/.test(name) && !isMisnamed) ? await this.#checked(file) : null;
+    const isMisnamed = /^(?:[\s{\xef\xfe\xff]|\0[^\0])/.test(text);
+    const isNamedRdb = /\.rdb(?![a-z])/i.test(basename(name)) && !/\.(?:nd)?jsonl?(?:\.gz)?$/i.test(name);
+    if (isRdb(head) || (isNamedRdb && !isMisnamed)) return await this.#checked(file);
+    if (head.length === 0) this.#context.findings.warn(`${name} is empty`);
+    return null;
   }
 
   async sourceOfManifest(path: string): Promise<ImportSource> {
@@ -71,8 +77,13 @@ export class RedisFiles implements AsyncDisposable {
     const reader = new FileReader(file);
     const databases = new Set<number>();
     const libraries: Library[] = [];
+    const expiries: MemberExpiries = new Map();
     let turnAt = TURN_BYTES;
     for (const record of readRdb(reader)) {
+      if (record.kind === 'memberExpiry') {
+        const members = expiries.get(record.keyAt) ?? new Map<string, number>();
+        expiries.set(record.keyAt, members.set(record.member, record.atMs));
+      }
       if (record.kind === 'key') databases.add(record.database);
       else if (record.kind === 'library') libraries.push(libraryOf(record.code));
       if (reader.offset < turnAt) continue;
@@ -84,7 +95,7 @@ export class RedisFiles implements AsyncDisposable {
     const targets = await this.#targetsOf([...databases], file.name);
     const pages = (): AsyncIterable<Page> => {
       const again = new FileReader(file);
-      return new Pager(this.#context, targets).pages(readRdb(again), () => again.offset / again.size);
+      return new Pager(this.#context, targets).pages(readRdb(again, expiries), () => again.offset / again.size);
     };
     return { targets: [...targets.values()], libraries, toleranceMs: 0, pages };
   }
@@ -166,6 +177,7 @@ class Pager {
     };
     for (const record of records) {
       if ('text' in record) this.#context.findings.add(record);
+      if (record.kind === 'memberExpiry' && record.isFirstLost) this.#context.findings.leaveOut(record.key, PERMANENT_MEMBERS);
       if (record.kind !== 'key') continue;
       keys++;
       const next = this.#targets.get(record.database);

@@ -1,4 +1,3 @@
-import { beginsKey } from '../../../backup/items.js';
 import { DATABASES } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { KvorumClient } from '../../../client/client.js';
@@ -15,8 +14,11 @@ import { RdbOutput, type RdbFormat } from './rdb-output.js';
 export async function exportRdb(client: KvorumClient, format: RdbFormat, only: string | undefined): Promise<void> {
   if (process.stdout.isTTY) throw new KvorumError('usage', 'An RDB file is binary: redirect it, as in > dump.rdb');
   const views = await namedKeyspaces(client, only === undefined ? [] : [only]);
-  const libraries = await librariesOf(client);
   const [findings, progress, file] = [new Findings(), new Progress(), await OutputFile.open('-')];
+  const all = await librariesOf(client);
+  const needsCheck = format !== 'rdb-valkey-9' && all.length > 0;
+  // Imported lazily: the module loads the Lua runtime.
+  const libraries = needsCheck ? await (await import('./portable-libraries.js')).librariesForRedis(all, findings) : all;
   using output = new RdbOutput(format, (bytes) => file.write(bytes), findings);
   for (const { code } of libraries) output.addLibrary(code);
   try {
@@ -27,15 +29,12 @@ export async function exportRdb(client: KvorumClient, format: RdbFormat, only: s
         findings.omit(`keyspace ${keyspace}, which has no database number: export it alone with --keyspace`);
         continue;
       }
-      let keys = 0;
+      output.select(database);
       for await (const copied of copyKeyspace(client, view)) {
-        const items = copied.filter(({ key }) => !key.startsWith(STAGING_PREFIX));
-        // Redis refuses a file that selects a database beyond its last one, even without keys.
-        if (keys === 0 && items.length > 0) output.select(database);
-        keys += items.filter(beginsKey).length;
-        await output.add(items);
-        progress.show(() => `${keyspace}: ${keys} keys`);
+        await output.add(copied.filter(({ key }) => !key.startsWith(STAGING_PREFIX)));
+        progress.show(() => `${keyspace}: ${output.keys} keys`);
       }
+      const { keys } = output;
       progress.line(`keyspace ${keyspace} → database ${database}: ${keys} keys`);
       if (keys > 0 && database >= DATABASES)
         findings.warn(`Redis needs "databases" above ${database} to load keyspace ${keyspace}`);

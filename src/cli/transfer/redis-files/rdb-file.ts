@@ -21,6 +21,8 @@ import type { Element } from '../../../kv/collections/chunk.js';
 import type { CollectionType, KeyString } from '../../../kv/types.js';
 import { shownKey } from '../key-limits.js';
 import { Truncated, type FileReader } from './file-reader.js';
+import { DecodeError } from '../../../kv/decode-error.js';
+import type { Reason } from '../findings.js';
 
 export const OPCODE = {
   /** Redis Enterprise: the access time of a key on flash. */
@@ -71,8 +73,29 @@ export interface StoredKey {
   readonly value: Uint8Array | StoredElements | Loss;
 }
 
+/** The expiry of a member or field, which KeyDB stores behind its key. */
+export interface MemberExpiry {
+  readonly kind: 'memberExpiry';
+  readonly key: KeyString;
+  /** The offset of the key's record. */
+  readonly keyAt: number;
+  readonly member: string;
+  readonly atMs: number;
+  /** True for the first expiry of a key that was read without its expiries. */
+  readonly isFirstLost: boolean;
+}
+
+/** The expiries that an earlier pass has found, by the offset of their key and by member. */
+export type MemberExpiries = Map<number, Map<string, number>>;
+
+export const PERMANENT_MEMBERS: Reason = {
+  subject: 'keys',
+  because: ' lack the expiries that KeyDB has for their members, which are imported as permanent',
+};
+
 export type StoredRecord =
   | StoredKey
+  | MemberExpiry
   | { readonly kind: 'library' | 'script'; readonly code: Uint8Array }
   /** Data that is passed over, or a doubt about the data, as a phrase for the user. */
   | { readonly kind: 'omission' | 'warning'; readonly text: string };
@@ -89,10 +112,30 @@ export function isRdb(head: Uint8Array): boolean {
   return text !== '' && ['REDIS', 'VALKEY'].some((magic) => text.startsWith(magic) || magic.startsWith(text));
 }
 
-/** Yields the records of a file, and leaves the reader behind its checksum. Throws `source_damaged`. */
-export function readRdb(reader: FileReader): Records {
-  return new RdbParser(reader).records();
+/**
+ * Yields the records of a file, and leaves the reader behind its checksum. Hashes get their `expiries`. Throws
+ * `source_damaged`, or `source_unsupported` for an intact file.
+ */
+export function readRdb(reader: FileReader, expiries: MemberExpiries = new Map()): Records {
+  return new RdbParser(reader, expiries).records();
 }
+
+/** A version, opcode or type that another server may have defined. */
+class Unknown extends DecodeError {
+  readonly what: string;
+
+  constructor(what: string) {
+    super(`did not expect ${what}`);
+    this.what = what;
+  }
+}
+
+/** The auxiliary fields that name the writer of a file. Relatives of Redis write `redis-ver` too, and first. */
+const WRITERS: ReadonlyMap<string, string> = new Map([
+  ['redis-ver', 'Redis'],
+  ['valkey-ver', 'Valkey'],
+  ['df-ver', 'Dragonfly'],
+]);
 
 class RdbParser {
   readonly #reader: FileReader;
@@ -107,9 +150,15 @@ class RdbParser {
   #recordAt = 0;
   #key: KeyString | null = null;
   #hasProducers = false;
+  #writer = 'A server';
+  readonly #expiries: MemberExpiries;
+  /** The last key, while the expiries of its members may follow. */
+  #last = { key: '', keyAt: 0, lacksExpiries: false };
+  #expiringMember = '';
 
-  constructor(reader: FileReader) {
+  constructor(reader: FileReader, expiries: MemberExpiries) {
     this.#reader = reader;
+    this.#expiries = expiries;
   }
 
   *records(): Records {
@@ -135,9 +184,17 @@ class RdbParser {
   }
 
   #failureOf(error: unknown): unknown {
-    if (this.#recordAt === 0) return this.#reader.failureOf(error, '');
+    const reader = this.#reader;
     const key = this.#key === null ? 'a record' : `the key ${shownKey(this.#key)} of database ${this.#database}`;
-    return this.#reader.failureOf(error, ` (in ${key}, which begins at offset ${this.#recordAt})`);
+    const context = this.#recordAt === 0 ? '' : ` (in ${key}, which begins at offset ${this.#recordAt})`;
+    if (!(error instanceof DecodeError) || this.#version === 0) return reader.failureOf(error, context);
+    const checksum = reader.checksumAtEnd(this.#version >= CHECKSUM_VERSION);
+    const isUnknown = error instanceof Unknown;
+    if (checksum === 'wrong' || (checksum === 'none' && !isUnknown)) return reader.failureOf(error, context);
+    const state = checksum === 'right' ? 'is intact' : 'has no checksum that would rule out damage';
+    const what = `${isUnknown ? error.what : 'the encoding'} before offset ${reader.offset}${context}`;
+    const detail = `${reader.name} ${state}. ${this.#writer} wrote it as RDB version ${this.#version}, and Kvorum cannot read ${what}`;
+    return new KvorumError('source_unsupported', detail, { cause: error });
   }
 
   #readHeader(): void {
@@ -147,12 +204,13 @@ class RdbParser {
     check(this.#version > 0, 'REDIS or VALKEY, and a version');
     this.#isValkey = valkey !== undefined;
     const types = this.#isValkey === this.#version >= RDB_VERSION.valkey9 ? typesOfVersion(this.#version) : null;
-    check(
-      types !== null,
-      `a known RDB version, and not ${this.#version}. If a later server wrote it, import from that`,
-    );
-    this.#types = types;
     this.#reader.skip(HEADER_BYTES);
+    if (types === null) {
+      // Every version so far begins with the auxiliary fields, which name the writer.
+      while (this.#reader.ahead(1)[0] === OPCODE.aux) this.#readOperands(this.#reader.byte());
+      throw new Unknown(`the version ${this.#version}`);
+    }
+    this.#types = types;
   }
 
   #begin(): number {
@@ -185,10 +243,8 @@ class RdbParser {
         return this.#skipIntegers(2);
       case OPCODE.slotInfo:
         return this.#skipIntegers(3);
-      case OPCODE.aux: {
-        const [name, code] = [reader.element(), reader.string()];
-        return textOf(name) === 'lua' ? { kind: 'script', code } : null;
-      }
+      case OPCODE.aux:
+        return this.#readAux(textOf(reader.element()), reader.string());
       case OPCODE.library: {
         const code = reader.string();
         return reader.hasGap
@@ -205,7 +261,7 @@ class RdbParser {
       case OPCODE.keyMetaOrSlotImport:
         return this.#isValkey ? this.#skipSlotImport() : this.#skipKeyMeta();
       default:
-        check(!this.#isValkey, this.#known('opcode', opcode));
+        if (this.#isValkey) throw new Unknown(`the opcode ${opcode}`);
         this.#templates.set(
           reader.length(),
           reader.list(() => reader.element().slice()),
@@ -215,10 +271,19 @@ class RdbParser {
     }
   }
 
-  #known(what: string, given: number): string {
-    const isNewer = this.#version > (this.#isValkey ? RDB_VERSION.valkey9 : RDB_VERSION.redis74);
-    const remedy = `. RDB version ${this.#version} may have types that Kvorum cannot read: import from the running server`;
-    return `a known ${what}, and not ${given}${isNewer ? remedy : ''}`;
+  #readAux(name: string, value: Uint8Array): StoredRecord | null {
+    const writer = WRITERS.get(name);
+    if (writer !== undefined) this.#writer = `${writer} ${shownKey(textOf(value))}`;
+    else if (name === 'lua') return { kind: 'script', code: value };
+    else if (name === 'keydb-subexpire-key') this.#expiringMember = textOf(value);
+    else if (name === 'keydb-subexpire-when') {
+      const { key, keyAt, lacksExpiries: isFirstLost } = this.#last;
+      check(keyAt > 0 && /^\d+$/.test(textOf(value)), "the expiry of a key's member");
+      this.#last.lacksExpiries = false;
+      const atMs = expiryOf(Number(textOf(value))) ?? 1;
+      return { kind: 'memberExpiry', key, keyAt, member: this.#expiringMember, atMs, isFirstLost };
+    }
+    return null;
   }
 
   #skipIntegers(count: number): null {
@@ -268,14 +333,16 @@ class RdbParser {
   *#readKey(type: number): Records {
     const reader = this.#reader;
     const read = this.#types.get(type);
-    const isTemplated = !this.#isValkey && (type === TYPE.templatedHash || type === TYPE.templatedHashListpack);
+    // Dragonfly gives these numbers to other types, in files of an older version.
+    const isTemplated = !this.#isValkey && this.#version > RDB_VERSION.redis74 && (type === TYPE.templatedHash || type === TYPE.templatedHashListpack);
     const isForeign =
       type === TYPE.module || type === TYPE.moduleWithoutTags || (!this.#isValkey && type === TYPE.array);
     if (read === undefined && type !== TYPE.string && !isTemplated && !isForeign)
-      check(false, this.#known('type', type));
+      throw new Unknown(`the type or opcode ${type}`);
     const key = (this.#key = textOf(reader.string()));
     const [database, expiresAtMs] = [this.#database, this.#expiresAtMs];
     this.#expiresAtMs = null;
+    this.#last = { key, keyAt: this.#recordAt, lacksExpiries: true };
     if (type === TYPE.string) {
       const value = reader.element();
       yield { kind: 'key', database, key, expiresAtMs, value: reader.hasGap ? { loss: 'size' } : value };
@@ -284,7 +351,9 @@ class RdbParser {
     } else {
       const lazy = read?.(reader) ?? this.#readTemplated(type);
       const parts = (lazy.type === 'stream' ? lazy.parts : lazy.elements)[Symbol.iterator]();
-      const value = { type: lazy.type, elements: this.#elementsOf(lazy.type, parts) };
+      const expiries = lazy.type === 'hash' ? this.#expiries.get(this.#recordAt) : undefined;
+      this.#last.lacksExpiries = expiries === undefined;
+      const value = { type: lazy.type, elements: this.#elementsOf(lazy.type, parts, expiries) };
       yield { kind: 'key', database, key, expiresAtMs, value };
       // The next record lies behind the elements that were not taken.
       while (parts.next().done !== true);
@@ -296,10 +365,7 @@ class RdbParser {
     const reader = this.#reader;
     if (type !== TYPE.array) {
       const module = this.#readModuleName();
-      check(
-        type === TYPE.module,
-        `a value that can be passed over, and not one of the module ${module} before Redis 4.0`,
-      );
+      if (type !== TYPE.module) throw new Unknown(`a value of the module ${module} from before Redis 4.0`);
       this.#skipModuleValue();
       return module;
     }
@@ -328,11 +394,11 @@ class RdbParser {
   }
 
   /** Converts the decoder's output. It leaves `parts` open if it ends early. */
-  *#elementsOf(type: CollectionType, parts: Iterator<unknown>): Generator<Element, void, undefined> {
+  *#elementsOf(type: CollectionType, parts: Iterator<unknown>, expiries?: ReadonlyMap<string, number>): Generator<Element, void, undefined> {
     try {
       for (let part = parts.next(); part.done !== true && !this.#reader.hasGap; part = parts.next()) {
         if (type === 'stream') yield* this.#streamElements(part.value as StreamPart);
-        else if (type === 'hash') yield fieldOf(part.value as HashField);
+        else if (type === 'hash') yield fieldOf(part.value as HashField, expiries);
         else if (type === 'zset') yield { kind: 'scored', ...(part.value as { member: Uint8Array; score: number }) };
         else yield { kind: 'value', value: part.value as Uint8Array };
       }
@@ -357,7 +423,8 @@ class RdbParser {
   }
 }
 
-function fieldOf({ expiresAtMs, member: field, value }: HashField): Element {
+function fieldOf({ expiresAtMs: storedMs, member: field, value }: HashField, expiries?: ReadonlyMap<string, number>): Element {
+  const expiresAtMs = expiries?.get(textOf(field)) ?? storedMs;
   return expiresAtMs === undefined ? { kind: 'field', field, value } : { kind: 'field', field, value, expiresAtMs };
 }
 

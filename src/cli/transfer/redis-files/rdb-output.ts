@@ -121,6 +121,9 @@ function entriesOf(elements: readonly Element[]): Extract<Element, { kind: 'entr
 }
 
 export class RdbOutput implements Disposable {
+  /** The keys that have been written since `select`. */
+  keys = 0;
+  #database = 0;
   readonly #format: RdbFormat;
   readonly #write: (bytes: Uint8Array) => Promise<void>;
   readonly #findings: Findings;
@@ -145,8 +148,8 @@ export class RdbOutput implements Disposable {
 
   /** Selects the database of the following keys. */
   select(database: number): void {
-    this.#writer.byte(OPCODE.database);
-    this.#writer.integer(database);
+    this.#database = database;
+    this.keys = 0;
   }
 
   /** Adds strings and chunks. Of several siblings, it writes the newest. */
@@ -176,6 +179,11 @@ export class RdbOutput implements Disposable {
   }
 
   #writeKey(type: number, key: KeyString, expiresAtMs: number | null): void {
+    // Redis refuses a file that selects a database beyond its last one, even without keys.
+    if (this.keys++ === 0) {
+      this.#writer.byte(OPCODE.database);
+      this.#writer.integer(this.#database);
+    }
     if (expiresAtMs !== null) {
       this.#writer.byte(OPCODE.expiryMs);
       this.#writer.int64(BigInt(expiresAtMs));
