@@ -1,4 +1,4 @@
-import { latin1Slice } from '../bytes/index.js';
+import { latin1Slice, latin1Write } from '../bytes/index.js';
 
 /** The longest key that a table holds. A probe for a longer one finds nothing. */
 export const KEY_BYTES_MAX = 2 ** 17 - 1;
@@ -7,6 +7,9 @@ const FIRST_ENTRIES = 4;
 const FIRST_KEY_BYTES = 64;
 /** Up to this length a copy loop beats TypedArray.set with its view. */
 const COPY_LOOP_BYTES = 48;
+/** Up to this length a loop converts a text faster than a check and a native call. */
+const TEXT_LOOP_CHARS = 256;
+const WIDE_CHAR = /[\u0100-\uffff]/;
 /** The number of entries up to which insertion sort beats partitioning. */
 const INSERTION_SORT_ENTRIES = 8;
 /** The entries that a sort partitions between two progress reports. */
@@ -83,7 +86,8 @@ export class KeyProbe {
     if (length > this.#scratch.length) this.#scratch = new Uint8Array(2 * length);
     const scratch = this.#scratch;
     let bits = 0;
-    for (let at = 0; at < length; at++) bits |= scratch[at] = text.charCodeAt(at);
+    if (length > TEXT_LOOP_CHARS && length === text.length && !WIDE_CHAR.test(text)) latin1Write(scratch, 0, text);
+    else for (let at = 0; at < length; at++) bits |= scratch[at] = text.charCodeAt(at);
     this.setBytes(scratch, 0, length);
     if (bits > 0xff || length < text.length) this.end = -1;
     this.#text = text;

@@ -20,14 +20,11 @@ const NOT_JSON: Readonly<Record<string, string>> = {
   Error: 'error.message',
 };
 
+const ESCAPES = Array.from({ length: 256 }, (_, byte) => `%${byte.toString(16).toUpperCase().padStart(2, '0')}`);
+
 /** Percent-encodes bytes for a URL path or query. */
 export function percentEncode(bytes: Buffer): string {
-  let encoded = '';
-  for (const byte of bytes) {
-    const char = String.fromCharCode(byte);
-    encoded += /[\w.~-]/.test(char) ? char : `%${byte.toString(16).toUpperCase().padStart(2, '0')}`;
-  }
-  return encoded;
+  return bytes.toString('latin1').replaceAll(/[^\w.~-]/g, (char) => ESCAPES[char.charCodeAt(0)] ?? char);
 }
 
 /** Bytes of a text (UTF-8), or a view of the given ones. A lone surrogate has no UTF-8: replacing it would be silent. */

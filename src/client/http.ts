@@ -108,7 +108,12 @@ export class HttpCaller {
     this.#agent = this.#secure ? new SecureAgent({ ...kept, secureContext: contextOf(tls) }) : new Agent(kept);
     const host = url.hostname.replace(/^\[(.*)\]$/, '$1');
     // A redirect repeats the URL, with its keys.
-    this.#target = { host, agent: this.#agent, maxHeaderSize: LIMITS.httpHeadBytes, ...(url.port === '' ? {} : { port: url.port }) };
+    this.#target = {
+      host,
+      agent: this.#agent,
+      maxHeaderSize: LIMITS.httpHeadBytes,
+      ...(url.port === '' ? {} : { port: url.port }),
+    };
     this.timeoutMs = timeoutMs;
   }
 

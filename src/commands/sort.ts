@@ -120,7 +120,8 @@ class Pattern {
   lookUp(tx: Transaction, element: Uint8Array): Uint8Array | null {
     if (this.#isElement) return element;
     const prefix = this.#prefix;
-    if (prefix === null || prefix.length + element.length + this.#suffix.length > keyBytesCeilingAt(tx.level)) return null;
+    if (prefix === null || prefix.length + element.length + this.#suffix.length > keyBytesCeilingAt(tx.level))
+      return null;
     const name = prefix + stringOf(element) + this.#suffix;
     tx.budget.chargeBytes(name.length);
     const item = tx.get(name);

@@ -170,7 +170,10 @@ export function sizeError(spec: CallSpec, args: Arguments, limits: SizeLimits, l
 }
 
 /** The keys that may exist. Older replicas cannot decode a request for any other. */
-export function storableKeys(keys: readonly string[], { keyBytesCeiling = LIMITS.keyBytesCeiling }: SizeLimits): readonly string[] {
+export function storableKeys(
+  keys: readonly string[],
+  { keyBytesCeiling = LIMITS.keyBytesCeiling }: SizeLimits,
+): readonly string[] {
   const isStorable = (key: string): boolean => key.length <= keyBytesCeiling;
   return keys.every(isStorable) ? keys : keys.filter(isStorable);
 }

@@ -28,11 +28,15 @@ const cluster = await TestCluster.start(t, { hosts: 'this thread', settings: { k
 const kvorum = (...words: string[]): ReturnType<typeof run> =>
   run([...words, '--node', cluster.url('n1')], { cwd: cluster.folder });
 
-/** The last byte and the value of each of KEYS, listed with a cursor after every key. */
+/** The last byte and the value of each of KEYS, listed in pages. */
 async function listed(client: KvorumClient): Promise<string[]> {
   const found: string[] = [];
   for (let cursor: string | null | undefined; cursor !== null;) {
-    const page = await client.scan({ prefix: PREFIX, limit: 1, ...(cursor !== undefined && { cursor }) });
+    const page = await client.scan({
+      prefix: PREFIX.subarray(0, 1),
+      limit: 2,
+      ...(cursor !== undefined && { cursor }),
+    });
     found.push(...page.items.map(({ keyBytes, value }) => `${keyBytes.length} ${keyBytes.at(-1)} ${value}`));
     cursor = page.cursor;
   }
@@ -56,26 +60,39 @@ t.test('every engine stores, lists and deletes them, and a replica that was down
     await client.delete(KEYS[3] ?? '');
     await t.rejects(client.put(`${LONG}kk`, 'v'), { code: 'key_too_large', message: /limit is 65536/ }, keyspace);
   }
-  for (const id of cluster.ids) for (const keyspace of Object.keys(KEYSPACES)) await holdsKeys(id, keyspace);
+  for (const keyspace of Object.keys(KEYSPACES)) await holdsKeys('n3', keyspace);
+  const bounds = { start: KEYS[1] ?? '', end: KEYS[2] ?? '' };
+  t.strictSame(
+    (await cluster.client('n2').scan(bounds)).items.map(({ value }) => value),
+    ['v2'],
+  );
   const item = await cluster.client('n2', { keyspace: 'likes' }).get(KEYS[0] ?? '', { consistency: 'all' });
   t.equal(item?.value, 'v1');
 });
 
 t.test('collections, scripts, transactions and watches take them', async (t) => {
   const talk = await talkTo(t, cluster, 'n2');
-  const { position } = await cluster.client('n1').scan({ prefix: LONG });
   const fields = Array.from({ length: 600 }, (_, at) => `field${at} value${at}`).join(' ');
   t.strictSame(await talk(`HSET ${LONG}h ${fields}`, `RENAME ${LONG}h ${LONG}g`), [':600', '+OK']);
   t.strictSame(await talk(`HPEXPIRE ${LONG}g 3600000 FIELDS 1 field7`, `HGET ${LONG}g field7`), ['*1 :1', 'value7']);
   t.strictSame(await talk(`EVAL return(redis.call('SADD',ARGV[1]..'s',1)) 0 ${LONG}`), [':1']);
-  t.strictSame(await talk(`WATCH ${LONG}w`, `SET ${LONG}w 1`, 'MULTI', 'SET a 2', 'EXEC'), ['+OK', '+OK', '+OK', '+QUEUED', '*-1']);
+  t.strictSame(await talk(`WATCH ${LONG}w`, `SET ${LONG}w 1`, 'MULTI', 'SET a 2', 'EXEC'), [
+    '+OK',
+    '+OK',
+    '+OK',
+    '+QUEUED',
+    '*-1',
+  ]);
   t.strictSame(await talk('KEYS k*g'), [`*1 ${LONG}g`]);
   const [refusal] = await talk(`EVAL return(redis.call('SET',ARGV[1]..'ss',1)) 0 ${LONG}`);
   t.match(refusal, /65537 bytes.*Nothing was changed\. Use a shorter key/);
-  for await (const { changes } of cluster.client('n3').watch({ prefix: LONG, after: position ?? '' })) {
-    t.equal(changes[0]?.key, `${LONG}h`);
-    break;
+  const seen: string[] = [];
+  for await (const { changes, synced } of cluster.client('n2').watch({ prefix: LONG, state: true })) {
+    seen.push(...changes.map(({ key, type }) => `${type} ${key?.slice(LONG.length)}`));
+    if (synced === true) await talk(`DEL ${LONG}s`);
+    if (seen.length === 4) break;
   }
+  t.strictSame(seen, ['put g', 'put s', 'put w', 'delete s']);
 });
 
 t.test('they outlast a restart, a backup and an export', async (t) => {

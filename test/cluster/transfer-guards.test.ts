@@ -26,7 +26,11 @@ function imported(name: string, content: Buffer | string): Promise<Outcome> {
 
 /** An RDB file without a checksum. */
 function rdb(records: string): Buffer {
-  return Buffer.concat([Buffer.from('REDIS0009'), Buffer.from(`${records}ff`.replaceAll(' ', ''), 'hex'), Buffer.alloc(8)]);
+  return Buffer.concat([
+    Buffer.from('REDIS0009'),
+    Buffer.from(`${records}ff`.replaceAll(' ', ''), 'hex'),
+    Buffer.alloc(8),
+  ]);
 }
 
 t.test('an import replaces no key in a keyspace that has its number by position', async (t) => {
@@ -36,7 +40,10 @@ t.test('an import replaces no key in a keyspace that has its number by position'
   t.equal(exit, 2);
   t.match(stderr.replaceAll(/\s+/g, ' '), /1 keys \(a\) of keyspace billing; database 2 [^;]* likes\. .*--overwrite/);
   t.strictSame(await talk('EXISTS a', 'SELECT 1', 'HGET a f'), [':0', '+OK', 'old']);
-  const apart = await imported('apart.rdb', rdb('fe01 00 0162 0131 fc0100000000000000 00 0163 0131  fe03 00 0161 036e6577'));
+  const apart = await imported(
+    'apart.rdb',
+    rdb('fe01 00 0162 0131 fc0100000000000000 00 0163 0131  fe03 00 0161 036e6577'),
+  );
   t.match(apart, { exit: 0, stdout: /^2 keys imported, 1 had expired/ }, 'other keys, and a stated number');
   t.match(await kvorum('import', 'all.rdb', '--overwrite'), { exit: 0 });
   t.strictSame(await talk('GET a', 'SELECT 0'), ['new', '+OK']);
@@ -44,7 +51,10 @@ t.test('an import replaces no key in a keyspace that has its number by position'
 
 t.test('a file that is empty, or packed, is named as that', async (t) => {
   t.match(await imported('DUMP.RDB.bak', ''), { exit: 9, stderr: /truncated/ });
-  t.match(await imported('dump.rdb.xz', Buffer.from('fd377a585a000004', 'hex')), { exit: 2, stderr: /compressed with xz/ });
+  t.match(await imported('dump.rdb.xz', Buffer.from('fd377a585a000004', 'hex')), {
+    exit: 2,
+    stderr: /compressed with xz/,
+  });
   const tar = Buffer.alloc(1024).fill('dump.rdb', 0, 8).fill('ustar', 257, 262);
   t.match(await imported('dump.tgz', gzipSync(tar)), { exit: 2, stderr: /is a tar archive/ });
   const directory = join(cluster.folder, 'aof');
@@ -60,7 +70,10 @@ t.test('the expiries of KeyDB and a negative zero are imported', async (t) => {
   const expiry = (member: string, atMs: string): string =>
     `fa${sized('keydb-subexpire-key')}${sized(member)}fa${sized('keydb-subexpire-when')}${sized(atMs)}`;
   const hash = `04 0168 02 0161 0131 0162 0132 ${expiry('a', '5')} ${expiry('b', '4102444800000')}`;
-  const outcome = await imported('keydb.rdb', rdb(`${hash} 02 0173 01 0161 ${expiry('a', '5')} 05 017a 01 016d 0000000000000080`));
+  const outcome = await imported(
+    'keydb.rdb',
+    rdb(`${hash} 02 0173 01 0161 ${expiry('a', '5')} 05 017a 01 016d 0000000000000080`),
+  );
   t.match(outcome, { exit: 2, stderr: /left out: 1 keys \(s\) lack the expiries/ });
   t.strictSame(await talk('HPEXPIRETIME h FIELDS 2 a b', 'ZSCORE z m'), ['*2 :-2 :4102444800000', '-0']);
 });
@@ -72,10 +85,14 @@ t.test('Redis loads an export, which has the keys and libraries that it counts',
     later: "redis.register_function('b', function() return server.call('PING') end)",
     valkey: "local api = server api.register_function('c', function() return 1 end)",
   };
-  for (const [name, code] of Object.entries(libraries)) await talk.client.ask('FUNCTION', 'LOAD', `#!lua name=${name}\n${code}`);
+  for (const [name, code] of Object.entries(libraries))
+    await talk.client.ask('FUNCTION', 'LOAD', `#!lua name=${name}\n${code}`);
   const { exit, stderr, stdout } = await kvorum('export', '--format', 'rdb', '--keyspace', 'default');
   t.equal(exit, 2);
-  t.match(stderr, /database 0: 1 keys\n2 function libraries\nwarning: the function library later uses[^]*left out: the function library valkey/);
+  t.match(
+    stderr,
+    /database 0: 1 keys\n2 function libraries\nwarning: the function library later uses[^]*left out: the function library valkey/,
+  );
   t.notMatch(stderr, /library plain/);
   writeFileSync(join(cluster.folder, 'dump.rdb'), stdout, 'latin1');
   const server = await startRedisServer(['--dir', cluster.folder]);

@@ -60,7 +60,10 @@ TESTS.set('metrics keep their names, types and labels', async (t, from) => {
 });
 
 /** The defaults of limits that have risen, which refuses nothing that a release accepted. */
-const RAISED: Readonly<Record<string, number>> = { 'limits.keyBytes': LIMITS.keyBytes, 'limits.valueBytes': LIMITS.valueBytes };
+const RAISED: Readonly<Record<string, number>> = {
+  'limits.keyBytes': LIMITS.keyBytes,
+  'limits.valueBytes': LIMITS.valueBytes,
+};
 
 TESTS.set('options keep their names, units and defaults', async (t, from) => {
   const before = (await load(from, 'config/options.js'))['OPTIONS'] as typeof OPTIONS;
@@ -240,7 +243,11 @@ function putLongKey(url: string, keyspace: string): Promise<Response> {
 /** Older replicas could not decode the entry. */
 async function refusesLongKeys(t: Test, url: string): Promise<void> {
   for (const keyspace of KEYSPACES) {
-    t.match(await (await putLongKey(url, keyspace)).text(), /key_too_large.*until every replica|until every replica.*key_too_large/s, keyspace);
+    t.match(
+      await (await putLongKey(url, keyspace)).text(),
+      /key_too_large.*until every replica|until every replica.*key_too_large/s,
+      keyspace,
+    );
   }
 }
 
@@ -278,7 +285,11 @@ TESTS.set('a cluster is upgraded replica by replica while it takes writes', asyn
   await isMigrated(t, cluster);
   await load.stop();
   for (const keyspace of KEYSPACES) {
-    await eventually(`a long key in ${keyspace}`, PATIENCE_MS, async () => (await putLongKey(cluster.url('n1'), keyspace)).ok || undefined);
+    await eventually(
+      `a long key in ${keyspace}`,
+      PATIENCE_MS,
+      async () => (await putLongKey(cluster.url('n1'), keyspace)).ok || undefined,
+    );
     load.acknowledged.get(keyspace)?.set(LONG_KEY, 'long');
   }
   await holdsAll(t, cluster, load);
@@ -290,5 +301,6 @@ TESTS.set('a cluster is upgraded replica by replica while it takes writes', asyn
   }
   await cluster.stopAll('drain');
   const digests = await digestsOf(cluster);
-  for (const keyspace of ['default', 'feed']) t.equal(digests.get(`${keyspace}/0`)?.size, 1, `${keyspace} has one digest`);
+  for (const keyspace of ['default', 'feed'])
+    t.equal(digests.get(`${keyspace}/0`)?.size, 1, `${keyspace} has one digest`);
 });

@@ -14,12 +14,21 @@ export function snapshotContract(t: Test, open: (t: Test) => Promise<StorageUnde
     const { storage } = await open(t);
     const [from, to] = [storage.checkpoint(GROUP), storage.checkpoint(groupId('copy', 0))];
     const keys = [65_535, 65_536, 65_545].map((length) => '\xff'.repeat(length));
-    await from.write(markAt(1), keys.map((key) => put(key, `of ${key.length}`)));
+    await from.write(
+      markAt(1),
+      keys.map((key) => put(key, `of ${key.length}`)),
+    );
     const sink = to.openInstall();
     for (const piece of pieces(from, 4096)) sink.write(piece);
     await sink.finish();
-    t.strictSame(keys.map((key) => Buffer.from(to.get(key) ?? []).toString()), ['of 65535', 'of 65536', 'of 65545']);
-    t.strictSame([...to.range(keys[1] ?? '', null)].map(([key]) => key.length), [65_536, 65_545]);
+    t.strictSame(
+      keys.map((key) => Buffer.from(to.get(key) ?? []).toString()),
+      ['of 65535', 'of 65536', 'of 65545'],
+    );
+    t.strictSame(
+      [...to.range(keys[1] ?? '', null)].map(([key]) => key.length),
+      [65_536, 65_545],
+    );
   });
 
   t.test('snapshot: pieces rebuild the state elsewhere, replacing what was there', async (t) => {

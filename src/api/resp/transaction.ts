@@ -240,9 +240,7 @@ export class Watches implements Watcher {
 
   /** Watches all of the keys, or refuses all. A key that is already watched keeps its first revision. */
   add({ keyspace, openMemory, watched }: WatchContext, keys: readonly KeyString[], reader: KvReader): Refusal | null {
-    const added = new Set(
-      storableKeys(keys, keyspace.limits).filter((key) => key !== '' && !this.#guards.has(key)),
-    );
+    const added = new Set(storableKeys(keys, keyspace.limits).filter((key) => key !== '' && !this.#guards.has(key)));
     if (this.#guards.size + added.size > LIMITS.batchOperations) {
       return new Refusal(`ERR A connection watches at most ${LIMITS.batchOperations} keys`, 'too_many_operations');
     }

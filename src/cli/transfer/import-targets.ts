@@ -77,7 +77,8 @@ export class Target {
         ? ['a name', 'limits.keyBytes', limitsOf(this.view).key_bytes, LIMITS.keyBytesCeiling]
         : ['a value', 'limits.valueBytes', this.#valueBytes, LIMITS.valueBytesCeiling];
     // The option may be high enough already, where older replicas hold the limit down.
-    const upgrade = code === 'key_too_large' && limit === LIMITS.shortKeyBytes ? ', once every replica runs 0.5 or later' : '';
+    const upgrade =
+      code === 'key_too_large' && limit === LIMITS.shortKeyBytes ? ', once every replica runs 0.5 or later' : '';
     return bytes > ceiling
       ? [`${what} of more than ${ceiling} bytes`, `, which no value of ${option} admits`]
       : [`${what} of more than ${limit} bytes`, `: raise ${option} in the topology, up to ${ceiling}${upgrade}`];

@@ -32,13 +32,19 @@ async function existing(client: KvorumClient, keys: readonly KeyString[]): Promi
 }
 
 /** Throws `usage` if the import would replace keys in such a keyspace. It reads the source only if one of them has keys. */
-export async function checkReplacesNothing(source: ImportSource, { findings, progress, targets }: ImportContext): Promise<void> {
+export async function checkReplacesNothing(
+  source: ImportSource,
+  { findings, progress, targets }: ImportContext,
+): Promise<void> {
   const guarded = new Map<Target, { readonly client: KvorumClient; readonly sample: KeySample }>();
   try {
     for (const target of targets.isChosen ? [] : source.targets.filter(hasImpliedNumber)) {
       const client = targets.connect(target.view.keyspace);
       guarded.set(target, { client, sample: new KeySample() });
-      const { cursor, items } = await client.scanKeys({ limit: 1, ...(target.hasLeader ? {} : { consistency: 'one' }) });
+      const { cursor, items } = await client.scanKeys({
+        limit: 1,
+        ...(target.hasLeader ? {} : { consistency: 'one' }),
+      });
       if (items.length > 0 || cursor !== null) continue;
       client.close();
       guarded.delete(target);

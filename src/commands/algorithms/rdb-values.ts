@@ -88,19 +88,19 @@ function unpack(reader: RdbReader, decoder: Unpack): Iterable<Uint8Array> {
 type Convert<T> = (member: Uint8Array, next: PackedElement, last: PackedElement) => T;
 
 /** Converts each run of `width` elements of a compact encoding. */
-function unpackRuns<T>(
-  reader: RdbReader,
-  decoder: Unpack,
-  width: number,
-  convert: Convert<T>,
-): Iterable<T> {
+function unpackRuns<T>(reader: RdbReader, decoder: Unpack, width: number, convert: Convert<T>): Iterable<T> {
   if (reader.unpacksLazily) return runsOf(reader, reader.eachPacked(decoder), width, convert);
   const elements = reader.packed(decoder);
   check(elements.length % width === 0, `runs of ${width} elements`);
   return [...runsOf(reader, elements, width, convert)];
 }
 
-function* runsOf<T>(reader: RdbReader, elements: Iterable<PackedElement>, width: number, convert: Convert<T>): Generator<T, void, undefined> {
+function* runsOf<T>(
+  reader: RdbReader,
+  elements: Iterable<PackedElement>,
+  width: number,
+  convert: Convert<T>,
+): Generator<T, void, undefined> {
   let [first, next, at]: [PackedElement, PackedElement, number] = [0, 0, 0];
   for (const element of elements) {
     if (at === 0) first = element;

@@ -172,7 +172,11 @@ export function addElements(collection: Collection, elements: readonly Element[]
   }
 }
 
-function addScored(collection: Collection, members: readonly Extract<Element, { kind: 'scored' }>[], keepsNegativeZero: boolean): void {
+function addScored(
+  collection: Collection,
+  members: readonly Extract<Element, { kind: 'scored' }>[],
+  keepsNegativeZero: boolean,
+): void {
   // The high-water marks rise first: a sorted set that counts as small would store a negative zero as zero.
   collection.setField(LENGTH_MAX_FIELD, Math.max(collection.field(LENGTH_MAX_FIELD), members.length));
   for (const { member } of members) raiseHighWaterMarks(collection, member.length);

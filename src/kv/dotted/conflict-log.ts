@@ -59,7 +59,8 @@ export class ConflictLog {
     this.#keyBytes += key.length;
     // Long keys displace several entries each.
     const keyBytesMax = Math.max(LIMITS.keyBytesCeiling, this.#capacity * LIMITS.shortKeyBytes);
-    while (entries.length > this.#capacity || this.#keyBytes > keyBytesMax) this.#keyBytes -= entries.shift()?.key.length ?? 0;
+    while (entries.length > this.#capacity || this.#keyBytes > keyBytesMax)
+      this.#keyBytes -= entries.shift()?.key.length ?? 0;
   }
 
   /** Returns up to `limit` entries of the conflict log, newest first. */

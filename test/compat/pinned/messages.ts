@@ -73,7 +73,14 @@ function envelopeSamples([type, [fields, group = GROUP]]: [string, (typeof MESSA
   );
 }
 
-const peer = { cluster: 'demo', from: 'n1', incarnation: 5, folder, levels: { current: 2, supported: 3 }, heapMib: 128 };
+const peer = {
+  cluster: 'demo',
+  from: 'n1',
+  incarnation: 5,
+  folder,
+  levels: { current: 2, supported: 3 },
+  heapMib: 128,
+};
 
 const LINK_SAMPLES: readonly Sample[] = [
   sample(
@@ -105,7 +112,10 @@ const result: CommandResult = { revision: 8 as Revision, operations: [], error: 
 const BODY_SAMPLES: readonly Sample[] = [
   sample(
     'Request',
-    { ticket: 7, commands: [true, false].map((precedesRead) => ({ precedesRead, calls: { list: [fcall], ...limits } })) },
+    {
+      ticket: 7,
+      commands: [true, false].map((precedesRead) => ({ precedesRead, calls: { list: [fcall], ...limits } })),
+    },
     ({ machine, request }, { commands, ticket }) => {
       const builder = new machine.BatchBuilder(true);
       builder.addCommand({ operations: [{ op: 'delete', key: 'skipped' }] });
@@ -147,9 +157,12 @@ const BODY_SAMPLES: readonly Sample[] = [
     'a Receipt with refusals',
     {
       ticket: 7,
-      answers: ['busy', 'checkpoint_corrupt', 'disk_full'].map((code) => ({ refusal: { code, message: `by ${code}` } })),
+      answers: ['busy', 'checkpoint_corrupt', 'disk_full'].map((code) => ({
+        refusal: { code, message: `by ${code}` },
+      })),
     },
-    ({ receipt, writer }, value) => Buffer.concat(receipt.withReceipt(value as never, Buffer.alloc(0), new writer.ByteWriter())),
+    ({ receipt, writer }, value) =>
+      Buffer.concat(receipt.withReceipt(value as never, Buffer.alloc(0), new writer.ByteWriter())),
     ({ receipt }, bytes) => {
       const chunk = receipt.readChunk(bytes);
       return chunk && new receipt.ReceiptAssembler().add(chunk);
@@ -170,7 +183,17 @@ const STORED_SAMPLES: readonly Sample[] = [
   ),
   sample(
     'checkpoint metadata with a lag',
-    { revision: 9 as Revision, size: 8, sessionClock: 7, evictions: 6, hasForgotten: true, closed: 2, timeMs: 2 ** 41, level: 3, lag: 500 },
+    {
+      revision: 9 as Revision,
+      size: 8,
+      sessionClock: 7,
+      evictions: 6,
+      hasForgotten: true,
+      closed: 2,
+      timeMs: 2 ** 41,
+      level: 3,
+      lag: 500,
+    },
     ({ records }, meta) => records.encodeMeta(meta),
     ({ records }, bytes) => records.decodeMeta(bytes),
   ),

@@ -61,7 +61,8 @@ function wordsOf(element: Element): string {
 
 function describe(record: StoredRecord): string {
   if ('text' in record) return `${record.kind}: ${record.text}`;
-  if (record.kind === 'memberExpiry') return `${record.key}.${record.member}@${record.atMs}${record.isFirstLost ? ' lost' : ''}`;
+  if (record.kind === 'memberExpiry')
+    return `${record.key}.${record.member}@${record.atMs}${record.isFirstLost ? ' lost' : ''}`;
   if (record.kind !== 'key') return `${record.kind} ${latin1(record.code)}`;
   const { database, expiresAtMs, key, value } = record;
   const name = `${database}/${key}${expiresAtMs === null ? '' : `@${expiresAtMs}`}`;
@@ -143,9 +144,18 @@ t.test('only a checksum of eight zero bytes is absent', async (t) => {
 t.test('an intact file that cannot be read is not called damaged', async (t) => {
   const open = opener(t);
   const files = [
-    [fileOf('REDIS0099', aux('redis-ver', '12.0.1')), /Redis 12.0.1 wrote it as RDB version 99, and Kvorum cannot read the version 99/],
-    [fileOf('REDIS0008', '06 016d 81 45e25238df912c03 0105'), /cannot read a value of the module ReJSON-RL from before Redis 4.0/],
-    [fileOf('REDIS0009', aux('redis-ver', '6.2.11'), aux('df-ver', '1'), '20 0161 01'), /Dragonfly.* cannot read the type or opcode 32/],
+    [
+      fileOf('REDIS0099', aux('redis-ver', '12.0.1')),
+      /Redis 12.0.1 wrote it as RDB version 99, and Kvorum cannot read the version 99/,
+    ],
+    [
+      fileOf('REDIS0008', '06 016d 81 45e25238df912c03 0105'),
+      /cannot read a value of the module ReJSON-RL from before Redis 4.0/,
+    ],
+    [
+      fileOf('REDIS0009', aux('redis-ver', '6.2.11'), aux('df-ver', '1'), '20 0161 01'),
+      /Dragonfly.* cannot read the type or opcode 32/,
+    ],
     [fileOf('REDIS0009', '10 0161 03 010203'), /cannot read the encoding before offset 16 \(in the key a/],
   ] as const;
   for (const [file, message] of files) {
@@ -155,16 +165,35 @@ t.test('an intact file that cannot be read is not called damaged', async (t) => 
   }
 });
 
-t.test('the expiries that KeyDB stores behind a key reach the fields of a hash, and are otherwise reported', async (t) => {
-  const open = opener(t);
-  const expiry = (member: string, atMs: string): Buffer[] => [aux('keydb-subexpire-key', member), aux('keydb-subexpire-when', atMs)];
-  const file = fileOf('REDIS0009', '04 0168 02 0161 0131 0162 0132', ...expiry('b', '77'), '02 0173 02 0161 0162', ...expiry('a', '5'), ...expiry('b', '6'));
-  const expiries: MemberExpiries = new Map();
-  for (const record of readRdb(open(file))) {
-    if (record.kind === 'memberExpiry') expiries.set(record.keyAt, new Map([[record.member, record.atMs]]));
-  }
-  t.strictSame(Array.from(readRdb(open(file), expiries), describe), ['0/h hash a 1 b 2@77', 'h.b@77', '0/s set a b', 's.a@5 lost', 's.b@6']);
-});
+t.test(
+  'the expiries that KeyDB stores behind a key reach the fields of a hash, and are otherwise reported',
+  async (t) => {
+    const open = opener(t);
+    const expiry = (member: string, atMs: string): Buffer[] => [
+      aux('keydb-subexpire-key', member),
+      aux('keydb-subexpire-when', atMs),
+    ];
+    const file = fileOf(
+      'REDIS0009',
+      '04 0168 02 0161 0131 0162 0132',
+      ...expiry('b', '77'),
+      '02 0173 02 0161 0162',
+      ...expiry('a', '5'),
+      ...expiry('b', '6'),
+    );
+    const expiries: MemberExpiries = new Map();
+    for (const record of readRdb(open(file))) {
+      if (record.kind === 'memberExpiry') expiries.set(record.keyAt, new Map([[record.member, record.atMs]]));
+    }
+    t.strictSame(Array.from(readRdb(open(file), expiries), describe), [
+      '0/h hash a 1 b 2@77',
+      'h.b@77',
+      '0/s set a b',
+      's.a@5 lost',
+      's.b@6',
+    ]);
+  },
+);
 
 t.test('a listpack is decoded as its elements are taken', async (t) => {
   // The second element has an unknown encoding.
@@ -212,7 +241,8 @@ const WHOLE = fileOf(
 );
 
 function checkDamaged(error: unknown): void {
-  if (isKvorumError(error) && error.code === 'source_unsupported') return match(error.message, /^file has no checksum.* offset \d+/);
+  if (isKvorumError(error) && error.code === 'source_unsupported')
+    return match(error.message, /^file has no checksum.* offset \d+/);
   if (!isKvorumError(error) || error.code !== 'source_damaged') throw error;
   match(error.message, /^file is (truncated|damaged).* offset \d+/);
 }

@@ -9,20 +9,9 @@ const ASCII = /^[\0-\x7f]*$/;
 
 /** Decodes the `%XX` escapes of raw URL text into a byte string. Null if a `%` lacks its two hex digits. */
 export function percentDecode(raw: string): string | null {
-  const first = raw.indexOf('%');
-  if (first < 0) return raw;
-  let decoded = raw.slice(0, first);
-  for (let at = first; at < raw.length; at++) {
-    if (raw.charCodeAt(at) !== 0x25) {
-      decoded += raw[at];
-      continue;
-    }
-    const digits = raw.slice(at + 1, at + 3);
-    if (!/^[0-9a-fA-F]{2}$/.test(digits)) return null;
-    decoded += String.fromCharCode(Number.parseInt(digits, 16));
-    at += 2;
-  }
-  return decoded;
+  if (!raw.includes('%')) return raw;
+  // Unlike decodeURIComponent, unescape takes each escape for one byte.
+  return /%(?![0-9a-fA-F]{2})/.test(raw) ? null : unescape(raw);
 }
 
 /** The byte string of a text's UTF-8 bytes. */

@@ -100,7 +100,13 @@ function prepareScan(request: Request, client: Client): ScanState | Refusal {
 }
 
 function pageOf({ count, pattern, start }: ScanState): ScanOptions {
-  return { start, end: null, limit: count, maxBytes: pagePerMatch(pattern ?? '*').maxBytes, expiredMax: LIMITS.scanKeys };
+  return {
+    start,
+    end: null,
+    limit: count,
+    maxBytes: pagePerMatch(pattern ?? '*').maxBytes,
+    expiredMax: LIMITS.scanKeys,
+  };
 }
 
 /** SCAN proceeds in key order, so a key that exists throughout is returned exactly once. */
@@ -213,8 +219,7 @@ function keysInSlices(facts: CommandFacts): (client: Client, request: Request) =
     // The number of keys on other replicas is not known before they are read.
     const isKnown =
       keyspace.partitions?.arePlaced !== true && groupsOf(keyspace).every(({ isRemote }) => isRemote !== true);
-    if (statusOf(keyspace).keys <= atOnce && (isKnown || atOnce >= LIMITS.scanKeys))
-      return null;
+    if (statusOf(keyspace).keys <= atOnce && (isKnown || atOnce >= LIMITS.scanKeys)) return null;
     const run: LaterCommand['run'] = () => {
       const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });
       if (consistency instanceof Refusal) return (out) => out.error(consistency.message);

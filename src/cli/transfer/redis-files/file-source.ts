@@ -16,7 +16,15 @@ import { ScratchDisk } from '../scratch-disk.js';
 import { filesOfManifest, isAof } from './aof-file.js';
 import { AofReplay } from './aof-replay.js';
 import { FileReader, type OpenFile } from './file-reader.js';
-import { isRdb, PERMANENT_MEMBERS, readRdb, type MemberExpiries, type StoredElements, type StoredKey, type StoredRecord } from './rdb-file.js';
+import {
+  isRdb,
+  PERMANENT_MEMBERS,
+  readRdb,
+  type MemberExpiries,
+  type StoredElements,
+  type StoredKey,
+  type StoredRecord,
+} from './rdb-file.js';
 import { checkFormat, HEAD_BYTES } from './other-formats.js';
 
 /** The bytes of a file that are checked between two turns of the event loop. */
@@ -177,7 +185,8 @@ class Pager {
     };
     for (const record of records) {
       if ('text' in record) this.#context.findings.add(record);
-      if (record.kind === 'memberExpiry' && record.isFirstLost) this.#context.findings.leaveOut(record.key, PERMANENT_MEMBERS);
+      if (record.kind === 'memberExpiry' && record.isFirstLost)
+        this.#context.findings.leaveOut(record.key, PERMANENT_MEMBERS);
       if (record.kind !== 'key') continue;
       keys++;
       const next = this.#targets.get(record.database);

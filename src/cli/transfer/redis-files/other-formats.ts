@@ -22,12 +22,18 @@ export function checkFormat(head: Uint8Array, name: string): void {
   const bytes = Buffer.from(head);
   const text = bytes.toString('latin1');
   // A line of JSON may have any text at the offset of tar's magic number, but no zero byte.
-  const packed = PACKED.find(([, at, hex]) => bytes.toString('hex', at, at + hex.length / 2) === hex && (at === 0 || bytes.includes(0)));
+  const packed = PACKED.find(
+    ([, at, hex]) => bytes.toString('hex', at, at + hex.length / 2) === hex && (at === 0 || bytes.includes(0)),
+  );
   if (packed !== undefined) {
     throw new KvorumError('usage', `${name} is ${packed[0]}: unpack it (${packed[3]}), and import its content`);
   }
-  if (text.startsWith('KVORUM-BACKUP')) throw new KvorumError('usage', `${name} is a backup of Kvorum: use kvorum restore`);
+  if (text.startsWith('KVORUM-BACKUP'))
+    throw new KvorumError('usage', `${name} is a backup of Kvorum: use kvorum restore`);
   if (text.startsWith('\0\x05\x16\x07')) {
-    throw new KvorumError('usage', `${name} holds the attributes that macOS keeps of a file: name the one without "._"`);
+    throw new KvorumError(
+      'usage',
+      `${name} holds the attributes that macOS keeps of a file: name the one without "._"`,
+    );
   }
 }

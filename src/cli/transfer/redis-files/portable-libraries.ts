@@ -18,7 +18,10 @@ async function loadsWithoutServer(text: string): Promise<boolean> {
 }
 
 /** Returns the libraries that Redis loads, and lists the others: for any of them, Redis refuses the whole file. */
-export async function librariesForRedis(libraries: readonly Library[], findings: Findings): Promise<readonly Library[]> {
+export async function librariesForRedis(
+  libraries: readonly Library[],
+  findings: Findings,
+): Promise<readonly Library[]> {
   const remedy = 'write redis in its place, or use --format rdb-valkey-9 for Valkey';
   const loadable: Library[] = [];
   for (const library of libraries) {

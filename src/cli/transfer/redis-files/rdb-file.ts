@@ -334,7 +334,10 @@ class RdbParser {
     const reader = this.#reader;
     const read = this.#types.get(type);
     // Dragonfly gives these numbers to other types, in files of an older version.
-    const isTemplated = !this.#isValkey && this.#version > RDB_VERSION.redis74 && (type === TYPE.templatedHash || type === TYPE.templatedHashListpack);
+    const isTemplated =
+      !this.#isValkey &&
+      this.#version > RDB_VERSION.redis74 &&
+      (type === TYPE.templatedHash || type === TYPE.templatedHashListpack);
     const isForeign =
       type === TYPE.module || type === TYPE.moduleWithoutTags || (!this.#isValkey && type === TYPE.array);
     if (read === undefined && type !== TYPE.string && !isTemplated && !isForeign)
@@ -394,7 +397,11 @@ class RdbParser {
   }
 
   /** Converts the decoder's output. It leaves `parts` open if it ends early. */
-  *#elementsOf(type: CollectionType, parts: Iterator<unknown>, expiries?: ReadonlyMap<string, number>): Generator<Element, void, undefined> {
+  *#elementsOf(
+    type: CollectionType,
+    parts: Iterator<unknown>,
+    expiries?: ReadonlyMap<string, number>,
+  ): Generator<Element, void, undefined> {
     try {
       for (let part = parts.next(); part.done !== true && !this.#reader.hasGap; part = parts.next()) {
         if (type === 'stream') yield* this.#streamElements(part.value as StreamPart);
@@ -423,7 +430,10 @@ class RdbParser {
   }
 }
 
-function fieldOf({ expiresAtMs: storedMs, member: field, value }: HashField, expiries?: ReadonlyMap<string, number>): Element {
+function fieldOf(
+  { expiresAtMs: storedMs, member: field, value }: HashField,
+  expiries?: ReadonlyMap<string, number>,
+): Element {
   const expiresAtMs = expiries?.get(textOf(field)) ?? storedMs;
   return expiresAtMs === undefined ? { kind: 'field', field, value } : { kind: 'field', field, value, expiresAtMs };
 }

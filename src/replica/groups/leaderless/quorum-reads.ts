@@ -83,7 +83,10 @@ export class QuorumReads extends Reads {
     if (!this.admit(waiter, token)) return;
     let open = this.#open.get(level);
     const bytes = bytesOfKeys(keys);
-    if (open !== undefined && (open.keys.length + keys.length > LIMITS.probeKeys || open.keyBytes + bytes > LIMITS.probeBytes)) {
+    if (
+      open !== undefined &&
+      (open.keys.length + keys.length > LIMITS.probeKeys || open.keyBytes + bytes > LIMITS.probeBytes)
+    ) {
       this.#ask(open);
       open = undefined;
     }

@@ -158,14 +158,17 @@ export class RemotePartition implements Keyspace {
       return waiter.onError(token, new KvorumError('request_too_large', detail));
     }
     const asked = storableKeys(keys, this.limits);
-    this.#forwardRead({ kind: 'read', consistency, options: asked === keys ? options : { ...options, keys: asked } }, (answer) => {
-      const reader = answer.kind === 'state' ? readerOf(answer, options, this.#forwarder.keepAlive) : errorOf(answer);
-      if (reader instanceof KvorumError) return waiter.onError(token, reader);
-      this.keys = reader.size;
-      this.#observe(reader.revision);
-      options.onFetched?.(reader.misses);
-      waiter.onReadable(token, reader, reader.reply);
-    });
+    this.#forwardRead(
+      { kind: 'read', consistency, options: asked === keys ? options : { ...options, keys: asked } },
+      (answer) => {
+        const reader = answer.kind === 'state' ? readerOf(answer, options, this.#forwarder.keepAlive) : errorOf(answer);
+        if (reader instanceof KvorumError) return waiter.onError(token, reader);
+        this.keys = reader.size;
+        this.#observe(reader.revision);
+        options.onFetched?.(reader.misses);
+        waiter.onReadable(token, reader, reader.reply);
+      },
+    );
   }
 
   #forwardRead(request: ForwardedRead, onAnswer: (answer: Answered) => void): void {

@@ -11,7 +11,11 @@ function socketWith(bytesRead: number): Socket {
   return Object.defineProperty(new Socket(), 'bytesRead', { value: bytesRead });
 }
 
-function admit(heads: LongHeads, socket: Socket, urlBytes: number): { code: string | undefined; response: ServerResponse } {
+function admit(
+  heads: LongHeads,
+  socket: Socket,
+  urlBytes: number,
+): { code: string | undefined; response: ServerResponse } {
   const request = Object.assign(new IncomingMessage(socket), { url: '/'.repeat(urlBytes) });
   const response = new ServerResponse(request);
   return { code: heads.admit(request, response)?.code, response };
@@ -21,7 +25,10 @@ t.test('long URLs count against the memory of their client until they are answer
   const heads = new LongHeads(new BufferBudget(2048 * KIB));
   const socket = socketWith(0);
   const first = admit(heads, socket, 400 * KIB);
-  t.strictSame([first.code, admit(heads, socket, 400 * KIB).code, admit(heads, socket, KIB).code], [undefined, 'busy', undefined]);
+  t.strictSame(
+    [first.code, admit(heads, socket, 400 * KIB).code, admit(heads, socket, KIB).code],
+    [undefined, 'busy', undefined],
+  );
   first.response.emit('close');
   t.equal(admit(heads, socket, 400 * KIB).code, undefined);
 });

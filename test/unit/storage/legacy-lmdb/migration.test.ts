@@ -274,8 +274,14 @@ t.test('a long key is absent from LMDB, and makes its group migrate out of turn'
   const store = storage.checkpoint(LARGE, 'none');
   const long = `${keyOf(5)}${'k'.repeat(65_000)}`;
   t.strictSame([store.get(long), store.has(long)], [undefined, false]);
-  t.strictSame([...store.range(long, `${keyOf(7)}${long}`)].map(([key]) => key), [keyOf(6), keyOf(7)]);
-  t.strictSame([...store.range(keyOf(4), long, true)].map(([key]) => key), [keyOf(5), keyOf(4)]);
+  t.strictSame(
+    [...store.range(long, `${keyOf(7)}${long}`)].map(([key]) => key),
+    [keyOf(6), keyOf(7)],
+  );
+  t.strictSame(
+    [...store.range(keyOf(4), long, true)].map(([key]) => key),
+    [keyOf(5), keyOf(4)],
+  );
   const changes: CheckpointChange[] = [...deletes(0, 3), [long, Buffer.from('long')]];
   const refused = t.rejects(store.write(markAt(2), changes), /cannot hold a long key/);
   storage.recordFeatureLevel(4);
