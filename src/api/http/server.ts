@@ -88,16 +88,8 @@ interface Sockets {
   readonly handshakes: PendingHandshakes | null;
 }
 
-/** Creates the node:http server with the limits of rule F6. Node's defaults assume a proxy in front. */
-function createSocketServer(
-  { app }: Application,
-  context: ServerContext,
-  options: HttpServerOptions,
-  bodyBytesMax: number,
-  multiplexed: Set<MultiplexedConnection>,
-): Sockets {
-  const { buffers, router } = context;
-  const settings = {
+function settingsOf(options: HttpServerOptions): ServerOptions {
+  return {
     IncomingMessage: SelectiveUpgrade,
     maxHeaderSize: LIMITS.httpHeadBytes,
     headersTimeout: options.headersTimeoutMs ?? 10_000,
@@ -107,6 +99,18 @@ function createSocketServer(
     noDelay: true,
     insecureHTTPParser: false,
   };
+}
+
+/** Creates the node:http server with the limits of rule F6. Node's defaults assume a proxy in front. */
+function createSocketServer(
+  { app }: Application,
+  context: ServerContext,
+  options: HttpServerOptions,
+  bodyBytesMax: number,
+  multiplexed: Set<MultiplexedConnection>,
+): Sockets {
+  const { buffers, router } = context;
+  const settings = settingsOf(options);
   const { tls = null } = options;
   const sockets: Sockets =
     tls === null ? { server: createServer(settings), handshakes: null } : createSecureServer(tls, settings, router);

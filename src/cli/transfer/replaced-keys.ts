@@ -53,8 +53,9 @@ export async function checkReplacesNothing(
     using _ = findings.muted();
     for await (const { done, items, target } of source.pages(new Set(guarded.keys()))) {
       const lookup = guarded.get(target);
+      if (lookup === undefined) continue;
       const keys = items.filter(beginsKey).map(({ key }) => key);
-      for (let at = 0; lookup !== undefined && at < keys.length; at += LOOKUP_KEYS) {
+      for (let at = 0; at < keys.length; at += LOOKUP_KEYS) {
         for (const key of await existing(lookup.client, keys.slice(at, at + LOOKUP_KEYS))) lookup.sample.add(key);
       }
       progress.show(() => `${barText(done)} looking for keys that would be replaced`);

@@ -12,14 +12,13 @@ import { stringOf } from '../../commands/arguments.js';
 import { ELEMENT_PAGE_CALL, readElementPage } from '../../commands/element-page.js';
 import { readScript } from '../../commands/execute.js';
 import { readCall } from '../../commands/read.js';
-import { ALL_CALLS } from '../../commands/table.js';
+import { ALL_CALLS, storableKeys } from '../../commands/table.js';
 import type { Reply } from '../../commands/types.js';
 import type { CallRequest, KeyString, KvReader } from '../../kv/types.js';
 import { scriptCache, scriptsFailure } from '../../lua/index.js';
 import type { Consistency, Keyspace, ReadOptions, ReadWaiter } from '../router.js';
 import { runSupplyCall, SUPPLY_CALL } from './supply.js';
 import type { TimeShare } from '../time-share.js';
-import { storableKeys } from '../../commands/table.js';
 
 /**
  * Maximum number of fetches for one call. A script needs another one whenever it reads a key's name from an undeclared
