@@ -122,7 +122,7 @@ export const CAPABILITY = {
   blockedNotices: since(RELEASE_0_4),
   /** Reports the room on its disk (`DiskReport` in peer.proto). */
   diskReports: since(RELEASE_0_4),
-  /** Bases a lease only on promises (`HeartbeatResponse.promises_lease` in peer.proto). */
+  /** Bases a lease only on promises (`HeartbeatResponse` in peer.proto). */
   leasePromises: since(RELEASE_0_4),
   /** Follows replaced data directories, compares copies and rebuilds members (`Incarnations` and later in peer.proto). */
   repair: since(RELEASE_0_4),

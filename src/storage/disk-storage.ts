@@ -382,6 +382,15 @@ class DiskStorage implements Storage {
     this.#record({ ...this.#file, repair }, 'the state of the repair');
   }
 
+  get promiseMs(): number {
+    return this.#file.promiseMs ?? 0;
+  }
+
+  recordPromise(promiseMs: number): void {
+    assert(!this.#closed, 'a closed storage records nothing');
+    this.#record({ ...this.#file, promiseMs }, 'the length of lease promises');
+  }
+
   get peerHeapsMiB(): Readonly<Record<string, number>> {
     return this.#file.peerHeapsMiB ?? {};
   }

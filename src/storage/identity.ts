@@ -39,6 +39,8 @@ export interface IdentityFile {
   readonly featureLevel?: number;
   /** The heap limit that each peer has last reported; absent if none has. */
   readonly peerHeapsMiB?: Readonly<Record<string, number>>;
+  /** The longest time for which a lease promise of this replica may hold; absent means 0. */
+  readonly promiseMs?: number;
   /** The state of self-repair; absent until the first repair in the cluster. */
   readonly repair?: RepairRecord;
 }
@@ -58,7 +60,7 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
   const isNewer = typeof parsed['formatVersion'] === 'number' && parsed['formatVersion'] > RUNS_FORMAT_VERSION;
   const Invalid = isNewer ? KvorumError : DirectoryDamage;
   const { formatVersion, cluster, replica, createdBy, folder = null, formation = null, writing = null } = parsed;
-  const { featureLevel } = parsed;
+  const { featureLevel, promiseMs } = parsed;
   const layouts = readLayouts(parsed['layouts'] ?? []);
   const record = readBootstrap(formation);
   const writer = readWriting(writing);
@@ -93,6 +95,7 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
     writing: writer,
     ...(layouts.length > 0 && { layouts }),
     ...(typeof featureLevel === 'number' && { featureLevel }),
+    ...(typeof promiseMs === 'number' && { promiseMs }),
     ...readPeerHeaps(parsed['peerHeapsMiB']),
     ...(repair !== undefined && { repair }),
   };

@@ -318,6 +318,10 @@ export interface Storage {
   readonly repair: RepairRecord;
   /** Durably replaces the state of self-repair. Throws storage_failed. */
   recordRepair(record: RepairRecord): void;
+  /** The longest time for which a lease promise of this replica may hold; 0 if it makes none. */
+  readonly promiseMs: number;
+  /** Durably replaces that time. Throws storage_failed. */
+  recordPromise(promiseMs: number): void;
   /** The heap limit that each peer has last reported. */
   readonly peerHeapsMiB: Readonly<Record<string, number>>;
   /** Durably replaces the heap limits of the peers. Throws storage_failed. */

@@ -57,7 +57,8 @@ function describe(message: FrequentMessage, to: Fields): void {
       to.number(1, message.term);
       to.number(2, message.readRound);
       to.number(3, message.quiesce ?? false);
-      return to.number(4, message.promisesLease ?? false);
+      to.number(4, message.promisesLease ?? false);
+      return to.number(5, message.promiseMs ?? 0);
     case 'readIndexRequest':
       to.number(1, message.term);
       return to.number(2, message.id);

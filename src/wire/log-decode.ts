@@ -80,6 +80,7 @@ export function readLogMessage(frame: Frame, reader: FieldReader, type: LogMessa
         readRound: second,
         ...(third !== 0 && QUIESCE),
         ...(fourth !== 0 && PROMISES_LEASE),
+        ...(fifth !== 0 && { promiseMs: fifth }),
       };
     case 'readIndexRequest':
       return { type, from, to, term, id: second };

@@ -115,6 +115,7 @@ export class Group {
       heartbeatTicks: HEARTBEAT_TICKS,
       diskStallTicks: 1000,
       leaseReads: this.#leaseReads,
+      tickMs: 10,
       prng: createPrng(id.charCodeAt(0)),
       limits: LIMITS,
       recovered: {

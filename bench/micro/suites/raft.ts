@@ -90,6 +90,7 @@ function member(self: ReplicaId, seed: number): Raft {
     heartbeatTicks: 5,
     diskStallTicks: 1000,
     leaseReads: false,
+    tickMs: 10,
     prng: createPrng(seed + 1),
     limits: LIMITS,
     recovered: { hardState: null, baseIndex: zero, baseTerm: 0 as Term, entries: [], appliedIndex: zero },

@@ -33,6 +33,10 @@ export interface RaftOptions {
   /** Ticks that an append may wait for its fsync before the leader steps down (rule R7). */
   readonly diskStallTicks: number;
   readonly leaseReads: boolean;
+  /** The length of a tick. Lease promises travel in milliseconds, since members may tick at different rates. */
+  readonly tickMs: number;
+  /** The ticks for which a lease promise of the previous run, under other options, may still hold (rule E9). */
+  readonly earlierPromiseTicks?: number;
   /**
    * True if members keep no state across restarts (`memory: true`). A follower that returns empty is then replicated
    * from the start, instead of being reported as having lost entries (rules C4, M4).

@@ -3,7 +3,7 @@ import { indexAfter, type LogIndex, type ReplicaId } from '../../base/brand.js';
 import { commitTo } from './commit.js';
 import { abstains, predatesRejoin } from './rejoin.js';
 import { contradiction, onContradiction, isQuarantined } from './lost-history.js';
-import { promiseLease } from './lease-promise.js';
+import { promiseLease, promiseMsOf } from './lease-promise.js';
 import { readMembership } from './membership-rules.js';
 import type { AppendRequest, Entry, Heartbeat } from './messages.js';
 import { onQuiescenceOffer } from './quiescence.js';
@@ -182,6 +182,6 @@ export function onHeartbeat(state: RaftState, message: Heartbeat): void {
     term,
     readRound: abstains(state) ? 0 : message.readRound,
     quiesce: onQuiescenceOffer(state, message),
-    ...(promiseLease(state, message) && { promisesLease: true }),
+    ...(promiseLease(state, message) && { promiseMs: promiseMsOf(state.options) }),
   });
 }

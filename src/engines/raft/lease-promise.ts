@@ -1,8 +1,10 @@
 // The follower's part in a leader lease (rule L10). A follower that acknowledges a heartbeat round promises to help
-// elect no other leader, itself included, for the minimum election timeout. The leader's part is in read-index.ts.
+// elect no other leader, itself included, for its own minimum election timeout, and states that length. The leader's part
+// is in read-index.ts.
 //
 // Invariant: only a leadership transfer releases a member from its promise; a closed link or a newer term does not.
 
+import type { RaftOptions } from './events.js';
 import type { Heartbeat } from './messages.js';
 import type { RaftState } from './state.js';
 
@@ -11,6 +13,11 @@ import type { RaftState } from './state.js';
  * end together, so some of that part must remain to prevent split votes.
  */
 const JITTER_DIVISOR = 3;
+
+/** The length of the promises that a member with these options makes. */
+export function promiseMsOf({ electionTicks, tickMs }: Pick<RaftOptions, 'electionTicks' | 'tickMs'>): number {
+  return Math.floor(electionTicks[0] * tickMs);
+}
 
 /** The end of a promise made now. The next tick does not count, because it may be due already. */
 function endOfNewPromise({ options, tick }: RaftState): number {

@@ -64,8 +64,10 @@ export interface HeartbeatResponse extends Base {
   readonly readRound: number;
   /** True if the follower accepts the heartbeat's offer of quiescence. Older versions omit the field. */
   readonly quiesce?: boolean;
-  /** True if the leader may base a lease on this answer (lease-promise.ts). Older versions omit the field. */
+  /** Release 0.4's promise of an unknown length, on which no lease rests. */
   readonly promisesLease?: boolean;
+  /** The time for which the follower withholds its vote (lease-promise.ts); absent if it promises nothing. */
+  readonly promiseMs?: number;
 }
 
 export interface VoteRequest extends Base {

@@ -22,6 +22,8 @@ export class Progress extends LogProgress<'snapshot'> {
   quiescentRound = 0;
   /** The last heartbeat round that the follower has answered with the promise for a lease. */
   promisedRound = 0;
+  /** The length of that promise. */
+  promiseMs = 0;
   /** Index of the entry that added the follower, if this leader appended it; otherwise 0. */
   joinedAt = 0 as LogIndex;
   /** Set once the active membership no longer lists the follower. */

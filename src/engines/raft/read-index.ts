@@ -10,7 +10,7 @@ import type { ReadOutcome } from './events.js';
 import { acknowledgedCommit } from './rejoin.js';
 import type { HeartbeatResponse, ReadIndexRequest, ReadIndexResponse } from './messages.js';
 import { becomeQuiescent, isAgreed, noteAnswer, offersQuiescence } from './quiescence.js';
-import { majorityHolds, reachedByMajority } from './quorum.js';
+import { reachedByMajority } from './quorum.js';
 import { send } from './send.js';
 import { membershipOf, termStartCommitted, type PendingRead, type RaftState } from './state.js';
 import { skipsRound } from './deferred-replication.js';
@@ -106,7 +106,10 @@ export function onHeartbeatResponse(state: RaftState, message: HeartbeatResponse
   if (progress.state === 'probe' || progress.match < state.log.lastIndex) progress.wantsEmpty = true;
   if (message.readRound > progress.ackedRound && message.readRound <= state.reads.lastRound) {
     progress.ackedRound = message.readRound;
-    if (message.promisesLease === true) progress.promisedRound = message.readRound;
+    if (message.promiseMs !== undefined) {
+      progress.promisedRound = message.readRound;
+      progress.promiseMs = message.promiseMs;
+    }
     confirmRounds(state);
   }
   if (state.options.quiesces !== true) return;
@@ -131,8 +134,11 @@ function confirmRounds(state: RaftState): void {
     if (oldest === undefined || oldest.round > confirmed) return;
     reads.rounds.shift();
     for (const progress of state.progress.values()) progress.inRoundQuorum = progress.ackedRound >= oldest.round;
-    if (state.transfer === null && !reads.leaseForbidden && isPromised(state, oldest.round))
+    const promised = promisedTicks(state, oldest.round);
+    if (state.transfer === null && !reads.leaseForbidden && promised > 0) {
       reads.leaseTick = oldest.sentTick;
+      reads.promisedTicks = promised;
+    }
     for (const read of oldest.reads) {
       reads.count--;
       answer(state, read, oldest.index, false);
@@ -140,26 +146,31 @@ function confirmRounds(state: RaftState): void {
   }
 }
 
-/** True if a quorum has answered the round with a promise. Members whose options allow no lease make none (rule L10). */
-function isPromised(state: RaftState, round: number): boolean {
-  if (!state.options.leaseReads) return false;
-  return majorityHolds(
-    membershipOf(state),
-    (voter) => voter === state.self || (state.progress.get(voter)?.promisedRound ?? 0) >= round,
-  );
+/**
+ * The ticks for which a quorum has promised after the round; 0 without such a quorum (rule L10). The leader's own minimum
+ * election timeout caps it.
+ */
+function promisedTicks(state: RaftState, round: number): number {
+  const { electionTicks, leaseReads, tickMs } = state.options;
+  if (!leaseReads) return 0;
+  const ticks = reachedByMajority(membershipOf(state), (voter) => {
+    if (voter === state.self) return electionTicks[0];
+    const progress = state.progress.get(voter);
+    return progress !== undefined && progress.promisedRound >= round ? Math.floor(progress.promiseMs / tickMs) : 0;
+  });
+  return Math.min(ticks, electionTicks[0]);
 }
 
 /**
  * True while the leader's lease holds. The lease starts when the last promised round was sent (rule L4), as its voters
- * withhold their votes for the minimum election timeout after that (rules L10, E9). It is shorter by a tenth, and by at
- * least one tick, to allow for clock drift.
+ * withhold their votes for the promised time after that (rules L10, E9). The lease is shorter by a tenth, and by at least
+ * one tick, to allow for clock drift.
  */
 export function leaseValid(state: RaftState, uncountedTicks = 0): boolean {
-  const { options, reads } = state;
+  const { reads } = state;
   if (reads.leaseTick === null || state.transfer !== null || reads.leaseForbidden) return false;
   if (!termStartCommitted(state)) return false;
-  const [electionTicksMin] = options.electionTicks;
-  const leaseTicks = Math.min(Math.floor(electionTicksMin * 0.9), electionTicksMin - 1);
+  const leaseTicks = Math.min(Math.floor(reads.promisedTicks * 0.9), reads.promisedTicks - 1);
   return state.tick + uncountedTicks - reads.leaseTick < leaseTicks;
 }
 

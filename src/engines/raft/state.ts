@@ -52,6 +52,8 @@ export interface ReadState {
   minIndex: LogIndex;
   /** Start of the lease: the tick at which the last confirmed round was sent; null without a lease (rule L4). */
   leaseTick: number | null;
+  /** The ticks from `leaseTick` for which a quorum has promised to withhold its votes. */
+  promisedTicks: number;
   /** True once timeoutNow was sent in this term. Its election ignores leases and can start at any time (rule L5). */
   leaseForbidden: boolean;
 }
@@ -240,7 +242,7 @@ export function createState(options: RaftOptions): RaftState {
     backoff: new ElectionBackoff(options.electionTicks),
     heartbeatElapsed: 0,
     leaderlessSinceTick: 0,
-    voteHoldUntilTick: options.leaseReads && restarted ? options.electionTicks[0] : 0,
+    voteHoldUntilTick: restarted ? restartHoldTicks(options) : 0,
     votes: new Map(),
     progress: new Map(),
     distant: null,
@@ -260,6 +262,11 @@ export function createState(options: RaftOptions): RaftState {
   return state;
 }
 
+/** The ticks for which a restarted member withholds its vote (rule E9). Releases before 0.5 recorded no promise. */
+function restartHoldTicks({ earlierPromiseTicks = 0, electionTicks, leaseReads }: RaftOptions): number {
+  return Math.max(earlierPromiseTicks, leaseReads ? electionTicks[0] : 0);
+}
+
 function createReadState(random: number): ReadState {
   return {
     waiting: [],
@@ -269,6 +276,7 @@ function createReadState(random: number): ReadState {
     nextRequestId: firstRequestId(random),
     count: 0,
     leaseTick: null,
+    promisedTicks: 0,
     leaseForbidden: false,
     minIndex: 0 as LogIndex,
   };

@@ -28,6 +28,7 @@ import { protocolOptions, regionsOf, stateOptions } from './leaderless/options.j
 import type { WritableLevel } from './ordered/group-level.js';
 import { RaftMember } from './raft/member.js';
 import { raftOptions } from './raft/options.js';
+import { PromiseRecord } from './raft/promise-record.js';
 import type { SharedReadRounds } from './raft/shared-read-rounds.js';
 import { engineRegions } from './regions.js';
 import type { ReplicaOptions } from '../replica-options.js';
@@ -70,6 +71,7 @@ export interface MemberHost {
 
 /** Creates this replica's members, and owns the resources that they share. */
 export class MemberFactory {
+  readonly promises: PromiseRecord;
   readonly #options: ReplicaOptions;
   readonly #host: MemberHost;
   /** The cluster time; null until a group needs it. */
@@ -95,6 +97,7 @@ export class MemberFactory {
     this.#cacheBudget = new CacheBudget(options.topology.storage.cacheBytes);
     this.#options = options;
     this.#host = host;
+    this.promises = new PromiseRecord(options.storage, host.clock, options.topology);
     this.#isNew = options.storage.formation === null && options.storage.log.recovered.size === 0;
     const pace = new Set(options.topology.replicas.map(({ region }) => region)).size > 1 ? REGIONS_PACE : PACE;
     this.#pacer = new BatchPacer(host.clock, host.scheduler, options.sharedPace ?? pace);
@@ -188,7 +191,7 @@ export class MemberFactory {
       raft: raftOptions(topology, prng.fork(group), {
         limits: engineLimits,
         quiesces,
-        leaseReads: topology.raft.leaseReads || config.reads === 'lease',
+        ...this.promises.optionsFor(topology.raft.leaseReads || config.reads === 'lease'),
         regions: engineRegions(topology, transport),
         // Only a partition that moves can return to a replica. In other groups a removed replica has left the cluster.
         ...(config.placement !== undefined && isOfRecord(group) && { returns: true }),

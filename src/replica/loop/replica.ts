@@ -510,6 +510,7 @@ export class Replica implements ReplicaView {
     this.#guarded(() => this.#checkLevel());
     this.level.tick(nowMs);
     this.#probes.tick(nowMs);
+    this.#guarded(() => this.#factory.promises.tick(nowMs));
     this.#guarded(() => this.repair.tick(nowMs));
     const isSettled = this.admission.open && !this.repair.isBusy;
     const isWaiting = !isSettled || (this.#forwarding?.forwarder.pending ?? 0) > 0;

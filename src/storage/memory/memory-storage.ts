@@ -28,6 +28,7 @@ class MemoryStorage implements Storage {
   readonly setAsideBytes = 0;
   featureLevel = 0;
   repair = NO_REPAIR;
+  promiseMs = 0;
   peerHeapsMiB: Readonly<Record<string, number>> = {};
   readonly #checkpoints = new Map<GroupId, MemoryCheckpoint>();
   readonly #options: MemoryStorageOptions;
@@ -99,6 +100,10 @@ class MemoryStorage implements Storage {
 
   recordRepair(record: RepairRecord): void {
     this.repair = record;
+  }
+
+  recordPromise(promiseMs: number): void {
+    this.promiseMs = promiseMs;
   }
 
   recordPeerHeaps(heapsMiB: Readonly<Record<string, number>>): void {

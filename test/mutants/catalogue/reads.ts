@@ -96,8 +96,8 @@ export const READ_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'src/engines/raft/read-index.js',
-        find: 'state.transfer === null && !reads.leaseForbidden && isPromised',
-        replace: 'isPromised',
+        find: 'state.transfer === null && !reads.leaseForbidden && promised > 0',
+        replace: 'promised > 0',
       },
       {
         file: 'src/engines/raft/transfer.js',
@@ -146,8 +146,8 @@ export const READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/engines/raft/read-index.js',
-        find: '    const leaseTicks = Math.min(Math.floor(electionTicksMin * 0.9), electionTicksMin - 1);',
-        replace: '    const leaseTicks = Math.max(electionTicksMin, options.electionTicks[1]);',
+        find: '    const leaseTicks = Math.min(Math.floor(reads.promisedTicks * 0.9), reads.promisedTicks - 1);',
+        replace: '    const leaseTicks = state.options.electionTicks[1];',
       },
     ],
   },
@@ -172,7 +172,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/engines/raft/state.js',
-        find: 'options.leaseReads && restarted ? options.electionTicks[0] : 0',
+        find: 'restarted ? restartHoldTicks(options) : 0',
         replace: '0',
       },
     ],
@@ -205,7 +205,11 @@ export const READ_MUTANTS: readonly Mutant[] = [
     rule: 'L10',
     test: 'test/unit/engines/raft/lease-promise.test.ts',
     edits: [
-      { file: 'src/engines/raft/read-index.js', find: 'if (message.promisesLease === true)', replace: 'if (true)' },
+      {
+        file: 'src/engines/raft/read-index.js',
+        find: 'if (message.promiseMs !== undefined) {',
+        replace: 'if ((message = { promiseMs: 100, ...message })) {',
+      },
     ],
   },
   {

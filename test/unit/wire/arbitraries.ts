@@ -94,7 +94,12 @@ const anyRaft: fc.Arbitrary<EngineMessage> = fc.oneof(
     wantsCommit: offer,
   }),
   message('heartbeat', { commit: index, readRound: number, quiesce: offer }),
-  message('heartbeatResponse', { readRound: number, quiesce: offer, promisesLease: offer }),
+  message('heartbeatResponse', {
+    readRound: number,
+    quiesce: offer,
+    promisesLease: offer,
+    promiseMs: fc.constantFrom(1, 1500, undefined),
+  }),
   message('voteRequest', { preVote: flag, lastIndex: index, lastTerm: term, transfer: flag }),
   message('voteResponse', { preVote: flag, granted: flag, acknowledged: index }),
   message('timeoutNow', {}),

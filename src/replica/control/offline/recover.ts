@@ -172,6 +172,7 @@ function recoveredRaft(self: ReplicaId, membership: Membership, recovered: Retur
     heartbeatTicks: 1,
     diskStallTicks: 10,
     leaseReads: false,
+    tickMs: 1,
     prng: createPrng(1),
     limits: {
       appendBytes,

@@ -20,7 +20,7 @@ export function electionTiming(topology: Topology): Pick<RaftOptions, 'electionT
 }
 
 /** Engine settings that do not come from the topology, and overrides for tests and the simulator. */
-interface EngineSettings extends Pick<RaftOptions, 'leaseReads' | 'returns' | 'floor' | 'regions'> {
+interface EngineSettings extends Pick<RaftOptions, 'earlierPromiseTicks' | 'leaseReads' | 'returns' | 'floor' | 'regions'> {
   readonly limits?: Partial<RaftOptions['limits']> | undefined;
   readonly quiesces?: boolean | undefined;
 }
@@ -33,6 +33,7 @@ export function raftOptions(
 ): Omit<RaftOptions, 'self' | 'membership' | 'recovered'> {
   return {
     diskStallTicks: ticksIn(topology.timing.diskStallMs, topology),
+    tickMs: topology.timing.tickMs,
     quiesces,
     thrifty: topology.raft.thrifty,
     volatile: topology.memory,

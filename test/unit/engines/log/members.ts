@@ -30,6 +30,7 @@ class Member {
       membership: votersOnly(IDS),
       codec: membershipCodec,
       leaseReads: false,
+      tickMs: 10,
       prng: createPrng(seed),
       limits: {
         appendEntries: 8,

@@ -25,7 +25,7 @@ function loseLeader(solo: Solo): Solo {
 }
 
 t.test('rule L10: a follower promises only if its options allow leases, and only for a round', (t) => {
-  const promises = (solo: Solo): boolean => solo.sent('heartbeatResponse').at(-1)?.promisesLease === true;
+  const promises = (solo: Solo): boolean => solo.sent('heartbeatResponse').at(-1)?.promiseMs === 100;
   t.equal(promises(following()), true);
   t.equal(promises(following({ leaseReads: false })), false);
   t.equal(promises(following().receive(LEADER, 1, 'heartbeat', { commit: 0, readRound: 0 })), false);
@@ -37,10 +37,39 @@ t.test('rule L10: a leader has no lease without the promise of a quorum', (t) =>
   const round = (): number => solo.tick(2).sent('heartbeat').at(-1)?.readRound ?? -1;
   solo.receive('b', 1, 'heartbeatResponse', { readRound: round() });
   t.equal(solo.raft.leaseValid(), false);
-  solo.receive('b', 1, 'heartbeatResponse', { readRound: round(), promisesLease: true });
+  solo.receive('b', 1, 'heartbeatResponse', { readRound: round(), promiseMs: 100 });
   t.equal(solo.raft.leaseValid(), true);
   t.equal(solo.raft.leaseValid(8), true, 'a late timer does not end it');
   t.equal(solo.raft.leaseValid(9), false, 'rule L6: uncounted ticks count');
+  t.end();
+});
+
+/** The ticks for which a leader with a minimum election timeout of 1 s holds its lease after these answers. */
+function leaseTicksAfter(answers: Record<string, object>): number {
+  const voters = ['a', 'b', 'c', 'd', 'e'];
+  const solo = new Solo({ voters, options: { leaseReads: true, electionTicks: [100, 110] } });
+  solo.tick(99).lead('b', 'c').ack('b', 1).ack('c', 1);
+  const readRound = solo.tick(2).sent('heartbeat').at(-1)?.readRound ?? -1;
+  for (const [peer, answer] of Object.entries(answers))
+    solo.receive(peer, 1, 'heartbeatResponse', { readRound, ...answer });
+  let ticks = 0;
+  while (solo.raft.leaseValid(ticks)) ticks++;
+  return ticks;
+}
+
+t.test('rule L10: a lease lasts nine tenths of the shortest promise in its quorum', (t) => {
+  t.equal(leaseTicksAfter({ b: { promiseMs: 1000 }, c: { promiseMs: 1000 } }), 90);
+  t.equal(leaseTicksAfter({ b: { promiseMs: 1000 }, c: { promiseMs: 300 } }), 27);
+  t.equal(leaseTicksAfter({ b: { promiseMs: 5000 }, c: { promiseMs: 5000 } }), 90, "the leader's timeout caps it");
+  t.equal(leaseTicksAfter({ b: { promiseMs: 1000 }, c: { promisesLease: true } }), 0, 'a promise of 0.4 has no length');
+  t.end();
+});
+
+t.test('rule E9: a restarted member keeps the promise of its previous run, whatever its options are now', (t) => {
+  const solo = new Solo({ terms: [1], options: { leaseReads: false, earlierPromiseTicks: 50 } }).tick(49);
+  t.equal(solo.raft.role, 'follower');
+  t.equal(grantsVote(solo, { preVote: true }), false);
+  t.equal(grantsVote(solo.tick(), { preVote: true }), true);
   t.end();
 });
 

@@ -128,10 +128,10 @@ t.test('L4, C5: while two sets decide, reads and leases take majorities of both'
   solo.raft.step({ type: 'readIndex', id: 1, lease: false });
   solo.drain();
   const readRound = Math.max(...solo.sent('heartbeat').map((heartbeat) => heartbeat.readRound));
-  for (const peer of ['b', 'e']) solo.receive(peer, 1, 'heartbeatResponse', { readRound, promisesLease: true });
+  for (const peer of ['b', 'e']) solo.receive(peer, 1, 'heartbeatResponse', { readRound, promiseMs: 100 });
   t.equal(solo.raft.leaseValid(), false, 'abe is no majority of abcd');
   t.strictSame(solo.reads, []);
-  solo.receive('c', 1, 'heartbeatResponse', { readRound, promisesLease: true });
+  solo.receive('c', 1, 'heartbeatResponse', { readRound, promiseMs: 100 });
   t.equal(solo.raft.leaseValid(), true);
   t.match(solo.reads, [{ id: 1, refused: null }]);
   t.end();

@@ -72,6 +72,7 @@ export class Network {
       heartbeatTicks: 2,
       diskStallTicks: 1000,
       leaseReads: false,
+      tickMs: 10,
       prng: this.#prng.fork(id),
       ...rest,
       limits: { ...LIMITS, ...limits },

@@ -16,7 +16,7 @@ function round(solo: Solo): { readonly number: number; readonly offers: boolean 
 }
 
 function answer(solo: Solo, from: string, readRound: number, quiesce: boolean): void {
-  solo.receive(from, solo.raft.term, 'heartbeatResponse', { readRound, quiesce, promisesLease: !quiesce });
+  solo.receive(from, solo.raft.term, 'heartbeatResponse', { readRound, quiesce, ...(!quiesce && { promiseMs: 100 }) });
 }
 
 /** `a` leads, has everything on its disk, and offers quiescence: the round that does so. */

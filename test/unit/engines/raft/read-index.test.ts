@@ -10,7 +10,7 @@ function read(solo: Solo, id: number, lease = false): void {
 }
 
 function ackRound(solo: Solo, from: string, readRound: number): void {
-  solo.receive(from, solo.raft.term, 'heartbeatResponse', { readRound, promisesLease: true });
+  solo.receive(from, solo.raft.term, 'heartbeatResponse', { readRound, promiseMs: 100 });
 }
 
 t.test('rule L1: no read index before an entry of the own term is committed', (t) => {

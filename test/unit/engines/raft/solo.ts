@@ -103,6 +103,7 @@ export class Solo {
       heartbeatTicks: 2,
       diskStallTicks: 15,
       leaseReads: false,
+      tickMs: 10,
       prng: createPrng(7),
       recovered: {
         hardState:

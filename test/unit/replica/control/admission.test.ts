@@ -128,6 +128,8 @@ function storageOf(record: BootstrapRecord | null, folder: string | null): Stora
     recordBootstrap: () => undefined,
     featureLevel: 0,
     recordFeatureLevel: () => undefined,
+    promiseMs: 0,
+    recordPromise: () => undefined,
     peerHeapsMiB: {},
     recordPeerHeaps: () => undefined,
     repair: NO_REPAIR,
