@@ -62,6 +62,10 @@ export function groupChecks(sources: ReadinessSources): HealthCheck[] {
  */
 export function repairChecks(status: RepairStatus): HealthCheck[] {
   const { isNewIncarnation, rebuilding, waitsBecause } = status;
+  if (!isNewIncarnation && status.awaitedPeers.length > 0) {
+    const detail = `this data directory is new, and may lack quorum writes until it has caught up with ${status.awaitedPeers.join(', ')}`;
+    return [{ name: 'repair', ok: false, detail }];
+  }
   const lacksRoom = rebuilding.some(({ lackingBytes }) => lackingBytes > 0);
   if (waitsBecause === null && !isNewIncarnation && !lacksRoom) return [];
   const detail =

@@ -137,6 +137,8 @@ export interface WriteOptions extends RequestOptions {
    * In a sibling keyspace, replaces all values that this replica has, for clients without a context such as Redis' SET.
    */
   readonly replacesAll?: true;
+  /** Set for a put whose reply tells whether the key existed; leaderless keyspaces then avoid a damaged copy. */
+  readonly reportsCreation?: true;
   /** The value's expiry as Unix time in milliseconds; leaderless keyspaces only. */
   readonly expiresAtMs?: number;
 }

@@ -2,6 +2,8 @@
 export interface RepairStatus {
   /** Why the cluster has not admitted this replica's empty data directory; null unless it waits for that. */
   readonly waitsBecause: string | null;
+  /** The peers that a new directory in a cluster without a system group must catch up with before it counts as whole. */
+  readonly awaitedPeers: readonly string[];
   /** True while this replica rebuilds its groups after the loss of its whole data directory. */
   readonly isNewIncarnation: boolean;
   readonly rebuilding: readonly RebuildStatus[];

@@ -29,6 +29,7 @@ import { nodeFileSystem } from './node-file-system.js';
 import { ReserveFile, START_BYTES } from './reserve.js';
 import { storageError } from './runs/errors.js';
 import { DEFAULT_TUNING, type RunHost, type RunTuning } from './runs/index.js';
+import { SalvageDirectory } from './salvage.js';
 import { SelfRepair } from './scrub/self-repair.js';
 import { completeSetAside, SetAsideArea, SETTING_ASIDE } from './set-aside.js';
 import type {
@@ -293,6 +294,7 @@ interface Opened {
 class DiskStorage implements Storage {
   readonly log: SegmentedLog;
   readonly lostWrites: LostWritesDirectory;
+  readonly salvage: SalvageDirectory;
   readonly #opened: Opened;
   readonly scrubber: SelfRepair | undefined;
   #file: IdentityFile;
@@ -313,6 +315,7 @@ class DiskStorage implements Storage {
     this.#file = opened.file;
     this.log = opened.log;
     this.lostWrites = new LostWritesDirectory(opened.fs, join(opened.dir, DATA_DIR.lostWrites));
+    this.salvage = new SalvageDirectory(opened.fs, opened.dir);
     this.#fileBytes = readFileSync(opened.fs, join(opened.dir, IDENTITY_FILE));
     this.scrubber = this.#startScrubber(options);
   }
@@ -482,6 +485,7 @@ class DiskStorage implements Storage {
     this.log.forget(group);
     await new Promise<void>((resolve) => this.log.append([], true, resolve));
     this.#opened.checkpoints.remove(group);
+    this.salvage.write(group, []);
   }
 
   async closeCheckpoint(group: GroupId): Promise<void> {
@@ -518,13 +522,13 @@ class DiskStorage implements Storage {
     });
   }
 
-  pruneSetAside(wantedBytes = 0): void {
+  pruneSetAside(wantedBytes = 0, keepsDirectories = false): void {
     const { area, dir, measure } = this.#opened;
     const space = measure();
     if (space === null) return;
     try {
       const lackingBytes = -bytesToSpare(space, false, () => dataBytesOf(this.#checkpoints, this.log));
-      area.prune(space, Math.max(wantedBytes, lackingBytes));
+      area.prune(space, Math.max(wantedBytes, lackingBytes), keepsDirectories);
     } catch (error) {
       throw storageError(join(dir, DATA_DIR.setAside), error);
     }

@@ -28,6 +28,8 @@ export interface RepairRecord {
   /** True in a new incarnation until it knows its groups. Every group is then being rebuilt, listed or not. */
   readonly rebuildsAll: boolean;
   readonly groups: Readonly<Record<GroupId, GroupRebuild>>;
+  /** Set in a new directory without a system group, until it has shown that it lacks no write of a lost predecessor. */
+  readonly mayReplace?: true;
   /** The reason for which the next start must set the whole directory aside. */
   readonly abandoned?: string;
 }

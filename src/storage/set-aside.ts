@@ -7,12 +7,13 @@ import { IDENTITY_FILE } from './identity.js';
 import { nodeFileSystem } from './node-file-system.js';
 import { ReserveFile } from './reserve.js';
 import { storageError } from './runs/errors.js';
+import { SALVAGE_DIR } from './salvage.js';
 
 /** Exists while files are being set aside: in the data directory, or in the directory of a group's checkpoint. */
 export const SETTING_ASIDE = 'SETTING-ASIDE';
 const REASON_FILE = 'REASON';
 /** The files that make up a replica's state. The WAL goes first: no release opens an IDENTITY without it. */
-const STATE_NAMES = [DATA_DIR.log, DATA_DIR.checkpoint, 'CLOCK', `${IDENTITY_FILE}.tmp`, IDENTITY_FILE];
+const STATE_NAMES = [DATA_DIR.log, DATA_DIR.checkpoint, SALVAGE_DIR, 'CLOCK', `${IDENTITY_FILE}.tmp`, IDENTITY_FILE];
 /** `<UTC time>-<subject>`, so that names sort by age. */
 const ENTRY_NAME = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{3})Z-[^/]+$/;
 const REPAIRED_NAME = /^[^-]+-repaired-(?:IDENTITY|MANIFEST|segment)$/;
@@ -87,8 +88,11 @@ export class SetAsideArea {
     }
   }
 
-  /** Deletes the oldest entries beyond the bounds; the newest one only while the disk still lacks bytes. */
-  prune(space: SpaceLeft | null, lackingBytes: number): void {
+  /**
+   * Deletes the oldest entries beyond the bounds; the newest one only while the disk still lacks bytes. `keepsDirectories` spares
+   * whole data directories, which may hold the only copy of a partition.
+   */
+  prune(space: SpaceLeft | null, lackingBytes: number, keepsDirectories = false): void {
     this.#measure();
     const bytesMax = (space?.totalBytes ?? 0) * SHARE_OF_DISK_MAX || Number.POSITIVE_INFINITY;
     let bytes = this.bytes;
@@ -96,6 +100,7 @@ export class SetAsideArea {
     for (const [entry, entryBytes] of this.#sizes) {
       const isBeyondBounds = this.#sizes.size > ENTRIES_MAX || (this.#sizes.size > 1 && bytes > bytesMax);
       if (!isBeyondBounds && lacking <= 0) return;
+      if (keepsDirectories && entry.endsWith('-all')) continue;
       this.#remove(join(this.#dir, entry));
       this.#sizes.delete(entry);
       bytes -= entryBytes;

@@ -296,6 +296,14 @@ export interface Scrubbing {
   verify(group: GroupId): Promise<void>;
 }
 
+/** Keeps the batches of a leaderless group from the time that its logs are voided until it is rebuilt. */
+export interface Salvage {
+  /** The stored batches, without damaged ones. */
+  read(group: GroupId): readonly Uint8Array[];
+  /** Durably replaces the group's batches. Throws a system error. */
+  write(group: GroupId, batches: readonly Uint8Array[]): void;
+}
+
 export interface Storage {
   readonly log: Log;
   /** The reserve file for a full disk; null for in-memory storage. */
@@ -318,6 +326,8 @@ export interface Storage {
   readonly repair: RepairRecord;
   /** Durably replaces the state of self-repair. Throws storage_failed. */
   recordRepair(record: RepairRecord): void;
+  /** Absent without a data directory. */
+  readonly salvage?: Salvage;
   /** The longest time for which a lease promise of this replica may hold; 0 if it makes none. */
   readonly promiseMs: number;
   /** Durably replaces that time. Throws storage_failed. */
@@ -366,9 +376,9 @@ export interface Storage {
   /**
    * Deletes the oldest entries of `set-aside/` beyond 8 or a tenth of the disk, and even the newest if writes need its
    * room, or to free `wantedBytes`. Call it only while every group has a sound copy, since an entry may hold the last good one.
-   * Throws storage_failed.
+   * `keepsDirectories` spares whole data directories. Throws storage_failed.
    */
-  pruneSetAside(wantedBytes?: number): void;
+  pruneSetAside(wantedBytes?: number, keepsDirectories?: boolean): void;
   /** Size of the files in `set-aside/`. */
   readonly setAsideBytes: number;
   /** Registers a listener for the first storage failure, after which the replica must stop. */

@@ -73,6 +73,15 @@ export interface TransportHandlers {
   admits(peer: string, folder: string | null): AdmissionRefusal | null;
   /** Reports that peer `by` refuses this replica for a reason, given in `text`, that only an operator can resolve. */
   onRefused(by: ReplicaId, code: string, text: string): void;
+  /**
+   * Reports a failed attempt to connect. `isAbsent` is true if the failure proves that no member of this cluster runs at the
+   * peer's address: nothing listens there, the name does not exist, or the process there does not know this replica.
+   */
+  onDialFailed?(peer: ReplicaId, isAbsent: boolean): void;
+  /** The data directory to which `peer` is bound here; null if there is none. Sent in the Hello. */
+  knownFolderOf?(peer: ReplicaId): string | null;
+  /** Reports the Hello of an unknown replica that knows this one with another data directory. */
+  onDisowned?(by: string): void;
   onPeerUp(peer: ReplicaId): void;
   onPeerDown(peer: ReplicaId, reason: string): void;
 }

@@ -35,6 +35,8 @@ export interface Hello {
   readonly levels?: FeatureLevels;
   /** The sender's heap limit. Older versions omit it. */
   readonly heapMib?: number;
+  /** The data directory to which the sender has bound the recipient, if any. Older versions omit it. */
+  readonly toFolder?: string;
 }
 
 /**
@@ -129,6 +131,7 @@ export function decodeHello(body: Buffer): Hello {
     ...(layouts.length > 0 && { layouts }),
     ...levelsOf(hello.levels),
     ...(hello.heapMib > 0 && { heapMib: hello.heapMib }),
+    ...(hello.toFolder !== '' && { toFolder: hello.toFolder }),
   };
 }
 
@@ -242,7 +245,7 @@ export function admissionText(refusal: Exclude<Admission, null>, self: string, p
   }
   return (
     `replica ${self} knows replica ${peer} with another data directory: its disk was wiped or replaced, so it has no vote ` +
-    `any more. Take it out with \`kvorum member remove ${peer}\`, and add a replica under a new id`
+    `any more. Mount its disk or, if that is lost, take the replica out with \`kvorum member remove ${peer}\`, and add a replica under a new id`
   );
 }
 

@@ -24,6 +24,8 @@ const QUICK = {
     'installation/',
     'cluster/repair/lost-disk',
     'cluster/repair/lost-majority',
+    'cluster/repair/grown',
+    'cluster/repair/only-copies',
     'cluster/repair/comparison',
     'cluster/restore',
     'cluster/long-keys',

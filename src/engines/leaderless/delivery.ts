@@ -64,11 +64,25 @@ export function acceptReady(state: LeaderlessState, first: TrackedOrigin): void 
 }
 
 export function acceptAllReady(state: LeaderlessState): void {
-  for (const here of state.origins.values()) if (here.buffer.count > 0) acceptReady(state, here);
+  for (const here of state.origins.values())
+    if (here.buffer.count > 0 || here.salvaged !== null) acceptReady(state, here);
+}
+
+/** Buffers the origin's next batch if it was salvaged. The origin then counts as pending, so that no peer retires it. */
+function bufferSalvaged(here: TrackedOrigin, salvaged: Map<number, OriginBatch>): void {
+  const { buffer, log } = here;
+  for (const seq of salvaged.keys()) {
+    if (seq > log.accepted) break;
+    salvaged.delete(seq);
+  }
+  const next = salvaged.get(log.accepted + 1);
+  if (next !== undefined && buffer.get(next.seq) === undefined) buffer.add(next);
+  if (salvaged.size === 0) here.salvaged = null;
 }
 
 function acceptNext(state: LeaderlessState, here: TrackedOrigin): boolean {
   const { log, buffer } = here;
+  if (here.salvaged !== null) bufferSalvaged(here, here.salvaged);
   const batch = buffer.get(log.accepted + 1);
   if (batch === undefined || state.sync !== null) return false;
   if (state.persistence.bytes >= state.options.limits.unpersistedBytes) return false; // Backpressure: retried after the next fsync.
@@ -90,6 +104,7 @@ function admissible(state: LeaderlessState, here: TrackedOrigin, batch: OriginBa
   // A batch at or below the tombstone collection point would resurrect deleted keys (rule G6).
   if (here.log.faultOf(batch) !== null || batch.counter <= state.collecting) {
     state.counters.rejectedBatches++;
+    here.salvaged = null;
     return false;
   }
   if (state.clock.admit(lastCounter(batch), replicaOf(batch.origin), state.tick)) return true;

@@ -58,6 +58,8 @@ export interface LeaderlessOptions {
     readonly collectedTo: number;
     /** Retired origins: no replica writes under them any more, and every member has all their batches. */
     readonly retired: readonly OriginId[];
+    /** Batches from the logs of a copy that was set aside. Each is accepted as soon as its predecessor is. */
+    readonly salvaged?: readonly OriginBatch[];
   };
 }
 

@@ -26,7 +26,7 @@ import { closedTo } from './stability.js';
 import { createState, isSyncing, type LeaderlessState } from './state.js';
 import { phaseOf, statusOf } from './status.js';
 import { onRound, onTick, scheduleRound } from './tick.js';
-import type { Dot, Vector } from './types.js';
+import type { Dot, OriginBatch, Vector } from './types.js';
 import { coversAll, notCovered, positionOf } from './vector.js';
 import { isWritable, write } from './writes.js';
 
@@ -153,6 +153,24 @@ class Member implements Leaderless {
 
   isRetired(origin: OriginId): boolean {
     return this.#state.retired.has(origin);
+  }
+
+  unreplicated(): readonly OriginBatch[] {
+    const held = this.heldByAll();
+    const batches: OriginBatch[] = [];
+    for (const { log, origin } of this.#state.origins.values()) {
+      for (let seq = Math.max(log.base, positionOf(held, origin)) + 1; seq <= log.durable; seq++)
+        batches.push(log.at(seq));
+    }
+    return batches;
+  }
+
+  get isSalvaging(): boolean {
+    const { options, origins } = this.#state;
+    return (options.recovered.salvaged ?? []).some(({ origin, seq }) => {
+      const here = origins.get(origin);
+      return here !== undefined && seq > here.log.durable && seq <= here.buffer.received;
+    });
   }
 
   get retained(): { readonly batches: number; readonly bytes: number } {

@@ -1,7 +1,7 @@
 import type { OriginId, ReplicaId } from '../../base/brand.js';
 import type { Engine } from '../engine.js';
 import type { LeaderlessEffects, LeaderlessEvent, LeaderlessStatus } from './events.js';
-import type { Dot, Vector } from './types.js';
+import type { Dot, OriginBatch, Vector } from './types.js';
 
 /** One member of a leaderless group (DESIGN.md): `step` and `drain`, plus cheap accessors for the driver. */
 export interface Leaderless extends Engine<LeaderlessEvent, LeaderlessEffects, LeaderlessStatus> {
@@ -45,6 +45,10 @@ export interface Leaderless extends Engine<LeaderlessEvent, LeaderlessEffects, L
   readonly retained: { readonly batches: number; readonly bytes: number };
   /** A new vector of the positions durable on every member; compacting to it forces no full sync. */
   heldByAll(): Vector;
+  /** The retained batches that some member is not known to hold, in the order of each origin. */
+  unreplicated(): readonly OriginBatch[];
+  /** Whether a salvaged batch is next in its origin, or is not durable yet. */
+  readonly isSalvaging: boolean;
   /** Members that are not suspected of being down, self included. */
   aliveMembers(): readonly ReplicaId[];
   /** Members (self included) that are known to hold all of `dots` durably. */

@@ -1,8 +1,9 @@
 import { assert } from '../../base/assert.js';
 import type { OriginId } from '../../base/brand.js';
+import { acceptAllReady } from './delivery.js';
 import type { RecoveredOrigin } from './events.js';
 import { OriginLog, lastCounter } from './origin-log.js';
-import { addOrigin, type LeaderlessState } from './state.js';
+import { addOrigin, trackOrigin, type LeaderlessState } from './state.js';
 import type { OriginBatch } from './types.js';
 
 /**
@@ -25,6 +26,16 @@ export function recover(state: LeaderlessState): void {
   // Dependencies have lower Lamport counters, so sorting by counter gives a causal order.
   toDeliver.sort((a, b) => a.counter - b.counter || (a.origin < b.origin ? -1 : 1));
   state.outbox.deliver.push(...toDeliver);
+  recoverSalvaged(state);
+}
+
+function recoverSalvaged(state: LeaderlessState): void {
+  for (const batch of state.options.recovered.salvaged ?? []) {
+    assert(batch.origin !== state.origin, 'a member that was set aside writes under a new origin');
+    const here = trackOrigin(state, batch.origin);
+    if (here !== null && batch.seq > here.log.accepted) (here.salvaged ??= new Map()).set(batch.seq, batch);
+  }
+  acceptAllReady(state);
 }
 
 function bootAt(state: LeaderlessState, origin: OriginId): number {

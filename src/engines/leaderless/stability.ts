@@ -119,6 +119,7 @@ function retireOrigins(state: LeaderlessState): void {
     if (!isAtAllPeers) continue;
     state.retired.add(origin);
     here.buffer.clear();
+    here.salvaged = null;
   }
 }
 
@@ -134,8 +135,11 @@ export function isQuiet({ sync }: LeaderlessState, { origin, log, buffer }: Trac
 const NOTHING: Vector = new Map();
 
 /** Drops an origin's next batch if it depends on a batch that no member has, since it can never be delivered. */
-function dropUndeliverable(state: LeaderlessState, { buffer, log, waitsFor }: TrackedOrigin): void {
-  if (waitsFor !== null && state.retired.has(waitsFor.origin)) buffer.refuse(log.accepted + 1);
+function dropUndeliverable(state: LeaderlessState, here: TrackedOrigin): void {
+  const { buffer, log, waitsFor } = here;
+  if (waitsFor === null || !state.retired.has(waitsFor.origin)) return;
+  buffer.refuse(log.accepted + 1);
+  here.salvaged = null;
 }
 
 /** True if the peer has a digest of the owner's current origin, so that the owner's older messages cannot reach it. */

@@ -23,6 +23,8 @@ export interface TrackedOrigin {
   readonly origin: OriginId;
   readonly log: OriginLog;
   readonly buffer: OriginBuffer;
+  /** The salvaged batches by position; null if there are none. Peers may lack them. */
+  salvaged: Map<number, OriginBatch> | null;
   /** The local stability matrix entry: all of the origin's writes up to this counter are durable here (rule G6). */
   watermark: number;
   /** The oldest and the newest announced watermark that the local log has not reached yet. */
@@ -222,6 +224,7 @@ export function addOrigin(state: LeaderlessState, log: OriginLog): TrackedOrigin
     origin: log.origin,
     log,
     buffer: new OriginBuffer(log.accepted, bufferedBatches, bufferedBytes),
+    salvaged: null,
     watermark: 0,
     pendingWatermarks: [],
     refusedUntilTick: 0,

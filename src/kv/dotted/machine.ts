@@ -183,7 +183,7 @@ export class DottedKv implements DottedStateMachine {
     }
   }
 
-  /** The first skipped write of a key counts as replacing a value, since the filter of the damaged table has matched its key. */
+  /** A skipped write counts as replacing a value. No client sees that guess: writes that report it look their keys up first. */
   #take(key: KeyString, version: Version, context: readonly Dot[] | undefined): boolean {
     try {
       return this.#merge.take(key, version, context);

@@ -28,6 +28,8 @@ export interface ClusterAdmissionOptions {
   onIntroduced(): void;
   /** A learner connected with another data directory than before: its acknowledgements no longer count. */
   onDirectoryReplaced(peer: ReplicaId): void;
+  /** Called when this replica's cluster of one has turned out to be a second cluster. The replica must stop. */
+  onSecondCluster(error: KvorumError): void;
 }
 
 /** Handshake refusals that show a mismatch between two replicas without telling which one is misconfigured. */
@@ -64,17 +66,20 @@ export class ClusterAdmission {
   #nowMs = 0;
   #sentAtMs = Number.NEGATIVE_INFINITY;
   #logged = '';
+  #hasWarnedOfLoneTopology = false;
 
   constructor(options: ClusterAdmissionOptions) {
     this.#options = options;
     const { self, storage, topology } = options;
     const joining = topology.replicas.some((replica) => replica.id === self && replica.joining);
     const { folder, formation: record } = storage;
+    if (record?.formed === true && record.refused !== undefined) throw secondCluster(record.refused);
     const first = initialReplicasOf(topology);
+    const later = topology.replicas.flatMap(({ id }) => (first.includes(id) || id === self ? [] : id));
     const takesPart = folder !== null && votes(topology);
     this.#bootstrap = !takesPart
       ? null
-      : new Bootstrap({ self, folder, first, joining: record?.joining ?? joining, record });
+      : new Bootstrap({ self, folder, first, later, joining: record?.joining ?? joining, record });
     this.#open = this.#bootstrap?.done ?? true;
   }
 
@@ -118,10 +123,26 @@ export class ClusterAdmission {
     });
   }
 
+  /** With an empty disk, a replica whose topology lists no other member has nobody to ask before it forms a cluster. */
+  #warnOfLoneTopology(): void {
+    const { logger, self, topology } = this.#options;
+    if (this.#hasWarnedOfLoneTopology || topology.replicas.some(({ id }) => id !== self)) return;
+    if (!this.#options.committed().some(({ voters }) => voters.some((id) => id !== self))) return;
+    this.#hasWarnedOfLoneTopology = true;
+    const detail = `Add the other members to the topology of ${self}, with joining: true. Without them it would form a new cluster if it lost its disk`;
+    logger.warn('topology_differs', { detail });
+  }
+
   onTick(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (!this.#open && nowMs - this.#sentAtMs >= this.#options.topology.timing.heartbeatMs) this.#sendToAll(nowMs);
+    const isDue = nowMs - this.#sentAtMs >= this.#options.topology.timing.heartbeatMs;
+    if (isDue && (!this.#open || this.#isUnadded)) this.#sendToAll(nowMs);
     if (this.#open) this.#sendUnsent();
+  }
+
+  /** Whether this replica waits to be added. It then repeats its report, for which the initial replicas may wait. */
+  get #isUnadded(): boolean {
+    return this.#bootstrap?.awaitsAddition === true && !this.#isMember(this.#options.self);
   }
 
   /** Handles a peer's bootstrap report and introductions. Throws storage_failed. */
@@ -143,6 +164,7 @@ export class ClusterAdmission {
 
   onPeerUp(peer: ReplicaId): void {
     this.#refusals.delete(peer);
+    this.#bootstrap?.onAbsent(peer, false);
     // Introductions must be the first message on a link: the peer drops messages from unknown replicas.
     if (this.#bootstrap !== null && !this.#send(this.#bootstrap, peer)) this.#unsent.add(peer);
   }
@@ -151,11 +173,33 @@ export class ClusterAdmission {
     this.#bootstrap?.onPeerDown(peer);
   }
 
+  /** Records the outcome of a failed attempt to connect. Throws storage_failed. */
+  onDialFailed(peer: ReplicaId, isAbsent: boolean): void {
+    if (this.#open) return;
+    this.#bootstrap?.onAbsent(peer, isAbsent);
+    this.#advance(this.#nowMs);
+  }
+
+  /**
+   * Records that `by` knows this replica with another data directory. A replica that is alone in a cluster that it has formed
+   * has then started empty while the real one was out of reach, and must never serve again. Throws storage_failed.
+   */
+  onDisowned(by: string): void {
+    const { self, storage } = this.#options;
+    const isAlone = this.#options.memberships().every(({ members }) => members.every(({ id }) => id === self));
+    if (this.#bootstrap?.hasFormedAlone !== true || !isAlone || storage.formation === null) return;
+    const refused = `${self} has formed a cluster by itself, but ${by} belongs to an earlier one with another data directory of ${self}`;
+    storage.recordBootstrap({ ...storage.formation, refused });
+    this.#options.onSecondCluster(secondCluster(refused));
+  }
+
   /** Records that a peer refused this replica's handshake. Throws storage_failed. */
   onRefused(by: ReplicaId, code: string, text: string): void {
+    if (code === 'foreign_folder') this.onDisowned(by);
     if (this.#refusals.get(by)?.text === text) return;
     this.#refusals.set(by, { code, text });
-    if (code === 'unknown_replica') return; // Not an error: this replica may be waiting to be added.
+    // Not an error: this replica may be waiting to be added.
+    if (code === 'unknown_replica') return;
     this.#options.logger.error('refused_by_peer', { peer: by, code, detail: text });
     if (code !== 'foreign_folder' && code !== 'removed_replica') return;
     this.#bootstrap?.onRefused(text);
@@ -200,6 +244,7 @@ export class ClusterAdmission {
     this.#introductions.forget((by) => isRemoved(by, known));
     const peers = peersToDial(self, known);
     transport.setPeers(peers);
+    this.#warnOfLoneTopology();
     const members = this.#membersToIntroduce;
     if (!this.#open || sameMembers(members, this.#advertised)) return;
     this.#advertised = members;
@@ -246,7 +291,7 @@ export class ClusterAdmission {
   }
 
   checks(): readonly HealthCheck[] {
-    const { self, transport } = this.#options;
+    const { transport } = this.#options;
     const links = transport.status();
     const alone = !links.some(({ connected }) => connected);
     const refused = [...this.#refusals.values()].filter(({ code }) => code !== 'unknown_replica');
@@ -254,7 +299,7 @@ export class ClusterAdmission {
     const refusal = refused.find(({ code }) => alone || !PEER_MAY_BE_WRONG.has(code));
     const formed = this.#open && (this.#bootstrap?.blocker ?? null) === null;
     // A member that refuses this replica already knows it, so advising to add it would mislead.
-    const waits = formed && refusal === undefined && this.#bootstrap?.awaitsAddition === true && !this.#isMember(self);
+    const waits = formed && refusal === undefined && this.#isUnadded;
     const conflicts = links.flatMap(({ addressConflict }) => addressConflict ?? []);
     const lost = !alone && links.every(({ addressConflict, connected }) => !connected || addressConflict?.own === true);
     return [
@@ -286,7 +331,11 @@ export class ClusterAdmission {
   }
 
   #detail(): string {
-    const { missing = [], blocker = null } = this.#bootstrap ?? {};
+    const { missing = [], blocker = null, silent = [] } = this.#bootstrap ?? {};
+    if (missing.length === 0 && blocker === null && silent.length > 0) {
+      const cause = this.#causeOf(silent) ?? 'leave a replica out of the topology while its host does not exist';
+      return `waiting for an answer from ${silent.join(', ')}, where the cluster may already exist: ${cause}`;
+    }
     if (missing.length === 0) return blocker ?? 'no replica is missing';
     const waits = `waiting for ${missing.join(', ')}`;
     const why = blocker ?? this.#causeOf(missing);
@@ -326,7 +375,7 @@ export class ClusterAdmission {
 
   #sendToAll(nowMs: number): void {
     const bootstrap = this.#bootstrap;
-    if (bootstrap === null || bootstrap.joined) return;
+    if (bootstrap === null) return;
     this.#sentAtMs = nowMs;
     const { self, topology } = this.#options;
     for (const { id } of topology.replicas) if (id !== self) this.#send(bootstrap, id);
@@ -357,6 +406,14 @@ export class ClusterAdmission {
     this.#logged = blocker;
     this.#options.logger.error('formation_blocked', { detail: blocker });
   }
+}
+
+function secondCluster(reason: string): KvorumError {
+  return new KvorumError(
+    'data_dir_mismatch',
+    `${reason}. To rejoin that cluster, mount the right disk, or move this data directory away (\`kvorum export\` reads what ` +
+      'was written to it) and start with a topology that lists the other members. If the earlier cluster is given up, run `kvorum recover` here',
+  );
 }
 
 function initialReplicasOf({ replicas }: Pick<Topology, 'replicas'>): readonly ReplicaId[] {

@@ -9,20 +9,24 @@ export interface BootstrapOptions {
   readonly folder: string;
   /** The initial replicas according to the topology, which must be the same on each of them. */
   readonly first: readonly ReplicaId[];
+  /** The replicas that the topology marks as joining. Any of them may be a member of a cluster that exists. */
+  readonly later: readonly ReplicaId[];
   /** Whether this replica joins later instead of being an initial replica. */
   readonly joining: boolean;
   /** The bootstrap record found in the data directory, if any. */
   readonly record: BootstrapRecord | null;
 }
 
-/** A bootstrap message without its introductions, which only admission.ts uses. */
+/** A bootstrap message without its introductions, which admission.ts adds. */
 export type BootstrapReport = Omit<BootstrapMessage, 'members'>;
-type PeerState = Pick<BootstrapReport, 'replicas' | 'prepared' | 'formed'>;
+type PeerState = Omit<BootstrapMessage, 'from' | 'to'>;
 
-const START_OVER = 'if the cluster has never served anything, stop all replicas and delete their data directories';
 /** Hint for operators who reuse the topologies of a cluster whose members have changed: these cannot bootstrap anew. */
 export const AFTER_LOSS = 'If all hosts of an earlier cluster were lost, `kvorum init --anew` writes new topologies';
-const REMEDY = `remove it with \`kvorum member remove\` and add a replica under a new id; or, ${START_OVER}`;
+const REMEDY =
+  'mount its disk, or, if that is lost, remove the replica with `kvorum member remove` and add one under a new id';
+const START_OVER =
+  'If this is the first start of the cluster, move the data directories of all replicas away and start again';
 
 /**
  * The protocol by which the initial replicas agree that the cluster exists (Formation in peer.proto; docs/protocol.md
@@ -35,6 +39,8 @@ export class Bootstrap {
   #record: BootstrapRecord | null;
   /** The last report of each peer; bounded, since only admitted replicas send reports. */
   readonly #reported = new Map<ReplicaId, PeerState>();
+  /** Peers at whose address no process listens, or whose process knows nothing of this replica. */
+  readonly #absent = new Set<ReplicaId>();
   /** Peers that connected with another data directory than the one in the prepared list. */
   readonly #otherDirectories = new Set<ReplicaId>();
   /** The reason for which a member refused this data directory, if one did. */
@@ -83,8 +89,20 @@ export class Bootstrap {
     return this.#record?.removed ?? [];
   }
 
-  onMessage({ from, formed, prepared, replicas }: BootstrapReport): void {
-    this.#reported.set(from, { formed, prepared, replicas });
+  onMessage({ from, formed, members = [], prepared, replicas }: BootstrapReport & Partial<BootstrapMessage>): void {
+    this.#reported.set(from, { formed, members, prepared, replicas });
+  }
+
+  /** Notes whether asking `peer` has shown that it is absent. A peer that stays silent is not: it may be cut off. */
+  onAbsent(peer: ReplicaId, isAbsent: boolean): void {
+    if (isAbsent) this.#absent.add(peer);
+    else this.#absent.delete(peer);
+  }
+
+  /** Whether this replica has formed a cluster by itself, and no operator has confirmed that by `kvorum recover`. */
+  get hasFormedAlone(): boolean {
+    const record = this.#record;
+    return record?.formed === true && record.prepared.length === 1 && record.removed === undefined;
   }
 
   /** A member of an existing cluster reported that this replica was added as a learner. */
@@ -182,14 +200,19 @@ export class Bootstrap {
   #formedWithoutSelf(): boolean {
     const { self } = this.#options;
     return [...this.#reported.values()].some(
-      ({ formed, replicas }) => formed && !replicas.some(({ id }) => id === self),
+      ({ formed, members, prepared, replicas }) =>
+        (formed || (!prepared && members.length > 0)) && !(formed ? replicas : members).some(({ id }) => id === self),
     );
   }
 
-  /** The list to prepare; null until all data directories are known, or if a peer has prepared a different list. */
+  /**
+   * The list to prepare. Null until all data directories are known and all joining replicas are asked, and if a peer belongs
+   * to a cluster or has prepared a different list.
+   */
   #candidate(): readonly FirstReplica[] | null {
     const list = this.#known();
-    if (list.some(({ folder }) => folder === null)) return null;
+    if (list.some(({ folder }) => folder === null) || this.#unasked.length > 0) return null;
+    if ([...this.#reported.values()].some(({ members }) => members.length > 0)) return null;
     const { first, self } = this.#options;
     for (const peer of first) {
       if (peer === self) continue;
@@ -200,6 +223,11 @@ export class Bootstrap {
       if (state.formed || (state.prepared && !sameList(state.replicas, list))) return null;
     }
     return list;
+  }
+
+  /** The joining replicas that have neither answered nor proved absent. */
+  get #unasked(): readonly ReplicaId[] {
+    return this.#options.later.filter((id) => !this.#reported.has(id) && !this.#absent.has(id));
   }
 
   /** The initial replicas with their data directories, each as reported by its owner. */
@@ -245,6 +273,11 @@ export class Bootstrap {
     });
   }
 
+  /** The joining replicas whose silence keeps this replica from preparing. */
+  get silent(): readonly ReplicaId[] {
+    return this.#record === null ? this.#unasked : [];
+  }
+
   /** Whether a peer has reported that the cluster is formed. */
   get hasMetCluster(): boolean {
     return [...this.#reported.values()].some(({ formed }) => formed);
@@ -255,8 +288,7 @@ export class Bootstrap {
     if (this.#replaces) return null;
     if (this.joined) return this.#joinBlocker();
     if (this.done) return null;
-    // The refusal text already names the other remedy.
-    if (this.#refused !== null) return `${this.#refused}; ${START_OVER}`;
+    if (this.#refused !== null) return this.#refused;
     for (const peer of this.#otherDirectories) return this.#foreignText(peer);
     for (const [peer, state] of this.#reported) {
       const text = this.#blockerFrom(peer, state);
@@ -278,7 +310,11 @@ export class Bootstrap {
   }
 
   #blockerFrom(peer: ReplicaId, state: PeerState): string | null {
-    const { first, folder, self } = this.#options;
+    const { first, folder, later, self } = this.#options;
+    if (later.includes(peer) && !state.prepared) {
+      const isMember = this.prepared.length === 0 && state.members.some(({ id }) => id === self);
+      return isMember ? `${peer} is in a cluster with ${self}, whose data directory is empty: ${REMEDY}` : null;
+    }
     const ids = state.replicas.map(({ id }) => id).join(', ');
     const decided = state.prepared || state.formed;
     const progress = state.formed ? 'has formed the cluster' : 'has prepared to form the cluster';
@@ -314,7 +350,7 @@ export class Bootstrap {
   #foreignText(peer: ReplicaId): string {
     return (
       `${peer} came with another data directory than the one that ${this.#options.self} has prepared to form the cluster ` +
-      `with: the disk of ${peer} was wiped or replaced; ${REMEDY}`
+      `with: the disk of ${peer} was wiped or replaced; ${REMEDY}. ${START_OVER}`
     );
   }
 }

@@ -2,6 +2,7 @@ import type { GroupId } from '../../base/brand.js';
 import { groupsOf } from '../../cluster/placement.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Entry } from '../../engines/entry.js';
+import type { OriginBatch } from '../../engines/leaderless/types.js';
 import type { Membership, MembershipPair } from '../../engines/raft/membership.js';
 import type { GroupRebuild } from '../../storage/repair-record.js';
 
@@ -63,6 +64,8 @@ export interface MemberStart {
   readonly isFounder?: boolean;
   /** Set for a leader-based member that is being rebuilt; it replaces `membership`. */
   readonly rejoin?: Rejoin | undefined;
+  /** For a leaderless member that is being rebuilt: the batches of its former logs, by ascending position. */
+  readonly salvaged?: readonly OriginBatch[] | undefined;
 }
 
 /** The rejoin floor and founders that replace the lost state of a leader-based member (control/repair/DESIGN.md). */

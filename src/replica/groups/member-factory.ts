@@ -8,7 +8,6 @@ import type { KeyspaceConfig, LeaderlessKeyspaceConfig, SemisyncKeyspaceConfig }
 import type { EngineStatus } from '../../engines/engine.js';
 import type { OriginBatch } from '../../engines/leaderless/types.js';
 import type { EngineMessage } from '../../engines/messages.js';
-import type { Membership } from '../../engines/raft/membership.js';
 import type { Entry } from '../../engines/raft/messages.js';
 import type { Discarded } from '../../engines/semisync/events.js';
 import type { AnyMember } from './any-member.js';
@@ -64,8 +63,8 @@ export interface MemberHost {
   clusterMembers(): readonly ReplicaId[];
   smallestHeapBytes(group: GroupId): number;
   libraries(): Libraries;
-  /** Whether the member of `group` has lost its state, and has not regained it yet. */
-  isRebuilding(group: GroupId): boolean;
+  /** Whether the leaderless member of `group` may lack writes that this replica has confirmed. */
+  mayLackWrites(group: GroupId): boolean;
   onJoinsLate(group: GroupId): void;
 }
 
@@ -106,10 +105,9 @@ export class MemberFactory {
 
   /** Creates the member of `group`. The third argument applies if the replica has nothing of the group on disk. */
   create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
-    const { comes = false, membership } = start;
     if (config.engine === 'raft') return this.#createRaft(group, config, start);
     if (config.engine === 'semisync') return this.#createSemisync(group, config, start);
-    return this.#createLeaderless(group, config, config.placement === undefined ? null : membership, comes);
+    return this.#createLeaderless(group, config, start);
   }
 
   /**
@@ -259,12 +257,10 @@ export class MemberFactory {
     this.#time?.onMembers(members);
   }
 
-  /** Creates a leaderless member. `holders` is null if all members of the cluster hold the group. */
   #createLeaderless(
     group: GroupId,
     config: LeaderlessKeyspaceConfig,
-    holders: Membership | null,
-    comes: boolean,
+    { comes = false, membership, salvaged }: MemberStart,
   ): LeaderlessMember {
     const { leaderlessLimits, onDelivered, prng, quiesces = true, storage, topology, transport } = this.#options;
     const identity = storage.beginWriting();
@@ -272,7 +268,8 @@ export class MemberFactory {
       engine: config.engine,
       // A returning member needs a new incarnation, because its earlier writes still exist and no dot may be reused.
       identity: comes ? storage.renewIncarnation() : identity,
-      members: holders?.voters ?? this.#host.clusterMembers(),
+      members: config.placement === undefined ? this.#host.clusterMembers() : membership.voters,
+      salvaged,
       store: storage.checkpoint(group, 'none'),
       time: this.#clusterTime(),
       rounds: (this.#rounds ??= new GossipRounds(topology.timing.gossipMs, prng.fork('gossip'))),
@@ -283,7 +280,7 @@ export class MemberFactory {
         regions: engineRegions(topology, transport),
       },
       regionOf: regionsOf(topology),
-      isRebuilding: () => this.#host.isRebuilding(group),
+      mayLackWrites: () => this.#host.mayLackWrites(group),
       onJoinsLate: () => this.#host.onJoinsLate(group),
       renew: (above) => storage.renewIncarnation(above),
       ...(onDelivered === undefined ? {} : { onApplied: (batch: OriginBatch) => onDelivered(group, batch) }),

@@ -134,6 +134,7 @@ export class Replica implements ReplicaView {
       committed: () => this.cluster.counting.map(({ memberships }) => memberships.committed.membership),
       onBootstrapped: (membership) => this.#form(membership),
       onIntroduced: () => this.#checkPeers(),
+      onSecondCluster: (error) => this.#fail(error),
       onDirectoryReplaced: (peer) => {
         for (const member of this.#raft) member.onDirectoryReplaced(peer);
       },
@@ -210,7 +211,7 @@ export class Replica implements ReplicaView {
       share: this.share,
       dueMs: (nowMs) => this.#deadlines.dueMs(nowMs),
       send: (group, message) => this.#send(group, message),
-      isRebuilding: (group) => this.repair.isRebuilding(group),
+      mayLackWrites: (group) => this.repair.isRebuilding(group) || this.repair.awaitsPeers,
       onJoinsLate: (group) =>
         this.#guarded(() => {
           this.#checkLevel(); // Repair needs the peer's feature level, and its digest may precede the next tick.
@@ -461,6 +462,9 @@ export class Replica implements ReplicaView {
       onPeerBusy: () => this.#idleTicks.onPeerBusy(),
       onPeerBlocked: (blockedMs) => this.#deadlines.onBlocked(blockedMs),
       admits: (peer, folder) => this.admission.admits(peer, folder),
+      knownFolderOf: (peer) => this.admission.foldersOf(peer)[0] ?? null,
+      onDisowned: (by) => this.#guarded(() => this.admission.onDisowned(by)),
+      onDialFailed: (peer, isAbsent) => this.#guarded(() => this.admission.onDialFailed(peer, isAbsent)),
       onRefused: (by, code, text) => {
         this.#guarded(() => this.admission.onRefused(by, code, text));
         if (code === 'removed_replica') for (const member of this.members.values()) member.onRemoved();

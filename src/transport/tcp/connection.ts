@@ -29,6 +29,8 @@ export class Connection {
   receivedFrames = 0;
   /** True once the handshake is done; the silence timeout then replaces the handshake timeout. */
   established = false;
+  /** True if the connection has failed because no process listens at its address. */
+  foundNoListener = false;
   closed = false;
 
   private readonly timings: LinkTimings;
@@ -49,6 +51,7 @@ export class Connection {
       onData: (chunk) => this.onData(chunk),
       onEnd: () => this.onEnd(),
       onClosed: (error) => {
+        this.foundNoListener = NO_LISTENER.has(error?.code ?? '');
         if (error === null) this.close('connection_lost', 'the socket was closed');
         else this.close(reasonOf(error), error.message);
         this.onFinished?.();
@@ -148,7 +151,9 @@ export class Connection {
   }
 }
 
-/** System errors that mean: no process listens at that address now. */
+/** System errors that prove that no process listens at the address, unlike a timeout or a missing route. */
+const NO_LISTENER = new Set(['ECONNREFUSED', 'ENOTFOUND']);
+/** System errors that mean: no process can be reached at that address now. */
 const UNREACHABLE = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH', 'ENETUNREACH', 'ETIMEDOUT']);
 
 /** Maps a socket error to one of a few platform-independent reasons for `closedBy`. */

@@ -176,6 +176,9 @@ export class InboundLinks {
     const frame = encodeAnswer(answer, hello.nonce);
     if (answer.outcome === 'refused') {
       this.refuse(inbound, hello, answer.code, answer.text, frame);
+      const { handlers, identity } = this.context;
+      const isDisowned = hello.toFolder !== undefined && hello.toFolder !== identity.folder;
+      if (answer.code === 'unknown_replica' && isDisowned) handlers.onDisowned?.(hello.from);
       return;
     }
     const peer = hello.from as ReplicaId;

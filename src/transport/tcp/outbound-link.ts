@@ -229,7 +229,13 @@ export class OutboundLink {
     const { levels } = handlers;
     const heapMib = handlers.heaps?.ownMiB ?? 0;
     const hello = helloOf(identity, this.peer.id, this.nonce);
-    return encodeHello({ ...hello, ...(levels && { levels }), ...(heapMib > 0 && { heapMib }) });
+    const toFolder = handlers.knownFolderOf?.(this.peer.id) ?? null;
+    const optional = {
+      ...(levels && { levels }),
+      ...(heapMib > 0 && { heapMib }),
+      ...(toFolder !== null && { toFolder }),
+    };
+    return encodeHello({ ...hello, ...optional });
   }
 
   private onAnswer(connection: Connection, body: Buffer): void {
@@ -310,6 +316,7 @@ export class OutboundLink {
     this.refused = LASTING_REFUSALS.has(reason) && !this.nudged;
     this.cancelRetry = this.context.scheduler.after(this.nextPauseMs(), () => this.dial());
     if (connection.established) this.context.handlers.onPeerDown(this.peer.id, reason);
+    else this.context.handlers.onDialFailed?.(this.peer.id, connection.foundNoListener || reason === 'unknown_replica');
   }
 
   /** The next reconnect delay: 50 to 100 % of a doubling backoff, or the long pause after a lasting refusal. */

@@ -8,7 +8,7 @@ const MIB = 1024 ** 2;
 function statusOf(rebuild: Partial<RebuildStatus>, isNewIncarnation = false): RepairStatus {
   const flags = { isPlaced: false, waitsForPeers: false, isOnlyCopy: false, lackingBytes: 0, receivedBytes: 3 * MIB };
   const rebuilding = [{ group: 'likes~7x2.3/0', engine: 'raft', ...flags, ...rebuild } as const];
-  const rest = { waitsBecause: null, damaged: [], damagedSegments: 0, differing: [], waiting: [] };
+  const rest = { waitsBecause: null, awaitedPeers: [], damaged: [], damagedSegments: 0, differing: [], waiting: [] };
   return { ...rest, isNewIncarnation, rebuilding, rebuilt: 7 };
 }
 

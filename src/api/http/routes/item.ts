@@ -111,7 +111,8 @@ function putPlain(
       }),
     onError: (_token, error) => exchange.run(() => failOrForward(exchange, keyspace, 'write', error)),
   };
-  keyspace.put({ source: keyBytes, start: 0, end: keyBytes.length }, value, waiter, 0, options);
+  const asked: WriteOptions | undefined = keyspace.can.order ? options : { ...options, reportsCreation: true };
+  keyspace.put({ source: keyBytes, start: 0, end: keyBytes.length }, value, waiter, 0, asked);
 }
 
 export function answerPut(

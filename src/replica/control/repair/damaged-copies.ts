@@ -29,6 +29,8 @@ export interface DamagedCopiesOptions extends Pick<RebuildsOptions, 'ask' | 'mem
   repairs(): boolean;
   /** Whether the group is the child of a running split, which has data but no member yet. */
   isPrepared(group: GroupId): boolean;
+  /** Whether this replica may hold data that no other has, so that its directory must stay in service. */
+  holdsOnlyCopy(): boolean;
   /** Called when clients are to be served by other replicas, or by this one again. */
   onChanged(): void;
   onHalted(): void;
@@ -182,7 +184,8 @@ export class DamagedCopies {
       if (member === undefined && !this.#options.isPrepared(group)) this.end(group);
       if (member === undefined || damage.isReplacing || !this.#options.repairs()) continue;
       if (mayStop(member, damage, nowMs)) this.stop(member, damage.error);
-      if (!mayGo(member, damage, nowMs)) this.#ask(member, damage, nowMs);
+      const isKept = group === SYSTEM_GROUP && this.#options.holdsOnlyCopy();
+      if (isKept || !mayGo(member, damage, nowMs)) this.#ask(member, damage, nowMs);
       else if (group === SYSTEM_GROUP) this.#options.abandon(damage.error.message);
       else {
         damage.isReplacing = true;

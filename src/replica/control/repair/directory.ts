@@ -31,6 +31,8 @@ export async function openRepairing(options: StorageOptions, topology: Topology,
   const storage = typeof found === 'string' ? await openStorage(options) : found;
   try {
     if (isSuccessor(storage, options)) markSuccessor(storage, topology);
+    else if (topology.repair.auto && !votes(topology) && isUnused(storage))
+      storage.recordRepair({ ...NO_REPAIR, mayReplace: true });
     return storage;
   } catch (error) {
     await storage.close();
@@ -54,10 +56,13 @@ async function openOrExplain(options: StorageOptions, topology: Topology): Promi
   }
 }
 
+function isUnused({ featureLevel, formation, log, repair }: Storage): boolean {
+  return formation === null && featureLevel === 0 && repair === NO_REPAIR && log.recovered.size === 0;
+}
+
 /** Whether a new directory takes the place of one that was set aside, perhaps before a crash. */
-function isSuccessor({ formation, log, repair }: Storage, { dir, fs = nodeFileSystem }: StorageOptions): boolean {
-  if (formation !== null || repair !== NO_REPAIR || log.recovered.size > 0) return false;
-  return namesIn(fs, join(dir, DATA_DIR.setAside)).some((name) => name.endsWith('-all'));
+function isSuccessor(storage: Storage, { dir, fs = nodeFileSystem }: StorageOptions): boolean {
+  return isUnused(storage) && namesIn(fs, join(dir, DATA_DIR.setAside)).some((name) => name.endsWith('-all'));
 }
 
 /** Keeps replicas that have all set their data aside from serving as a new, empty cluster. */

@@ -2,12 +2,12 @@ import type { GroupId, LogIndex, ReplicaId, Term } from '../../../base/brand.js'
 import { dotsOf } from '../../../engines/leaderless/vector.js';
 import type { RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
-import { ownerOf } from '../../../engines/semisync/ballot.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { coreOf } from '../system/move-driver.js';
+import { incumbentOf } from './only-copies.js';
 
 type StatedFloor = Pick<RebuildResponse, 'ballot' | 'index' | 'isInEveryQuorum' | 'term'>;
 
@@ -133,10 +133,7 @@ export class Donor {
 
   /** Promotes this member in place of `peer`, also under manual promotion: without force, no write can be lost. */
   #takeOver(member: SemisyncMember, peer: ReplicaId): void {
-    const { core, logEnd } = member;
-    const slots = core?.members().latest.members?.slots ?? [];
-    const incumbent = core?.leader ?? (logEnd.term === 0 ? null : ownerOf(slots, logEnd.term));
-    if (incumbent !== peer || this.#promoting.has(member)) return;
+    if (incumbentOf(member) !== peer || this.#promoting.has(member)) return;
     this.#promoting.add(member);
     void member.operators
       .promote(false)

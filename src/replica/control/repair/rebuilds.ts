@@ -40,6 +40,7 @@ export interface RebuildsOptions {
   ask(group: GroupId, fieldsFor: (peer: ReplicaId) => RequestFields): void;
   /** Called when members have rejoined, or have become whole. */
   onChanged(): void;
+  onRebuilt(group: GroupId): void;
   onFailed(error: unknown): void;
 }
 
@@ -233,6 +234,7 @@ export class Rebuilds {
       for (const member of rejoining) this.#rejoin(member);
       for (const member of ended) {
         this.completed++;
+        this.#options.onRebuilt(member.group);
         const tookMs = Math.round(clock.monotonicMs() - this.#attemptOf(member).sinceMs);
         logger.info('group_rebuilt', { group: member.group, tookMs, groupsLeft: this.pending.length });
       }
@@ -292,7 +294,7 @@ export class Rebuilds {
 
   #hasQuorumsWrites(member: LeaderlessMember): boolean {
     const { core, kv } = member;
-    if (!this.#hasQuorum(member) || !member.caughtUp) return false;
+    if (!this.#hasQuorum(member) || !member.caughtUp || core.isSalvaging) return false;
     const { vectors } = this.#attemptOf(member);
     const dots = core.members.flatMap((peer) => vectors.get(peer) ?? []);
     return dots.every((dot) => covers(kv.vector, dot) || core.retired.includes(dot.origin));

@@ -10,6 +10,7 @@ import {
   type EngineMessage,
   type RebuildMessage,
 } from '../../../engines/messages.js';
+import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import { readVote } from '../../../engines/semisync/vote.js';
 import { REPAIR_LEVEL } from '../../../kv/feature-level.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
@@ -20,6 +21,7 @@ import type { RepairStatus } from '../../repair-status.js';
 import type { ReplicaOptions } from '../../replica-options.js';
 import type { ClusterAdmission } from '../admission.js';
 import type { ClusterLevel } from '../cluster-level.js';
+import { readStallReport, stallKey } from '../system/lost-majorities.js';
 import { preparedGroups, SYSTEM_GROUP, type PlacedRecord } from '../system/records.js';
 import type { SystemGroup } from '../system/system-group.js';
 import { Comparison } from './comparison.js';
@@ -27,9 +29,11 @@ import { DamagedCopies } from './damaged-copies.js';
 import { RestartToRepair } from './directory.js';
 import { Donor } from './donor.js';
 import { IncarnationLinks } from './incarnation-links.js';
+import { hasLoneWrites, loneWritesObstacle, onlyCopiesObstacle, onlyCopiesOf, type OnlyCopy } from './only-copies.js';
 import { RebuildRoom } from './rebuild-room.js';
 import { Rebuilds, type RequestFields } from './rebuilds.js';
 import { Replacer } from './replacer.js';
+import { SalvagedBatches } from './salvaged-batches.js';
 import { isDamage } from '../../damage-errors.js';
 
 /** The interval at which requests are repeated and progress is recorded. */
@@ -80,6 +84,7 @@ export class Repair {
   readonly #damaged: DamagedCopies;
   readonly #donor: Donor;
   readonly #room: RebuildRoom;
+  readonly #salvaged: SalvagedBatches;
   /** The arguments with which each member was created. */
   readonly #created = new WeakMap<AnyMember, { readonly config: KeyspaceConfig; readonly start: MemberStart }>();
   #checkedMs = Number.NEGATIVE_INFINITY;
@@ -114,6 +119,7 @@ export class Repair {
       system: () => host.system()?.member ?? null,
       isEmpty: () => [...members.values()].every((member) => isLeaderless(member) || member.logEnd.index === 0),
       isRebuilt: () => this.#lacking.every((member) => this.#copiesOf(member) === 1) && !storage.repair.rebuildsAll,
+      holdsOnlyCopy: (peer) => this.#whyKept(peer),
       onAdmitting: () => host.level().raiseTo(REPAIR_LEVEL),
       onAdopted: (replaced) => this.#onAdopted(replaced),
       onRetired: () => {
@@ -121,8 +127,10 @@ export class Repair {
           host.onFailed(this.#abandon('the cluster has replaced this data directory by another one'));
       },
     });
+    this.#salvaged = new SalvagedBatches(storage, logger);
     this.#rebuilds = new Rebuilds({
       ...shared,
+      onRebuilt: (group) => this.#salvaged.drop(group),
       system: () => host.system(),
       onFailed: (error) => host.onFailed(error),
     });
@@ -130,6 +138,7 @@ export class Repair {
       ...shared,
       repairs: () => this.isOn,
       isPrepared: (group) => host.system()?.records.some((each) => isChildOf(each, group)) === true,
+      holdsOnlyCopy: () => this.#whyKept(self) !== null,
       onHalted: () => host.onHalted(),
       onStopped: (group) => host.forget(group),
       replace: (member) => void this.#replace(member).catch((error: unknown) => host.onFailed(error)),
@@ -163,6 +172,26 @@ export class Repair {
     });
   }
 
+  /** The placed partitions of `id` for which no other holder is connected and has its copy. */
+  #onlyCopiesOf(id: ReplicaId): readonly OnlyCopy[] {
+    const system = this.#host.system();
+    if (system === null) return [];
+    return onlyCopiesOf(system.records, id, (holder, record, partition) => {
+      const isUp = holder === this.#options.self || this.links.isUp(holder);
+      return isUp && readStallReport(system.member.reader, holder)[stallKey(record, partition)] !== null;
+    });
+  }
+
+  /** Why the data directory of `id` must not be retired; null if other replicas have all its data. */
+  #whyKept(id: ReplicaId): string | null {
+    if (this.#host.system()?.isFollowed === false) return 'the members are agreeing on the replacement';
+    const alone = [...this.#host.members.values()].find(
+      (member) => member.engine === 'semisync' && hasLoneWrites(member, id),
+    );
+    const name = alone && this.#created.get(alone)?.config.name;
+    return name === undefined ? onlyCopiesObstacle(id, this.#onlyCopiesOf(id)) : loneWritesObstacle(id, name);
+  }
+
   #createComparison(prng: Prng): Comparison {
     const { logger, self, topology } = this.#options;
     return new Comparison({
@@ -192,6 +221,29 @@ export class Repair {
     return this.#replacer.isReplacement;
   }
 
+  /**
+   * Whether this new directory may lack quorum writes of a lost predecessor. A peer without writes proves nothing, since
+   * it may have missed them. Repair is on only once all members have been up, so a cluster's first start never waits.
+   */
+  get awaitsPeers(): boolean {
+    return this.#options.storage.repair.mayReplace === true && this.isOn;
+  }
+
+  /** The peers that keep a group from having the writes of half its members, which intersect every write quorum. */
+  get #awaited(): readonly ReplicaId[] {
+    const lacking = [...this.#host.members.values()].filter(isLeaderless).flatMap(({ core, unmatchedPeers }) => {
+      const peers = core.members.length - 1;
+      return peers - unmatchedPeers.length >= Math.min(peers, Math.ceil(core.members.length / 2)) ? [] : unmatchedPeers;
+    });
+    return [...new Set(lacking)];
+  }
+
+  #checkNewDirectory(): void {
+    if (!this.awaitsPeers || this.#awaited.length > 0) return;
+    const { mayReplace: _, ...record } = this.#options.storage.repair;
+    this.#options.storage.recordRepair(record);
+  }
+
   isRebuilding(group: GroupId): boolean {
     return this.#rebuilds.isRebuilding(group);
   }
@@ -208,7 +260,7 @@ export class Repair {
 
   /** Whether the local copy of the group is neither damaged nor being rebuilt. */
   isSound(group: GroupId): boolean {
-    return !this.isRebuilding(group) && !this.#damaged.has(group);
+    return !this.isRebuilding(group) && !this.#damaged.has(group) && !this.awaitsPeers;
   }
 
   /** Whether this replica serves the group's clients from its own copy. Otherwise it must forward their requests. */
@@ -278,6 +330,7 @@ export class Repair {
     const lacking = this.#lacking;
     return {
       waitsBecause: this.#replacer.waitsBecause,
+      awaitedPeers: this.awaitsPeers ? this.#awaited : [],
       isNewIncarnation: lacking.length > 0,
       rebuilding: this.#incomplete.map((member) => ({
         group: member.group,
@@ -329,7 +382,7 @@ export class Repair {
     }
   }
 
-  #create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
+  #create(group: GroupId, config: KeyspaceConfig, start: MemberStart, kept?: readonly OriginBatch[]): AnyMember {
     // A silent member gets no snapshot, so this directory has copied the group in a split, and stopped before `onPrepared`.
     // The old directory never voted in it (DESIGN.md, "Splits").
     if (
@@ -338,18 +391,25 @@ export class Repair {
       (this.#options.storage.checkpoint(group, 'none').mark?.index ?? 0) > 0
     )
       this.#rebuilds.remove(group);
-    const member = this.#host.create(group, config, this.#rebuilds.startOf(group, config, start));
+    const isFromDamage = this.#options.storage.repair.groups[group]?.isFromDamage === true;
+    const salvaged = kept ?? (isFromDamage ? this.#salvaged.stored(group) : undefined);
+    const member = this.#host.create(group, config, { ...this.#rebuilds.startOf(group, config, start), salvaged });
     this.#created.set(member, { config, start });
     return member;
   }
 
-  #createEmpty(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember {
+  /** Sets the group's data aside. `former` is its stopped member; absent at the start. */
+  #createEmpty(group: GroupId, config: KeyspaceConfig, start: MemberStart, former?: AnyMember): AnyMember {
+    const salvaged =
+      former !== undefined && isLeaderless(former)
+        ? this.#salvaged.keep(group, former.core.unreplicated())
+        : this.#salvaged.keepRecovered(group);
     this.#options.storage.setAside(group);
     this.#rebuilds.onSetAside(group);
     this.#options.logger.warn('group_set_aside', { group });
     this.#damaged.end(group);
     this.#host.forget(group);
-    return this.#create(group, config, start);
+    return this.#create(group, config, start, salvaged);
   }
 
   async #replace(member: AnyMember): Promise<void> {
@@ -368,7 +428,7 @@ export class Repair {
         member.engine !== 'semisync' || member.core?.isIntact === true,
       );
       const current = isLeaderless(member) && { membership: { ...start.membership, voters: member.core.members } };
-      const empty = this.#createEmpty(group, config, { ...start, ...current });
+      const empty = this.#createEmpty(group, config, { ...start, ...current }, member);
       if (isLeaderless(member) && isLeaderless(empty)) {
         const stranded = member.core.members.filter((id) => !member.scope.members.includes(id));
         empty.onMembers(member.core.members, stranded);
@@ -476,6 +536,7 @@ export class Repair {
 
   /** Whether the replica must keep ticking although its groups are quiescent. */
   get isBusy(): boolean {
+    if (this.awaitsPeers) return true;
     return this.#rebuilds.pending.length > 0 || (this.isOn && this.#damaged.all.length > 0) || this.#replacer.isBusy;
   }
 
@@ -486,6 +547,7 @@ export class Repair {
     this.#replacer.check();
     this.#rebuilds.check();
     this.#room.check(this.#rebuilds.pending, nowMs);
+    this.#checkNewDirectory();
     this.#damaged.check(nowMs);
     this.comparison.tick(nowMs);
     this.#prune(nowMs);
@@ -505,7 +567,7 @@ export class Repair {
     const { logger, storage } = this.#options;
     const before = this.#canPrune ? storage.setAsideBytes : 0;
     try {
-      if (before > 0) storage.pruneSetAside(wantedBytes);
+      if (before > 0) storage.pruneSetAside(wantedBytes, this.#onlyCopiesOf(this.#options.self).length > 0);
     } catch (error) {
       if (!isKvorumError(error)) throw error;
       // The files may belong to an operator by now, which is no reason to stop.

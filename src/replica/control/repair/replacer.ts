@@ -36,6 +36,8 @@ export interface ReplacerOptions {
   isRebuilt(): boolean;
   /** Whether a partition cannot go on without an operator. */
   isRebuildStuck(): boolean;
+  /** Why the old directory of `peer` may hold data that no other has; null if it cannot. */
+  holdsOnlyCopy(peer: ReplicaId): string | null;
   /** Called before this directory's admission as a new incarnation is recorded. */
   onAdmitting(): void;
   /** Called when a new table is durable, with the peers whose earlier votes and acknowledgements are void. */
@@ -167,7 +169,8 @@ export class Replacer {
     });
     this.#isWriting = false;
     const mayGrant = isConfirmed && system.raft.role === 'leader' && system.revision === this.#revision;
-    if (mayGrant && this.#record !== null && this.claimants.includes(id)) this.#grant(this.#record, id);
+    if (mayGrant && this.#record !== null && this.claimants.includes(id) && this.#obstacleTo(id) === null)
+      this.#grant(this.#record, id);
   }
 
   #follow(): Replacements | null {
@@ -194,7 +197,8 @@ export class Replacer {
     if (system === null || this.#record === null || !system.raft.hasQuorumContact())
       return 'a majority of the members must be running with intact data directories, and they have no leader. Start those that are down, or bring a disk back; if neither is possible, run `kvorum recover` on a survivor';
     const { voters } = system.memberships.committed.membership;
-    return obstacleTo(this.#record, peer, voters, this.#options.clock.wallMs(), this.#options.replacementsMax);
+    const { clock, replacementsMax } = this.#options;
+    return this.#options.holdsOnlyCopy(peer) ?? obstacleTo(this.#record, peer, voters, clock.wallMs(), replacementsMax);
   }
 
   #reasonFor(peer: ReplicaId): string {

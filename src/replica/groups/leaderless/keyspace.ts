@@ -7,7 +7,7 @@ import type { MembershipPair } from '../../../engines/raft/membership.js';
 import { votersOnly } from '../../../engines/raft/membership.js';
 import { copyOfValue } from '../../../kv/byte-writer.js';
 import { unmet } from '../../../kv/dotted/merge.js';
-import type { Command, CommandResult, KvReader, ValueRef } from '../../../kv/types.js';
+import type { Command, CommandResult, KeyString, KvReader, ValueRef } from '../../../kv/types.js';
 import type { StateCopy } from '../../group-admin.js';
 import { GroupKeyspace, type GroupKeyspaceOptions } from '../common/keyspace.js';
 import type {
@@ -93,6 +93,11 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     const level = options?.level ?? this.#options.writes;
     const refusal = this.refusal() ?? this.admitPut(key, value) ?? this.#shortage(level);
     if (refusal !== null) return waiter.onError(token, refusal);
+    if (options?.reportsCreation === true || options?.askedAt !== undefined) {
+      const damage = this.#damageAt([nameOf(key)]);
+      if (damage !== null)
+        return this.#divert({ operations: [putOf(key, value, options)] }, damage, waiter, token, { ...options, level });
+    }
     const reporting = options?.onAcknowledged === undefined ? waiter : this.#reporting(waiter, level, options);
     this.#put(key, value, reporting, token, level, options);
   }
@@ -125,9 +130,27 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       this.admit(command) ??
       this.#shortage(level);
     if (refusal !== null) return waiter.onError(token, refusal);
+    const damage = this.#damageAt(command.operations.flatMap((each) => ('key' in each ? each.key : [])));
+    if (damage !== null) return this.#divert(command, damage, waiter, token, { ...options, level });
     const reporting = options?.onAcknowledged === undefined ? waiter : this.#reporting(waiter, level, options);
     if (deletes === null) return this.#submit(withOptions(command, options), reporting, token, level, options);
     deletes.run(reporting, token, (one, part, at) => this.#submit(one, part, at, level, options));
+  }
+
+  /** Looks keys up before they are written: once a write is logged, a damaged copy cannot tell whether its key existed. */
+  #damageAt(keys: readonly KeyString[]): KvorumError | null {
+    try {
+      for (const key of keys) this.#member.reader.has(key);
+      return null;
+    } catch (error) {
+      return asDamage(error);
+    }
+  }
+
+  /** Passes a write that has met damage on to another replica, or refuses it. */
+  #divert(command: Command, damage: KvorumError, waiter: WriteWaiter, token: number, options: WriteOptions): void {
+    if (waiter.needsMember === true || this.#options.divert?.(command, waiter, token, options) !== true)
+      waiter.onError(token, damage);
   }
 
   /** Wraps a waiter so that `onAcknowledged` reports the members that have the write before the result is delivered. */
@@ -177,11 +200,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     try {
       prepared = this.#isVoid(command) ? null : this.#withContext(command, options);
     } catch (error) {
-      const damage = asDamage(error);
-      const { divert } = this.#options;
-      if (waiter.needsMember === true || divert?.(command, waiter, token, { ...options, level }) !== true)
-        waiter.onError(token, damage);
-      return;
+      return this.#divert(command, asDamage(error), waiter, token, { ...options, level });
     }
     if (prepared !== null) writes.submit(prepared, waiter, token, level, options?.seen?.counter ?? 0);
     else waiter.onResult(token, { revision: reader.revision, operations: ABSENT, error: null, duplicate: false });
@@ -330,13 +349,14 @@ function isLevel(consistency: Consistency): consistency is Level {
 }
 
 /** Builds a put operation from copies of the key and value, since the caller may reuse its buffers. */
+function nameOf({ end, source, start }: ValueRef): KeyString {
+  return Buffer.from(source.buffer, source.byteOffset + start, end - start).toString('latin1');
+}
+
 function putOf(key: ValueRef, value: ValueRef, { context, expiresAtMs }: WriteOptions): Command['operations'][number] {
-  const name = Buffer.from(key.source.buffer, key.source.byteOffset + key.start, key.end - key.start).toString(
-    'latin1',
-  );
   return {
     op: 'put',
-    key: name,
+    key: nameOf(key),
     value: copyOfValue(value),
     ...(context === undefined ? {} : { context }),
     ...(expiresAtMs === undefined ? {} : { expiresAtMs }),

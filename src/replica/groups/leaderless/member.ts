@@ -80,8 +80,8 @@ export class LeaderlessMember implements GroupMember {
   #hasConfirmedWrites: boolean;
   /** Whether the member started with an empty data directory and has not caught up, so that an absent key may exist. */
   #empty: boolean;
-  /** The peers whose first digest the member has received. */
-  readonly #met = new Set<ReplicaId>();
+  /** The version vector in each peer's first digest. */
+  readonly #met = new Map<ReplicaId, readonly Dot[]>();
   readonly #meetable = new MeetableLevels(
     () => this.scope,
     () => this.#core.aliveMembers(),
@@ -143,7 +143,7 @@ export class LeaderlessMember implements GroupMember {
       holders: (dot) => this.#core.coverage([dot]),
       ...shared,
     });
-    const counts = (): boolean => this.#hasConfirmedWrites && !this.#core.syncing && options.isRebuilding?.() !== true;
+    const counts = (): boolean => this.#hasConfirmedWrites && !this.#core.syncing && options.mayLackWrites?.() !== true;
     this.reads = new QuorumReads({ requirement, core, send, vector, counts, reader: () => this.reader, ...shared });
     this.bounded = new BoundedReads({ core, vector, reader: () => this.reader, ...shared });
     this.#digests = new Digests({ self, clock, send, freshness: this.bounded.freshness, time: options.time });
@@ -304,8 +304,14 @@ export class LeaderlessMember implements GroupMember {
   }
 
   #meet({ from, vector }: GossipDigest): void {
-    this.#met.add(from);
+    this.#met.set(from, vector);
     if (this.isEmpty && vector.some(({ seq }) => seq > 0)) this.#options.onJoinsLate?.();
+  }
+
+  /** The peers of which the member lacks a first digest, or writes that this digest has reported. */
+  get unmatchedPeers(): readonly ReplicaId[] {
+    const has = (dot: Dot): boolean => covers(this.#kv.vector, dot) || this.#core.isRetired(dot.origin);
+    return this.#core.members.filter((id) => id !== this.#options.self && this.#met.get(id)?.every(has) !== true);
   }
 
   /** Whether the member has applied no write, or started without one and has not caught up. */

@@ -19,7 +19,7 @@ export function openEngine(
   kv: DottedKv,
   { mayQuiesce, root }: Pick<LeaderlessOptions, 'mayQuiesce' | 'root'>,
 ): OpenedEngine {
-  const { engine, group, identity, log, members, protocol, self } = member;
+  const { engine, group, identity, log, members, protocol, salvaged = [], self } = member;
   const applied = new Map(kv.vector);
   const appliedBoots = new Map(kv.boots);
   const { origins, repairs } = recoverLogs(group, log.recovered, { vector: applied, boots: appliedBoots });
@@ -41,7 +41,7 @@ export function openEngine(
     sharesRounds: true,
     mayQuiesce,
     root,
-    recovered: { origins, applied, appliedBoots, counter, collectedTo, retired: [...kv.retired] },
+    recovered: { origins, applied, appliedBoots, counter, collectedTo, retired: [...kv.retired], salvaged },
   };
   return { core: engine === 'lww' ? createLww(options) : createCausal(options), fresh };
 }

@@ -33,8 +33,10 @@ export interface LeaderlessMemberOptions extends MemberOptions {
     'tickMs' | 'gossipTicks' | 'startGraceTicks' | 'volatile' | 'prng' | 'limits' | 'regions'
   >;
   readonly regionOf: (member: ReplicaId) => string | null;
-  /** Whether the member has lost its state, and so may lack writes that it once confirmed. */
-  isRebuilding?(): boolean;
+  /** The batches of the member's logs from before it was set aside, by ascending position. */
+  readonly salvaged?: readonly OriginBatch[] | undefined;
+  /** Whether the member has lost its state, or may have, and so may lack writes that it once confirmed. */
+  mayLackWrites?(): boolean;
   /** Called when an empty member meets a peer that had writes before they were connected. */
   onJoinsLate?(): void;
   /** Takes a new incarnation, which is durable when the call returns. */

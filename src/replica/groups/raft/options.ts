@@ -20,7 +20,10 @@ export function electionTiming(topology: Topology): Pick<RaftOptions, 'electionT
 }
 
 /** Engine settings that do not come from the topology, and overrides for tests and the simulator. */
-interface EngineSettings extends Pick<RaftOptions, 'earlierPromiseTicks' | 'leaseReads' | 'returns' | 'floor' | 'regions'> {
+interface EngineSettings extends Pick<
+  RaftOptions,
+  'earlierPromiseTicks' | 'leaseReads' | 'returns' | 'floor' | 'regions'
+> {
   readonly limits?: Partial<RaftOptions['limits']> | undefined;
   readonly quiesces?: boolean | undefined;
 }

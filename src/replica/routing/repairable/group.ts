@@ -17,6 +17,7 @@ import type { Command, KeyString, KvReader, PutValue, ValueRef } from '../../../
 import type { AnyMember } from '../../groups/any-member.js';
 import type { GroupKeyspace } from '../../groups/common/keyspace.js';
 import { isStillAllowed } from '../../groups/common/session-waits.js';
+import { UnderRepair } from '../../damage-errors.js';
 import type { Consistency, Keyspace, ReadOptions, ReadWaiter, Seen, WriteOptions, WriteWaiter } from '../../router.js';
 import type { RemotePartition } from '../forwarding/index.js';
 import type { GroupKeyspaces } from '../group-keyspaces.js';
@@ -84,10 +85,13 @@ export class RepairableGroup implements PartitionKeyspace {
 
   #createLocal(): GroupKeyspace {
     return this.#options.groups.create(this.#config, this.group, (command, waiter, token, options) => {
-      // A write that a peer has forwarded is not passed on, since it could go round in a circle.
-      if (options?.askedAt !== undefined || !this.expectsHandover) return false;
-      if (this.#isDirect) this.#leave();
-      this.submit(command, waiter, token, options);
+      if (!this.expectsHandover) return false;
+      // A forwarded write could go round in a circle if it were passed on, so its sender routes it anew.
+      if (options?.askedAt !== undefined) waiter.onError(token, new UnderRepair());
+      else {
+        if (this.#isDirect) this.#leave();
+        this.submit(command, waiter, token, options);
+      }
       return true;
     });
   }

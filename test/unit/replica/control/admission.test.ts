@@ -78,6 +78,7 @@ class GateBench {
       memberships: () => this.#memberships ?? [this.committed, this.latest],
       committed: () => this.#memberships ?? [this.committed],
       onBootstrapped: () => void this.formed++,
+      onSecondCluster: () => undefined,
       onIntroduced: () => void this.asked++,
       onDirectoryReplaced: (peer) => void this.forgot.push(peer),
     });

@@ -13,13 +13,14 @@ const LIST: readonly FirstReplica[] = FIRST.map((id) => ({ id, folder: `${id}-1`
 interface Options {
   readonly first?: readonly ReplicaId[];
   readonly folder?: string;
+  readonly later?: readonly ReplicaId[];
   readonly joining?: boolean;
   readonly record?: BootstrapRecord | null;
 }
 
 function formation(self: ReplicaId, options: Options = {}): Bootstrap {
-  const { first = FIRST, folder = `${self}-1`, joining = false, record = null } = options;
-  return new Bootstrap({ self, folder, first, joining, record });
+  const { first = FIRST, folder = `${self}-1`, joining = false, later = [], record = null } = options;
+  return new Bootstrap({ self, folder, first, later, joining, record });
 }
 
 function record(list: readonly FirstReplica[], formed: boolean): BootstrapRecord {
@@ -68,6 +69,31 @@ t.test('nothing is said before it is durable', async (t) => {
   exchange(a, b, c);
   t.match(a.next(), { prepared: LIST });
   t.match(a.report(N2), { prepared: false }, 'the disk has not confirmed it');
+});
+
+t.test('no cluster is formed before the joining replicas of the topology are asked', async (t) => {
+  const founder = (): Bootstrap => formation(N1, { first: [N1], later: [N2, N3] });
+  const fresh = formation(N2, { first: [N1], joining: true });
+  settle(fresh);
+
+  const asking = founder();
+  asking.onMessage(fresh.report(N1));
+  t.equal(settle(asking), 0, 'a silent replica may be cut off');
+  t.strictSame(asking.silent, [N3]);
+  asking.onAbsent(N3, true);
+  t.equal(settle(asking), 1);
+  t.ok(asking.hasFormedAlone);
+
+  const wiped = founder();
+  wiped.onAbsent(N3, true);
+  wiped.onMessage({ ...fresh.report(N1), members: LIST.map((info) => ({ ...info, peer: null })) });
+  t.equal(settle(wiped), 0, 'a joining replica is in a cluster with it');
+  t.match(wiped.blocker, /n2 is in a cluster with n1/);
+
+  const stranger = founder();
+  stranger.onMessage({ ...fresh.report(N1), members: [{ id: N2, folder: 'n2-1', peer: null }] });
+  settle(stranger);
+  t.ok(stranger.joined, 'a cluster exists without it, so it waits to be added');
 });
 
 t.test('one replica on its own, and one that joins', async (t) => {
@@ -160,7 +186,7 @@ t.test('a disk that is wiped during the bootstrap stops it, and both sides say s
   const wiped = formation(N1, { folder: 'n1-2' });
   const third = formation(N3);
   t.notOk(prepared.checkDirectory(N1, 'n1-2'));
-  t.match(prepared.blocker, /n1 came with another data directory.*has never served/);
+  t.match(prepared.blocker, /n1 came with another data directory.*first start of the cluster/);
   exchange(wiped, prepared, third);
   t.equal(settle(wiped) + settle(prepared) + settle(third), 0, 'a prepared list is never changed');
   t.match(wiped.blocker, /n2 has prepared to form the cluster with another data directory of n1/);

@@ -30,6 +30,7 @@ function isSetAside(held: Readonly<Record<string, number>>, pendingBatches = 0):
     prng: createPrng(1),
     logger: silentLogger,
     repairs: () => true,
+    holdsOnlyCopy: () => false,
     isPrepared: () => false,
     ask: (_group, fieldsFor) => ({ id } = fieldsFor(replicaId('n2'))),
     onChanged: () => undefined,

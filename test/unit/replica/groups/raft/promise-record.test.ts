@@ -5,7 +5,12 @@ import { PromiseRecord } from '../../../../../src/replica/groups/raft/promise-re
 function directory() {
   const storage = { promiseMs: 0, recordPromise: (promiseMs: number) => void (storage.promiseMs = promiseMs) };
   const start = (electionMs: number) => {
-    const timing = { tickMs: 10, heartbeatMs: 50, electionTimeoutMs: [electionMs, 2 * electionMs], diskStallMs: 20_000 };
+    const timing = {
+      tickMs: 10,
+      heartbeatMs: 50,
+      electionTimeoutMs: [electionMs, 2 * electionMs],
+      diskStallMs: 20_000,
+    };
     const text = JSON.stringify({ cluster: 'c', replicas: [{ id: 'n1', peer: '127.0.0.1:1' }], timing });
     const { topology } = loadTopology({ text, workingDir: '/' });
     return new PromiseRecord(storage, { monotonicMs: () => 0, wallMs: () => 0 }, topology);

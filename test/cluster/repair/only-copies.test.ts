@@ -1,0 +1,67 @@
+import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { RepairingCluster } from './repairing-cluster.js';
+
+const QUORUM = { reads: 'quorum', writes: 'quorum' };
+
+for (const [what, keyspace, id] of [
+  ['raft partitions', { engine: 'raft', partitions: 4, replicationFactor: 1 }, 'n3'],
+  ['lww partitions', { engine: 'lww', partitions: 4, replicationFactor: 1 }, 'n3'],
+  ['asynchronous writes', { engine: 'semisync', leader: 'n1', writeQuorum: 0, allowAsync: true }, 'n1'],
+] as const) {
+  t.test(`a start without the disk retires no directory with the only copy of ${what}`, async (t) => {
+    const repairing = await RepairingCluster.start(t, { default: { engine: 'raft' }, single: keyspace });
+    const { cluster } = repairing;
+    const [dir, unmounted] = [join(cluster.dataDir, id), join(cluster.folder, 'unmounted')];
+    await repairing.write(id);
+    await cluster.kill(id);
+    renameSync(dir, unmounted);
+    await cluster.start(id);
+    await repairing.readyzMatches(id, /may hold the only copy of .* single.*Mount that disk/);
+    await cluster.kill(id);
+    cluster.wipe(id);
+    renameSync(unmounted, dir);
+    await cluster.startAll();
+    t.same(await repairing.wrongAt(id), []);
+    t.notOk(existsSync(join(dir, 'set-aside')));
+  });
+}
+
+t.test('a quorum write survives two checkpoints that do not open, although the third copy lacks it', async (t) => {
+  const keyspaces = { default: { engine: 'lww', ...QUORUM }, carts: { engine: 'causal', ...QUORUM } };
+  const repairing = await RepairingCluster.start(t, keyspaces);
+  const { cluster } = repairing;
+  await repairing.write('n1');
+  await cluster.kill('n3');
+  await repairing.write('n1');
+  await repairing.write('n2');
+  await cluster.stopAll('kill');
+  for (const id of ['n1', 'n2']) {
+    for (const name of Object.keys(keyspaces)) {
+      const checkpoint = join(cluster.dataDir, id, 'checkpoint', encodeURIComponent(`${name}/0`));
+      mkdirSync(checkpoint, { recursive: true });
+      writeFileSync(join(checkpoint, 'MANIFEST'), 'damaged');
+    }
+    await cluster.start(id);
+    await cluster.kill(id); // The batches must outlast a restart in the rebuild.
+    t.equal(readdirSync(join(cluster.dataDir, id, 'set-aside')).length, 2);
+  }
+  await cluster.startAll();
+  t.same(await repairing.wrongAt('n3'), []);
+});
+
+t.test('an emptied replica is not ready beside a peer that has missed every write', async (t) => {
+  const repairing = await RepairingCluster.start(t, { default: { engine: 'lww', ...QUORUM } });
+  const { cluster } = repairing;
+  await cluster.kill('n3');
+  await repairing.write('n1');
+  await cluster.stopAll('kill');
+  cluster.wipe('n1');
+  await cluster.start('n3');
+  await cluster.start('n1');
+  await repairing.readyzMatches('n1', /may lack quorum writes until it has caught up with n2/);
+  await cluster.startAll();
+  await cluster.kill('n2');
+  t.same(await repairing.wrongAt('n3'), []);
+});
