@@ -2,6 +2,7 @@
 import { addNew, SegmentedMap } from '../base/segmented-map.js';
 import { identityHeapBytes } from '../kv/collections/member-identity.js';
 import { HEAP, STRIDE_BYTES } from '../kv/collections/meter.js';
+import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { clampRange, cStringOf, integerOf, isReversed, stringOf, valueOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Run } from './definition.js';
 import type { ArgumentList } from './facts.js';
@@ -118,7 +119,25 @@ function countOnes(tx: Transaction, value: Uint8Array, first: number, last: numb
   return ones - (ONES[(value[lastByte] as number) & (0x7f >> (last & 7))] as number);
 }
 
+/** The error for the malformed range of BITCOUNT, which Redis 7.4 reports before it looks at the key; else null. */
+function countRangeError(args: Arguments): Reply {
+  if (args.length === 1) return null;
+  if (args.length !== 3 && args.length !== 4) return SYNTAX_ERROR;
+  if (integerOf(args[1]) === null || integerOf(args[2]) === null) return NOT_AN_INTEGER;
+  return unitOf(args[3]) === null ? SYNTAX_ERROR : null;
+}
+
+/** The same for BITPOS. */
+function positionRangeError(args: Arguments): Reply {
+  if (args.length > 5) return SYNTAX_ERROR;
+  if (args.length > 2 && integerOf(args[2]) === null) return NOT_AN_INTEGER;
+  if (unitOf(args[4]) === null) return SYNTAX_ERROR;
+  return args.length > 3 && integerOf(args[3]) === null ? NOT_AN_INTEGER : null;
+}
+
 const bitcount: Run = (tx, args) => {
+  const error = tx.level < REDIS_7_4_LEVEL ? null : countRangeError(args);
+  if (error !== null) return error;
   const item = tx.string(stringOf(args[0]));
   if (item === null) return 0;
   const value = valueOf(item);
@@ -161,18 +180,15 @@ const bitpos: Run = (tx, args) => {
   if (wanted === null) return NOT_AN_INTEGER;
   if (wanted !== 0n && wanted !== 1n) return { error: 'ERR The bit argument must be 1 or 0.' };
   const bit = wanted === 1n ? 1 : 0;
+  const error = positionRangeError(args);
+  if (error !== null && tx.level >= REDIS_7_4_LEVEL) return error;
   const item = tx.string(stringOf(args[0]));
   // A missing key reads as an endless run of zeros.
   if (item === null) return bit === 1 ? -1 : 0;
-  if (args.length > 5) return SYNTAX_ERROR;
+  if (error !== null) return error;
   const value = valueOf(item);
-  const from = args.length > 2 ? integerOf(args[2]) : 0n;
-  if (from === null) return NOT_AN_INTEGER;
-  const unit = unitOf(args[4]);
-  if (unit === null) return SYNTAX_ERROR;
-  const to = args.length > 3 ? integerOf(args[3]) : -1n;
-  if (to === null) return NOT_AN_INTEGER;
-  const range = clampRange(from, to, (value.length * 8) / unit);
+  const unit = unitOf(args[4]) ?? 8;
+  const range = clampRange(integerOf(args[2]) ?? 0n, integerOf(args[3]) ?? -1n, (value.length * 8) / unit);
   if (range === null) return -1;
   const found = findBit(tx, value, bit, range[0] * unit, range[1] * unit + unit - 1);
   // Without an explicit end, the value counts as padded with zeros.
@@ -504,7 +520,11 @@ export const BITMAP_COMMANDS = defineCommands('bitmap', [
     since: '2.6.0',
     summary: 'Perform bitwise operations between strings',
     flags: ['write', 'denyoom'],
-    arguments: [string('operation'), key('OW update', 'destkey'), multiple(key('RO access'))],
+    arguments: [
+      oneOf('operation', ['AND', 'OR', 'XOR', 'NOT'].map(word)),
+      key('OW update', 'destkey'),
+      multiple(key('RO access')),
+    ],
     work: 'unbounded',
     run: bitop,
   },

@@ -8,7 +8,7 @@ import type { CollectionType } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import { defineCommands, type Arguments, type Definition } from './definition.js';
 import { LIST_COMMANDS, listEndOf, parseMultiPop } from './lists.js';
-import { isError, NULL_ARRAY, SYNTAX_ERROR, WrongType, type ErrorReply } from './replies.js';
+import { isError, NOT_IN_SCRIPTS, NULL_ARRAY, SYNTAX_ERROR, WrongType, type ErrorReply } from './replies.js';
 import { parseScoredMultiPop, SORTED_SET_COMMANDS } from './sorted-sets.js';
 import { double, key, multiple } from './syntax.js';
 import type { CallSpec, Reply, Transaction } from './types.js';
@@ -24,7 +24,7 @@ interface Pop {
   narrowed(name: Uint8Array): Arguments;
 }
 
-type Parse = (args: Arguments) => Pop | ErrorReply;
+type Parse = (args: Arguments, level?: number) => Pop | ErrorReply;
 
 const TIMEOUT = double('timeout');
 const ONE = Uint8Array.of(0x31);
@@ -57,7 +57,7 @@ function waiting(
   return {
     level: 2,
     run(tx, args) {
-      const call = parse(args);
+      const call = parse(args, tx.level);
       if (isError(call)) return call;
       return isError(call.timeoutMs) ? call.timeoutMs : pop(tx, args, call.keys);
     },
@@ -65,13 +65,13 @@ function waiting(
       const call = parse(args);
       if (isError(call) || isError(call.timeoutMs)) return null;
       const sources = call.keys.map((name) => sourceOf(stringOf(name), call.narrowed(name)));
-      return { timeoutMs: call.timeoutMs, demand: call.count, sources };
+      return { timeoutMs: call.timeoutMs, demand: call.count, sources, joined: () => args };
     },
   };
 }
 
-const parseKeysAndTimeout: Parse = (args) => ({
-  timeoutMs: timeoutOf(args.at(-1)),
+const parseKeysAndTimeout: Parse = (args, level) => ({
+  timeoutMs: timeoutOf(args.at(-1), level),
   keys: args.slice(0, -1),
   count: 1,
   narrowed: (name) => [name, ...args.slice(-1)],
@@ -99,13 +99,13 @@ function manyOfKeys(
   spec: CallSpec,
   parsePlain: (args: Arguments) => Pick<Pop, 'keys' | 'count'> | ErrorReply,
 ): Pick<Definition, 'level' | 'run' | 'blocks' | 'arguments' | 'since' | 'flags'> {
-  const parse: Parse = (args) => {
+  const parse: Parse = (args, level) => {
     const call = parsePlain(args.slice(1));
     if (isError(call)) return call;
     const { count, keys } = call;
     const options = args.slice(2 + keys.length);
     const narrowed = (name: Uint8Array): Arguments => [...args.slice(0, 1), ONE, name, ...options];
-    return { timeoutMs: timeoutOf(args[0]), keys, count, narrowed };
+    return { timeoutMs: timeoutOf(args[0], level), keys, count, narrowed };
   };
   return {
     since: '7.0.0',
@@ -116,13 +116,14 @@ function manyOfKeys(
 }
 
 /** BLMOVE and BRPOPLPUSH, whose arguments are those of the plain command and a timeout. */
-function move(spec: CallSpec): Pick<Definition, 'level' | 'run' | 'blocks' | 'arguments' | 'flags'> {
-  const parse: Parse = (args) => {
+function move(spec: CallSpec): Pick<Definition, 'level' | 'run' | 'blocks' | 'arguments' | 'flags' | 'scriptRefusal'> {
+  const parse: Parse = (args, level) => {
     if (args.slice(2, -1).some((end) => listEndOf(end) === null)) return SYNTAX_ERROR;
-    return { timeoutMs: timeoutOf(args.at(-1)), keys: args.slice(0, 1), count: 1, narrowed: () => args };
+    return { timeoutMs: timeoutOf(args.at(-1), level), keys: args.slice(0, 1), count: 1, narrowed: () => args };
   };
   return {
-    flags: ['write', 'denyoom', 'noscript', 'blocking'],
+    flags: ['write', 'denyoom', 'blocking'],
+    scriptRefusal: () => NOT_IN_SCRIPTS,
     arguments: [...spec.arguments, TIMEOUT],
     ...waiting('list', parse, (tx, args) => spec.run(tx, args.slice(0, -1))),
   };
@@ -135,7 +136,8 @@ export const BLOCKING_COMMANDS = [
       removes: 'only',
       since: '2.0.0',
       summary: 'Remove and return the first element of one of several lists, or wait for one',
-      flags: ['write', 'noscript', 'blocking'],
+      flags: ['write', 'blocking'],
+      scriptRefusal: () => NOT_IN_SCRIPTS,
       ...firstOfKeys('list', plain('lpop')),
     },
     {
@@ -143,7 +145,8 @@ export const BLOCKING_COMMANDS = [
       removes: 'only',
       since: '2.0.0',
       summary: 'Remove and return the last element of one of several lists, or wait for one',
-      flags: ['write', 'noscript', 'blocking'],
+      flags: ['write', 'blocking'],
+      scriptRefusal: () => NOT_IN_SCRIPTS,
       ...firstOfKeys('list', plain('rpop')),
     },
     {
@@ -173,7 +176,8 @@ export const BLOCKING_COMMANDS = [
       removes: 'only',
       since: '5.0.0',
       summary: 'Remove and return the lowest member of one of several sorted sets, or wait for one',
-      flags: ['write', 'noscript', 'blocking', 'fast'],
+      flags: ['write', 'blocking', 'fast'],
+      scriptRefusal: () => NOT_IN_SCRIPTS,
       ...firstOfKeys('zset', plain('zpopmin')),
     },
     {
@@ -181,7 +185,8 @@ export const BLOCKING_COMMANDS = [
       removes: 'only',
       since: '5.0.0',
       summary: 'Remove and return the highest member of one of several sorted sets, or wait for one',
-      flags: ['write', 'noscript', 'blocking', 'fast'],
+      flags: ['write', 'blocking', 'fast'],
+      scriptRefusal: () => NOT_IN_SCRIPTS,
       ...firstOfKeys('zset', plain('zpopmax')),
     },
     {

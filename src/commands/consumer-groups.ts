@@ -126,7 +126,7 @@ const createConsumer: Run = (tx, args) => {
   if (opened.group.consumer(name) !== null) return 0;
   const refusal = nameSizeError(tx, name);
   if (refusal !== null) return refusal;
-  opened.group.seeConsumer(name, tx.nowMs);
+  opened.group.seeConsumer(name, tx.nowMs, null);
   tx.store(opened.stream.collection, 'xgroup-createconsumer');
   return 1;
 };
@@ -257,7 +257,7 @@ class Claim {
     if (!this.#room.take(reply)) return false;
     const counted = deliveries ?? plus(pending?.deliveries ?? 1, isJustId ? 0 : 1);
     this.#recipient.stream.collection.hold(identityHeapBytes(text) + HEAP.object);
-    this.#claimed.set(text, { id, consumer: this.#recipient.see().number, deliveredMs, deliveries: counted });
+    this.#claimed.set(text, { id, consumer: this.#recipient.see(true).number, deliveredMs, deliveries: counted });
     this.replies.push(reply);
     return true;
   }
@@ -379,8 +379,8 @@ const xautoclaim: Run = (tx, args) => {
   return [idText(cursor), claim.replies, claim.deletedIds.map(idText)];
 };
 
-const GROUP_ID = oneOf('id', [string('id'), { ...word('$'), name: 'new_id' }]);
-const ENTRIES_READ = optional(integer('entries_read', 'ENTRIESREAD'));
+const GROUP_ID = oneOf('id', [string('id'), { ...word('$'), name: 'new-id' }]);
+const ENTRIES_READ = optional(integer('entries-read', 'ENTRIESREAD'));
 const CLAIMANT = [string('group'), string('consumer'), string('min-idle-time')];
 
 const XGROUP = container({
@@ -407,7 +407,7 @@ const XGROUP = container({
       since: '5.0.0',
       summary: 'Create a consumer group',
       flags: ['write', 'denyoom'],
-      arguments: [key('RW insert'), string('groupname'), GROUP_ID, optional(word('MKSTREAM')), ENTRIES_READ],
+      arguments: [key('RW insert'), string('group'), GROUP_ID, optional(word('MKSTREAM')), ENTRIES_READ],
       run: createGroup,
     },
     {
@@ -415,7 +415,7 @@ const XGROUP = container({
       since: '5.0.0',
       summary: 'Set the last delivered id of a consumer group',
       flags: ['write'],
-      arguments: [key('RW update'), string('groupname'), GROUP_ID, ENTRIES_READ],
+      arguments: [key('RW update'), string('group'), GROUP_ID, ENTRIES_READ],
       run: setGroupId,
     },
     {
@@ -423,7 +423,7 @@ const XGROUP = container({
       since: '5.0.0',
       summary: 'Remove a consumer group',
       flags: ['write'],
-      arguments: [key('RW delete'), string('groupname')],
+      arguments: [key('RW delete'), string('group')],
       run: destroyGroup,
     },
     {
@@ -431,7 +431,7 @@ const XGROUP = container({
       since: '6.2.0',
       summary: 'Add a consumer to a group',
       flags: ['write', 'denyoom'],
-      arguments: [key('RW insert'), string('groupname'), string('consumername')],
+      arguments: [key('RW insert'), string('group'), string('consumer')],
       run: createConsumer,
     },
     {
@@ -439,7 +439,7 @@ const XGROUP = container({
       since: '5.0.0',
       summary: 'Remove a consumer and its pending entries',
       flags: ['write'],
-      arguments: [key('RW delete'), string('groupname'), string('consumername')],
+      arguments: [key('RW delete'), string('group'), string('consumer')],
       run: deleteConsumer,
     },
   ],
@@ -494,7 +494,7 @@ export const CONSUMER_GROUP_COMMANDS = defineCommands('stream', [
       optional(integer('count', 'RETRYCOUNT')),
       optional(word('FORCE')),
       optional(word('JUSTID')),
-      optional(string('id', 'LASTID')),
+      optional(string('lastid', 'LASTID')),
     ],
     run: xclaim,
   },

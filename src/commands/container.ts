@@ -1,4 +1,5 @@
 /** Data commands whose first argument names a subcommand and whose second is a key: OBJECT, XGROUP and XINFO. */
+import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { cStringOf, wordOf } from './arguments.js';
 import type { Arguments, CallSpec, Definition, Run } from './definition.js';
 import { arityMatches, type Description } from './facts.js';
@@ -39,9 +40,12 @@ export function calledCommand(spec: CallSpec, args: Arguments): Description | un
 
 function helpOf({ help, name, since }: ContainerDefinition): SubcommandDefinition {
   const heading = `${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`;
-  const lines = [heading, ...help, 'HELP', '    Prints this help.'].map((status) => ({ status }));
+  const run: Run = ({ level }) => {
+    const own = level < REDIS_7_4_LEVEL ? '    Prints this help.' : '    Print this help.';
+    return [heading, ...help, 'HELP', own].map((status) => ({ status }));
+  };
   const summary = 'Show the subcommands';
-  return { name: `${name}|help`, flags: ['loading', 'stale'], since, summary, arguments: [], run: () => lines };
+  return { name: `${name}|help`, flags: ['loading', 'stale'], since, summary, arguments: [], run };
 }
 
 /** Builds the definition of a container, with its HELP. It goes through the log if any subcommand writes. */

@@ -73,7 +73,7 @@ export interface Definition extends Omit<Facts, 'arity' | 'keys' | 'group'> {
   readonly workShare?: (args: Arguments) => number;
   /** Marks the calls that stage little more than their arguments, however large the stored values are (light.ts). */
   readonly isLight?: true | ((args: Arguments) => boolean);
-  /** The error for arguments that scripts may not use, such as BLOCK; null if the call is allowed. */
+  /** The error for a call that scripts may not make below feature level 4, such as one with BLOCK; else null. */
   readonly scriptRefusal?: (args: Arguments) => ErrorReply | null;
   /** Describes what a call waits for when it is sent alone (wait.ts). */
   readonly blocks?: Blocks;

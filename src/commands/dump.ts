@@ -37,7 +37,7 @@ const dump: Run = (tx, args) => {
     // The work limit bounds the payload of a logged call.
     const bytesMax = tx.budget.isLocal ? LIMITS.replyBytes : Number.POSITIVE_INFINITY;
     try {
-      return encodeCollectionDump(dumpedOf(collection), tx.budget, bytesMax);
+      return encodeCollectionDump(dumpedOf(collection), tx.budget, bytesMax, tx.level);
     } catch (error) {
       if (error instanceof PayloadTooLong) return REPLY_TOO_LARGE;
       throw error;

@@ -96,7 +96,7 @@ function fillStream(stream: Stream, value: DumpedStream): void {
   for (const { consumers, name, position } of value.groups) {
     const group = stream.groups.create(name, position);
     const pending = consumers.map((consumer) => {
-      const { number } = group.seeConsumer(consumer.name, consumer.seenMs);
+      const { number } = group.seeConsumer(consumer.name, consumer.seenMs, consumer.activeMs);
       return mapMetered(consumer.pending, collection, HEAP.object, ({ deliveredMs, deliveries, id }) => ({
         id,
         consumer: number,

@@ -2,6 +2,7 @@
  * The metadata that every Redis command has, whether it is a data command (definition.ts) or a server command
  * (api/resp/commands). Arity checks, key extraction, ACL categories and the output of COMMAND are derived from it.
  */
+import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { wordOf } from './arguments.js';
 import type { Argument, KeyAccess, Positions } from './syntax.js';
 
@@ -124,14 +125,14 @@ export function arityMatches(arity: number, count: number): boolean {
   return arity >= 0 ? count === arity : count >= -arity;
 }
 
-/** True if a call consists of its command's fixed arguments and `lastWord`. */
+/** True if a call consists of its command's fixed arguments and `lastWord`, which `run` checks from level 4 on. */
 export function hasLastWord(
   { arity, lastWord }: Pick<Description, 'arity' | 'lastWord'>,
   args: ArgumentList,
   level = Number.POSITIVE_INFINITY,
 ): boolean {
   if (lastWord === undefined || level < lastWord.level) return false;
-  return args.length === arity && wordOf(args.at(arity - 1)) === lastWord.word;
+  return args.length === arity && (level >= REDIS_7_4_LEVEL || wordOf(args.at(arity - 1)) === lastWord.word);
 }
 
 /** The arguments at `positions`. Positions beyond the last argument are skipped. */

@@ -1,12 +1,14 @@
 /** Parses the arguments of GEOSEARCH, GEOSEARCHSTORE and the GEORADIUS commands. */
 import { HEAP, type Meter } from '../kv/collections/meter.js';
 import type { SortedSet } from '../kv/collections/sorted-set.js';
+import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { box, circle, polygon, type Area } from './algorithms/geo-areas.js';
 import { positionOf, type Position } from './algorithms/geohash.js';
 import { cStringOf, doubleOf, integerOf, wordOf } from './arguments.js';
 import type { Arguments } from './definition.js';
 import { parsePosition, parseUnit } from './geo-values.js';
 import { isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply } from './replies.js';
+import type { Transaction } from './types.js';
 
 /** The argument layout that a geo command's name implies. */
 export interface QueryForm {
@@ -44,6 +46,8 @@ class QueryParser {
   readonly #args: Arguments;
   readonly #set: SortedSet | null;
   readonly #meter: Meter;
+  /** True if errors are worded as in Redis 7.4, and not as in Valkey 9. */
+  readonly #isRedis: boolean;
   readonly #flags = new Set<Flag>();
   #at: number;
   #origin: 'frommember' | 'fromlonlat' | null = null;
@@ -57,11 +61,12 @@ class QueryParser {
   #count = Infinity;
   #destination: Uint8Array | null;
 
-  constructor(form: QueryForm, args: Arguments, set: SortedSet | null, meter: Meter) {
+  constructor(form: QueryForm, args: Arguments, set: SortedSet | null, { budget, level }: Transaction) {
     this.#form = form;
     this.#args = args;
     this.#set = set;
-    this.#meter = meter;
+    this.#meter = budget;
+    this.#isRedis = level >= REDIS_7_4_LEVEL;
     this.#destination = form.destination === 'first' ? (args[0] ?? null) : null;
     this.#at = form.destination === 'first' ? 2 : 1;
   }
@@ -135,6 +140,7 @@ class QueryParser {
     if (this.#set === null) return null;
     const score = this.#set.scoreOf(member);
     if (score === null) {
+      if (this.#isRedis) return { error: 'ERR could not decode requested zset member' };
       const shown = cStringOf(member.subarray(0, SHOWN_MEMBER_MAX)).replaceAll(/[\r\n]/g, ' ');
       return { error: `ERR member ${shown} does not exist` };
     }
@@ -190,7 +196,9 @@ class QueryParser {
       return { error: `ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for ${name}` };
     }
     if (isSearch && this.#shape === null) {
-      return { error: `ERR exactly one of BYRADIUS, BYBOX and BYPOLYGON can be specified for ${name}` };
+      return {
+        error: `ERR exactly one of ${this.#isRedis ? 'BYRADIUS and BYBOX' : 'BYRADIUS, BYBOX and BYPOLYGON'} can be specified for ${name}`,
+      };
     }
     return flags.has('any') && this.#count === Infinity
       ? { error: 'ERR the ANY argument requires COUNT argument' }
@@ -206,6 +214,11 @@ class QueryParser {
 }
 
 /** Parses a query. If its centre is a member, the position is looked up in `set`. */
-export function parseQuery(form: QueryForm, args: Arguments, set: SortedSet | null, meter: Meter): Query | ErrorReply {
-  return new QueryParser(form, args, set, meter).parse();
+export function parseQuery(
+  form: QueryForm,
+  args: Arguments,
+  set: SortedSet | null,
+  tx: Transaction,
+): Query | ErrorReply {
+  return new QueryParser(form, args, set, tx).parse();
 }

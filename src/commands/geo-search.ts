@@ -69,7 +69,7 @@ function searchCommand(form: QueryForm): Run {
   const event = form.centre === 'option' ? 'geosearchstore' : 'georadiusstore';
   return (tx, args) => {
     const set = openSortedSet(tx, args[form.destination === 'first' ? 1 : 0]);
-    const query = parseQuery(form, args, set, tx.budget);
+    const query = parseQuery(form, args, set, tx);
     if (isError(query)) return query;
     const found = search(tx, set, query);
     if (query.destination !== null) {
@@ -105,7 +105,14 @@ const POSITION = [double('longitude'), double('latitude')];
 const DETAILS = ['WITHCOORD', 'WITHDIST', 'WITHHASH'].map((token) => optional(word(token)));
 const COUNT = optional(block('count', [integer('count', 'COUNT'), optional(word('ANY'))]));
 const ORDER = optional(oneOf('order', [word('ASC'), word('DESC')]));
-const STORES = ['STORE', 'STOREDIST'].map((token) => optional({ ...key('OW update'), token }));
+const STORES = [
+  optional(
+    oneOf(
+      'store',
+      ['STORE', 'STOREDIST'].map((token) => ({ ...key('OW update'), token })),
+    ),
+  ),
+];
 const SEARCH_OPTIONS: readonly Argument[] = [
   oneOf('from', [string('member', 'FROMMEMBER'), block('longitude_latitude', POSITION, 'FROMLONLAT')]),
   oneOf('by', [

@@ -12,7 +12,7 @@ import { isError, NULL_ARRAY, SYNTAX_ERROR } from './replies.js';
 import { REPLY_TOO_LARGE, ReplyRoom } from './reply-limit.js';
 import { openSortedSet } from './sorted-set-values.js';
 import { addMembers } from './sorted-sets.js';
-import { block, double, key, multiple, oneOf, optional, stored, string, word } from './syntax.js';
+import { anyNumber, block, double, key, multiple, oneOf, optional, stored, string, word } from './syntax.js';
 import type { Reply } from './types.js';
 
 /** Work units for formatting a position. */
@@ -95,7 +95,7 @@ export const GEO_COMMANDS = defineCommands('geo', [
     since: '3.2.0',
     summary: 'Return the standard geohashes of members of a geospatial index',
     flags: ['readonly'],
-    arguments: [SOURCE, multiple(string('member'))],
+    arguments: [SOURCE, anyNumber(string('member'))],
     arity: -2,
     run: positions((position) => latin1ToBytes(geohashOf(position)), null),
   },
@@ -105,7 +105,7 @@ export const GEO_COMMANDS = defineCommands('geo', [
     since: '3.2.0',
     summary: 'Return the longitudes and latitudes of members of a geospatial index',
     flags: ['readonly'],
-    arguments: [SOURCE, multiple(string('member'))],
+    arguments: [SOURCE, anyNumber(string('member'))],
     arity: -2,
     run: positions(positionReply, NULL_ARRAY),
   },

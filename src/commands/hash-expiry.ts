@@ -1,8 +1,11 @@
-/** The commands that set and read the expiry of hash fields. Their replies and errors are those of Valkey 9.1. */
+/**
+ * The commands that set and read the expiry of hash fields. From feature level 4, those that Redis 7.4 has reply as it
+ * does. The others, and all at level 3, reply as Valkey 9.1.
+ */
 import type { Hash, HashEntry } from '../kv/collections/hash.js';
 import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import { CommandAborted } from '../kv/containment.js';
-import { FIELD_EXPIRY_LEVEL } from '../kv/feature-level.js';
+import { FIELD_EXPIRY_LEVEL, REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import type { KeyEvent } from '../kv/types.js';
 import { integerOf, LLONG_MAX, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Definition, type Run } from './definition.js';
@@ -144,17 +147,48 @@ function eachField(
   );
 }
 
+/**
+ * Words the error of a malformed call as Redis 7.4 does, which expects the keyword FIELDS at position `at`. Its stricter
+ * rules refuse no call that earlier releases accepted.
+ */
+function fieldsError(tx: Transaction, args: Arguments, at: number, notPositive: string): ErrorReply {
+  openHash(tx, args); // WRONGTYPE takes precedence.
+  if (wordOf(args[at]) !== 'fields')
+    return { error: 'ERR Mandatory argument FIELDS is missing or not at the right position' };
+  if ((integerOf(args[at + 1]) ?? 0n) < 1n) return { error: `ERR ${notPositive}` };
+  return { error: 'ERR The `numfields` parameter must match the number of arguments' };
+}
+
+function plainFieldsError(tx: Transaction, args: Arguments, error: ErrorReply): ErrorReply {
+  return tx.level < REDIS_7_4_LEVEL ? error : fieldsError(tx, args, 1, 'Number of fields must be a positive integer');
+}
+
+/** The error of Redis 7.4 for a malformed call of HEXPIRE or a relative. */
+function expireError(tx: Transaction, args: Arguments, unit: ExpiryUnit, command: string): ErrorReply {
+  const at = ['nx', 'xx', 'gt', 'lt'].includes(wordOf(args[2])) ? 3 : 2;
+  const ofFields = fieldsError(tx, args, at, 'Parameter `numFields` should be greater than 0');
+  if ((integerOf(args[1]) ?? 0n) < 0n) return { error: 'ERR invalid expire time, must be >= 0' };
+  const atMs = timeOf(tx, { argument: args[1], unit }, command);
+  return isError(atMs) ? atMs : ofFields;
+}
+
 function expire(command: string, unit: ExpiryUnit): Run {
   return (tx, args) => {
     const call = parseFields(args, 2, 1, parseConditions);
-    if (isError(call)) return call;
+    const isRedis = tx.level >= REDIS_7_4_LEVEL;
+    if (isError(call)) return isRedis ? expireError(tx, args, unit, command) : call;
     const atMs = timeOf(tx, { argument: args[1], unit }, command);
-    if (isError(atMs)) return atMs;
+    if (isError(atMs)) return isRedis ? expireError(tx, args, unit, command) : atMs;
     const hash = openHash(tx, args);
-    const replies = eachField(tx, hash, call.fields, (entry, opened) =>
-      areMet(call.options, entry.expiresAtMs, atMs) ? expireField(tx, opened, entry, atMs) : FIELD.unmet,
-    );
-    if (hash !== null && replies.some((reply) => reply > 0)) storeHash(tx, args, hash, expiryEvent(tx, atMs));
+    const replies = eachField(tx, hash, call.fields, (entry, opened) => {
+      if (!areMet(call.options, entry.expiresAtMs, atMs)) return FIELD.unmet;
+      if (!isRedis || atMs > tx.nowMs) return expireField(tx, opened, entry, atMs);
+      // For Redis a time in the past is a deletion, and no expiry.
+      opened.delete(entry.member);
+      return FIELD.deleted;
+    });
+    if (hash === null || !replies.some((reply) => reply > 0)) return replies;
+    storeHash(tx, args, hash, isRedis && atMs <= tx.nowMs ? 'hdel' : expiryEvent(tx, atMs));
     return replies;
   };
 }
@@ -167,7 +201,7 @@ function persistField({ expiresAtMs, member, value }: HashEntry, hash: Hash): nu
 
 const hpersist: Run = (tx, args) => {
   const fields = parsePlainFields(args);
-  if (isError(fields)) return fields;
+  if (isError(fields)) return plainFieldsError(tx, args, fields);
   const hash = openHash(tx, args);
   const replies = eachField(tx, hash, fields, persistField);
   if (hash !== null && replies.includes(FIELD.changed)) storeHash(tx, args, hash, 'hpersist');
@@ -177,12 +211,13 @@ const hpersist: Run = (tx, args) => {
 function timeToLive({ milliseconds, relative }: ExpiryUnit): Run {
   return (tx, args) => {
     const fields = parsePlainFields(args, SYNTAX_ERROR);
-    if (isError(fields)) return fields;
+    if (isError(fields)) return plainFieldsError(tx, args, fields);
+    const roundingMs = tx.level < REDIS_7_4_LEVEL ? 500 : 999;
     return eachField(tx, openHash(tx, args), fields, ({ expiresAtMs }) => {
       if (expiresAtMs === undefined) return FIELD.persistent;
       // A field that has expired since the last log entry is still visible, so the remaining time can be negative.
       const timeMs = relative ? Math.max(0, Math.round(expiresAtMs - tx.nowMs)) : expiresAtMs;
-      return milliseconds === 1n ? timeMs : Math.floor((timeMs + 500) / 1000);
+      return milliseconds === 1n ? timeMs : Math.floor((timeMs + roundingMs) / 1000);
     });
   };
 }

@@ -149,7 +149,8 @@ export const HYPERLOGLOG_COMMANDS = defineCommands('hyperloglog', [
     since: '2.8.9',
     summary: 'Merge HyperLogLogs into one',
     flags: ['write', 'denyoom'],
-    arguments: [key('RW access insert', 'destkey'), multiple(key('RO access', 'sourcekey'))],
+    arguments: [key('RW access insert', 'destkey'), anyNumber(key('RO access', 'sourcekey'))],
+    keys: [1, -1, 1],
     // Redis documents a source as required, but accepts none.
     arity: -2,
     work: 'unbounded',

@@ -123,7 +123,7 @@ function scanPage(tx: Transaction, { count, cursor, pattern, type }: ScanRequest
 }
 
 export const scan: Run = (tx, args) => {
-  const request = parseScan(args);
+  const request = parseScan(args, tx.level);
   if (isError(request)) return request;
   if (tx.budget.isLocal) return scanPage(tx, request);
   // Every replica runs a logged call of feature levels 0 to 2, so its reply must not depend on remembered cursors.

@@ -119,8 +119,8 @@ function inspecting(name: string, since: string, summary: string, inspect: Inspe
 }
 
 const OBJECT_SUBCOMMANDS = [
-  inspecting('encoding', '2.2.3', 'Name the encoding that Redis would use for a value', (item) =>
-    latin1ToBytes(encodingOf(item)),
+  inspecting('encoding', '2.2.3', 'Name the encoding that Redis would use for a value', (item, tx, name) =>
+    latin1ToBytes(encodingOf(tx, name, item)),
   ),
   inspecting('refcount', '2.2.3', 'Get the number of references to a value', referencesOf),
   inspecting('idletime', '2.2.3', 'Get the seconds since the last access to a key', idleSecondsOf),

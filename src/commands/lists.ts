@@ -1,5 +1,6 @@
 /** The commands of lists that do not block. */
 import { List, type ListEnd } from '../kv/collections/list.js';
+import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import type { Reply } from '../lua/reply.js';
 import { integerOf, LLONG_MAX, LLONG_MIN, stringOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Definition, type Run } from './definition.js';
@@ -225,6 +226,7 @@ function insert(tx: Transaction, args: Arguments): Reply {
 function removeEqual(tx: Transaction, args: Arguments): Reply {
   const count = numberOf(args[1]);
   if (count === null) return NOT_AN_INTEGER;
+  if (count < 0 && tx.level >= REDIS_7_4_LEVEL && integerOf(args[1]) === LLONG_MIN) return NOT_NEGATABLE;
   const list = open(tx, args[0]);
   if (list === null) return 0;
   const indexes: number[] = [];

@@ -2,6 +2,7 @@
 
 import { globMatcher } from '../base/glob.js';
 import { LIMITS } from '../base/limits.js';
+import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { afterPrefix } from '../kv/prefix.js';
 import type { Item, KeyString, KvReader, ScanOptions } from '../kv/types.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
@@ -75,8 +76,9 @@ export interface ScanRequest {
   readonly type: string | null;
 }
 
-/** Parses a cursor as strtoul does: an empty text is 0, and a negative number wraps around at 2^64. */
-function parseCursor(text: string): number | null {
+/** Parses a cursor. Redis 7.0 does so with strtoul: an empty text is 0, and a negative number wraps around at 2^64. */
+function parseCursor(text: string, level: number): number | null {
+  if (level >= REDIS_7_4_LEVEL && (text === '' || /^-[1-9]/.test(text))) return null;
   if (!/^([+-]?\d+)?$/.test(text)) return null;
   const digits = text.replace(/^[+-]?0*/, '');
   if (digits.length > String(ULONG_MAX).length) return null;
@@ -86,14 +88,16 @@ function parseCursor(text: string): number | null {
 }
 
 /** Parses the arguments of SCAN: cursor [MATCH pattern] [COUNT count] [TYPE type]. */
-export function parseScan(args: readonly Uint8Array[]): ScanRequest | ErrorReply {
-  const cursor = parseCursor(stringOf(args[0]));
+export function parseScan(args: readonly Uint8Array[], level = REDIS_7_4_LEVEL): ScanRequest | ErrorReply {
+  const cursor = parseCursor(stringOf(args[0]), level);
   if (cursor === null) return { error: 'ERR invalid cursor' };
   let pattern: string | null = null;
   let count = 10n;
   let type: string | null = null;
   for (let at = 1; at < args.length; at += 2) {
     const word = wordOf(args[at]);
+    if (word === 'novalues' && level >= REDIS_7_4_LEVEL)
+      return { error: 'ERR NOVALUES option can only be used in HSCAN' };
     if (at + 1 >= args.length) return SYNTAX_ERROR;
     if (word === 'count') {
       const given = integerOf(args[at + 1]);

@@ -95,7 +95,7 @@ function parseMemberScan(
     else if (word === own) omitsValues = true;
     else refusal = { error: `ERR ${word.toUpperCase()} option can only be used in ${OMITTING[word]}` };
   }
-  const request = parseScan(shared);
+  const request = parseScan(shared, tx.level);
   return isError(request) ? request : (refusal ?? { ...request, omitsValues });
 }
 
@@ -109,7 +109,7 @@ export function scanMembers<T extends { readonly member: Uint8Array }>(
   open: () => Scannable<T> | null,
   values?: ScannedValues<T>,
 ): Reply {
-  const start = parseScan(args.slice(1, 2));
+  const start = parseScan(args.slice(1, 2), tx.level);
   if (isError(start)) return start;
   const collection = open();
   if (collection === null) return [latin1ToBytes('0'), []];

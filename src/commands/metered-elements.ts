@@ -13,13 +13,20 @@ export const ELEMENT_CHANGE_BYTES = 100;
 const BYTES_PER_UNIT = 128;
 const NO_ID = -1;
 
+interface Request {
+  readonly budget: Budget;
+  readonly level: number;
+}
+
 /** The element map (kv/collections/elements.ts) of a request that only reads. */
 export class MeteredElements implements ElementAccess {
   readonly budget: Budget;
+  readonly level: number;
   readonly nowMs: () => number;
   protected readonly below: ElementReader;
 
-  constructor(below: ElementReader, budget: Budget, nowMs: () => number) {
+  constructor(below: ElementReader, { budget, level }: Request, nowMs: () => number) {
+    this.level = level;
     this.nowMs = nowMs;
     this.below = below;
     this.budget = budget;
@@ -86,8 +93,8 @@ export class StagedElements extends MeteredElements {
   #undo: Map<string, Uint8Array | null | undefined> | null = null;
   #savedBytes = 0;
 
-  constructor(below: ElementReader, budget: Budget, nowMs: () => number, onWrite: () => void) {
-    super(below, budget, nowMs);
+  constructor(below: ElementReader, request: Request, nowMs: () => number, onWrite: () => void) {
+    super(below, request, nowMs);
     this.#onWrite = onWrite;
   }
 

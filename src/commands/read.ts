@@ -66,7 +66,7 @@ export class ReadTransaction extends MeteredReads implements Transaction {
 
   protected elementsOf(key: KeyString): ElementAccess {
     const nowMs = (): number => this.#reader.expiryTimeOf?.(key) ?? this.nowMs;
-    return new MeteredElements(this.#reader.elementsOf?.(key) ?? NOT_LOCAL, this.budget, nowMs);
+    return new MeteredElements(this.#reader.elementsOf?.(key) ?? NOT_LOCAL, this, nowMs);
   }
 
   get(key: KeyString): Item | null {

@@ -1,8 +1,6 @@
 import type { Reply } from '../lua/reply.js';
 import type { KvorumError } from '../base/errors/error.js';
 
-export { formatDouble } from '../lua/reply.js';
-
 export type ErrorReply = Extract<Reply, { readonly error: string }>;
 
 export const OK: Reply = { status: 'OK' };
@@ -10,6 +8,7 @@ export const NULL_ARRAY: Reply = { nullArray: true };
 export const SYNTAX_ERROR: ErrorReply = { error: 'ERR syntax error' };
 export const NOT_AN_INTEGER: ErrorReply = { error: 'ERR value is not an integer or out of range' };
 export const NOT_A_FLOAT: ErrorReply = { error: 'ERR value is not a valid float' };
+export const NOT_IN_SCRIPTS: ErrorReply = { error: 'ERR This Redis command is not allowed from script' };
 export const NO_SUCH_KEY: ErrorReply = { error: 'ERR no such key' };
 
 /** The longest string of Redis, with its default proto-max-bulk-len. */

@@ -2,7 +2,7 @@ import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { redisVersionAt } from '../base/redis-version.js';
 import { imitatesSentinel, RESERVED_CHANNEL } from '../base/sentinel-events.js';
 import { CommandAborted } from '../kv/containment.js';
-import { FUNCTIONS_LEVEL } from '../kv/feature-level.js';
+import { FUNCTIONS_LEVEL, REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import type { ScriptCaller } from '../kv/script-caller.js';
 import type { ScriptMessage } from '../kv/types.js';
 import type { ScriptServer } from '../lua/index.js';
@@ -14,7 +14,7 @@ import { calledCommand } from './container.js';
 import { derivesKeys } from './facts.js';
 import { LIBRARY_ROLES } from './libraries.js';
 import { memoryUsage, usageError } from './memory-usage.js';
-import { isError, NOT_AN_INTEGER, wrongArity, type ErrorReply } from './replies.js';
+import { isError, NOT_AN_INTEGER, NOT_IN_SCRIPTS, wrongArity, type ErrorReply } from './replies.js';
 import { callerMay } from './script-caller.js';
 import { callNamed, COLLECTIONS_LEVEL, hasArity, keysOf, refusalOfUnknown, runCall } from './table.js';
 import type { Transaction } from './transaction.js';
@@ -38,11 +38,7 @@ const UNKNOWN = 'ERR Unknown Redis command called from script';
 const WRONG_ARITY: ErrorReply = { error: 'ERR Wrong number of args calling Redis command from script' };
 const READ_ONLY: ErrorReply = { error: 'ERR Write commands are not allowed from read-only scripts.' };
 const NOT_LOCAL: ErrorReply = { error: 'ERR Script attempted to access a non local key in a cluster node' };
-const NOT_ALLOWED: ErrorReply = { error: 'ERR This Redis command is not allowed from script' };
-const NO_COMMAND: ErrorReply = { error: "ERR The user executing the script can't run this command or subcommand" };
-const NO_CHANNEL: ErrorReply = {
-  error: "ERR The user executing the script can't publish to the channel mentioned in the command",
-};
+const NO_CHANNEL: ErrorReply = { error: 'ERR ACL failure in script: No permissions to access a channel' };
 const OTHER_KEYSPACE: ErrorReply = { error: 'ERR A script is for one keyspace: SELECT another one before EVAL' };
 
 /** Work units for a command that touches no key, and for delivering a message after the commit. */
@@ -93,12 +89,12 @@ export class ScriptCommands implements ScriptServer {
   readonly #tx: Transaction;
   readonly #host: ScriptHost;
   readonly #caller: ScriptCaller;
-  /** A function may call blocking commands, which then do not wait, as in Valkey. Scripts refuse them as Redis 7.0 does. */
-  readonly #isFunction: boolean;
+  /** True if blocking commands and WAIT run without waiting. Below feature level 4, scripts refuse them. */
+  readonly #skipsWaits: boolean;
   #isReadOnly = false;
 
   constructor(tx: Transaction, host: ScriptHost, caller: ScriptCaller, isFunction = false) {
-    this.#isFunction = isFunction;
+    this.#skipsWaits = isFunction || tx.level >= REDIS_7_4_LEVEL;
     this.budget = tx.budget;
     this.#tx = tx;
     this.#host = host;
@@ -115,6 +111,10 @@ export class ScriptCommands implements ScriptServer {
 
   get lacksAlias(): boolean {
     return this.#host.level < FUNCTIONS_LEVEL;
+  }
+
+  get isRedis70(): boolean {
+    return this.#tx.level < REDIS_7_4_LEVEL;
   }
 
   get nowMs(): number {
@@ -136,12 +136,10 @@ export class ScriptCommands implements ScriptServer {
     const called = calledCommand(spec, args);
     if (called === undefined) return { error: UNKNOWN };
     if (!hasArity(called, args, host.level)) return WRONG_ARITY;
-    const skipsWait = this.#isFunction && spec.blocks !== undefined;
-    if (!skipsWait && spec.flags.includes('noscript')) return NOT_ALLOWED;
-    if (this.#caller.rights !== null && called.flags.includes('admin')) return NO_COMMAND;
+    if (this.#caller.rights !== null && called.flags.includes('admin')) return noCommand(called.name);
     if (this.#isReadOnly && spec.writes) return READ_ONLY;
     if (host.isElsewhere(spec, args)) return NOT_LOCAL;
-    return (skipsWait ? null : spec.scriptRefusal?.(args)) ?? host.run(spec, args);
+    return (this.#skipsWaits ? null : spec.scriptRefusal?.(args)) ?? host.run(spec, args);
   }
 
   #callServer(name: string, args: readonly Uint8Array[]): Reply {
@@ -156,20 +154,20 @@ export class ScriptCommands implements ScriptServer {
       case 'select':
         return args.length === 1 ? this.#select(args[0]) : WRONG_ARITY;
       case 'wait':
-        if (!this.#isFunction) return NOT_ALLOWED;
+        if (!this.#skipsWaits) return NOT_IN_SCRIPTS;
         return args.length === 2 ? waitReply(args) : WRONG_ARITY;
       case 'waitaof':
         return args.length === 3 ? waitAofReply(args) : WRONG_ARITY;
       case 'info':
         return this.#info(args);
       case 'memory':
-        return wordOf(args[0]) === 'usage' ? this.#memoryUsage(args) : NOT_ALLOWED;
+        return wordOf(args[0]) === 'usage' ? this.#memoryUsage(args) : NOT_IN_SCRIPTS;
       case 'publish':
         return this.#publish('channel', args);
       case 'spublish':
         return this.#publish('shard', args);
       default:
-        if (SERVER_COMMANDS.has(name)) return NOT_ALLOWED;
+        if (SERVER_COMMANDS.has(name)) return NOT_IN_SCRIPTS;
         return (
           refusalOfUnknown(name, this.#host.level) ?? {
             error: `${UNKNOWN}: '${name.replace(/[^ -~]/g, '?')}'`,
@@ -258,6 +256,11 @@ export class ScriptCommands implements ScriptServer {
     );
     return channels.every((channel) => callerMay(caller, 'subscribe', channel));
   }
+}
+
+/** The error of Redis without the user's name, which does not travel with a script. */
+function noCommand(name: string): ErrorReply {
+  return { error: `ERR ACL failure in script: User has no permissions to run the '${name}' command` };
 }
 
 /** WAIT and WAITAOF count no copy in Lua, because a script's writes are logged only after it has ended. */

@@ -109,6 +109,12 @@ const srandmember: Run = (tx, args) => {
   return isError(request) ? request : randomMembers(tx, open(tx, args[0]), request.count);
 };
 
+const sscan: Run = (tx, args) =>
+  scanMembers(tx, args, () => {
+    const set = open(tx, args[0]);
+    return set && { page: (cursor, count) => set.scanPage(cursor, count) };
+  });
+
 // Intersection, union and difference
 
 /** Yields the members of the result. A missing key is null, and a repeated key is the same object. */
@@ -275,7 +281,7 @@ export const SET_COMMANDS = defineCommands('set', [
     flags: ['readonly'],
     arguments: SCAN_ARGUMENTS,
     work: 'value',
-    run: (tx, args) => scanMembers(tx, args, () => open(tx, args[0])),
+    run: sscan,
   },
   {
     name: 'sinter',
@@ -303,7 +309,7 @@ export const SET_COMMANDS = defineCommands('set', [
     since: '1.0.0',
     summary: 'Store the intersection of sets',
     flags: ['write', 'denyoom'],
-    arguments: [key('RW update', 'destination'), KEYS],
+    arguments: [key('OW update', 'destination'), KEYS],
     work: 'unbounded',
     run: storing(intersection, 'sinterstore'),
   },

@@ -2,12 +2,13 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import { SortedSet, type ScoredMember } from '../kv/collections/sorted-set.js';
-import { formatShortest } from '../lua/numbers.js';
+import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
+import { format17Digits, formatShortest } from '../lua/numbers.js';
 import type { ReplyPairs } from '../lua/reply.js';
 import { doubleOf, integerOf, stringOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Definition, type Run } from './definition.js';
 import { parseRandomCount, SCAN_ARGUMENTS, scanMembers } from './members.js';
-import { formatDouble, isError, NOT_A_FLOAT, NULL_ARRAY, SYNTAX_ERROR, type ErrorReply } from './replies.js';
+import { isError, NOT_A_FLOAT, NULL_ARRAY, SYNTAX_ERROR, type ErrorReply } from './replies.js';
 import { deliveryRoom, REPLY_TOO_LARGE } from './reply-limit.js';
 import { ALGEBRA_DEFINITIONS } from './sorted-set-algebra.js';
 import { RANGE_DEFINITIONS } from './sorted-set-ranges.js';
@@ -111,6 +112,7 @@ function rank(name: 'zrank' | 'zrevrank'): Omit<Definition, 'summary'> {
     shown: { arity: -3 },
     run(tx, args) {
       const withScore = args.length === 3;
+      if (withScore && wordOf(args[2]) !== 'withscore') return SYNTAX_ERROR;
       const set = openSortedSet(tx, args[0]);
       const found = set?.rankOf(args[1] as Uint8Array) ?? null;
       if (set === null || found === null) return withScore ? NULL_ARRAY : null;
@@ -218,8 +220,9 @@ const zscan: Run = (tx, args) => {
     return set;
   };
   const of = ({ score }: { readonly score: number }): Uint8Array => {
+    if (isListpack && tx.level >= REDIS_7_4_LEVEL) return latin1ToBytes(formatShortest(score));
     const isInteger = isListpack && Number.isInteger(score) && Math.abs(score) <= LISTPACK_INTEGER_MAX;
-    return latin1ToBytes(isInteger ? String(BigInt(score)) : formatDouble(score));
+    return latin1ToBytes(isInteger ? String(BigInt(score)) : format17Digits(score));
   };
   return scanMembers(tx, args, open, { option: 'noscores', of });
 };

@@ -1,15 +1,16 @@
 /** XINFO: the state of a stream, its groups and their consumers. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
-import type { Consumer, ConsumerGroup, PendingEntry } from '../kv/collections/stream-groups.js';
+import { NEVER_ACTIVE, type Consumer, type ConsumerGroup, type PendingEntry } from '../kv/collections/stream-groups.js';
 import { MAX_ID, MIN_ID, idText, signedDifference, type Uint64 } from '../kv/collections/stream-id.js';
 import type { Stream } from '../kv/collections/stream.js';
+import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { integerOf, wordOf } from './arguments.js';
 import { container } from './container.js';
 import type { Arguments, Run } from './definition.js';
 import { NO_SUCH_KEY, NOT_AN_INTEGER } from './replies.js';
 import { REPLY_TOO_LARGE, ReplyRoom } from './reply-limit.js';
 import { entryReply, noGroupInStream, openStream, subcommandSyntaxError } from './stream-values.js';
-import { block, integer, key, optional, string } from './syntax.js';
+import { block, integer, key, optional, string, word } from './syntax.js';
 import type { Reply, Transaction } from './types.js';
 
 /** The entries, and the pending entries of each group and consumer, that FULL lists without COUNT. */
@@ -90,7 +91,7 @@ function streamFields(stream: Stream): Fields {
   };
 }
 
-function fullInfo(report: Report, stream: Stream, count: number): Reply {
+function fullInfo(report: Report, stream: Stream, count: number, level: number): Reply {
   const describeGroup = (group: ConsumerGroup): Reply => {
     const listPending = (consumer?: Consumer): Reply => {
       const describe = ({ consumer: owner, deliveredMs, deliveries, id }: PendingEntry): Reply =>
@@ -99,7 +100,14 @@ function fullInfo(report: Report, stream: Stream, count: number): Reply {
     };
     const describeConsumer = (consumer: Consumer): Reply =>
       report.map(
-        { name: consumer.name, 'seen-time': consumer.seenMs, 'pel-count': group.pendingCount(consumer) },
+        {
+          name: consumer.name,
+          'seen-time': consumer.seenMs,
+          ...(level >= REDIS_7_4_LEVEL && {
+            'active-time': consumer.activeMs === NEVER_ACTIVE ? -1 : consumer.activeMs,
+          }),
+          'pel-count': group.pendingCount(consumer),
+        },
         { pending: listPending(consumer) },
       );
     return report.map(
@@ -128,7 +136,7 @@ function ofStream(answer: (report: Report, stream: Stream, args: Arguments, tx: 
   };
 }
 
-const streamInfo = ofStream((report, stream, args) => {
+const streamInfo = ofStream((report, stream, args, { level }) => {
   if (args.length === 2) {
     const edges = { 'first-entry': edgeEntry(stream, false), 'last-entry': edgeEntry(stream, true) };
     return report.map({ ...streamFields(stream), groups: stream.groups.length, ...edges });
@@ -137,7 +145,7 @@ const streamInfo = ofStream((report, stream, args) => {
   if (wordOf(args[2]) !== 'full' || (args.length !== 3 && !hasCount)) return subcommandSyntaxError('XINFO', args[0]);
   const count = hasCount ? integerOf(args[4]) : -1n;
   if (count === null) return NOT_AN_INTEGER;
-  return fullInfo(report, stream, count < 0n ? DEFAULT_COUNT : Number(count) || Infinity);
+  return fullInfo(report, stream, count < 0n ? DEFAULT_COUNT : Number(count) || Infinity, level);
 });
 
 const groupsInfo = ofStream((report, stream) =>
@@ -151,7 +159,7 @@ const groupsInfo = ofStream((report, stream) =>
   ),
 );
 
-const consumersInfo = ofStream((report, stream, args, { nowMs }) => {
+const consumersInfo = ofStream((report, stream, args, { level, nowMs }) => {
   const group = stream.groups.get(args[2] as Uint8Array);
   if (group === null) return noGroupInStream(args[1], args[2]);
   return report.list(group.consumers(), (consumer) =>
@@ -159,6 +167,9 @@ const consumersInfo = ofStream((report, stream, args, { nowMs }) => {
       name: consumer.name,
       pending: group.pendingCount(consumer),
       idle: Math.max(0, nowMs - consumer.seenMs),
+      ...(level >= REDIS_7_4_LEVEL && {
+        inactive: consumer.activeMs === NEVER_ACTIVE ? -1 : Math.max(0, nowMs - consumer.activeMs),
+      }),
     }),
   );
 });
@@ -183,7 +194,7 @@ export const XINFO = container({
       since: '5.0.0',
       summary: 'List the consumers of a group',
       flags: ['readonly'],
-      arguments: [key('RO access'), string('groupname')],
+      arguments: [key('RO access'), string('group')],
       run: consumersInfo,
     },
     {
@@ -199,7 +210,7 @@ export const XINFO = container({
       since: '5.0.0',
       summary: 'Describe a stream',
       flags: ['readonly'],
-      arguments: [key('RO access'), optional(block('full', [optional(integer('count', 'COUNT'))], 'FULL'))],
+      arguments: [key('RO access'), optional(block('full-block', [word('FULL'), optional(integer('count', 'COUNT'))]))],
       run: streamInfo,
     },
   ],

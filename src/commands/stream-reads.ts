@@ -4,11 +4,12 @@ import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import type { PendingEntry } from '../kv/collections/stream-groups.js';
 import { MAX_ID, MIN_ID, compareIds, idAfter, idText, plus, type StreamId } from '../kv/collections/stream-id.js';
 import type { Stream, StreamEntry } from '../kv/collections/stream.js';
+import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import type { KeyString } from '../kv/types.js';
 import { cStringOf, integerOf, stringOf, wordOf } from './arguments.js';
 import type { Arguments, Definition, Run } from './definition.js';
 import { OPERAND_HEAP_BYTES } from './members.js';
-import { NOT_AN_INTEGER, NULL_ARRAY, SYNTAX_ERROR, isError, type ErrorReply } from './replies.js';
+import { NOT_AN_INTEGER, NULL_ARRAY, SYNTAX_ERROR, WRONG_TYPE, isError, type ErrorReply } from './replies.js';
 import { deliveryRoom, ReplyRoom } from './reply-limit.js';
 import {
   INVALID_ID,
@@ -28,27 +29,33 @@ import type { Blocks, Source } from './wait.js';
 
 type Name = 'xread' | 'xreadgroup';
 
-/** The COUNT of a call that was woken and has none, as in Redis. */
-const WOKEN_COUNT = 1000;
+/** The COUNT of a call that was woken and has none, so that one large write does not exceed the limit of its reply. */
+const WOKEN_COUNT = 10_000;
 /** The number of undelivered entries at which counting for waiting consumers stops. Each delivery counts anew. */
 const SUPPLY_MAX = 100_000;
 
 /** The heap of the smallest replica for each entry that XREADGROUP delivers from one stream. An entry takes a quarter. */
 const HEAP_BYTES_PER_DELIVERY = 6144;
 
-const UNBALANCED: ErrorReply = {
-  error: "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
-};
-const LAST_ID_IN_GROUP: ErrorReply = {
-  error:
-    'ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by ' +
-    'specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.',
-};
+function unbalanced(name: Name, level: number): ErrorReply {
+  const [command, id] = level < REDIS_7_4_LEVEL ? ['XREAD', '$'] : [`'${name}'`, name === 'xread' ? '$' : '>'];
+  return {
+    error: `ERR Unbalanced ${command} list of streams: for each stream key an ID or '${id}' must be specified.`,
+  };
+}
+
+function meaninglessInGroup(id: string): ErrorReply {
+  return {
+    error:
+      `ERR The ${id} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by ` +
+      `specifying a proper ID, or use the > ID to get new messages. The ${id} ID would just return an empty result set.`,
+  };
+}
+
 const NEW_WITHOUT_GROUP: ErrorReply = {
   error: 'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
 };
-const STREAM_GONE: ErrorReply = { error: 'UNBLOCKED the stream key no longer exists' };
-const GROUP_GONE: ErrorReply = { error: 'NOGROUP the consumer group this client was blocked on no longer exists' };
+const IN_XREADGROUP = ' in XREADGROUP with GROUP option';
 
 interface Read {
   /** The most entries per stream; Infinity for all. */
@@ -63,7 +70,7 @@ interface Read {
 }
 
 /** Parses the options. `blockRefusal` is the error for BLOCK, if the caller may not use it. */
-function parseRead(name: Name, args: Arguments, blockRefusal?: ErrorReply): Read | ErrorReply {
+function parseRead(name: Name, args: Arguments, level = REDIS_7_4_LEVEL, blockRefusal?: ErrorReply): Read | ErrorReply {
   const read: Read = { count: Infinity, timeoutMs: null, member: null, isNoAck: false, keys: [], ids: [] };
   for (let at = 0; at < args.length; at++) {
     const option = wordOf(args[at]);
@@ -79,7 +86,7 @@ function parseRead(name: Name, args: Arguments, blockRefusal?: ErrorReply): Read
       if (count === null) return NOT_AN_INTEGER;
       read.count = count || Infinity;
     } else if (option === 'streams' && left > 0) {
-      if (left % 2 === 1) return UNBALANCED;
+      if (left % 2 === 1) return unbalanced(name, level);
       if (name === 'xreadgroup' && read.member === null) return { error: 'ERR Missing GROUP option for XREADGROUP' };
       read.keys = args.slice(at + 1, at + 1 + left / 2);
       read.ids = args.slice(at + 1 + left / 2);
@@ -108,9 +115,9 @@ function readIdOf(argument: Uint8Array | undefined, level: number): StreamId | t
 }
 
 /** Parses an id of XREADGROUP; null for `>`, the undelivered entries. Redis takes the largest id for `>` too. */
-function groupReadIdOf(argument: Uint8Array | undefined): StreamId | null | ErrorReply {
+function groupReadIdOf(argument: Uint8Array | undefined, level = REDIS_7_4_LEVEL): StreamId | null | ErrorReply {
   const text = cStringOf(argument);
-  if (text === '$') return LAST_ID_IN_GROUP;
+  if (text === '$' || (text === LAST_ENTRY && level >= REDIS_7_4_LEVEL)) return meaninglessInGroup(text);
   const id = text === '>' ? MAX_ID : idOf(argument);
   if (id === null) return INVALID_ID;
   return compareIds(id, MAX_ID) === 0 ? null : id;
@@ -122,7 +129,7 @@ function entriesAfter(stream: Stream, id: StreamId): Iterable<StreamEntry> {
 }
 
 const xread: Run = (tx, args) => {
-  const read = parseRead('xread', args);
+  const read = parseRead('xread', args, tx.level);
   if (isError(read)) return read;
   const wanted: (readonly [Uint8Array, Stream, StreamId | typeof LAST_ENTRY])[] = [];
   for (const [at, name] of read.keys.entries()) {
@@ -146,7 +153,7 @@ const xread: Run = (tx, args) => {
   return keyed.length === 0 ? NULL_ARRAY : { keyed };
 };
 
-/** Delivers entries that the group has not seen. If there are none, returns null and changes nothing. */
+/** Delivers entries that the group has not seen. If there are none, returns null. */
 function deliverNew(recipient: Recipient, { count, isNoAck }: Read, room: ReplyRoom): Reply[] | null {
   const { group, stream } = recipient;
   const replies: Reply[] = [];
@@ -161,7 +168,7 @@ function deliverNew(recipient: Recipient, { count, isNoAck }: Read, room: ReplyR
   }
   if (ids.length === 0) return null;
   group.position = position;
-  const { number: consumer, seenMs: deliveredMs } = recipient.see();
+  const { number: consumer, seenMs: deliveredMs } = recipient.see(!isNoAck);
   const pendingOf = (id: StreamId): PendingEntry => ({ id, consumer, deliveredMs, deliveries: 1 });
   if (!isNoAck) group.setPending(mapMetered(ids, stream.collection, HEAP.object, pendingOf));
   return replies;
@@ -199,7 +206,7 @@ function limitCount(tx: Transaction, args: Arguments, read: Read, backlog: numbe
 }
 
 const xreadgroup: Run = (tx, args) => {
-  const read = parseRead('xreadgroup', args);
+  const read = parseRead('xreadgroup', args, tx.level);
   if (isError(read)) return read;
   const [groupName, consumerName] = read.member as NonNullable<Read['member']>;
   // A key that the call names twice is opened once.
@@ -209,12 +216,12 @@ const xreadgroup: Run = (tx, args) => {
     let recipient = recipients.get(stringOf(name));
     if (recipient === undefined) {
       const opened = openGroup(tx, name, groupName);
-      if (opened === null) return noGroup(name, groupName, ' in XREADGROUP with GROUP option');
+      if (opened === null) return noGroup(name, groupName, IN_XREADGROUP);
       tx.budget.hold(4 * OPERAND_HEAP_BYTES);
       recipient = new Recipient(tx, opened, consumerName);
       recipients.set(stringOf(name), recipient);
     }
-    const id = groupReadIdOf(read.ids[at]);
+    const id = groupReadIdOf(read.ids[at], tx.level);
     if (isError(id)) return id;
     wanted.push([name, recipient, id]);
   }
@@ -275,10 +282,10 @@ function groupSource(
     args: [...options, name, idArgument],
     queue,
     supply(tx) {
-      const stream = tx.get(stringOf(name))?.type === 'stream' ? openStream(tx, name) : null;
-      if (stream === null) return STREAM_GONE;
-      const group = stream.groups.get(groupName);
-      return group === null ? GROUP_GONE : stream.countAfter(group.position.lastDeliveredId, SUPPLY_MAX);
+      if ((tx.get(stringOf(name)) ?? { type: 'stream' }).type !== 'stream') return WRONG_TYPE;
+      const opened = openGroup(tx, name, groupName);
+      if (opened === null) return noGroup(name, groupName, IN_XREADGROUP);
+      return opened.stream.countAfter(opened.group.position.lastDeliveredId, SUPPLY_MAX);
     },
   };
 }
@@ -297,7 +304,18 @@ function blocksOf(name: Name): Blocks {
     });
     if (!sources.every((source) => source !== null)) return null;
     const count = read.count === Infinity ? WOKEN_COUNT : read.count;
-    return { timeoutMs: read.timeoutMs, demand: name === 'xread' ? 0 : count, sources };
+    const joined = (all: readonly Source[]): Arguments => [
+      ...options,
+      ...read.keys,
+      ...all.flatMap((source) => source.args.slice(-1)),
+    ];
+    return {
+      joined,
+      timeoutMs: read.timeoutMs,
+      demand: name === 'xread' ? 0 : count,
+      leavesTrace: name === 'xreadgroup',
+      sources,
+    };
   };
 }
 
@@ -309,7 +327,7 @@ function common(name: Name): Pick<Definition, 'name' | 'level' | 'since' | 'work
     since: '5.0.0',
     work: 'value',
     blocks: blocksOf(name),
-    scriptRefusal: (args) => (parseRead(name, args, refusal) === refusal ? refusal : null),
+    scriptRefusal: (args) => (parseRead(name, args, 0, refusal) === refusal ? refusal : null),
   };
 }
 

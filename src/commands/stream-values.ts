@@ -13,6 +13,7 @@ import {
   type Uint64,
 } from '../kv/collections/stream-id.js';
 import { Stream, type StreamEntry } from '../kv/collections/stream.js';
+import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { cStringOf, integerOf, stringOf } from './arguments.js';
 import { limitError, isError, type ErrorReply } from './replies.js';
 import { REPLY_TOO_LARGE, type ReplyRoom } from './reply-limit.js';
@@ -139,7 +140,7 @@ export function openGroup(
   return stream === null || group === null ? null : { stream, group };
 }
 
-/** The consumer that a call acts for. As in Redis 7.0, only a delivery creates the consumer or marks it as seen. */
+/** The consumer that a call acts for. Below feature level 4, only a delivery creates the consumer or marks it as seen. */
 export class Recipient implements OpenGroup {
   readonly stream: Stream;
   readonly group: ConsumerGroup;
@@ -155,17 +156,20 @@ export class Recipient implements OpenGroup {
     this.#name = name;
   }
 
-  /** Returns the consumer, created if necessary, and seen now. */
-  see(): Consumer {
-    if (this.#consumer !== null) return this.#consumer;
+  /** Returns the consumer, created if necessary, and seen now. `isActive`: it gets a pending entry. */
+  see(isActive = false): Consumer {
+    const known = this.#consumer;
+    if (known !== null && (!isActive || known.activeMs === known.seenMs)) return known;
     const before = this.group.consumerCount;
-    this.#consumer = this.group.seeConsumer(this.#name, this.#tx.nowMs);
-    this.#isNew = this.group.consumerCount > before;
+    const { nowMs } = this.#tx;
+    this.#consumer = this.group.seeConsumer(this.#name, nowMs, isActive ? nowMs : null);
+    this.#isNew ||= this.group.consumerCount > before;
     return this.#consumer;
   }
 
   /** Stores the stream if the consumer was seen, or if the call has changed something else. */
   store(isChanged = false): void {
+    if (this.#tx.level >= REDIS_7_4_LEVEL) this.see();
     if (this.#consumer === null && !isChanged) return;
     this.#tx.store(this.stream.collection, this.#isNew ? 'xgroup-createconsumer' : undefined);
   }

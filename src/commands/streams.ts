@@ -2,6 +2,7 @@
 import { compareIds, idAfter, idText, isMinId, uint64, type StreamId } from '../kv/collections/stream-id.js';
 import { SEGMENT_ENTRIES_MAX, stringsSize } from '../kv/collections/stream-segment.js';
 import { ENTRY_BYTES_MAX, ENTRY_STRINGS_MAX, Stream, type TrimRule } from '../kv/collections/stream.js';
+import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Definition, type Run } from './definition.js';
 import {
@@ -195,6 +196,9 @@ const xsetid: Run = (tx, args) => {
   }
   const stream = openStream(tx, args[0]);
   if (stream === null) return NO_SUCH_KEY;
+  if (tx.level >= REDIS_7_4_LEVEL && compareIds(id, stream.maxDeletedId) < 0) {
+    return xsetidError('ID specified in XSETID is smaller than current max_deleted_entry_id');
+  }
   if (compareIds(id, stream.topId) < 0) {
     return xsetidError('ID specified in XSETID is smaller than the target stream top item');
   }
@@ -247,7 +251,7 @@ export const STREAM_COMMANDS = defineCommands('stream', [
       key('RW update'),
       optional(word('NOMKSTREAM')),
       optional(TRIM),
-      oneOf('id_or_auto', [symbol('auto_id', '*'), string('id')]),
+      oneOf('id_or_auto', [symbol('auto-id', '*'), string('id')]),
       multiple(block('field_value', [stored('field'), stored('value')])),
     ],
     isLight: ([, id]) => stringOf(id) === '*',
@@ -280,8 +284,8 @@ export const STREAM_COMMANDS = defineCommands('stream', [
     arguments: [
       key('RW update'),
       string('last-id'),
-      optional(integer('entries_added', 'ENTRIESADDED')),
-      optional(string('max_deleted_entry_id', 'MAXDELETEDID')),
+      optional(integer('entries-added', 'ENTRIESADDED')),
+      optional(string('max-deleted-id', 'MAXDELETEDID')),
     ],
     run: xsetid,
   },

@@ -473,7 +473,7 @@ export const STRING_COMMANDS = defineCommands('string', [
       key('RO access', 'key2'),
       optional(word('LEN')),
       optional(word('IDX')),
-      optional(integer('len', 'MINMATCHLEN')),
+      optional(integer('min-match-len', 'MINMATCHLEN')),
       optional(word('WITHMATCHLEN')),
     ],
     work: 'unbounded',

@@ -331,7 +331,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   protected elementsOf(): StagedElements {
     return (this.#elements ??= new StagedElements(
       this.#below.elements,
-      this.budget,
+      this,
       () => this.nowMs,
       () => this.#onWrite(),
     ));

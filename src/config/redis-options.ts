@@ -7,9 +7,9 @@ const COUNT = { scope: 'redis', type: 'integer', min: 0, max: 10 ** 15 - 1 } as 
 /** An option and the name of its setting in redis.conf. It has no default, so that an unset one yields to CONFIG SET. */
 type RedisOption = readonly [setting: string, spec: OptionSpec & { readonly path: `redis.${keyof RedisConfig}` }];
 
-function encodingBound(setting: string, name: keyof RedisConfig, before: number, what: string): RedisOption {
+function encodingBound(setting: string, name: keyof RedisConfig, before: number, what: string, min = 0): RedisOption {
   const doc = `\`${setting}\`: ${what} for which \`OBJECT ENCODING\` names the compact encoding. It does not affect storage.`;
-  return [setting, { ...COUNT, path: `redis.${name}`, defaultDoc: `\`${before}\``, doc }];
+  return [setting, { ...COUNT, min, path: `redis.${name}`, defaultDoc: `\`${before}\``, doc }];
 }
 
 const SETTINGS: readonly RedisOption[] = [
@@ -74,6 +74,15 @@ const SETTINGS: readonly RedisOption[] = [
     'the longest field or value of a hash, in bytes,',
   ),
   encodingBound('set-max-intset-entries', 'setMaxIntsetEntries', 512, 'the most members of a set of integers'),
+  encodingBound('set-max-listpack-entries', 'setMaxListpackEntries', 128, 'the most members of any other set'),
+  encodingBound('set-max-listpack-value', 'setMaxListpackValue', 64, 'the longest member of a set, in bytes,'),
+  encodingBound(
+    'list-max-listpack-size',
+    'listMaxListpackSize',
+    -2,
+    'the most elements of a list (-1 to -5: 4 to 64 KiB)',
+    -5,
+  ),
   encodingBound('zset-max-listpack-entries', 'zsetMaxListpackEntries', 128, 'the most members of a sorted set'),
   encodingBound('zset-max-listpack-value', 'zsetMaxListpackValue', 64, 'the longest member of a sorted set, in bytes,'),
 ];

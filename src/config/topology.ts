@@ -287,6 +287,9 @@ export interface RedisConfig {
   readonly hashMaxListpackEntries: number | null;
   readonly hashMaxListpackValue: number | null;
   readonly setMaxIntsetEntries: number | null;
+  readonly setMaxListpackEntries: number | null;
+  readonly setMaxListpackValue: number | null;
+  readonly listMaxListpackSize: number | null;
   readonly zsetMaxListpackEntries: number | null;
   readonly zsetMaxListpackValue: number | null;
 }

@@ -17,6 +17,7 @@ interface Entry {
  * request carries its source to the leader. Eviction is by second chance, so that a lookup does not reorder the map.
  */
 export class ScriptCache {
+  evictions = 0;
   readonly #entries = new Map<string, Entry>();
   #bytes = 0;
 
@@ -40,7 +41,10 @@ export class ScriptCache {
       if (this.#bytes <= BYTES_MAX) return;
       this.#entries.delete(sha);
       if (entry.isUsed) this.#entries.set(sha, { script: entry.script, isUsed: false });
-      else this.#bytes -= ENTRY_BYTES + entry.script.source.length;
+      else {
+        this.#bytes -= ENTRY_BYTES + entry.script.source.length;
+        this.evictions++;
+      }
     }
   }
 

@@ -85,7 +85,7 @@ export abstract class Interpreter<Code extends Compiled> {
     this.#json = new JsonLibrary(lua);
     this.#random = new MathRandom(lua);
     this.#defineLibraries();
-    if (options.runsFunctions) this.#defineClock();
+    this.#defineClock();
     this.sandbox = new Sandbox(lua, options.runsFunctions);
     // Outside of a protected call Lua only allocates, so an error there is a lack of memory.
     const panic = lua.function(() => {

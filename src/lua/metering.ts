@@ -6,7 +6,7 @@ export const METERED_LUA = new URL('../lua/lua51.wasm', import.meta.url);
 /** Lua 5.1 as a module that calls REFUEL_IMPORT when its counter runs out. */
 export const REFUELED_LUA = new URL('../lua/lua51-refueled.wasm', import.meta.url);
 /**
- * An import of type `() -> i32` that only `os.clock` calls, and scripts have no `os`. Adding an import instead would
+ * An import of type `() -> i32` that only Lua's own `os.clock` calls, which scripts lack. Adding an import instead would
  * renumber every function of the module.
  */
 export const REFUEL_IMPORT = '_emscripten_get_now_is_monotonic';

@@ -16,9 +16,16 @@ export function formatGeneral(value: number, digits: number): string {
   return sign + withPoint(significant, exponent + 1);
 }
 
+/** Formats a double as Redis did before 7.2: `%.17g`, `inf` or `-inf`. */
+export function format17Digits(value: number): string {
+  return formatGeneral(value, 17);
+}
+
 /** Formats a double with the fewest digits that identify it, as Redis has done since 7.2. */
 export function formatShortest(value: number): string {
   if (value === 0 || !Number.isFinite(value)) return formatGeneral(value, 17);
+  // JavaScript prints these numbers in the same way.
+  if (Number.isSafeInteger(value) || (Math.abs(value) >= 0.001 && Math.abs(value) < 10_000)) return String(value);
   if (Number.isInteger(value) && Math.abs(value) <= 2 ** 62) return String(BigInt(value));
   const scientific = value.toExponential();
   const [mantissa = '', power = ''] = scientific.split('e');

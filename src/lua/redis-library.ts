@@ -5,7 +5,7 @@ import { ARRAY_STEPS, type FueledLua, type Meter } from './fueled-lua.js';
 import { TYPE, type Address, type LuaState } from './lua-exports.js';
 import type { LuaFunction } from './lua.js';
 import type { SeedSource } from './math-random.js';
-import { formatGeneral, formattingSteps } from './numbers.js';
+import { format17Digits, formatShortest, formattingSteps } from './numbers.js';
 import { MEMORY_BYTES_MAX } from './output.js';
 import { errorText, REDIS_CONSTANTS, sha1 } from './redis-helpers.js';
 import type { Reply } from './reply.js';
@@ -20,6 +20,8 @@ export interface ScriptServer extends SeedSource {
   readonly hasTypedReplies?: boolean;
   /** True if a script does not get `server`, Valkey's name for the library `redis`. */
   readonly lacksAlias?: boolean;
+  /** True if scripts behave as in Redis 7.0: they lack `os`, and pass numbers with 17 digits. */
+  readonly isRedis70?: boolean;
   /** Makes write commands fail. Called before a script with the flag `no-writes` starts. */
   forbidWrites(): void;
   call(name: string, args: readonly Uint8Array[]): Reply;
@@ -88,6 +90,7 @@ export class RedisLibrary {
   bind(server: ScriptServer | null): void {
     this.#server = server;
     this.#version = 2;
+    this.#values.formatDouble = server?.isRedis70 === true ? format17Digits : formatShortest;
   }
 
   push(state: LuaState): void {
@@ -157,7 +160,9 @@ export class RedisLibrary {
       } else {
         const value = lua.numberAt(l, index);
         lua.charge(formattingSteps(value, 17));
-        args.push(latin1ToBytes(formatGeneral(value, 17)));
+        // Redis 7.4 passes a whole number as an integer, which has no negative zero.
+        const isZero = value === 0 && this.#server?.isRedis70 !== true;
+        args.push(latin1ToBytes(isZero ? '0' : this.#values.formatDouble(value)));
       }
     }
     return args;

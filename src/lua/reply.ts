@@ -1,5 +1,5 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
-import { formatGeneral } from './numbers.js';
+import { format17Digits } from './numbers.js';
 
 /**
  * The reply of a command, independent of the RESP version. A Uint8Array is a bulk string, a number or bigint an
@@ -21,7 +21,7 @@ export type ReplyPairs = readonly (readonly [Reply, Reply])[];
 export type TypedReply =
   /** A flat array in RESP2, a map in RESP3. */
   | { readonly map: ReplyPairs }
-  /** A bulk string in RESP2. `text` replaces the format of Redis 7.0; it occurs from feature level 3 on. */
+  /** A bulk string in RESP2. `text` replaces the usual format; it occurs from feature level 3 on. */
   | { readonly double: number; readonly text?: string }
   /** An array in RESP2. */
   | { readonly set: readonly Reply[] }
@@ -37,13 +37,8 @@ export function isList(reply: Reply): reply is readonly Reply[] {
   return Array.isArray(reply);
 }
 
-/** Formats a double as Redis 7.0 does in replies: `%.17g`, `inf` or `-inf`. */
-export function formatDouble(value: number): string {
-  return formatGeneral(value, 17);
-}
-
 /** The RESP2 shape of a reply's top level. A null array becomes null, as a script sees it. */
-export function untyped(reply: TypedReply): Reply {
+export function untyped(reply: TypedReply, formatDouble = format17Digits): Reply {
   if ('double' in reply) return latin1ToBytes(reply.text ?? formatDouble(reply.double));
   if ('set' in reply) return reply.set;
   if ('keyed' in reply) return reply.keyed;

@@ -12,6 +12,14 @@ interface CompiledScript extends Compiled {
   readonly isReadOnly: boolean;
 }
 
+interface LaterGlobal {
+  readonly name: Address;
+  /** The registry reference of its value. */
+  readonly reference: number;
+  /** The last script ran without it. */
+  wasHidden: boolean;
+}
+
 /**
  * The total source size of the scripts that stay compiled. Compiled code is up to about three times as large, and the
  * collector lets the heap double, which stays within RETAINED_BYTES_MAX. BullMQ's 52 scripts have 325 KB.
@@ -24,9 +32,9 @@ const BYTECODE_MARK = 0x1b;
 
 /** Runs scripts from feature level 1 on, and for reads. All scripts of a thread share one Lua state. */
 export class ScriptRuntime extends Interpreter<CompiledScript> {
-  readonly #names: Readonly<Record<'chunk' | 'keys' | 'args' | 'redis' | 'server', Address>>;
-  /** The last script ran without the global `server`. */
-  #lacksAlias = false;
+  readonly #names: Readonly<Record<'chunk' | 'keys' | 'args', Address>>;
+  /** The globals that scripts have only from some feature level on. */
+  readonly #later: Readonly<Record<'os' | 'server', LaterGlobal>>;
 
   constructor(module: WasmModule, log: ScriptLog) {
     super(module, log, {
@@ -39,9 +47,8 @@ export class ScriptRuntime extends Interpreter<CompiledScript> {
       chunk: lua.allocateCString('@user_script'),
       keys: lua.pin('KEYS'),
       args: lua.pin('ARGV'),
-      redis: lua.pin('redis'),
-      server: lua.pin('server'),
     };
+    this.#later = { os: this.#laterGlobal('os'), server: this.#laterGlobal('server') };
     this.keep();
   }
 
@@ -55,7 +62,8 @@ export class ScriptRuntime extends Interpreter<CompiledScript> {
     return this.withCode(script, server.budget, (code) => {
       if (typeof code === 'string') return { error: code };
       if (code.isReadOnly) server.forbidWrites();
-      if (this.#lacksAlias || server.lacksAlias === true) this.#setAlias(server.lacksAlias === true);
+      this.#hide(this.#later.server, server.lacksAlias === true);
+      this.#hide(this.#later.os, server.isRedis70 === true);
       this.#setGlobalList(this.#names.keys, keys);
       this.#setGlobalList(this.#names.args, args);
       this.lua.exports.lua_rawgeti(this.lua.state, REGISTRY, code.reference);
@@ -63,16 +71,22 @@ export class ScriptRuntime extends Interpreter<CompiledScript> {
     });
   }
 
-  #setAlias(isAbsent: boolean): void {
+  #laterGlobal(text: string): LaterGlobal {
     const { exports, state } = this.lua;
-    this.lua.pushPinned(state, this.#names.server);
-    if (isAbsent) exports.lua_pushnil(state);
-    else {
-      this.lua.pushPinned(state, this.#names.redis);
-      exports.lua_rawget(state, GLOBALS_BEHIND_PROXY);
-    }
+    const name = this.lua.pin(text);
+    this.lua.pushPinned(state, name);
+    exports.lua_rawget(state, GLOBALS_BEHIND_PROXY);
+    return { name, reference: exports.luaL_ref(state, REGISTRY), wasHidden: false };
+  }
+
+  #hide(global: LaterGlobal, isHidden: boolean): void {
+    if (!isHidden && !global.wasHidden) return;
+    const { exports, state } = this.lua;
+    this.lua.pushPinned(state, global.name);
+    if (isHidden) exports.lua_pushnil(state);
+    else exports.lua_rawgeti(state, REGISTRY, global.reference);
     exports.lua_rawset(state, GLOBALS_BEHIND_PROXY);
-    this.#lacksAlias = isAbsent;
+    global.wasHidden = isHidden;
   }
 
   #setGlobalList(name: Address, list: readonly Uint8Array[]): void {

@@ -20,7 +20,7 @@ const RECURSIVE_BYTES: ReadonlySet<number> = new Set(Buffer.from('?*+-()'));
 
 /**
  * The Lua code that sets up the sandbox, and returns the error handler, the globals, their proxy and `defineLoading`.
- * Its messages are those of Redis 7.0.
+ * Its messages are those of Redis.
  */
 const PRELUDE = `
 local register = ...
@@ -45,10 +45,9 @@ for name in ([[
   globals[name] = _G[name]
 end
 math.mod = math.fmod
-for name in ('bit cjson cmsgpack coroutine math redis string struct table'):gmatch('%S+') do
+for name in ('bit cjson cmsgpack coroutine math os redis string struct table'):gmatch('%S+') do
   globals[name] = readonly(_G[name])
 end
-globals.os = os and readonly(os)
 globals.server = globals.redis
 local proxy, proxyMeta = readonly(globals)
 globals._G = proxy

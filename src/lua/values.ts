@@ -3,7 +3,7 @@ import { ScriptOverMemoryLimit } from './aborts.js';
 import type { FueledLua } from './fueled-lua.js';
 import { TYPE, type Address, type LuaState } from './lua-exports.js';
 import { LuaError } from './lua.js';
-import { formattingSteps, toInteger } from './numbers.js';
+import { format17Digits, formattingSteps, toInteger } from './numbers.js';
 import { MEMORY_BYTES_MAX } from './output.js';
 import { isList, untyped, type Reply, type ReplyPairs, type TypedReply } from './reply.js';
 
@@ -28,6 +28,8 @@ type Field = (typeof FIELDS)[number];
 
 /** Converts between replies and Lua values by the rules of Redis. */
 export class Values {
+  /** The format in which the running script sees the doubles of RESP2 replies. */
+  formatDouble = format17Digits;
   readonly #lua: FueledLua;
   readonly #fields: Readonly<Record<Field, Address>>;
   /** Copies of the long strings in the reply that is being read. The script's result keeps their addresses valid. */
@@ -62,7 +64,7 @@ export class Values {
   #pushTyped(l: LuaState, reply: TypedReply, version: 2 | 3): void {
     const lua = this.#lua;
     if ('double' in reply) lua.charge(version === 2 ? formattingSteps(reply.double, 17) : TABLE_STEPS);
-    if (version === 2 || 'nullArray' in reply) this.push(l, untyped(reply), version);
+    if (version === 2 || 'nullArray' in reply) this.push(l, untyped(reply, this.formatDouble), version);
     else if ('pairs' in reply) this.pushList(l, reply.pairs, version);
     else if ('double' in reply) {
       lua.exports.lua_createtable(l, 0, 1);
@@ -221,7 +223,7 @@ export class Values {
     if (this.#pushField(fields.double, TYPE.number)) {
       const value = lua.numberAt(lua.state, -1);
       lua.charge(formattingSteps(value, 17));
-      return this.#isTyped ? { double: value } : untyped({ double: value });
+      return this.#isTyped ? { double: value } : untyped({ double: value }, this.formatDouble);
     }
     if (this.#pushField(fields.map, TYPE.table)) return { map: this.#pairs(depth) };
     if (this.#pushField(fields.set, TYPE.table)) {

@@ -1,5 +1,13 @@
 import t from 'tap';
-import { compareWithValkey, sorted, type Draw, type Family, type Tree, type Words } from '../fixtures/compare-types.js';
+import {
+  compareWithRedis,
+  compareWithValkey,
+  sorted,
+  type Draw,
+  type Family,
+  type Tree,
+  type Words,
+} from '../fixtures/compare-types.js';
 
 /** Times in the year 2100, and times to live of about a year, so that no field expires during a sequence. */
 const AT_SECONDS = ['4102444800', '4102444801', '4102444900'];
@@ -82,10 +90,40 @@ function normalise(name: string, reply: Tree): Tree {
 
 const inspect = (key: string): Words[] => [['HPEXPIRETIME', key, 'FIELDS', '6', 'f', 'g', 'h', '', 'fields', 'nx']];
 
-t.test('expiring fields behave as in Valkey', (t) =>
+const OF_VALKEY_ONLY = /^(?:HGETDEL|HGETEX|HSETEX)$/;
+const SETTER = /^HP?EXPIRE(?:AT)?$/;
+const READER = /^(?:HPERSIST|HP?EXPIRETIME|HP?TTL)$/;
+
+/** Leaves out what Redis 7.4 refuses, but Valkey and Kvorum accept: a wrong keyword of a read, and several conditions. */
+function isForRedis(words: Words): boolean {
+  const [name = '', , keyword] = words;
+  if (OF_VALKEY_ONLY.test(name) || words.includes('NOSCORES')) return false;
+  if (READER.test(name)) return keyword !== 'other';
+  return !SETTER.test(name) || words.slice(3, 5).filter((word) => /^(?:NX|XX|GT|LT)$/.test(word)).length < 2;
+}
+
+/** Leaves out where Valkey differs from Redis 7.4: rounding to seconds, and the event of a time in the past. */
+function isForValkey([name = '', , time]: Words): boolean {
+  return name !== 'HTTL' && name !== 'HEXPIRETIME' && !(SETTER.test(name) && (time === '0' || time === '1'));
+}
+
+/** The commands of Redis 7.4 have its wording of errors. */
+function withoutWording(name: string, reply: Tree): Tree {
+  const isOfRedis = SETTER.test(name.toUpperCase()) || READER.test(name.toUpperCase());
+  return isOfRedis && reply.head.startsWith('-') ? { head: '-', items: [] } : normalise(name, reply);
+}
+
+t.test('expiring fields behave as in Redis', (t) =>
+  compareWithRedis(t, {
+    'small hashes': { shapes: shapes(short), length: 250, normalise, inspect, accepts: isForRedis },
+    'large hashes': { shapes: shapes(mixed), length: 100, normalise, inspect, accepts: isForRedis },
+  }),
+);
+
+t.test('the later commands behave as in Valkey', (t) =>
   compareWithValkey(t, {
-    'small hashes': { shapes: shapes(short), length: 250, normalise, inspect },
-    'large hashes': { shapes: shapes(mixed), length: 100, normalise, inspect },
+    'small hashes': { shapes: shapes(short), length: 250, normalise: withoutWording, inspect, accepts: isForValkey },
+    'large hashes': { shapes: shapes(mixed), length: 100, normalise: withoutWording, inspect, accepts: isForValkey },
     NOSCORES: {
       shapes: [
         (d) => ['ZADD', d.key(), '1', short(d)],

@@ -6,7 +6,7 @@ import { loadTopology } from '../../src/config/load.js';
 import { createCluster } from '../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 
 /**
@@ -34,7 +34,7 @@ const SCENARIOS: Readonly<Record<string, readonly string[]>> = {
       '-0.001',
       '1e-10',
       '0x10',
-      '9223372036854775',
+      '9223372036854776',
     ].map((timeout) => `a: BLPOP k ${timeout}`),
     'a: BLPOP k; BLMOVE k d UP LEFT x; BLMOVE k d LEFT LEFT x; BRPOPLPUSH k d -1; BZPOPMAX k x',
     'a: BLMPOP x 0 k LEFT; BLMPOP x 1 k LEFT; BLMPOP 0 2 k LEFT; BLMPOP 0 1 k LEFT COUNT 0; BZMPOP -1 1 z MIN',
@@ -59,7 +59,20 @@ const SCENARIOS: Readonly<Record<string, readonly string[]>> = {
     'a: LPUSH k 5 6; LRANGE k 0 -1',
     'e< 1',
   ],
-  'the key that changes first': ['b> BLPOP x y 0', 'a: MULTI; RPUSH y 1; RPUSH x 2; EXEC; EXISTS x y', 'b< 1'],
+  'a woken call looks at all of its keys': [
+    'b> BLPOP x y 0',
+    'a: MULTI; RPUSH y 1; RPUSH x 2; EXEC; EXISTS x y',
+    'b< 1',
+    'b> XREAD BLOCK 0 STREAMS s u $ $',
+    'a: MULTI; XADD u 1 f v; XADD s 2 f v; EXEC',
+    'b< 1',
+  ],
+  'a waiting consumer exists': [
+    'a: XGROUP CREATE s g $ MKSTREAM',
+    'b> XREADGROUP GROUP g b BLOCK 0 STREAMS s >',
+    'a: XINFO GROUPS s; SET s v',
+    'b< 1',
+  ],
   'pipelines keep their order': ['b> SET s 1; BLPOP k 0; INCR s; BLPOP k 0; GET s', 'a: GET s; RPUSH k 1 2', 'b< 5'],
   'other types wake nobody': [
     'b> BLPOP k other 0',
@@ -181,9 +194,9 @@ async function play(port: number, version: string, steps: readonly string[]): Pr
 }
 
 t.test('blocked clients are served as by redis-server', async (t) => {
-  const redis = await startRedisServer(['--hz', '200']);
+  const redis = await startReferenceRedis(['--hz', '200']);
   if (redis !== null) t.teardown(() => redis.stop());
-  if (redis?.version.startsWith('7.0.') !== true) return t.plan(0, 'there is no redis-server 7.0 on this machine');
+  if (redis?.version.startsWith('7.4.') !== true) return t.plan(0, 'there is no redis-server 7.4 on this machine');
   const ports = await portsBelowEphemeral(6);
   const replicas = [0, 1, 2].map((at) => ({
     id: `n${at}`,

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap';
 import { createPrng, type Prng } from '../../src/base/prng.js';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startRedisServer, withReportedVersion } from '../fixtures/redis-server.js';
+import { startReferenceRedis, withReportedVersion } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 
 /** Runs for about three seconds: thousands of commands against two servers. */
@@ -181,14 +181,14 @@ interface Ports {
 
 /** Both servers; null, with the reason reported, where there is no redis-server to compare with. */
 async function startBoth(t: Test): Promise<Ports | null> {
-  const redis = await startRedisServer(['--databases', '2', '--slowlog-log-slower-than', '-1']);
+  const redis = await startReferenceRedis(['--databases', '2', '--slowlog-log-slower-than', '-1']);
   if (redis === null) {
     t.plan(0, 'there is no redis-server on this machine');
     return null;
   }
   t.teardown(() => redis.stop());
-  if (!redis.version.startsWith('7.0.')) {
-    t.plan(0, `redis-server ${redis.version} words some replies differently from 7.0`);
+  if (!redis.version.startsWith('7.4.')) {
+    t.plan(0, `redis-server ${redis.version} words some replies differently from 7.4`);
     return null;
   }
   const server = await createRespServer(createFakeRouter(), { host: '127.0.0.1', port: 0 });

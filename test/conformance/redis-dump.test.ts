@@ -5,7 +5,7 @@ import { createPrng } from '../../src/base/prng.js';
 import { compareWithRedis, type Words } from '../fixtures/compare-types.js';
 import { drawMutant, SAMPLES, sealed } from '../fixtures/dump-payloads.js';
 import { effort, FIRST_SEED } from '../fixtures/effort.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
 import { openRespSession } from '../fixtures/resp-session.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 
@@ -71,7 +71,7 @@ function unordered(reply: string, width: number): string {
     .join('');
 }
 
-/** All that a client can read of the key `k`, except for the shape of a stream's tree. */
+/** All that a client can read of the key `k`, except for the shape of a stream's tree, and active times, which DUMP omits. */
 async function contentOf(client: RawClient): Promise<string> {
   const type = await client.ask('TYPE', 'k');
   if (type === '+list\r\n') return type + (await client.ask('LRANGE', 'k', '0', '-1'));
@@ -80,7 +80,7 @@ async function contentOf(client: RawClient): Promise<string> {
   if (type === '+zset\r\n') return type + (await client.ask('ZRANGE', 'k', '0', '-1', 'WITHSCORES'));
   if (type !== '+stream\r\n') return type + (await client.ask('GET', 'k'));
   const info = await client.ask('XINFO', 'STREAM', 'k', 'FULL', 'COUNT', '0');
-  return type + info.replaceAll(/(radix-tree-\w+\r\n):\d+/g, '$1');
+  return type + info.replaceAll(/((?:radix-tree-\w+|active-time)\r\n):-?\d+/g, '$1');
 }
 
 async function dumpOf(client: RawClient): Promise<Buffer> {
@@ -93,9 +93,9 @@ function restore(client: RawClient, payload: Uint8Array): Promise<string> {
 }
 
 t.test('payloads are exchanged with redis-server', async (t) => {
-  const redis = await startRedisServer(['--sanitize-dump-payload', 'yes']);
+  const redis = await startReferenceRedis(['--sanitize-dump-payload', 'yes']);
   if (redis !== null) t.teardown(() => redis.stop());
-  if (redis?.version.startsWith('7.0.') !== true) return t.plan(0, 'there is no redis-server 7.0 on this machine');
+  if (redis?.version.startsWith('7.4.') !== true) return t.plan(0, 'there is no redis-server 7.4 on this machine');
   const theirs = await RawClient.open(redis.port);
   t.teardown(() => theirs.close());
   const { client: ours } = await openRespSession(t);
@@ -148,3 +148,24 @@ t.test('RESTORE answers and publishes events as redis-server does', (t) =>
     },
   }),
 );
+
+t.test('Valkey refuses a stream that it would misread, and restores one with a longer value', async (t) => {
+  const valkey = await startValkeyServer();
+  if (valkey === null) return t.plan(0, 'there is no valkey-server on this machine');
+  t.teardown(() => valkey.stop());
+  const theirs = await RawClient.open(valkey.port);
+  t.teardown(() => theirs.close());
+  const { client: ours } = await openRespSession(t, { limits: { keyBytes: 1024, valueBytes: 2 ** 22 } });
+  const outcomeOf = async (bytes: number): Promise<string> => {
+    await ours.ask('DEL', 'k');
+    await ours.ask('XADD', 'k', '1-1', 'f', 'v'.repeat(bytes));
+    const payload = await dumpOf(ours);
+    t.equal(await restore(ours, payload), OK);
+    return restore(theirs, payload);
+  };
+  for (const bytes of [16_378, 2_097_146]) {
+    t.equal(await outcomeOf(bytes), '-ERR DUMP payload version or checksum are wrong\r\n');
+  }
+  t.equal(await outcomeOf(16_379), OK);
+  t.equal(await contentOf(theirs), await contentOf(ours));
+});

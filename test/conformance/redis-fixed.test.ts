@@ -1,7 +1,7 @@
 import t from 'tap';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startRedisServer, withReportedVersion } from '../fixtures/redis-server.js';
+import { startReferenceRedis, withReportedVersion } from '../fixtures/redis-server.js';
 import { stopMonotonicClock } from '../fixtures/resp-session.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 
@@ -99,14 +99,14 @@ async function repliesOfRedis(port: number, commands: readonly string[], attempt
 }
 
 t.test('these sequences of commands are answered as by redis-server', async (t) => {
-  const redis = await startRedisServer();
+  const redis = await startReferenceRedis();
   if (redis === null) {
     t.plan(0, 'there is no redis-server on this machine');
     return;
   }
   t.teardown(() => redis.stop());
-  if (!redis.version.startsWith('7.0.15')) {
-    t.plan(0, `redis-server ${redis.version} words some replies differently from 7.0.15`);
+  if (!redis.version.startsWith('7.4.')) {
+    t.plan(0, `redis-server ${redis.version} words some replies differently from 7.4`);
     return;
   }
   stopMonotonicClock(t);
@@ -123,7 +123,7 @@ const READS = [
 ]; // prettier-ignore
 
 t.test('keymiss events are those of redis-server', async (t) => {
-  const redis = await startRedisServer();
+  const redis = await startReferenceRedis();
   if (redis === null) {
     t.plan(0, 'there is no redis-server on this machine');
     return;

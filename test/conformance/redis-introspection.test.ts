@@ -4,23 +4,23 @@ import { createPrng } from '../../src/base/prng.js';
 import { COMMANDS } from '../../src/api/resp/commands/registry.js';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { startReferenceRedis } from '../fixtures/redis-server.js';
 
 interface Both {
   readonly ours: Redis;
   readonly theirs: Redis;
 }
 
-/** A client of each; null, with the reason reported, where there is no redis-server 7.0 to compare with. */
+/** A client of each; null, with the reason reported, where there is no redis-server 7.4 to compare with. */
 async function connectBoth(t: Test): Promise<Both | null> {
-  const redis = await startRedisServer();
+  const redis = await startReferenceRedis();
   if (redis === null) {
     t.plan(0, 'there is no redis-server on this machine');
     return null;
   }
   t.teardown(() => redis.stop());
-  if (!redis.version.startsWith('7.0.')) {
-    t.plan(0, `redis-server ${redis.version} answers otherwise than 7.0`);
+  if (!redis.version.startsWith('7.4.')) {
+    t.plan(0, `redis-server ${redis.version} answers otherwise than 7.4`);
     return null;
   }
   const server = await createRespServer(createFakeRouter(), { host: '127.0.0.1', port: 0 });
@@ -43,12 +43,12 @@ function mapOf(list: Tree): Map<string, Tree> {
   return new Map(flat.flatMap((name, at) => (at % 2 === 0 ? [[String(name), flat[at + 1] ?? null] as const] : [])));
 }
 
-/** Name, type, token, flags and inner arguments: what the syntax is made of. */
+/** The parts of the syntax. `name` is only an identifier, so the displayed name stands for it. */
 function syntax(argument: Tree): unknown {
   const map = mapOf(argument);
   const inner = map.get('arguments') ?? [];
   return {
-    name: map.get('name'),
+    name: map.get('display_text'),
     type: map.get('type'),
     token: map.get('token'),
     flags: map.get('flags'),
@@ -56,13 +56,13 @@ function syntax(argument: Tree): unknown {
   };
 }
 
-/** The syntax of the arguments that Redis 7.0 has. Valkey is the reference for later ones (valkey-commands.test.ts). */
+/** The syntax of the arguments that Redis 7.4 has. Valkey is the reference for later ones (valkey-commands.test.ts). */
 function syntaxOfAll(list: Tree): unknown[] {
   return (list as readonly Tree[]).filter((each) => !isNewer(String(mapOf(each).get('since')))).map(syntax);
 }
 
 function isNewer(since: string): boolean {
-  return Number.parseFloat(since) > 7;
+  return Number.parseFloat(since) > 7.4;
 }
 
 function syntaxes(docs: Tree): Map<string, unknown> {
@@ -75,7 +75,7 @@ function syntaxes(docs: Tree): Map<string, unknown> {
   return found;
 }
 
-/** The commands and subcommands that Redis 7.0 does not have. */
+/** The commands and subcommands that Redis 7.4 does not have. */
 const NEWER = COMMANDS.all
   .flatMap((command) => [command, ...(command.subcommands ?? [])])
   .filter(({ since }) => isNewer(since))
@@ -108,8 +108,9 @@ t.test('COMMAND INFO returns arity, flags, keys and categories as redis-server d
     );
   };
   const [ours, theirs] = await Promise.all([facts(both.ours), facts(both.theirs)]);
-  // WITHSCORE of Redis 7.2 has made the arity of these a minimum.
-  for (const name of ['zrank', 'zrevrank']) (theirs.get(name) as unknown[])[0] = -3;
+  // As in Valkey, giving a field an expiry counts as no growth: it is accepted without memory, and creates no database.
+  for (const name of ['hexpire', 'hpexpire', 'hexpireat', 'hpexpireat'])
+    (theirs.get(name) as unknown[])[1] = ['write', 'fast'];
   for (const [name, fields] of ours) if (!NEWER.includes(name)) t.same(fields, theirs.get(name), name);
 });
 
@@ -129,6 +130,8 @@ t.test('COMMAND GETKEYS and GETKEYSANDFLAGS answer what redis-server answers', a
       const subcommand = prng.between(0, 1) === 0 ? 'GETKEYS' : 'GETKEYSANDFLAGS';
       // Redis reports the word after a destination that is itself named STORE, which the command does not write.
       if (words.join(' ').includes('STORE STORE ')) continue;
+      // Redis accepts PFMERGE without a source, but finds no keys in it.
+      if (name === 'pfmerge' && words.length === 1) continue;
       const [ours, theirs] = await Promise.all(
         [both.ours, both.theirs].map((redis) =>
           redis.call('COMMAND', subcommand, name, ...words).catch((error: unknown) => String(error)),
@@ -144,7 +147,7 @@ t.test('CLIENT LIST and CLIENT INFO have the fields of redis-server, in its orde
   if (both === null) return;
   for (const command of ['LIST', 'INFO']) {
     const [ours, theirs] = await Promise.all([both.ours, both.theirs].map((redis) => redis.call('CLIENT', command)));
-    t.same(fieldNames(String(ours)).slice(0, -2), fieldNames(String(theirs)));
+    t.same(fieldNames(String(ours)), fieldNames(String(theirs)));
     t.match(String(ours), new RegExp(` cmd=client\\|${command.toLowerCase()} `));
     t.match(String(theirs), new RegExp(` cmd=client\\|${command.toLowerCase()} `));
   }

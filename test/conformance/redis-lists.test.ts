@@ -4,11 +4,7 @@ import { compareWithRedis, type Draw, type Family } from '../fixtures/compare-ty
 function listShapes(element: (d: Draw) => string, pushed: number): Family['shapes'] {
   const end = (d: Draw): string => d.one('LEFT', 'RIGHT', 'left', 'Right', d.one('LEFT', 'RIGHT', 'UP'));
   const index = (d: Draw): string => d.integer(-2 * pushed, 2 * pushed);
-  // Redis 7.0 overflows on a RANK of -2^63. Later versions refuse it, as Kvorum does.
-  const option = (d: Draw): readonly string[] => [
-    d.one('RANK', 'COUNT', 'maxlen'),
-    d.integer(-2, 5).replace('-9223372036854775808', '-9223372036854775807'),
-  ];
+  const option = (d: Draw): readonly string[] => [d.one('RANK', 'COUNT', 'maxlen'), d.integer(-2, 5)];
   return [
     (d) => ['LPUSH', d.key(), ...d.times(1, pushed, () => element(d))],
     (d) => ['RPUSH', d.key(), ...d.times(1, pushed, () => element(d))],
@@ -21,7 +17,8 @@ function listShapes(element: (d: Draw) => string, pushed: number): Family['shape
     },
     (d) => d.one(['LMOVE', d.key(), d.key(), end(d), end(d)], ['RPOPLPUSH', d.key(), d.key()]),
     (d) => d.one(['LLEN', d.key()], ['LINDEX', d.key(), index(d)]),
-    (d) => ['LSET', d.key(), index(d), element(d)],
+    // Redis 7.4 cuts the index of LSET to 32 bits, and so writes to an element that was not named.
+    (d) => ['LSET', d.key(), index(d).replace(/\d{19}/, '2000000000'), element(d)],
     (d) => ['LRANGE', d.key(), index(d), index(d)],
     (d) => ['LTRIM', d.key(), ...d.one([d.integer(0, 3), d.integer(-4, -1)], [d.one('0', index(d)), index(d)])],
     (d) => ['LINSERT', d.key(), d.one('BEFORE', 'after', d.one('AFTER', 'AT')), element(d), element(d)],
@@ -35,7 +32,7 @@ const mixed = (d: Draw): string => 'e'.repeat(d.one(0, 40, 300, 300, d.one(40, 2
 
 t.test('lists behave as in redis-server', (t) =>
   compareWithRedis(t, {
-    'short lists': { shapes: listShapes(short, 4) },
+    'short lists': { shapes: [...listShapes(short, 4), (d) => ['OBJECT', 'ENCODING', d.key()]] },
     'lists of many leaves': { shapes: listShapes(mixed, 25), length: 120 },
   }),
 );

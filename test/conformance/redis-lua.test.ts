@@ -1,7 +1,8 @@
 import { Buffer } from 'node:buffer';
 import t from 'tap';
+import { formatShortest } from '../../src/lua/numbers.js';
 import { untyped, type Reply } from '../../src/lua/reply.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { stage } from '../unit/lua/support.js';
 
@@ -16,7 +17,7 @@ function resp(reply: Reply): string {
   if (isList(reply)) return `*${reply.length}\r\n${reply.map(resp).join('')}`;
   if ('status' in reply) return `+${reply.status}\r\n`;
   if ('error' in reply) return `-${reply.error}\r\n`;
-  return resp(untyped(reply));
+  return resp(untyped(reply, formatShortest));
 }
 
 function lines(text: string): string[] {
@@ -210,10 +211,10 @@ const SCRIPTS = [
 ]; // prettier-ignore
 
 t.test('Lua and its libraries give the results and errors of redis-server', async (t) => {
-  const redis = await startRedisServer();
+  const redis = await startReferenceRedis();
   t.teardown(() => redis?.stop());
-  if (redis === null || !redis.version.startsWith('7.0.'))
-    return t.plan(0, 'there is no redis-server 7.0 on this machine');
+  if (redis === null || !redis.version.startsWith('7.4.'))
+    return t.plan(0, 'there is no redis-server 7.4 on this machine');
   const client = await RawClient.open(redis.port);
   t.teardown(() => client.close());
   const differences: string[] = [];

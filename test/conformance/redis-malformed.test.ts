@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import t from 'tap';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 
 const PING = encodeRequest('PING').toString('latin1');
@@ -57,9 +57,9 @@ async function answers(port: number, sent: string, closes: boolean): Promise<str
 }
 
 t.test('malformed requests get the same answer as from redis-server', async (t) => {
-  const redis = await startRedisServer();
-  if (redis === null || !redis.version.startsWith('7.0.')) {
-    t.plan(0, 'there is no redis-server 7.0 on this machine');
+  const redis = await startReferenceRedis();
+  if (redis === null || !redis.version.startsWith('7.4.')) {
+    t.plan(0, 'there is no redis-server 7.4 on this machine');
     await redis?.stop();
     return;
   }

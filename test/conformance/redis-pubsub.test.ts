@@ -2,7 +2,7 @@ import t from 'tap';
 import { createPrng, type Prng } from '../../src/base/prng.js';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startRedisServer, withReportedVersion } from '../fixtures/redis-server.js';
+import { startReferenceRedis, withReportedVersion } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 
 const CLIENTS = 3;
@@ -37,14 +37,14 @@ function comparable(replies: readonly string[]): readonly string[] {
 }
 
 t.test('publish and subscribe answer what redis-server answers', async (t) => {
-  const redis = await startRedisServer();
+  const redis = await startReferenceRedis();
   if (redis === null) {
     t.plan(0, 'there is no redis-server on this machine');
     return;
   }
   t.teardown(() => redis.stop());
-  if (!redis.version.startsWith('7.0.')) {
-    t.plan(0, `redis-server ${redis.version} words some replies differently from 7.0`);
+  if (!redis.version.startsWith('7.4.')) {
+    t.plan(0, `redis-server ${redis.version} words some replies differently from 7.4`);
     return;
   }
   const server = await createRespServer(createFakeRouter(), { host: '127.0.0.1', port: 0 });

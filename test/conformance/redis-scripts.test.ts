@@ -1,15 +1,15 @@
 import t, { type Test } from 'tap';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startRedisServer, withReportedVersion } from '../fixtures/redis-server.js';
+import { startReferenceRedis, withReportedVersion } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 
-/** Sends the commands in one piece to both servers. Null, with the reason reported, where there is no redis-server 7.0 to compare with. */
+/** Sends the commands in one piece to both servers. Null, with the reason reported, where there is no redis-server 7.4 to compare with. */
 async function runOnBoth(t: Test, commands: readonly (readonly string[])[]): Promise<readonly string[][] | null> {
-  const redis = await startRedisServer();
+  const redis = await startReferenceRedis();
   t.teardown(() => redis?.stop());
-  if (redis === null || !redis.version.startsWith('7.0.')) {
-    t.plan(0, 'there is no redis-server 7.0 on this machine');
+  if (redis === null || !redis.version.startsWith('7.4.')) {
+    t.plan(0, 'there is no redis-server 7.4 on this machine');
     return null;
   }
   const server = await createRespServer(createFakeRouter(), { host: '127.0.0.1', port: 0 });

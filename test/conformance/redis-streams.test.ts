@@ -121,7 +121,8 @@ function segmentShapes(ids: Ids, valueBytes: number): Family['shapes'] {
 }
 
 const MASKED: Tree = { head: ':', items: [] };
-const VARYING_FIELD = /^\$\d+\r\n(radix-tree-nodes|seen-time|idle)\r\n$/;
+const VARYING_FIELD = /^\$\d+\r\n(radix-tree-nodes|seen-time|idle|inactive)\r\n$/;
+const NEVER = ':-1\r\n';
 const TIMESTAMP = /^:\d{13}\r\n$/;
 
 function withoutTimes(reply: Tree, isReference: boolean): Tree {
@@ -132,7 +133,7 @@ function withoutTimes(reply: Tree, isReference: boolean): Tree {
   const masked = items.map((item, at) => {
     const field = items[at - 1]?.head ?? '';
     if (isReference && isEmpty && field.includes('radix-tree-keys')) return { ...item, head: ':0\r\n' };
-    return VARYING_FIELD.test(field) ? MASKED : withoutTimes(item, isReference);
+    return VARYING_FIELD.test(field) && item.head !== NEVER ? MASKED : withoutTimes(item, isReference);
   });
   // The order of a map that has passed through a script is undefined.
   return head.startsWith('%') ? sorted({ head, items: masked }, 2) : { head, items: masked };
@@ -147,7 +148,7 @@ function normalise(name: string, reply: Tree, words: Words, { isReference, isScr
 }
 
 function family(shapes: Family['shapes'], more: Partial<Family> = {}): Family {
-  // Redis 7.0 lacks `XREAD … +`, which valkey-commands.test.ts compares.
+  // For `XREAD … +`, Redis 7.4 misses the last entry if a later one was deleted. valkey-commands.test.ts compares it.
   const accepts = (words: Words): boolean => words[0] !== 'xread' || !words.includes('+');
   return { shapes, normalise, accepts, inspect: (key) => [['XINFO', 'STREAM', key, 'FULL', 'COUNT', '0']], ...more };
 }

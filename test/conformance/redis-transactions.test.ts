@@ -2,7 +2,7 @@ import t from 'tap';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createPrng, type Prng } from '../../src/base/prng.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 
 const STREAMS = 40;
@@ -53,10 +53,10 @@ function deletes(words: readonly string[]): boolean {
 }
 
 t.test('transactions of two connections get the same replies as from redis-server', async (t) => {
-  const redis = await startRedisServer();
+  const redis = await startReferenceRedis();
   if (redis === null) return t.plan(0, 'there is no redis-server on this machine');
   t.teardown(() => redis.stop());
-  if (!redis.version.startsWith('7.0.'))
+  if (!redis.version.startsWith('7.4.'))
     return t.plan(0, `redis-server ${redis.version} words some replies differently`);
   const server = await createRespServer(createFakeRouter(), { host: '127.0.0.1', port: 0 });
   t.teardown(() => server.close());

@@ -49,9 +49,6 @@ t.test('conditions, WITHSCORE and the last entry of a stream behave as in Valkey
         (d) => ['ZADD', d.key(), score(d), member(d)],
         (d) => [d.one('ZRANK', 'ZREVRANK'), d.key(), member(d), d.one('WITHSCORE', 'withscore')],
       ],
-      // A surplus word keeps the error of Redis 7.0, and ZRANGE its format of scores.
-      accepts: (words) => words.length <= 4,
-      normalise: (name, reply) => (name === 'zrange' ? { head: reply.head, items: [] } : reply),
     },
     'last entries': {
       shapes: [

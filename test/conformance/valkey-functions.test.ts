@@ -3,21 +3,21 @@ import { createPrng, type Prng } from '../../src/base/prng.js';
 import { pick, type Words } from '../fixtures/call-commands.js';
 import { effort, FIRST_SEED } from '../fixtures/effort.js';
 import { Nodes } from '../fixtures/nodes.js';
-import { startRedisServer, startValkeyServer } from '../fixtures/redis-server.js';
+import { startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient, replyEnd } from '../fixtures/resp-wire.js';
 
 const nodes = await Nodes.create(t, {}, ['n1']);
 await nodes.start('n1');
 const ours = nodes.client('n1');
 
-async function clientOf(server: Awaited<ReturnType<typeof startRedisServer>>): Promise<RawClient | null> {
+async function clientOf(server: Awaited<ReturnType<typeof startReferenceRedis>>): Promise<RawClient | null> {
   if (server === null) return null;
   t.teardown(() => server.stop());
   const client = await RawClient.open(server.port);
   t.teardown(() => client.close());
   return client;
 }
-const [valkey, redis] = [await clientOf(await startValkeyServer()), await clientOf(await startRedisServer())];
+const [valkey, redis] = [await clientOf(await startValkeyServer()), await clientOf(await startReferenceRedis())];
 const skip = valkey === null && 'there is no valkey-server on this machine';
 
 /** Sorts the libraries and functions in a reply, which Valkey lists in the order of a hash table. */

@@ -1,6 +1,13 @@
-/** The geospatial commands, compared with Valkey 9. */
+/** The geospatial commands, compared with Redis 7.4 and, for polygons, with Valkey 9. */
 import t from 'tap';
-import { compareWithValkey, type Draw, type Family, type Tree, type Words } from '../fixtures/compare-types.js';
+import {
+  compareWithRedis,
+  compareWithValkey,
+  type Draw,
+  type Family,
+  type Tree,
+  type Words,
+} from '../fixtures/compare-types.js';
 
 /** A part of the map, and the largest length in kilometres that is worth searching in it. */
 interface Region {
@@ -58,7 +65,7 @@ function shapesIn({ km, latitudes, longitudes }: Region): Family['shapes'] {
   ];
 }
 
-/** ZRANGE keeps the format of Redis 7.0, and the last bit of a stored distance depends on Valkey's C library. */
+/** The last bit of a stored distance depends on the reference's C library. */
 function withParsedScores(name: string, reply: Tree): Tree {
   if (name !== 'zrange') return reply;
   const [, score] = /^(?:,|\$\d+\r\n)([\d.e+-]+)\r\n$/.exec(reply.head) ?? [];
@@ -70,12 +77,27 @@ function family(region: Region): Family {
   return { shapes: shapesIn(region), keys: ['a', 'b'], length: 200, normalise: withParsedScores, inspect: () => [['ZRANGE', 'near', '0', '-1', 'WITHSCORES']] }; // prettier-ignore
 }
 
+const TOWN: Region = { longitudes: [13.3, 13.5], latitudes: [52.4, 52.6], km: 30 };
+
+/** Rewrites the two errors that Valkey words in its own way. */
+function withErrorsOfRedis(name: string, reply: Tree): Tree {
+  const head = reply.head
+    .replace(/^-ERR member .* does not exist/, '-ERR could not decode requested zset member')
+    .replace('BYRADIUS, BYBOX and BYPOLYGON', 'BYRADIUS and BYBOX');
+  return withParsedScores(name, { ...reply, head });
+}
+
+const ofValkey = (region: Region): Family => ({ ...family(region), normalise: withErrorsOfRedis });
+const ofRedis = (region: Region): Family => ({ ...family(region), accepts: (words) => !words.includes('BYPOLYGON') });
+
 t.test('geospatial indexes behave as in Valkey', (t) =>
   compareWithValkey(t, {
-    'a town': family({ longitudes: [13.3, 13.5], latitudes: [52.4, 52.6], km: 30 }),
-    'around 0, 0': family({ longitudes: [-2, 2], latitudes: [-2, 2], km: 600 }),
-    'the date line': family({ longitudes: [177, 183], latitudes: [-20, -16], km: 600 }),
-    'the Arctic': family({ longitudes: [-60, 60], latitudes: [70, 85], km: 500 }),
-    'the world': family({ longitudes: [-179, 179], latitudes: [-80, 80], km: 30_000 }),
+    'a town': ofValkey(TOWN),
+    'around 0, 0': ofValkey({ longitudes: [-2, 2], latitudes: [-2, 2], km: 600 }),
+    'the date line': ofValkey({ longitudes: [177, 183], latitudes: [-20, -16], km: 600 }),
+    'the Arctic': ofValkey({ longitudes: [-60, 60], latitudes: [70, 85], km: 500 }),
+    'the world': ofValkey({ longitudes: [-179, 179], latitudes: [-80, 80], km: 30_000 }),
   }),
 );
+
+t.test('without polygons they behave as in Redis', (t) => compareWithRedis(t, { 'a town': ofRedis(TOWN) }));

@@ -10,10 +10,16 @@ function run(t: Test, npm: string): { readonly status: number | null; readonly l
   const script = readFileSync(join(projectRoot(), '.ci/run'), 'utf8');
   const folder = testDirectory(t, {
     '.ci': { run: script },
-    bin: { npm: `#!/bin/sh\n${npm}\n`, 'redis-server': '', 'apt-get': '#!/bin/sh\n' },
+    bin: { npm: `#!/bin/sh\n${npm}\n`, 'redis-server': '', 'redis-server-7.4': '', 'apt-get': '#!/bin/sh\n' },
   });
   const bin = join(folder, 'bin');
-  spawnSync('chmod', ['+x', join(bin, 'npm'), join(bin, 'redis-server'), join(bin, 'apt-get')]);
+  spawnSync('chmod', [
+    '+x',
+    join(bin, 'npm'),
+    join(bin, 'redis-server'),
+    join(bin, 'redis-server-7.4'),
+    join(bin, 'apt-get'),
+  ]);
   const env = { PATH: `${bin}:${process.env['PATH']}` };
   const { status, stdout } = spawnSync('bash', [join(folder, '.ci/run')], { encoding: 'utf8', env });
   return { status, last: stdout.trimEnd().split('\n').at(-1) };

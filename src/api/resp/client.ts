@@ -41,6 +41,9 @@ export interface ServerStats {
   /** Key lookups of reads that found their key; `keyspaceMisses` counts the others. */
   keyspaceHits: number;
   keyspaceMisses: number;
+  /** The connections that were closed for too many bytes of requests, and of replies. */
+  queryBufferDisconnections: number;
+  outputBufferDisconnections: number;
   /** The number of expired keys at the last CONFIG RESETSTAT, which INFO subtracts. */
   expiredBefore: Expired;
   /** The number of connections blocked in WAIT or in a blocking data command. */

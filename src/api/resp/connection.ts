@@ -240,6 +240,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.#closed || this.closing || this.#ended) return;
     const { limits } = this.server;
     if (this.#query.length + chunk.length > limits.queryBytes) {
+      this.server.stats.queryBufferDisconnections++;
       this.server.warn('client_query_buffer_exceeded', { client: this.address, limitBytes: limits.queryBytes });
       this.destroy();
       return;
@@ -581,6 +582,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   #cutOff(unsentBytes: number): void {
+    this.server.stats.outputBufferDisconnections++;
     this.server.warn('client_output_buffer_exceeded', { client: this.address, unsentBytes });
     this.destroy();
   }

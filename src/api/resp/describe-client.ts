@@ -5,6 +5,7 @@ function flagsOf(client: Client): string {
   const flags = [
     client.monitoring ? 'O' : '',
     client.subscriber.active ? 'P' : '',
+    client.transaction === null ? '' : 'x',
     client.closing ? 'c' : '',
     client.blocked ? 'b' : '',
     client.readOnly ? 'r' : '',
@@ -15,7 +16,7 @@ function flagsOf(client: Client): string {
 }
 
 /**
- * One line of CLIENT LIST, with the fields of Redis 7.0 in their order, followed by `lib-name` and `lib-ver` of 7.2.
+ * One line of CLIENT LIST, with the fields of Redis 7.4 in their order.
  * The memory of arguments and transactions is not reported.
  */
 export function describeClient(client: Client): string {
@@ -34,7 +35,8 @@ export function describeClient(client: Client): string {
     ['sub', client.subscriber.count('channel')],
     ['psub', client.subscriber.count('pattern')],
     ['ssub', client.subscriber.count('shard')],
-    ['multi', -1],
+    ['multi', client.transaction?.queued.length ?? -1],
+    ['watch', client.watches.size],
     ['qbuf', query],
     ['qbuf-free', queryFree],
     ['argv-mem', 0],

@@ -46,9 +46,9 @@ export class MemoryCap {
     this.#settings = settings;
   }
 
-  /** Refuses a `denyoom` command while memory exceeds the cap. Queueing any command for EXEC also needs memory. */
-  refusal(command: CommandMetadata, request: Request, nowMs: number, isQueued: boolean): Refusal | null {
-    return this.isExceeded(nowMs) && (isQueued || needsMemory(command, request)) ? OUT_OF_MEMORY : null;
+  /** Refuses a `denyoom` command while memory exceeds the cap. */
+  refusal(command: CommandMetadata, request: Request, nowMs: number): Refusal | null {
+    return this.isExceeded(nowMs) && needsMemory(command, request) ? OUT_OF_MEMORY : null;
   }
 
   isExceeded(nowMs: number): boolean {

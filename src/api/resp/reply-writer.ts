@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { assert } from '../../base/assert.js';
-import { formatDouble, isList, type Reply, type TypedReply } from '../../lua/reply.js';
+import { formatShortest } from '../../lua/numbers.js';
+import { isList, type Reply, type TypedReply } from '../../lua/reply.js';
 
 /** The protocol version, RESP2 or RESP3. */
 export type RespVersion = 2 | 3;
@@ -227,7 +228,7 @@ export class ReplyWriter {
   }
 
   /** Writes a double, which is a bulk string in RESP2. */
-  double(value: number, text = formatDouble(value)): void {
+  double(value: number, text = formatShortest(value)): void {
     if (this.version === 3) return this.#line(44, text);
     this.#header(36, text.length);
     const buffer = this.#reserve(text.length + 2);

@@ -25,7 +25,7 @@ export interface Denial {
   readonly reason: 'command' | 'key' | 'channel';
   /** The name of the denied command, key or channel. */
   readonly object: string;
-  /** The text that completes "this user has no permissions to". */
+  /** The text that completes "User x has no permissions to". */
   readonly what: string;
 }
 
@@ -69,7 +69,7 @@ export function denialOf(
   { channels, command, flags, keys, mayUseAnyKey, name }: AccessRequest,
 ): Denial | null {
   if (principal.unlimited || flags.includes('no_auth')) return null;
-  const notRun = { reason: 'command', object: name, what: `run the '${name}' command` } as const;
+  const notRun = commandDenial(name);
   if (flags.includes('admin')) return notRun;
   if (command.name === 'function') {
     const role = LIBRARY_ROLES.get(name);
@@ -79,7 +79,7 @@ export function denialOf(
     (each) => !mayUseChannel(principal, command.channels?.role ?? 'read', each, command.channels?.arePatterns),
   );
   if (channel !== undefined) {
-    return { reason: 'channel', object: channel, what: 'access one of the channels used as arguments' };
+    return { reason: 'channel', object: channel, what: `access the '${channel}' channel` };
   }
   // WATCH has keys, but neither the flag `write` nor `readonly`.
   const byFlags = flags.includes('write')
@@ -94,8 +94,7 @@ export function denialOf(
   if ((kind === 'read' ? readPrefixes : writePrefixes).length === 0) return notRun;
   if (keys === null) return { ...notRun, what: `look at all keys, as the '${name}' command does` };
   const denied = keys.find((key) => !principal.mayUse(kind, keyspace, key));
-  if (denied === undefined) return null;
-  return { reason: 'key', object: denied, what: 'access one of the keys used as arguments' };
+  return denied === undefined ? null : keyDenial(denied);
 }
 
 function mayUseChannel(principal: Principal, role: 'read' | 'write', name: string, isPattern = false): boolean {
@@ -142,6 +141,23 @@ export function refusedTo(client: Client, command: CommandMetadata, request: Req
   }
   const denial = denialOf(principal, keyspaceOf(client).name, asked);
   if (denial === null) return null;
-  server.denials.add(client, denial.reason, denial.object);
-  return new Refusal(`NOPERM this user has no permissions to ${denial.what}`, 'forbidden');
+  return deny(client, denial);
+}
+
+/** Records a denial, and returns its error. As in Redis, the error names no key and no channel. */
+export function deny(client: Client, { object, reason, what }: Denial): Refusal {
+  client.server.denials.add(client, reason, object);
+  const text =
+    reason === 'command'
+      ? `User ${client.principal.user ?? 'default'} has no permissions to ${what}`
+      : `No permissions to access a ${reason}`;
+  return new Refusal(`NOPERM ${text}`, 'forbidden');
+}
+
+export function commandDenial(name: string): Denial {
+  return { reason: 'command', object: name, what: `run the '${name}' command` };
+}
+
+export function keyDenial(key: string): Denial {
+  return { reason: 'key', object: key, what: `access the '${key}' key` };
 }

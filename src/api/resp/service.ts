@@ -70,6 +70,8 @@ export class RespService implements ConnectionHost {
     errorReplies: 0,
     keyspaceHits: 0,
     keyspaceMisses: 0,
+    queryBufferDisconnections: 0,
+    outputBufferDisconnections: 0,
     expiredBefore: NONE_EXPIRED,
     blockedClients: 0,
     commandRate: new Rate(),
@@ -190,6 +192,9 @@ export class RespService implements ConnectionHost {
     stats.errorReplies = 0;
     stats.keyspaceHits = 0;
     stats.keyspaceMisses = 0;
+    stats.queryBufferDisconnections = 0;
+    stats.outputBufferDisconnections = 0;
+    this.denials.resetCounts();
     stats.expiredBefore = countExpired(this) ?? NONE_EXPIRED;
     this.times.usage.reset();
     const { receivedBytes, sentBytes } = this.traffic();

@@ -1,5 +1,7 @@
-import { ENCODING_LIMITS, encodingOf } from '../../commands/encodings.js';
-import type { Item } from '../../kv/types.js';
+import { ENCODING_LIMITS, encodingOf, type LimitOf } from '../../commands/encodings.js';
+import { ReadTransaction } from '../../commands/read.js';
+import { CommandFailure, contained } from '../../kv/containment.js';
+import type { Item, KeyString, KvReader } from '../../kv/types.js';
 
 /** Classes of keyspace events, in the order in which Redis shows them. `A` stands for all up to `d`. */
 const EVENT_CLASSES = 'g$lshzxetd';
@@ -42,8 +44,11 @@ export class Settings {
   readonly tuning = new Map<string, string>();
 
   /** Names the encoding that Redis would use for an item with these settings. */
-  encodingOf(item: Item): string {
-    return encodingOf(item, (name) => Number(this.tuning.get(name) ?? ENCODING_LIMITS[name]));
+  encodingOf(reader: KvReader, key: KeyString, item: Item): string {
+    const limitOf: LimitOf = (name) => Number(this.tuning.get(name) ?? ENCODING_LIMITS[name]);
+    const encoding = contained(() => encodingOf(new ReadTransaction(reader), key, item, limitOf));
+    // Only a list needs its elements, which are absent if it is not packed and another replica holds it.
+    return encoding instanceof CommandFailure ? 'quicklist' : encoding;
   }
 
   /** The latency below which neither SLOWLOG nor the latency monitor records a command. */

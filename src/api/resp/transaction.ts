@@ -219,6 +219,11 @@ export class Watches implements Watcher {
   #isTouched = false;
   #memory: Share | null = null;
 
+  /** The number of watched keys. */
+  get size(): number {
+    return this.#guards.size;
+  }
+
   /** True if a WATCH has failed, so that the revisions of its keys are unknown. */
   get isIncomplete(): boolean {
     return this.asked > this.#answered;

@@ -145,7 +145,8 @@ class Recorder {
   #comparable(element: Element): Element {
     if (element.kind === 'field') return { kind: 'field', field: element.field, value: element.value };
     if (element.kind === 'scored' && element.score === 0) return { ...element, score: 0 };
-    if (element.kind === 'consumer') return { ...element, seenMs: 0 };
+    if (element.kind === 'consumer')
+      return { kind: 'consumer', group: element.group, consumer: element.consumer, seenMs: 0 };
     return element.kind === 'pending' && !this.#hasExactTimes ? { ...element, deliveredMs: 0 } : element;
   }
 }

@@ -68,7 +68,13 @@ export function elementJson(element: Element): unknown {
         entries_read: countJson(element.entriesRead),
       };
     case 'consumer':
-      return { kind, group: bytesJson(element.group), consumer: bytesJson(element.consumer), seen_ms: element.seenMs };
+      return {
+        kind,
+        group: bytesJson(element.group),
+        consumer: bytesJson(element.consumer),
+        seen_ms: element.seenMs,
+        ...(element.activeMs !== undefined && { active_ms: element.activeMs }),
+      };
     case 'pending':
       return {
         kind,
@@ -144,7 +150,10 @@ export class ElementParser {
       return { kind, group, lastDeliveredId: this.#id(json, 'last_delivered_id'), entriesRead };
     }
     const consumer = this.#bytes(json['consumer']);
-    if (kind === 'consumer') return { kind, group, consumer, seenMs: this.#time(json, 'seen_ms') };
+    if (kind === 'consumer') {
+      const active = json['active_ms'] === undefined ? {} : { activeMs: this.#time(json, 'active_ms') };
+      return { kind, group, consumer, seenMs: this.#time(json, 'seen_ms'), ...active };
+    }
     const [id, deliveredMs] = [this.#id(json, 'id'), this.#time(json, 'delivered_ms')];
     return { kind, group, consumer, id, deliveredMs, deliveries: this.#count(json, 'deliveries') };
   }

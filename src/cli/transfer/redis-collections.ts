@@ -3,6 +3,7 @@ import type { Buffer } from 'node:buffer';
 import { KvorumError } from '../../base/errors/error.js';
 import { entriesUpTo } from '../../commands/algorithms/dump-stream.js';
 import type { Element } from '../../kv/collections/chunk.js';
+import { NEVER_ACTIVE } from '../../kv/collections/stream-groups.js';
 import { idAfter, MIN_ID, type StreamId, type Uint64 } from '../../kv/collections/stream-id.js';
 import type { CollectionType } from '../../kv/types.js';
 import { parseStreamId, parseUint64 } from './json-elements.js';
@@ -117,7 +118,15 @@ export class PagedCollection {
     yield [{ kind: 'group', group, lastDeliveredId, entriesRead }];
     const consumers = (await this.#ask<unknown[][]>('XINFO', 'CONSUMERS', this.#key, group)) ?? [];
     yield consumers.map(fieldsOf).map((each) => {
-      return { kind: 'consumer', group, consumer: each.get('name') as Buffer, seenMs: this.#ago(each.get('idle')) };
+      const inactive = each.get('inactive');
+      const active = inactive === undefined ? {} : { activeMs: inactive === -1 ? NEVER_ACTIVE : this.#ago(inactive) };
+      return {
+        kind: 'consumer',
+        group,
+        consumer: each.get('name') as Buffer,
+        seenMs: this.#ago(each.get('idle')),
+        ...active,
+      };
     });
     for (let from: StreamId | null = MIN_ID; from !== null;) {
       const page: readonly [Buffer, Buffer, number, number][] =

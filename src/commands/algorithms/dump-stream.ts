@@ -15,7 +15,7 @@ import { assertDefined } from '../../base/assert.js';
 import { SegmentedMap } from '../../base/segmented-map.js';
 import { identityHeapBytes, memberIdentity } from '../../kv/collections/member-identity.js';
 import { concatenated, HEAP, sortMetered, type Meter } from '../../kv/collections/meter.js';
-import type { GroupPosition } from '../../kv/collections/stream-groups.js';
+import { NEVER_ACTIVE, type GroupPosition } from '../../kv/collections/stream-groups.js';
 import {
   compareIds,
   encodeId,
@@ -31,7 +31,7 @@ import {
 } from '../../kv/collections/stream-id.js';
 import { SEGMENT_ENTRIES_MAX, stringsSize } from '../../kv/collections/stream-segment.js';
 import { ENTRY_BYTES_MAX, ENTRY_STRINGS_MAX, type StreamEntry } from '../../kv/collections/stream.js';
-import { ListpackWriter, readListpack } from './listpack.js';
+import { isAmbiguousInListpack, ListpackWriter, readListpack } from './listpack.js';
 import { check, ELEMENT_SURCHARGE, RDB_WORK, RdbWriter, type PackedElement, type RdbReader } from './rdb.js';
 
 export interface DumpedPending {
@@ -43,6 +43,8 @@ export interface DumpedPending {
 export interface DumpedConsumer {
   readonly name: Uint8Array;
   readonly seenMs: number;
+  /** See Consumer.activeMs; absent if it equals `seenMs`. Version 2 does not store it. */
+  readonly activeMs?: number;
   /** The consumer's pending entries, in the order of their ids. */
   readonly pending: readonly DumpedPending[];
 }
@@ -271,8 +273,9 @@ function readConsumers(reader: RdbReader, version: number): DumpedConsumer[] {
   const consumers = reader.list((): DumpedConsumer => {
     const name = reader.element();
     const seenMs = readTime(reader);
-    if (version > 2) reader.skip(8);
-    return { name, seenMs, pending: readOwned() };
+    const givenMs = version > 2 ? Number(reader.signed(8)) : seenMs;
+    const activeMs = Number.isSafeInteger(givenMs) && givenMs >= 0 ? givenMs : NEVER_ACTIVE;
+    return { name, seenMs, ...(activeMs !== seenMs && { activeMs }), pending: readOwned() };
   });
   const released = version > 4 ? readOwned() : [];
   if (released.length > 0) {
@@ -292,23 +295,26 @@ function byId(one: DumpedPending, other: DumpedPending): number {
 
 // Writing
 
-/** Writes version 2. Charges for each node before the next one is read. */
-export function writeStream(writer: RdbWriter, stream: DumpedStream, meter: Meter): void {
+/** Writes version 2. Charges for each node before the next one is read. `isAmbiguous`: see `isAmbiguousInListpack`. */
+export function writeStream(writer: RdbWriter, stream: DumpedStream, meter: Meter): { readonly isAmbiguous: boolean } {
   const nodes = new RdbWriter(writer.bytesMax);
   const listpack = new ListpackWriter();
   let nodeCount = 0;
   let length = 0;
   let firstId = MIN_ID;
+  let isAmbiguous = false;
   for (const entries of inNodes(stream.entries)) {
     const { id } = entries[0] as StreamEntry;
     if (nodeCount++ === 0) firstId = id;
     length += entries.length;
     for (const { fields } of entries) meter.chargeLocal(SURCHARGE.entry + ELEMENT_SURCHARGE * fields.length);
+    isAmbiguous ||= entries.some(({ fields }) => fields.some(isAmbiguousInListpack));
     writeNode(nodes, listpack, entries, meter);
   }
   writer.integer(nodeCount);
   writer.raw(nodes.lend());
   writeStreamEnd(writer, stream, { firstId, length }, meter);
+  return { isAmbiguous };
 }
 
 export function writeNode(

@@ -10,13 +10,14 @@ import { identityHeapBytes, memberIdentity } from '../../kv/collections/member-i
 import { HEAP, UNMETERED, type Meter } from '../../kv/collections/meter.js';
 import type { ScoredMember } from '../../kv/collections/sorted-set.js';
 import { DecodeError } from '../../kv/decode-error.js';
-import { ADMISSION_LEVEL } from '../../kv/feature-level.js';
+import { ADMISSION_LEVEL, REDIS_7_4_LEVEL } from '../../kv/feature-level.js';
 import { crc64 } from './crc64.js';
 import { wholeStream, writeStream, type DumpedStream } from './dump-stream.js';
 import { check, ELEMENT_SURCHARGE, ElementTooLong, RDB_WORK, RdbReader, RdbWriter, type ReadOptions } from './rdb.js';
 import {
   COMMON_TYPES,
   RDB_VERSION,
+  readValkeyField,
   redisExpiry,
   TYPE,
   typesOfVersion,
@@ -46,12 +47,6 @@ export type DumpFault = 'corrupt' | 'other' | 'too_long';
 
 // Writing
 
-function encode(type: number, writer: RdbWriter, meter: Meter, write: () => void): Uint8Array {
-  writer.byte(type);
-  write();
-  return withFooter(writer, type === TYPE.hashWithExpiries ? RDB_VERSION.redis74 : RDB_VERSION.redis70, meter);
-}
-
 /** Ends a payload with its RDB version and checksum, and returns it. */
 export function withFooter(writer: RdbWriter, version: number, meter: Meter): Uint8Array {
   writer.littleEndian(version, 2);
@@ -62,7 +57,9 @@ export function withFooter(writer: RdbWriter, version: number, meter: Meter): Ui
 /** Encodes a string. */
 export function encodeDump(value: Uint8Array, meter: Meter = UNMETERED): Uint8Array {
   const writer = new RdbWriter();
-  return encode(TYPE.string, writer, meter, () => writer.string(value));
+  writer.byte(TYPE.string);
+  writer.string(value);
+  return withFooter(writer, RDB_VERSION.redis70, meter);
 }
 
 /** The serialized length of a string, without type and footer. */
@@ -72,42 +69,56 @@ export function dumpedBytes(value: Uint8Array): number {
   return writer.at + (isWhole ? 0 : value.length);
 }
 
-/** Encodes a collection, and charges for its bytes as they accumulate. Throws PayloadTooLong above `bytesMax`. */
-export function encodeCollectionDump(value: DumpedCollection, meter: Meter, bytesMax: number): Uint8Array {
+/**
+ * Encodes a collection, and charges for its bytes as they accumulate. Throws PayloadTooLong above `bytesMax`. A payload
+ * that Valkey would misread has the version of Redis 7.4, which Valkey refuses.
+ */
+export function encodeCollectionDump(
+  value: DumpedCollection,
+  meter: Meter,
+  bytesMax: number,
+  level = REDIS_7_4_LEVEL,
+): Uint8Array {
   const writer = new RdbWriter(bytesMax);
-  const firstExpiryMs = value.type === 'hash' ? value.firstExpiryMs : undefined;
-  return encode(firstExpiryMs === undefined ? TYPE[value.type] : TYPE.hashWithExpiries, writer, meter, () => {
-    const writeEach = <T>(elements: Counted<T>, write: (element: T) => void): void => {
-      writer.integer(elements.length);
-      for (const element of elements) {
-        const start = writer.at;
-        write(element);
-        meter.charge(RDB_WORK.byte * (writer.at - start));
-        meter.chargeLocal(ELEMENT_SURCHARGE);
-      }
-    };
-    switch (value.type) {
-      case 'list':
-      case 'set':
-        return writeEach(value.elements, (element) => writer.string(element));
-      case 'hash':
-        if (firstExpiryMs !== undefined) {
-          writer.int64(BigInt(redisExpiry(firstExpiryMs)));
-          return writeEach(value.elements, (field) => writeRedisField(writer, field, firstExpiryMs));
-        }
-        return writeEach(value.elements, (field) => {
-          writer.string(field.member);
-          writer.string(field.value);
-        });
-      case 'zset':
-        return writeEach(value.elements, ({ member, score }) => {
-          writer.string(member);
-          writer.double(score);
-        });
-      case 'stream':
-        return writeStream(writer, value, meter);
+  const hasExpiries = value.type === 'hash' && value.firstExpiryMs !== undefined;
+  writer.byte(hasExpiries ? TYPE.hashWithExpiries : TYPE[value.type]);
+  let isRedisOnly = hasExpiries;
+  if (value.type === 'stream') isRedisOnly = writeStream(writer, value, meter).isAmbiguous && level >= REDIS_7_4_LEVEL;
+  else writeElements(writer, value, meter);
+  return withFooter(writer, isRedisOnly ? RDB_VERSION.redis74 : RDB_VERSION.redis70, meter);
+}
+
+function writeElements(writer: RdbWriter, value: Exclude<DumpedCollection, DumpedStream>, meter: Meter): void {
+  const writeEach = <T>(elements: Counted<T>, write: (element: T) => void): void => {
+    writer.integer(elements.length);
+    for (const element of elements) {
+      const start = writer.at;
+      write(element);
+      meter.charge(RDB_WORK.byte * (writer.at - start));
+      meter.chargeLocal(ELEMENT_SURCHARGE);
     }
-  });
+  };
+  switch (value.type) {
+    case 'list':
+    case 'set':
+      return writeEach(value.elements, (element) => writer.string(element));
+    case 'hash': {
+      const { firstExpiryMs } = value;
+      if (firstExpiryMs !== undefined) {
+        writer.int64(BigInt(redisExpiry(firstExpiryMs)));
+        return writeEach(value.elements, (field) => writeRedisField(writer, field, firstExpiryMs));
+      }
+      return writeEach(value.elements, (field) => {
+        writer.string(field.member);
+        writer.string(field.value);
+      });
+    }
+    case 'zset':
+      return writeEach(value.elements, ({ member, score }) => {
+        writer.string(member);
+        writer.double(score);
+      });
+  }
 }
 
 // Reading
@@ -131,7 +142,7 @@ function decode<T>(
   payload: Uint8Array,
   level: number,
   meter: Meter,
-  read: (body: Uint8Array, types: TypeTable) => T,
+  read: (body: Uint8Array, types: TypeTable, version: number) => T,
 ): T | DumpFault {
   const end = payload.length - FOOTER_BYTES;
   if (end < 0) return 'corrupt';
@@ -141,7 +152,7 @@ function decode<T>(
   const body = checkedBody(payload, meter);
   if (body === null) return 'corrupt';
   try {
-    return read(body, types);
+    return read(body, types, version);
   } catch (error) {
     if (error instanceof ElementTooLong) return 'too_long';
     if (error instanceof DecodeError) return 'other';
@@ -170,6 +181,21 @@ export function decodeDump(
 }
 
 /**
+ * True if the body is exactly a hash with expiring fields of Valkey, whose type number Redis has used too. Tools such as
+ * RedisShake put a low version into every footer, so only the content tells the two apart.
+ */
+function isValkeyHash(reader: RdbReader): boolean {
+  if (reader.byte() !== TYPE.valkeyHashWithExpiries) return false;
+  try {
+    for (let left = reader.length(); left > 0; left--) readValkeyField(reader);
+  } catch (error) {
+    if (error instanceof DecodeError || error instanceof ElementTooLong) return false;
+    throw error;
+  }
+  return reader.at === reader.source.length;
+}
+
+/**
  * Decodes the payload of a collection, and charges for each step before it is taken. The result is valid: it is not
  * empty unless it is a stream, its members are distinct, and its scores are numbers.
  */
@@ -180,9 +206,11 @@ export function decodeCollectionDump(
 ): DumpedCollection | DumpFault {
   const { meter } = options;
   meter.charge(RDB_WORK.byte * payload.length);
-  return decode(payload, level, meter, (body, types) => {
-    const reader = new RdbReader(body, { ...options, acceptsShortLengths: level >= ADMISSION_LEVEL });
-    const read = types.get(reader.byte());
+  return decode(payload, level, meter, (body, types, version) => {
+    const open = (): RdbReader => new RdbReader(body, { ...options, acceptsShortLengths: level >= ADMISSION_LEVEL });
+    const isValkey = level >= REDIS_7_4_LEVEL && version < RDB_VERSION.redis74 && isValkeyHash(open());
+    const reader = open();
+    const read = (isValkey ? typesOfVersion(RDB_VERSION.valkey9) : types)?.get(reader.byte());
     check(read !== undefined, 'a known type');
     const lazy = read(reader);
     if (lazy.type === 'stream') return wholeStream(lazy.parts, meter);

@@ -3,6 +3,7 @@
  * ziplist and zipmap, and intset. The decoders check all redundant fields, as `sanitize-dump-payload yes` does.
  */
 import { HEAP, type Meter } from '../../kv/collections/meter.js';
+import { parseInt64 } from '../../kv/integer.js';
 import { ByteReader, chargeElement, check, RDB_WORK, RdbWriter, type PackedElement, type Unpack } from './rdb.js';
 
 const END = 0xff;
@@ -24,6 +25,8 @@ function* readUntilEnd(reader: ByteReader, meter: Meter, read: () => PackedEleme
 // listpack:  bytes:u32  count:u16  (encoding  data  backward length)*  0xff
 
 const LISTPACK_HEADER_BYTES = 6;
+/** The bytes of a listpack besides its elements. */
+export const LISTPACK_FRAME_BYTES = LISTPACK_HEADER_BYTES + 1;
 const STRING_6 = 0x80;
 const INTEGER_13 = 0xc0;
 const STRING_12 = 0xe0;
@@ -38,6 +41,26 @@ const LISTPACK_INTEGER_WIDTHS = [2, 3, 4, 8];
 function backwardLengthBytes(length: number): number {
   if (length <= 127) return 1;
   return length < 2 ** 14 - 1 ? 2 : length < 2 ** 21 - 1 ? 3 : length < 2 ** 28 - 1 ? 4 : 5;
+}
+
+/** The bytes that a string takes in a listpack of Redis, which stores the text of an integer as a number. */
+export function listpackElementBytes(text: Uint8Array): number {
+  const { length } = text;
+  const integer = parseInt64(text, 0, length);
+  if (integer === null) {
+    const bytes = length + (length < 2 ** 6 ? 1 : length < 2 ** 12 ? 2 : 5);
+    return bytes + backwardLengthBytes(bytes);
+  }
+  if (integer >= 0 && integer < STRING_6) return 2;
+  return fitsBits(integer, 13) ? 3 : 2 + integerWidth(integer);
+}
+
+function fitsBits(value: number | bigint, bits: number): boolean {
+  return value >= -(2 ** (bits - 1)) && value < 2 ** (bits - 1);
+}
+
+function integerWidth(value: number | bigint): number {
+  return LISTPACK_INTEGER_WIDTHS.find((bytes) => fitsBits(value, 8 * bytes)) ?? 8;
 }
 
 function readListpackElement(reader: ByteReader): PackedElement {
@@ -130,13 +153,12 @@ export class ListpackWriter {
 
   #addInteger(value: number | bigint): void {
     const writer = this.#writer;
-    const fits = (bits: number): boolean => value >= -(2 ** (bits - 1)) && value < 2 ** (bits - 1);
     if (value >= 0 && value < STRING_6) return writer.byte(Number(value));
-    if (fits(13)) {
+    if (fitsBits(value, 13)) {
       writer.byte(INTEGER_13 | ((Number(value) >> 8) & 0x1f));
       return writer.byte(Number(value) & 0xff);
     }
-    const width = LISTPACK_INTEGER_WIDTHS.find((bytes) => fits(8 * bytes)) ?? 8;
+    const width = integerWidth(value);
     writer.byte(STRING_32 + 1 + LISTPACK_INTEGER_WIDTHS.indexOf(width));
     if (width === 8) writer.int64(BigInt(value));
     else writer.littleEndian(Number(value), width);

@@ -177,7 +177,7 @@ function readRedisField(reader: RdbReader, firstExpiryMs: number): HashField {
   return { member: reader.element(), value: reader.element(), expiresAtMs };
 }
 
-function readValkeyField(reader: RdbReader): HashField {
+export function readValkeyField(reader: RdbReader): HashField {
   const [member, value, expiry] = [reader.element(), reader.element(), reader.signed(8)];
   return { member, value, expiresAtMs: expiry === VALKEY_NO_EXPIRY ? undefined : fieldExpiry(expiry) };
 }

@@ -73,7 +73,7 @@ function elementsFrom(collection: Collection, cursor: ChunkCursor, isTimeFixed: 
     }
     case 'set': {
       const set = new MemberSet(collection);
-      return paged(collection, cursor, set.page.bind(set), ({ member }) => ({ kind: 'value', value: member }));
+      return paged(collection, cursor, set.scanPage.bind(set), ({ member }) => ({ kind: 'value', value: member }));
     }
     case 'list': {
       const list = new List(collection);
@@ -139,8 +139,9 @@ function* groupElements(source: ConsumerGroup, [section, index = 0, ms = 0, seq 
   if (section === SECTION.group) yield [{ kind: 'group', group, ...source.position }, [SECTION.group, index]];
   if (section !== SECTION.pending) {
     let at = 0;
-    for (const { name, seenMs } of source.consumers()) {
-      if (at >= ms) yield [{ kind: 'consumer', group, consumer: name, seenMs }, [SECTION.consumers, index, at]];
+    for (const { activeMs, name, seenMs } of source.consumers()) {
+      const times = activeMs === seenMs ? { seenMs } : { seenMs, activeMs };
+      if (at >= ms) yield [{ kind: 'consumer', group, consumer: name, ...times }, [SECTION.consumers, index, at]];
       at++;
     }
   }
@@ -204,8 +205,12 @@ function addToStream(stream: Stream, elements: readonly Element[]): void {
     groups.set(name, group);
     const { handle, pending } = group;
     if (element.kind === 'group') handle.position = element;
-    else if (element.kind === 'consumer') handle.seeConsumer(element.consumer, element.seenMs);
-    else {
+    else if (element.kind === 'consumer') {
+      const { activeMs, consumer, seenMs } = element;
+      // Earlier releases store a repeated consumer twice, and all members must arrive at the same records.
+      if (activeMs !== undefined) handle.seeConsumer(consumer, activeMs);
+      handle.seeConsumer(consumer, seenMs, activeMs);
+    } else {
       const { number } = handle.consumer(element.consumer) ?? handle.seeConsumer(element.consumer, element.deliveredMs);
       pending.push({ ...element, consumer: number });
     }

@@ -31,7 +31,14 @@ type StreamElement =
       readonly lastDeliveredId: StreamId;
       readonly entriesRead: Uint64 | null;
     }
-  | { readonly kind: 'consumer'; readonly group: Uint8Array; readonly consumer: Uint8Array; readonly seenMs: number }
+  | {
+      readonly kind: 'consumer';
+      readonly group: Uint8Array;
+      readonly consumer: Uint8Array;
+      readonly seenMs: number;
+      /** See Consumer.activeMs; absent if it equals `seenMs`. */
+      readonly activeMs?: number;
+    }
   | {
       readonly kind: 'pending';
       readonly group: Uint8Array;
@@ -80,6 +87,17 @@ export class ChunkBuilder {
 
   /** Adds an element and returns true, unless the chunk is full. An empty chunk takes any element. */
   add(element: Element): boolean {
+    if (element.kind !== 'consumer' || element.activeMs === undefined) return this.#add(element);
+    // The active time is a repetition of the consumer, which releases without that time overwrite with the next one.
+    const [{ at }, count] = [this.#writer, this.#count];
+    if (this.#add({ ...element, seenMs: element.activeMs }) && this.#add(element)) return true;
+    this.#writer.at = at;
+    this.#count = count;
+    // Names that fill half a chunk leave no room for the repetition.
+    return count === 0 && this.#add(element);
+  }
+
+  #add(element: Element): boolean {
     if (this.#count === CHUNK_ELEMENTS_MAX) return false;
     const writer = this.#writer;
     const { at } = writer;
@@ -168,11 +186,23 @@ export function elementsOf({ elements, type }: Pick<CollectionChunk, 'elements' 
   const reader = new ByteReader(elements);
   const found: Element[] = [];
   const countMax = elements.length > CHUNK_BYTES_MAX ? 1 : CHUNK_ELEMENTS_MAX;
-  while (!reader.done) {
-    if (found.length === countMax) throw new DecodeError('too many elements in one chunk');
-    found.push(readElement(reader, type === 'stream' ? STREAM_KINDS[reader.byte()] : KIND_OF[type]));
+  for (let count = 0; !reader.done; count++) {
+    if (count === countMax) throw new DecodeError('too many elements in one chunk');
+    const element = readElement(reader, type === 'stream' ? STREAM_KINDS[reader.byte()] : KIND_OF[type]);
+    const before = found.at(-1);
+    if (element.kind === 'consumer' && before?.kind === 'consumer' && isRepetition(before, element)) {
+      found[found.length - 1] = { ...element, activeMs: before.seenMs };
+    } else found.push(element);
   }
   return found;
+}
+
+type ConsumerElement = Extract<Element, { kind: 'consumer' }>;
+
+function isRepetition(first: ConsumerElement, second: ConsumerElement): boolean {
+  const isEqual = (one: Uint8Array, other: Uint8Array): boolean =>
+    one.length === other.length && one.every((byte, at) => byte === other[at]);
+  return first.activeMs === undefined && isEqual(first.consumer, second.consumer) && isEqual(first.group, second.group);
 }
 
 function readElement(reader: ByteReader, kind: Element['kind'] | undefined): Element {

@@ -35,6 +35,8 @@ export interface Collection extends Meter {
   length: number;
   /** The time by which fields expire, in milliseconds since 1970. Reading it in a write makes the group log timestamps. */
   readonly nowMs: number;
+  /** The feature level of the call that has opened the collection. */
+  readonly level: number;
   /** Reads one of the type's non-negative safe integers in the header; 0 until it is set. `index` is below 16. */
   field(index: number): number;
   setField(index: number, value: number): void;

@@ -29,6 +29,8 @@ const COPIED_PAGE = { limit: 1000, maxBytes: 4 * 1024 * 1024 } as const;
 /** The element map (elements.ts) as one request sees it. All methods charge the request's budget. */
 export interface ElementAccess {
   readonly budget: Meter;
+  /** See Collection.level. */
+  readonly level: number;
   /** See Collection.nowMs. */
   nowMs(): number;
   get(key: string): Uint8Array | null;
@@ -77,6 +79,10 @@ export class OpenCollection implements Collection, Header {
 
   get nowMs(): number {
     return this.#elements.nowMs();
+  }
+
+  get level(): number {
+    return this.#elements.level;
   }
 
   field(index: number): number {
@@ -230,6 +236,7 @@ export function collectionIn(base: KvBase, key: KeyString, item: Item): Collecti
     set: refuseWrite,
     allocate: refuseWrite,
     budget: UNMETERED,
+    level: Number.POSITIVE_INFINITY,
     nowMs: () => 0,
   };
   return new OpenCollection(elements, key, assertDefined(item.type, 'the item is a collection'), item);

@@ -6,12 +6,16 @@
  *
  * A random slot is an exactly uniform sample. Pops and whole reads use only point reads, whereas a scan of the table
  * would pass the tombstones of all earlier pops.
+ *
+ * From feature level 4, a set that Redis keeps in a listpack stays in the order of insertion: the later members move down
+ * to fill a slot. They keep their tags, so a tag is the highest slot in which its member can be.
  */
 import { latin1Slice, latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { keyHash } from '../../../native-like/key-hash/index.js';
 import { assertDefined } from '../../base/assert.js';
 import { createPrng, type Prng } from '../../base/prng.js';
 import { addNew, SegmentedMap } from '../../base/segmented-map.js';
+import { REDIS_7_4_LEVEL } from '../feature-level.js';
 import { parseInt64 } from '../integer.js';
 import type { Collection, SubKey } from './collection.js';
 import {
@@ -33,6 +37,8 @@ const CHUNK_SLOTS = 16;
 const POPS_FIELD = 2;
 /** The default of set-max-intset-entries in Redis. */
 const INTSET_MEMBERS_MAX = 512;
+/** The defaults of set-max-listpack-entries and set-max-listpack-value. */
+const LISTPACK_MAX = { members: 128, memberBytes: 64 } as const;
 /** Bounds of a page of members. */
 const PAGE_MEMBERS = 4096;
 const PAGE_BYTES = 8 * 1024 * 1024;
@@ -146,13 +152,28 @@ export class MemberSet {
     const slots = new Slots(collection);
     for (const member of members) {
       if (this.#table.has(member)) continue;
+      const isInteger = integerOf(member) !== null;
+      if (!isInteger && this.#isIntset && collection.level >= REDIS_7_4_LEVEL) this.#leaveIntset(slots);
       const slot = collection.length++;
       this.#table.set(member, EMPTY, slot);
       slots.set(slot, this.#table.subKeyOf(member));
-      raiseHighWaterMarks(collection, integerOf(member) === null ? Math.max(1, member.length) : 0);
+      raiseHighWaterMarks(collection, isInteger ? 0 : Math.max(1, member.length));
     }
     slots.flush();
     return collection.length - before;
+  }
+
+  /** Prepares a set of integers for another member. Redis converts it to a listpack in numeric order, if it is small now. */
+  #leaveIntset(slots: Slots): void {
+    const { collection, length } = this;
+    if (length === 0 || length >= LISTPACK_MAX.members) return;
+    collection.setField(LENGTH_MAX_FIELD, length);
+    const members = Array.from({ length }, (_, slot) => this.#table.memberAt(slots.at(slot)));
+    for (const [slot, member] of inIntsetOrder(members).entries()) {
+      if (member === members[slot]) continue;
+      this.#table.set(member, EMPTY, slot);
+      slots.set(slot, this.#table.subKeyOf(member));
+    }
   }
 
   /** Returns the number of members that were present. */
@@ -160,8 +181,12 @@ export class MemberSet {
     const before = this.length;
     const slots = new Slots(this.collection);
     for (const member of members) {
-      const slot = this.#table.tagOf(member);
-      if (slot !== null) this.#remove(slots, slot, member);
+      const tag = this.#table.tagOf(member);
+      if (tag === null) continue;
+      const subKey = this.#table.subKeyOf(member);
+      let slot = Math.min(tag, this.length - 1);
+      while (slots.at(slot) !== subKey) slot--;
+      this.#remove(slots, slot, member);
     }
     slots.flush();
     return before - this.length;
@@ -195,6 +220,10 @@ export class MemberSet {
     const last = --this.collection.length;
     const moved = slots.pop(last);
     if (slot === last) return;
+    if (this.#isListpack) {
+      for (let at = slot; at < last; at++) slots.set(at, at + 1 === last ? moved : slots.at(at + 1));
+      return;
+    }
     slots.set(slot, moved);
     this.#table.set(this.#table.memberAt(moved), EMPTY, slot);
   }
@@ -226,10 +255,25 @@ export class MemberSet {
     return members;
   }
 
-  /** Reads a page of SSCAN. */
+  /** Reads a page of SSCAN. A set that Redis keeps in a listpack is one page, in its order. */
+  scanPage(cursor: number, count: number): EntryPage<{ readonly member: Uint8Array }> {
+    return this.#isListpack ? this.#wholePage() : this.page(cursor, count);
+  }
+
+  /** Reads about `count` members, or all of a small set of integers. */
   page(cursor: number, count: number): EntryPage<{ readonly member: Uint8Array }> {
-    if (!this.#isIntset) return this.#table.page(cursor, count);
+    return this.#isIntset ? this.#wholePage() : this.#table.page(cursor, count);
+  }
+
+  #wholePage(): EntryPage<{ readonly member: Uint8Array }> {
     return { entries: this.all().map((member) => ({ member })), cursor: 0 };
+  }
+
+  get #isListpack(): boolean {
+    const { collection } = this;
+    const longest = collection.field(ELEMENT_BYTES_MAX_FIELD);
+    const isSmall = longest <= LISTPACK_MAX.memberBytes && collection.field(LENGTH_MAX_FIELD) <= LISTPACK_MAX.members;
+    return longest > 0 && isSmall && collection.level >= REDIS_7_4_LEVEL;
   }
 
   get #isIntset(): boolean {

@@ -6,7 +6,7 @@
  * 'G'            the names of the groups, sorted
  * 'g'            their states:  lastDelivered:id  entriesRead:u64  number:varint
  * 'C' group      the names of the group's consumers, sorted
- * 'c' group      their states:  seenMs:varint  number:varint
+ * 'c' group      their states:  seenMs:varint  number:varint  [activeMs:varint, unless it equals seenMs]
  * 'P' group      the group's pending entries, sorted:  id  deliveries:u64  deliveredMs:varint  consumer:varint
  * 'p' consumer   the ids of the consumer's pending entries, sorted
  * 'n' consumer   a record with the consumer's name
@@ -14,6 +14,7 @@
  */
 import { readVarint, varintSize, writeVarint } from '../../../native-like/bytes/index.js';
 import { assertDefined } from '../../base/assert.js';
+import { REDIS_7_4_LEVEL } from '../feature-level.js';
 import type { Collection, SubKey } from './collection.js';
 import { CountedTree, type TreeEdit } from './counted-tree.js';
 import { HEAP, mapMetered, sortMetered } from './meter.js';
@@ -41,7 +42,11 @@ export interface Consumer {
   readonly number: number;
   /** The time of its last read or claim, in milliseconds since 1970. */
   readonly seenMs: number;
+  /** The time at which it last got a pending entry, or NEVER_ACTIVE. Below feature level 4 it equals `seenMs`. */
+  readonly activeMs: number;
 }
+
+export const NEVER_ACTIVE = 0;
 
 /** An entry that was delivered and is not yet acknowledged. The stream may have lost the entry itself. */
 export interface PendingEntry {
@@ -225,15 +230,18 @@ export class ConsumerGroup {
     return name;
   }
 
-  /** Sets the time at which a consumer was last seen, and creates the consumer if it does not exist. */
-  seeConsumer(name: Uint8Array, seenMs: number): Consumer {
+  /** Sets the times of a consumer, and creates the consumer if it does not exist. Null leaves the active time. */
+  seeConsumer(name: Uint8Array, seenMs: number, givenActiveMs: number | null = seenMs): Consumer {
     const known = this.consumer(name);
     const number = known?.number ?? this.#stream.newNumber();
     if (known === null) this.#collection.set(numberedKey('n', number), name);
-    const state = new Uint8Array(varintSize(seenMs) + varintSize(number));
-    writeVarint(state, writeVarint(state, 0, seenMs), number);
+    const hasActiveTime = this.#collection.level >= REDIS_7_4_LEVEL;
+    const activeMs = hasActiveTime ? (givenActiveMs ?? known?.activeMs ?? NEVER_ACTIVE) : seenMs;
+    const numbers = activeMs === seenMs ? [seenMs, number] : [seenMs, number, activeMs];
+    const state = new Uint8Array(numbers.reduce((bytes, each) => bytes + varintSize(each), 0));
+    numbers.reduce((at, each) => writeVarint(state, at, each), 0);
     this.#consumers.set(name, state);
-    return { name, number, seenMs };
+    return { name, number, seenMs, activeMs };
   }
 
   /** Removes a consumer with its pending entries. */
@@ -372,7 +380,8 @@ function groupState({ entriesRead, lastDeliveredId }: GroupPosition, number: num
 
 function consumerOf(name: Uint8Array, state: Uint8Array): Consumer {
   const cursor = { at: 0 };
-  return { name, seenMs: readVarint(state, cursor), number: readVarint(state, cursor) };
+  const [seenMs, number] = [readVarint(state, cursor), readVarint(state, cursor)];
+  return { name, seenMs, number, activeMs: cursor.at < state.length ? readVarint(state, cursor) : seenMs };
 }
 
 function pendingElement({ consumer, deliveredMs, deliveries, id }: PendingEntry): Uint8Array {

@@ -12,6 +12,7 @@
  */
 import { readVarint, varintSize, writeVarint } from '../../../native-like/bytes/index.js';
 import { assert, assertDefined } from '../../base/assert.js';
+import { REDIS_7_4_LEVEL } from '../feature-level.js';
 import type { Collection, SubKey } from './collection.js';
 import { CountedTree } from './counted-tree.js';
 import { ConsumerGroups, numberedKey, type GroupPosition } from './stream-groups.js';
@@ -241,15 +242,23 @@ export class Stream {
   }
 
   /** The position of a group after it has read the entry `id`, which follows its position. */
-  positionAfter({ entriesRead }: GroupPosition, id: StreamId): GroupPosition {
-    if (entriesRead !== null && !this.#hasGapFrom(id))
-      return { lastDeliveredId: id, entriesRead: plus(entriesRead, 1) };
+  positionAfter({ entriesRead, lastDeliveredId }: GroupPosition, id: StreamId): GroupPosition {
+    // Redis 7.0 overlooks the entries that were trimmed or deleted before the group could read them.
+    const isNext =
+      this.collection.level < REDIS_7_4_LEVEL
+        ? !this.#hasGapFrom(id)
+        : compareIds(lastDeliveredId, this.firstId) >= 0 && !this.#hasGapFrom(lastDeliveredId);
+    if (entriesRead !== null && isNext) return { lastDeliveredId: id, entriesRead: plus(entriesRead, 1) };
     return { lastDeliveredId: id, entriesRead: this.#addedUpTo(id) };
   }
 
   /** The number of entries that a group has yet to read; null if deletions have made it unknown. */
   lagOf({ entriesRead, lastDeliveredId }: GroupPosition): number | bigint | null {
     if (this.entriesAdded === 0) return 0;
+    if (this.collection.level >= REDIS_7_4_LEVEL) {
+      const precedesAll = (id: StreamId): boolean => compareIds(id, this.firstId) < 0;
+      if (this.length === 0 || (precedesAll(lastDeliveredId) && precedesAll(this.maxDeletedId))) return this.length;
+    }
     const isExact = entriesRead !== null && !this.#hasGapFrom(lastDeliveredId);
     const read = isExact ? entriesRead : this.#addedUpTo(lastDeliveredId);
     return read === null ? null : signedDifference(this.entriesAdded, read);

@@ -111,6 +111,18 @@ function expiringFields(log: Recorder): void {
   }
 }
 
+/** The order of small sets, the times of consumers, and the counters of a group behind a trim. */
+function redis74(log: Recorder): void {
+  const lines = `SADD s 3 1 2; SADD s c a b; SREM s 1 c; SPOP s; SSCAN s 0 COUNT 1; OBJECT ENCODING s; RPUSH l x; OBJECT ENCODING l;
+    HSET h f v g v; HPEXPIRE h 1001 FIELDS 1 f; HTTL h FIELDS 1 f; HEXPIRE h 0 FIELDS 1 g; OBJECT ENCODING h;
+    XGROUP CREATE a g 0 MKSTREAM ENTRIESREAD 0; XREADGROUP GROUP g idle STREAMS a >; XADD a 1 f v; XADD a 2 f v; XADD a 3 f v;
+    XTRIM a MAXLEN 2; XINFO GROUPS a; XREADGROUP GROUP g busy STREAMS a >; XAUTOCLAIM a g busy 9999 0; XDEL a 3; XSETID a 2;
+    XINFO CONSUMERS a g`;
+  for (const line of lines.split(/;\s+/)) log.multi(line.split(' '));
+  log.multi(['SADD', 's', ...times(130, (at) => `m${at}`)], ['SREM', 's', 'b', '3'], ['SMEMBERS', 's']);
+  copyInChunks(log);
+}
+
 /** Hashes whose sizes differ by one byte, on both sides of the packing bound. */
 function packingBound(log: Recorder): void {
   log.multi(...times(64, (at) => ['HSET', `h${at}`, 'f', 'v'.repeat(4050 + at)]));
@@ -200,6 +212,7 @@ export const SCENARIOS: readonly Scenario[] = [
   },
   { name: 'geo', levels: [3, Infinity], record: (log) => GEO_CALLS.forEach((words) => log.multi(words)) },
   { name: 'later options', levels: [3, Infinity], record: (log) => LATER_CALLS.forEach((words) => log.multi(words)) },
+  { name: 'Redis 7.4', levels: [4, Infinity], record: redis74 },
   { name: 'size limits', levels: [1, 2], record: sizeLimits },
   { name: 'the work budget', levels: [1, 2], record: workBudget },
   { name: 'the staging budget', levels: [1, 2], record: stagingBudget },

@@ -143,7 +143,7 @@ t.test('a field is absent from the millisecond of its expiry, before it is recla
     ['hexpired h'],
   );
   t.not(group.kv.reader.get('h')?.modRevision, modRevision, 'WATCH, watches and incremental backups see it');
-  t.same([group.kv.nextExpiryMs, group.reclaim(), group.read('object encoding h')], [null, null, 'hashtable']);
+  t.same([group.kv.nextExpiryMs, group.reclaim(), group.read('object encoding h')], [null, null, 'listpackex']);
 });
 
 t.test('a write over an expired field starts anew, and publishes the expiry first', async (t) => {
@@ -220,7 +220,7 @@ t.test('HSCAN returns a field that gains or loses its expiry during the iteratio
   for (let [cursor, round] = ['', 0]; cursor !== '0'; round++) {
     group.write(['hexpire', 'h', '100', ...fields(all.filter((_, at) => (at + round) % 3 === 0))]);
     group.write(['hpersist', 'h', ...fields(all.filter((_, at) => (at + round) % 3 === 1))]);
-    const [next, page] = group.read(['hscan', 'h', cursor, 'count', '100', 'novalues']) as [string, string[]];
+    const [next, page] = group.read(['hscan', 'h', cursor || '0', 'count', '100', 'novalues']) as [string, string[]];
     seen.push(...page);
     cursor = next;
   }

@@ -70,18 +70,21 @@ t.test('deliveries and claims set the idle times of entries and consumers', asyn
   t.equal(ask(tx, 'XCLAIM s g bob 100 1 1 IDLE 30 JUSTID'), '1-0');
   t.equal(ask(tx, 'XPENDING s g - + 9'), '1-0 bob :30 :1 2-0 ann :100 :1');
   t.equal(ask(tx, 'XPENDING s g IDLE 31 - + 9'), '2-0 ann :100 :1');
-  t.equal(ask(tx, 'XINFO CONSUMERS s g'), 'name ann pending :1 idle :100 name bob pending :1 idle :0');
+  t.equal(
+    ask(tx, 'XINFO CONSUMERS s g'),
+    'name ann pending :1 idle :100 inactive :100 name bob pending :1 idle :0 inactive :0',
+  );
   ask(tx, 'XREADGROUP GROUP g ann STREAMS s 0');
   tx.clockMs += 5;
   t.equal(ask(tx, 'XAUTOCLAIM s g cy 6 0'), '0-0 1-0 f v');
   t.equal(ask(tx, 'XPENDING s g - + 9'), '1-0 cy :0 :2 2-0 ann :5 :2');
 });
 
-t.test('a call that finds nothing to do writes nothing', async (t) => {
+t.test('a call without a consumer that finds nothing to do writes nothing', async (t) => {
   const tx = new MemoryCallState();
   for (const line of ['XADD s 1 f v', 'XGROUP CREATE s g $']) ask(tx, line);
   const { writeCount } = tx;
-  const lines = ['XREADGROUP GROUP g c STREAMS s >', 'XAUTOCLAIM s g c 0 0', 'XCLAIM s g c 0 1', 'XACK s g 1', 'XDEL s 2', 'XTRIM s MINID ~ 1', 'XADD s 1 f v']; // prettier-ignore
+  const lines = ['XACK s g 1', 'XDEL s 2', 'XTRIM s MINID ~ 1', 'XADD s 1 f v']; // prettier-ignore
   for (const line of lines) ask(tx, line);
   t.equal(tx.writeCount, writeCount);
 });
@@ -167,7 +170,7 @@ t.test('XREAD waits for an entry after the id that `$` was when it blocked', asy
   const wait = waitOf('XREAD BLOCK 0 STREAMS s t $ $');
   t.match(wait, { timeoutMs: Infinity, demand: 0 });
   const pinned = wait?.sources.map((source) => source.pin?.(tx).map(stringOf).join(' '));
-  t.same(pinned, ['COUNT 1000 BLOCK 0 STREAMS s 5-0', 'COUNT 1000 BLOCK 0 STREAMS t 0-0']);
+  t.same(pinned, ['COUNT 10000 BLOCK 0 STREAMS s 5-0', 'COUNT 10000 BLOCK 0 STREAMS t 0-0']);
   const source = waitOf(`XREAD ${pinned?.[0]}`)?.sources[0] as Source;
   const supplies = ['XLEN s', 'XADD s 6 f v', 'XDEL s 6', 'DEL s'].map((line) => (ask(tx, line), source.supply(tx)));
   t.same(supplies, [0, 1, 0, 0]);
@@ -190,8 +193,8 @@ t.test('XREADGROUP waits for undelivered entries, as long as its group exists', 
       2,
       3,
       1,
-      { error: 'NOGROUP the consumer group this client was blocked on no longer exists' },
-      { error: 'UNBLOCKED the stream key no longer exists' },
+      { error: "NOGROUP No such key 's' or consumer group 'g' in XREADGROUP with GROUP option" },
+      { error: 'WRONGTYPE Operation against a key holding the wrong kind of value' },
     ],
   );
 });

@@ -213,7 +213,7 @@ t.test('only a grant for all keyspaces covers libraries, and a call needs the ri
     await root.createUser({ name: user, password, ...grants[user] });
     await ask('n1', `AUTH ${user}`, password);
     const replies = await nodes.pipeline('n1', ...Object.values(requests));
-    const names = Object.keys(requests).filter((_, at) => !/^-NOPERM|can't publish/.test(replies[at] ?? ''));
+    const names = Object.keys(requests).filter((_, at) => !/^-NOPERM|ACL failure/.test(replies[at] ?? ''));
     const client = httpClient({ user, password });
     const [get, post] = await Promise.allSettled([client.functionLibraries(), client.loadFunctionLibraries([])]);
     permitted[user] = [...names, `GET ${get.status}`, `POST ${post.status}`].join(' ');

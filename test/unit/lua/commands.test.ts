@@ -38,7 +38,7 @@ t.test('a script publishes only to the channels of its user', async (t) => {
   for (const command of ['publish', 'spublish']) {
     const source = `redis.call("${command}", "mine:a", 1) return redis.pcall("${command}", "__keyspace@1__:a", "del")`;
     const { replies, tx } = stage(source, { caller });
-    t.match(replies, [{ error: /can't publish to the channel/ }]);
+    t.match(replies, [{ error: /No permissions to access a channel/ }]);
     t.same(
       tx.published.map(({ channel }) => channel),
       ['mine:a'],
@@ -51,7 +51,7 @@ t.test('a script publishes only to the channels of its user', async (t) => {
 t.test('a script runs the commands of admins only for an admin', async (t) => {
   const source = 'redis.call("pfadd", "a", 1) return redis.pcall("pfdebug", "encoding", "a")';
   t.same(evaluate(source, { caller: callerOf([{ role: 'admin' }]) }), { status: 'sparse' });
-  const denied = { error: /can't run this command/ };
+  const denied = { error: /no permissions to run the 'pf/ };
   t.match(evaluate(source, { caller: callerOf([{ role: 'write' }]) }), denied);
   t.match(
     evaluate('return redis.pcall("pfselftest")', { name: 'eval_ro', caller: callerOf([{ role: 'read' }]) }),

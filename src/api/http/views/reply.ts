@@ -4,13 +4,14 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { budgetRefusal } from '../../../commands/budget.js';
 import type { ErrorReply } from '../../../commands/replies.js';
 import { REPLY_DROPPED, REPLY_TOO_LARGE } from '../../../commands/reply-limit.js';
-import { formatDouble, isList, type Reply } from '../../../lua/reply.js';
+import { formatShortest } from '../../../lua/numbers.js';
+import { isList, type Reply } from '../../../lua/reply.js';
 import { textOfBytes } from '../format/bytes.js';
 import { JsonWriter } from '../format/json.js';
 
 /** Formats a double. JSON has no infinity, so that is the string `inf` or `-inf`. */
 export function doubleJson(value: number): string {
-  return Number.isFinite(value) ? String(value) : `"${formatDouble(value)}"`;
+  return Number.isFinite(value) ? String(value) : `"${formatShortest(value)}"`;
 }
 
 function lineOf(bytes: string): string {

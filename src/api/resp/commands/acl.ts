@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { checkedPassword, hashPassword } from '../../../access/secrets.js';
 import type { User } from '../../../access/users.js';
+import { systemClock } from '../../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { arityMatches, hasLastWord, CATEGORIES, categoriesOf } from '../../../commands/facts.js';
 import { anyNumber, integer, multiple, oneOf, optional, string, word } from '../../../commands/syntax.js';
@@ -128,10 +129,10 @@ function log(client: Client, request: Request, out: ReplyWriter): void {
     return;
   }
   const shown = denials.newestFirst.slice(0, Math.max(0, Number(count)));
-  const nowMs = performance.now();
+  const nowMs = systemClock.wallMs();
   out.array(shown.length);
-  for (const { client: info, count: times, firstMs, object, reason, user } of shown) {
-    out.map(7);
+  for (const { client: info, count: times, firstMs, id, lastMs, object, reason, user } of shown) {
+    out.map(10);
     out.text('count');
     out.integer(times);
     for (const [name, value] of [
@@ -144,9 +145,17 @@ function log(client: Client, request: Request, out: ReplyWriter): void {
       out.text(value);
     }
     out.text('age-seconds');
-    out.text(((nowMs - firstMs) / 1000).toFixed(3));
+    out.double(Math.max(0, Math.round(nowMs - lastMs)) / 1000);
     out.text('client-info');
     out.text(info);
+    for (const [name, value] of Object.entries({
+      'entry-id': id,
+      'timestamp-created': firstMs,
+      'timestamp-last-updated': lastMs,
+    })) {
+      out.text(name);
+      out.integer(value);
+    }
   }
 }
 
@@ -162,7 +171,7 @@ function dryRun(table: CommandTable, client: Client, request: Request, out: Repl
   } else {
     const denial = denialOf(principal, keyspaceOf(client).name, accessRequestOf(command, request, 3));
     if (denial === null) out.ok();
-    else out.text(`This user has no permissions to ${denial.what}`);
+    else out.byteString(`User ${request.byteString(2)} has no permissions to ${denial.what}`);
   }
 }
 
@@ -365,7 +374,7 @@ function subcommandsAbout(table: CommandTable): readonly Subcommand[] {
       ...FACTS,
       name: 'acl|cat',
       arity: -2,
-      arguments: [optional(string('categoryname'))],
+      arguments: [optional(string('category'))],
       since: '6.0.0',
       summary: 'List the ACL categories or the commands inside a category',
       help: ['[<category>]', 'List all commands that belong to <category>, or all command categories.'],

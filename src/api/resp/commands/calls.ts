@@ -175,7 +175,7 @@ const OBJECT_CALL = callNamed('object');
 function readObject(reader: KvReader, args: Arguments, settings: Settings): Reply {
   const item = args.length === 2 && wordOf(args[0]) === 'encoding' ? reader.get(stringOf(args[1])) : null;
   if (item === null) return readCall(reader, OBJECT_CALL, args);
-  return item === undefined ? null : latin1ToBytes(settings.encodingOf(item));
+  return item === undefined ? null : latin1ToBytes(settings.encodingOf(reader, stringOf(args[1]), item));
 }
 
 export const OBJECT: RespCommand = readCommand<readonly [Arguments, Settings], Reply>({

@@ -1,4 +1,4 @@
-import { block, integer, multiple, oneOf, optional, string, word } from '../../../commands/syntax.js';
+import { anyNumber, integer, multiple, oneOf, optional, string, word } from '../../../commands/syntax.js';
 import type { Client } from '../client.js';
 import { describeClient } from '../describe-client.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../replies.js';
@@ -257,7 +257,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
             optional(string('username', 'USER')),
             optional(string('ip:port', 'ADDR')),
             optional(string('ip:port', 'LADDR')),
-            optional(string('yes/no', 'SKIPME')),
+            optional(oneOf('skipme', [word('YES'), word('NO')], 'SKIPME')),
             { ...optional(integer('maxage', 'MAXAGE')), since: '7.4.0' },
           ]),
         ),
@@ -281,7 +281,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     arity: -2,
     arguments: [
       optional(oneOf('normal_master_replica_pubsub', ['NORMAL', 'MASTER', 'REPLICA', 'PUBSUB'].map(word), 'TYPE')),
-      optional(block('id', [multiple(integer('client-id'))], 'ID')),
+      anyNumber(integer('client-id', 'ID')),
     ],
     since: '2.4.0',
     summary: 'Get the list of client connections',

@@ -148,7 +148,7 @@ function subcommand(
   return {
     name: `cluster|${name}`,
     arity,
-    flags: ['stale'],
+    flags: name === 'shards' || name === 'slots' ? ['loading', 'stale'] : ['stale'],
     since,
     summary,
     help: [usage, `${summary}.`],

@@ -106,7 +106,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     ...FACTS,
     name: 'config|get',
     arity: -3,
-    arguments: [multiple(block('parameter', [string('parameter')]))],
+    arguments: [multiple(string('parameter'))],
     since: '2.0.0',
     summary: 'Get the values of configuration parameters',
     help: ['<pattern>', 'Return parameters matching the glob-like <pattern> and their values.'],

@@ -30,7 +30,7 @@ import { leaderlessRefusal } from '../leaderless.js';
 import { errorLine, NOT_AN_INTEGER, Refusal } from '../replies.js';
 import type { Request } from '../request.js';
 import { readOf, submitted } from '../keyspace-promises.js';
-import { checkRightsKept } from '../rights.js';
+import { checkRightsKept, deny, keyDenial } from '../rights.js';
 import { readAs, writeRefusal } from '../semisync.js';
 import { ownPartitions } from '../shards.js';
 import { writeCommandOf } from './calls.js';
@@ -81,8 +81,7 @@ function targetOf(client: Client, request: Request, at: number, key: KeyString):
     return request.integer(at) === null ? NOT_AN_INTEGER : new Refusal('ERR DB index is out of range');
   }
   if (!client.principal.unlimited && !client.principal.mayUse('write', keyspace.name, key)) {
-    client.server.denials.add(client, 'key', key);
-    return new Refusal('NOPERM this user has no permissions to access one of the keys used as arguments', 'forbidden');
+    return deny(client, keyDenial(key));
   }
   return writeRefusal({ keyspace, readOnly: false, server: client.server }) ?? keyspace;
 }

@@ -27,7 +27,7 @@ const HELP = [
   'SLEEP <seconds>',
   '    Let this connection wait for <seconds>. Decimals allowed. Others are served meanwhile.',
   'HELP',
-  '    Prints this help.',
+  '    Print this help.',
 ];
 
 /** The longest delay of a Node.js timer, in seconds. */
@@ -81,7 +81,7 @@ function describe(reader: KvReader, [key, settings]: Inspected): string | null {
   const idle = reader.idleSeconds?.(key) ?? 0;
   const used = Math.floor(systemClock.wallMs() / 1000) - idle;
   const address = `Value at:0x${item.createRevision.toString(16).padStart(12, '0')} refcount:1`;
-  const form = `encoding:${settings.encodingOf(item)} serializedlength:${stored}`;
+  const form = `encoding:${settings.encodingOf(reader, key, item)} serializedlength:${stored}`;
   return `${address} ${form} lru:${used % LRU_SECONDS} lru_seconds_idle:${idle}`;
 }
 

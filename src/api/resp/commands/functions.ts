@@ -24,6 +24,7 @@ import { checkPattern, spendSteps } from '../patterns.js';
 import { errorLine } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
+import { commandDenial, deny } from '../rights.js';
 import { awaitLevel } from './availability.js';
 import type { Answer, CommandFlag, LaterCommand } from './command.js';
 import { container, subcommandRefusal, type Subcommand } from './subcommands.js';
@@ -68,8 +69,7 @@ function tooManyArguments(name: string): ErrorReply {
  */
 function denial(client: Client, role: 'read' | 'write', name: string): ErrorReply | null {
   if (mayUseLibraries(client.principal, role)) return null;
-  client.server.denials.add(client, 'command', name);
-  return { error: `NOPERM this user has no permissions to run the '${name}' command` };
+  return { error: deny(client, commandDenial(name)).message };
 }
 
 function done(libraries: Libraries | ErrorReply, reply = OK): Outcome | ErrorReply {

@@ -71,33 +71,29 @@ function credential(request: Request, at: number): string {
 }
 
 interface HelloOptions {
-  /** The credentials of the AUTH option. */
-  readonly found: Login | null;
-  /** An error in a later option, which is reported only if the login succeeds. */
-  readonly error?: string;
+  credentials: Login | null;
+  name: string | null;
 }
 
-/** Applies the options of HELLO, one after another as Redis does. */
-function applyHelloOptions(client: Client, request: Request): HelloOptions {
-  let found: Login | null = null;
+/** Parses the options of HELLO, or returns an error line. */
+function parseHelloOptions(request: Request): HelloOptions | string {
+  const options: HelloOptions = { credentials: null, name: null };
   for (let at = 2; at < request.count; at++) {
     const more = request.count - 1 - at;
     if (request.is(at, 'auth') && more >= 2) {
-      found = { name: credential(request, at + 1), password: credential(request, at + 2) };
+      options.credentials = { name: credential(request, at + 1), password: credential(request, at + 2) };
       at += 2;
     } else if (request.is(at, 'setname') && more >= 1) {
       const error = nameError(request, ++at);
-      if (error !== null) return { found, error };
-      client.name = request.byteString(at);
-    } else {
-      return { found, error: `ERR Syntax error in HELLO option '${cString(request.byteString(at)).slice(0, 128)}'` };
-    }
+      if (error !== null) return error;
+      options.name = request.byteString(at);
+    } else return `ERR Syntax error in HELLO option '${cString(request.byteString(at)).slice(0, 128)}'`;
   }
-  return { found };
+  return options;
 }
 
 const HELLO_FIRST =
-  'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used ' +
+  'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used ' +
   'to authenticate the client and select the RESP protocol version at the same time';
 
 function failed(message: string): Answer {
@@ -108,19 +104,21 @@ function hello(client: Client, request: Request): Answer | Promise<Answer> {
   const version = request.count > 1 ? request.integer(1) : BigInt(client.version);
   if (version === null) return failed('ERR Protocol version is not an integer or out of range');
   if (version !== 2n && version !== 3n) return failed('NOPROTO unsupported protocol version');
-  const { error, found: said } = applyHelloOptions(client, request);
+  const options = parseHelloOptions(request);
+  if (typeof options === 'string') return failed(options);
+  const { credentials, name } = options;
   const answer = (refusal: Refusal | null): Answer => {
     if (refusal !== null) return failed(refusal.message);
-    if (error !== undefined) return failed(error);
     const { missing } = client.server.access;
     if (client.principal.isNobody) return failed(missing === null ? HELLO_FIRST : errorLine(missing));
+    client.name = name ?? client.name;
     return (out) => {
       // An asynchronous reply has its own writer, so the connection's version is set explicitly.
       client.version = version === 3n ? 3 : 2;
       writeHello(client, out);
     };
   };
-  const found = said === null ? null : login(client, said.name, said.password);
+  const found = credentials === null ? null : login(client, credentials.name, credentials.password);
   return found instanceof Promise ? found.then(answer) : answer(found);
 }
 

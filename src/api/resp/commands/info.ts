@@ -96,11 +96,15 @@ function server(client: Client): Fields {
 }
 
 function clients(client: Client): Fields {
+  const all = [...client.server.clients()];
   return [
     ['connected_clients', client.server.clientCount],
     ['maxclients', client.server.limits.connections],
     ['blocked_clients', client.server.stats.blockedClients + client.server.pause.postponed],
     ['tracking_clients', 0],
+    ['pubsub_clients', all.filter(({ subscriber }) => subscriber.active).length],
+    ['watching_clients', all.filter(({ watches }) => watches.size > 0).length],
+    ['total_watched_keys', all.reduce((sum, { watches }) => sum + watches.size, 0)],
   ];
 }
 
@@ -166,7 +170,7 @@ function expirations({ server }: Client): Fields {
 }
 
 function stats(client: Client): Fields {
-  const { pubsub, stats: counted } = client.server;
+  const { denials, pubsub, stats: counted } = client.server;
   const { subscriptions } = pubsub;
   const { receivedBytes, sentBytes } = client.server.traffic();
   return [
@@ -178,6 +182,7 @@ function stats(client: Client): Fields {
     ['rejected_connections', counted.connectionsRejected],
     ...expirations(client),
     ['evicted_keys', 0],
+    ['evicted_scripts', scriptCache.evictions],
     ['keyspace_hits', counted.keyspaceHits],
     ['keyspace_misses', counted.keyspaceMisses],
     ['pubsub_channels', subscriptions.size('channel')],
@@ -185,6 +190,12 @@ function stats(client: Client): Fields {
     ['pubsubshard_channels', subscriptions.size('shard')],
     ['migrate_cached_sockets', 0],
     ['total_error_replies', counted.errorReplies],
+    ['client_query_buffer_limit_disconnections', counted.queryBufferDisconnections],
+    ['client_output_buffer_limit_disconnections', counted.outputBufferDisconnections],
+    ['acl_access_denied_auth', denials.counts.auth],
+    ['acl_access_denied_cmd', denials.counts.command],
+    ['acl_access_denied_key', denials.counts.key],
+    ['acl_access_denied_channel', denials.counts.channel],
   ];
 }
 

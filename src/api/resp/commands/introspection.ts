@@ -1,6 +1,6 @@
 // COMMAND and its subcommands. All of their output is derived from the metadata of the commands.
 
-import { arityMatches, hasLastWord, categoriesOf, keyArguments, type Description } from '../../../commands/facts.js';
+import { arityMatches, categoriesOf, keyArguments, type Description } from '../../../commands/facts.js';
 import {
   accessOf,
   NO_POSITIONS,
@@ -67,11 +67,15 @@ function writeInfo(out: ReplyWriter, command: Described | undefined, parent: Res
 function writeArguments(out: ReplyWriter, list: readonly Argument[]): void {
   out.array(list.length);
   for (const { arguments: inner, flags, name, since, token, type } of list) {
-    out.map(2 + [token, since, flags, inner].filter((field) => field !== undefined).length);
+    out.map((inner === undefined ? 3 : 2) + [token, since, flags, inner].filter((field) => field !== undefined).length);
     out.text('name');
     out.text(name);
     out.text('type');
     out.text(type);
+    if (inner === undefined) {
+      out.text('display_text');
+      out.text(name);
+    }
     if (token !== undefined) {
       out.text('token');
       out.text(token);
@@ -163,7 +167,7 @@ function commandIn(table: CommandTable, request: Request): RespCommand | undefin
   return table.find(request.byteString(2).toLowerCase());
 }
 
-type KeyFacts = Pick<Description, 'arity' | 'lastWord' | 'keys' | 'movableKeys' | 'arguments' | 'keyAccess'>;
+type KeyFacts = Pick<Description, 'arity' | 'keys' | 'movableKeys' | 'arguments' | 'keyAccess'>;
 
 /** The command or subcommand that the arguments of COMMAND GETKEYS name. */
 function keyFactsOf(command: RespCommand, request: Request): KeyFacts | undefined {
@@ -171,7 +175,11 @@ function keyFactsOf(command: RespCommand, request: Request): KeyFacts | undefine
   if (subcommands.length > 0 && request.count > 3) {
     return subcommands.find(({ name }) => request.is(3, name.slice(command.name.length + 1)));
   }
-  return { ...command, ...(command.shown?.movableKeys && { movableKeys: command.shown.movableKeys }) };
+  return {
+    ...command,
+    arity: command.shown?.arity ?? command.arity,
+    ...(command.shown?.movableKeys && { movableKeys: command.shown.movableKeys }),
+  };
 }
 
 /** COMMAND GETKEYS and COMMAND GETKEYSANDFLAGS. */
@@ -181,7 +189,7 @@ function getKeys(command: RespCommand | undefined, request: Request, out: ReplyW
   const hasKeys = (facts.keys?.[0] ?? 0) > 0 || facts.movableKeys !== undefined;
   if (!hasKeys || command?.group === 'pubsub') return out.error('ERR The command has no key arguments');
   const args = request.argumentsAfter(2);
-  if (!arityMatches(facts.arity, args.length + 1) && !hasLastWord(facts, args)) {
+  if (!arityMatches(facts.arity, args.length + 1)) {
     return out.error('ERR Invalid number of arguments specified for command');
   }
   const declared = accessOf(facts.arguments ?? []);
@@ -271,7 +279,8 @@ function subcommands(table: CommandTable): readonly Subcommand[] {
     {
       ...FACTS,
       name: 'command|getkeys',
-      arity: -4,
+      arity: -3,
+      arguments: [string('command'), anyNumber(string('arg'))],
       since: '2.8.13',
       summary: 'Extract keys given a full command',
       help: ['<full-command>', 'Return the keys from a full command.'],
@@ -280,7 +289,8 @@ function subcommands(table: CommandTable): readonly Subcommand[] {
     {
       ...FACTS,
       name: 'command|getkeysandflags',
-      arity: -4,
+      arity: -3,
+      arguments: [string('command'), anyNumber(string('arg'))],
       since: '7.0.0',
       summary: 'Extract keys and access flags given a full Redis command',
       help: ['<full-command>', 'Return the keys and the access flags from a full command.'],

@@ -1,6 +1,6 @@
 import { imitatesSentinel, RESERVED_CHANNEL } from '../../../base/sentinel-events.js';
 import { arityMatches } from '../../../commands/facts.js';
-import { anyNumber, block, multiple, optional, pattern, string } from '../../../commands/syntax.js';
+import { anyNumber, multiple, optional, pattern, string } from '../../../commands/syntax.js';
 import { stepsPerByte } from '../../../replica/streams/pubsub/costs.js';
 import { PUBLISHED_BYTES_MAX } from '../../../replica/streams/pubsub/pubsub.js';
 import { channelMatcher, type SubscriptionKind } from '../../../replica/streams/pubsub/subscriptions.js';
@@ -228,7 +228,7 @@ export const PUBSUB_COMMANDS: readonly RespCommand[] = [
   subscription({
     name: 'psubscribe',
     arity: -2,
-    arguments: [multiple(block('pattern', [pattern('pattern')]))],
+    arguments: [multiple(pattern('pattern'))],
     channels: { at: [1, -1, 1], role: 'read', arePatterns: true },
     since: '2.0.0',
     summary: 'Listen for messages published to channels matching the given patterns',

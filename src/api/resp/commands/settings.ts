@@ -28,6 +28,7 @@ const FIXED: Readonly<Record<string, string | ((client: Client) => string)>> = {
   'client-output-buffer-limit': ({ server: { limits } }) =>
     `normal ${limits.outputBytes} 0 0 slave 0 0 0 pubsub ${limits.pushBytes} ${limits.pushSoftBytes} ${limits.pushSoftMs / 1000}`,
   'client-query-buffer-limit': ({ server }) => String(server.limits.queryBytes),
+  'cluster-announce-human-nodename': '',
   'cluster-enabled': ({ server }) => (server.redirects ? 'yes' : 'no'),
   daemonize: 'no',
   databases: ({ server: { databases, isCluster, router } }) =>
@@ -37,6 +38,7 @@ const FIXED: Readonly<Record<string, string | ((client: Client) => string)>> = {
   'io-threads': '1',
   'latency-tracking': 'yes',
   'latency-tracking-info-percentiles': '50 99 99.9',
+  'locale-collate': '', // SORT and Lua compare bytes.
   masterauth: '',
   masteruser: '',
   maxclients: ({ server }) => String(server.limits.connections),
@@ -73,6 +75,7 @@ const TUNING: Readonly<Record<string, string>> = {
   activerehashing: 'yes',
   'busy-reply-threshold': '5000',
   'dynamic-hz': 'yes',
+  'hide-user-data-from-log': 'no',
   'hll-sparse-max-bytes': '3000',
   hz: '10',
   'jemalloc-bg-thread': 'yes',
@@ -84,8 +87,9 @@ const TUNING: Readonly<Record<string, string>> = {
   'lfu-decay-time': '1',
   'lfu-log-factor': '10',
   'list-compress-depth': '0',
-  'list-max-listpack-size': '-2',
   'lua-time-limit': '5000',
+  'max-new-connections-per-cycle': '10',
+  'max-new-tls-connections-per-cycle': '1',
   'maxmemory-eviction-tenacity': '10',
   'maxmemory-samples': '5',
   'sanitize-dump-payload': 'no', // RESTORE validates every payload.
@@ -124,7 +128,8 @@ function tune(name: string, before: string): readonly Setting[] {
       return wrong;
     },
   };
-  return name.includes('listpack') ? [setting, { ...setting, name: name.replace('listpack', 'ziplist') }] : [setting];
+  const hadZiplist = name.includes('listpack') && !name.startsWith('set-');
+  return hadZiplist ? [setting, { ...setting, name: name.replace('listpack', 'ziplist') }] : [setting];
 }
 
 function integer(name: string, field: 'slowerThanMicros' | 'slowLogMax' | 'latencyThresholdMs', min: bigint): Setting {

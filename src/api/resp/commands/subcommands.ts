@@ -44,7 +44,7 @@ function helpOf(
       ...text.map((line) => `    ${line}`),
     ]),
     'HELP',
-    '    Prints this help.',
+    '    Print this help.',
   ];
   return {
     name: `${command}|help`,

@@ -122,7 +122,7 @@ export const WAIT: WaitCommand = {
   name: 'wait',
   kind: 'wait',
   arity: 3,
-  flags: ['noscript'],
+  flags: ['blocking'],
   keys: [0, 0, 0],
   group: 'generic',
   arguments: [integer('numreplicas'), integer('timeout')],

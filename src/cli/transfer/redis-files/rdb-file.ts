@@ -422,7 +422,8 @@ class RdbParser {
     else {
       const { consumers, name: group, position } = part.group;
       yield { kind: 'group', group, ...position };
-      for (const { name, seenMs } of consumers) yield { kind: 'consumer', group, consumer: name, seenMs };
+      for (const { name, pending: _, ...times } of consumers)
+        yield { kind: 'consumer', group, consumer: name, ...times };
       for (const { name, pending } of consumers) {
         for (const entry of pending) yield { kind: 'pending', group, consumer: name, ...entry };
       }

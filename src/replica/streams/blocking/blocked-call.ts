@@ -31,6 +31,8 @@ const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
   'busy',
 ]);
 
+const NO_ROOM: ReadonlySet<ErrorCode> = new Set(['disk_full', 'memory_full']);
+
 const NO_QUEUES: ReadonlySet<WaitQueue> = new Set();
 
 export type Outcome =
@@ -104,6 +106,8 @@ export class BlockedCall implements Queued {
   #isChecked = false;
   /** True once a check or an attempt has found all keys empty, so that the call may time out. */
   #hasFoundNothing = false;
+  /** The first place for which a call that leaves a trace has not run yet. */
+  #untraced: number;
   #isExpired = false;
   #isAnnounced = false;
   #hasEnded = false;
@@ -116,6 +120,7 @@ export class BlockedCall implements Queued {
   constructor(host: CallHost, request: BlockingRequest) {
     this.#host = host;
     this.request = request;
+    this.#untraced = request.wait.leavesTrace === true ? 0 : Infinity;
     this.demand = Math.min(request.wait.demand, DEMAND_MAX);
     this.#deadlineMs = host.runtime.clock.monotonicMs() + request.wait.timeoutMs;
   }
@@ -209,6 +214,7 @@ export class BlockedCall implements Queued {
   #goOn(): void {
     this.#startTimer();
     if (this.#isExpired && this.#hasFoundNothing) this.#end(TIMED_OUT);
+    else if (this.#untraced < this.#places.length) this.#attempt(this.#place(this.#untraced));
     else if (!this.#isChecked || this.#isExpired) this.#check();
     else this.#block();
   }
@@ -310,13 +316,16 @@ export class BlockedCall implements Queued {
   }
 
   /**
-   * Runs the command: for a new call on all keys if possible, and after it has found nothing on the key that has woken
-   * it. Only the arguments for one key are pinned, so the original `$` of XREAD would skip the awaited entry.
+   * Runs the command: on all keys if they are in one partition, and otherwise on that of `place`. Once the call has found
+   * nothing it uses the pinned arguments, since the original `$` of XREAD would skip the awaited entry.
    */
   #attempt(place: Place): void {
     const { consistency, keyspace, spec } = this.request;
-    const isWhole = !this.isBlocked && !this.#hasFoundNothing && this.#isAtomic;
-    const call = { name: spec.name, args: isWhole ? this.request.args : place.source.args };
+    const isAtomic = this.#isAtomic;
+    const isWhole = !this.isBlocked && !this.#hasFoundNothing && isAtomic;
+    const woken = (): Arguments =>
+      isAtomic ? this.request.wait.joined(this.#places.map(({ source }) => source)) : place.source.args;
+    const call = { name: spec.name, args: isWhole ? this.request.args : woken() };
     const step = this.#nextStep();
     const onReply = (reply: Reply): void => this.#onReply(place, isWhole, reply);
     this.#setBusy(true, place.queue);
@@ -357,6 +366,8 @@ export class BlockedCall implements Queued {
     if (isError(reply) && this.isBlocked) return this.#checkError(place, reply);
     if (!isNothing(reply)) return this.#end({ kind: 'reply', reply });
     place.queue.observe(0);
+    if (isWhole) this.#untraced = Infinity;
+    else if (place === this.#places[this.#untraced]) this.#untraced++;
     if (isWhole && (this.#isChecked || !this.#hasPins)) this.#isChecked = this.#hasFoundNothing = true;
     // A local read is answered synchronously, so retrying it without a pause on a lagging state would spin.
     if (this.isBlocked && !this.request.spec.writes) this.#pause();
@@ -386,6 +397,11 @@ export class BlockedCall implements Queued {
   #onFailed(error: KvorumError): void {
     const { runtime } = this.#host;
     const { code } = error;
+    // A call that is refused its trace can still wait. An attempt for an element then meets the refusal again.
+    if (this.#untraced < this.#places.length && NO_ROOM.has(code)) {
+      this.#untraced = Infinity;
+      return this.#resume();
+    }
     // Only the partitions of a semisync keyspace forward requests to their leader.
     const isElsewhere =
       code === 'draining' || (code === 'not_leader' && this.request.keyspace.partitions === undefined);

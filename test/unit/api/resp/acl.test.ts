@@ -6,8 +6,11 @@ import { accessWith, tokenOf, USERS, userWith } from '../../../fixtures/users.js
 const PASSWORD = 'correct-horse';
 const NOAUTH = '-NOAUTH Authentication required.\r\n';
 
+const NO_KEY = '-NOPERM No permissions to access a key\r\n';
+const NO_CHANNEL = '-NOPERM No permissions to access a channel\r\n';
+
 function denied(what: string): string {
-  return `-NOPERM this user has no permissions to ${what}\r\n`;
+  return `-NOPERM User part has no permissions to ${what}\r\n`;
 }
 
 t.test('commands need a user with the role', async (t) => {
@@ -26,19 +29,19 @@ t.test('commands need a user with the role', async (t) => {
     ['ACL WHOAMI', '$4\r\npart\r\n'],
     ['SET part-1 1', '+OK\r\n'],
     ['MGET part-1 part-2', '*2\r\n$1\r\n1\r\n$-1\r\n'],
-    ['MGET part-1 x', denied('access one of the keys used as arguments')],
-    ['MSET part-1 1 x 2', denied('access one of the keys used as arguments')],
-    ['WATCH x', denied('access one of the keys used as arguments')],
+    ['MGET part-1 x', NO_KEY],
+    ['MSET part-1 1 x 2', NO_KEY],
+    ['WATCH x', NO_KEY],
     ['MEMORY USAGE part-1', /^:\d+\r\n$/],
-    ['MEMORY USAGE x', denied('access one of the keys used as arguments')],
+    ['MEMORY USAGE x', NO_KEY],
     ['MEMORY DOCTOR', /^\$/],
     ['MULTI', '+OK\r\n'],
-    ['SET x 1', denied('access one of the keys used as arguments')],
+    ['SET x 1', NO_KEY],
     ['EXEC', /^-EXECABORT/],
     ['DBSIZE', denied("look at all keys, as the 'dbsize' command does")],
     ['CONFIG GET *', denied("run the 'config|get' command")],
     ['ACL LIST', denied("run the 'acl|list' command")],
-    ['PUBLISH part-1 x', denied('access one of the channels used as arguments')],
+    ['PUBLISH part-1 x', NO_CHANNEL],
     ['SELECT 1', '+OK\r\n'],
     ['GET x', '$-1\r\n'],
     ['SET part-1 1', denied("run the 'set' command")],
@@ -63,12 +66,11 @@ t.test('channels are as keys of no keyspace, and end with the right to them', as
   const { text, token } = tokenOf('app');
   const access = accessWith({ users: [user], tokens: [token] });
   const { client, expect } = await openRespSession(t, { access });
-  const refused = denied('access one of the channels used as arguments');
   await expect([
     [`AUTH app ${text}`, '+OK\r\n'],
-    ['SUBSCRIBE other', refused],
-    ['PSUBSCRIBE a*', refused],
-    ['PUBLISH app-1 x', refused],
+    ['SUBSCRIBE other', NO_CHANNEL],
+    ['PSUBSCRIBE a*', NO_CHANNEL],
+    ['PUBLISH app-1 x', NO_CHANNEL],
     ['PSUBSCRIBE app-*', /psubscribe/],
   ]);
   access.follow({ users: [userWith('app', { role: 'read' })], tokens: [token], secret: null });
@@ -110,7 +112,19 @@ t.test('ACL without users', async (t) => {
     ['ACL SAVE', '+OK\r\n'],
     ['AUTH default x', '+OK\r\n'],
     ['AUTH nobody x', /^-WRONGPASS/],
-    ['ACL LOG', /^\*1\r\n\*14\r\n\$5\r\ncount\r\n:1\r\n\$6\r\nreason\r\n\$4\r\nauth\r\n/],
+    ['ACL LOG', /^\*1\r\n\*20\r\n\$5\r\ncount\r\n:1\r\n\$6\r\nreason\r\n\$4\r\nauth\r\n/],
+    [
+      'ACL LOG',
+      /entry-id\r\n:0\r\n\$17\r\ntimestamp-created\r\n:\d{13}\r\n\$22\r\ntimestamp-last-updated\r\n:\d{13}\r\n$/,
+    ],
+    ['HELLO 2 SETNAME app AUTH nobody x', /^-WRONGPASS/],
+    ['CLIENT GETNAME', '$-1\r\n'],
+    ['WATCH a b', '+OK\r\n'],
+    ['CLIENT INFO', / multi=-1 watch=2 /],
+    [
+      'INFO clients stats',
+      /watching_clients:1\r\ntotal_watched_keys:2\r\n[^]*acl_access_denied_auth:2\r\nacl_access_denied_cmd:0/,
+    ],
     ['ACL LOG RESET', '+OK\r\n'],
     ['ACL LOG', '*0\r\n'],
   ]);

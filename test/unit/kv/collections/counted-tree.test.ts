@@ -11,6 +11,7 @@ class Records implements Collection {
   readonly key = 'key';
   readonly type = 'list';
   readonly nowMs = 0;
+  readonly level = 0;
   readonly chargeLocal = UNMETERED.chargeLocal;
   readonly hold = UNMETERED.hold;
   readonly expect = UNMETERED.expect;

@@ -37,10 +37,10 @@ t.test('options of SCAN', async (t) => {
     ['SCAN 0 NOPE 1', '-ERR syntax error\r\n'],
     ['SCAN x', '-ERR invalid cursor\r\n'],
     ['SCAN 99', /^-ERR invalid cursor: it is too old/],
-    ['SCAN -1', /^-ERR invalid cursor: it is too old/],
+    ['SCAN -1', '-ERR invalid cursor\r\n'],
     ['SCAN -', '-ERR invalid cursor\r\n'],
     ['SCAN 18446744073709551616', '-ERR invalid cursor\r\n'],
-    ["SCAN '' MATCH b*", '*2\r\n$1\r\n0\r\n*1\r\n$2\r\nb1\r\n'],
+    ["SCAN '' MATCH b*", '-ERR invalid cursor\r\n'],
     ['SCAN -0 MATCH b*', '*2\r\n$1\r\n0\r\n*1\r\n$2\r\nb1\r\n'],
   ]);
   const [cursor = ''] = bulks(await client.ask('SCAN', '0', 'COUNT', '1'));

@@ -87,7 +87,7 @@ t.test('waiting', async (t) => {
   t.test('the expiry of a stream ends the calls of its groups', async (t) => {
     await write(leader, 'XGROUP CREATE s g $ MKSTREAM', 'PEXPIRE s 500');
     const waiter = await block(other, 'XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
-    t.match(await waiter.ended, /^UNBLOCKED/);
+    t.match(await waiter.ended, /^NOGROUP/);
   });
 
   t.test('a pause holds back pops, but no reads', async (t) => {
