@@ -10,7 +10,12 @@ import type { Request } from './request.js';
 
 /** The handshake of ioredis: it sends the GREETING commands after the OPENING ones, even if SELECT has failed. */
 const OPENING: ReadonlySet<string> = new Set(['auth', 'hello', 'select']);
-const GREETING: ReadonlySet<string> = new Set(['client|setinfo', 'client|setname', 'info', 'readonly']);
+const GREETING: ReadonlySet<string> = new Set(['client|setinfo', 'client|setname', 'readonly']);
+
+/** True for the ready check of ioredis, by its spelling. A program that asks for INFO has seen the error of its SELECT. */
+function isReadyCheck(request: Request): boolean {
+  return request.count === 1 && request.byteString(0) === 'info';
+}
 
 interface GatedConnection extends Client {
   readonly request: Request;
@@ -80,7 +85,7 @@ export class DatabaseGate {
     const { keyspace, lastActiveMs, lastCommand, request, server } = this.#connection;
     if (this.#isOpening && !OPENING.has(lastCommand)) {
       this.#isOpening = false;
-      if (GREETING.has(lastCommand)) this.#refusal ??= this.#ifIgnored;
+      if (GREETING.has(lastCommand) || isReadyCheck(request)) this.#refusal ??= this.#ifIgnored;
     }
     if (!usesKeys(command, request)) return true;
     if (this.#refusal !== null) return this.#refusal;

@@ -128,6 +128,15 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     t.equal(await redis.get('kept'), '1');
     t.match(await talk('SELECT 16', 'INFO server', 'GET kept'), [/^-ERR/, /redis_version/, '1']);
     t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'GET kept'), [/^-ERR/, '1']);
+    t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'INFO', 'GET kept'), [
+      /^-ERR/,
+      /redis_version/,
+      /^\$?1$/,
+    ]);
+    const options = { port: cluster.replica('n1').redisPort, db: 16, disableClientInfo: true };
+    const silent = new Redis(options).on('error', () => undefined);
+    t.teardown(() => silent.disconnect());
+    await t.rejects(silent.get('kept'), /SELECT 16 was refused/);
   });
 
   await t.test('a client that handles a refused SELECT may flush database 0, as in Redis and in 0.3', async (t) => {
