@@ -1,4 +1,5 @@
 import { coversRange, isAdmin, rightsIn, type Grant, type KeyRights } from './grants.js';
+import { MOVE_PREFIX } from '../base/reserved-keys.js';
 
 /**
  * A client's authenticated identity and rights. Connections share the object and it is updated in place, so a revoked
@@ -56,6 +57,7 @@ export class Principal {
   mayUse(kind: 'read' | 'write', keyspace: string, key: string): boolean {
     const { readPrefixes, reads, writePrefixes, writes } = this.rightsIn(keyspace);
     if (kind === 'read' ? reads : writes) return true;
+    if (kind === 'write' && key.startsWith(MOVE_PREFIX)) return false;
     return (kind === 'read' ? readPrefixes : writePrefixes).some((prefix) => key.startsWith(prefix));
   }
 

@@ -44,6 +44,7 @@ import { checkpointFilesMax, openFilesLimit } from './open-files.js';
 import { AdminReset, userOfTopology } from './first-user.js';
 import { NodeRouter, formatAddress } from './node-router.js';
 import { Warnings } from './warnings.js';
+import { UnfinishedMoves } from '../api/resp/across/unfinished-moves.js';
 
 export interface NodeOptions extends Pick<LinksOptions, 'network'>, Pick<StorageOptions, 'runTuning'> {
   readonly topology: Topology;
@@ -153,17 +154,9 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const resp = await startResp(router, config, topology, logger, { blockedCalls, pubsub });
   if (resp !== null) closers.push(() => resp.close());
   metrics.onListening();
-  return new RunningNode({
-    config,
-    router,
-    replica,
-    http,
-    resp,
-    recovered,
-    topology,
-    clockFile,
-    watches: [warnings, space, heap, metrics, certificates, router, reset],
-  });
+  const moves = new UnfinishedMoves(router, systemScheduler, logger);
+  const watches = [warnings, space, heap, metrics, certificates, router, reset, moves];
+  return new RunningNode({ config, router, replica, http, resp, recovered, topology, clockFile, watches });
 }
 
 /**

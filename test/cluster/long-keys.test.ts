@@ -92,7 +92,7 @@ t.test('collections, scripts, transactions and watches take them', async (t) => 
     if (synced === true) await talk(`DEL ${LONG}s`);
     if (seen.length === 4) break;
   }
-  t.strictSame(seen, ['put g', 'put s', 'put w', 'delete s']);
+  t.strictSame(seen, ['update g', 'update s', 'put w', 'delete s']);
 });
 
 t.test('they outlast a restart, a backup and an export', async (t) => {

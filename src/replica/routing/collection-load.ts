@@ -13,7 +13,12 @@ import type { Keyspace, Router } from '../router.js';
 const TAG_BYTES_MAX = 64;
 
 /** Names the staging key of a load. It shares the hash slot of `key`, so no split separates the two. */
-export function stagingKey(key: KeyString, id: number, hashSeed: number | undefined): KeyString {
+export function stagingKey(
+  key: KeyString,
+  id: number,
+  hashSeed: number | undefined,
+  prefix = STAGING_PREFIX,
+): KeyString {
   const slot = partitionOf(key, HASH_SLOTS, hashSeed);
   let tag = hashTag(key);
   if (tag.length > TAG_BYTES_MAX || tag.includes('}')) {
@@ -21,7 +26,7 @@ export function stagingKey(key: KeyString, id: number, hashSeed: number | undefi
     do tag = (count++).toString(36);
     while (partitionOf(tag, HASH_SLOTS, hashSeed) !== slot);
   }
-  return `${STAGING_PREFIX}${id.toString(36)}{${tag}}`;
+  return `${prefix}${id.toString(36)}{${tag}}`;
 }
 
 /** One copy of a collection into a keyspace. */

@@ -1,29 +1,14 @@
 // MOVE, COPY with DB, and FLUSHALL: the commands that span keyspaces. Each keyspace has its own log, so they run as a
-// sequence of requests and are not atomic.
+// sequence of requests (../across/).
 
-import { randomInt } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { Revision } from '../../../base/brand.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import { mayHaveHappened, partlyDone } from '../../../base/errors/partial.js';
-import {
-  abandoning,
-  LOAD_ID_MAX,
-  readChunkCall,
-  readChunkOf,
-  type ReadChunk,
-  type ReadPlace,
-} from '../../../commands/chunks.js';
+import { partlyDone } from '../../../base/errors/partial.js';
 import type { CallSpec } from '../../../commands/definition.js';
-import { isError } from '../../../commands/replies.js';
 import { integer, key } from '../../../commands/syntax.js';
 import { callNamed } from '../../../commands/table.js';
-import type { KeyString, KvReader } from '../../../kv/types.js';
-import type { Keyspace, ReadWaiter } from '../../../replica/router.js';
-import { CollectionLoad, collectionsRefusal, loadOutcomeOf } from '../../../replica/routing/collection-load.js';
+import type { KeyString } from '../../../kv/types.js';
+import type { Keyspace } from '../../../replica/router.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
-import { runReadCall } from '../../../replica/routing/read-call.js';
-import { prepareUnwritten } from '../../databases.js';
 import { checkKey } from '../checks.js';
 import { databaseNamed, keyspaceOf, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
@@ -35,41 +20,10 @@ import { readAs, writeRefusal } from '../semisync.js';
 import { ownPartitions } from '../shards.js';
 import { writeCommandOf } from './calls.js';
 import type { Answer, CommandFacts, LaterCommand, RespCommand } from './command.js';
+import { copy, type Route } from '../across/copy.js';
+import { move } from '../across/move.js';
 
 type Across = (client: Client, request: Request) => LaterCommand | null;
-
-/** Attempts to copy or move a key that other clients keep changing. */
-const TRIES = 5;
-/**
- * The time for which a collection must be unchanged before MOVE makes its copy visible. It is longer if a client waits
- * for the copy, or if an earlier attempt has met a change.
- */
-const QUIET_MS = { idle: 2, inUse: 100 } as const;
-
-/** A copy of a stored string. */
-interface Found {
-  readonly value: Uint8Array;
-  readonly expiresAtMs: number | undefined;
-  readonly revision: Revision;
-}
-
-function copyOf(reader: KvReader, key: KeyString): Found | 'collection' | null {
-  const item = reader.get(key);
-  if (item === undefined) return null;
-  if (item.type !== undefined) return 'collection';
-  const { end, expiresAtMs, modRevision, source, start } = item;
-  return { value: new Uint8Array(source.subarray(start, end)), expiresAtMs, revision: modRevision };
-}
-
-interface Route {
-  readonly client: Client;
-  readonly from: Keyspace;
-  readonly to: Keyspace;
-  readonly key: KeyString;
-  readonly target: KeyString;
-  readonly replaces: boolean;
-  readonly consistency: Parameters<typeof readOf>[1];
-}
 
 /** Resolves the destination keyspace that argument `at` names, and checks that the client may write `key` there. */
 function targetOf(client: Client, request: Request, at: number, key: KeyString): Keyspace | Refusal {
@@ -84,143 +38,6 @@ function targetOf(client: Client, request: Request, at: number, key: KeyString):
     return deny(client, keyDenial(key));
   }
   return writeRefusal({ keyspace, readOnly: false, server: client.server }) ?? keyspace;
-}
-
-/**
- * Writes the value to the destination. Returns its revision there, or null if the key exists and may not be replaced.
- */
-async function put({ client, replaces, target, to }: Route, found: Found): Promise<Revision | null> {
-  checkRightsKept(client);
-  const { expiresAtMs, value } = found;
-  const result = await submitted(to, {
-    operations: [
-      {
-        op: 'put',
-        key: target,
-        value,
-        ...(expiresAtMs !== undefined && { expiresAtMs }),
-        ...(!replaces && { condition: { kind: 'absent' } as const }),
-      },
-    ],
-  });
-  const [operation] = result.operations;
-  return operation === undefined || operation.status === 'unmet' ? null : operation.revision;
-}
-
-/**
- * The result of one attempt to copy a key: its revisions in both keyspaces; null if the source is absent or the
- * destination may not be replaced; `changed` if the source was written between two chunks.
- */
-type Copied = { readonly source: Revision; readonly target: Revision } | null | 'changed';
-
-/** Copies the key once. A collection is copied only if it is still unchanged after `quietMs`, unless that is 0. */
-async function copyOnce(route: Route, quietMs = 0): Promise<Copied> {
-  const { consistency, from, key } = route;
-  const found = await readOf(from, consistency, { keys: [key] }, (reader) => copyOf(reader, key));
-  if (found === null) return null;
-  await prepareUnwritten(route.client.server.router, route.to, true, consistency);
-  if (found === 'collection') return await copyCollection(route, quietMs);
-  const target = await put(route, found);
-  return target === null ? null : { source: found.revision, target };
-}
-
-/** Reads a chunk on a replica that holds the source. Resolves to null if the key has changed since `place`. */
-function chunkAt({ consistency, from, key }: Route, place: ReadPlace | null): Promise<ReadChunk | null> {
-  const call = readChunkCall(key, place);
-  return new Promise((resolve, reject) => {
-    const waiter: ReadWaiter = {
-      onReadable: (_token, reader, remoteReply) => {
-        const reply = remoteReply === undefined ? runReadCall(reader, call, from.limits) : remoteReply;
-        if (isError(reply)) reject(new KvorumError('internal', reply.error));
-        else resolve(readChunkOf(reply));
-      },
-      onError: (_token, error) => reject(error),
-    };
-    from.read(consistency, waiter, 0, { keys: [key], call });
-  });
-}
-
-async function isQuiet({ consistency, from, key }: Route, revision: number, quietMs: number): Promise<boolean> {
-  await sleep(quietMs);
-  return await readOf(from, consistency, { keys: [key] }, (reader) => reader.get(key)?.modRevision === revision);
-}
-
-/** Copies a collection chunk by chunk. The destination changes with the last one, or not at all. */
-async function copyCollection(route: Route, quietMs: number): Promise<Copied> {
-  const { client, replaces, target, to } = route;
-  const { router } = client.server;
-  let chunk = await chunkAt(route, null);
-  if (chunk === null) return 'changed';
-  const { type } = chunk;
-  const refusal = collectionsRefusal(router, to, [chunk]);
-  if (refusal !== null) throw refusal;
-  const load = new CollectionLoad(router, to, { key: target, id: randomInt(1, LOAD_ID_MAX), replaces });
-  let mayBeStaged = false;
-  try {
-    for (let index = 0; chunk !== null; index++) {
-      if (chunk.isLast && quietMs > 0 && !(await isQuiet(route, chunk.next.revision, quietMs))) break;
-      checkRightsKept(client);
-      mayBeStaged ||= !chunk.isLast;
-      const result = await submitted(to, load.commandOf({ ...chunk, index }));
-      const outcome = loadOutcomeOf(result, `the ${type}`);
-      if (outcome instanceof KvorumError) throw outcome;
-      if (outcome !== 'staged') {
-        mayBeStaged = false;
-        return outcome === 'loaded' ? { source: chunk.next.revision as Revision, target: result.revision } : null;
-      }
-      chunk = await chunkAt(route, chunk.next);
-    }
-    return 'changed';
-  } finally {
-    // If this fails too, the staging key expires.
-    if (mayBeStaged) await submitted(to, load.commandOf(abandoning(type))).catch(() => undefined);
-  }
-}
-
-async function copy(route: Route): Promise<number> {
-  for (let tries = 0; tries < TRIES; tries++) {
-    const copied = await copyOnce(route);
-    if (copied !== 'changed') return copied === null ? 0 : 1;
-  }
-  throw new KvorumError('busy', 'The key was changed each time before it could be copied');
-}
-
-/** Deletes the key if it still has `revision`, and returns whether it did. */
-async function remove(keyspace: Keyspace, key: KeyString, revision: Revision): Promise<boolean> {
-  const { operations } = await submitted(keyspace, {
-    operations: [{ op: 'delete', key, condition: { kind: 'revision', revision } }],
-  });
-  return operations[0]?.status === 'deleted';
-}
-
-const IN_BOTH = 'The key was copied and is still in the source';
-
-/** Deletes the copy of a MOVE whose source stays. Throws if it may have been used, since then no answer is certain. */
-async function undo({ target, to }: Route, revision: Revision): Promise<void> {
-  const isUndone = await remove(to, target, revision).catch((error: unknown) => {
-    throw partlyDone(IN_BOTH, toKvorumError(error));
-  });
-  if (!isUndone) throw new KvorumError('outcome_unknown', `${IN_BOTH}: both were changed during the move`);
-}
-
-/**
- * MOVE writes the destination before it deletes the source, so a failure in between does not lose the value. Clients
- * may take elements from a visible copy, which no undo can recall, so a collection that is in use is not copied.
- */
-async function move(route: Route): Promise<number> {
-  const { client, from, key, target, to } = route;
-  for (let tries = 0; tries < TRIES; tries++) {
-    const isInUse = tries > 0 || client.server.blockedCalls.awaits(to, [target]);
-    const copied = await copyOnce(route, isInUse ? QUIET_MS.inUse : QUIET_MS.idle);
-    if (copied === null) return 0;
-    if (copied === 'changed') continue;
-    const removed = await remove(from, key, copied.source).catch(toKvorumError);
-    if (removed === true) return 1;
-    if (removed !== false && mayHaveHappened(removed)) throw removed;
-    await undo(route, copied.target);
-    if (removed !== false) throw removed;
-  }
-  throw new KvorumError('busy', 'The key was changed each time before it could be moved');
 }
 
 function answerOf(work: Promise<number>): Promise<Answer> {
@@ -268,7 +85,9 @@ function across(
   if (why !== null) return refused(why);
   if (consistency instanceof Refusal) return refused(consistency);
   if (from === to && key === target) return refused(new Refusal('ERR source and destination objects are the same'));
-  return answerOf(run({ client, from, to, key, target, replaces, consistency }));
+  return answerOf(
+    run({ router, from, to, key, target, replaces, consistency, checkRights: () => checkRightsKept(client) }),
+  );
 }
 
 const MOVE: LaterCommand = {

@@ -61,46 +61,6 @@ t.test('MOVE keeps the expiry, and does not lose a change that is made meanwhile
   ]);
 });
 
-t.test('MOVE publishes no copy of a list that keeps changing', async (t) => {
-  const { client, router } = await openRespSession(t);
-  const [from, to] = [router.defaultKeyspace, router.keyspace('other') as FakeKeyspace];
-  await client.ask('RPUSH', 'jobs', 'first');
-  const push = { name: 'rpush', args: [Buffer.from('jobs'), Buffer.from('next')] };
-  from.fault = () => {
-    from.store.apply({ operations: [], calls: { list: [push], ...from.limits, level: 2 } });
-    return null;
-  };
-  let writes = 0;
-  to.fault = () => {
-    writes++;
-    return null;
-  };
-  t.match(await client.ask('MOVE', 'jobs', '1'), /^-BUSY The key was changed each time/);
-  t.equal(writes, 0);
-});
-
-t.test('MOVE says that nothing happened only if its copy is undone', async (t) => {
-  const { client, router } = await openRespSession(t);
-  const [from, to] = [router.defaultKeyspace, router.keyspace('other') as FakeKeyspace];
-  const move = async (onCopied: () => KvorumError | null): Promise<readonly [string, number]> => {
-    from.fault = to.fault = null;
-    to.store.apply({ operations: [{ op: 'delete', key: 'k' }] });
-    await client.ask('SET', 'k', '1');
-    from.fault = () => (to.store.size > 0 ? onCopied() : null);
-    return [await client.ask('MOVE', 'k', '1'), to.store.size];
-  };
-  const busy = new KvorumError('busy');
-  t.match(await move(() => busy), [/^-BUSY/, 0]);
-  t.match(await move(() => new KvorumError('outcome_unknown')), [/^-UNKNOWN/, 1], 'the source may be gone');
-  t.match(await move(() => (to.fault = () => busy)()), [/^-UNKNOWN The key was copied and is still in the source/, 1]);
-  const taken = await move(() => {
-    to.store.apply({ operations: [{ op: 'delete', key: 'k' }] });
-    from.store.apply({ operations: [{ op: 'put', key: 'k', value: Buffer.from('2') }] });
-    return null;
-  });
-  t.match(taken, [/^-UNKNOWN .* both were changed/, 0]);
-});
-
 t.test('FLUSHALL that fails after its first keyspace does not say that nothing happened', async (t) => {
   const { client, router } = await openRespSession(t);
   (router.keyspace('other') as FakeKeyspace).fault = () => new KvorumError('no_leader');
