@@ -3,6 +3,7 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { Clock, ClockMemory, RememberedTime } from '../base/clock.js';
+import { unexchanged } from '../storage/pinned-directory.js';
 
 const CLOCK_FILE = 'CLOCK';
 /** A reboot moves the wall clock's offset from the boot clock by the former uptime, which is longer than this. */
@@ -66,7 +67,7 @@ export class ClockFile implements ClockMemory {
   async #write(): Promise<void> {
     const text = JSON.stringify(this.#pending);
     this.#pending = null;
-    await writeFile(`${this.#path}.new`, `${text}\n${crc32(text)}\n`, { mode: 0o600 });
-    await rename(`${this.#path}.new`, this.#path);
+    await writeFile(unexchanged(`${this.#path}.new`), `${text}\n${crc32(text)}\n`, { mode: 0o600 });
+    await rename(unexchanged(`${this.#path}.new`), this.#path);
   }
 }

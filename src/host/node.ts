@@ -29,6 +29,7 @@ import { SYSTEM_GROUP } from '../replica/control/system/records.js';
 import { openRepairing, RestartToRepair } from '../replica/control/repair/directory.js';
 import type { StorageOptions } from '../storage/disk-storage.js';
 import { openMemoryStorage } from '../storage/index.js';
+import { exchangeAt } from '../storage/pinned-directory.js';
 import type { Storage } from '../storage/storage.js';
 import { Certificates } from '../tls/certificates.js';
 import type { Transport } from '../transport/transport.js';
@@ -226,6 +227,7 @@ function createReplica(
     prng,
     logger,
     ...(options.clock === undefined ? {} : { clock: options.clock }),
+    exchanged: () => exchangeAt(join(options.topology.dataDir, options.replica)),
     onFailed: (error) => options.onFailed?.(error),
     onPublished: (message) => void pubsub.publish(message),
     onChanged: (group, status) => {

@@ -23,6 +23,8 @@ export interface ReplicaOptions {
   readonly transport: Transport;
   /** Adds the traffic that is no business of the replica, and may flow only to admitted peers: pub/sub. */
   readonly wrapLinks?: (links: Transport) => Transport;
+  /** The error if another directory has taken the place of the data directory; otherwise null. */
+  exchanged?(): KvorumError | null;
   /** The room on the disks of the replica and its peers; absent if the disk is not monitored. */
   readonly disks?: DiskRooms | undefined;
   readonly prng: Prng;

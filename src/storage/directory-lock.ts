@@ -4,6 +4,7 @@ import { hostname } from 'node:os';
 import { KvorumError } from '../base/errors/error.js';
 import { errorCode, type DirectoryLock } from './file-system.js';
 import { takeProcessLock } from './lock/process-lock.js';
+import { pinDirectory } from './pinned-directory.js';
 
 /** Exit status of `flock -n` when another process holds the lock. Any other nonzero status is a failure of flock. */
 const FLOCK_HELD = 1;
@@ -29,8 +30,10 @@ export function lockDirectory(path: string): DirectoryLock {
     if (release === null) throw lockedError(path, holder);
     fs.ftruncateSync(fd, 0);
     fs.writeSync(fd, `${process.pid} ${hostname()}\n`, 0, 'latin1');
+    const unpin = pinDirectory(path, fd);
     return {
       release: (): void => {
+        unpin();
         release();
         fs.closeSync(fd);
       },

@@ -10,6 +10,7 @@ import {
   type OpenMode,
 } from './file-system.js';
 import { lockDirectory } from './directory-lock.js';
+import { onCreated, unexchanged } from './pinned-directory.js';
 
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
@@ -91,15 +92,15 @@ class NodeFile implements File {
   }
 }
 
-/** The FileSystem implementation for the real disk. */
+/** The FileSystem implementation for the real disk. It opens and changes nothing in a locked directory that was exchanged. */
 export const nodeFileSystem: FileSystem = {
-  openSync: (path: string, mode: OpenMode): File => new NodeFile(path, mode),
+  openSync: (path: string, mode: OpenMode): File => new NodeFile(unexchanged(path), mode),
   existsSync: (path: string): boolean => fs.existsSync(path),
   listSync: (dir: string): string[] => fs.readdirSync(dir).toSorted(),
   makeDirSync,
-  renameSync: (from: string, to: string): void => fs.renameSync(from, to),
+  renameSync: (from: string, to: string): void => fs.renameSync(unexchanged(from), to),
   unlinkSync,
-  removeDirSync: (dir: string): void => fs.rmSync(dir, { recursive: true, force: true }),
+  removeDirSync: (dir: string): void => fs.rmSync(unexchanged(dir), { recursive: true, force: true }),
   syncDirSync,
   syncDir(dir: string, done: IoDone): void {
     const fd = fs.openSync(dir, 'r');
@@ -114,6 +115,7 @@ export const nodeFileSystem: FileSystem = {
  * Removes a file. The kernel frees its blocks in the thread that closes it last, so `freesLater` closes it in the pool.
  */
 function unlinkSync(path: string, freesLater = false): void {
+  unexchanged(path);
   const fd = freesLater ? fs.openSync(path, 'r') : null;
   try {
     fs.unlinkSync(path);
@@ -141,7 +143,8 @@ function makeDirSync(dir: string, isDurable = true): void {
 /** Creates one directory; returns false if it already exists. */
 function makeOne(dir: string): boolean {
   try {
-    fs.mkdirSync(dir, { mode: DIRECTORY_MODE });
+    fs.mkdirSync(unexchanged(dir), { mode: DIRECTORY_MODE });
+    onCreated(dir);
     return true;
   } catch (error) {
     if (errorCode(error) === 'EEXIST' && fs.statSync(dir).isDirectory()) return false;

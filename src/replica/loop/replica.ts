@@ -51,6 +51,7 @@ import { copiesOf } from '../control/system/first-placement.js';
 
 /** Time that a failing replica gets to notify its peers: a few fsyncs of a slow disk, plus the network delay. */
 const NOTICE_MS = 1000;
+const DIRECTORY_CHECK_MS = 250;
 
 /**
  * One replica: all the groups it takes part in, one WAL for all of them, and one link per peer. It wires the members to
@@ -97,6 +98,7 @@ export class Replica implements ReplicaView {
   /** Request forwarding; null until `forwardWith` is called, and forwarded requests go unanswered until then. */
   #forwarding: Forwarding | null = null;
   #failure: KvorumError | null = null;
+  #directoryCheckedMs = 0;
   #closed = false;
   #closing: Promise<void> | null = null;
 
@@ -506,6 +508,8 @@ export class Replica implements ReplicaView {
     // After a suspension of the process, leases and freshness bounds may be older than they look.
     const suspended = this.#timer.counter.takeSuspension();
     if (suspended) for (const member of this.members.values()) member.onStalled();
+    this.#checkDirectory(nowMs);
+    if (this.#closed) return;
     this.admission.onTick(nowMs);
     if (!this.#deadlines.isActive) this.disk.check(nowMs);
     this.#readRounds.expire(nowMs);
@@ -522,6 +526,14 @@ export class Replica implements ReplicaView {
     this.#guarded(() => this.system?.tick());
     this.#forwarding?.forwarder.tick(this.#deadlines.dueMs(nowMs));
     this.#idleTicks.setTimer(this.#turns.areAllQuiescent && isSettled);
+  }
+
+  /** Stops the replica once its directory is exchanged. Until then its open files would take writes that no restart finds. */
+  #checkDirectory(nowMs: number): void {
+    if (nowMs - this.#directoryCheckedMs < DIRECTORY_CHECK_MS) return;
+    this.#directoryCheckedMs = nowMs;
+    const error = this.#options.exchanged?.() ?? null;
+    if (error !== null) this.#fail(error);
   }
 
   #onMessages(from: ReplicaId, envelopes: readonly Envelope[]): void {
@@ -635,7 +647,7 @@ export class Replica implements ReplicaView {
   }
 
   #fail(cause: KvorumError): void {
-    const error = this.#failure ?? this.repair.onFailing(cause);
+    const error = this.#failure ?? this.#options.exchanged?.() ?? this.repair.onFailing(cause);
     if (this.#recordFailure(error)) this.#end(error);
   }
 

@@ -4,6 +4,7 @@ import type { ErrorCode } from '../../base/errors/catalogue.js';
 import { toKvorumError } from '../../base/errors/error.js';
 import { errorCode } from '../file-system.js';
 import { nodeFileSystem } from '../node-file-system.js';
+import { respect } from '../pinned-directory.js';
 import { interrupted, storageError } from './errors.js';
 import { runJob, type Job, type JobResult } from './jobs.js';
 
@@ -21,6 +22,7 @@ free(new ArrayBuffer(1));
 /** The entry point of the job thread, which piscina calls. Jobs interleave at their pauses. */
 export async function run(job: Job): Promise<JobResult | JobFailure> {
   let dueMs = performance.now();
+  const endPin = job.pin === undefined ? null : respect(job.pin);
   try {
     return await runJob(job, {
       fs: nodeFileSystem,
@@ -37,6 +39,7 @@ export async function run(job: Job): Promise<JobResult | JobFailure> {
     const { cause, code, message } = toKvorumError(storageError(job.dir, error));
     return { code, message, systemCode: errorCode(cause) };
   } finally {
+    endPin?.();
     if (job.kind === 'flush') free(job.batch.buffer);
   }
 }

@@ -1,3 +1,4 @@
+import type { Pin } from '../pinned-directory.js';
 import { BatchCursor } from './batch.js';
 import { DescriptorCache } from './descriptor-cache.js';
 import { MergeCursor } from './merge-cursor.js';
@@ -53,6 +54,8 @@ interface CommonJob {
   readonly bytesPerSecond: number;
   /** A flag in shared memory that cancels the job at its next pause. */
   readonly stopped: Int32Array;
+  /** The pin of the data directory, for the job thread. */
+  readonly pin?: Pin | undefined;
 }
 
 /** Sorts a batch and writes it as one run. */

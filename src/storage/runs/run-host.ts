@@ -6,6 +6,7 @@ import type { File, FileSystem } from '../file-system.js';
 import type { Damage } from '../storage.js';
 import { DescriptorCache, KEPT } from './descriptor-cache.js';
 import { interrupted } from './errors.js';
+import { pinOf } from '../pinned-directory.js';
 import { JobPool } from './job-pool.js';
 import { runJob, type Job, type JobResult } from './jobs.js';
 import type { RunStore } from './run-store.js';
@@ -108,7 +109,7 @@ export class RunHost {
       };
       return runJob(job, { fs: this.fs, pause, sync: syncFile });
     }
-    const outcome = await this.#pool.run(job);
+    const outcome = await this.#pool.run({ ...job, pin: pinOf(job.dir) });
     if ('runs' in outcome) return outcome;
     const { code, message, systemCode } = outcome;
     throw new KvorumError(code, message, { cause: Object.assign(new Error(message), { code: systemCode }) });
