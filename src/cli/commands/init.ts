@@ -142,10 +142,5 @@ function nextOfNew(out: string, hosts: readonly Host[]): string {
 function nextOfAdded(hosts: readonly Host[]): string {
   const commands = hosts.flatMap(idsOf).map((id) => `       kvorum member add ${id} --promote\n`);
   const start = `copy the folder to its host, and start the replica in it:  kvorum start\n       then here:\n${commands.join('')}`;
-  if (!hasSeveral(hosts)) return `\nnext   ${start}`;
-  return (
-    `\nfirst  copy the new kvorum.yaml of each other host to it, and restart them one at a time: replicas read racks\n` +
-    `       from that file, and would otherwise put two copies of a partition on a new host\n` +
-    `next   ${start}       kvorum rebalance --wait\n`
-  );
+  return `\nnext   ${start}${hasSeveral(hosts) ? '       kvorum rebalance --wait\n' : ''}`;
 }

@@ -77,10 +77,10 @@ export class PlacementControl implements Control {
   }
 
   #candidates(drained: readonly ReplicaId[]): readonly Candidate[] {
-    const { replica, topology } = this.#options;
+    const { group, replica, topology } = this.#options;
     const members = replica.cluster.committed;
     if (!members?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
-    return candidatesOf(members, topology, drained);
+    return candidatesOf(members, topology, drained, (id) => group.statedRack(id));
   }
 
   #recordsOf(keyspace: Keyspace | undefined): readonly PlacedRecord[] {

@@ -163,7 +163,8 @@ export class RuntimeKeyspaces implements SystemControl {
       }
       const membership = replica.cluster.committed;
       if (!membership?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
-      const placement = firstPlacement(config, candidatesOf(membership, topology, group.drained));
+      const candidates = candidatesOf(membership, topology, group.drained, (id) => group.statedRack(id));
+      const placement = firstPlacement(config, candidates);
       const database = origin === 'topology' ? this.#positionOf(name) : this.databases.numberFor(config);
       const isCreated = origin === 'created' && database < KEYSPACES_MAX;
       const record: KeyspaceRecord = { config, membership, database, ...placement, ...(isCreated && { isCreated }) };

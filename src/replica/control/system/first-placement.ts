@@ -15,12 +15,16 @@ export function candidatesOf(
   { members, voters }: Membership,
   { replicas }: Pick<Topology, 'replicas'>,
   drained: readonly ReplicaId[],
+  statedRack: (id: ReplicaId) => string | null,
 ): readonly Candidate[] {
   const free = voters.filter((id) => !drained.includes(id));
+  const hasRacks = replicas.some(({ rack }) => rack !== undefined);
   return free.map((id) => {
     const known = replicas.find((replica) => replica.id === id);
-    const region = known?.region ?? members.find((member) => member.id === id)?.region ?? null;
-    return { id, region, rack: known?.rack ?? null };
+    const member = members.find((each) => each.id === id);
+    // Until a replica that the topology lacks has stated its rack, its host is the best guess.
+    const host = hasRacks && known === undefined ? member?.peer?.replace(/:\d+$/, '') : undefined;
+    return { id, region: known?.region ?? member?.region ?? null, rack: known?.rack ?? statedRack(id) ?? host ?? null };
   });
 }
 

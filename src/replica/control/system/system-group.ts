@@ -23,8 +23,9 @@ import { LeaderPreference } from './leader-preference.js';
 import { AppliedLibraries } from './library-records.js';
 import { MoveDriver } from './move-driver.js';
 import { PartitionRecovery, type LostCopies } from './partition-recovery.js';
+import { rackStatement, readRack } from './racks.js';
 import { Rebalancer } from './rebalancer.js';
-import { RecordStore } from './record-store.js';
+import { RecordStore, submitTo } from './record-store.js';
 import {
   groupBetween,
   groupsOfRecord,
@@ -109,6 +110,7 @@ export class SystemGroup {
   readonly #splitter: Splitter;
   readonly #childElections: ChildElections;
   readonly #dropped: DroppedGroups;
+  #hasStatedRack = false;
   #isPollScheduled = false;
   #revision = 0;
   /** Whether the data of groups that were dropped while this replica was down has been handed over for deletion. */
@@ -147,7 +149,8 @@ export class SystemGroup {
     const placing = {
       store: this.store,
       isUp,
-      candidates: () => candidatesOf(cluster() ?? UNKNOWN_MEMBERSHIP, options.topology, []),
+      candidates: () =>
+        candidatesOf(cluster() ?? UNKNOWN_MEMBERSHIP, options.topology, [], (id) => this.statedRack(id)),
     };
     this.dead = new DeadReplicas({ ...options, ...placing, awaitedBySplit: (record) => this.awaitedBySplit(record) });
     this.#rebalancer = new Rebalancer({ ...placing, dead: this.dead });
@@ -187,6 +190,20 @@ export class SystemGroup {
   /** The drained replicas, which are to hold no partitions. */
   get drained(): readonly ReplicaId[] {
     return readDrained(this.member.reader);
+  }
+
+  /** The rack that the replica has stated for itself; null if it has stated none. */
+  statedRack(replica: ReplicaId): string | null {
+    return readRack(this.member.reader, replica);
+  }
+
+  /** Records this replica's rack, once per run. A failure is retried at the next tick. */
+  #stateRack(): void {
+    const { self, topology } = this.#options;
+    const rack = topology.replicas.find(({ id }) => id === self)?.rack ?? null;
+    this.#hasStatedRack = true;
+    if (rack === this.statedRack(self)) return;
+    submitTo(this.member, { operations: [rackStatement(self, rack)] }).catch(() => (this.#hasStatedRack = false));
   }
 
   /** The replicas that the split of the keyspace waits for. */
@@ -235,6 +252,7 @@ export class SystemGroup {
     this.#advance(nowMs);
     if (this.member.caughtUp && this.isFollowed) {
       if (!this.#isClean) this.#removeDropped();
+      if (!this.#hasStatedRack) this.#stateRack();
       this.onCaughtUp();
     }
     this.#dropped.check(nowMs);
