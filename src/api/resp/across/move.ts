@@ -77,13 +77,13 @@ async function run(
 
 /** Changes the record's state. Returns false if it is not in the state `from`. */
 async function advance(move: Move, from: State, to: State): Promise<boolean> {
-  return (await run(move.from, [isIn(move, from)], ['set', move.record, recordOf(move, to)])).held === true;
+  return (await run(move.from, [isIn(move, from)], ['set', move.record, recordOf(move, to)])).held !== false;
 }
 
 /** Step 3. */
 async function take(move: Move, key: KeyString, revision: Revision): Promise<boolean> {
   const guards = [isIn(move, 'open'), { key, condition: { kind: 'revision', revision } } as const];
-  return (await run(move.from, guards, ['del', key], ['set', move.record, recordOf(move, 'taken')])).held === true;
+  return (await run(move.from, guards, ['del', key], ['set', move.record, recordOf(move, 'taken')])).held !== false;
 }
 
 /** Step 4. */
@@ -109,7 +109,7 @@ async function deliver(move: Move): Promise<Outcome> {
   if (outcome === 'changed') throw new KvorumError('busy', 'Another replica is taking the key back to its source');
   if (outcome !== 'stayed') return outcome === 'moved' ? 'stayed' : outcome;
   // Another replica may have taken the copy back.
-  return (await run(to, [hasCopy], ['exists', copy])).held === true ? { stranded: move } : 'stayed';
+  return (await run(to, [hasCopy], ['exists', copy])).held !== false ? { stranded: move } : 'stayed';
 }
 
 /** Steps 4 and 5 for a taken key, or else the removal of the copy and the record. */
