@@ -15,6 +15,7 @@ const ENTRY_POINTS = [
   'src/cli/kvorum.cts',
   'src/host/prepare.ts',
   'src/host/replica-thread.ts',
+  'src/host/stand-in-main.ts',
   'src/host/worker.ts',
   'src/ui/main.tsx',
   'src/ui/lab/main.tsx',
@@ -51,8 +52,8 @@ t.test('forbidden calls stay where they belong', async (t) => {
   t.same(offenders(/\bconsole\./, inSrc), [], 'console is not used: results go to stdout, logs through the logger');
   t.same(
     offenders(/\bprocess\.exit\(/, (path) => inSrc(path) && !path.startsWith('src/cli/')),
-    ['src/host/replica-thread.ts'],
-    'only the command line and the thread entry end anything',
+    ['src/host/replica-thread.ts', 'src/host/stand-in-main.ts'],
+    'only the command line and the entries of threads and processes end anything',
   );
   t.same(
     offenders(/\.versionOf\(/, (path) => inSrc(path) && !path.startsWith('src/transport/')),

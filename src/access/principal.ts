@@ -68,6 +68,13 @@ export class Principal {
     return coversRange(kind === 'read' ? readPrefixes : writePrefixes, start, end);
   }
 
+  /** True if the principal may write no key of the keyspace. */
+  onlyReads(keyspace: string): boolean {
+    if (this.unlimited) return false;
+    const { writePrefixes, writes } = this.rightsIn(keyspace);
+    return !writes && writePrefixes.length === 0;
+  }
+
   mayUseAll(kind: 'read' | 'write', keyspace: string): boolean {
     const { reads, writes } = this.rightsIn(keyspace);
     return kind === 'read' ? reads : writes;

@@ -39,6 +39,8 @@ export const LIMITS = {
   replyBytes: 64 * MIB,
   /** Payload bytes of one log entry: commands of one turn are packed up to this, a single larger command goes alone. */
   entryPayloadBytes: 256 * KIB,
+  /** The size from which copying and sending a value may take longer than a heartbeat interval. */
+  largeValueBytes: 1024 * 1024,
   /** Size of one peer frame, header included: the largest request plus its envelope. */
   frameBytes: 32 * MIB,
   /** Size of a frame before the handshake completes (rule F7). */

@@ -130,6 +130,8 @@ export const CAPABILITY = {
   partitionRecovery: since(RELEASE_0_5),
   /** Answers the surveys of a rebuild that lacks room (`RebuildRequest.is_survey` in peer.proto). */
   surveys: since(RELEASE_0_5),
+  /** Accepts TLS connections that carry the pulses of a blocked peer (transport/tcp/pulses.ts). */
+  pulses: since(RELEASE_0_5),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -21,6 +21,7 @@ export interface LinksOptions {
   readonly prng: Prng;
   /** The source of plaintext connections, in place of the system's sockets. */
   readonly network?: StreamNetwork;
+  readonly standIn?: { readonly isAvailable: boolean };
 }
 
 /** Creates the peer links of a replica from its topology. */
@@ -42,6 +43,7 @@ export function createLinks(options: LinksOptions): Transport {
       .map(({ id, peer }) => ({ id, host: peer.advertise.host, port: peer.advertise.port })),
     logger,
     prng,
+    sendsPulses: () => options.standIn?.isAvailable === true,
     ...(network !== undefined && { network }),
   });
   const rangeMs = delaysOf(topology, self);

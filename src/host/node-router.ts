@@ -233,8 +233,8 @@ export class NodeRouter implements Router {
   }
 
   liveness(): readonly HealthCheck[] {
-    const { heap, replica, space, storage } = this.#options;
-    const stalledMs = storage.log.stalledMs();
+    const { heap, replica, space } = this.#options;
+    const stalledMs = replica.stalledMs();
     const { failure } = replica;
     return [
       { name: 'replica', ok: failure === null, detail: failure?.message ?? heap?.refusal?.message ?? 'running' },
@@ -289,6 +289,10 @@ export class NodeRouter implements Router {
 
   get share(): Replica['share'] {
     return this.#options.replica.share;
+  }
+
+  onLargeData(): void {
+    this.#options.replica.onLargeData();
   }
 
   keepAlive(): void {

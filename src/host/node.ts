@@ -44,6 +44,7 @@ import { collectReplicaMetrics } from './collect-metrics.js';
 import { checkpointFilesMax, openFilesLimit } from './open-files.js';
 import { AdminReset, userOfTopology } from './first-user.js';
 import { NodeRouter, formatAddress } from './node-router.js';
+import type { StandIn } from './stand-in.js';
 import { Warnings } from './warnings.js';
 import { UnfinishedMoves } from '../api/resp/across/unfinished-moves.js';
 
@@ -59,6 +60,8 @@ export interface NodeOptions extends Pick<LinksOptions, 'network'>, Pick<Storage
   readonly clock?: Clock;
   /** The full-heap monitor, given only if the replica has its thread to itself. */
   readonly heap?: FullHeap;
+  /** Speaks for the replica during long commands; given only if the replica has its thread to itself. */
+  readonly standIn?: StandIn;
   onRole?(role: GroupRole): void;
   /** Called once when the replica fails; the caller must then close the node. */
   onFailed?(error: KvorumError): void;
@@ -92,7 +95,7 @@ export async function startNode(options: NodeOptions): Promise<ReplicaNode> {
 }
 
 async function start(options: NodeOptions, journal: Journal, closers: (() => Promise<void>)[]): Promise<ReplicaNode> {
-  const { heap, logger, topology } = options;
+  const { heap, logger, restarts = 0, topology } = options;
   const config = assertDefined(
     topology.replicas.find(({ id }) => id === options.replica),
     `the topology lists ${options.replica}`,
@@ -124,7 +127,6 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   pubsub.onProgress = replica.keepAlive;
   const metrics = createMetrics({ replica: config.id });
   closers.push(async () => metrics.close());
-  const restarts = options.restarts ?? 0;
   const transport = replica.transport as PubSubTransport; // By `wrapLinks`.
   const parts = { topology, replica, storage, transport, metrics, logger, space, heap, certificates, restarts };
   const warnings = new Warnings(parts);
@@ -155,6 +157,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const resp = await startResp(router, config, topology, logger, { blockedCalls, pubsub });
   if (resp !== null) closers.push(() => resp.close());
   metrics.onListening();
+  options.standIn?.standFor({ router, http });
   const moves = new UnfinishedMoves(router, systemScheduler, logger);
   const watches = [warnings, space, heap, metrics, certificates, router, reset, moves];
   return new RunningNode({ config, router, replica, http, resp, recovered, topology, clockFile, watches });
@@ -222,6 +225,7 @@ function createReplica(
     clockMemory: clockFile,
     hasSystemGroup: votes(topology),
     heapBytes: oldSpaceBytes(),
+    onBlocked: () => options.standIn?.onBlocked(),
     onReplayProgress: () => options.heap?.checkReplay(),
     historyBytes: Math.min(topology.storage.retainBytes, heapBytes * HISTORY_SHARE),
     prng,

@@ -9,6 +9,7 @@ import { expectTransfers } from './heap.js';
 import { FATAL_CODES, type GroupRole, type HostToReplica, type ReplicaStart, type ReplicaToHost } from './messages.js';
 import { startNode, type NodeOptions, type ReplicaNode } from './node.js';
 import { prepareScripts } from './script-warm-up.js';
+import { StandIn } from './stand-in.js';
 import { reportWaiting } from './waiting.js';
 
 /**
@@ -27,6 +28,7 @@ type ThreadStart = ReplicaStart & Pick<NodeOptions, 'network' | 'runTuning'>;
 class ReplicaThread {
   readonly #port: MessagePort;
   readonly #logger: Logger;
+  readonly #standIn: StandIn;
   readonly #starting: Promise<ReplicaNode>;
   /** The shutdown after a failure, once it has begun. */
   #ending: Promise<never> | null = null;
@@ -43,10 +45,12 @@ class ReplicaThread {
       this.#fail(error);
     });
     expectTransfers();
+    this.#standIn = new StandIn(logger);
     this.#starting = startNode({
       ...start,
       logger,
       heap: new FullHeap(logger),
+      standIn: this.#standIn,
       onRole: (role) => this.#reportRole(role),
       onFailed: (error) => this.#fail(error),
     });
@@ -107,6 +111,7 @@ class ReplicaThread {
 
   async #end(node: ReplicaNode, how: 'drain' | 'close'): Promise<never> {
     await node[how]();
+    await this.#standIn.close();
     this.#send({ type: 'stopped' });
     process.exit(0);
   }
@@ -134,6 +139,7 @@ class ReplicaThread {
   }
 
   async #closeNode(): Promise<void> {
+    await this.#standIn.close();
     const node = await this.#starting.catch(() => null); // A failed start has already closed everything.
     await node?.close().catch((error: unknown) => this.#logger.warn('close_failed', { detail: String(error) }));
   }

@@ -137,6 +137,8 @@ export interface Router {
   atTurnEnd(flush: () => void): void;
   /** Sends heartbeats that are due. A long read calls it every few milliseconds. */
   keepAlive?(): void;
+  /** Reports that a request of at least LIMITS.largeValueBytes is arriving, which may stall the replica. */
+  onLargeData?(): void;
   /** Decides when heavy reads run. Without it they run at once. */
   readonly share?: TimeShare;
   links(): readonly PeerLinkStatus[];

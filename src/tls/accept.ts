@@ -4,6 +4,8 @@ import type { Server, TLSSocket, TlsOptions } from 'node:tls';
 import type { TlsPortConfig } from '../config/topology.js';
 import type { Credentials } from './credentials.js';
 
+type PortCredentials = Pick<Credentials, 'config' | 'onChange' | 'options' | 'port'>;
+
 /** Timeout from accepting a connection to the end of its TLS handshake. */
 const HANDSHAKE_MS = 10_000;
 /** Bytes needed to recognize TLS: the record type handshake (22), and a version of 3.1 or above. */
@@ -13,7 +15,7 @@ const RECORD_HEAD_BYTES = 3;
  * The TLS server options of a port. A client with a missing or invalid certificate completes the handshake only to be
  * told the reason (see `refusalOf`).
  */
-export function serverOptions({ config, options }: Credentials): TlsOptions {
+export function serverOptions({ config, options }: PortCredentials): TlsOptions {
   const asks = config.clients !== 'none';
   return {
     ...options,
@@ -68,7 +70,7 @@ export class PendingHandshakes {
   readonly #sockets = new Map<string, Socket>();
 
   /** Replaces the connection listeners of `server`, to detect TLS before the handshake starts. */
-  constructor(server: Server, credentials: Credentials, acceptor: Acceptor) {
+  constructor(server: Server, credentials: PortCredentials, acceptor: Acceptor) {
     const { config, port } = credentials;
     const [handshake] = server.listeners('connection') as ((socket: Socket) => void)[];
     for (const event of ['connection', 'secureConnection', 'tlsClientError']) server.removeAllListeners(event);

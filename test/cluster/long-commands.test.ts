@@ -1,4 +1,5 @@
 /** A command that blocks the leader for longer than every timeout only delays the other clients. */
+import { randomBytes } from 'node:crypto';
 import { Redis } from 'ioredis';
 import t from 'tap';
 import { TestAuthority } from '../fixtures/certificates.js';
@@ -55,3 +56,18 @@ for (const [engine, keyspace] of Object.entries(ENGINES)) {
     });
   }
 }
+
+t.test('values at the default limit depose no semisync leader at the default timing', async (t) => {
+  const keyspaces = { default: { engine: 'semisync', leader: 'n1', writeQuorum: 1, promotion: 'auto' } };
+  const cluster = await TestCluster.start(t, { settings: { timing: {}, keyspaces } });
+  const { redisPort } = await cluster.leader();
+  const value = randomBytes(8 * 1024 * 1024);
+  const terms = await termsOf(cluster);
+  const write = async (key: string): Promise<void> => {
+    const client = new Redis({ host: '127.0.0.1', port: redisPort });
+    t.teardown(() => client.disconnect());
+    for (let count = 0; count < 4; count++) await client.set(key, value);
+  };
+  await t.resolves(Promise.all(['a', 'b', 'c', 'd'].map(write)));
+  t.same(await termsOf(cluster), terms);
+});

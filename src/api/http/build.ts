@@ -76,7 +76,13 @@ export async function buildApplication(context: ServerContext, bodyBytesMax: num
   app.decorateRequest('principal', null);
   app.decorateRequest('response', null);
   app.removeAllContentTypeParsers();
-  app.addContentTypeParser('*', (request, payload, done) => readBody(context.buffers, request, payload, done));
+  app.addContentTypeParser('*', (request, payload, done) => {
+    const onBody: typeof done = (error, body?: Buffer) => {
+      if ((body?.length ?? 0) >= LIMITS.largeValueBytes) context.router.onLargeData?.();
+      done(error, body);
+    };
+    readBody(context.buffers, request, payload, onBody);
+  });
   app.setErrorHandler((error, request, reply) => {
     new Exchange(context, request, reply, 'other').fail(translate(error));
   });

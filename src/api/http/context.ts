@@ -9,7 +9,7 @@ import type { RequestTotals } from '../../observe/request-accounts.js';
 import type { Router } from '../../replica/router.js';
 import { failedLogins, type FailedLogin } from '../logins.js';
 import { PageFiles, REPLICA_PAGE } from '../page.js';
-import { BufferBudget } from './middleware/buffer-budget.js';
+import { BufferBudget, requestHeapBytes } from './middleware/buffer-budget.js';
 import { TurnBudget } from './middleware/turn-budget.js';
 import { AnonymousLimiter } from './middleware/anonymous-limiter.js';
 
@@ -23,6 +23,8 @@ export interface ServerContext {
   /** Per-client rate limits; null if none are configured. */
   readonly quota: Quota | null;
   readonly buffers: BufferBudget;
+  /** The heap of watches, and of reads that wait for many partitions. */
+  readonly heap: BufferBudget;
   readonly turn: TurnBudget;
   readonly anonymousLimiter: AnonymousLimiter;
   readonly failedLogin: FailedLogin;
@@ -65,6 +67,7 @@ export function createContext(
     access,
     quota: router.quota ?? null,
     buffers: new BufferBudget(bufferBytesMax),
+    heap: new BufferBudget(requestHeapBytes()),
     turn: new TurnBudget(),
     anonymousLimiter: new AnonymousLimiter(),
     failedLogin: failedLogins(logger, 'http'),

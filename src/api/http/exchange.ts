@@ -38,6 +38,7 @@ export class Exchange {
   readonly #context: ServerContext;
   readonly #reply: FastifyReply;
   readonly #startMs = performance.now();
+  #holdsHeap = false;
   /** The client's session. Null before `openSession`, and on a replica that issues no session tokens. */
   session: SessionScope | null = null;
   /** Replaces the problem document with another JSON format for errors, as `/kvs` needs. */
@@ -177,6 +178,20 @@ export class Exchange {
   /** The memory and per-turn budgets for a streamed response to this client. */
   get budgets(): StreamBudgets {
     return { buffers: this.#context.buffers, holder: this.#holder, turn: this.#context.turn };
+  }
+
+  /** Charges heap to the client until the response ends, once per request. Throws `busy` if its share is used up. */
+  holdHeap(bytes: number): void {
+    const { heap } = this.#context;
+    if (this.#holdsHeap) return;
+    if (heap.refusalOf(this.#holder) !== null) {
+      throw new KvorumError(
+        'busy',
+        'Too many watches and reads of several partitions are open for the heap of this replica',
+      );
+    }
+    this.#holdsHeap = true;
+    heap.holdFor(this.#reply.raw, this.#holder, bytes);
   }
 
   get #holder(): string {

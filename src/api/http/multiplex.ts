@@ -21,7 +21,7 @@ import {
 } from '../../base/multiplex-format.js';
 import type { ApiRequest } from '../../replica/router.js';
 import { BufferedRequest, CollectedResponse, socketStandIn, type Collected } from './buffered-messages.js';
-import { holderOf, PIPELINED_BYTES, UNCOUNTED_BYTES, type BufferBudget } from './middleware/buffer-budget.js';
+import { holderOf, UNCOUNTED_BYTES, type BufferBudget } from './middleware/buffer-budget.js';
 
 /** The requests that one connection starts before it yields to the others: about ten milliseconds of work. */
 const REQUESTS_PER_TURN = 256;
@@ -187,7 +187,7 @@ export class MultiplexedConnection {
   #charge(): void {
     const { buffers } = this.#host;
     const unread = Math.max(0, this.#reader.pendingBytes - UNCOUNTED_BYTES);
-    const bytes = this.#socket.destroyed ? 0 : unread + this.#open.size * PIPELINED_BYTES;
+    const bytes = this.#socket.destroyed ? 0 : unread + this.#open.size * this.#host.buffers.pipelinedBytes;
     const grows = bytes > this.#chargedBytes;
     buffers.count(this.#holder, bytes - this.#chargedBytes);
     this.#chargedBytes = bytes;

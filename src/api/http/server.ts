@@ -9,7 +9,7 @@ import { LIMITS } from '../../base/limits.js';
 import { silentLogger, type Logger } from '../../base/logger.js';
 import { isLoopback } from '../../config/address.js';
 import type { Router } from '../../replica/router.js';
-import { PendingHandshakes, serverOptions } from '../../tls/accept.js';
+import { PendingHandshakes, serverOptions, type Acceptor } from '../../tls/accept.js';
 import type { Credentials } from '../../tls/credentials.js';
 import { buildApplication, type Application } from './build.js';
 import { createContext, type PageOptions, type ServerContext } from './context.js';
@@ -50,6 +50,9 @@ export interface HttpServerOptions extends PageOptions {
 export interface HttpServer {
   /** The address that the server is bound to. */
   readonly address: { readonly host: string; readonly port: number };
+  readonly listener: Server;
+  /** Serves a plaintext connection that another process has accepted, or answers it with its `refusal`. */
+  adopt(socket: Socket, remoteAddress: string, refusal: string | null): void;
   /**
    * Stops accepting, lets requests in progress finish, and closes idle connections. Resolves when no connection is
    * left.
@@ -86,6 +89,8 @@ interface Sockets {
   readonly server: Server;
   /** Connections that are still in their TLS handshake; null for plaintext. */
   readonly handshakes: PendingHandshakes | null;
+  /** Takes connections after their TLS handshake. */
+  readonly acceptor: Acceptor;
 }
 
 function settingsOf(options: HttpServerOptions): ServerOptions {
@@ -112,8 +117,7 @@ function createSocketServer(
   const { buffers, router } = context;
   const settings = settingsOf(options);
   const { tls = null } = options;
-  const sockets: Sockets =
-    tls === null ? { server: createServer(settings), handshakes: null } : createSecureServer(tls, settings, router);
+  const sockets = tls === null ? createPlainServer(settings) : createSecureServer(tls, settings, router);
   const { server } = sockets;
   if (router.quota !== undefined && tls === null) limitConnections(server, router.quota, router);
   server.maxConnections = options.connectionsMax ?? CONNECTIONS_MAX;
@@ -264,7 +268,8 @@ function listen(server: Server, { host, logger, port }: HttpServerOptions): Prom
 
 class RunningServer implements HttpServer {
   readonly address: { readonly host: string; readonly port: number };
-  readonly #server: Server;
+  readonly listener: Server;
+  readonly #acceptor: Acceptor;
   readonly #handshakes: PendingHandshakes | null;
   readonly #multiplexed: ReadonlySet<MultiplexedConnection>;
   readonly #application: Application;
@@ -273,13 +278,14 @@ class RunningServer implements HttpServer {
   #stopped: Promise<void> | null = null;
 
   constructor(
-    { handshakes, server }: Sockets,
+    { acceptor, handshakes, server }: Sockets,
     multiplexed: ReadonlySet<MultiplexedConnection>,
     application: Application,
     context: ServerContext,
   ) {
     this.#multiplexed = multiplexed;
-    this.#server = server;
+    this.listener = server;
+    this.#acceptor = acceptor;
     this.#handshakes = handshakes;
     this.#application = application;
     this.#context = context;
@@ -288,6 +294,14 @@ class RunningServer implements HttpServer {
     );
     const bound = server.address() as AddressInfo;
     this.address = { host: bound.address, port: bound.port };
+  }
+
+  adopt(socket: Socket, remoteAddress: string, refusal: string | null): void {
+    if (this.#stopped !== null) return void socket.destroy();
+    socket.allowHalfOpen = true;
+    Object.defineProperty(socket, 'remoteAddress', { value: remoteAddress });
+    if (refusal === null) this.#acceptor.accept(socket);
+    else this.#acceptor.refuse(socket, refusal);
   }
 
   async drain(): Promise<void> {
@@ -300,7 +314,7 @@ class RunningServer implements HttpServer {
   async close(): Promise<void> {
     void this.#peers.drain();
     const stopped = this.#stop();
-    this.#server.closeAllConnections();
+    this.listener.closeAllConnections();
     for (const connection of this.#multiplexed) connection.destroy();
     await stopped;
     await this.#application.app.close();
@@ -309,12 +323,12 @@ class RunningServer implements HttpServer {
   /** Stops accepting connections; resolves when the last one is closed. */
   #stop(): Promise<void> {
     this.#stopped ??= new Promise((resolve) => {
-      const sweep = setInterval(() => this.#server.closeIdleConnections(), DRAIN_SWEEP_MS);
-      this.#server.close(() => {
+      const sweep = setInterval(() => this.listener.closeIdleConnections(), DRAIN_SWEEP_MS);
+      this.listener.close(() => {
         clearInterval(sweep);
         resolve();
       });
-      this.#server.closeIdleConnections();
+      this.listener.closeIdleConnections();
       this.#handshakes?.close();
     });
     return this.#stopped;
@@ -329,11 +343,11 @@ function createSecureServer(
   credentials: Credentials,
   options: ServerOptions,
   router: Pick<Router, 'countRefused' | 'quota'>,
-): { readonly server: Server; readonly handshakes: PendingHandshakes } {
+): Sockets {
   // Half-open connections are allowed, as on the plaintext server.
   const server = createHttpsServer({ ...options, ...serverOptions(credentials), allowHalfOpen: true });
   const [serve] = server.listeners('secureConnection') as ((socket: Socket) => void)[];
-  const handshakes = new PendingHandshakes(server, credentials, {
+  const acceptor: Acceptor = {
     accept: (socket) => {
       if (router.quota === undefined || mayConnect(socket, router.quota, router)) serve?.call(server, socket);
     },
@@ -341,8 +355,17 @@ function createSecureServer(
       const error = new KvorumError('connection_refused', `${why}${why.includes('TLS') ? ': use https://' : ''}`);
       refuseConnection(socket, error, router);
     },
-  });
-  return { server, handshakes };
+  };
+  return { server, acceptor, handshakes: new PendingHandshakes(server, credentials, acceptor) };
+}
+
+function createPlainServer(options: ServerOptions): Sockets {
+  const server = createServer(options);
+  const acceptor: Acceptor = {
+    accept: (socket) => server.emit('connection', socket),
+    refuse: (socket) => socket.destroy(),
+  };
+  return { server, acceptor, handshakes: null };
 }
 
 /** Admits a connection, or returns false after refusing one beyond the limit for its address. */

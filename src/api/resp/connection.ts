@@ -7,6 +7,7 @@ import { quotaName } from '../../access/quota.js';
 import { requestHold } from '../../base/accept-drain.js';
 import { assert } from '../../base/assert.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { LIMITS } from '../../base/limits.js';
 import type { Reply } from '../../commands/types.js';
 import type { CommandResult, KvReader } from '../../kv/types.js';
 import type { Keyspace, ReadWaiter, WriteWaiter, RequestOptions } from '../../replica/router.js';
@@ -245,6 +246,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       this.destroy();
       return;
     }
+    if (this.#query.length >= LIMITS.largeValueBytes) this.server.router.onLargeData?.();
     this.#query.append(chunk, this.replies.slots.size > 0);
     if (this.server.quota !== null) this.#countBytes(chunk.length);
     this.lastActiveMs = this.server.clock.monotonicMs();
@@ -427,6 +429,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   onResult(token: number, result: CommandResult): void {
+    this.#data.onWriteAnswered(token);
     // Messages are published even if the client has disconnected, because the script has run.
     for (const message of result.published ?? []) this.server.pubsub.publish(message);
     if (this.#closed) return this.replies.releaseHeap(token);
@@ -476,6 +479,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   fail(token: number, error: KvorumError): void {
+    this.#data.onWriteAnswered(token);
     if (this.#closed) return this.replies.releaseHeap(token);
     this.#data.postponed.onAnswered(token);
     this.replies.fail(token, error);

@@ -33,6 +33,9 @@ const NOTHING_DONE: CommandResult = { revision: revision(0), operations: [], err
 /** A write replaces all siblings, because the Redis protocol carries no causal context. */
 const REPLACES_ALL: WriteOptions = { replacesAll: true };
 
+/** The most commands of bounded work in a transaction that cannot be slow. */
+const SHORT_TRANSACTION_COMMANDS = 8;
+
 const NO_BYTES = new Uint8Array(0);
 
 /** A reusable reference to the bytes of a key or value, for Keyspace.put. */
@@ -66,7 +69,7 @@ export class DataCommands {
   readonly heavy = new HeavyWindow();
   readonly repeated: RepeatedReads;
   readonly postponed: PostponedReads;
-  /** A read waits for the blocked clients that the connection's writes have woken. */
+  /** A read waits for the blocked clients that the connection's writes have woken, or a transaction for its lane. */
   isHeld = false;
   readonly #connection: DispatchedConnection;
   readonly #key: MutableRef = { source: NO_BYTES, start: 0, end: 0 };
@@ -78,6 +81,8 @@ export class DataCommands {
   #rangeSlot = -1;
   /** The slot of the last read that no write may follow while it is pending. */
   #holdingSlot = -1;
+  /** The slot of the transaction that is in the readers' lane; -1 if there is none. */
+  #laneSlot = -1;
   /** The keyspace of all pending writes, or null if they go to several. */
   #writesTo: Keyspace | null = null;
   /** The sessions in leaderless keyspaces with placed partitions. */
@@ -109,8 +114,9 @@ export class DataCommands {
     if (command.kind === 'read') {
       if (this.#mayHaveWoken && this.#awaitsWakeUps()) return false;
       if (command.work !== undefined && !this.heavy.admit(command.work, true, pending)) return false;
-      if (command.range !== undefined) {
-        // Waiting reads are served together: a pipeline of KEYS or SCAN gets one turn for each.
+      const coversAll = keyspace.partitions !== undefined && command.keys[0] === 0 && command.work === undefined;
+      if (command.range !== undefined || coversAll) {
+        // Waiting reads are served together: a pipeline of KEYS or SCAN gets one turn for each. DBSIZE waits in every partition.
         if (this.#rangeSlot >= replies.slots.head && pending > 0) return false;
         this.#rangeSlot = replies.slots.tail;
       }
@@ -125,12 +131,37 @@ export class DataCommands {
     if (pending > pendingWrites && this.#holdingSlot >= replies.slots.head) return false;
     const isHeavy = command.work === 'unbounded' || this.#connection.transaction?.isHeavy === true;
     if (isHeavy && !this.heavy.admit('unbounded', false, pending)) return false;
+    const mayBeSlow = isHeavy || (this.#connection.transaction?.queued.length ?? 0) > SHORT_TRANSACTION_COMMANDS;
+    if (mayBeSlow && !this.#entersLane()) return false;
     this.#writesTo = pendingWrites === 0 || this.#writesTo === keyspace ? keyspace : null;
     this.postponed.lastWrite = replies.slots.tail;
     const ttlMs = keyspace.leaderless === null ? timeToLiveOf(command, request) : 0;
     if (ttlMs > 0 || (command === SET && request.count === 3)) this.#put(command, ttlMs, nowMs);
     else this.#write(command, nowMs);
+    if (replies.pendingWrites === 0) this.onWriteAnswered(this.#laneSlot);
     return true;
+  }
+
+  /** Returns false if a reader's heavy transaction has to wait for the lane, or for the connection's own writes. */
+  #entersLane(): boolean {
+    const connection = this.#connection;
+    const { keyspace, principal, replies, server } = connection;
+    const lane = server.router.share?.readers;
+    if (lane === undefined || !principal.onlyReads(keyspace.name)) return true;
+    if (replies.pendingWrites > 0) return false;
+    this.isHeld = !lane.enter(() => {
+      this.isHeld = false;
+      connection.scheduleFlush();
+    });
+    if (!this.isHeld) this.#laneSlot = replies.slots.tail;
+    return !this.isHeld;
+  }
+
+  /** Must be called for every write, also after the connection has closed. */
+  onWriteAnswered(token: number): void {
+    if (token !== this.#laneSlot || token < 0) return;
+    this.#laneSlot = -1;
+    this.#connection.server.router.share?.readers.leave();
   }
 
   /**

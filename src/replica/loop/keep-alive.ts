@@ -1,12 +1,13 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
+import { LIMITS } from '../../base/limits.js';
 import type { Envelope, Transport } from '../../transport/transport.js';
 import type { TickCounter } from '../groups/common/tick-counter.js';
 import type { GroupMember } from '../groups/group-member.js';
 
 export interface KeepAliveOptions {
   readonly members: ReadonlyMap<GroupId, Pick<GroupMember, 'group' | 'keepAlives'>>;
-  readonly transport: Pick<Transport, 'ping' | 'reportBlocked' | 'send' | 'status'>;
+  readonly transport: Pick<Transport, 'isUp' | 'ping' | 'queuedBytes' | 'reportBlocked' | 'send' | 'status'>;
   readonly clock: Clock;
   readonly ticks: Pick<TickCounter, 'lastMs'>;
   readonly heartbeatMs: number;
@@ -18,42 +19,85 @@ export interface KeepAliveOptions {
   nameFor(peer: ReplicaId, group: GroupId): GroupId | null;
 }
 
+/** The time after a large value for which the replica may stall on it: in its copies, the WAL, the links and the flush. */
+const LARGE_DATA_MS = 1000;
+
 /**
- * Returns the function that long commands call every few milliseconds. Once the event loop has been blocked for half a
- * heartbeat interval, it sends heartbeats for the groups that this replica leads, and responses for those that it
- * follows, so that neither an election timeout nor the leader's quorum check fires. From the second round on it also
- * tells the peers that this replica is blocked, so that they keep its links and postpone their deadlines.
+ * Keeps a replica's leaderships while its event loop is blocked. It sends heartbeats for the groups that this replica
+ * leads, and responses for those that it follows, so that neither an election timeout nor the leader's quorum check fires.
+ * It also tells the peers that this replica is blocked, so that they repeat these messages, keep its links and postpone
+ * their deadlines.
  *
  * It runs in the middle of a command. So it steps no engine, and bypasses the outbox, whose failed sends answer clients.
  */
-export function createKeepAlive(options: KeepAliveOptions): () => void {
-  const { clock, heartbeatMs, members, ticks, transport } = options;
-  const intervalMs = Math.ceil(heartbeatMs / 2);
-  // One block may hold the run of a command and the application of another.
-  const repeatMs = 2 * options.commandTimeMs;
-  let sentMs = Number.NEGATIVE_INFINITY;
+export class KeepAlive {
+  readonly #options: KeepAliveOptions;
+  #sentMs = Number.NEGATIVE_INFINITY;
   /** The last tick at the previous round. While no further one has run, the same block lasts. */
-  let lastTickMs = Number.NaN;
-  let blockedSinceMs = 0;
-  return () => {
+  #lastTickMs = Number.NaN;
+  #blockedSinceMs = 0;
+  #largeUntilMs = Number.NEGATIVE_INFINITY;
+  #announcedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: KeepAliveOptions) {
+    this.#options = options;
+  }
+
+  /** Long commands call this every few milliseconds. It acts after half a heartbeat interval, and notifies from then on. */
+  readonly onProgress = (): void => {
+    const { clock, heartbeatMs, ticks, transport } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (nowMs - Math.max(sentMs, ticks.lastMs) < heartbeatMs / 2) return;
-    sentMs = nowMs;
-    if (ticks.lastMs !== lastTickMs) blockedSinceMs = nowMs;
-    lastTickMs = ticks.lastMs;
-    const blockedMs = Math.floor(nowMs - blockedSinceMs);
-    options.onBlocked(blockedMs);
+    if (nowMs - Math.max(this.#sentMs, ticks.lastMs) < heartbeatMs / 2) return;
+    this.#sentMs = nowMs;
+    if (ticks.lastMs !== this.#lastTickMs) this.#blockedSinceMs = nowMs;
+    this.#lastTickMs = ticks.lastMs;
+    const blockedMs = Math.floor(nowMs - this.#blockedSinceMs);
+    this.#options.onBlocked(blockedMs);
+    for (const [peer, envelopes] of this.#byPeer()) {
+      if (envelopes.length === 0) transport.ping(peer, true);
+      else transport.send(peer, envelopes);
+      if (blockedMs > 0) this.#notify(peer, blockedMs, envelopes);
+    }
+  };
+
+  /**
+   * Notifies the peers in advance. Copying and sending a large value reports no progress, and heartbeats wait behind it on
+   * the link. A notice takes the other connection.
+   */
+  onLargeData(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#largeUntilMs = nowMs + LARGE_DATA_MS;
+    this.tick(nowMs);
+  }
+
+  tick(nowMs: number): void {
+    const { heartbeatMs, transport } = this.#options;
+    if (nowMs >= this.#largeUntilMs || nowMs - this.#announcedMs < heartbeatMs) return;
+    this.#announcedMs = nowMs;
+    for (const [peer, envelopes] of this.#byPeer()) {
+      // A leader that cannot reach a follower must not hold up its election.
+      if (!transport.isUp(peer)) continue;
+      if (transport.queuedBytes(peer) >= LIMITS.largeValueBytes) this.#largeUntilMs = nowMs + LARGE_DATA_MS;
+      this.#notify(peer, 1, envelopes);
+    }
+  }
+
+  #notify(peer: ReplicaId, blockedMs: number, envelopes: readonly Envelope[]): void {
+    const { commandTimeMs, heartbeatMs, transport } = this.#options;
+    // One block may hold the run of a command and the application of another.
+    const repeatMs = Math.max(2 * commandTimeMs, LARGE_DATA_MS);
+    transport.reportBlocked?.(peer, { blockedMs, intervalMs: Math.ceil(heartbeatMs / 2), repeatMs }, envelopes);
+  }
+
+  #byPeer(): ReadonlyMap<ReplicaId, readonly Envelope[]> {
+    const { members, transport } = this.#options;
     const byPeer = new Map<ReplicaId, Envelope[]>(transport.status().map(({ peer }) => [peer, []]));
     for (const [name, member] of members) {
       for (const message of member.keepAlives?.() ?? []) {
-        const group = options.nameFor(message.to, name);
+        const group = this.#options.nameFor(message.to, name);
         if (group !== null) byPeer.get(message.to)?.push({ group, message });
       }
     }
-    for (const [peer, envelopes] of byPeer) {
-      if (envelopes.length === 0) transport.ping(peer, true);
-      else transport.send(peer, envelopes);
-      if (blockedMs > 0) transport.reportBlocked?.(peer, { blockedMs, intervalMs, repeatMs }, envelopes);
-    }
-  };
+    return byPeer;
+  }
 }

@@ -36,7 +36,7 @@ import { MemberFactory } from '../groups/member-factory.js';
 import type { RaftMember } from '../groups/raft/member.js';
 import { READ_ROUNDS_GROUP, SharedReadRounds } from '../groups/raft/shared-read-rounds.js';
 import type { SemisyncMember } from '../groups/semisync/member.js';
-import { createKeepAlive } from './keep-alive.js';
+import { KeepAlive } from './keep-alive.js';
 import { Outbox } from './outbox.js';
 import type { ReplicaOptions } from '../replica-options.js';
 import { IdleTickScheduler } from './idle-tick-scheduler.js';
@@ -86,6 +86,7 @@ export class Replica implements ReplicaView {
   readonly #scheduler: Scheduler;
   /** Sends due heartbeats from within a long command, so that no election timeout fires (keep-alive.ts). */
   readonly keepAlive: () => void;
+  readonly #keepAlive: KeepAlive;
   readonly share: TimeShare;
   readonly #deadlines: DeadlineDelay;
   readonly #outbox: Outbox;
@@ -142,7 +143,8 @@ export class Replica implements ReplicaView {
       },
     });
     this.#deadlines = new DeadlineDelay(this.#clock, topology);
-    this.keepAlive = this.#createKeepAlive(options);
+    this.#keepAlive = this.#createKeepAlive(options);
+    this.keepAlive = this.#keepAlive.onProgress;
     this.share = this.#createShare(options);
     this.#readRounds = this.#createReadRounds(options);
     this.#probes = this.#createProbes(options);
@@ -288,6 +290,7 @@ export class Replica implements ReplicaView {
       stats: this.stats,
       onWoken: () => this.#idleTicks.onWoken(),
       onIdleTurn: () => this.#idleTicks.onBusy(),
+      onLargeData: () => this.onLargeData(),
       onDrained: () => this.#readRounds.flush(),
       onAppended: (milliseconds, sync) => {
         this.onLogSynced(milliseconds);
@@ -308,15 +311,18 @@ export class Replica implements ReplicaView {
     });
   }
 
-  #createKeepAlive({ topology, transport }: ReplicaOptions): () => void {
-    return createKeepAlive({
+  #createKeepAlive({ onBlocked, topology, transport }: ReplicaOptions): KeepAlive {
+    return new KeepAlive({
       members: this.members,
       transport,
       clock: this.#clock,
       ticks: this.#timer.counter,
       heartbeatMs: topology.timing.heartbeatMs,
       commandTimeMs: topology.limits.commandTimeMs,
-      onBlocked: (blockedMs) => this.#deadlines.onBlocked(blockedMs),
+      onBlocked: (blockedMs) => {
+        this.#deadlines.onBlocked(blockedMs);
+        onBlocked?.();
+      },
       nameFor: (peer, group) => this.#nameFor(peer, group),
     });
   }
@@ -513,6 +519,7 @@ export class Replica implements ReplicaView {
     this.admission.onTick(nowMs);
     if (!this.#deadlines.isActive) this.disk.check(nowMs);
     this.#readRounds.expire(nowMs);
+    this.#keepAlive.tick(nowMs);
     // While admission is closed, engines get no ticks; only client deadlines advance.
     this.#turns.tick(this.admission.open ? ticks : 0, nowMs, this.#idleTicks.isIdle);
     this.#guarded(() => this.#checkLevel());
@@ -594,6 +601,11 @@ export class Replica implements ReplicaView {
     this.#turns.wake();
   }
 
+  /** Tells the peers that large values may stall this replica (keep-alive.ts). */
+  onLargeData(): void {
+    this.#keepAlive.onLargeData();
+  }
+
   /** Runs `flush` once at the end of this turn (or of the next one, when none is running). */
   atTurnEnd(flush: () => void): void {
     this.#turns.atEnd(flush);
@@ -611,6 +623,12 @@ export class Replica implements ReplicaView {
 
   get time(): MemberFactory['time'] {
     return this.#factory.time;
+  }
+
+  /** The time for which the oldest fsync has been running, without the time in which long commands hid its end. */
+  stalledMs(): number {
+    const nowMs = this.#clock.monotonicMs();
+    return Math.max(0, this.#options.storage.log.stalledMs() - (nowMs - this.#deadlines.dueMs(nowMs)));
   }
 
   uptimeMs(): number {

@@ -1,6 +1,7 @@
 import type { GroupId } from '../../base/brand.js';
 import { assert, assertDefined } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
+import { LIMITS } from '../../base/limits.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { Log, LogRecord } from '../../storage/storage.js';
 import type { Envelope } from '../../transport/transport.js';
@@ -63,6 +64,8 @@ export interface TurnsOptions {
   readonly onIdleTurn: () => void;
   /** Called when the members of a round are drained, before their messages are sent. */
   readonly onDrained?: () => void;
+  /** Called before an entry with a large value is sent and written. */
+  readonly onLargeData?: () => void;
   /** Called when a WAL append has completed; `sync` tells whether it included an fsync. */
   readonly onAppended: (milliseconds: number, sync: boolean) => void;
   /** Confines a member's exception to its group, by stopping the member. Returns false if the replica must fail. */
@@ -287,6 +290,7 @@ export class Turns {
       mustSync ||= output.persist.mustSync;
     }
     this.#options.onDrained?.();
+    if (records.some(isLarge)) this.#options.onLargeData?.();
     // A message that acknowledges nothing new still waits for the fsyncs in flight (rule R9).
     if (records.length === 0 && this.#appendsInFlight === 0) {
       for (const { group, message } of held) outbox.add(group, message);
@@ -334,4 +338,8 @@ export class Turns {
       this.wake();
     });
   }
+}
+
+function isLarge(record: LogRecord): boolean {
+  return record.kind === 'entry' && record.entry.payload.length >= LIMITS.largeValueBytes;
 }

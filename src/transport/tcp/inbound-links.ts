@@ -15,6 +15,7 @@ import {
 import { FRAME_BODY_BYTES_MAX, FRAME_HEADER_BYTES } from '../../wire/protocol.js';
 import { LinkCounters } from '../link-counters.js';
 import type { BlockNotice, Envelope } from '../transport.js';
+import { PAUSE_MS_MAX } from './blocked-peer.js';
 import { Connection } from './connection.js';
 import type { LinkContext } from './link-context.js';
 import { WRONG_CERTIFICATE, type ByteStream } from './streams.js';
@@ -22,8 +23,8 @@ import { WRONG_CERTIFICATE, type ByteStream } from './streams.js';
 /** Limit on connections without a completed handshake; further ones are closed at once. */
 const UNIDENTIFIED_MAX = 64;
 
-/** The longest pause within a long command that repeated keep-alives bridge, such as a full garbage collection. */
-const PAUSE_MS_MAX = 1500;
+/** The time until the first pulse, for which a process has to start. */
+const FIRST_PULSE_MS = 5000;
 /** The keep-alive intervals for which a repetition outlasts its notice, since a long request takes several turns. */
 const LINGER_INTERVALS = 8;
 
@@ -45,7 +46,7 @@ interface Inbound {
   /** Value of `receivedBytes` that the last pong acknowledged. */
   acknowledgedBytes: number;
   /** Cancels the pong that ends the last Blocked notice. */
-  cancelEnd?: () => void;
+  cancelEnd?: (() => void) | null;
 }
 
 /** The connections that peers have dialled: this replica receives on them, and sends only answers, pongs and Blocked notices. */
@@ -88,7 +89,8 @@ export class InboundLinks {
       const { connection } = inbound;
       connection.tick();
       if (connection.closed || inbound.peer === null) continue;
-      if (connection.receivedBytes !== inbound.acknowledgedBytes) this.pong(inbound);
+      // A pong would end the repetition of keep-alives early, and `endBlock` sends one.
+      if (connection.receivedBytes !== inbound.acknowledgedBytes && !inbound.cancelEnd) this.pong(inbound);
     }
   }
 
@@ -102,13 +104,15 @@ export class InboundLinks {
   }
 
   /** Sends a Blocked notice with its keep-alives (blocked-peer.ts). An older peer gets a pong, which keeps its link. */
-  reportBlocked(peer: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void {
+  reportBlocked(peer: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[], sendsPulses: boolean): void {
     const inbound = this.byPeer.get(peer);
     if (inbound === undefined || inbound.connection.stream.queuedBytes > 0) return;
     if (!versionSupports(inbound.version, CAPABILITY.blockedNotices)) return void this.pong(inbound);
     const { stream } = inbound.connection;
-    // A TLS stream takes no further notice during this block.
-    const repeatMs = stream.certificate === undefined ? Math.min(notice.repeatMs, PAUSE_MS_MAX) : notice.repeatMs;
+    // A TLS stream takes no further notice during this block, so without pulses one has to cover all of it.
+    const hasPulses = sendsPulses && versionSupports(inbound.version, CAPABILITY.pulses);
+    const silenceMs = hasPulses ? FIRST_PULSE_MS + notice.intervalMs : Infinity;
+    const repeatMs = Math.min(notice.repeatMs, stream.certificate === undefined ? PAUSE_MS_MAX : silenceMs);
     const messages = keepAlives.length === 0 ? [] : encodeFrames(keepAlives).buffers;
     stream.write([encodeBlocked({ ...notice, repeatMs }), ...messages]);
     this.endBlock(inbound, LINGER_INTERVALS * notice.intervalMs);
@@ -118,6 +122,7 @@ export class InboundLinks {
   private endBlock(inbound: Inbound, afterMs: number): void {
     inbound.cancelEnd?.();
     inbound.cancelEnd = this.context.scheduler.after(afterMs, () => {
+      inbound.cancelEnd = null;
       if (!inbound.connection.closed && !this.pong(inbound)) this.endBlock(inbound, afterMs);
     });
   }

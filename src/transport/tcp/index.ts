@@ -19,6 +19,7 @@ import { InboundLinks } from './inbound-links.js';
 import type { LinkContext } from './link-context.js';
 import type { TcpAddress, TcpPeer, TcpTransport, TcpTransportOptions } from './options.js';
 import { OutboundLink } from './outbound-link.js';
+import { Pulses } from './pulses.js';
 import { RateLimitedLog } from './rate-limited-log.js';
 import { sockets } from './sockets.js';
 import type { ByteStream, Listener } from './streams.js';
@@ -45,6 +46,10 @@ class TcpLinks implements TcpTransport {
   private readonly outbound = new Map<ReplicaId, OutboundLink>();
   /** The data directory id of each admitted peer. */
   private readonly folders = new Map<ReplicaId, string | null>();
+  private readonly pulses = new Pulses({
+    identifies: (stream, id) => this.peers.has(id as ReplicaId) && this.certificateProblem(stream, id) === null,
+    onPulse: (peer) => this.outbound.get(peer)?.blocked.onPulse(),
+  });
   private peers: ReadonlyMap<ReplicaId, TcpPeer>;
   private running: {
     readonly context: LinkContext;
@@ -68,6 +73,7 @@ class TcpLinks implements TcpTransport {
     const inbound = new InboundLinks(context, (peer) => this.countersOf(peer));
     const listener = await context.network.listen(this.options.listen, {
       onAccepted: (stream) => inbound.accept(stream),
+      onPulses: (stream) => this.pulses.accept(stream),
       onError: ({ message }) => context.log.warn('peer_accept_failed', 'unknown', 'accept', { detail: message }),
       onRefused: (remote, why) => inbound.refuseUnidentified(remote, why),
     });
@@ -86,7 +92,7 @@ class TcpLinks implements TcpTransport {
   }
 
   reportBlocked(to: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[]): void {
-    this.running?.inbound.reportBlocked(to, notice, keepAlives);
+    this.running?.inbound.reportBlocked(to, notice, keepAlives, this.options.sendsPulses?.() === true);
   }
 
   received(peer: ReplicaId): number {
@@ -193,6 +199,7 @@ class TcpLinks implements TcpTransport {
     this.outbound.clear();
     // Inbound links stop first, so that nothing is delivered while the last messages are sent.
     inbound.stop();
+    this.pulses.close();
     await Promise.all(links.map((link) => link.stop()));
     await closed;
   }

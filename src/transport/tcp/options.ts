@@ -46,6 +46,8 @@ export interface TcpTransportOptions {
   readonly timings?: Partial<LinkTimings>;
   /** Limit on the bytes queued for one peer. Default: LIMITS.peerQueueBytes. */
   readonly queueBytesMax?: number;
+  /** True if peers will get pulses while this replica is blocked under TLS (pulses.ts). */
+  readonly sendsPulses?: () => boolean;
   /** Protocol versions to offer; default: all that this code supports. */
   readonly versions?: VersionRange;
 }

@@ -71,7 +71,7 @@ export class OutboundLink {
   private nonce: Buffer = Buffer.alloc(0);
   private pings = 0;
   private sentSinceTick = false;
-  private readonly blocked: BlockedPeer;
+  readonly blocked: BlockedPeer;
 
   constructor(peer: TcpPeer, context: LinkContext, counters: LinkCounters) {
     this.peer = peer;

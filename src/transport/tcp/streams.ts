@@ -5,6 +5,9 @@ import type { TcpAddress } from './options.js';
 export const TLS_FAILED = 'tls_failed';
 export const WRONG_CERTIFICATE = 'wrong_certificate';
 
+/** The ALPN protocol of a connection that carries pulses (pulses.ts). */
+export const PULSES = 'kvorum-pulses';
+
 /** One connection, as a stream of bytes. */
 export interface ByteStream {
   /** The address of the other end, for logs. */
@@ -49,6 +52,8 @@ export interface StreamNetwork {
 
 export interface ListenerHandlers {
   readonly onAccepted: (stream: ByteStream) => void;
+  /** Called instead of `onAccepted` for a connection with the protocol PULSES. */
+  readonly onPulses?: (stream: ByteStream) => void;
   /** Called when accepting a connection fails. */
   readonly onError: (error: Error) => void;
   /** Called when a TLS port closed a connection for plaintext or for a missing or invalid certificate. */

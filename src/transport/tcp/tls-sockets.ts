@@ -8,6 +8,7 @@ import type { Credentials } from '../../tls/credentials.js';
 import type { TcpAddress } from './options.js';
 import { listenerOf, SocketStream } from './sockets.js';
 import {
+  PULSES,
   TLS_FAILED,
   WRONG_CERTIFICATE,
   type ByteStream,
@@ -39,9 +40,17 @@ export function createTlsNetwork(credentials: Credentials, logger: Logger): Stre
 }
 
 async function listen(credentials: Credentials, at: TcpAddress, handlers: ListenerHandlers): Promise<Listener> {
-  const server = createServer({ ...serverOptions(credentials), noDelay: true, keepAlive: true });
+  const server = createServer({
+    ...serverOptions(credentials),
+    ALPNProtocols: [PULSES],
+    noDelay: true,
+    keepAlive: true,
+  });
   const arrivals = new PendingHandshakes(server, credentials, {
-    accept: (socket) => handlers.onAccepted(new AcceptedStream(socket)),
+    accept: (socket) => {
+      const isOfPulses = (socket as Partial<TLSSocket>).alpnProtocol === PULSES;
+      ((isOfPulses ? handlers.onPulses : undefined) ?? handlers.onAccepted)(new AcceptedStream(socket));
+    },
     refuse: (socket, why) => {
       const remote = `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? 0}`;
       socket.on('error', () => undefined);

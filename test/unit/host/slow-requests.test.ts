@@ -1,6 +1,11 @@
 import t from 'tap';
+import { start } from '../../fixtures/database-cluster.js';
 import { Nodes } from '../../fixtures/nodes.js';
+import { talkTo } from '../../fixtures/redis-connections.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
+import { basic } from '../../fixtures/users.js';
+
+t.setTimeout(120_000);
 
 const RUNAWAY = ['EVAL_RO', 'while true do end', '0'];
 const TIME_LIMIT = /limits\.commandTimeMs/;
@@ -13,7 +18,7 @@ for (const keyspace of [
 ]) {
   t.test(`${JSON.stringify(keyspace)}: other clients have their turn after a slow request`, async (t) => {
     const timing = { requestTimeoutMs: 30_000, heartbeatMs: 100, electionTimeoutMs: [500, 1000] };
-    const nodes = await Nodes.create(t, { keyspaces: { default: keyspace }, limits: { commandTimeMs: 400 }, timing }, [
+    const nodes = await Nodes.create(t, { keyspaces: { default: keyspace }, limits: { commandTimeMs: 600 }, timing }, [
       'n1',
     ]);
     await nodes.start('n1');
@@ -49,7 +54,9 @@ for (const keyspace of [
 }
 
 t.test('runaway transactions end, and do not hold the log for the sum of their limits', async (t) => {
-  const nodes = await Nodes.create(t, { limits: { commandTimeMs: 300 }, timing: { requestTimeoutMs: 30_000 } }, ['n1']);
+  const nodes = await Nodes.create(t, { limits: { commandTimeMs: 1000 }, timing: { requestTimeoutMs: 30_000 } }, [
+    'n1',
+  ]);
   await nodes.start('n1');
   const client = await RawClient.open(Number(nodes.node('n1').endpoints.redis?.split(':')[1]));
   t.teardown(() => client.close());
@@ -63,4 +70,32 @@ t.test('runaway transactions end, and do not hold the log for the sum of their l
   await client.ask('SELECT', '3');
   client.send(Buffer.concat(inTransaction(RUNAWAY)));
   t.match((await client.replies(3))[2], TIME_LIMIT, 'in an unwritten database');
+});
+
+t.test("a write waits for no sum of a reader's transactions, and the reader gets every answer", async (t) => {
+  const cluster = await start(t, { default: {} }, 1, { limits: { commandTimeMs: 1000 } });
+  const password = 'a-long-password';
+  await cluster.client('n1').createUser({ name: 'root', password, role: 'admin' });
+  await cluster.client('n1', { user: 'root', password }).createUser({ name: 'reader', password, role: 'read' });
+  const writer = await talkTo(t, cluster, 'n1', `AUTH root ${password}`);
+  const login = `AUTH reader ${password}`;
+  const readers = await Promise.all([1, 2, 3, 4, 5].map(() => talkTo(t, cluster, 'n1', login, 'MULTI')));
+  for (const reader of readers) await reader('EVAL_RO repeat(type)(1)until(nil) 0');
+  let ended = 0;
+  const answers = readers.map((reader) => reader('EXEC').finally(() => ended++));
+  await Promise.race(answers);
+  t.same(await writer('SET k v'), ['+OK']);
+  t.ok(ended < readers.length, `answered after ${ended} transactions`);
+  const body = {
+    commands: [
+      ['GET', 'k'],
+      ['STRLEN', 'k'],
+    ],
+  };
+  const overHttp = [1, 2, 3].map(() => cluster.ask('n1', 'POST', '/commands', body, basic('reader', password)));
+  t.ok((await Promise.all(answers)).flat().every((reply) => TIME_LIMIT.test(reply)));
+  t.same(
+    (await Promise.all(overHttp)).map(({ status }) => status),
+    [200, 200, 200],
+  );
 });

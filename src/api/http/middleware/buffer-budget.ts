@@ -13,10 +13,15 @@ import type { TurnBudget } from './turn-budget.js';
  */
 export const UNCOUNTED_BYTES = 16 * 1024;
 /** The charge for a queued pipelined request: about twice the memory that Node.js and Fastify keep for it. */
-export const PIPELINED_BYTES = 8 * 1024;
+const PIPELINED_BYTES = 8 * 1024;
 /** The smallest total budget: enough for two clients with two of the largest requests each. */
 const TOTAL_BYTES_MIN = 4 * LIMITS.requestBytes;
 const HEAP_SHARE = 0.25;
+
+/** The part of the heap for the objects of requests, which unlike their bodies lie in it. */
+export function requestHeapBytes(): number {
+  return getHeapStatistics().heap_size_limit * HEAP_SHARE;
+}
 
 export interface StreamBudgets {
   readonly buffers: BufferBudget;
@@ -35,14 +40,17 @@ export function holderOf(principal: Principal | null, { remoteAddress = '' }: So
  * they are sent, and pipelined requests. One client may use half of the budget.
  */
 export class BufferBudget {
+  /** The charge for a queued request. It is higher where the budget exceeds its share of a small heap. */
+  readonly pipelinedBytes: number;
   readonly #totalBytes: number;
   readonly #byHolder = new Map<string, number>();
   /** The responses that are queued behind an earlier one on each connection. */
   readonly #queued = new WeakMap<Socket, { readonly holder: string; readonly responses: Set<ServerResponse> }>();
   #heldBytes = 0;
 
-  constructor(totalBytes = Math.max(TOTAL_BYTES_MIN, getHeapStatistics().heap_size_limit * HEAP_SHARE)) {
+  constructor(totalBytes = Math.max(TOTAL_BYTES_MIN, requestHeapBytes())) {
     this.#totalBytes = totalBytes;
+    this.pipelinedBytes = Math.round(PIPELINED_BYTES * Math.max(1, totalBytes / requestHeapBytes()));
   }
 
   get heldBytes(): number {
@@ -90,7 +98,7 @@ export class BufferBudget {
     if (socket.destroyed) return false;
     responses.add(response);
     response.once('socket', () => responses.delete(response));
-    this.holdFor(response, holder, PIPELINED_BYTES);
+    this.holdFor(response, holder, this.pipelinedBytes);
     return true;
   }
 

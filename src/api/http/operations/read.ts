@@ -23,6 +23,10 @@ const BOUNDED = /^bounded:(\d{1,9})$/;
 /** The name of bounded-staleness reads in error messages. */
 const BOUNDED_NAME = 'bounded:<ms>';
 
+/** The heap that a read takes in each partition for which it waits, and the number from which that is charged. */
+const PARTITION_BYTES = 256;
+const CHARGED_PARTITIONS_MIN = 8;
+
 /** The consistency that a read asks for. */
 export interface AskedConsistency {
   readonly consistency: Consistency;
@@ -150,6 +154,8 @@ export function readAt(
   scope: ReadScope,
   waiter: ReadWaiter,
 ): void {
+  const partitions = Math.min(keyspace.partitions?.groups.length ?? 1, scope.keys?.length ?? Infinity);
+  if (partitions >= CHARGED_PARTITIONS_MIN) exchange.holdHeap(partitions * PARTITION_BYTES);
   const session = requestOptions(exchange, keyspace);
   const options = session === undefined ? scope : { ...session, ...scope };
   keyspace.read(consistency, waiter, 0, maxStalenessMs === undefined ? options : { ...options, maxStalenessMs });

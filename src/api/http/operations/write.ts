@@ -10,6 +10,7 @@ import type { Command, CommandResult, KeyString, KvReader, Operation, OperationR
 import type { Keyspace, WriteOptions, WriteWaiter } from '../../../replica/router.js';
 import { levelOptions } from './acknowledged.js';
 import { conditionAt, type WriteCondition } from '../schema/conditions.js';
+import type { ReaderLane } from '../../../replica/reader-lane.js';
 import type { Exchange } from '../exchange.js';
 import { failOrForward, forwardedToLeader } from '../peers/forward.js';
 import { wrongType } from '../views/item.js';
@@ -46,7 +47,31 @@ export function submitCommand(
 ): void {
   exchange.isRepeatable = command.session !== undefined;
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
-  new WriteResponder(exchange, keyspace, withUser(exchange, command), options, answer).submit();
+  const responder = new WriteResponder(exchange, keyspace, withUser(exchange, command), options, answer);
+  const lane = exchange.principal.onlyReads(keyspace.name) ? exchange.router.share?.readers : undefined;
+  if (lane === undefined) responder.submit();
+  else submitInLane(lane, responder, (waiter) => keyspace.submit(command, waiter, 0, options));
+}
+
+/** Submits the transaction of a user who may only read, once no other such one is running. */
+function submitInLane(lane: ReaderLane, responder: WriteWaiter, send: (waiter: WriteWaiter) => void): void {
+  if (!lane.enter(() => submitInLane(lane, responder, send))) return;
+  const waiter: WriteWaiter = {
+    onPut: () => undefined, // Not called: a reader writes nothing.
+    onResult: (token, result) => {
+      responder.onResult(token, result);
+      lane.leave();
+    },
+    onError: (token, error) => {
+      responder.onError(token, error);
+      lane.leave();
+    },
+  };
+  try {
+    send(waiter);
+  } catch (error) {
+    waiter.onError(0, toKvorumError(error));
+  }
 }
 
 /**

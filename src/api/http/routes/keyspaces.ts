@@ -107,8 +107,7 @@ function openDatabase(exchange: Exchange, number: number): void {
   if (keyspace === undefined)
     throw new KvorumError('unknown_keyspace', `No keyspace has the database number ${number}`);
   if (keyspace instanceof KvorumError) throw keyspace;
-  const { writePrefixes, writes } = principal.rightsIn(keyspace.name);
-  if (keyspace.unwritten !== undefined && !writes && writePrefixes.length === 0)
+  if (keyspace.unwritten !== undefined && principal.onlyReads(keyspace.name))
     throw new KvorumError('forbidden', `This takes the role write in keyspace ${keyspace.name}`);
   const creating = prepareUnwritten(router, keyspace, true, keyspace.defaultConsistency);
   exchange.later(creating ?? Promise.resolve(), () => exchange.json(200, view(router, keyspace)));

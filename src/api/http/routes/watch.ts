@@ -20,6 +20,9 @@ import { WatchStream } from '../operations/watch-stream.js';
 const PROGRESS_MS = 5000;
 /** A watch ends when its client has read nothing for this long. */
 const BLOCKED_MS = 20_000;
+/** The heap of a watch, and of its place in each partition. */
+const WATCH_BYTES = 4096;
+const PARTITION_BYTES = 1536;
 const EVENT_STREAM = 'text/event-stream';
 
 const FIELDS = {
@@ -64,6 +67,9 @@ function watch(
   keyspace: Keyspace,
 ): void {
   const filter = filterOf(key, prefix);
+  const isOfOne = key !== undefined || start.partition !== undefined;
+  const partitions = isOfOne ? 1 : ((keyspace.unwritten?.like ?? keyspace).partitions?.groups.length ?? 1);
+  exchange.holdHeap(WATCH_BYTES + partitions * PARTITION_BYTES);
   exchange.session = null; // The session header is sent first, so it cannot cover the events of the stream.
   openAnyWatch(
     { ...start, keyspace, filter, after: lastId ?? after, scheduler: systemScheduler },

@@ -359,16 +359,19 @@ export class Executor {
   }
 
   #fill(slice: Slice, job: Job, { commands, source }: Request, isOver: (nowMs: number) => boolean): void {
-    const { clock, share } = this.#options;
+    const { clock, limits, share } = this.#options;
     const hasWaited = this.#hasWaitedForSlow(job);
     let startMs = clock.monotonicMs();
     for (let at = job.done, next = commands[at]; next !== undefined; next = commands[++at]) {
       slice.isHurried = hasWaited && (at + 1 < commands.length || this.#jobs.length > 1);
       const isAdded = slice.add(next, source);
       const nowMs = clock.monotonicMs();
-      share?.charge(EXECUTED, nowMs - startMs);
+      const elapsedMs = nowMs - startMs;
+      // On a fast processor the work limit ends a runaway command early.
+      const isRunaway = slice.hasRunaway && elapsedMs >= SLOW_MS;
+      share?.charge(EXECUTED, isRunaway ? Math.max(elapsedMs, limits().policy?.timeMs ?? 0) : elapsedMs);
       if (!isAdded || !slice.isPredicted || slice.bytes >= LIMITS.entryPayloadBytes) break;
-      if (nowMs - startMs >= SLOW_MS || isOver(nowMs)) break;
+      if (elapsedMs >= SLOW_MS || isOver(nowMs)) break;
       startMs = nowMs;
     }
     slice.end();

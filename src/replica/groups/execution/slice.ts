@@ -46,6 +46,8 @@ export class Slice {
   sheds = false;
   /** True if the next command gets only HURRIED_MS, and is refused like a shed one if it needs more. */
   isHurried = false;
+  /** True once a command has used up the whole time limit. */
+  hasRunaway = false;
   /** True if calls that meet a damaged block are refused. Otherwise `add` throws `checkpoint_corrupt`. */
   refusesDamage = true;
   readonly #projection: Projection;
@@ -157,15 +159,15 @@ export class Slice {
   #stage(calls: Calls): ReturnType<Projection['stage']> | KvorumError {
     try {
       const { policy } = this.#limits;
-      if (
-        !this.isHurried ||
-        policy === undefined ||
-        policy.timeMs <= HURRIED_MS ||
-        (calls.level ?? 0) < ADMISSION_LEVEL
-      )
-        return this.#projection.stage(calls, this.#limits);
-      const staged = this.#projection.stage(calls, limitsOf({ ...policy, timeMs: HURRIED_MS }));
-      return staged.tx.budget.isOutOfTime ? shed() : staged;
+      const hurries =
+        this.isHurried && policy !== undefined && policy.timeMs > HURRIED_MS && (calls.level ?? 0) >= ADMISSION_LEVEL;
+      const staged = this.#projection.stage(
+        calls,
+        hurries ? limitsOf({ ...policy, timeMs: HURRIED_MS }) : this.#limits,
+      );
+      if (!staged.tx.budget.isOutOfTime) return staged;
+      this.hasRunaway ||= !hurries;
+      return hurries ? shed() : staged;
     } catch (error) {
       if (this.refusesDamage && isDamage(error)) return error;
       throw error;

@@ -2,7 +2,7 @@ import t from 'tap';
 import { replicaId, type ReplicaId } from '../../../../../src/base/brand.js';
 import type { AnyMember } from '../../../../../src/replica/groups/any-member.js';
 import type { Envelope, PeerLinkStatus } from '../../../../../src/transport/transport.js';
-import { createKeepAlive } from '../../../../../src/replica/loop/keep-alive.js';
+import { KeepAlive } from '../../../../../src/replica/loop/keep-alive.js';
 import { GROUP, LocalCluster } from '../../../../fixtures/replica/local-cluster.js';
 import { call, run } from '../../../../fixtures/replica/scripts.js';
 import { SemisyncCluster } from '../../../../fixtures/replica/semisync-cluster.js';
@@ -62,12 +62,14 @@ t.test(
     >[number];
     const sent: string[] = [];
     let nowMs = 0;
-    const keepAlive = createKeepAlive({
+    const { onProgress: keepAlive } = new KeepAlive({
       members: new Map([[GROUP, { group: GROUP, keepAlives: () => [message] }]]),
       transport: {
         status: () => [to, stranger].map((peer) => ({ peer }) as PeerLinkStatus),
         send: (peer, envelopes: readonly Envelope[]) => sent.push(`${nowMs} ${peer} ${envelopes.length}`) > 0,
         reportBlocked: (peer, { blockedMs }) => void sent.push(`${nowMs} ${peer} blocked for ${blockedMs}`),
+        isUp: () => true,
+        queuedBytes: () => 0,
         ping: (peer) => void sent.push(`${nowMs} ${peer} ping`),
       },
       clock: { monotonicMs: () => nowMs, wallMs: () => nowMs },
@@ -81,3 +83,31 @@ t.test(
     t.same(sent, ['25 n2 1', '25 n3 ping', '50 n2 1', '50 n2 blocked for 25', '50 n3 ping', '50 n3 blocked for 25']);
   },
 );
+
+t.test('a large value is announced to the reachable peers, until it has left their links', async (t) => {
+  const [up, down] = [replicaId('n2'), replicaId('n3')];
+  const notices: string[] = [];
+  let nowMs = 0;
+  const keepAlive = new KeepAlive({
+    members: new Map(),
+    transport: {
+      status: () => [up, down].map((peer) => ({ peer }) as PeerLinkStatus),
+      send: () => true,
+      reportBlocked: (peer) => void notices.push(`${peer}@${nowMs}`),
+      isUp: (peer) => peer === up,
+      queuedBytes: () => (nowMs <= 1000 ? 8 * 1024 * 1024 : 0),
+      ping: () => undefined,
+    },
+    clock: { monotonicMs: () => nowMs, wallMs: () => nowMs },
+    ticks: { lastMs: 0 },
+    heartbeatMs: 500,
+    commandTimeMs: 1000,
+    onBlocked: () => undefined,
+    nameFor: (_peer, group) => group,
+  });
+  keepAlive.tick(nowMs);
+  t.strictSame(notices, []);
+  keepAlive.onLargeData();
+  for (; nowMs < 5000; nowMs += 100) keepAlive.tick(nowMs);
+  t.same(notices, ['n2@0', 'n2@500', 'n2@1000', 'n2@1500']);
+});
