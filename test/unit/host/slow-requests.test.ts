@@ -1,7 +1,9 @@
 import t from 'tap';
+import type { Keyspace } from '../../../src/replica/router.js';
 import { start } from '../../fixtures/database-cluster.js';
 import { Nodes } from '../../fixtures/nodes.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
+import { run, script } from '../../fixtures/replica/scripts.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
 import { basic } from '../../fixtures/users.js';
 
@@ -53,27 +55,27 @@ for (const keyspace of [
   });
 }
 
-t.test('runaway transactions end, and do not hold the log for the sum of their limits', async (t) => {
+t.test('runaway scripts end, and do not hold the log for the sum of their limits', async (t) => {
   const nodes = await Nodes.create(t, { limits: { commandTimeMs: 1000 }, timing: { requestTimeoutMs: 30_000 } }, [
     'n1',
   ]);
   await nodes.start('n1');
   const client = await RawClient.open(Number(nodes.node('n1').endpoints.redis?.split(':')[1]));
   t.teardown(() => client.close());
-  const inTransaction = (words: readonly string[]): Buffer[] =>
-    [['MULTI'], words, ['EXEC']].map((each) => encodeRequest(...each));
-  const bodies = [RUNAWAY, RUNAWAY, ['EVAL', 'return 7', '0'], RUNAWAY];
-  client.send(Buffer.concat(bodies.flatMap(inTransaction)));
-  const [first, second, fast, last] = (await client.replies(12)).filter((_, at) => at % 3 === 2);
-  t.match([first, second, fast, last], [TIME_LIMIT, /^-BUSY/, /^\*1\r\n:7/, TIME_LIMIT]);
+  const sources = ['while true do end', 'while true do end', 'return 7', 'while true do end'];
+  const { defaultKeyspace } = nodes.node('n1').router;
+  const replies = await Promise.all(
+    sources.map((source) => run(defaultKeyspace as unknown as Keyspace, script(source))),
+  );
+  t.match(replies, [TIME_LIMIT, /^busy$/, /^7$/, TIME_LIMIT]);
 
   await client.ask('SELECT', '3');
-  client.send(Buffer.concat(inTransaction(RUNAWAY)));
+  client.send(Buffer.concat([['MULTI'], RUNAWAY, ['EXEC']].map((words) => encodeRequest(...words))));
   t.match((await client.replies(3))[2], TIME_LIMIT, 'in an unwritten database');
 });
 
 t.test("a write waits for no sum of a reader's transactions, and the reader gets every answer", async (t) => {
-  const cluster = await start(t, { default: {} }, 1, { limits: { commandTimeMs: 1000 } });
+  const cluster = await start(t, { default: {} }, 1, { limits: { commandTimeMs: 600 } });
   const password = 'a-long-password';
   await cluster.client('n1').createUser({ name: 'root', password, role: 'admin' });
   await cluster.client('n1', { user: 'root', password }).createUser({ name: 'reader', password, role: 'read' });
