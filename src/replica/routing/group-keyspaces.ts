@@ -17,6 +17,7 @@ import { SYSTEM_GROUP } from '../control/system/records.js';
 import { SYSTEM_CONFIG, SystemKeyspace, type SystemGroup } from '../control/system/system-group.js';
 import type { ReplicaView } from './replica-view.js';
 import type { AnyMember } from '../groups/any-member.js';
+import { isGroupOf } from '../control/system/records.js';
 import { refusalAfter, UnderRepair } from '../damage-errors.js';
 import { keyspaceLimits } from './keyspace-limits.js';
 
@@ -120,8 +121,8 @@ export class GroupKeyspaces {
   }
 
   /**
-   * The error for requests to a failed replica, to a member that a repair has halted, or to a dropped group, which a
-   * connection may still have selected.
+   * The error for requests to a failed replica, to a member that a repair has halted, or to a group that was split, moved
+   * or dropped while a request was held or a connection had selected it.
    */
   #failureOf(member: AnyMember): KvorumError | null {
     const { replica } = this.#options;
@@ -129,6 +130,8 @@ export class GroupKeyspaces {
     if (replica.failure !== null) return refusalAfter(replica.failure);
     const current = replica.members.get(group);
     if (current !== undefined) return current === member && !replica.repair.isHalted(group) ? null : new UnderRepair();
+    if (replica.system?.records.some((record) => isGroupOf(record, group)) === true)
+      return new KvorumError('not_member', 'The partition was split, or is on other replicas now');
     return new KvorumError('unknown_keyspace', `Keyspace ${parseGroupId(group).keyspace} was dropped`);
   }
 }

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { groupId, type GroupId, type ReplicaId, type Revision, type Term } from '../../../base/brand.js';
+import { groupId, parseGroupId, type GroupId, type ReplicaId, type Revision, type Term } from '../../../base/brand.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Assignment } from '../../../cluster/planner/types.js';
 import { KEYSPACES_MAX } from '../../../config/options.js';
@@ -247,6 +247,12 @@ function nameOfGroups(record: PlacedRecord): string {
   const first = `${name}~${isDroppable(record) ? created : 0}`;
   if (isSplit === true) return `${first}x${partitions}`;
   return isOfTopology === true ? name : first;
+}
+
+/** Whether the group is, or once was, a partition of this creation of the keyspace. */
+export function isGroupOf(record: PlacedRecord, group: GroupId): boolean {
+  const created = Number(/~(\d+)/.exec(group)?.[1] ?? 0);
+  return parseGroupId(group).keyspace === record.config.name && created === (isDroppable(record) ? record.created : 0);
 }
 
 /** The two child groups into which a partition is split. */

@@ -157,17 +157,36 @@ export class RepairableGroup implements PartitionKeyspace {
     this.#held = [];
     this.#when(
       () => this.#forwarded === 0 && !this.#remote.holdsWrites,
-      () =>
-        this.#whenLocalHas(this.#shown, () => {
-          // A semisync follower would refuse what is held. Later writes stay behind it (PartitionKeyspace.holdsWrites).
-          if (this.can.writeQuorum && this.#local.leader()?.isSelf !== true) this.#runHeld();
-          this.#isDirect = this.#serves;
-          this.#isForwarding = !this.#isDirect;
-          this.#runHeld();
-          this.#options.onSwitched();
-          this.follow();
-        }),
+      () => {
+        const onError = (): void => this.#returnUnlessPeerHasShown();
+        const waiter = { onReadable: () => this.#serveLocally(), onError };
+        this.#local.read(this.#localConsistency, waiter, 0, { seen: this.#shown });
+      },
     );
+  }
+
+  /** Goes on forwarding while the local member lacks writes that clients were shown, and a peer can still serve them. */
+  #returnUnlessPeerHasShown(): void {
+    const onReadable = (): void => {
+      this.#runHeld();
+      this.follow();
+    };
+    const waiter = { onReadable, onError: () => this.#serveLocally() };
+    this.#remote.read(this.#localConsistency, waiter, 0, { seen: this.#shown });
+  }
+
+  #serveLocally(): void {
+    // A semisync follower would refuse what is held. Later writes stay behind it (PartitionKeyspace.holdsWrites).
+    if (this.can.writeQuorum && this.#local.leader()?.isSelf !== true) this.#runHeld();
+    this.#isDirect = this.#serves;
+    this.#isForwarding = !this.#isDirect;
+    this.#runHeld();
+    this.#options.onSwitched();
+    this.follow();
+  }
+
+  get #localConsistency(): Consistency {
+    return this.can.order ? localConsistency(this) : 'one';
   }
 
   #when(isDone: () => boolean, then: () => void): void {
@@ -180,8 +199,7 @@ export class RepairableGroup implements PartitionKeyspace {
 
   /** Calls `then` once the local member has applied `seen`, or at the latest after session.waitMs. */
   #whenLocalHas(seen: Seen, then: () => void): void {
-    const consistency = this.can.order ? localConsistency(this) : 'one';
-    this.#local.read(consistency, { onReadable: then, onError: then }, 0, { seen });
+    this.#local.read(this.#localConsistency, { onReadable: then, onError: then }, 0, { seen });
   }
 
   #runHeld(): void {
