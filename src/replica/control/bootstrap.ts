@@ -60,7 +60,7 @@ export class Bootstrap {
     assert(named, 'a replica prepares only lists that name its own data directory');
     // After `kvorum recover`, a replica whose topology marks it as joining is the one initial replica of its record.
     const isInitial = options.first.includes(self) || (record?.formed === true && own !== undefined);
-    assert(joining || isInitial, 'a replica is either an initial replica or joining');
+    assert(joining || isInitial || this.#refused !== null, 'a replica is an initial replica, joining or refused');
   }
 
   /** Whether the bootstrap is complete, so that this replica may tick, vote and receive messages. */

@@ -30,7 +30,7 @@ export async function openRepairing(options: StorageOptions, topology: Topology,
   }
   const storage = typeof found === 'string' ? await openStorage(options) : found;
   try {
-    if (isSuccessor(storage, options)) markSuccessor(storage, topology);
+    if (isSuccessor(storage, options)) markSuccessor(storage, topology, options.identity.replica);
     else if (topology.repair.auto && !votes(topology) && isUnused(storage))
       storage.recordRepair({ ...NO_REPAIR, mayReplace: true });
     return storage;
@@ -66,8 +66,9 @@ function isSuccessor(storage: Storage, { dir, fs = nodeFileSystem }: StorageOpti
 }
 
 /** Keeps replicas that have all set their data aside from serving as a new, empty cluster. */
-function markSuccessor(storage: Storage, topology: Topology): void {
+function markSuccessor(storage: Storage, topology: Topology, self: string): void {
   if (!votes(topology)) return storage.recordRepair({ ...NO_REPAIR, rebuildsAll: true });
+  if (topology.replicas.some(({ id, joining }) => id === self && joining)) return; // A joining replica forms no cluster.
   const refused = 'its earlier data is in the directory set-aside, and only an existing cluster can replace it';
   storage.recordBootstrap({ prepared: [], formed: false, joining: false, refused });
 }
