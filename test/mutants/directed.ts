@@ -74,6 +74,9 @@ export function repairing(actions: readonly Action[], { knobs, ...setting }: Set
   return directed(actions, { expected: 0, placed, knobs: { repairs: true, leaseReads: false, ...knobs }, ...setting });
 }
 
+/** A partition with one copy. */
+export const SINGLE: Setting = { placed: { regions: 1, partitions: 1, copies: 1, perRegion: false }, livenessMs: 5000 };
+
 /** A partition with two copies. */
 export const PAIR: Setting = { placed: { regions: 1, partitions: 1, copies: 2, perRegion: false }, livenessMs: 5000 };
 

@@ -4,7 +4,7 @@ import { FAULT_CLASSES } from '../../src/lab/sim/plan/faults.js';
 import { SIMULATED_ENGINES } from '../../src/lab/sim/plan/plan.js';
 import { runPlan } from '../../src/lab/sim/run.js';
 import type { Observer } from '../../src/lab/sim/world/types.js';
-import { DAMAGED_PAIR, PAIR, repairing, semisyncReading, type Setting } from '../mutants/directed.js';
+import { DAMAGED_PAIR, PAIR, repairing, semisyncReading, SINGLE, type Setting } from '../mutants/directed.js';
 import { above, busy, testWorlds } from './sweep.js';
 
 for (const engine of SIMULATED_ENGINES) {
@@ -25,6 +25,20 @@ for (const engine of SIMULATED_ENGINES) {
     { engine, modes: ['mixed', 'repair'], seeds: [0, 2] },
   );
 }
+
+for (const founding of ['grown', 'replaced'] as const) {
+  t.test(`each disk of a ${founding} cluster is lost in turn`, async (t) => {
+    const plan = repairing([['lose-disks-in-turn', { count: 3 }]], { knobs: { founding }, clients: 1 });
+    const { statistics, violation } = await runPlan(plan);
+    t.same([violation, statistics.repair.replacements], [null, 3]);
+  });
+}
+
+t.test('an only copy returns with its disk', async (t) => {
+  const plan = repairing([['lose-disk', { target: 'leader', loss: 'nothing', restartMs: 2 }]], SINGLE);
+  const { statistics, violation } = await runPlan(plan);
+  t.same([violation, statistics.repair.unmounts, statistics.repair.replacements], [null, 1, 0]);
+});
 
 t.test('a rebuild does not wait for the timeout of a snapshot that was sent to its silent member', async (t) => {
   const plan = repairing([['lose-disks-in-turn', { count: 3 }]]);

@@ -134,6 +134,8 @@ function repairRows({ repair }: Statistics): (readonly [string, number])[] {
     ['files damaged', repair.damagedFiles],
     ['new incarnations admitted', repair.replacements],
     ['groups set aside', repair.groupsSetAside],
+    ['only copies unmounted', repair.unmounts],
+    ['seeds with a grown cluster', repair.grown],
     ['majorities lost', repair.outages],
     ['seeds with every copy damaged', repair.beyondRepair],
   ];

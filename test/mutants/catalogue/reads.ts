@@ -200,6 +200,26 @@ export const READ_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/engines/raft/tick.js', find: ' || delaysCampaign(state)', replace: '' }],
   },
   {
+    name: 'lease-of-own-length',
+    title: "a lease lasts for the leader's election timeout, whatever the followers have promised",
+    rule: 'L10',
+    plan: directed([['change-timing', { isCutFirst: false }]], { everyMs: 4000 }),
+    edits: [
+      {
+        file: 'src/engines/raft/read-index.js',
+        find: 'Math.floor(progress.promiseMs / tickMs)',
+        replace: 'electionTicks[0]',
+      },
+    ],
+  },
+  {
+    name: 'promise-ends-with-options',
+    title: 'a member that restarts with a shorter election timeout keeps its earlier promise only for that time',
+    rule: 'E9',
+    plan: directed([['change-timing', { isCutFirst: true }]], { everyMs: 3000 }),
+    edits: [{ file: 'src/engines/raft/state.js', find: 'Math.max(earlierPromiseTicks, ', replace: 'Math.max(' }],
+  },
+  {
     name: 'lease-without-promise',
     title: 'a lease rests on answers that promise nothing',
     rule: 'L10',

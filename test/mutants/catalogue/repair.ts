@@ -1,5 +1,5 @@
 import type { Plan } from '../../../src/lab/sim/plan/plan.js';
-import { DAMAGED_PAIR, LEADERLESS, PAIR, repairing } from '../directed.js';
+import { DAMAGED_PAIR, LEADERLESS, PAIR, repairing, SINGLE } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 const PUTS = { put: 1, get: 0, append: 0, cas: 0, delete: 0, increment: 0 };
@@ -17,6 +17,38 @@ function besideLaggard(restarts: boolean): Plan {
 
 /** Bugs of self-repair. */
 export const REPAIR_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'founder-asks-nobody',
+    title: 'the first replica of a grown cluster forms another one after the loss of its disk',
+    rule: 'M4',
+    repair: true,
+    by: ['no-second-cluster'],
+    plan: repairing([['lose-first-replica', { isolatedMs: 300 }]], { knobs: { founding: 'grown' } }),
+    edits: [{ file: 'src/replica/control/bootstrap.js', find: ' || this.#unasked.length > 0', replace: '' }],
+  },
+  {
+    name: 'only-copy-retired',
+    title: 'a start without the disk retires the directory with the only copy of a partition',
+    rule: 'M10',
+    repair: true,
+    by: ['last-copy-kept'],
+    plan: repairing([['lose-disk', { target: 'leader', loss: 'nothing', restartMs: 2 }]], SINGLE),
+    edits: [{ file: `${REPAIR}/replacer.js`, find: 'this.#options.holdsOnlyCopy(peer) ?? ', replace: '' }],
+  },
+  {
+    name: 'log-goes-with-checkpoint',
+    title: 'the batches of a leaderless group are lost with a checkpoint that does not open',
+    rule: 'M10',
+    repair: true,
+    by: ['acknowledged-present'],
+    plan: repairing([['damage-beside-laggard', { lagMs: 300 }]], {
+      ...LEADERLESS,
+      client: { ...LEADERLESS.client, timeoutMs: 50 },
+    }),
+    edits: [
+      { file: 'src/engines/leaderless/recovery.js', find: 'state.options.recovered.salvaged ?? []', replace: '[]' },
+    ],
+  },
   {
     name: 'empty-replica-votes',
     title: 'a new incarnation votes before it knows its rejoin floor',

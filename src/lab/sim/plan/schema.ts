@@ -65,6 +65,7 @@ const KNOBS = exact(
     paced: { type: 'boolean' },
     smallDisks: { type: 'boolean' },
     repairs: { type: 'boolean' },
+    founding: { enum: ['grown', 'replaced'] },
     heapBytes: { type: 'integer', minimum: 1 },
     deadAfterMs: { type: 'integer', minimum: 0 },
     scrubRateBytes: { type: 'integer', minimum: 0 },

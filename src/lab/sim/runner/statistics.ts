@@ -57,6 +57,10 @@ export interface RepairStatistics {
   outages: number;
   /** The number of runs in which every copy of a group was damaged. */
   beyondRepair: number;
+  /** The number of starts without a disk that has the only copy of a partition. */
+  unmounts: number;
+  /** The number of runs whose cluster was built by membership changes. */
+  grown: number;
 }
 
 export interface LeaderlessStatistics {
@@ -176,7 +180,17 @@ export function createStatistics(): Statistics {
       digests: 0,
     },
     mixed: createMixedStatistics(),
-    repair: { wipes: 0, returns: 0, damagedFiles: 0, replacements: 0, groupsSetAside: 0, outages: 0, beyondRepair: 0 },
+    repair: {
+      wipes: 0,
+      returns: 0,
+      damagedFiles: 0,
+      replacements: 0,
+      groupsSetAside: 0,
+      outages: 0,
+      beyondRepair: 0,
+      unmounts: 0,
+      grown: 0,
+    },
     excused: 0,
     poorRuns: 0,
   };

@@ -105,4 +105,9 @@ export interface Knobs {
   readonly regions?: number;
   /** The option `repair.auto`. Clients then reach the keyspace through the router, and leaderless ones write at quorum. */
   readonly repairs?: boolean;
+  /**
+   * How a cluster with a system group comes to have its replicas: `grown` from n1 alone, or with its other first members
+   * `replaced`. By default all are initial replicas.
+   */
+  readonly founding?: 'grown' | 'replaced';
 }

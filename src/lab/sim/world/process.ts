@@ -150,6 +150,10 @@ export class Process implements SimProcess {
     this.#topology = ids.reduce(withLater, this.#topology);
   }
 
+  configure(edit: (topology: Topology) => Topology): void {
+    this.#topology = edit(this.#topology);
+  }
+
   install(release: Release): void {
     this.#installed = release;
     if (this.state === 'new') this.release = release;

@@ -88,9 +88,11 @@ export function makeTopology(ids: readonly ReplicaId[], knobs: Knobs, group: Gro
   const { scrubRateBytes = knobs.repairs === true ? topology.repair.scrubRateBytes : 0 } = knobs;
   return {
     ...topology,
-    ...(regions !== undefined && {
-      replicas: topology.replicas.map((replica, at) => ({ ...replica, region: `r${at % regions}` })),
-    }),
+    replicas: topology.replicas.map((replica, at) => ({
+      ...replica,
+      ...(regions !== undefined && { region: `r${at % regions}` }),
+      joining: at > 0 && knobs.founding !== undefined,
+    })),
     timing: { ...topology.timing, tickMs, heartbeatMs, electionTimeoutMs, diskStallMs, requestTimeoutMs },
     storage: { ...topology.storage, segmentBytes, checkpointBytes, retainBytes, cacheBytes },
     repair: { ...topology.repair, deadAfterMs: knobs.deadAfterMs ?? 0, scrubRateBytes },

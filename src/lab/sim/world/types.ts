@@ -31,6 +31,8 @@ export interface World {
   readonly topology: Topology;
   /** Creates a joining replica, which waits to be added to the group once it is started. */
   addProcess(id: ReplicaId): SimProcess;
+  /** Ends a process that has left the cluster, and forgets it. */
+  removeProcess(id: ReplicaId): void;
   infoOf(id: ReplicaId): MemberInfo;
   /** Cuts the power of the given machines at the same instant. */
   powerLoss(ids: readonly ReplicaId[]): void;
@@ -140,6 +142,8 @@ export interface SimProcess {
   readonly listed: readonly ReplicaId[];
   /** Adds replicas to the process's topology file, with effect from its next start. */
   inform(ids: readonly ReplicaId[]): void;
+  /** Edits the process's topology file, with effect from its next start. */
+  configure(edit: (topology: Topology) => Topology): void;
   /** The release with which the process last started, or will first start. */
   readonly release: Release;
   /** Installs a release, with effect from the process's next start. */

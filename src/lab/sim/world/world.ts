@@ -46,6 +46,11 @@ export class SimulatedWorld implements World {
     return this.#create(id, { ...topology, local: [id] });
   }
 
+  removeProcess(id: ReplicaId): void {
+    this.processes.get(id)?.crash('nothing');
+    this.processes.delete(id);
+  }
+
   infoOf(id: ReplicaId): MemberInfo {
     return infoOf(id);
   }

@@ -19,6 +19,12 @@ export class RepairChecks implements Observer {
     if (!this.#founding.has(id)) this.#founding.set(id, folder);
   }
 
+  onTurn({ folder, id, member }: SimProcess): void {
+    if (folder === this.#founding.get(id) || member?.raft.role !== 'leader') return;
+    if (member.memberships.latest.membership.voters.length === 1)
+      throw new Violation('no-second-cluster', `${id} forms a cluster by itself with a new data directory`);
+  }
+
   onMessage(process: SimProcess, group: GroupId, message: EngineMessage): void {
     if (!isVote(message)) return;
     const reason = this.#whyMute(process, group);

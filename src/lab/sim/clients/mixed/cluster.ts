@@ -32,6 +32,8 @@ export interface ClusterOptions {
   readonly isDropped: (history: HistoryId) => boolean;
   /** Whether a split is in progress, so that clients can aim requests at it. */
   readonly isSplitting: () => boolean;
+  /** Whether every copy of a group was damaged, so that a request may fail with the damage. */
+  readonly isBeyondRepair: () => boolean;
   /** Called when a request reaches a replica. The returned function sees the response as the replica sends it. */
   readonly onRequest?: (at: SimProcess, request: Request) => (answer: Done | Failed) => void;
   readonly trace: ((client: string, line: string) => void) | undefined;
@@ -51,6 +53,7 @@ export class Cluster {
   readonly statistics: Statistics;
   readonly isDropped: ClusterOptions['isDropped'];
   readonly isSplitting: ClusterOptions['isSplitting'];
+  readonly isBeyondRepair: ClusterOptions['isBeyondRepair'];
   readonly trace: ClusterOptions['trace'];
   /** True once faults have ended. Clients then start no long operations. */
   isDraining = false;
@@ -71,6 +74,7 @@ export class Cluster {
     this.statistics = options.statistics;
     this.isDropped = options.isDropped;
     this.isSplitting = options.isSplitting;
+    this.isBeyondRepair = options.isBeyondRepair;
     this.trace = options.trace;
   }
 

@@ -109,6 +109,7 @@ export class RedisConnection {
       cluster.statistics.clients[outcome]++;
       if (!isError(reply) || outcome === 'unknown' || REFUSAL.test(reply.error)) continue;
       if (LACKS_COMMAND.test(reply.error) && cluster.mayBeOldAt(calledMs)) continue;
+      if (/\/checkpoint\/.* at offset /.test(reply.error) && cluster.isBeyondRepair()) continue;
       if (/^ERR .*keyspace/i.test(reply.error) && cluster.isDropped(this.history)) continue;
       throw new Violation('true-refusal', `${commands[at]?.[0]} of ${connection.name} is answered ${reply.error}`);
     }

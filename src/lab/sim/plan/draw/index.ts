@@ -8,8 +8,9 @@ import type { DrawOptions } from './options.js';
 import { withMixedWorkload } from './mixed.js';
 import { withPlacement } from './placed.js';
 import { drawRaftPlan } from './raft.js';
-import { asSmallCluster, withPairs, withRepairs } from './repair.js';
+import { asSmallCluster, withFewCopies, withFounding, withRepairs } from './repair.js';
 import { drawSemisyncPlan } from './semisync.js';
+import { withOtherTiming } from './timing.js';
 import { createPrng } from '../../../../base/prng.js';
 
 export type { DrawOptions } from './options.js';
@@ -26,7 +27,8 @@ const DRAWS: Readonly<Record<SimulatedEngine, (seed: number, options: DrawOption
 
 /** Draws the plan of a seed. The same seed and options always give the same plan. */
 export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Plan {
-  return withDeadReplicas(withCrashesInCheckpoints(drawWorld(seed, options), seed), seed);
+  const additions = [withCrashesInCheckpoints, withDeadReplicas, withFounding, withOtherTiming];
+  return additions.reduce((plan, add) => add(plan, seed), drawWorld(seed, options));
 }
 
 function drawWorld(seed: number, options: DrawOptions): Plan {
@@ -37,7 +39,8 @@ function drawWorld(seed: number, options: DrawOptions): Plan {
   const plan = options.transactions === true ? withTransactions(expiring, seed) : expiring;
   const { placed, regions, splits } = options;
   if (placed === true || splits === true) return withRepairs(withPlacement(plan, seed, options), seed, options);
-  if (options.repair === true) return withPairs(withRepairs(asSmallCluster(plan, seed, options), seed, options), seed);
+  if (options.repair === true)
+    return withFewCopies(withRepairs(asSmallCluster(plan, seed, options), seed, options), seed);
   return regions === undefined ? plan : { ...plan, knobs: { ...plan.knobs, regions } };
 }
 

@@ -15,6 +15,10 @@ const SHARE = 1 / 3;
 const COPIES_MIN = 3;
 /** The share of the worlds of `--repair` whose partitions have two copies, and so no majority without the lost one. */
 const PAIR_SHARE = 1 / 5;
+/** The share of these worlds whose partitions have one copy, so that a wiped disk must come back. */
+const SINGLE_SHARE = 1 / 8;
+/** The share of worlds with self-repair whose cluster is built by membership changes. */
+const FOUNDING_SHARE = 1 / 3;
 const FAULTS: readonly FaultClass[] = ['partition', 'crash', 'power', 'pause', 'checkpoint'];
 /** The time from the last action to the end of the fault phase, so that other faults meet the last rebuild. */
 const AFTERMATH_MS = 500;
@@ -35,6 +39,7 @@ const REPAIR_WEIGHTS = [
   ['damage', 12],
   ['damage-groups', 2],
   ['damage-two-copies', 2],
+  ['damage-beside-laggard', 2],
   ['damage-all-copies', 1],
 ] as const;
 
@@ -107,13 +112,35 @@ function withEnoughCopies(placed: PlacedKnobs): PlacedKnobs {
     : { ...placed, copies: COPIES_MIN, perRegion: false };
 }
 
-/** Leaves two copies of each partition in some worlds of `--repair`. Drawn from a separate PRNG fork. */
-export function withPairs(plan: Plan, seed: number): Plan {
+/** Leaves one or two copies of each partition in some worlds of `--repair`. Drawn from a separate PRNG fork. */
+export function withFewCopies(plan: Plan, seed: number): Plan {
   const { placed, semisync } = plan;
-  if (placed === undefined || !chance(createPrng(seed).fork('pairs'), PAIR_SHARE)) return plan;
+  const prng = createPrng(seed).fork('pairs');
+  const isPair = chance(prng, PAIR_SHARE);
+  // A write quorum needs a follower.
+  if (placed === undefined || !(isPair || (semisync === undefined && chance(prng, SINGLE_SHARE)))) return plan;
   return {
     ...plan,
-    placed: { ...placed, copies: 2 },
+    placed: { ...placed, copies: isPair ? 2 : 1 },
     ...(semisync !== undefined && { semisync: { ...semisync, promotion: 'auto', writeQuorum: 1 } }),
   };
+}
+
+/** Builds the cluster of some worlds with self-repair by membership changes. Drawn from a separate PRNG fork. */
+export function withFounding(plan: Plan, seed: number): Plan {
+  const prng = createPrng(seed).fork('founding');
+  if (plan.knobs.repairs !== true || !mayGrow(plan) || !chance(prng, FOUNDING_SHARE)) return plan;
+  const script = new Script(plan.faults, plan);
+  script.add(prng, 'lose-first-replica', prng.between(0, plan.safetyMs));
+  return {
+    ...plan,
+    knobs: { ...plan.knobs, founding: pick(prng, ['grown', 'grown', 'replaced'] as const) },
+    nemeses: script.actions.toSorted((one, other) => one.atMs - other.atMs),
+  };
+}
+
+/** Whether the world has a system group, and the checks of its keyspace can follow a change of the cluster's members. */
+function mayGrow({ engine, mixed, placed }: Plan): boolean {
+  if (mixed === undefined) return placed?.regions === 1 && (engine === 'raft' || placed.copies !== undefined);
+  return mixed.releases === undefined && (engine === 'raft' || mixed.isCreated || mixed.copies !== undefined);
 }

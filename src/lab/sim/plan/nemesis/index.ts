@@ -10,6 +10,7 @@ import { SEMISYNC_NEMESES } from './semisync.js';
 import { REGION_NEMESES } from './region.js';
 import { SPLIT_NEMESES } from './split.js';
 import type { Nemesis } from './stage.js';
+import { TIMING_NEMESES } from './timing.js';
 
 /** All nemeses, by name. */
 export const NEMESES: ReadonlyMap<string, Nemesis> = new Map(
@@ -26,6 +27,7 @@ export const NEMESES: ReadonlyMap<string, Nemesis> = new Map(
     ...SPLIT_NEMESES,
     ...MIXED_NEMESES,
     ...REPAIR_NEMESES,
+    ...TIMING_NEMESES,
   ].map((each) => [each.name, each]),
 );
 

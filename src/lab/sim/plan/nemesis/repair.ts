@@ -112,6 +112,21 @@ function areEven(holders: readonly SimProcess[], group: GroupId): boolean {
   return !states.includes(null) && new Set(states).size === 1;
 }
 
+/** Whether the logs of the leaderless `victims` still hold every write that another holder lacks. */
+function areLogged(victims: readonly SimProcess[], holders: readonly SimProcess[], group: GroupId): boolean {
+  const spared = holders.find((each) => !victims.includes(each))?.memberOf(group) ?? null;
+  if (spared === null || !isLeaderless(spared)) return false;
+  return victims.every((victim) => {
+    const member = victim.memberOf(group);
+    if (member === null || !isLeaderless(member) || victim.disk.busySinceMs !== null) return false;
+    const logged = member.core.unreplicated();
+    return [...member.kv.vector].every(([origin, seq]) => {
+      const has = spared.kv.vector.get(origin) ?? 0;
+      return has >= seq || logged.some((batch) => batch.origin === origin && batch.seq === has + 1);
+    });
+  });
+}
+
 /** Lost, returned and damaged data directories. Each action waits until the cluster must survive it. */
 export const REPAIR_NEMESES: readonly Nemesis[] = [
   repairing(
@@ -173,7 +188,7 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
       const victim = yield* victimOf(cast, target);
       losses.wipe(victim, 'nothing', 2);
       if (when === 'soon') yield elapsed(cast, prng.between(0, 150));
-      else yield () => (when === 'whole' ? losses.isWhole(victim) : isAdmitted(victim));
+      else yield () => losses.isWhole(victim) || (when === 'admitted' && isAdmitted(victim));
       yield () => losses.mayLose([victim], null);
       losses.giveBack(victim, 2);
       if (elects) depose(cast, group);
@@ -313,9 +328,30 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
     const { group, losses, prng } = cast;
     yield* checkpointed(cast, losses.holders(group));
     const victims = shuffled(prng, losses.holders(group)).slice(0, 2);
-    if (losses.holders(group).length === 2) return;
+    if (losses.holders(group).length <= 2) return;
     yield () => losses.mayLose(victims, group) && areEven(losses.holders(group), group);
     for (const victim of victims) damage(cast, victim, { file: 'manifest', how, group }, 0);
+  }),
+  // The third copy of a leaderless group lacks the latest quorum writes, which only the two logs then have.
+  repairing('damage-beside-laggard', { lagMs: [50, 300] }, function* (cast, { lagMs }) {
+    const { group, losses, prng, stage } = cast;
+    yield* checkpointed(cast, losses.holders(group));
+    const [laggard, ...victims] = shuffled(prng, losses.holders(group));
+    const member = laggard?.memberOf(group) ?? null;
+    if (laggard === undefined || victims.length !== 2 || member === null || !isLeaderless(member)) return;
+    yield () => losses.mayLose(victims, group);
+    isolate(stage, [laggard.id], 'both', lagMs + 2 * POLL_MS, false);
+    yield elapsed(cast, lagMs);
+    if (!losses.mayLose(victims, group) || !areLogged(victims, losses.holders(group), group)) return;
+    for (const victim of victims) damage(cast, victim, { file: 'manifest', how: 'flip', group }, 0);
+  }),
+  // In a grown cluster the first replica is the one that could form another.
+  repairing('lose-first-replica', { isolatedMs: [0, 0, 300] }, function* ({ losses, stage }, { isolatedMs }) {
+    const [first] = stage.members();
+    if (first === undefined) return;
+    yield () => losses.mayLose([first], null);
+    if (isolatedMs > 0) isolate(stage, [first.id], 'both', isolatedMs, false);
+    losses.wipe(first, 'nothing', 2);
   }),
   repairing('damage-all-copies', {}, function* (cast) {
     const { group, losses, prng } = cast;

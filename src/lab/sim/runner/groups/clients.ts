@@ -26,6 +26,8 @@ export interface ClientsOptions extends LivenessWait {
   readonly statistics: Statistics;
   readonly options: RunOptions;
   readonly prng: Prng;
+  /** Whether every copy of a group was damaged. */
+  readonly isBeyondRepair: () => boolean;
   /** Waits until moves and splits have finished and each group's replicas agree. Throws Violation. */
   readonly converge: () => Promise<void>;
 }

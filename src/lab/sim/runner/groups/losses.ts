@@ -1,6 +1,7 @@
 import type { GroupId, OriginId } from '../../../../base/brand.js';
 import { covers } from '../../../../base/dot.js';
 import type { Prng } from '../../../../base/prng.js';
+import type { Topology } from '../../../../config/topology.js';
 import { REPAIR_LEVEL } from '../../../../kv/feature-level.js';
 import { isRetired, readReplacements, REPLACEMENTS_MAX } from '../../../../replica/control/repair/incarnations.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/system/records.js';
@@ -8,7 +9,6 @@ import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import type { Losses, Stage } from '../../plan/nemesis/stage.js';
 import type { Plan } from '../../plan/plan.js';
 import { unlessDamaged } from '../../world/damaged-reads.js';
-import { hasSystemGroup } from '../../world/process-run.js';
 import { Violation, type CrashLoss, type DamageTarget, type Observer, type SimProcess } from '../../world/types.js';
 import type { Statistics } from '../statistics.js';
 import type { Triggers } from '../triggers.js';
@@ -16,6 +16,9 @@ import { coreOf, type KeyspaceView } from './view.js';
 
 /** The time within which the scrubber notices a deleted file. */
 const NOTICE_MS = 3000;
+/** The time for which a replica runs without a disk that has an only copy. */
+const UNMOUNTED_MS = 600;
+const FOUNDER_DELAY_MS = 50;
 
 export interface DiskLossesOptions {
   readonly plan: Plan;
@@ -53,6 +56,8 @@ export class DiskLosses implements Losses {
   /** The directories that each replica may have lost, of which the cluster replaces only a few per hour. */
   readonly #replacements = new Map<SimProcess, number>();
   #outage: Outage | null = null;
+  /** The replicas whose absent disk has an only copy, with its directory. Such a disk always returns. */
+  readonly #unmounted = new Map<SimProcess, string | null>();
   #hasRepairLevel = false;
 
   constructor(options: DiskLossesOptions) {
@@ -69,9 +74,13 @@ export class DiskLosses implements Losses {
         triggers.fire('repairing', process);
     };
     return {
-      onStarted: (process) =>
-        this.#losses.some((loss) => loss.process === process) && triggers.fire('repairing', process),
+      onStarted: (process) => {
+        if (this.#losses.some((loss) => loss.process === process)) triggers.fire('repairing', process);
+        this.#options.stage.world.time.after(0, () => this.#keepFounderLast());
+      },
+      onCrashed: () => this.#options.stage.world.time.after(0, () => this.#keepFounderLast()),
       onRepair: (process) => {
+        for (const [holder, folder] of this.#unmounted) checkKept(holder, folder, process);
         repair.replacements = Math.max(repair.replacements, process.repair.incarnations.epoch);
         onStep(process);
       },
@@ -82,7 +91,8 @@ export class DiskLosses implements Losses {
           message.type === 'voteResponse' ? !message.preVote : message.type === 'promiseResponse' && !message.ask;
         if (isVote) triggers.fire('voted', process);
       },
-      onTurn: (process) => this.#outage !== null && checkOutage(this.#outage, process),
+      onTurn: (process) =>
+        this.#outage !== null && checkOutage(this.#outage, process, this.#options.stage.world.topology),
     };
   }
 
@@ -118,7 +128,7 @@ export class DiskLosses implements Losses {
     // An empty directory learns the feature level from its peers, and repairs nothing before that.
     const lacksLevel = ({ served }: SimProcess): boolean => served !== null && served.level.current < REPAIR_LEVEL;
     if (group !== null && victims.some(lacksLevel)) return false;
-    if (group === null && this.#looksNewWithout(victims)) return false;
+    if (victims.some((each) => this.#unmounted.has(each))) return false;
     // The mixed clients expect to keep even the unacknowledged writes that they have read.
     const keepsAll = plan.mixed !== undefined && plan.leaderless !== undefined;
     if (keepsAll && !victims.every((each) => this.#isCopied(each))) return false;
@@ -133,14 +143,22 @@ export class DiskLosses implements Losses {
     );
   }
 
-  /** Whether an emptied replica could meet only a peer that has missed all writes, and take the cluster for new. */
-  #looksNewWithout(victims: readonly SimProcess[]): boolean {
-    const { stage, view } = this.#options;
-    if (hasSystemGroup(stage.world.topology)) return false;
-    const hasWrites = (process: SimProcess): boolean =>
-      view.groups.some((group) => [...vectorOf(process, group).values()].some((seq) => seq > 0));
-    const members = stage.members();
-    return members.some(hasWrites) && members.some((each) => !victims.includes(each) && !hasWrites(each));
+  /** Whether no other replica holds one of this replica's partitions. */
+  #hasOnlyCopy(process: SimProcess): boolean {
+    const { view } = this.#options;
+    return view.record?.config.placement?.copies === 1 && view.groups.some((it) => view.holders(it).includes(process));
+  }
+
+  /**
+   * Starts an emptied sole initial replica only after another member, as the manual asks. With all of them refusing
+   * connections, nothing tells it from a new cluster.
+   */
+  #keepFounderLast(): void {
+    const { plan, stage } = this.#options;
+    const [first, ...others] = stage.members();
+    if (plan.knobs.founding === undefined || first === undefined || this.#losses.length === 0) return;
+    const isEmpty = first.served?.admission.open !== true && !this.isWhole(first);
+    if (isEmpty && others.every(({ served }) => served === null)) stage.crash(first, 'nothing', FOUNDER_DELAY_MS);
   }
 
   /** Whether other replicas have applied all leaderless writes that this one has. */
@@ -164,8 +182,14 @@ export class DiskLosses implements Losses {
   }
 
   wipe(process: SimProcess, loss: CrashLoss, restartMs: number): void {
-    this.#options.stage.crash(process, loss, restartMs);
-    this.#options.statistics.repair.wipes++;
+    const { stage, statistics } = this.#options;
+    stage.crash(process, loss, restartMs);
+    statistics.repair.wipes++;
+    if (this.#hasOnlyCopy(process)) {
+      statistics.repair.unmounts++;
+      this.#unmounted.set(process, process.folder);
+      stage.after(UNMOUNTED_MS, () => this.#unmounted.has(process) && this.giveBack(process, 2));
+    }
     process.wipe();
     this.#add(process, null);
   }
@@ -173,6 +197,7 @@ export class DiskLosses implements Losses {
   giveBack(process: SimProcess, restartMs: number): void {
     const { stage, statistics, view } = this.#options;
     stage.crash(process, 'nothing', restartMs);
+    this.#unmounted.delete(process);
     if (!process.giveBack()) return;
     statistics.repair.returns++;
     const { folder } = process;
@@ -187,7 +212,7 @@ export class DiskLosses implements Losses {
   }
 
   damage(process: SimProcess, target: DamageTarget, prng: Prng): boolean {
-    const damage = process.disk.damage(prng, target);
+    const damage = this.#hasOnlyCopy(process) ? null : process.disk.damage(prng, target);
     if (damage === null) return false;
     this.#options.statistics.repair.damagedFiles++;
     const { served } = process;
@@ -218,11 +243,17 @@ export class DiskLosses implements Losses {
     for (const process of wiped) this.wipe(process, 'nothing', 2);
     statistics.repair.outages++;
     this.#outage = { survivor, folder: survivor.folder, wiped, ends };
-    stage.after(durationMs, () => this.endOutage());
+    stage.after(durationMs, () => this.#endOutage());
+  }
+
+  /** Gives back the disks without which the cluster cannot serve. */
+  endOutages(): void {
+    this.#endOutage();
+    for (const process of this.#unmounted.keys()) this.giveBack(process, 2);
   }
 
   /** Gives one of the two wiped replicas its disk back. */
-  endOutage(): void {
+  #endOutage(): void {
     const [first] = this.#outage?.wiped ?? [];
     this.#outage = null;
     if (first !== undefined) this.giveBack(first, 2);
@@ -253,8 +284,11 @@ function vectorOf(process: SimProcess, group: GroupId): ReadonlyMap<OriginId, nu
 function reportsWhole(process: SimProcess): boolean {
   const { served } = process;
   if (served === null || !served.admission.open) return false;
-  const { damaged, rebuilding } = served.repair.status();
+  const { awaitedPeers, damaged, rebuilding, waitsBecause } = served.repair.status();
   return (
+    waitsBecause === null &&
+    awaitedPeers.length === 0 &&
+    served.level.current >= REPAIR_LEVEL &&
     damaged.length === 0 &&
     rebuilding.length === 0 &&
     !process.repair.rebuildsAll &&
@@ -262,10 +296,22 @@ function reportsWhole(process: SimProcess): boolean {
   );
 }
 
+/** Whether the replica has opened its admission, or, if it is marked as joining and opens at once, has a membership. */
+function takesPart({ id, member, served }: SimProcess, { replicas }: Topology): boolean {
+  const isJoining = replicas.some((each) => each.id === id && each.joining);
+  return isJoining ? (member?.membershipStatus ?? 'unknown') !== 'unknown' : served?.admission.open === true;
+}
+
+/** Checks that `process` knows of no retirement of the directory in which `holder` has an only copy. */
+function checkKept(holder: SimProcess, folder: string | null, { id, repair }: SimProcess): void {
+  if (isRetired(repair.incarnations, holder.id, folder))
+    throw new Violation('last-copy-kept', `${id} retires the directory of ${holder.id}, which has an only copy`);
+}
+
 /** Checks that nothing happens without a majority of intact replicas. */
-function checkOutage({ ends, folder, survivor, wiped }: Outage, process: SimProcess): void {
-  const { id, repair, served } = process;
-  if (wiped.includes(process) && served?.admission.open === true) {
+function checkOutage({ ends, folder, survivor, wiped }: Outage, process: SimProcess, topology: Topology): void {
+  const { id, repair } = process;
+  if (wiped.includes(process) && takesPart(process, topology)) {
     throw new Violation(
       'no-second-cluster',
       `${id} takes part with an empty disk, although only ${survivor.id} has its data`,

@@ -25,6 +25,7 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
     statistics,
     isDropped: (history) => mixed.isCreated && history !== view.record?.created,
     isSplitting: () => view.splitting,
+    isBeyondRepair: parts.isBeyondRepair,
     onRequest: (at, request) => acknowledging(parts, at, request),
     trace: options.onClient,
     prng: prng.fork('clients'),

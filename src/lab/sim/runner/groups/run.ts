@@ -23,6 +23,7 @@ import { runUntilOf, safetyPhase, type EngineRun, type RunUntil } from '../phase
 import { createStatistics, type Statistics } from '../statistics.js';
 import { Triggers } from '../triggers.js';
 import type { Clients } from './clients.js';
+import { found } from './founding.js';
 import { mixedClients } from './mixed-clients.js';
 import { registerClients } from './register-clients.js';
 import { GroupsStage } from './stage.js';
@@ -39,6 +40,7 @@ export class GroupsRun implements EngineRun {
   readonly #options: RunOptions;
   readonly #run: RunUntil;
   readonly #checks: ClusterChecks;
+  readonly #records: RecordChecks;
   readonly #view: KeyspaceView;
   readonly #stage: GroupsStage;
   readonly #clients: Clients;
@@ -50,7 +52,7 @@ export class GroupsRun implements EngineRun {
     const prng = createPrng(plan.seed);
     const shape = shapeOf(plan);
     const keyspace = keyspaceOf(plan);
-    const records = new RecordChecks();
+    const records = (this.#records = new RecordChecks());
     const late: Observer[] = [];
     const observers = [records, forwardTo(late), ...(options.observers ?? [])];
     const world = (this.world = worldOf(plan, keyspace, prng.fork('world'), observers));
@@ -73,13 +75,15 @@ export class GroupsRun implements EngineRun {
     }));
     this.#stage = new GroupsStage({ plan, world, view, keyspace, statistics, triggers, prng: prng.fork('stage') });
     const converge = (): Promise<void> => this.#converge();
-    const parts = { plan, world, view, checks, records, statistics, options, run, prng, converge };
+    const isBeyondRepair = (): boolean => this.#stage.losses?.isBeyondRepair === true;
+    const parts = { plan, world, view, checks, records, statistics, options, run, prng, converge, isBeyondRepair };
     this.#clients = plan.mixed === undefined ? registerClients(parts) : mixedClients(parts, plan.mixed);
     const processes = this.#stage.members();
     for (const [at, process] of processes.entries()) {
       process.install(RELEASES.find(({ name }) => name === plan.mixed?.releases?.[at]) ?? CURRENT_RELEASE);
     }
     statistics.upgrades = processes.filter(({ release }) => release !== CURRENT_RELEASE).length;
+    if (plan.knobs.founding !== undefined) statistics.repair.grown++;
     const { losses } = this.#stage;
     if (losses !== undefined) late.push(new RepairChecks(world), losses.observer);
     late.push(checks.observer, new VersionChecks(processes), new CopyChecks(), ...this.#clients.observers);
@@ -89,12 +93,18 @@ export class GroupsRun implements EngineRun {
   async phases(): Promise<void> {
     const { world } = this;
     const [plan, run, stage, view, workload] = [this.#plan, this.#run, this.#stage, this.#view, this.#clients];
-    const phase = { plan, world, stage, workload, run, options: this.#options, settledWithinMs: SETTLED_WITHIN_MS };
-    await safetyPhase({ ...phase, isSettled: () => view.isServing });
+    const phase = { plan, world, stage, workload, run, options: this.#options };
+    const { founding } = plan.knobs;
+    if (founding !== undefined) await found({ world, records: this.#records, run }, founding);
+    await safetyPhase({
+      ...phase,
+      settledWithinMs: world.time.nowMs + SETTLED_WITHIN_MS,
+      isSettled: () => view.isServing,
+    });
     if (stage.losses !== undefined) await run(world.time.nowMs + OVERTIME_MS, () => stage.losses?.scripts === 0);
     stage.end();
     if (stage.losses?.isBeyondRepair === true) return;
-    stage.losses?.endOutage();
+    stage.losses?.endOutages();
     for (const process of stage.members()) stage.upgrade(process, 0);
     healOrdered({ plan, world, stage, core: stage.members() }, () => 'dead');
     workload.heal();
