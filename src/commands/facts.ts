@@ -132,7 +132,8 @@ export function hasLastWord(
   level = Number.POSITIVE_INFINITY,
 ): boolean {
   if (lastWord === undefined || level < lastWord.level) return false;
-  return args.length === arity && (level >= REDIS_7_4_LEVEL || wordOf(args.at(arity - 1)) === lastWord.word);
+  if (level >= REDIS_7_4_LEVEL) return args.length >= arity;
+  return args.length === arity && wordOf(args.at(arity - 1)) === lastWord.word;
 }
 
 /** The arguments at `positions`. Positions beyond the last argument are skipped. */

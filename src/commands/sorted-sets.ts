@@ -8,7 +8,7 @@ import type { ReplyPairs } from '../lua/reply.js';
 import { doubleOf, integerOf, stringOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Definition, type Run } from './definition.js';
 import { parseRandomCount, SCAN_ARGUMENTS, scanMembers } from './members.js';
-import { isError, NOT_A_FLOAT, NULL_ARRAY, SYNTAX_ERROR, type ErrorReply } from './replies.js';
+import { isError, NOT_A_FLOAT, NULL_ARRAY, SYNTAX_ERROR, wrongArity, type ErrorReply } from './replies.js';
 import { deliveryRoom, REPLY_TOO_LARGE } from './reply-limit.js';
 import { ALGEBRA_DEFINITIONS } from './sorted-set-algebra.js';
 import { RANGE_DEFINITIONS } from './sorted-set-ranges.js';
@@ -111,6 +111,7 @@ function rank(name: 'zrank' | 'zrevrank'): Omit<Definition, 'summary'> {
     lastWord: { word: 'withscore', level: 3 },
     shown: { arity: -3 },
     run(tx, args) {
+      if (args.length > 3) return wrongArity(name);
       const withScore = args.length === 3;
       if (withScore && wordOf(args[2]) !== 'withscore') return SYNTAX_ERROR;
       const set = openSortedSet(tx, args[0]);

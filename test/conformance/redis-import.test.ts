@@ -7,8 +7,8 @@ import { redisAddress } from '../../src/cli/transfer/redis.js';
 import { redisSource } from '../../src/cli/transfer/redis-source.js';
 import type { KvorumClient } from '../../src/client/client.js';
 import { loadCall } from '../../src/commands/chunks.js';
-import { COLLECTIONS_LEVEL } from '../../src/commands/table.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
+import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { openRespSession } from '../fixtures/resp-session.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import {
@@ -29,7 +29,7 @@ interface Opened {
 }
 
 async function open(t: Test): Promise<Opened> {
-  const server = await startRedisServer();
+  const server = await startReferenceRedis();
   if (server === null) throw new Error('redis-server is not installed');
   t.teardown(() => server.stop());
   const redis = await RawClient.open(server.port);
@@ -52,7 +52,7 @@ t.test('the collections of a running Redis arrive with every element', async (t)
   const { client, router } = await openRespSession(t);
   for await (const { chunk, key } of items()) {
     const list = chunk === undefined ? [] : [loadCall({ key, staging: 'staging', id: 1, replaces: true }, chunk)];
-    router.defaultKeyspace.store.apply({ operations: [], calls: { list, ...LIMITS, level: COLLECTIONS_LEVEL } });
+    router.defaultKeyspace.store.apply({ operations: [], calls: { list, ...LIMITS, level: SUPPORTED_LEVEL } });
   }
   t.same(differences(withoutTimes(await contentOf(client)), withoutTimes(await contentOf(redis))), []);
   t.same(findings.document, { others: {}, over_limits: {}, changed: {}, left_out: [], warnings: [] });

@@ -489,12 +489,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   /** Sends a pushed message between two replies. */
   push(bytes: Uint8Array): void {
     if (this.#closed || this.closing) return;
-    const { out } = this.replies;
+    const { replies } = this;
     // One message may match thousands of the client's patterns, all in one turn.
-    if (out.length > this.server.limits.pushBytes) return this.#cutOff(out.length);
-    out.raw(bytes);
+    if (replies.unsentBytes > this.server.limits.pushBytes) return this.#cutOff(replies.unsentBytes);
+    replies.push(bytes);
     this.scheduleFlush();
-    if (out.length > PUSH_COUNTED_BYTES) this.#countBuffers();
+    if (replies.unsentBytes > PUSH_COUNTED_BYTES) this.#countBuffers();
   }
 
   announceSubscriptions(): void {

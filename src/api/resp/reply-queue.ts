@@ -72,6 +72,10 @@ export class ReplyQueue {
   readonly #query: QueryBuffer;
   /** The writer for replies that cannot be sent yet. */
   readonly #scratch: ReplyWriter;
+  #isEncoding = false;
+  /** The messages that the client has published to itself while a reply is encoded, and their bytes. They follow that reply. */
+  #ownMessages: Uint8Array[] = [];
+  #ownMessageBytes = 0;
 
   constructor(owner: Owner, query: QueryBuffer) {
     this.#owner = owner;
@@ -85,6 +89,26 @@ export class ReplyQueue {
 
   get blocked(): boolean {
     return this.out.length + this.socketBytes >= this.#pauseBytes;
+  }
+
+  /** The bytes of replies and messages that the socket does not have yet. */
+  get unsentBytes(): number {
+    return this.out.length + this.#ownMessageBytes;
+  }
+
+  /** Writes a pushed message between two replies. */
+  push(bytes: Uint8Array): void {
+    if (!this.#isEncoding) return this.out.raw(bytes);
+    this.#ownMessages.push(bytes);
+    this.#ownMessageBytes += bytes.length;
+  }
+
+  #endReply(): void {
+    this.#isEncoding = false;
+    if (this.#ownMessageBytes === 0) return;
+    for (const bytes of this.#ownMessages) this.out.raw(bytes);
+    this.#ownMessages = [];
+    this.#ownMessageBytes = 0;
   }
 
   /** An estimate of the heap that the commands in the slots take. */
@@ -230,6 +254,7 @@ export class ReplyQueue {
     const out = direct ? this.out : this.#scratch;
     out.version = this.out.version;
     const { mark } = out;
+    this.#isEncoding = true;
     try {
       write(out);
     } catch (error) {
@@ -249,6 +274,7 @@ export class ReplyQueue {
       this.replyMode.opened(token);
       this.slots.settle(token, PHASE.bytes, this.#encoded());
     }
+    this.#endReply();
   }
 
   /** Replies with an error. `isRefused` counts the command as rejected before it ran, rather than as failed. */
@@ -276,6 +302,7 @@ export class ReplyQueue {
   #write(token: number, phase: Phase): void {
     const { slots, out } = this;
     const { mark } = out;
+    this.#isEncoding = true;
     try {
       this.#encode(token, phase);
     } catch (error) {
@@ -285,6 +312,7 @@ export class ReplyQueue {
     const rejected = out.firstByte(mark) === MINUS;
     if (rejected) this.#countError(mark);
     if (this.replyMode.ends(token)) out.rewind(mark);
+    this.#endReply();
     const command = slots.command(token);
     const state = slots.state(token);
     const local = state instanceof LocalReply ? state : null;

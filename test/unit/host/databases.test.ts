@@ -338,7 +338,7 @@ t.test('where a database cannot exist, its client works in no other', async (t) 
     '0',
   ]);
   const sharded = await start(t, { default: {} }, 1, { api: { redisCluster: true } });
-  t.match(await (await talkTo(t, sharded, 'n1'))('SELECT 1', 'INFO server', 'FLUSHDB', 'CONFIG GET databases'), [
+  t.match(await (await talkTo(t, sharded, 'n1'))('SELECT 1', 'info', 'FLUSHDB', 'CONFIG GET databases'), [
     '-ERR SELECT is not allowed in cluster mode',
     /redis_mode:cluster/,
     /^-ERR SELECT 1 was refused/,

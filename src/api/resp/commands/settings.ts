@@ -38,7 +38,7 @@ const FIXED: Readonly<Record<string, string | ((client: Client) => string)>> = {
   'io-threads': '1',
   'latency-tracking': 'yes',
   'latency-tracking-info-percentiles': '50 99 99.9',
-  'locale-collate': '', // SORT and Lua compare bytes.
+  'locale-collate': 'C', // SORT and Lua compare bytes.
   masterauth: '',
   masteruser: '',
   maxclients: ({ server }) => String(server.limits.connections),

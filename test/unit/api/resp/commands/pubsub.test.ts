@@ -50,8 +50,8 @@ t.test('RESP3 sends messages between replies', async (t) => {
   client.send('SET k v\r\nPUBLISH a k\r\nGET k\r\n');
   t.same(await client.replies(4), [
     '+OK\r\n',
-    '>3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\nk\r\n',
     ':1\r\n',
+    '>3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\nk\r\n',
     '$1\r\nv\r\n',
   ]);
 });
@@ -87,4 +87,12 @@ t.test('a subscriber that does not read is cut off', async (t) => {
   t.equal(receivers, ':0\r\n');
   publisher.close();
   subscriber.close();
+});
+
+t.test('a client gets its own message after the reply, also after that of EXEC', async (t) => {
+  const { client } = await openRespSession(t);
+  client.send('HELLO 3\r\nSUBSCRIBE c\r\nPUBLISH c x\r\nMULTI\r\nPUBLISH c y\r\nINCR n\r\nEXEC\r\n');
+  const message = (text: string): string => `>3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n${text}\r\n`;
+  const queueing = ['+OK\r\n', '+QUEUED\r\n', '+QUEUED\r\n'];
+  t.strictSame((await client.replies(9)).slice(2), [':1\r\n', message('x'), ...queueing, '*2\r\n:1\r\n:1\r\n', message('y')]);
 });
