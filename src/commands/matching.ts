@@ -79,6 +79,7 @@ export interface ScanRequest {
 /** Parses a cursor. Redis 7.0 does so with strtoul: an empty text is 0, and a negative number wraps around at 2^64. */
 function parseCursor(text: string, level: number): number | null {
   if (level >= REDIS_7_4_LEVEL && (text === '' || /^-[1-9]/.test(text))) return null;
+  if (level >= REDIS_7_4_LEVEL && /^\s+\d+$/.test(text)) return parseCursor(text.trimStart(), level);
   if (!/^([+-]?\d+)?$/.test(text)) return null;
   const digits = text.replace(/^[+-]?0*/, '');
   if (digits.length > String(ULONG_MAX).length) return null;

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { run, type Outcome, type RunOptions } from '../cli/program.js';
-import { startRedisServer } from '../fixtures/redis-server.js';
+import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import {
   contentOf,
@@ -96,7 +96,7 @@ t.test('collections leave and enter a cluster whole', async (t) => {
     t.same(await leavesOf(spread, 'DBSIZE'), ['0']);
   });
 
-  const server = await startRedisServer();
+  const server = await startReferenceRedis();
   if (server === null) throw new Error('redis-server is not installed');
   t.teardown(() => server.stop());
   const source = await RawClient.open(server.port);

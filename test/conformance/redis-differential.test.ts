@@ -99,8 +99,9 @@ function randomCommand(prng: Prng): Word[] {
     () => ['CLIENT', 'UNPAUSE'],
     () => ['HELLO', pick(prng, ['1', '4', 'x', '', '2.0'])],
     () => ['HELLO', pick(prng, ['2', '3']), pick(prng, ['AUTH', 'SETNAME', 'bogus'])],
-    () => ['HELLO', pick(prng, ['2', '3', '3']), 'SETNAME', 'name', 'AUTH', pick(prng, ['default', 'x']), 'y'],
-    () => ['AUTH', ...some(prng, ['default', 'user', 'secret'], 3)],
+    () => ['HELLO', pick(prng, ['2', '3', '3']), 'SETNAME', 'name', 'AUTH', 'default', 'y'],
+    // Redis 7.4 drops the error of a failed login if earlier replies are still unsent, so each login succeeds.
+    () => ['AUTH', 'default', ...some(prng, ['default', 'user', 'secret'], 2)],
     () => ['CONFIG', pick(prng, ['GET', 'NOPE']), ...some(prng, ['save', 'SAVE', 'nothing', 'sav?'], 1)],
     () => ['COMMAND', 'COUNT', 'extra'],
     () => ['COMMAND', 'GETKEYS', ...some(prng, ['GET', 'MSET', 'del', 'PING', 'CLIENT', 'a', 'b', 'nope'], 5)],
@@ -129,7 +130,8 @@ function randomCommand(prng: Prng): Word[] {
   const words = pick(prng, shapes)();
   const change = prng.between(0, 19);
   if (change === 0) words.pop();
-  if (change === 1) words.push(value() || 'extra'); // An empty key is refused here.
+  // An empty key is refused here. Redis repeats an option of HELLO at any length, and checks a name only up to a NUL.
+  if (change === 1) words.push((words[0] !== 'HELLO' && value()) || 'extra');
   words[0] = anyCase(prng, words[0] ?? 'get');
   return words;
 }

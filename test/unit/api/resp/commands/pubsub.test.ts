@@ -94,5 +94,11 @@ t.test('a client gets its own message after the reply, also after that of EXEC',
   client.send('HELLO 3\r\nSUBSCRIBE c\r\nPUBLISH c x\r\nMULTI\r\nPUBLISH c y\r\nINCR n\r\nEXEC\r\n');
   const message = (text: string): string => `>3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n${text}\r\n`;
   const queueing = ['+OK\r\n', '+QUEUED\r\n', '+QUEUED\r\n'];
-  t.strictSame((await client.replies(9)).slice(2), [':1\r\n', message('x'), ...queueing, '*2\r\n:1\r\n:1\r\n', message('y')]);
+  t.strictSame((await client.replies(9)).slice(2), [
+    ':1\r\n',
+    message('x'),
+    ...queueing,
+    '*2\r\n:1\r\n:1\r\n',
+    message('y'),
+  ]);
 });
