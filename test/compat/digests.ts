@@ -4,7 +4,7 @@ import { isLeaderless } from '../../src/replica/groups/any-member.js';
 import type { TestCluster } from '../cluster/test-cluster.js';
 import { until } from '../fixtures/replica/local-cluster.js';
 
-/** Opens the data directories of stopped replicas in this process, and returns the distinct digests of each group. */
+/** Opens the data directories of stopped replicas in this process, and returns the distinct digests of each leader-based group. */
 export async function digestsOf(stopped: TestCluster): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
   const { topology } = loadTopology({ file: stopped.file('n1') });
   await using cluster = await createCluster({
@@ -17,6 +17,7 @@ export async function digestsOf(stopped: TestCluster): Promise<ReadonlyMap<strin
   const digests = new Map<string, ReadonlySet<string>>();
   for (const { group } of cluster.nodes[0]?.replica.members.values() ?? []) {
     const members = cluster.nodes.map(({ replica }) => replica.member(group)).filter((member) => !isLeaderless(member));
+    if (members.length === 0) continue;
     await until(
       `${group} converges`,
       () => new Set(members.map((member) => member.appliedIndex)).size === 1 || undefined,
