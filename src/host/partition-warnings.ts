@@ -39,11 +39,12 @@ export function partitionWarnings({ cluster, system }: Replica, topology: Pick<T
   const warnings: Warning[] = [];
   if (unavailable.length > 0) warnings.push({ name: 'partitions_unavailable', detail: unavailableText(unavailable) });
   const removed = cluster.committed?.removed ?? [];
-  const short = system.records.flatMap(({ assignment = [], config, target }) =>
+  const short = system.records.flatMap(({ assignment = [], config, recoveries = [], target }) =>
     assignment.flatMap((holders, partition) => {
       const copies = holders.filter((id) => !removed.includes(id)).length;
       if (copies === 0 || copies >= copiesOf(config, holders.length, topology)) return [];
-      return { name: `${config.name}/${partition}`, isPlanned: (target?.[partition]?.length ?? 0) > copies };
+      const planned = recoveries.find((each) => each.partition === partition)?.refill ?? target?.[partition];
+      return { name: `${config.name}/${partition}`, isPlanned: (planned?.length ?? 0) > copies };
     }),
   );
   if (short.length === 0) return warnings;

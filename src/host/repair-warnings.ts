@@ -14,7 +14,7 @@ export function rebuildText({ isNewIncarnation, rebuilding, rebuilt }: RepairSta
   const short = rebuilding.filter(({ lackingBytes }) => lackingBytes > 0);
   if (short.length > 0) {
     const mib = Math.ceil(short.reduce((sum, { lackingBytes }) => sum + lackingBytes, 0) / MIB);
-    return `the rebuild of ${namesOf(short)} lacks room: add at least ${mib} MiB of space to the disk, and it goes on. Keep the other replicas running until then`;
+    return `the rebuild of ${namesOf(short)} lacks room: add at least ${mib} MiB of space to the disk, unless files that were set aside give way. Keep the other replicas running until it ends`;
   }
   const lost = rebuilding.filter(({ isOnlyCopy, waitsForPeers }) => isOnlyCopy && waitsForPeers);
   if (lost.length > 0)
@@ -46,7 +46,7 @@ function differenceWarnings({ differing }: RepairStatus): Warning[] {
   const others = differing.length > 1 ? ` (and ${differing.length - 1} more)` : '';
   const detail =
     `the copies of ${groupLabel(first.group)}${others} here and at ${first.peers.join(', ')} differ, and no majority agrees. ` +
-    'Start the members that are down, or replace the replica with the wrong data';
+    'Start the members that are down; otherwise compare the keys at each replica, and write the wrong ones again';
   return [{ name: 'copies_differ', detail }];
 }
 

@@ -57,8 +57,10 @@ export class Warnings {
     const others = this.#all.filter(
       ({ name }) => !/^(certificate_|copy_|copies_|partitions_|replica_empty$)/.test(name),
     );
+    const linked = this.#sources.transport.status().flatMap(({ connected, peer }) => (connected ? String(peer) : []));
+    const lasting = others.filter(({ name, peer = '' }) => name !== 'peer_unreachable' || !linked.includes(peer));
     const certificates = certificateWarnings({ certificates: this.#certificates() });
-    return [...others, ...certificates, ...this.#ofRepair()];
+    return [...lasting, ...certificates, ...this.#ofRepair()];
   }
 
   #ofRepair(): readonly Warning[] {

@@ -51,7 +51,7 @@ export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
   const inRegions = new Set([...regions.values()].flat());
   return [
     ...[...regions].map(regionDown),
-    ...examined.flatMap((each) => (inRegions.has(each.id) ? [] : ofReplica(each, down))),
+    ...causesFirst(examined.flatMap((each) => (inRegions.has(each.id) ? [] : ofReplica(each, down)))),
     ...absences(answered),
     ...tombstones(answered, down),
     ...writeQuorums(answered),
@@ -61,6 +61,16 @@ export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
     ...addresses(answered),
     ...voters(answered),
   ];
+}
+
+/** The findings about the cluster that one replica gives for all. */
+const OF_CLUSTER: readonly string[] = ['partitions_unavailable', 'copies_missing'];
+
+/** Puts the findings about the whole cluster before their symptoms, and drops the failed checks that repeat them. */
+function causesFirst(findings: readonly Finding[]): readonly Finding[] {
+  const causes = findings.filter(({ finding }) => OF_CLUSTER.includes(finding));
+  const isRepeated = ({ detail }: Finding): boolean => causes.some((cause) => cause.detail === detail);
+  return [...causes.map((cause) => ({ ...cause, replica: 'cluster' })), ...findings.filter((each) => !isRepeated(each))];
 }
 
 /** The replicas that neither we nor any reachable replica can reach. Peers' warnings about them are redundant. */

@@ -29,7 +29,7 @@ function keyspaceOf(group: unknown): string | null {
 }
 
 function partitionOf(group: unknown): number | null {
-  return typeof group === 'string' ? parseGroupId(group).partition : null;
+  return typeof group === 'string' && !group.startsWith('~') ? parseGroupId(group).partition : null;
 }
 
 /** The log events that the journal keeps. Every user may read them, so none names a key, a user or a client. */

@@ -3,7 +3,7 @@ import { systemClock } from '../../base/clock.js';
 import { ERRORS } from '../../base/errors/catalogue.js';
 import { toKvorumError } from '../../base/errors/error.js';
 import type { Status } from '../../client/status.js';
-import { findingsOf, type Examined } from '../../observe/findings.js';
+import { findingsOf, type Examined, type Finding } from '../../observe/findings.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { clientCommand, clientOf, nodesIn, wantsJson } from './client-command.js';
@@ -26,13 +26,20 @@ export function doctorCommand(): Command {
       else if (findings.length === 0) {
         process.stdout.write(`${examined.length} replica${examined.length === 1 ? '' : 's'}: nothing is wrong\n`);
       } else {
-        printTable(
-          ['replica', 'finding', 'detail'],
-          findings.map(({ detail, finding, replica }) => [replica, finding, detail]),
-        );
+        printTable(['replica', 'finding', 'detail'], rowsOf(findings));
       }
       if (findings.length > 0) process.exitCode = ERRORS.check_failed.exit;
     });
+}
+
+/** One row for each finding, with all replicas that have it. */
+function rowsOf(findings: readonly Finding[]): string[][] {
+  const rows = new Map<string, string[]>();
+  for (const { detail, finding, replica } of findings) {
+    const [before] = rows.get(`${finding} ${detail}`) ?? [];
+    rows.set(`${finding} ${detail}`, [before === undefined ? replica : `${before} ${replica}`, finding, detail]);
+  }
+  return [...rows.values()];
 }
 
 type Replica = Pick<Status['replicas'][number], 'http' | 'id'>;

@@ -65,7 +65,7 @@ t.test('two of five replicas lose their disks, and their common partitions go on
   const way = /partitions failed: default\/0.* `kvorum keyspace recover` continues from .*may lack the latest writes/;
   t.notMatch(await repairing.readyzMatches(survivor, way), /~/, 'no internal name');
   const doctor = await kvorum(cluster, survivor, 'doctor');
-  t.match(doctor, { exit: 9, stdout: /partitions_unavailable .*`kvorum keyspace recover`/ });
+  t.match(doctor, { exit: 9, stdout: /^replica .*\ncluster +partitions_unavailable .*`kvorum keyspace recover`/ });
   const plan = await kvorum(cluster, survivor, 'keyspace', 'recover', 'default', '--plan');
   t.match(plan, {
     exit: 0,

@@ -102,9 +102,8 @@ export class ForwardedRequests {
       if (keyspace === null) {
         // Name the holders, since the sender's partition map may be outdated.
         const members = this.#host.holders(group);
-        return answer.fail(
-          new KvorumError('not_member', `${self} does not hold ${groupLabel(group)}`, { extra: { members } }),
-        );
+        const detail = `${self} ${members.includes(self) ? 'has no usable copy of' : 'does not hold'} ${groupLabel(group)}`;
+        return answer.fail(new KvorumError('not_member', detail, { extra: { members } }));
       }
       answer.keyspace = keyspace;
       if (request.kind === 'read') this.#read(keyspace, request, answer);
