@@ -70,7 +70,10 @@ const OF_CLUSTER: readonly string[] = ['partitions_unavailable', 'copies_missing
 function causesFirst(findings: readonly Finding[]): readonly Finding[] {
   const causes = findings.filter(({ finding }) => OF_CLUSTER.includes(finding));
   const isRepeated = ({ detail }: Finding): boolean => causes.some((cause) => cause.detail === detail);
-  return [...causes.map((cause) => ({ ...cause, replica: 'cluster' })), ...findings.filter((each) => !isRepeated(each))];
+  return [
+    ...causes.map((cause) => ({ ...cause, replica: 'cluster' })),
+    ...findings.filter((each) => !isRepeated(each)),
+  ];
 }
 
 /** The replicas that neither we nor any reachable replica can reach. Peers' warnings about them are redundant. */

@@ -67,6 +67,7 @@ export function mergeEntries(state: SemisyncState, entries: readonly SemisyncEnt
 export function discard(state: SemisyncState, index: LogIndex, certain: boolean, beforeLog = false): void {
   const { commit, log, outbox, term } = state;
   const entries = index <= log.lastIndex ? log.range(index, log.lastIndex) : [];
+  if (log.lastIndex === 0) return; // A new member has nothing to lose.
   if (entries.length > 0 || beforeLog) outbox.discarded.push({ epoch: term, entries, commit, certain, beforeLog });
 }
 

@@ -205,7 +205,7 @@ export class Replacer {
     const obstacle = this.#obstacleTo(peer);
     if (obstacle === null) return 'the members are agreeing on the replacement';
     const way = '. Some partitions have too few copies to go on: see `kvorum keyspace recover --plan`';
-    return this.#options.isRebuildStuck() ? obstacle + way : obstacle;
+    return !obstacle.includes('kvorum keyspace recover') && this.#options.isRebuildStuck() ? obstacle + way : obstacle;
   }
 
   /** Stores the record by compare-and-swap. A failure is retried at the next check. */

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { replicaId } from '../../../../src/base/brand.js';
 import { Network } from './network.js';
 import type { NetworkOptions } from './options.js';
 
@@ -182,4 +183,17 @@ t.test('rule Q5: a member sends no promise that reaches its disk only with the b
   };
   t.same(inOneTurn(request), { vote: 'c', sent: ['promiseResponse'] });
   t.same(inOneTurn(request, append), { vote: null, sent: ['appendResponse'] });
+});
+
+t.test('a member that joins after a forced promotion reports no lost writes', async (t) => {
+  const network = lossy();
+  for (const id of 'cd') network.checkpoint(id);
+  network.join('e');
+  network.isolate('c', 'd', 'e');
+  for (let id = 100; id < 110; id++) {
+    network.step('c', { type: 'changeMembers', id, change: { op: 'add', replica: replicaId('e') } });
+    network.run(3);
+  }
+  t.ok(network.engine('e').isMember);
+  t.same(network.member('e').discarded, []);
 });
