@@ -10,6 +10,8 @@ export interface Layout {
 
 export interface KeyspaceLayout extends Layout {
   readonly name: string;
+  /** The keyspace's engine; absent if it is not known. */
+  readonly engine?: string | undefined;
 }
 
 export function isSameLayout(one: Layout, other: Layout): boolean {

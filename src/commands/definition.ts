@@ -22,6 +22,7 @@ export type Run = (tx: Transaction, args: Arguments) => Reply;
 
 /** The keyspace, as seen by the replica that received a request. */
 export interface OperationContext {
+  /** The length of the longest key that can exist. Another replica may have a higher `limits.keyBytes` than this one. */
   readonly keyBytes: number;
   readonly valueBytes: number;
   readonly hasLeader: boolean;

@@ -59,6 +59,7 @@ export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
     ...versions(answered),
     ...clocks(answered),
     ...addresses(answered),
+    ...keyspaceOptions(answered),
     ...voters(answered),
   ];
 }
@@ -239,6 +240,36 @@ function addresses(answered: readonly Answered[]): Finding[] {
     const detail = `its peer address is ${rows.join('; ')}: make the topologies the same`;
     return [{ replica, finding: 'addresses_differ', detail }];
   });
+}
+
+/**
+ * Reports the options of leaderless keyspaces that may differ during a rolling change, but not for good: each replica resolves
+ * conflicts by its own, and without a keyspace that votes it takes the members from its own topology.
+ */
+function keyspaceOptions(answered: readonly Answered[]): Finding[] {
+  const all = answered.flatMap(({ status }) => status.keyspaces);
+  const hasVotes = all.some(
+    ({ engine, partitions }) => engine === 'raft' || engine === 'semisync' || partitions !== undefined,
+  );
+  const fields = ['engine', 'conflicts', ...(hasVotes ? [] : ['members'])];
+  return [...new Set(all.map(({ keyspace }) => keyspace))].flatMap((name) =>
+    fields.flatMap((field) => {
+      const valueAt = ({ status }: Answered): string =>
+        [status.keyspaces.find(({ keyspace }) => keyspace === name)?.[field]]
+          .flat()
+          .filter((it) => typeof it === 'string')
+          .toSorted()
+          .join(' ');
+      const byValue = grouped(
+        answered.filter((each) => valueAt(each) !== ''),
+        valueAt,
+      );
+      if (byValue.size < 2) return [];
+      const rows = [...byValue].map(([value, ids]) => `${value} at ${ids.join(', ')}`);
+      const detail = `keyspace ${name} has the ${field} ${rows.join('; ')}: make the topologies the same`;
+      return [{ replica: 'cluster', finding: 'keyspaces_differ', detail }];
+    }),
+  );
 }
 
 /** Reports even numbers of voters, which tolerate no more failures than one voter fewer. */

@@ -2,10 +2,8 @@ import { parseGroupId, type GroupId } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
 import { describeLayout, isSameLayout, type KeyspaceLayout } from '../base/layout.js';
 
-export interface StoredKeyspace extends KeyspaceLayout {
-  /** The engine that wrote the keyspace; absent if it was not recorded. */
-  readonly engine?: string | undefined;
-}
+/** A keyspace as the data directory records it, with the engine that wrote it. */
+export type StoredKeyspace = KeyspaceLayout;
 
 /**
  * Returns the layouts to record when a data directory is opened with the keyspaces `wanted`, given the `recorded`

@@ -97,12 +97,20 @@ const CODES = enumNames('peer.HelloRefused.Code');
 /** Maximum length of a refusal text, which leaves room in the frame for ids and the cluster name. */
 const TEXT_CHARS_MAX = 512;
 
+/** The engines by `Layout.protocol`. Replicas with different ones would each serve a keyspace of their own under one name. */
+const PROTOCOLS = ['', 'raft', 'semisync', 'lww or causal'] as const;
+
+function protocolOf(engine: string | undefined): number {
+  return engine === undefined ? 0 : PROTOCOLS.findIndex((names) => names.split(' or ').includes(engine));
+}
+
 /** Builds this replica's Hello to the replica `to`. */
 export function helloOf({ keyspaces, self: from, ...identity }: Identity, to: string, nonce: Uint8Array): Hello {
-  const layouts = keyspaces?.map(({ hashSeed = 0, name, partitions }) => ({
+  const layouts = keyspaces?.map(({ engine, hashSeed = 0, name, partitions }) => ({
     nameHash: keyHash(name, 0),
     partitions,
     hashSeed,
+    protocol: protocolOf(engine),
   }));
   return { ...identity, from, to, nonce, ...(layouts !== undefined && { layouts }) };
 }
@@ -222,6 +230,9 @@ export function judgeHello(hello: Hello, own: Identity, admits: AdmissionCheck):
 function otherLayout({ from, layouts = [] }: Hello, { keyspaces = [], self }: Identity): string | null {
   for (const own of keyspaces) {
     const sent = layouts.find(({ nameHash }) => nameHash === keyHash(own.name, 0));
+    const protocols = [protocolOf(own.engine), sent?.protocol ?? 0] as const;
+    if (!protocols.includes(0) && protocols[0] !== protocols[1])
+      return `keyspace ${own.name} has the engine ${own.engine} in the topology of ${self}, but ${PROTOCOLS[protocols[1]] ?? 'another'} in that of ${from}`;
     const theirs = sent && { partitions: sent.partitions, hashSeed: sent.hashSeed || undefined };
     if (theirs === undefined || isSameLayout(own, theirs)) continue;
     return `keyspace ${own.name} has ${describeLayout(own)} in the topology of ${self}, but ${describeLayout(theirs)} in that of ${from}`;

@@ -31,6 +31,7 @@ const QUICK = {
     'cluster/long-keys',
     'cluster/transfer-guards',
     'cluster/redis-move',
+    'cluster/differing-limits',
     'cluster/kill',
     'cluster/failover',
     'cli/users',

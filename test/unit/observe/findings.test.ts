@@ -40,6 +40,22 @@ t.test('a healthy cluster has no findings', async (t) => {
   t.same(findingsOf([examined('n1'), examined('n2'), examined('n3')]), []);
 });
 
+t.test('leaderless keyspaces whose options differ are reported', async (t) => {
+  const carts = (id: string, options: object): Examined => {
+    const usual = { keyspace: 'carts', engine: 'causal', conflicts: 'siblings', members: ['n1', 'n2', 'n3'] } as const;
+    return examined(id, { keyspaces: [{ ...usual, ...options }] });
+  };
+  const detailsWith = (options: object): string[] =>
+    findingsOf([carts('n1', {}), carts('n2', {}), carts('n3', options)]).map(({ detail }) => detail);
+  t.strictSame(detailsWith({ members: ['n3', 'n2', 'n1'] }), []);
+  t.strictSame(detailsWith({ conflicts: 'lww' }), [
+    'keyspace carts has the conflicts siblings at n1, n2; lww at n3: make the topologies the same',
+  ]);
+  t.strictSame(detailsWith({ members: ['n2', 'n3'] }), [
+    'keyspace carts has the members n1 n2 n3 at n1, n2; n2 n3 at n3: make the topologies the same',
+  ]);
+});
+
 t.test('each replica is asked for its checks and warnings', async (t) => {
   const found = findingsOf([
     examined('n1', {

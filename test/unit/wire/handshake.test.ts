@@ -190,6 +190,7 @@ t.test('a replica refuses a peer whose topology partitions a keyspace in another
   const ours = [
     { name: 'default', partitions: 4, hashSeed: 7 },
     { name: 'feed', partitions: 1 },
+    { name: 'carts', partitions: 1, engine: 'causal' },
   ];
   const answerTo = (keyspaces: readonly KeyspaceLayout[]): HelloAnswer => {
     const sender = { ...own, self: 'n1' as ReplicaId, folder: hello.folder, keyspaces };
@@ -209,6 +210,12 @@ t.test('a replica refuses a peer whose topology partitions a keyspace in another
   });
   t.match(answerTo([{ name: 'default', partitions: 4 }]), { code: 'wrong_cluster' });
   t.match(answerTo([{ name: 'default', partitions: 4, hashSeed: 8 }]), { code: 'wrong_cluster' });
+  t.match(answerTo([{ name: 'carts', partitions: 1, engine: 'lww' }]), { outcome: 'accepted' });
+  t.match(answerTo([{ name: 'carts', partitions: 1 }]), { outcome: 'accepted' }, 'a release that states no engine');
+  t.match(answerTo([{ name: 'carts', partitions: 1, engine: 'raft' }]), {
+    code: 'wrong_cluster',
+    text: 'keyspace carts has the engine causal in the topology of n2, but raft in that of n1',
+  });
   const most = Array.from({ length: KEYSPACES_MAX }, (_, at) => ({
     name: `k${at}`,
     partitions: 4096,

@@ -48,7 +48,7 @@ class KeyspaceContext implements OperationContext {
   readonly #leaderless: Keyspace['leaderless'];
 
   constructor({ leaderless, limits }: Keyspace) {
-    this.keyBytes = limits.keyBytes;
+    this.keyBytes = limits.keyBytesCeiling ?? limits.keyBytes;
     this.valueBytes = limits.valueBytes;
     this.hasLeader = leaderless === null;
     this.#leaderless = leaderless;
