@@ -6,6 +6,8 @@ import { ReaderLane } from './reader-lane.js';
 const READS_MS = 25;
 /** The duration from which a request is slow: other clients notice it. */
 export const SLOW_MS = 250;
+/** The processor time below which a request is not slow: it has only waited for a busy host. Also the sampling interval. */
+const SLOW_CPU_MS = 50;
 /** The pause after a slow request, as a share of its duration. A write needs several iterations, and an fsync. */
 const PAUSE_SHARE = 1 / 4;
 const PAUSE_MS_MAX = 1000;
@@ -19,7 +21,7 @@ const SUSPECTS_MAX = 16;
 export const EXECUTED = 'executed';
 
 export interface TimeShareOptions {
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly clock: Pick<Clock, 'cpuMs' | 'monotonicMs'>;
   readonly scheduler: Pick<Scheduler, 'after' | 'nextTurn'>;
   /** The option `limits.commandTimeMs`. */
   readonly commandTimeMs: number;
@@ -52,6 +54,9 @@ export class TimeShare {
   #hasExceeded = false;
   /** The kinds that were slow, the most recent one last. */
   #suspects: string[] = [];
+  /** The last sample of the processor time, and the time of the heavy requests since then. */
+  #cpuMs = Number.NEGATIVE_INFINITY;
+  #unsampledMs = 0;
   #pausedAtMs = 0;
   /** The length of the pause in progress; 0 if there is none. */
   #pauseMs = 0;
@@ -118,7 +123,11 @@ export class TimeShare {
       this.#readsMs += elapsedMs;
     }
     if (elapsedMs >= 1) keepAlive();
-    if (elapsedMs < SLOW_MS) return;
+    if ((this.#unsampledMs += elapsedMs) < SLOW_CPU_MS) return;
+    const beforeCpuMs = this.#cpuMs;
+    this.#cpuMs = clock.cpuMs?.() ?? Number.NaN;
+    this.#unsampledMs = 0;
+    if (elapsedMs < SLOW_MS || this.#cpuMs - beforeCpuMs < SLOW_CPU_MS) return;
     this.slowMs += elapsedMs;
     this.#suspects = [...this.#suspects.filter((other) => other !== kind), kind].slice(-SUSPECTS_MAX);
     this.#pausedAtMs = clock.monotonicMs();

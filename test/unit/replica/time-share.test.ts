@@ -3,13 +3,13 @@ import { TurnAllowance } from '../../../src/replica/groups/execution/turn-allowa
 import { EXECUTED, TimeShare } from '../../../src/replica/time-share.js';
 
 /** A share on a clock that only requests and `pass` move. */
-function world() {
+function world(cpuMs?: () => number) {
   let nowMs = 0;
   let turns: (() => void)[] = [];
   const timers = new Set<{ readonly atMs: number; readonly task: () => void }>();
   const ran: string[] = [];
   const share = new TimeShare({
-    clock: { monotonicMs: () => nowMs },
+    clock: { monotonicMs: () => nowMs, ...(cpuMs && { cpuMs }) },
     scheduler: {
       nextTurn: (task) => void turns.push(task),
       after: (delayMs, task) => {
@@ -65,6 +65,14 @@ t.test('one read that has waited passes a spent share', async (t) => {
   const { ask, share } = world();
   ask('local', 100);
   t.same([share.admits('round'), share.admits('round', true), share.admits('round', true)], [false, true, false]);
+});
+
+t.test('a request that has only waited for a processor causes no pause', async (t) => {
+  let cpuMs = 0;
+  const { ask, share } = world(() => (cpuMs += 5));
+  ask(EXECUTED, 60);
+  ask(EXECUTED, 400);
+  t.same([share.admits(EXECUTED), share.slowMs], [true, 0]);
 });
 
 t.test('nothing is scheduled on a clock that stands still', async (t) => {
