@@ -122,7 +122,7 @@ export class TimeShare {
       if (this.#readsMs === 0) scheduler.nextTurn(this.#renew);
       this.#readsMs += elapsedMs;
     }
-    if (elapsedMs >= 1) keepAlive();
+    keepAlive();
     if ((this.#unsampledMs += elapsedMs) < SLOW_CPU_MS) return;
     const beforeCpuMs = this.#cpuMs;
     this.#cpuMs = clock.cpuMs?.() ?? Number.NaN;

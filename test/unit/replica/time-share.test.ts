@@ -90,6 +90,6 @@ t.test('a turn grows with the backlog, by bounded processor time', async (t) => 
     while (!allowance.isOver(++count * slowdown));
     return count;
   };
-  t.same([commandsOf(0, 1), commandsOf(5000, 1)], [10, 50]);
-  t.same([commandsOf(0, 20), commandsOf(400, 20), commandsOf(5000, 20), commandsOf(60_000, 100)], [1, 10, 41, 10]);
+  t.same([commandsOf(0, 1), commandsOf(5000, 1)], [10, 90]);
+  t.same([commandsOf(0, 20), commandsOf(400, 20), commandsOf(5000, 20), commandsOf(60_000, 100)], [1, 40, 50, 10]);
 });

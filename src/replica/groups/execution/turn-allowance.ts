@@ -2,10 +2,10 @@ import type { Clock } from '../../../base/clock.js';
 
 /** Execution time of one turn, far below the heartbeat interval. A single command may take longer. */
 const TURN_MS = 10;
-/** A turn may last for this share of the time that its first request has waited, within both bounds below. */
-const WAITED_SHARE = 1 / 2;
+/** A turn may last for this multiple of the time that its first request has waited, within both bounds below. */
+const WAITED_FACTOR = 2;
 const EXTENDED_MS_MAX = 1000;
-const EXTENDED_CPU_MS_MAX = 40;
+const EXTENDED_CPU_MS_MAX = 80;
 
 /**
  * The time for which a leader executes requests in one turn. On a busy host TURN_MS pass while the thread waits for a
@@ -24,7 +24,7 @@ export class TurnAllowance {
     const nowMs = clock.monotonicMs();
     this.#clock = clock;
     this.#endMs = nowMs + TURN_MS;
-    this.#extendedEndMs = nowMs + Math.min((nowMs - queuedMs) * WAITED_SHARE, EXTENDED_MS_MAX);
+    this.#extendedEndMs = nowMs + Math.min((nowMs - queuedMs) * WAITED_FACTOR, EXTENDED_MS_MAX);
   }
 
   isOver(nowMs: number): boolean {
