@@ -70,7 +70,7 @@ t.test('a thousand concurrent calls share five connections, and each gets its ow
   t.ok(sockets.length <= 5, `${sockets.length} connections`);
   t.not(client.sessionToken, null);
   await t.rejects(client.put(keyOf(1), 'x', { ifAbsent: true }), { code: 'precondition_failed' });
-  t.equal(await client.get('k'.repeat(20_000)), null, 'a long URL takes a connection of its own');
+  await t.rejects(client.get('k'.repeat(20_000)), { code: 'key_too_large' }, 'a long URL reaches its route');
   await t.rejects(client.get('k'.repeat(600_000)), { code: 'headers_too_large' });
   await client.put('large', 'v'.repeat(900_000));
   const large = await many(4, async () => (await client.get('large'))?.value?.length);
