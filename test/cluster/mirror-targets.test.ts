@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { Buffer } from 'node:buffer';
 import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
@@ -103,6 +104,13 @@ t.test('PostgreSQL', async (t) => {
     said.length = 0;
     await target.apply([change('a', '\0'), change('\xff'), change('\xfe', null)], '2');
     t.same([await column('SELECT key FROM words'), said], [['b'], ['left out a', 'left out \xff']]);
+  });
+
+  await t.test('a key that PostgreSQL cannot index is left out', async (t) => {
+    const [fits, long] = [randomBytes(2692).toString('latin1'), randomBytes(2693).toString('latin1')];
+    said.length = 0;
+    t.equal(await copy(tableIn(t, 'long_keys', { text: false }), change(fits), change(long)), 1);
+    t.strictSame(said, [`left out ${long}`]);
   });
 
   await t.test('a role needs only its own schema', async (t) => {

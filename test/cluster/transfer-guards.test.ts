@@ -107,6 +107,10 @@ t.test('MOVE leaves nothing behind, and a replica completes one that was interru
   await talk('FLUSHDB', 'SELECT 3', 'FLUSHDB', 'SET string 1', 'RPUSH list a b');
   t.strictSame(await talk('MOVE string 0', 'MOVE list 0', 'DBSIZE'), [':1', ':1', ':0']);
   const copy = 'kvorum:move:copy:1{left}';
-  await talk(`SET kvorum:move:record:1{left} ["taken","default","${copy}","left",false]`, 'SELECT 0', `RPUSH ${copy} job`);
+  await talk(
+    `SET kvorum:move:record:1{left} ["taken","default","${copy}","left",false]`,
+    'SELECT 0',
+    `RPUSH ${copy} job`,
+  );
   t.strictSame(await talk('BLPOP left 0', 'KEYS *'), ['*2 left job', '*2 list string']);
 });

@@ -19,6 +19,9 @@ const ON_CONFLICT =
  */
 const CHECKSUM = `coalesce(sum(('x' || left(md5(concat(md5(key), md5(value), revision, ' ', extract(epoch FROM expires_at))), 15))::bit(60)::bigint), 0)`;
 
+/** The longest key that a row of a B-tree index holds without compression. A longer one would fail its whole transaction. */
+const KEY_BYTES_MAX = 2692;
+
 interface Session {
   readonly database: PostgresConnection;
   readonly claim: ClaimedTable;
@@ -153,6 +156,11 @@ export class PostgresTarget implements MirrorTarget {
   /** Converts changes to rows. A value that the columns cannot hold becomes a delete, so that no older value stays. */
   #rowsOf(changes: readonly MirroredKey[]): readonly Row[] {
     return lastOfEach(changes).flatMap(({ expiresAtMs, key: name, revision, value: bytes }) => {
+      if (name.length > KEY_BYTES_MAX) {
+        const reason = `its name has more than ${KEY_BYTES_MAX} bytes, which PostgreSQL cannot index`;
+        if (bytes !== null) this.#options.onLeftOut(name, reason);
+        return [];
+      }
       const key = this.#column(Buffer.from(name, 'latin1'));
       const value = bytes === null ? null : this.#column(bytes);
       if (bytes !== null && (key === null || value === null)) {

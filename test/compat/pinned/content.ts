@@ -32,7 +32,12 @@ function times<T>(length: number, make: (at: number) => T): T[] {
 
 /** Keys with and without an expiry, whose versions and creation revisions differ. */
 function puts(round: number): Words[] {
-  const put = (at: number): Words => ['SET', `k${at}`, `v${round}`, ...(at % 2 === 0 ? [] : ['PX', `${FAR_MS / 2 + at}`])];
+  const put = (at: number): Words => [
+    'SET',
+    `k${at}`,
+    `v${round}`,
+    ...(at % 2 === 0 ? [] : ['PX', `${FAR_MS / 2 + at}`]),
+  ];
   return times(4 + round, put);
 }
 
@@ -52,7 +57,11 @@ function collections(round: number): Words[] {
       FCALL bump 1 counter
     `),
     ['EVAL', SCRIPT, '0', `round ${round}`, String(at)],
-    ['EVAL', "for at = 1, 40 do redis.call('HINCRBY', 'large', 'n', at) redis.call('RPOPLPUSH', 'long', 'long') end", '0'],
+    [
+      'EVAL',
+      "for at = 1, 40 do redis.call('HINCRBY', 'large', 'n', at) redis.call('RPOPLPUSH', 'long', 'long') end",
+      '0',
+    ],
   ];
 }
 

@@ -59,11 +59,17 @@ async function recordDirectory(): Promise<void> {
   backup('increment.backup', '--since', 'full.backup');
   save('content.json', await contentOf(cluster));
   await cluster.close(); // A kill, so that the WAL has entries beyond the checkpoints.
-  cpSync(join(cluster.dataDir, 'n1'), join(out, 'data/n1'), { recursive: true, filter: (path) => !/LOCK|RESERVE/.test(basename(path)) });
+  cpSync(join(cluster.dataDir, 'n1'), join(out, 'data/n1'), {
+    recursive: true,
+    filter: (path) => !/LOCK|RESERVE/.test(basename(path)),
+  });
 }
 
 mkdirSync(out);
-save('messages.json', Object.fromEntries(SAMPLES.map((it) => [it.name, Buffer.from(it.encode(build)).toString('hex')])));
+save(
+  'messages.json',
+  Object.fromEntries(SAMPLES.map((it) => [it.name, Buffer.from(it.encode(build)).toString('hex')])),
+);
 await recordLeader();
 await recordDirectory();
 process.stdout.write(`${writeArchive(release, out)}\n`);
