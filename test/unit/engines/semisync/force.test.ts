@@ -189,11 +189,19 @@ t.test('a member that joins after a forced promotion reports no lost writes', as
   const network = lossy();
   for (const id of 'cd') network.checkpoint(id);
   network.join('e');
+  const engine = network.engine('e');
+  const drain = engine.drain.bind(engine);
+  const discarded: unknown[] = [];
+  engine.drain = () => {
+    const effects = drain();
+    discarded.push(...effects.discarded);
+    return effects;
+  };
   network.isolate('c', 'd', 'e');
   for (let id = 100; id < 110; id++) {
     network.step('c', { type: 'changeMembers', id, change: { op: 'add', replica: replicaId('e') } });
     network.run(3);
   }
   t.ok(network.engine('e').isMember);
-  t.same(network.member('e').discarded, []);
+  t.same(discarded, []);
 });
