@@ -106,13 +106,14 @@ export class ClusterAdmission {
   }
 
   #warnOfDifferentTopology(): void {
-    const { logger, topology } = this.#options;
+    const { logger, self, topology } = this.#options;
     const formed = this.#bootstrap?.prepared.map(({ id }) => id) ?? [];
     const first = initialReplicasOf(topology);
-    // Removed members may be missing from the topology, as `kvorum member remove` advises.
+    // Removed members may be missing from the topology, as `kvorum member remove` advises, and a first replica may use `--join`.
     const removed = this.#options.memberships().flatMap((membership) => membership.removed);
     const isSame =
-      first.every((id) => formed.includes(id)) && formed.every((id) => first.includes(id) || removed.includes(id));
+      first.every((id) => formed.includes(id)) &&
+      formed.every((id) => id === self || first.includes(id) || removed.includes(id));
     if (formed.length === 0 || isSame) return;
     logger.warn('topology_differs', {
       formed,
