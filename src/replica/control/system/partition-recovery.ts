@@ -14,7 +14,7 @@ import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { UnavailablePartition } from '../../system-control.js';
-import { diagnose, narrowed, readStallReport, recoveryOf, refilled, stallKey, stallReport, withRecovery, type Presence } from './lost-majorities.js'; // prettier-ignore
+import { diagnose, holdersIn, narrowed, readStallReport, recoveryOf, refilled, stallKey, stallReport, withRecovery, type Presence } from './lost-majorities.js'; // prettier-ignore
 import { coreOf, floorOf } from './move-driver.js';
 import { submitTo, type RecordStore } from './record-store.js';
 import { groupBetween, type PlacedRecord, type Recovery } from './records.js';
@@ -119,11 +119,21 @@ export class PartitionRecovery {
       if (lost?.isRebuilding(member.group) === true) {
         if (lost.waitsForPeers(member)) stalled.push([stallKey(record, partition), null]);
       } else if (!isLeaderless(member) && isStalled(member) && recovery?.isAlone !== true) {
+        if (!this.#lacksHolder(record, partition)) continue;
         const { index, term } = member.logEnd;
         stalled.push([stallKey(record, partition), this.#hasCopy(member) ? { index, term } : null]);
       }
     }
     return stalled;
+  }
+
+  /** Whether a holder is absent, or has lost its copy. An election that is merely slow is not worth a report. */
+  #lacksHolder(record: PlacedRecord, partition: number): boolean {
+    const { self, system } = this.#options;
+    const key = stallKey(record, partition);
+    return holdersIn(record, partition).some(
+      (id) => id !== self && (!this.#options.isUp(id) || readStallReport(system.reader, id)[key] === null),
+    );
   }
 
   /** Whether the member has anything to continue with. The destination of a move may not. */
