@@ -7,6 +7,7 @@ import {
   COLLECTIONS_MAGIC,
   LEVEL_3_MAGIC,
   INCREMENT_MAGIC,
+  LONG_KEYS_MAGIC,
   MAGIC,
   readDocument,
   type BackupEnd,
@@ -197,9 +198,9 @@ function checkParts(keyspace: string, parts: readonly PartSummary[]): void {
 
 function checkMagic(start: Buffer): void {
   const found = start.toString('latin1', 0, MAGIC.length);
-  if ([MAGIC, INCREMENT_MAGIC, COLLECTIONS_MAGIC, LEVEL_3_MAGIC].includes(found)) return;
+  if ([MAGIC, INCREMENT_MAGIC, COLLECTIONS_MAGIC, LEVEL_3_MAGIC, LONG_KEYS_MAGIC].includes(found)) return;
   const format = /^KVORUM-BACKUP (\S+)/.exec(found)?.[1];
   if (format === undefined || found.length < MAGIC.length)
     throw damaged('is not a Kvorum backup file: its header is missing');
-  throw damaged(`has format ${format}, which a later version of Kvorum reads; this one reads formats 1 to 4`);
+  throw damaged(`has format ${format}, which a later version of Kvorum reads; this one reads formats 1 to 5`);
 }

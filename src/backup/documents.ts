@@ -10,6 +10,8 @@ export const INCREMENT_MAGIC = 'KVORUM-BACKUP 2\n';
 export const COLLECTIONS_MAGIC = 'KVORUM-BACKUP 3\n';
 /** The first 16 bytes of a backup, full or incremental, that holds expiring hash fields or function libraries. */
 export const LEVEL_3_MAGIC = 'KVORUM-BACKUP 4\n';
+/** The first 16 bytes of a backup, full or incremental, that holds a key above `LIMITS.shortKeyBytes`. */
+export const LONG_KEYS_MAGIC = 'KVORUM-BACKUP 5\n';
 
 /** The settings needed to recreate a keyspace. */
 export interface KeyspaceSettings {

@@ -50,7 +50,7 @@ export const RELEASE_0_5: Release = {
   commit: null,
   protocol: 10,
   level: 4,
-  formats: RELEASE_0_4.formats,
+  formats: { ...RELEASE_0_4.formats, backup: 5 },
 };
 
 /** All versions, oldest first. */
@@ -128,7 +128,7 @@ export const CAPABILITY = {
   repair: since(RELEASE_0_4),
   /** Follows the recovery of a placed partition (`recoveries` in the record of its keyspace). */
   partitionRecovery: since(RELEASE_0_5),
-  /** Answers the surveys of a rebuild that lacks room (`RebuildRequest.is_survey` in peer.proto). */
+  /** Answers surveys of its copies (`is_survey` and `about` of `RebuildRequest` in peer.proto). */
   surveys: since(RELEASE_0_5),
   /** Accepts TLS connections that carry the pulses of a blocked peer (transport/tcp/pulses.ts). */
   pulses: since(RELEASE_0_5),

@@ -44,6 +44,8 @@ export interface BackupOptions extends CallOptions {
   readonly collections?: boolean | undefined;
   /** True if the caller reads backup format 4. Otherwise a partition that holds an expiring hash field is refused. */
   readonly expiringFields?: boolean | undefined;
+  /** True if the caller reads backup format 5. Otherwise a partition that holds a key above 1,900 bytes is refused. */
+  readonly longKeys?: boolean | undefined;
 }
 
 export interface RestoreOptions extends CallOptions {
@@ -148,11 +150,12 @@ export class AdminClient {
    * sent.
    */
   async openBackup(keyspace: string, options: BackupOptions = {}): Promise<AsyncIterable<Uint8Array>> {
-    checkOptions('openBackup', options, [...CALL, 'collections', 'expiringFields', 'history', 'since']);
-    const { collections, expiringFields, history, since, ...call } = options;
+    checkOptions('openBackup', options, [...CALL, 'collections', 'expiringFields', 'history', 'longKeys', 'since']);
+    const { collections, expiringFields, history, longKeys, since, ...call } = options;
     const reads = {
       collections: collections === true ? 'true' : undefined,
       expiring_fields: expiringFields === true ? 'true' : undefined,
+      long_keys: longKeys === true ? 'true' : undefined,
     };
     const path = `/admin/backup${query({ keyspace, since, history, ...reads })}`;
     return await this.requests.open(path, { timeoutMs: CHECKPOINT_MS, ...call });
@@ -164,16 +167,16 @@ export class AdminClient {
     return (await this.backupContents(keyspace, options)).collections;
   }
 
-  /** Returns the kinds of data besides strings in a keyspace or partition, which decide the format of its backup. */
+  /** Returns the kinds of data in a keyspace or partition that decide the format of its backup. */
   async backupContents(
     keyspace: string,
     options: CallOptions = {},
-  ): Promise<{ readonly collections: boolean; readonly expiringFields: boolean }> {
+  ): Promise<{ readonly collections: boolean; readonly expiringFields: boolean; readonly longKeys: boolean }> {
     checkOptions('backupContents', options, CALL);
     const path = `/admin/backup/collections${query({ keyspace })}`;
     const answer = await json(await this.requests.open(path, { timeoutMs: CHECKPOINT_MS, ...options }));
-    const { collections, expiring_fields: expiringFields } = answer as Body;
-    return { collections: collections === true, expiringFields: expiringFields === true };
+    const { collections, expiring_fields: expiringFields, long_keys: longKeys } = answer as Body;
+    return { collections: collections === true, expiringFields: expiringFields === true, longKeys: longKeys === true };
   }
 
   /** Writes the items of one backup frame. Idempotent. */

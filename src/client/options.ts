@@ -74,6 +74,7 @@ const KINDS = {
   all: FLAG,
   collections: FLAG,
   expiringFields: FLAG,
+  longKeys: FLAG,
   consistency: TEXT,
   context: TEXT,
   cursor: TEXT,

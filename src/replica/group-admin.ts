@@ -199,6 +199,9 @@ export interface StateDigest {
   readonly digest: string;
 }
 
+/** A kind of key that raises the format of a backup. A long key has more than `LIMITS.shortKeyBytes`. */
+export type KeyKind = 'collection' | 'long';
+
 /** A point-in-time snapshot of one group's keys, read in chunks while the group keeps running. */
 export interface StateCopy {
   /** The revision of the snapshot's last change; in a leaderless group, its Lamport counter. */
@@ -208,8 +211,8 @@ export interface StateCopy {
   readonly history: string;
   /** Returns the next chunk of about `maxBytes`, in key order and possibly empty; null at the end. */
   next(maxBytes: number): readonly (BackupItem | CopiedCollection)[] | null;
-  /** Searches the keys for a collection in steps of bounded time, and returns whether there is one. */
-  searchCollections(): Iterator<void, boolean>;
+  /** Searches the keys in steps of bounded time, and returns those of the `wanted` kinds that occur. */
+  search(wanted: readonly KeyKind[]): Iterator<void, readonly KeyKind[]>;
   /** True if a hash field has an expiry. */
   hasExpiringFields(): boolean;
   close(): void;

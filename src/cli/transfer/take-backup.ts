@@ -7,6 +7,7 @@ import {
   COLLECTIONS_MAGIC,
   LEVEL_3_MAGIC,
   INCREMENT_MAGIC,
+  LONG_KEYS_MAGIC,
   MAGIC,
   type BackupHead,
   type PartEnd,
@@ -18,7 +19,6 @@ import type { BackupOptions } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { VERSION } from '../../version.js';
-import { hasLeader } from './collection-support.js';
 import type { EarlierBackup } from './earlier-backup.js';
 import { withRetries } from './retries.js';
 import { librariesOf } from './saved-libraries.js';
@@ -71,7 +71,7 @@ export async function takeBackup(
     await target.write(piece);
   };
   const ofStrings = earlier === null ? MAGIC : INCREMENT_MAGIC;
-  await write(Buffer.from(functions.length > 0 ? LEVEL_3_MAGIC : await magicOf(client, keyspaces, ofStrings)));
+  await write(Buffer.from(await magicOf(client, keyspaces, functions.length > 0 ? LEVEL_3_MAGIC : ofStrings)));
   const head: BackupHead = {
     cluster,
     version: VERSION,
@@ -138,15 +138,18 @@ async function askForPart<T>(client: KvorumClient, name: string, request: () => 
 }
 
 /** Asks for the lowest format that holds the keyspaces: its number precedes the keys, and a pipe cannot be rewritten. */
-async function magicOf(client: KvorumClient, keyspaces: readonly KeyspaceView[], ofStrings: string): Promise<string> {
-  let magic = ofStrings;
+async function magicOf(client: KvorumClient, keyspaces: readonly KeyspaceView[], lowest: string): Promise<string> {
+  let magic = lowest;
   try {
-    for (const { keyspace, partitions } of keyspaces.filter(hasLeader)) {
+    for (const { keyspace, partitions } of keyspaces) {
       for (let partition = 0; partition < partitions; partition++) {
         const name = partName(keyspace, partition, partitions);
-        const { collections, expiringFields } = await askForPart(client, name, () => client.backupContents(name));
-        if (expiringFields) return LEVEL_3_MAGIC;
-        if (collections) magic = COLLECTIONS_MAGIC;
+        const { collections, expiringFields, longKeys } = await askForPart(client, name, () =>
+          client.backupContents(name),
+        );
+        if (longKeys) return LONG_KEYS_MAGIC;
+        if (expiringFields) magic = LEVEL_3_MAGIC;
+        else if (collections && magic !== LEVEL_3_MAGIC) magic = COLLECTIONS_MAGIC;
       }
     }
   } catch (error) {
@@ -217,7 +220,7 @@ export async function* readPart(
   const checker = new PartChecker();
   let summary: PartSummary | null = null;
   const chunks = await askForPart(client, name, () =>
-    client.openBackup(name, { ...options, collections: true, expiringFields: true }),
+    client.openBackup(name, { ...options, collections: true, expiringFields: true, longKeys: true }),
   );
   try {
     for await (const chunk of chunks) {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
-import { COLLECTIONS_MAGIC, LEVEL_3_MAGIC, INCREMENT_MAGIC } from '../../../src/backup/documents.js';
+import { COLLECTIONS_MAGIC, LEVEL_3_MAGIC, INCREMENT_MAGIC, LONG_KEYS_MAGIC } from '../../../src/backup/documents.js';
 import { replicaId } from '../../../src/base/brand.js';
 import {
   CAPABILITY,
@@ -10,6 +10,7 @@ import {
   PROTOCOL_VERSIONS,
   RELEASE_0_2,
   RELEASE_0_3,
+  RELEASE_0_4,
   RELEASES,
   versionLacks,
   versionSupports,
@@ -25,7 +26,8 @@ t.test('the table ends with this build, and the compatibility tests cover every 
   t.same(PROTOCOL_VERSIONS, { min: 3, max: CURRENT_RELEASE.protocol });
   t.equal(INCREMENT_MAGIC, `KVORUM-BACKUP ${RELEASE_0_2.formats.backup}\n`);
   t.equal(COLLECTIONS_MAGIC, `KVORUM-BACKUP ${RELEASE_0_3.formats.backup}\n`);
-  t.equal(LEVEL_3_MAGIC, `KVORUM-BACKUP ${CURRENT_RELEASE.formats.backup}\n`);
+  t.equal(LEVEL_3_MAGIC, `KVORUM-BACKUP ${RELEASE_0_4.formats.backup}\n`);
+  t.equal(LONG_KEYS_MAGIC, `KVORUM-BACKUP ${CURRENT_RELEASE.formats.backup}\n`);
   t.same(
     RELEASES.flatMap(({ commit }) => commit ?? []),
     TESTED_COMMITS,

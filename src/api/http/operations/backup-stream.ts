@@ -7,8 +7,9 @@ import type { PartHead } from '../../../backup/documents.js';
 import { FRAME, ITEMS_BYTES, sealFrame, sealJson } from '../../../backup/frames.js';
 import { ItemWriter } from '../../../backup/items.js';
 import { checksumOf, KeyWriter } from '../../../backup/key-digest.js';
+import { LONG_KEYS_LEVEL } from '../../../kv/feature-level.js';
 import { CAPABILITIES } from '../../../replica/capabilities.js';
-import type { StateCopy } from '../../../replica/group-admin.js';
+import type { KeyKind, StateCopy } from '../../../replica/group-admin.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import type { Exchange } from '../exchange.js';
@@ -122,9 +123,14 @@ function* framesOf(head: PartHead, copy: StateCopy): Generator<Buffer, void, und
   yield sealJson(FRAME.partEnd, { keys, ...(since !== undefined && { unchanged }) });
 }
 
-/** Searches a snapshot for a collection, one step per turn. Rejects if the client has left or the replica stops. */
-export async function holdsCollections(exchange: Exchange, copy: StateCopy): Promise<boolean> {
-  const search = copy.searchCollections();
+/** Searches a snapshot for kinds of keys, one step per turn. Rejects if the client has left or the replica stops. */
+export async function kindsIn(
+  exchange: Exchange,
+  copy: StateCopy,
+  wanted: readonly KeyKind[],
+): Promise<readonly KeyKind[]> {
+  const { current = LONG_KEYS_LEVEL } = exchange.router.featureLevel ?? {};
+  const search = copy.search(wanted.filter((kind) => kind !== 'long' || current >= LONG_KEYS_LEVEL));
   for (;;) {
     const step = search.next();
     if (step.done === true) return step.value;

@@ -1,15 +1,11 @@
 import { KvorumError } from '../../../base/errors/error.js';
+import { LIMITS } from '../../../base/limits.js';
 import { DecodeError } from '../../../kv/decode-error.js';
 import { LOAD_ID_MAX } from '../../../commands/chunks.js';
 import { readItems } from '../../../backup/items.js';
+import type { KeyKind } from '../../../replica/group-admin.js';
 import type { Keyspace, StateCopy } from '../../../replica/router.js';
-import {
-  holdsCollections,
-  placeOf,
-  streamBackup,
-  type EarlierEnd,
-  type PartPlace,
-} from '../operations/backup-stream.js';
+import { kindsIn, placeOf, streamBackup, type EarlierEnd, type PartPlace } from '../operations/backup-stream.js';
 import { mediaType } from '../schema/body.js';
 import type { Exchange } from '../exchange.js';
 import { converted, inQuery, integer, needed, queryFlag, queryText, type Field } from '../schema/fields.js';
@@ -24,6 +20,7 @@ const BYTES = 'application/octet-stream';
 const CHECKPOINT_MS = 600_000;
 /** The highest revision that a restore may ask for. It leaves 8 * 10^15 exact revisions below 2^53. */
 const RAISED_REVISION_MAX = 10 ** 15;
+const KEY_KINDS: readonly KeyKind[] = ['collection', 'long'];
 
 const KEYSPACE = converted(
   queryText('keyspace', { description: 'Or one partition of it, as orders/3. Without it the default keyspace' }),
@@ -44,6 +41,10 @@ const COLLECTIONS = queryFlag('collections', {
 });
 const EXPIRING_FIELDS = queryFlag('expiring_fields', {
   description: 'The client reads backup format 4. Without it, a partition that holds an expiring hash field is refused',
+});
+const LONG_KEYS = queryFlag('long_keys', {
+  description:
+    'The client reads backup format 5. Without it, a partition that holds a key above 1,900 bytes is refused',
 });
 const LOAD = inQuery(
   integer('load', {
@@ -81,10 +82,11 @@ function withCopy(exchange: Exchange, keyspace: Keyspace, use: (copy: StateCopy,
   else group.read('linearizable', reading, 0);
 }
 
-/** The kinds of data besides strings that a snapshot holds, or that a client can read. */
+/** The kinds of data beyond format 2 that a snapshot holds, or that a client can read. */
 interface Contents {
   readonly collections: boolean;
   readonly expiring_fields: boolean;
+  readonly long_keys: boolean;
 }
 
 function backup(exchange: Exchange, keyspace: Keyspace, earlier: EarlierEnd | null, reads: Contents): void {
@@ -100,9 +102,10 @@ async function refuseUnread(exchange: Exchange, copy: StateCopy, place: PartPlac
     throw new KvorumError('unsupported_operation', detail);
   };
   try {
-    if (!reads.collections && (await holdsCollections(exchange, copy))) {
-      refuse('hashes, lists, sets, sorted sets or streams', 'collections');
-    }
+    const unread = KEY_KINDS.filter((kind) => !(kind === 'long' ? reads.long_keys : reads.collections));
+    const found = await kindsIn(exchange, copy, unread);
+    if (found.includes('collection')) refuse('hashes, lists, sets, sorted sets or streams', 'collections');
+    if (found.includes('long')) refuse(`keys of more than ${LIMITS.shortKeyBytes} bytes`, 'long_keys');
     if (!reads.expiring_fields && copy.hasExpiringFields()) refuse('expiring hash fields', 'expiring_fields');
   } catch (error) {
     copy.close();
@@ -112,7 +115,12 @@ async function refuseUnread(exchange: Exchange, copy: StateCopy, place: PartPlac
 
 async function contentsOf(exchange: Exchange, copy: StateCopy): Promise<Contents> {
   const expiring = copy.hasExpiringFields();
-  return { collections: expiring || (await holdsCollections(exchange, copy)), expiring_fields: expiring };
+  const found = await kindsIn(exchange, copy, KEY_KINDS);
+  return {
+    collections: expiring || found.includes('collection'),
+    expiring_fields: expiring,
+    long_keys: found.includes('long'),
+  };
 }
 
 function probe(exchange: Exchange, keyspace: Keyspace): void {
@@ -150,27 +158,33 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
       history: HISTORY,
       collections: COLLECTIONS,
       expiringFields: EXPIRING_FIELDS,
+      longKeys: LONG_KEYS,
     },
     response: part.responses([400, 404, 503], {
       200: { description: 'Frames', content: { [BYTES]: { schema: { type: 'string', format: 'binary' } } } },
       307: part.json('A replica that holds the partition', { location: part.TEXT }),
     }),
-    handle: (exchange, { collections, expiringFields, history, keyspace, since }) =>
+    handle: (exchange, { collections, expiringFields, history, keyspace, longKeys, since }) =>
       backup(exchange, keyspace, since === undefined ? null : { revision: since, history }, {
         collections,
         expiring_fields: expiringFields,
+        long_keys: longKeys,
       }),
   }),
   route('GET', '/admin/backup/collections', {
     id: 'holdsCollections',
     needs: 'admin',
     tag: 'admin',
-    summary: 'Whether a backup of a keyspace, or of one partition, would hold a collection, or an expiring hash field',
-    description:
-      'It decides the format version of a backup file. The replica reads the keys up to the first collection.',
+    summary:
+      'Whether a backup of a keyspace, or of one partition, would hold a collection, an expiring hash field, or a key above 1,900 bytes',
+    description: 'It decides the format version of a backup file. The replica may have to read all keys.',
     fields: { keyspace: KEYSPACE },
     response: part.responses([400, 404, 503], {
-      200: part.json('The result of the search', { collections: part.FLAG, expiring_fields: part.FLAG }),
+      200: part.json('The result of the search', {
+        collections: part.FLAG,
+        expiring_fields: part.FLAG,
+        long_keys: part.FLAG,
+      }),
       307: part.json('A replica that holds the partition', { location: part.TEXT }),
     }),
     handle: (exchange, { keyspace }) => probe(exchange, keyspace),

@@ -1,5 +1,6 @@
 import { assertDefined } from '../../../base/assert.js';
 import type { GroupId } from '../../../base/brand.js';
+import { LIMITS } from '../../../base/limits.js';
 import { STAGING_PREFIX } from '../../../commands/chunks.js';
 import { COLLECTIONS_LEVEL } from '../../../commands/table.js';
 import type { CollectionChunk } from '../../../kv/collections/chunk.js';
@@ -15,26 +16,24 @@ import type { KeyString } from '../../../kv/types.js';
 import type { BackupItem } from '../../../backup/items.js';
 import { SnapshotChunkReader } from '../../../storage/checkpoint/snapshot-chunks.js';
 import type { SnapshotSource } from '../../../storage/storage.js';
-import type { CopiedCollection, StateCopy } from '../../group-admin.js';
+import type { CopiedCollection, KeyKind, StateCopy } from '../../group-admin.js';
 
-type Contents = Pick<StateCopy, 'hasExpiringFields' | 'searchCollections'>;
+type Contents = Pick<StateCopy, 'hasExpiringFields' | 'search'>;
 
-const ONLY_STRINGS: Contents = {
-  searchCollections: () => ({ next: () => ({ done: true, value: false }) }),
-  hasExpiringFields: () => false,
-};
 const EMPTY: Omit<StateCopy, 'history'> = {
   revision: 0,
   keys: 0,
   next: () => null,
-  ...ONLY_STRINGS,
+  search: () => ({ next: () => ({ done: true, value: [] }) }),
+  hasExpiringFields: () => false,
   close: () => undefined,
 };
-/** The bounds of one step of the search for a collection, which takes a few milliseconds. */
+/** The bounds of one step of the search, which takes a few milliseconds. */
 const SEARCH_STEP = { keys: 4096, bytes: 4 * 1024 * 1024 } as const;
 
 type Copied = BackupItem | CopiedCollection;
 type Decode = (key: KeyString, record: Uint8Array) => Copied | null;
+type KindTest = (kind: KeyKind, recordKey: string, record: Uint8Array) => boolean;
 type CopyFacts = Pick<StateCopy, 'history' | 'keys' | 'revision'> & Contents;
 
 export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): StateCopy {
@@ -46,7 +45,7 @@ export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): St
   if (source === null) return { ...EMPTY, history };
   const { level = 0, revision, size } = decodeMeta(source.mark.meta);
   const base = assertDefined(source.reader, 'a snapshot of pairs has a reader');
-  const contents = level < COLLECTIONS_LEVEL ? ONLY_STRINGS : contentsOf(base);
+  const contents = contentsOf(base, level);
   return new RecordCopy(source, { revision, keys: size, history, ...contents }, PREFIX.data, (key, record) => {
     const item = decodeItem(key, record);
     const { end, expiresAtMs = null, modRevision, source: bytes, start, type } = item;
@@ -56,14 +55,25 @@ export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): St
   });
 }
 
-function contentsOf(base: KvBase): Contents {
+function contentsOf(base: KvBase, level: number): Contents {
+  const hasCollections = level >= COLLECTIONS_LEVEL;
+  const isOfKind: KindTest = (kind, key, record) =>
+    kind === 'long' ? isLong(key, PREFIX.data) : decodeItem(key, record).type !== undefined;
   return {
-    searchCollections: () => search(base),
+    search(wanted) {
+      const possible = wanted.filter((kind) => hasCollections || kind !== 'collection');
+      return searchRange(base, [PREFIX.data, PREFIX_END.data], possible, isOfKind);
+    },
     hasExpiringFields() {
+      if (!hasCollections) return false;
       const [mark] = base.range(PREFIX.fieldExpiry, PREFIX_END.fieldExpiry);
       return mark !== undefined || stagesExpiringFields(base);
     },
   };
+}
+
+function isLong(recordKey: string, prefix: string): boolean {
+  return recordKey.length - prefix.length > LIMITS.shortKeyBytes;
 }
 
 /** A hash that is being loaded in chunks has no mark yet. Staging keys are few; with too many to read, any may be one. */
@@ -77,20 +87,27 @@ function stagesExpiringFields(base: KvBase): boolean {
 }
 
 /** No cursor stays open between two steps, since the store may be closed meanwhile. */
-function* search(base: KvBase): Generator<void, boolean, undefined> {
-  for (let start: string | null = PREFIX.data; start !== null; yield) {
-    const records: Iterable<readonly [string, Uint8Array]> = base.range(start, PREFIX_END.data);
+function* searchRange(
+  base: KvBase,
+  [first, end]: readonly [string, string],
+  wanted: readonly KeyKind[],
+  isOfKind: KindTest,
+): Generator<void, readonly KeyKind[], undefined> {
+  const missing = new Set(wanted);
+  for (let start: string | null = first; start !== null && missing.size > 0; yield) {
+    const records: Iterable<readonly [string, Uint8Array]> = base.range(start, end);
     start = null;
     let [keys, bytes] = [0, 0];
     for (const [key, record] of records) {
-      if (decodeItem(key, record).type !== undefined) return true;
-      bytes += record.length;
+      for (const kind of missing) if (isOfKind(kind, key, record)) missing.delete(kind);
+      if (missing.size === 0) return wanted;
+      bytes += key.length + record.length;
       if (++keys < SEARCH_STEP.keys && bytes < SEARCH_STEP.bytes) continue;
       start = `${key}\0`;
       break;
     }
   }
-  return false;
+  return wanted.filter((kind) => !missing.has(kind));
 }
 
 /**
@@ -101,8 +118,15 @@ export function copyOfLeaderless(source: SnapshotSource | null): StateCopy {
   if (source === null) return { ...EMPTY, history: '' };
   const { counter, origins, size } = decodeDottedMeta(source.mark.meta);
   const records = itemRecords(new Origins(origins));
-  const facts = { revision: counter, keys: size, history: '', ...ONLY_STRINGS };
-  return new RecordCopy(source, facts, records.prefix, (key, record) => itemOf(key, records.decode(key, record)));
+  const { prefix, prefixEnd } = records;
+  const decode: Decode = (key, record) => itemOf(key, records.decode(key, record));
+  const base = assertDefined(source.reader, 'a snapshot of pairs has a reader');
+  const isCopiedLong: KindTest = (_kind, key, record) =>
+    isLong(key, prefix) && decode(key.slice(prefix.length), record) !== null;
+  const search: StateCopy['search'] = (wanted) =>
+    searchRange(base, [prefix, prefixEnd], wanted.includes('long') ? ['long'] : [], isCopiedLong);
+  const facts = { revision: counter, keys: size, history: '', search, hasExpiringFields: () => false };
+  return new RecordCopy(source, facts, prefix, decode);
 }
 
 function itemOf(key: KeyString, item: DottedItem): BackupItem | null {
@@ -119,7 +143,7 @@ class RecordCopy implements StateCopy {
   readonly revision: number;
   readonly keys: number;
   readonly history: string;
-  readonly searchCollections: StateCopy['searchCollections'];
+  readonly search: StateCopy['search'];
   readonly hasExpiringFields: StateCopy['hasExpiringFields'];
   readonly #source: SnapshotSource;
   readonly #reader = new SnapshotChunkReader();
@@ -129,7 +153,7 @@ class RecordCopy implements StateCopy {
 
   constructor(
     source: SnapshotSource,
-    { hasExpiringFields, history, keys, revision, searchCollections }: CopyFacts,
+    { hasExpiringFields, history, keys, revision, search }: CopyFacts,
     prefix: string,
     decode: Decode,
   ) {
@@ -137,7 +161,7 @@ class RecordCopy implements StateCopy {
     this.revision = revision;
     this.keys = keys;
     this.history = history;
-    this.searchCollections = searchCollections;
+    this.search = search;
     this.hasExpiringFields = hasExpiringFields;
     this.#prefix = prefix;
     this.#decode = decode;
