@@ -122,6 +122,8 @@ export interface RebuildRequest {
   readonly lastIndex: LogIndex;
   /** Asks only for the size of the receiver's copy, and that it be verified. */
   readonly isSurvey?: boolean;
+  /** In the system group: asks only whether this replica may have acknowledged writes alone. */
+  readonly about?: ReplicaId;
 }
 
 export interface RebuildResponse {
@@ -144,6 +146,8 @@ export interface RebuildResponse {
   readonly founders: Uint8Array;
   /** For a survey: the size of the sender's checkpoint. */
   readonly bytes?: number;
+  /** For a request with `about`: a partition in which that replica may have acknowledged writes alone. */
+  readonly loneWrites?: string;
   /** Leaderless groups: the sender's version vector. */
   readonly vector: readonly Dot[];
 }

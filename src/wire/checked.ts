@@ -45,6 +45,7 @@ const BYTES_MAX: Readonly<Record<string, number>> = {
   peer: PEER_ADDRESS_BYTES_MAX,
   origin: ORIGIN_BYTES_MAX,
   origins: ORIGIN_BYTES_MAX,
+  about: REPLICA_ID_BYTES_MAX,
   askedAt: REPLICA_ID_BYTES_MAX,
   agreed: REPLICA_ID_BYTES_MAX,
   majority: REPLICA_ID_BYTES_MAX,

@@ -1,6 +1,9 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { assertDefined } from '../../../src/base/assert.js';
+import { eventually, PATIENCE_MS } from '../eventually.js';
+import { logged, systemLeader } from './logged.js';
 import { RepairingCluster } from './repairing-cluster.js';
 
 const QUORUM = { reads: 'quorum', writes: 'quorum' };
@@ -27,6 +30,40 @@ for (const [what, keyspace, id] of [
     t.notOk(existsSync(join(dir, 'set-aside')));
   });
 }
+
+t.test(
+  'asynchronous writes keep a directory although the leader of the system group lacks their partition',
+  async (t) => {
+    const single = { engine: 'semisync', partitions: 2, replicationFactor: 2, writeQuorum: 0, allowAsync: true };
+    const settings = { log: { level: 'info' }, timing: { electionTimeoutMs: [2000, 4000], diskStallMs: 8000 } };
+    const repairing = await RepairingCluster.start(t, { default: { engine: 'raft' }, single }, settings, 4);
+    const { cluster } = repairing;
+    const deciding = systemLeader(cluster);
+    const [view] = await cluster.client(deciding).placement('single');
+    const lacked = view?.partitions.find(({ replicas }) => !replicas.includes(deciding));
+    const { partition, replicas } = assertDefined(lacked, 'each replica lacks one partition');
+    const id = await eventually('a leader of that partition', PATIENCE_MS, async () => {
+      const [held] = await cluster.client(replicas[0] ?? '').placement('single');
+      return held?.partitions[partition]?.leader ?? undefined;
+    });
+    await cluster.kill(id);
+    cluster.wipe(id);
+    await cluster.start(id);
+    await eventually('the refusal of the leader', PATIENCE_MS, async () => {
+      const { text } = await cluster.ask(deciding, 'GET', '/status');
+      return text.includes(`only copy of acknowledged writes to single/${partition}`) || undefined;
+    });
+    t.same(logged(cluster, deciding, 'replica_replaced'), []);
+
+    const successor = replicas.find((each) => each !== id) ?? '';
+    const { status, text } = await cluster.ask(successor, 'POST', '/admin/promote', {
+      keyspace: `single/${partition}`,
+      force: true,
+    });
+    t.equal(status, 200, text);
+    await cluster.ready();
+  },
+);
 
 t.test('a quorum write survives two checkpoints that do not open, although the third copy lacks it', async (t) => {
   const keyspaces = { default: { engine: 'lww', ...QUORUM }, carts: { engine: 'causal', ...QUORUM } };

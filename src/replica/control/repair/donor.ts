@@ -11,7 +11,12 @@ import { incumbentOf } from './only-copies.js';
 
 type StatedFloor = Pick<RebuildResponse, 'ballot' | 'index' | 'isInEveryQuorum' | 'term'>;
 
-const NO_FLOOR: StatedFloor = { ballot: 0 as Term, index: 0 as LogIndex, term: 0 as Term, isInEveryQuorum: false };
+export const NO_FLOOR: StatedFloor = {
+  ballot: 0 as Term,
+  index: 0 as LogIndex,
+  term: 0 as Term,
+  isInEveryQuorum: false,
+};
 
 export interface DonorOptions {
   readonly self: ReplicaId;

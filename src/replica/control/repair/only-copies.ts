@@ -58,9 +58,9 @@ export function hasLoneWrites(member: SemisyncMember, id: ReplicaId): boolean {
 }
 
 /** As `onlyCopiesObstacle`, for `hasLoneWrites`. */
-export function loneWritesObstacle(id: ReplicaId, keyspace: string): string {
+export function loneWritesObstacle(id: ReplicaId, partition: string): string {
   return (
-    `the old data directory of ${id} may hold the only copy of acknowledged writes to ${keyspace}. Mount that disk and restart ${id}. ` +
-    `If the disk is lost, give them up with \`kvorum leader transfer --keyspace ${keyspace} --to <replica> --force\``
+    `the old data directory of ${id} may hold the only copy of acknowledged writes to ${partition}. Mount that disk and restart ${id}. ` +
+    `If the disk is lost, give them up with \`kvorum leader transfer --keyspace ${partition} --to <replica> --force\``
   );
 }

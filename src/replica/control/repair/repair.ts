@@ -1,4 +1,4 @@
-import type { GroupId, ReplicaId } from '../../../base/brand.js';
+import { groupLabel, type GroupId, type ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
 import type { Prng } from '../../../base/prng.js';
@@ -29,7 +29,8 @@ import { DamagedCopies } from './damaged-copies.js';
 import { RestartToRepair } from './directory.js';
 import { Donor } from './donor.js';
 import { IncarnationLinks } from './incarnation-links.js';
-import { hasLoneWrites, loneWritesObstacle, onlyCopiesObstacle, onlyCopiesOf, type OnlyCopy } from './only-copies.js';
+import { LoneWrites } from './lone-writes.js';
+import { onlyCopiesObstacle, onlyCopiesOf, type OnlyCopy } from './only-copies.js';
 import { RebuildRoom } from './rebuild-room.js';
 import { Rebuilds, type RequestFields } from './rebuilds.js';
 import { Replacer } from './replacer.js';
@@ -85,6 +86,7 @@ export class Repair {
   readonly #donor: Donor;
   readonly #room: RebuildRoom;
   readonly #salvaged: SalvagedBatches;
+  readonly #loneWrites: LoneWrites;
   /** The arguments with which each member was created. */
   readonly #created = new WeakMap<AnyMember, { readonly config: KeyspaceConfig; readonly start: MemberStart }>();
   #checkedMs = Number.NEGATIVE_INFINITY;
@@ -152,6 +154,7 @@ export class Repair {
       send: (...sent) => host.send(...sent),
     });
     this.#room = this.#createRoom(prng);
+    this.#loneWrites = this.#createLoneWrites(prng);
     this.comparison = this.#createComparison(prng);
   }
 
@@ -185,11 +188,22 @@ export class Repair {
   /** Why the data directory of `id` must not be retired; null if other replicas have all its data. */
   #whyKept(id: ReplicaId): string | null {
     if (this.#host.system()?.isFollowed === false) return 'the members are agreeing on the replacement';
-    const alone = [...this.#host.members.values()].find(
-      (member) => member.engine === 'semisync' && hasLoneWrites(member, id),
-    );
-    const name = alone && this.#created.get(alone)?.config.name;
-    return name === undefined ? onlyCopiesObstacle(id, this.#onlyCopiesOf(id)) : loneWritesObstacle(id, name);
+    return this.#loneWrites.obstacleTo(id) ?? onlyCopiesObstacle(id, this.#onlyCopiesOf(id));
+  }
+
+  #createLoneWrites(prng: Prng): LoneWrites {
+    return new LoneWrites({
+      self: this.#options.self,
+      prng,
+      members: this.#host.members,
+      links: this.links,
+      records: () => this.#host.system()?.records ?? [],
+      nameOf: (member) => {
+        const config = this.#created.get(member)?.config;
+        return config?.partitions === 1 ? config.name : groupLabel(member.group);
+      },
+      send: (message) => this.#host.send(SYSTEM_GROUP, message),
+    });
   }
 
   #createComparison(prng: Prng): Comparison {
@@ -524,11 +538,13 @@ export class Repair {
   onMessage(member: AnyMember, message: RebuildMessage | DigestMessage): void {
     if (isDigestMessage(message)) return this.comparison.onMessage(member, message, this.#host.clock.monotonicMs());
     if (message.type === 'rebuildResponse') {
+      if (this.#loneWrites.onResponse(message)) return;
       if (this.#room.onResponse(member, message, this.#host.clock.monotonicMs())) return;
       this.#rebuilds.onResponse(member, message);
       this.#damaged.onResponse(member.group, message);
       return;
     }
+    if (this.#loneWrites.onRequest(message)) return;
     if (message.isSurvey === true) return this.#donor.onSurvey(member, message);
     this.#damaged.onRequest(member.group, message);
     if (!this.isSilent(member)) this.#donor.onRequest(member, message);
@@ -544,6 +560,7 @@ export class Repair {
   tick(nowMs: number): void {
     if (nowMs - this.#checkedMs < CHECK_MS || !this.#host.admission().open) return;
     this.#checkedMs = nowMs;
+    this.#loneWrites.check();
     this.#replacer.check();
     this.#rebuilds.check();
     this.#room.check(this.#rebuilds.pending, nowMs);
