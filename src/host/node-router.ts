@@ -42,6 +42,7 @@ export interface NodeRouterOptions extends Pick<ReplicaKeyspacesOptions, 'clock'
   /** The full-heap monitor; absent when replicas share a heap. */
   readonly heap?: { readonly refusal: KvorumError | null } | undefined;
   readonly warnings: { readonly all: readonly Warning[] };
+  readonly mintLoadId?: () => number;
 }
 
 export function formatAddress({ host, port }: HostPort): string {
@@ -59,6 +60,7 @@ export class NodeRouter implements Router {
   readonly defaultKeyspace: Keyspace;
   readonly sessions: SessionTokens;
   readonly quota?: Quota;
+  readonly mintLoadId: (() => number) | undefined;
   /** Set when shutdown begins: readiness fails, so load balancers send no new work, but requests are still served. */
   leaving = false;
   /** Set once the replica refuses new requests during shutdown. */
@@ -71,6 +73,7 @@ export class NodeRouter implements Router {
 
   constructor(options: NodeRouterOptions) {
     this.#options = options;
+    this.mintLoadId = options.mintLoadId;
     options.metrics.onScrape((sink) => sink.set('kvorum_sessions_dropped_total', this.#sessionsDropped));
     const { certificates = null, topology, replica } = options;
     if (certificates !== null) this.certificates = certificates;

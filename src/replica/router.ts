@@ -101,6 +101,8 @@ export interface Router {
   readonly peerApi?: PeerApi;
   /** The feature level of the cluster; absent if all groups are leaderless. */
   readonly featureLevel?: ClusterLevelView | undefined;
+  /** Replaces the random numbers in the private keys of COPY and MOVE, so that a simulation can be repeated. */
+  readonly mintLoadId?: (() => number) | undefined;
   /** The replica's TLS certificates; absent without TLS. */
   readonly certificates?: Certificates;
   /** Whether the system group's members match the cluster's; absent if there is no system group. */

@@ -31,6 +31,8 @@ for (const engine of SIMULATED_ENGINES) {
         functionsCalled: mixed.functionsCalled,
         jobsPopped,
         jobsPoppedBlocking,
+        keysMoved: mixed.keysMoved,
+        longKeys: mixed.longKeys,
         locksLost,
         transfersOverLimit,
       };

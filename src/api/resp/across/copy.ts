@@ -36,6 +36,11 @@ export interface Route {
 /** Submits a write of the copy to the destination. `isLast` marks the one that creates the target. */
 export type Write = (command: Command, isLast: boolean) => Promise<CommandResult>;
 
+/** A new number for the private keys of one attempt. */
+export function loadIdOf(router: Router): number {
+  return router.mintLoadId?.() ?? randomInt(1, LOAD_ID_MAX);
+}
+
 /** A copy of a stored string. */
 interface Found {
   readonly value: Uint8Array;
@@ -97,7 +102,7 @@ async function copyCollection(route: Route, write: Write): Promise<Copied> {
   const { type } = chunk;
   const refusal = collectionsRefusal(router, to, [chunk]);
   if (refusal !== null) throw refusal;
-  const load = new CollectionLoad(router, to, { key: target, id: randomInt(1, LOAD_ID_MAX), replaces });
+  const load = new CollectionLoad(router, to, { key: target, id: loadIdOf(router), replaces });
   let mayBeStaged = false;
   try {
     for (let index = 0; chunk !== null; index++) {

@@ -12,20 +12,18 @@
  * takes effect once, since it consumes the copy.
  */
 import { Buffer } from 'node:buffer';
-import { randomInt } from 'node:crypto';
 import { latin1ToBytes } from '../../../../native-like/bytes/index.js';
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { partlyDone } from '../../../base/errors/partial.js';
 import { LIMITS } from '../../../base/limits.js';
 import { MOVE_PREFIX } from '../../../base/reserved-keys.js';
-import { LOAD_ID_MAX } from '../../../commands/chunks.js';
 import { isError } from '../../../commands/replies.js';
 import type { CommandResult, Guard, KeyString } from '../../../kv/types.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { stagingKey } from '../../../replica/routing/collection-load.js';
 import { submitted } from '../keyspace-promises.js';
-import { copyOnce, TRIES, type Route } from './copy.js';
+import { copyOnce, loadIdOf, TRIES, type Route } from './copy.js';
 
 export const RECORD_PREFIX = `${MOVE_PREFIX}record:`;
 const COPY_PREFIX = `${MOVE_PREFIX}copy:`;
@@ -130,7 +128,7 @@ async function cancel(move: Move): Promise<Outcome | null> {
 
 async function moveOnce(route: Route, isReturn: boolean): Promise<Outcome | 'changed'> {
   const { from, key, router, target, to } = route;
-  const id = randomInt(1, LOAD_ID_MAX);
+  const id = loadIdOf(router);
   const record = stagingKey(key, id, router.configOf(from.name)?.hashSeed, RECORD_PREFIX);
   const copy = stagingKey(target, id, router.configOf(to.name)?.hashSeed, COPY_PREFIX);
   const move: Move = { router, from, to, record, copy, target, isReturn };

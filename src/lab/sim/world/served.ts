@@ -1,4 +1,7 @@
+import { UnfinishedMoves } from '../../../api/resp/across/unfinished-moves.js';
 import { RespService } from '../../../api/resp/service.js';
+import { silentLogger } from '../../../base/logger.js';
+import { createPrng } from '../../../base/prng.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { Topology } from '../../../config/topology.js';
 import type { FullDisk } from '../../../host/full-disk.js';
@@ -26,6 +29,8 @@ export interface Served {
   readonly scrubber: Storage['scrubber'];
   readonly router: NodeRouter;
   readonly redis: RespService;
+  /** Has no timer here: a client calls `sweep`, also while its MOVE still runs. */
+  readonly unfinishedMoves: UnfinishedMoves;
   keyspace(name: string): Keyspace | undefined;
   /** The system group revision that created the keyspace, as known to this replica; null if it has no record. */
   createdAt(name: string): number | null;
@@ -55,6 +60,7 @@ export function placedKeyspaces(
   space: FullDisk | null,
 ): Pick<ProcessRun, 'keyspace' | 'system' | 'served'> {
   let sessions = 0;
+  const loadIds = createPrng(runId).fork(self);
   const timers = { clock: machine.clock, scheduler: machine.schedulerOf(runId) };
   const router = new NodeRouter({
     topology,
@@ -64,6 +70,7 @@ export function placedKeyspaces(
     space,
     ...timers,
     mintClientId: () => `${self} ${runId} ${++sessions}`,
+    mintLoadId: () => loadIds.uint32() + 1,
     metrics: NO_METRICS,
     warnings: { all: [] },
   });
@@ -87,6 +94,7 @@ export function placedKeyspaces(
     scrubber: storage.scrubber,
     router,
     redis,
+    unfinishedMoves: new UnfinishedMoves(router, { every: () => ignore }, silentLogger),
     keyspace: (name) => router.keyspace(name),
     createdAt: (name) => replica.system?.records.find(({ config }) => config.name === name)?.created ?? null,
   };

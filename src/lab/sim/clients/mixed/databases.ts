@@ -1,5 +1,8 @@
+import { KvorumError } from '../../../../base/errors/error.js';
+import { MOVE_PREFIX } from '../../../../base/reserved-keys.js';
 import { isError } from '../../../../commands/replies.js';
-import { DatabaseCheck } from '../../checks/mixed/databases.js';
+import { LONG_KEYS_LEVEL } from '../../../../kv/feature-level.js';
+import { DatabaseCheck, type KeyMove } from '../../checks/mixed/databases.js';
 import { chance, pick } from '../../plan/random.js';
 import { partsOf } from '../collection-calls.js';
 import type { ClientParts, MixedClient } from './client.js';
@@ -9,65 +12,140 @@ import { RedisConnection, shown } from './redis.js';
 const DATABASES = [3, 9, 15];
 /** The chance of going on to the next database after a round, which spreads the first writes over the faults. */
 const NEXT_CHANCE = 0.3;
+/** The chance of a long key, and its length: more than older releases store, and than a block of a table. */
+const LONG = { chance: 0.3, bytes: 5000 };
+/** The chance that replicas settle a MOVE while it runs, and the latest time for that. */
+const SWEEP = { chance: 0.5, withinMs: 20 };
 
-/** Sends the first writes to undeclared databases through two replicas at once, and lists each at a third. */
-export function databasesClient(parts: ClientParts): MixedClient {
-  const { cluster, connection, prng } = parts;
-  const check = new DatabaseCheck();
-  let current = 0;
-  let keys = 0;
+/**
+ * Sends the first writes to undeclared databases through two replicas at once, and lists each at a third. From feature level 4
+ * some keys are long, and some are moved between the databases.
+ */
+export class DatabasesClient implements MixedClient {
+  readonly #parts: ClientParts;
+  readonly #check = new DatabaseCheck();
+  #current = 0;
+  #keys = 0;
 
-  const open = (database: number): Promise<RedisConnection> =>
-    RedisConnection.open(parts, pick(prng, cluster.replicas), String(database));
-  const write = async (redis: RedisConnection, database: number): Promise<void> => {
-    const key = `${database}:${++keys}`;
+  constructor(parts: ClientParts) {
+    this.#parts = parts;
+  }
+
+  async round(): Promise<void> {
+    const { cluster, prng } = this.#parts;
+    const database = DATABASES[this.#current];
+    if (database !== undefined) {
+      await this.#connected([database, database, database], async (all) => {
+        await Promise.race(all.slice(1).map((redis) => this.#write(redis, database)));
+        for (const redis of all.slice(0, 1)) await this.#list(redis, database);
+      });
+      if (this.#check.written.has(database) && chance(prng, NEXT_CHANCE)) this.#current++;
+    }
+    if ((cluster.engine === 'raft' || cluster.engine === 'semisync') && !cluster.mayBeOldAt(cluster.nowMs))
+      await this.#move();
+  }
+
+  async finish(): Promise<void> {
+    const { connection } = this.#parts;
+    await connection.retryUntilDone(() => this.#locateMoved());
+    for (const database of DATABASES) {
+      const listAll = async (all: readonly RedisConnection[]): Promise<void> => {
+        for (const redis of all) await this.#list(redis, database);
+      };
+      await connection.retryUntilDone(() => this.#connected([database, database], listAll));
+    }
+  }
+
+  /** Runs `use` on new connections, which have all selected their database before any of them sends a command. */
+  async #connected(
+    databases: readonly number[],
+    use: (all: readonly RedisConnection[]) => Promise<void>,
+  ): Promise<void> {
+    const { cluster, prng } = this.#parts;
+    const all: RedisConnection[] = [];
+    try {
+      for (const database of databases)
+        all.push(await RedisConnection.open(this.#parts, pick(prng, cluster.replicas), String(database)));
+      await use(all);
+    } finally {
+      for (const redis of all) redis.close();
+    }
+  }
+
+  async #write(redis: RedisConnection, database: number): Promise<void> {
+    const { cluster, prng } = this.#parts;
+    const hasLevel = !cluster.mayBeOldAt(cluster.nowMs) && (redis.served?.level.current ?? 0) >= LONG_KEYS_LEVEL;
+    const isLong = hasLevel && chance(prng, LONG.chance);
+    const key = `${database}:${++this.#keys}`.padEnd(isLong ? LONG.bytes : 0, '.');
     const [before, reply, after] = await redis.send([
       ['exists', key],
       ['set', key, 'x'],
       ['exists', key],
     ]);
     if (isError(reply)) return;
-    cluster.guard(() => check.pipeline(key, before, after));
-    if (!check.written.has(database)) cluster.statistics.mixed.firstWrites++;
-    check.acknowledged(database, key);
-  };
-  const list = async (redis: RedisConnection, database: number): Promise<void> => {
-    const judge = check.beforeListing(database);
-    const [reply] = await redis.call(['keys', '*']);
-    judge(partsOf(reply).map(shown));
-  };
-  /** Runs `use` on new connections, which have selected the database before any of them sends a command. */
-  const connected = async (
-    database: number,
-    count: number,
-    use: (all: readonly RedisConnection[]) => Promise<void>,
-  ) => {
-    const all: RedisConnection[] = [];
-    try {
-      while (all.length < count) all.push(await open(database));
-      await use(all);
-    } finally {
-      for (const redis of all) redis.close();
-    }
-  };
+    cluster.guard(() => this.#check.pipeline(key, before, after));
+    if (!this.#check.written.has(database)) cluster.statistics.mixed.firstWrites++;
+    if (isLong) cluster.statistics.mixed.longKeys++;
+    this.#check.acknowledged(database, key);
+  }
 
-  return {
-    async round() {
-      const database = DATABASES[current];
-      if (database === undefined) return;
-      await connected(database, 3, async (all) => {
-        await Promise.race(all.slice(1).map((redis) => write(redis, database)));
-        for (const redis of all.slice(0, 1)) await list(redis, database);
+  async #list(redis: RedisConnection, database: number): Promise<readonly string[]> {
+    const judge = this.#check.beforeListing(database);
+    const [reply] = await redis.call(['keys', '*']);
+    const keys = partsOf(reply).map(shown);
+    judge(keys);
+    return keys;
+  }
+
+  /** Moves a key that has never been moved, and looks for it in the destination and then in the source. */
+  async #move(): Promise<void> {
+    const { cluster, prng } = this.#parts;
+    const { moves, written } = this.#check;
+    const candidates = [...written].flatMap(([from, keys]) =>
+      [...written.keys()].flatMap((to) =>
+        keys.flatMap((key) => (to === from || moves.has(key) ? [] : { key, from, to })),
+      ),
+    );
+    if (candidates.length === 0) return;
+    const move: KeyMove = pick(prng, candidates);
+    await this.#connected([move.from, move.to, move.from], async (all) => {
+      const [mover, destination, source] = all as [RedisConnection, RedisConnection, RedisConnection];
+      this.#check.moving(move);
+      if (chance(prng, SWEEP.chance)) cluster.after(prng.uint32() % SWEEP.withinMs, () => this.#sweep());
+      const [reply] = await mover.send([['move', move.key, String(move.to)]]);
+      if (reply === 1) cluster.statistics.mixed.keysMoved++;
+      if (reply === 1) this.#check.acknowledged(move.to, move.key);
+      if (!(await this.#list(destination, move.to)).includes(move.key)) return;
+      this.#check.moved(move, (await this.#list(source, move.from)).includes(move.key));
+    });
+  }
+
+  /** Has every replica settle the moves whose records it holds. That takes two sweeps. */
+  #sweep(): void {
+    for (const at of this.#parts.cluster.replicas) {
+      const moves = at.served?.unfinishedMoves;
+      if (moves !== undefined) at.request(() => void moves.sweep().then(() => moves.sweep()));
+    }
+  }
+
+  /** Finds each key that was to be moved in exactly one database. Rejects while a move is unfinished. */
+  async #locateMoved(): Promise<void> {
+    const check = this.#check;
+    if (check.moves.size === 0) return;
+    this.#sweep();
+    const listings = new Map<number, readonly string[]>();
+    // Only the second pass is sure to see the outcome of moves that the first has found finished.
+    for (const database of [...DATABASES, ...DATABASES]) {
+      await this.#connected([database], async (all) => {
+        for (const redis of all) listings.set(database, await this.#list(redis, database));
       });
-      if (check.written.has(database) && chance(prng, NEXT_CHANCE)) current++;
-    },
-    async finish() {
-      for (const database of DATABASES) {
-        const listAll = async (all: readonly RedisConnection[]): Promise<void> => {
-          for (const redis of all) await list(redis, database);
-        };
-        await connection.retryUntilDone(() => connected(database, 2, listAll));
-      }
-    },
-  };
+      if (listings.get(database)?.some((key) => key.startsWith(`${MOVE_PREFIX}record:`)) === true)
+        throw new KvorumError('busy');
+    }
+    for (const move of check.moves.values()) {
+      const [isInSource, isInDestination] = [move.from, move.to].map((each) => listings.get(each)?.includes(move.key));
+      if (isInDestination === true) check.moved(move, isInSource === true);
+      else if (isInSource !== true) check.vanished(move);
+    }
+  }
 }

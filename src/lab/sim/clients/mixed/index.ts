@@ -7,7 +7,7 @@ import type { ClientParts, MixedClient } from './client.js';
 import type { Cluster } from './cluster.js';
 import { CollectionsClient } from './collections.js';
 import { Connection } from './connection.js';
-import { databasesClient } from './databases.js';
+import { DatabasesClient } from './databases.js';
 import { ExpiryClient } from './expiry.js';
 import { FieldsClient } from './fields.js';
 import { flushClient } from './flush.js';
@@ -33,7 +33,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   multi: multiClient,
   pubsub: pubSubClient,
   flush: flushClient,
-  databases: databasesClient,
+  databases: (parts) => new DatabasesClient(parts),
   functions: functionsClient,
   fields: (parts) => new FieldsClient(parts),
 };

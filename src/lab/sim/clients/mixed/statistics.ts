@@ -33,6 +33,9 @@ export interface MixedStatistics {
   flushes: number;
   /** Undeclared databases whose first write was acknowledged. */
   firstWrites: number;
+  /** Acknowledged writes of keys above 1,900 bytes, and acknowledged MOVE commands. */
+  longKeys: number;
+  keysMoved: number;
   librariesLoaded: number;
   functionsCalled: number;
 }
@@ -63,6 +66,8 @@ export function createMixedStatistics(): MixedStatistics {
     messagesDelivered: 0,
     flushes: 0,
     firstWrites: 0,
+    longKeys: 0,
+    keysMoved: 0,
     librariesLoaded: 0,
     functionsCalled: 0,
   };
