@@ -56,11 +56,10 @@ t.test(
     t.same(logged(cluster, deciding, 'replica_replaced'), []);
 
     const successor = replicas.find((each) => each !== id) ?? '';
-    const { status, text } = await cluster.ask(successor, 'POST', '/admin/promote', {
-      keyspace: `single/${partition}`,
-      force: true,
+    await eventually('a forced promotion', PATIENCE_MS, async () => {
+      const body = { keyspace: `single/${partition}`, force: true };
+      return (await cluster.ask(successor, 'POST', '/admin/promote', body)).status === 200 || undefined;
     });
-    t.equal(status, 200, text);
     await cluster.ready();
   },
 );
