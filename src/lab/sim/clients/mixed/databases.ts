@@ -102,7 +102,7 @@ export class DatabasesClient implements MixedClient {
     const { cluster, prng } = this.#parts;
     const { moves, written } = this.#check;
     const candidates = [...written].flatMap(([from, keys]) =>
-      [...written.keys()].flatMap((to) =>
+      DATABASES.flatMap((to) =>
         keys.flatMap((key) => (to === from || moves.has(key) ? [] : { key, from, to })),
       ),
     );
