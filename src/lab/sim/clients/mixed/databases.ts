@@ -102,9 +102,7 @@ export class DatabasesClient implements MixedClient {
     const { cluster, prng } = this.#parts;
     const { moves, written } = this.#check;
     const candidates = [...written].flatMap(([from, keys]) =>
-      DATABASES.flatMap((to) =>
-        keys.flatMap((key) => (to === from || moves.has(key) ? [] : { key, from, to })),
-      ),
+      DATABASES.flatMap((to) => keys.flatMap((key) => (to === from || moves.has(key) ? [] : { key, from, to }))),
     );
     if (candidates.length === 0) return;
     const move: KeyMove = pick(prng, candidates);
