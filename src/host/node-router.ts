@@ -281,7 +281,7 @@ export class NodeRouter implements Router {
       ...ofGroups,
       ...partitionChecks(this.#options.replica, ofGroups),
       ...(unplaced.length > 0
-        ? [{ name: 'placement', ok: false, detail: `replicas are being chosen for ${unplaced.join(', ')}` }]
+        ? [{ name: 'placement', ok: false, detail: `this replica knows no placement of ${unplaced.join(', ')} yet` }]
         : []),
       ...(this.#keyspaces.lineages.awaitsIdentity
         ? [{ name: 'identity', ok: false, detail: 'the system group has yet to agree on the identity of the cluster' }]

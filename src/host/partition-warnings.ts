@@ -15,7 +15,7 @@ export function unavailableText(partitions: readonly UnavailablePartition[]): st
     listed(some.map(({ keyspace, partition }) => `${keyspace}/${partition}`));
   const causes = [
     ...(lost.length > 0
-      ? [`the ${lost.length > 1 ? 'copies' : 'copy'} on ${lost.join(', ')} ${lost.length > 1 ? 'are' : 'is'} lost`]
+      ? [`the ${lost.length > 1 ? 'copies' : 'copy'} on ${lost.join(', ')} ${lost.length > 1 ? 'are' : 'is'} missing`]
       : []),
     ...(down.length > 0 ? [`${down.join(', ')} ${down.length > 1 ? 'are' : 'is'} down`] : []),
   ];
@@ -27,7 +27,10 @@ export function unavailableText(partitions: readonly UnavailablePartition[]): st
     ...(empty.length > 0 ? [`starts ${namesOf(empty)} empty, for a restore or an import`] : []),
   ];
   const command = `kvorum keyspace recover${down.length > 0 ? ` --lost ${down.join(',')}` : ''}`;
-  const first = down.length > 0 ? `Start ${down.join(', ')}. If that is impossible` : 'If the data is gone for good';
+  const first =
+    down.length > 0
+      ? `Start ${down.join(', ')}. If that is impossible`
+      : 'If a disk is only not mounted, mount it. If the data is gone for good';
   const has = partitions.length > 1 ? 'have' : 'has';
   return `${namesOf(partitions)} ${has} too few copies to go on: ${causes.join(', and ')}. ${first}, \`${command}\` ${prices.join(', and ')}`;
 }

@@ -10,6 +10,9 @@ import type { PeerLinkStatus } from '../transport/transport.js';
 import { unavailableText } from './partition-warnings.js';
 import { rebuildText } from './repair-warnings.js';
 
+/** An empty replica cannot tell which of the two applies. */
+const NOT_ADMITTED = 'the cluster is not bootstrapped yet, or has not admitted this data directory';
+
 export interface ReadinessSources {
   readonly replica: Replica;
   links(): readonly PeerLinkStatus[];
@@ -109,7 +112,7 @@ function progressOf(
 function raftTrouble(member: RaftMember, sources: ReadinessSources): string | null {
   const { raft, membershipStatus: status } = member;
   if (status === 'removed') return 'removed from the cluster';
-  if (status === 'unknown') return sources.joining() ? 'waits to be added' : 'the cluster is not bootstrapped yet';
+  if (status === 'unknown') return sources.joining() ? 'waits to be added' : NOT_ADMITTED;
   return orderedTrouble(member, raft, sources);
 }
 
@@ -118,7 +121,7 @@ function semisyncState(
   sources: ReadinessSources,
 ): { readonly trouble: string | null; readonly detail: string } {
   const { core } = member;
-  if (core === null) return { trouble: 'the cluster is not bootstrapped yet', detail: '' };
+  if (core === null) return { trouble: NOT_ADMITTED, detail: '' };
   // A cluster learner holds no data of semisync groups, and is ready nevertheless.
   if (member.membershipStatus === 'unknown')
     return { trouble: null, detail: 'this replica is not a member of the group yet' };

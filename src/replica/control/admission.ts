@@ -183,20 +183,22 @@ export class ClusterAdmission {
 
   /**
    * Records that `by` knows this replica with another data directory. A replica that is alone in a cluster that it has formed
-   * has then started empty while the real one was out of reach, and must never serve again. Throws storage_failed.
+   * has then started empty while the real one was out of reach, and must never serve again. Returns whether it stops.
+   * Throws storage_failed.
    */
-  onDisowned(by: string): void {
+  onDisowned(by: string): boolean {
     const { self, storage } = this.#options;
     const isAlone = this.#options.memberships().every(({ members }) => members.every(({ id }) => id === self));
-    if (this.#bootstrap?.hasFormedAlone !== true || !isAlone || storage.formation === null) return;
+    if (this.#bootstrap?.hasFormedAlone !== true || !isAlone || storage.formation === null) return false;
     const refused = `${self} has formed a cluster by itself, but ${by} belongs to an earlier one with another data directory of ${self}`;
     storage.recordBootstrap({ ...storage.formation, refused });
     this.#options.onSecondCluster(secondCluster(refused));
+    return true;
   }
 
   /** Records that a peer refused this replica's handshake. Throws storage_failed. */
   onRefused(by: ReplicaId, code: string, text: string): void {
-    if (code === 'foreign_folder') this.onDisowned(by);
+    if (code === 'foreign_folder' && this.onDisowned(by)) return;
     if (this.#refusals.get(by)?.text === text) return;
     this.#refusals.set(by, { code, text });
     // Not an error: this replica may be waiting to be added.
@@ -371,6 +373,11 @@ export class ClusterAdmission {
     if (this.#open || !bootstrap.done) return;
     this.#open = true;
     logger.info('cluster_formed', { replicas: bootstrap.prepared, joining: bootstrap.joined });
+    const { absent } = bootstrap;
+    if (absent.length > 0) {
+      const detail = `A new cluster was formed while ${absent.join(', ')} did not run. If they are members of an earlier one, stop this replica, move its data directory away, and start it with --join`;
+      logger.warn('formed_without_peers', { detail });
+    }
     this.#options.onBootstrapped(this.membership);
   }
 

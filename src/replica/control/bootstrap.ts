@@ -273,6 +273,11 @@ export class Bootstrap {
     });
   }
 
+  /** The joining replicas of the topology that did not run when this replica formed a cluster by itself. */
+  get absent(): readonly ReplicaId[] {
+    return this.hasFormedAlone ? this.#options.later.filter((id) => this.#absent.has(id)) : [];
+  }
+
   /** The joining replicas whose silence keeps this replica from preparing. */
   get silent(): readonly ReplicaId[] {
     return this.#record === null ? this.#unasked : [];

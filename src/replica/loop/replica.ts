@@ -46,6 +46,7 @@ import { isSplit, SYSTEM_GROUP } from '../control/system/records.js';
 import { TickTimer } from './tick-timer.js';
 import { TimeShare } from '../time-share.js';
 import { Turns } from './turns.js';
+import { RestartToRepair } from '../control/repair/directory.js';
 import { Repair } from '../control/repair/repair.js';
 import { copiesOf } from '../control/system/first-placement.js';
 
@@ -680,7 +681,8 @@ export class Replica implements ReplicaView {
   #recordFailure(error: KvorumError): boolean {
     if (this.#failure !== null) return false;
     this.#failure = error;
-    this.#options.logger.error('replica_failed', { code: error.code, detail: error.message, stack: error.stack });
+    const stack = error instanceof RestartToRepair ? undefined : error.stack;
+    this.#options.logger.error('replica_failed', { code: error.code, detail: error.message, stack });
     return true;
   }
 

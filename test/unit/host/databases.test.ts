@@ -221,10 +221,12 @@ for (const [engine, partitions] of [
 }
 
 t.test('databases, keyspaces and splits that do not fit the smallest heap are refused', async (t) => {
-  const cluster = await start(t, { default: { partitions: 8 } });
-  // Room for 25 groups.
+  const cluster = await start(t, { default: { partitions: 32 } });
+  // Room for 97 groups.
   for (const id of ['n1', 'n2', 'n3'])
-    Object.defineProperty(cluster.node(id).replica, 'smallestHeapBytes', { value: ((44 * 1024 + 1410) * 1024) / 0.7 });
+    Object.defineProperty(cluster.node(id).replica, 'smallestHeapBytes', {
+      value: ((44 * 1024 + 97 * 56 + 10) * 1024) / 0.7,
+    });
   const talks = await Promise.all([1, 2, 3, 4, 5, 6].map((n) => talkTo(t, cluster, `n${(n % 3) + 1}`, `SELECT ${n}`)));
   const replies = (await Promise.all(talks.map((talk) => talk('SET k v')))).flat();
   t.equal(replies.filter((reply) => reply === '+OK').length, 2, 'concurrent first writes count each other');

@@ -136,8 +136,8 @@ function plausible(prng: Prng, core: SemisyncCore): SemisyncMessage {
   );
 }
 
-t.test('a member that sends any message at any time stops no other member', async (t) => {
-  for (const promotion of ['manual', 'auto']) {
+for (const promotion of ['manual', 'auto']) {
+  t.test(`a member that sends any message at any time stops no other member (${promotion})`, async (t) => {
     const [{ keyspace, member, replica }, n3] = await withRogue(t, { promotion });
     await put(keyspace, 'a', '1');
     const prng = createPrng(promotion.length);
@@ -148,8 +148,8 @@ t.test('a member that sends any message at any time stops no other member', asyn
       await new Promise((resolve) => setTimeout(resolve, prng.between(0, 2)));
     }
     t.equal(replica.failure, null, promotion);
-  }
-});
+  });
+}
 
 t.test('a snapshot of nothing, for a member that has more', async (t) => {
   const [{ keyspace, member, replica }, n3] = await withRogue(t, { promotion: 'manual' });

@@ -36,8 +36,8 @@ export function onlyCopiesObstacle(id: ReplicaId, copies: readonly OnlyCopy[]): 
   const more = copies.length > 1 ? ` (and of ${copies.length - 1} more)` : '';
   const start = first.others.length === 0 ? '' : `, or start ${first.others.join(' or ')} with its data`;
   return (
-    `the old data directory of ${id} may hold the only copy of partition ${first.partition} of ${first.keyspace}${more}. ` +
-    `Mount that disk and restart ${id}${start}. If the data is lost for good, give it up with \`kvorum keyspace recover\``
+    `the data directory with which ${id} last took part may hold the only copy of partition ${first.partition} of ${first.keyspace}${more}. ` +
+    `Mount that disk, or put that directory back, and restart ${id}${start}. If the data is lost for good, give it up with \`kvorum keyspace recover\``
   );
 }
 

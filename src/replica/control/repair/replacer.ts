@@ -101,9 +101,11 @@ export class Replacer {
   onTable({ asks, claims, epoch, from, refusal, replicas }: IncarnationsMessage): void {
     const { links, self } = this.#options;
     const table = { epoch, replicas };
+    if (refusal !== '' && this.#options.admission().onDisowned(from)) return; // The table is another cluster's.
     if (claims && links.isQuarantined(from)) this.#claims.set(from, links.folderOf(from));
     if (this.#isCredible(table, from)) this.#adopt(table);
-    if (refusal !== '' && !this.isReplacement) {
+    const isLeaving = this.#options.storage.repair.abandoned !== undefined;
+    if (refusal !== '' && !this.isReplacement && !isLeaving) {
       this.#refusals.set(from, refusal);
       const text = this.#mayClaim
         ? `replica ${from} knows replica ${self} with another data directory: its disk was wiped or replaced, so it has no vote until the cluster has replaced that directory`

@@ -14,6 +14,8 @@ const MIB = 1024 * KIB;
 const IDLE_BYTES = 44 * MIB;
 /** The share of the heap up to which groups may fill it. The rest is for memtables, caches and requests. */
 const FILLED_SHARE = 0.7;
+/** The room in any heap on which a replica runs at all: some dozens of groups, and so all 16 databases. */
+const ROOM_BYTES_MIN = 4 * MIB;
 /** The measured heap of a member with a few keys, and of what it knows about each other member. The engines are alike. */
 const MEMBER_BYTES = 32 * KIB;
 const PEER_BYTES = 12 * KIB;
@@ -47,7 +49,7 @@ export function admitGroups(record: KeyspaceRecord, options: HeapRoomOptions): r
   const existing = new Map<string, Held>(declared.map((config) => [config.name, { config }]));
   for (const each of readRecords(reader)) existing.set(each.config.name, each);
   existing.delete(name);
-  const roomBytes = heapBytes * FILLED_SHARE - IDLE_BYTES;
+  const roomBytes = Math.max(ROOM_BYTES_MIN, heapBytes * FILLED_SHARE - IDLE_BYTES);
   let isTight = false;
   for (const replica of replicas) {
     const addedBytes = bytesAt(replica, record, replicas.length);

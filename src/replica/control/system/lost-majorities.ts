@@ -65,7 +65,9 @@ export function diagnose(
     // A leaderless partition serves with any sound copy, but a rebuild also waits for absent holders.
     const absent = holders.filter((id) => typeof presenceOf(id) === 'string');
     const isAwaited = absent.length > 0 && lost.some((id) => !absent.includes(id));
-    return isAwaited || working.length === 0 ? { ...found, survivors: working } : null;
+    return isAwaited || working.length === 0 || (lost.length > 0 && 2 * working.length < holders.length)
+      ? { ...found, survivors: working }
+      : null;
   }
   if (working.length > 0 || 2 * ends.length > holders.length) return null;
   const [best] = ends.sort(([, one], [, other]) => Number(isBefore(one, other)) - Number(isBefore(other, one)));

@@ -111,7 +111,7 @@ t.test('levels of reads and writes', async (t) => {
   await app.ask('DELETE', `${AT}/x?consistency=eventual`);
   t.match(carts.asked.at(-1), { options: { level: 'one' } });
   await app.ask('PUT', `${AT}/x`, { body: { value: '1' } });
-  t.equal(carts.asked.at(-1)?.options, undefined, 'left to the keyspace');
+  t.strictSame(carts.asked.at(-1)?.options, { reportsCreation: true }, 'the level is left to the keyspace');
   for (const [asked, level] of [
     ['all', 'all'],
     ['each_quorum', 'each_quorum'],
