@@ -81,12 +81,17 @@ export function placedKeyspaces(
     blockedCalls: new BlockedCalls({ ...timers, cutOffMs: cutOffMsOf(topology.timing) }),
     ...(transport instanceof PubSubTransport && { pubsub: transport.pubsub }),
   });
+  const { learners = [], voters = [] } = replica.system?.member.memberships.committed.membership ?? {};
+  const isListed = [...voters, ...learners].includes(self);
+  const isJoining = !isListed && topology.replicas.some(({ id, joining }) => id === self && joining);
   const served: Served = {
     scheduler: timers.scheduler,
     time: replica.time,
     level: replica.level,
     get takesClients() {
-      return !topology.repair.auto || (replica.admission.open && !replica.repair.isRebuilding(SYSTEM_GROUP));
+      if (!topology.repair.auto) return true;
+      if (isJoining && replica.system?.member.hasCaughtUp === false) return false;
+      return replica.admission.open && !replica.repair.isRebuilding(SYSTEM_GROUP);
     },
     members: replica.members,
     admission: replica.admission,
