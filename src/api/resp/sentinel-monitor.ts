@@ -229,7 +229,9 @@ export class SentinelMonitor {
     }
     if (before === undefined || before.downSinceMs === null) {
       if (before !== undefined) this.#publish(keyspace, '+sdown', (name) => masterText(name, before.instance));
-      const last = before?.instance ?? this.#self();
+      // A new database has the master of the default keyspace. Assuming this replica would later look like its demotion.
+      const like = before ?? [...this.#masters].find(([name]) => isKeyspaceOrLike(keyspace.name, name))?.[1];
+      const last = like?.instance ?? this.#self();
       return { instance: last, downSinceMs: this.#options.clock.monotonicMs(), hasDisconnected: false };
     }
     if (before.hasDisconnected || this.#isElecting(before)) return before;
