@@ -64,6 +64,29 @@ t.test(
   },
 );
 
+t.test('an unmounted disk is kept while the only other holder that runs may have missed writes', async (t) => {
+  const placed = { engine: 'raft', replicationFactor: 3 };
+  const repairing = await RepairingCluster.start(t, { default: { engine: 'raft' }, placed }, {}, 5);
+  const { cluster } = repairing;
+  const [view] = await cluster.client('n1').placement('placed');
+  const [id = '', lost = '', behind = ''] = view?.partitions[0]?.replicas ?? [];
+  const [dir, unmounted] = [join(cluster.dataDir, id), join(cluster.folder, 'unmounted')];
+  await cluster.kill(behind);
+  await repairing.write(id);
+  await cluster.kill(id);
+  await cluster.kill(lost);
+  renameSync(dir, unmounted);
+  cluster.wipe(lost);
+  await cluster.start(behind);
+  await cluster.start(id);
+  await repairing.readyzMatches(id, /only copy of acknowledged writes to partition 0 of placed.*Mount that disk/);
+  await cluster.kill(id);
+  cluster.wipe(id);
+  renameSync(unmounted, dir);
+  await cluster.startAll();
+  t.same(await repairing.wrongAt(lost), []);
+});
+
 t.test('a quorum write survives two checkpoints that do not open, although the third copy lacks it', async (t) => {
   const keyspaces = { default: { engine: 'lww', ...QUORUM }, carts: { engine: 'causal', ...QUORUM } };
   const repairing = await RepairingCluster.start(t, keyspaces);

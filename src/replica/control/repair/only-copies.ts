@@ -7,13 +7,15 @@ import type { KeyspaceRecord } from '../system/records.js';
 export interface OnlyCopy {
   readonly keyspace: string;
   readonly partition: number;
-  /** The other holders, none of which can be seen to have the partition now. */
+  /** The other holders that cannot be seen to have the partition now. */
   readonly others: readonly ReplicaId[];
+  /** Whether some holder has the partition, though perhaps without its latest acknowledged writes. */
+  readonly hasOlderCopy: boolean;
 }
 
 /**
- * The placed partitions that `id` holds, and that no other holder is known to have. The destination of a move counts as a
- * holder only once it has arrived, and the source no longer does.
+ * The placed partitions of `id` in which the other holders with a copy may all lack an acknowledged write. The destination of
+ * a move counts as a holder only once it has arrived, and the source no longer does.
  */
 export function onlyCopiesOf<R extends KeyspaceRecord>(
   records: readonly R[],
@@ -22,11 +24,18 @@ export function onlyCopiesOf<R extends KeyspaceRecord>(
 ): readonly OnlyCopy[] {
   return records.flatMap((record) =>
     (record.assignment ?? []).flatMap((holders, partition) => {
-      const others = holders.filter((holder) => holder !== id);
-      if (others.length === holders.length || others.some((other) => hasCopy(other, record, partition))) return [];
-      return [{ keyspace: record.config.name, partition, others }];
+      if (!holders.includes(id)) return [];
+      const others = holders.filter((holder) => holder !== id && !hasCopy(holder, record, partition));
+      const copies = holders.length - 1 - others.length;
+      if (copies >= copiesNeeded(record, holders.length)) return [];
+      return [{ keyspace: record.config.name, partition, others, hasOlderCopy: copies > 0 }];
     }),
   );
+}
+
+/** The number of holders that intersects every majority. `hasLoneWrites` covers a leader that acknowledges alone. */
+function copiesNeeded({ config }: KeyspaceRecord, holders: number): number {
+  return config.engine === 'semisync' && config.writeQuorum === 0 ? 1 : Math.ceil(holders / 2);
 }
 
 /** Why the directory of `id` is not retired, and what an operator can do; null if there is no only copy. */
@@ -34,9 +43,10 @@ export function onlyCopiesObstacle(id: ReplicaId, copies: readonly OnlyCopy[]): 
   const [first] = copies;
   if (first === undefined) return null;
   const more = copies.length > 1 ? ` (and of ${copies.length - 1} more)` : '';
+  const what = first.hasOlderCopy ? 'acknowledged writes to partition' : 'partition';
   const start = first.others.length === 0 ? '' : `, or start ${first.others.join(' or ')} with its data`;
   return (
-    `the data directory with which ${id} last took part may hold the only copy of partition ${first.partition} of ${first.keyspace}${more}. ` +
+    `the data directory with which ${id} last took part may hold the only copy of ${what} ${first.partition} of ${first.keyspace}${more}. ` +
     `Mount that disk, or put that directory back, and restart ${id}${start}. If the data is lost for good, give it up with \`kvorum keyspace recover\``
   );
 }

@@ -175,7 +175,7 @@ export class Repair {
     });
   }
 
-  /** The placed partitions of `id` for which no other holder is connected and has its copy. */
+  /** The placed partitions of `id` for which too few other holders are connected and have their copy. */
   #onlyCopiesOf(id: ReplicaId): readonly OnlyCopy[] {
     const system = this.#host.system();
     if (system === null) return [];
