@@ -40,9 +40,9 @@ export function isBatchOfRemovals(payload: Uint8Array): boolean {
   return true;
 }
 
-/** True for a call that removes keys or elements, and adds nothing. */
-export function isRemoval({ name }: CallRequest): boolean {
-  return ALL_CALLS.get(name)?.removes === 'only';
+/** True for a call that removes keys, elements or scripts, and adds nothing. `script` without a source is SCRIPT FLUSH. */
+export function isRemoval({ args, name }: CallRequest): boolean {
+  return name === 'script' ? args.length === 1 : ALL_CALLS.get(name)?.removes === 'only';
 }
 
 /** True for a call that takes a key or an element out of its place, whether or not it puts it elsewhere. */

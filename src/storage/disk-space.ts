@@ -181,6 +181,7 @@ export class DiskSpace {
     const delayMs = Math.min(CHECK_MS_MAX, Math.max(CHECK_MS_MIN, spareMs));
     this.#stop = this.#options.scheduler.after(delayMs, () => this.#check());
     this.#update();
+    this.#refusal = this.#refusalNow(); // Its figures follow the disk.
   }
 
   #measure(): void {
@@ -265,9 +266,10 @@ export class DiskSpace {
     }
     const allowsDeletes = this.#accepted === 'deletes';
     const [left, limit] = this.#lack ?? [mibText(this.#spareBytes), mibText(this.#reserveBytes + this.#headroomBytes)];
+    const needed = this.#lack === null ? ` (${mibText(this.#reserveBytes * RESUME_FACTOR + this.#headroomBytes)})` : '';
     const detail =
       `The disk of ${dir} has ${left} left, and writes stop below ${limit}: they are refused until ` +
-      `there is room, and reads ${allowsDeletes ? 'and deletes ' : ''}go on`;
+      `there is room${needed}, and reads ${allowsDeletes ? 'and deletes ' : ''}go on`;
     return diskFull(detail, allowsDeletes);
   }
 

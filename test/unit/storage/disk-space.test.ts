@@ -48,6 +48,7 @@ t.test('writes stop before the disk is full, and go on by themselves when there 
   t.equal(look(63 * MIB), 50, 'sooner when it could be full by then');
   t.match(space.refusal, { code: 'disk_full', message: /data\/n1 has 63\.0 MiB left.* below 64\.0 MiB/ });
   look(66 * MIB);
+  t.match(space.refusal, { message: /66\.0 MiB left/ });
   t.match(space.refusal, { code: 'disk_full' }, 'a little room would be used up at once');
   look(90 * MIB);
   t.equal(space.refusal, null);

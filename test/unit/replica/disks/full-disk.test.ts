@@ -200,6 +200,8 @@ t.test('a full disk accepts whatever only removes, and the recovery of stalled j
   });
   t.notOk(taken instanceof KvorumError);
   t.same([await ask(script(RECOVER)), await ask(script(RECOVER)), await ask(call('rpop', 'wait'))], ['0', '1', 'job']);
+  const flush = { operations: [], calls: { list: [call('script', 'flush')], keyBytes: KIB, valueBytes: KIB } };
+  t.same(await errorsOf(cluster, 'n2', 1, () => flush), []);
   t.equal(await ask(call('append', 'f', 'more')), 'disk_full');
   t.equal(await ask(call('set', 'lock', '1', 'px', '1000'), call('append', 'f', 'more')), 'disk_full');
   t.equal(await ask(script("redis.call('set', 'session', '1', 'ex', 86400); return 1")), 'disk_full');
