@@ -1,21 +1,30 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { GroupId } from '../base/brand.js';
-import { readFileSync, replaceFileSync, type FileSystem } from './file-system.js';
+import { namesIn, readFileSync, replaceFileSync, type FileSystem } from './file-system.js';
 import type { Salvage } from './storage.js';
 
 export const SALVAGE_DIR = 'salvaged';
+/** Unlike SALVAGE_DIR, it stays in place when the data directory is set aside. */
+export const RETURNED_DIR = 'returned';
 /** The length and the CRC-32 of a batch, both little-endian. */
 const HEADER_BYTES = 8;
 
-/** The directory `salvaged`: one file per leaderless group, with the batches of the logs that its rebuild has voided. */
+/** A directory with one file per leaderless group, which has the batches of logs that a repair has voided. */
 export class SalvageDirectory implements Salvage {
   readonly #fs: FileSystem;
   readonly #dir: string;
 
-  constructor(fs: FileSystem, dataDir: string) {
+  constructor(fs: FileSystem, dataDir: string, name = SALVAGE_DIR) {
     this.#fs = fs;
-    this.#dir = join(dataDir, SALVAGE_DIR);
+    this.#dir = join(dataDir, name);
+  }
+
+  groups(): readonly GroupId[] {
+    return namesIn(this.#fs, this.#dir).flatMap((name) => {
+      const group = name.replaceAll(/%([0-7][\dA-F])/g, (code) => decodeURIComponent(code));
+      return /^[^/]+\/\d+$/.test(group) && encodeURIComponent(group) === name ? [group as GroupId] : [];
+    });
   }
 
   #pathOf(group: GroupId): string {

@@ -87,6 +87,51 @@ t.test('an unmounted disk is kept while the only other holder that runs may have
   t.same(await repairing.wrongAt(lost), []);
 });
 
+t.test('a retired disk that returns gives back the leaderless writes that only it had', async (t) => {
+  const names = ['likes', 'carts'];
+  const keyspaces = {
+    default: { engine: 'raft' },
+    likes: { engine: 'lww' },
+    carts: { engine: 'causal', conflicts: 'siblings' },
+  };
+  const { cluster } = await RepairingCluster.start(t, keyspaces);
+  const [dir, unmounted] = [join(cluster.dataDir, 'n3'), join(cluster.folder, 'unmounted')];
+  const ask = async (id: string, method: string, keys: string, value?: string, level = 'one') => {
+    const answers = [];
+    for (const path of names.flatMap((name) => keys.split(' ').map((key) => `/keyspaces/${name}/kv/${key}`)))
+      answers.push(await cluster.ask(id, method, `${path}?consistency=${level}`, value && { value }));
+    return answers;
+  };
+  await ask('n3', 'PUT', 'deleted-there deleted-later', 'shared', 'all');
+  for (const id of ['n1', 'n2']) await cluster.kill(id);
+  await ask('n3', 'PUT', 'alone', 'first');
+  await ask('n3', 'DELETE', 'alone deleted-there');
+  await ask('n3', 'PUT', 'alone both', 'lone');
+  await cluster.kill('n3');
+  renameSync(dir, unmounted);
+  await cluster.startAll();
+  await ask('n1', 'DELETE', 'deleted-later', undefined, 'all');
+  for (let count = 0; count < 8; count++) await ask('n1', 'PUT', 'other', 'raises the Lamport counter', 'all');
+  await ask('n1', 'PUT', 'both', 'later', 'all');
+  await cluster.kill('n3');
+  cluster.wipe('n3');
+  renameSync(unmounted, dir);
+  await cluster.start('n3');
+  await eventually('the returned writes', PATIENCE_MS, async () => {
+    return logged(cluster, 'n3', 'writes_returned').length === names.length || undefined;
+  });
+  const read = async (keys: string) => await ask('n1', 'GET', keys, undefined, 'all');
+  const valuesOf = async (key: string) =>
+    (await read(key)).map(({ text }) => [...new Set(text.match(/\b(first|lone|later)\b/g))].sort().join());
+  t.same(await valuesOf('alone'), ['lone', 'lone']);
+  t.same(await valuesOf('both'), ['later', 'later,lone'], 'a later write wins, or becomes a sibling');
+  t.same(
+    (await read('deleted-there deleted-later')).map(({ status }) => status),
+    [404, 404, 404, 404],
+  );
+  t.same(readdirSync(join(dir, 'returned')), []);
+});
+
 t.test('a quorum write survives two checkpoints that do not open, although the third copy lacks it', async (t) => {
   const keyspaces = { default: { engine: 'lww', ...QUORUM }, carts: { engine: 'causal', ...QUORUM } };
   const repairing = await RepairingCluster.start(t, keyspaces);

@@ -34,6 +34,7 @@ import { onlyCopiesObstacle, onlyCopiesOf, type OnlyCopy } from './only-copies.j
 import { RebuildRoom } from './rebuild-room.js';
 import { Rebuilds, type RequestFields } from './rebuilds.js';
 import { Replacer } from './replacer.js';
+import { ReturnedWrites } from './returned-writes.js';
 import { SalvagedBatches } from './salvaged-batches.js';
 import { isDamage } from '../../damage-errors.js';
 
@@ -86,6 +87,7 @@ export class Repair {
   readonly #donor: Donor;
   readonly #room: RebuildRoom;
   readonly #salvaged: SalvagedBatches;
+  readonly #returned: ReturnedWrites;
   readonly #loneWrites: LoneWrites;
   /** The arguments with which each member was created. */
   readonly #created = new WeakMap<AnyMember, { readonly config: KeyspaceConfig; readonly start: MemberStart }>();
@@ -124,10 +126,7 @@ export class Repair {
       holdsOnlyCopy: (peer) => this.#whyKept(peer),
       onAdmitting: () => host.level().raiseTo(REPAIR_LEVEL),
       onAdopted: (replaced) => this.#onAdopted(replaced),
-      onRetired: () => {
-        if (topology.repair.auto)
-          host.onFailed(this.#abandon('the cluster has replaced this data directory by another one'));
-      },
+      onRetired: () => this.#onRetired(),
     });
     this.#salvaged = new SalvagedBatches(storage, logger);
     this.#rebuilds = new Rebuilds({
@@ -155,7 +154,33 @@ export class Repair {
     });
     this.#room = this.#createRoom(prng);
     this.#loneWrites = this.#createLoneWrites(prng);
+    this.#returned = this.#createReturned();
     this.comparison = this.#createComparison(prng);
+  }
+
+  #createReturned(): ReturnedWrites {
+    const { logger, self, storage } = this.#options;
+    return new ReturnedWrites({
+      self,
+      logger,
+      storage,
+      members: this.#host.members,
+      isSettled: (group, keyspace) => {
+        const system = this.#host.system();
+        if (system?.isFollowed !== true || this.isRebuilding(group) || this.isRebuilding(SYSTEM_GROUP)) return false;
+        return !system.records.some(({ config, splitting }) => config.name === keyspace && splitting !== undefined);
+      },
+      keepsSiblings: (member) => {
+        const config = this.#created.get(member)?.config;
+        return config !== undefined && 'conflicts' in config && config.conflicts === 'siblings';
+      },
+    });
+  }
+
+  #onRetired(): void {
+    if (!this.#options.topology.repair.auto) return;
+    this.#returned.keep();
+    this.#host.onFailed(this.#abandon('the cluster has replaced this data directory by another one'));
   }
 
   #createRoom(prng: Prng): RebuildRoom {
@@ -552,7 +577,7 @@ export class Repair {
 
   /** Whether the replica must keep ticking although its groups are quiescent. */
   get isBusy(): boolean {
-    if (this.awaitsPeers) return true;
+    if (this.awaitsPeers || this.#returned.isBusy) return true;
     return this.#rebuilds.pending.length > 0 || (this.isOn && this.#damaged.all.length > 0) || this.#replacer.isBusy;
   }
 
@@ -565,6 +590,7 @@ export class Repair {
     this.#rebuilds.check();
     this.#room.check(this.#rebuilds.pending, nowMs);
     this.#checkNewDirectory();
+    this.#returned.check();
     this.#damaged.check(nowMs);
     this.comparison.tick(nowMs);
     this.#prune(nowMs);
