@@ -26,9 +26,9 @@ export function onlyRemoves({
   return guarded.every(({ op }) => op === 'delete' || op === 'get') && list.every(isRemoval);
 }
 
-/** True for the conditional put with which the cluster metadata orders the deletion of users or libraries. */
+/** True for the conditional or empty put with which the cluster metadata orders the deletion of users, libraries or scripts. */
 function isGuard(operation: Operation | undefined): boolean {
-  return operation?.op === 'put' && operation.condition !== undefined && operation.value.length <= GUARD_BYTES_MAX;
+  return operation?.op === 'put' && operation.value.length <= (operation.condition === undefined ? 0 : GUARD_BYTES_MAX);
 }
 
 /** True if all commands of a well-formed batch only remove keys or elements. */
@@ -40,9 +40,9 @@ export function isBatchOfRemovals(payload: Uint8Array): boolean {
   return true;
 }
 
-/** True for a call that removes keys, elements or scripts, and adds nothing. `script` without a source is SCRIPT FLUSH. */
-export function isRemoval({ args, name }: CallRequest): boolean {
-  return name === 'script' ? args.length === 1 : ALL_CALLS.get(name)?.removes === 'only';
+/** True for a call that removes keys or elements, and adds nothing. */
+export function isRemoval({ name }: CallRequest): boolean {
+  return ALL_CALLS.get(name)?.removes === 'only';
 }
 
 /** True for a call that takes a key or an element out of its place, whether or not it puts it elsewhere. */

@@ -1,7 +1,6 @@
 /** The commands on strings, including counters. */
-import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { latin1Slice, latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
-import { compareMembers } from '../kv/collections/sorted-set.js';
 import { integerBytes, isInt64, parseInt64 } from '../kv/integer.js';
 import type { Item, KeyString, Operation } from '../kv/types.js';
 import { joined, lengthsOf, matchesOf } from './algorithms/lcs.js';
@@ -154,7 +153,9 @@ function comparisonOf(option: string, value: Uint8Array | undefined): Comparison
 function holds(tx: Transaction, { isEqual, value }: Comparison, item: Item | null): boolean {
   tx.budget.chargeLocal(value.length >> 2);
   const current = valueOf(item);
-  return isEqual === (item !== null && current.length === value.length && compareMembers(current, value) === 0);
+  if (item === null || current.length !== value.length) return !isEqual;
+  // Strings are compared natively; a loop over a large value would delay heartbeats.
+  return isEqual === (latin1Slice(current, 0, current.length) === latin1Slice(value, 0, value.length));
 }
 
 interface SetOptions {

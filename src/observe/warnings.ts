@@ -202,7 +202,7 @@ function loop({ blockedMs }: Vitals): Warning[] {
 
 function restarts({ restarts: count, uptimeMs }: Vitals): Warning[] {
   if (count === 0 || uptimeMs >= RESTARTED_MS) return [];
-  const detail = `the replica has crashed ${count === 1 ? 'once' : `${count} times`} and was started again: look for replica_crashed or replica_failed in the log`;
+  const detail = `the replica was restarted ${count === 1 ? 'once' : `${count} times`}, after a crash or for a repair: look for replica_crashed, replica_failed or data_dir_set_aside in the log`;
   return [{ name: 'replica_restarted', detail }];
 }
 

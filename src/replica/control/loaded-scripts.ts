@@ -114,7 +114,11 @@ export class LoadedScripts implements ScriptControl {
   }
 
   async flush(): Promise<void> {
-    await this.#submit([{ op: 'put', key: FLUSH_KEY, value: new Uint8Array(0) }]);
+    // The delete finds no key. It gives the command the form of a removal, which a full disk accepts.
+    await this.#submit([
+      { op: 'put', key: FLUSH_KEY, value: new Uint8Array(0) },
+      { op: 'delete', key: PREFIX },
+    ]);
     await this.#options.awaitPropagation();
   }
 

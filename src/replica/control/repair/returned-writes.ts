@@ -111,7 +111,8 @@ export class ReturnedWrites {
     for (let bytes = 0, write = progress.left.at(-1); write && bytes < WINDOW_BYTES; write = progress.left.at(-1)) {
       const command = { operations: [withKnownContext(write.operation, member.kv.vector)] };
       const wins = this.#wins(member, write);
-      if (wins === null || (wins && (member.disks?.admit('writeBytes', loggedBytesOf(command)) ?? null) !== null)) return;
+      if (wins === null || (wins && (member.disks?.admit('writeBytes', loggedBytesOf(command)) ?? null) !== null))
+        return;
       progress.left.pop();
       bytes += loggedBytesOf(command);
       if (!wins) continue;
