@@ -22,7 +22,7 @@ export class SalvageDirectory implements Salvage {
 
   groups(): readonly GroupId[] {
     return namesIn(this.#fs, this.#dir).flatMap((name) => {
-      const group = name.replaceAll(/%([0-7][\dA-F])/g, (code) => decodeURIComponent(code));
+      const group = name.replaceAll(/%[0-7][\dA-F]/g, (code) => decodeURIComponent(code)) as GroupId;
       return /^[^/]+\/\d+$/.test(group) && encodeURIComponent(group) === name ? [group] : [];
     });
   }
