@@ -102,16 +102,18 @@ t.test('a retired disk that returns gives back the leaderless writes that only i
       answers.push(await cluster.ask(id, method, `${path}?consistency=${level}`, value && { value }));
     return answers;
   };
-  await ask('n3', 'PUT', 'deleted-there deleted-later', 'shared', 'all');
+  await ask('n3', 'PUT', 'deleted-there deleted-later concurrent', 'shared', 'all');
   for (const id of ['n1', 'n2']) await cluster.kill(id);
   await ask('n3', 'PUT', 'alone', 'first');
-  await ask('n3', 'DELETE', 'alone deleted-there');
+  for (let count = 0; count < 4; count++) await ask('n3', 'PUT', 'ahead', 'raises the Lamport counter');
+  await ask('n3', 'DELETE', 'alone deleted-there concurrent');
   await ask('n3', 'PUT', 'alone both', 'lone');
   await cluster.kill('n3');
   renameSync(dir, unmounted);
   await cluster.startAll();
+  await ask('n1', 'PUT', 'concurrent', 'later', 'all');
   await ask('n1', 'DELETE', 'deleted-later', undefined, 'all');
-  for (let count = 0; count < 8; count++) await ask('n1', 'PUT', 'other', 'raises the Lamport counter', 'all');
+  for (let count = 0; count < 12; count++) await ask('n1', 'PUT', 'other', 'raises the Lamport counter', 'all');
   await ask('n1', 'PUT', 'both', 'later', 'all');
   await cluster.kill('n3');
   cluster.wipe('n3');
@@ -124,6 +126,7 @@ t.test('a retired disk that returns gives back the leaderless writes that only i
   const valuesOf = async (key: string) =>
     (await read(key)).map(({ text }) => [...new Set(text.match(/\b(first|lone|later)\b/g))].sort().join());
   t.same(await valuesOf('alone'), ['lone', 'lone']);
+  t.same(await valuesOf('concurrent'), ['', 'later'], 'a delete spares a sibling that it has not seen');
   t.same(await valuesOf('both'), ['later', 'later,lone'], 'a later write wins, or becomes a sibling');
   t.same(
     (await read('deleted-there deleted-later')).map(({ status }) => status),

@@ -117,13 +117,15 @@ t.test('a burst of writes is refused before the timer checks again', async (t) =
 
 t.test('the heap of this thread is collected, and its size read again', async (t) => {
   const log = (): void => {};
-  let count = (90 * MIB) / CHANGE_BYTES;
-  const heap = new FullHeap({ debug: log, info: log, warn: log, error: log }, 100 * MIB);
+  // Earlier test files of this process may have left data on its heap.
+  const heapBytes = 100 * MIB + 2 * process.memoryUsage().heapUsed;
+  let count = Math.ceil((0.9 * heapBytes) / CHANGE_BYTES);
+  const heap = new FullHeap({ debug: log, info: log, warn: log, error: log }, heapBytes);
   t.teardown(() => heap.close());
   heap.watch({ count: () => count, heapBytes: () => count * CHANGE_BYTES, write: async () => undefined });
   heap.check();
   count = 0;
-  heap.onCollected(90 * MIB);
+  heap.onCollected(0.9 * heapBytes);
   heap.check();
   t.match(heap.refusal, { code: 'memory_full' });
   while (heap.refusal !== null) {

@@ -126,6 +126,7 @@ export class Repair {
       holdsOnlyCopy: (peer) => this.#whyKept(peer),
       onAdmitting: () => host.level().raiseTo(REPAIR_LEVEL),
       onAdopted: (replaced) => this.#onAdopted(replaced),
+      onRetiring: () => topology.repair.auto && this.#returned.keep(),
       onRetired: () => this.#onRetired(),
     });
     this.#salvaged = new SalvagedBatches(storage, logger);
@@ -167,7 +168,8 @@ export class Repair {
       members: this.#host.members,
       isSettled: (group, keyspace) => {
         const system = this.#host.system();
-        if (system?.isFollowed !== true || this.isRebuilding(group) || this.isRebuilding(SYSTEM_GROUP)) return false;
+        if (!this.isReplacement || system?.isFollowed !== true) return false;
+        if (!this.isSound(group) || this.isRebuilding(SYSTEM_GROUP)) return false;
         return !system.records.some(({ config, splitting }) => config.name === keyspace && splitting !== undefined);
       },
       keepsSiblings: (member) => {
@@ -178,9 +180,8 @@ export class Repair {
   }
 
   #onRetired(): void {
-    if (!this.#options.topology.repair.auto) return;
-    this.#returned.keep();
-    this.#host.onFailed(this.#abandon('the cluster has replaced this data directory by another one'));
+    if (this.#options.topology.repair.auto)
+      this.#host.onFailed(this.#abandon('the cluster has replaced this data directory by another one'));
   }
 
   #createRoom(prng: Prng): RebuildRoom {

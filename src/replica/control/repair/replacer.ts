@@ -42,6 +42,8 @@ export interface ReplacerOptions {
   onAdmitting(): void;
   /** Called when a new table is durable, with the peers whose earlier votes and acknowledgements are void. */
   onAdopted(replaced: readonly ReplicaId[]): void;
+  /** Called before the retirement of this directory is recorded. */
+  onRetiring(): void;
   /** Called when the cluster has replaced this directory by another one. */
   onRetired(): void;
 }
@@ -132,10 +134,12 @@ export class Replacer {
     const changed = table.replicas.filter(({ id, folder }) => currentFolder(known, id) !== folder);
     const isAdmitted = changed.some(({ id, folder }) => id === self && folder === storage.folder);
     if (isAdmitted) this.#options.onAdmitting();
+    const isLeaving = isRetired(table, self, storage.folder);
+    if (isLeaving) this.#options.onRetiring();
     const { repair } = storage;
     storage.recordRepair({ ...repair, incarnations: table, rebuildsAll: repair.rebuildsAll || isAdmitted });
     for (const { id, folder } of changed) logger.warn('replica_replaced', { replaced: id, folder });
-    if (isRetired(table, self, storage.folder)) return this.#options.onRetired();
+    if (isLeaving) return this.#options.onRetired();
     if (isAdmitted) this.#refusals.clear();
     this.#options.onAdopted(changed.map(({ id }) => id).filter((id) => id !== self));
   }

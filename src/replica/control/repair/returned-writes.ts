@@ -4,13 +4,15 @@
  * The peers may have retired its origin and collected tombstones beyond its counters, so its batches cannot rejoin the
  * group. The next directory therefore writes them again under its own origin, wherever they would have won.
  */
-import { parseGroupId, replicaOf, type GroupId, type ReplicaId } from '../../../base/brand.js';
-import { covers, type Vector } from '../../../base/dot.js';
+import { Buffer } from 'node:buffer';
+import { parseGroupId, replicaOf, type GroupId, type OriginId, type ReplicaId } from '../../../base/brand.js';
+import { covers, type Dot, type Vector } from '../../../base/dot.js';
+import { LIMITS } from '../../../base/limits.js';
 import type { Logger } from '../../../base/logger.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import { loggedBytesOf } from '../../../commands/removals.js';
 import { decodeBatch } from '../../../kv/batch-reader.js';
-import type { KeyString, Operation } from '../../../kv/types.js';
+import type { KeyString, Operation, ValueRef } from '../../../kv/types.js';
 import type { Storage } from '../../../storage/storage.js';
 import { asDamage } from '../../damage-errors.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
@@ -25,7 +27,7 @@ export interface ReturnedWritesOptions {
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly storage: Pick<Storage, 'log' | 'returned'>;
   readonly logger: Logger;
-  /** Whether the group is rebuilt, and its keyspace is not being split. */
+  /** Whether this directory is admitted, its copy of the group is sound, and the keyspace is not being split. */
   isSettled(group: GroupId, keyspace: string): boolean;
   keepsSiblings(member: LeaderlessMember): boolean;
 }
@@ -34,6 +36,7 @@ interface Write {
   readonly operation: Extract<Operation, { readonly op: 'put' | 'delete' }>;
   /** The Lamport counter that the retired directory gave it. */
   readonly counter: number;
+  readonly dot: Dot;
 }
 
 interface Progress {
@@ -41,7 +44,6 @@ interface Progress {
   readonly left: Write[];
   inFlight: number;
   written: number;
-  hasFailed: boolean;
 }
 
 export class ReturnedWrites {
@@ -61,7 +63,7 @@ export class ReturnedWrites {
     return this.#groups.size > 0;
   }
 
-  /** Stores the local writes that peers may lack, before the directory is set aside. */
+  /** Stores the local writes that peers may lack, before the directory records its retirement. */
   keep(): void {
     const { members, self } = this.#options;
     this.#groups.clear();
@@ -81,7 +83,9 @@ export class ReturnedWrites {
         this.#end(group, 0);
         continue;
       }
-      const progress = known === null || known.hasFailed ? this.#list(member) : known;
+      // An absent peer may have one of the batches, and a later write of its keys.
+      if (member.unmatchedPeers.length > 0) continue;
+      const progress = known ?? this.#list(member);
       this.#groups.set(group, progress);
       if (progress.left.length === 0) this.#end(group, progress.written);
       else this.#write(member, progress);
@@ -90,43 +94,38 @@ export class ReturnedWrites {
 
   #list(member: LeaderlessMember): Progress {
     const { group, kv } = member;
-    const lacked = this.#batches.stored(group).filter((batch) => !covers(kv.vector, batch));
+    const stored = this.#batches.stored(group);
+    const lacked = stored.filter((batch) => !covers(kv.vector, batch));
     const firsts = new Map(lacked.map(({ origin, seq }) => [origin, seq] as const).reverse());
-    if (!this.#groups.get(group) && [...firsts].some(([origin, seq]) => seq > (kv.vector.get(origin) ?? 0) + 1))
+    if ([...firsts].some(([origin, seq]) => seq > (kv.vector.get(origin) ?? 0) + 1))
       this.#warnOfRest(group, 'its log no longer had the oldest of them');
-    const left = lastWritesOf(lacked, this.#options.keepsSiblings(member)).reverse();
-    return { left, inFlight: 0, written: 0, hasFailed: false };
+    const writes = this.#options.keepsSiblings(member) ? siblingWritesOf(stored, kv.vector) : lastWritesOf(lacked);
+    return { left: writes.reverse(), inFlight: 0, written: 0 };
   }
 
   #write(member: LeaderlessMember, progress: Progress): void {
-    const onWritten = (): void => {
-      progress.inFlight--;
-      progress.written++;
-    };
-    const onError = (): void => {
-      progress.inFlight--;
-      progress.hasFailed = true;
-    };
-    const waiter = { onPut: onWritten, onResult: onWritten, onError };
     for (let bytes = 0, write = progress.left.at(-1); write && bytes < WINDOW_BYTES; write = progress.left.at(-1)) {
-      const command = { operations: [withKnownContext(write.operation, member.kv.vector)] };
+      const writeBytes = loggedBytesOf({ operations: [write.operation] });
       const wins = this.#wins(member, write);
-      if (wins === null || (wins && (member.disks?.admit('writeBytes', loggedBytesOf(command)) ?? null) !== null))
-        return;
+      if (wins === null || (wins && (member.disks?.admit('writeBytes', writeBytes) ?? null) !== null)) return;
       progress.left.pop();
-      bytes += loggedBytesOf(command);
-      if (!wins) continue;
-      progress.inFlight++;
-      member.writes.submit(command, waiter, 0);
+      bytes += writeBytes;
+      if (wins) submit(member, write, progress);
     }
   }
 
   /** Whether the write would have changed the key if it had arrived late; null while the key cannot be read. */
   #wins(member: LeaderlessMember, { counter, operation }: Write): boolean | null {
-    if (operation.op === 'put' && this.#options.keepsSiblings(member)) return true;
     try {
       const version = member.reader.version(operation.key);
-      return version === null ? operation.op === 'put' : version.counter < counter;
+      if (version === null) return operation.op === 'put';
+      if (!this.#options.keepsSiblings(member)) return version.counter < counter;
+      if (operation.op === 'delete') return true;
+      // A sibling with the same value may stem from a run before a restart.
+      const item = member.reader.get(operation.key);
+      const isSame = ({ end, source, start }: ValueRef): boolean =>
+        Buffer.compare(source.subarray(start, end), operation.value) === 0;
+      return item === undefined || operation.context !== undefined || !(item.siblings ?? [item]).some(isSame);
     } catch (error) {
       asDamage(error);
       return null;
@@ -145,26 +144,73 @@ export class ReturnedWrites {
   }
 }
 
-/** The writes of the batches that no later one of them replaces. */
-function lastWritesOf(batches: readonly OriginBatch[], keepsSiblings: boolean): Write[] {
-  const byKey = new Map<KeyString, Write[]>();
-  for (const batch of [...batches].sort((one, other) => one.counter - other.counter)) {
-    const decoded = decodeBatch(batch.payload);
-    for (const [position, { operations }] of (decoded.ok ? decoded.commands : []).entries()) {
-      const [operation] = operations;
-      if (operation?.op !== 'put' && operation?.op !== 'delete') continue;
-      const isSibling = keepsSiblings && operation.op === 'put' && operation.context === undefined;
-      const writes = (isSibling ? byKey.get(operation.key) : undefined) ?? [];
-      writes.push({ operation, counter: batch.counter + position });
-      byKey.set(operation.key, writes);
+/** The new counter exceeds the old one, so that a repetition after a restart overwrites nothing. A failed write is retried. */
+function submit(member: LeaderlessMember, write: Write, progress: Progress): void {
+  const onWritten = (): void => {
+    progress.inFlight--;
+    progress.written++;
+  };
+  const onError = (): void => {
+    progress.inFlight--;
+    progress.left.push(write);
+  };
+  progress.inFlight++;
+  const waiter = { onPut: onWritten, onResult: onWritten, onError };
+  member.writes.submit({ operations: [write.operation] }, waiter, 0, 'one', write.counter);
+}
+
+function writesOf({ counter, origin, payload, seq }: OriginBatch): readonly Write[] {
+  const decoded = decodeBatch(payload);
+  return (decoded.ok ? decoded.commands : []).flatMap(({ operations: [operation] }, position) =>
+    operation?.op === 'put' || operation?.op === 'delete'
+      ? { operation, counter: counter + position, dot: { origin, seq } }
+      : [],
+  );
+}
+
+function inOrder(batches: readonly OriginBatch[]): readonly OriginBatch[] {
+  return batches.toSorted((one, other) => one.counter - other.counter);
+}
+
+/** The last write of each key. */
+function lastWritesOf(batches: readonly OriginBatch[]): Write[] {
+  const writes = inOrder(batches).flatMap(writesOf);
+  return [...new Map(writes.map((write) => [write.operation.key, write])).values()];
+}
+
+/**
+ * The writes beyond `vector` in a keyspace with siblings. Each replaces only what it had seen, and a put that a later one
+ * of them replaces is reduced to a delete with its context.
+ */
+function siblingWritesOf(batches: readonly OriginBatch[], vector: Vector): Write[] {
+  const byKey = new Map<KeyString, readonly Write[]>();
+  const seen = new Map<OriginId, number>();
+  for (const batch of inOrder(batches)) {
+    for (const { origin, seq } of [...batch.dependencies, batch])
+      seen.set(origin, Math.max(seq, seen.get(origin) ?? 0));
+    for (const write of covers(vector, batch) ? [] : writesOf(batch)) {
+      const { key, op } = write.operation;
+      const context =
+        write.operation.context ?? (op === 'put' ? [] : [...seen].map(([origin, seq]) => ({ origin, seq })));
+      const replaced = new Map(context.map(({ origin, seq }) => [origin, seq]));
+      const earlier = (byKey.get(key) ?? []).flatMap((each) =>
+        covers(replaced, each.dot) ? restOf(each, replaced) : each,
+      );
+      // The dots beyond `vector` never arrive.
+      const known = context
+        .map(({ origin, seq }) => ({ origin, seq: Math.min(seq, vector.get(origin) ?? 0) }))
+        .filter(({ seq }) => seq > 0)
+        .slice(0, LIMITS.contextDots);
+      const { context: _, ...bare } = write.operation;
+      if (known.length > 0) byKey.set(key, [...earlier, { ...write, operation: { ...bare, context: known } }]);
+      else byKey.set(key, op === 'put' ? [...earlier, { ...write, operation: bare }] : earlier);
     }
   }
   return [...byKey.values()].flat();
 }
 
-/** Cuts the causal context down to the batches that the group has, since the others never arrive. */
-function withKnownContext(operation: Write['operation'], vector: Vector): Operation {
-  if (operation.context === undefined) return operation;
-  const known = operation.context.map(({ origin, seq }) => ({ origin, seq: Math.min(seq, vector.get(origin) ?? 0) }));
-  return { ...operation, context: known.filter(({ seq }) => seq > 0) };
+/** What remains of a write that a later one with the context `replaced` has seen. */
+function restOf(write: Write, replaced: Vector): readonly Write[] {
+  const { context = [], key } = write.operation;
+  return context.every((dot) => covers(replaced, dot)) ? [] : [{ ...write, operation: { op: 'delete', key, context } }];
 }
