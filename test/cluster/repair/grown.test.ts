@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { run } from '../../cli/program.js';
@@ -37,6 +37,25 @@ t.test('each replica of a grown cluster in turn loses its disk, and is rebuilt',
     await cluster.startAll();
     t.same(await repairing.wrongAt(id), [], id);
   }
+});
+
+t.test('the returning disk of a replica that has joined repeats no write that the cluster has', async (t) => {
+  const { cluster } = await grown(t);
+  const [dir, unmounted] = [join(cluster.dataDir, 'n3'), join(cluster.folder, 'unmounted')];
+  const path = '/keyspaces/likes/kv/k?consistency=all';
+  t.equal((await cluster.ask('n3', 'PUT', path, { value: 'old' })).status, 201);
+  await cluster.kill('n3');
+  renameSync(dir, unmounted);
+  await cluster.startAll();
+  await cluster.ask('n1', 'DELETE', path);
+  await cluster.kill('n3');
+  cluster.wipe('n3');
+  renameSync(unmounted, dir);
+  await cluster.start('n3');
+  const isDone = async (): Promise<true | undefined> => readdirSync(join(dir, 'returned')).length === 0 || undefined;
+  await eventually('the end of the returned writes', PATIENCE_MS, isDone);
+  await cluster.ready();
+  t.equal((await cluster.ask('n1', 'GET', path)).status, 404);
 });
 
 t.test('the first replica waits for silent members, and forms no cluster', async (t) => {
