@@ -27,7 +27,7 @@ export class PostponedReads {
   readonly #start: (token: number) => void;
   /** The slots of the reads that were postponed and are not answered yet, ascending. */
   readonly #unanswered: number[] = [];
-  /** Those of them that have not been started again. */
+  /** The postponed reads that have not been started again. */
   #waiting: number[] = [];
 
   constructor(connection: PostponingConnection, share: TimeShare | undefined, start: (token: number) => void) {

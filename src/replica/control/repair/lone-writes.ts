@@ -27,7 +27,7 @@ export interface LoneWritesOptions {
   send(message: RebuildMessage): void;
 }
 
-/** What the peers have answered since an unknown directory of one replica connected. */
+/** The peers' answers since an unknown directory of one replica connected. */
 interface Inquiry {
   readonly id: number;
   readonly folder: string | null;

@@ -26,7 +26,7 @@ export interface RebuildRoomOptions {
   ask(group: GroupId, fields: RequestFields): void;
 }
 
-/** What the peers have said of their copies of a group. */
+/** The peers' reports on their copies of a group. */
 interface Survey {
   readonly id: number;
   /** The size of each sound copy. */

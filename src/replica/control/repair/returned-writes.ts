@@ -209,7 +209,7 @@ function siblingWritesOf(batches: readonly OriginBatch[], vector: Vector): Write
   return [...byKey.values()].flat();
 }
 
-/** What remains of a write that a later one with the context `replaced` has seen. */
+/** The remaining effect of a write that a later one with the context `replaced` has seen. */
 function restOf(write: Write, replaced: Vector): readonly Write[] {
   const { context = [], key } = write.operation;
   return context.every((dot) => covers(replaced, dot)) ? [] : [{ ...write, operation: { op: 'delete', key, context } }];

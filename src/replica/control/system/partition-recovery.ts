@@ -23,7 +23,7 @@ import { Steps } from './steps.js';
 /** Interval between checks of the members and links. */
 const CHECK_MS = 200;
 
-/** What self-repair knows of lost copies. */
+/** The view of lost copies that self-repair provides. */
 export interface LostCopies {
   isRebuilding(group: GroupId): boolean;
   /** Whether the member's rebuild cannot proceed until more peers with a sound copy answer. */
