@@ -121,15 +121,15 @@ function specifierOf(from: string, target: string): string {
   return path.startsWith('.') ? path : `./${path}`;
 }
 
-t.test('every folder of src is explained in docs/architecture.md', async (t) => {
-  const architecture = readFileSync(join(root, 'docs/architecture.md'), 'utf8');
+t.test('every folder of src is explained in src/README.md', async (t) => {
+  const architecture = readFileSync(join(root, 'src/README.md'), 'utf8');
   const folders = new Set(sources.filter((path) => path.startsWith('src/')).map((path) => dirname(path)));
-  for (const folder of folders) t.match(architecture, `${folder}/`, `docs/architecture.md names ${folder}/`);
+  for (const folder of folders) t.match(architecture, `${folder}/`, `src/README.md names ${folder}/`);
 });
 
 t.test('what is cited can be opened', async (t) => {
   const rules = new Set(
-    [...readFileSync(join(root, 'docs/rules.md'), 'utf8').matchAll(/^\| ([A-Z]\d+) /gm)].map(([, rule]) => rule),
+    [...readFileSync(join(root, 'src/RULES.md'), 'utf8').matchAll(/^\| ([A-Z]\d+) /gm)].map(([, rule]) => rule),
   );
   const isFile = (path: string): boolean => existsSync(join(root, path));
   for (const [path, content] of text) {

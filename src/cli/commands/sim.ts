@@ -30,7 +30,8 @@ Examples:
   $ kvorum sim --faults crash,power,-rot --replicas 5
   $ kvorum sim --plan sim-failures/seed-123.json        # replay what a failure was reduced to
 
-Exit code 9 if an invariant is violated; the output has the command that replays it. See docs/simulator.md.`;
+Exit code 9 if an invariant is violated; the output has the command that replays it.
+The source tree describes the simulator in src/lab/sim/README.md.`;
 
 /** The interval, in seeds, at which one seed runs twice to check determinism. */
 const DETERMINISM_EVERY = 25;

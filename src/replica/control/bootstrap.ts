@@ -29,7 +29,7 @@ const START_OVER =
   'If this is the first start of the cluster, move the data directories of all replicas away and start again';
 
 /**
- * The protocol by which the initial replicas agree that the cluster exists (Formation in peer.proto; docs/protocol.md
+ * The protocol by which the initial replicas agree that the cluster exists (Formation in peer.proto; src/wire/PROTOCOL.md
  * has the argument). Each replica durably prepares the list of all initial replicas and their data directories, and the
  * cluster is formed once all have prepared the same list. The class is pure: it takes peers' reports and returns the
  * next record to persist. Invariant: a report contains only durable state.

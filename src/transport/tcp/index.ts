@@ -31,7 +31,7 @@ export { DEFAULT_TIMINGS, type LinkTimings } from './timings.js';
 /**
  * Links between replicas over TCP. Each replica dials every other one and sends only on what it dialled, so a pair has
  * two connections, each with one direction of messages: no tie has to be broken when both dial at once, and an
- * overloaded direction does not delay the other. docs/protocol.md describes the bytes.
+ * overloaded direction does not delay the other. src/wire/PROTOCOL.md describes the bytes.
  */
 export function createTcpTransport(options: TcpTransportOptions): TcpTransport {
   return new TcpLinks(options);

@@ -82,7 +82,7 @@ class ExternalApplication implements QueueApplication {
     // A process group of its own lets `close` end the processes that a worker forks.
     const child = spawn(command, args, { cwd: this.#folder, env, detached: true });
     this.#children.add(child);
-    child.on('error', (error) => this.#record(`${error.message}: see docs/testing.md for the packages\n`));
+    child.on('error', (error) => this.#record(`${error.message}: see test/README.md for the packages\n`));
     child.on('exit', () => this.#killGroup(child));
     child.stdin.on('error', (error) => this.#record(`${error.message}\n`));
     child.stderr.setEncoding('utf8').on('data', (text: string) => this.#record(text));

@@ -99,7 +99,7 @@ export class RaftLiveness {
     return committed === null || lists(committed.membership, id);
   }
 
-  /** True if all members known to the replica have left, so none can introduce the rest (docs/protocol.md). */
+  /** True if all members known to the replica have left, so none can introduce the rest (src/wire/PROTOCOL.md). */
   #isStranded({ id, listed, member }: SimProcess): boolean {
     const known = [...listed, ...(member?.raft.membership.membership.members ?? []).map((info) => info.id)];
     return this.#core.length > 1 && !this.#core.some((other) => other.id !== id && known.includes(other.id));
