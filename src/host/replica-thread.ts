@@ -2,13 +2,13 @@ import type { MessagePort } from 'node:worker_threads';
 import { toKvorumError, type KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
 import { systemScheduler } from '../base/scheduler.js';
+import { scriptLog, scriptsFailure } from '../lua/index.js';
 import { createLogger } from '../observe/logger.js';
 import { isMachineCode, withMachineCause } from '../storage/machine-failure.js';
 import { FullHeap } from './full-heap.js';
 import { expectTransfers } from './heap.js';
 import { FATAL_CODES, type GroupRole, type HostToReplica, type ReplicaStart, type ReplicaToHost } from './messages.js';
 import { startNode, type NodeOptions, type ReplicaNode } from './node.js';
-import { prepareScripts } from './script-warm-up.js';
 import { StandIn } from './stand-in.js';
 import { reportWaiting } from './waiting.js';
 
@@ -18,6 +18,8 @@ import { reportWaiting } from './waiting.js';
  * HTTP connections would abort the process.
  */
 const CLOSE_MS_MAX = 12_000;
+/** Delay between the start of a replica and the loading of the Lua runtime. */
+const SCRIPTS_MS = 1000;
 
 /** `kvorum lab` adds a network that injects faults, and tunes the store. */
 type ThreadStart = ReplicaStart & Pick<NodeOptions, 'network' | 'runTuning'>;
@@ -88,7 +90,14 @@ class ReplicaThread {
       this.#send({ type: 'databases', databases: node.router.describeDatabases() });
       this.#send({ type: 'waiting', reason });
     });
-    prepareScripts(systemScheduler, this.#logger);
+    systemScheduler.after(SCRIPTS_MS, () => this.#loadScripts());
+  }
+
+  /** Preloads the Lua runtime, which takes about 100 ms, so that neither the start nor the first script pays for it. */
+  #loadScripts(): void {
+    scriptLog.logger = this.#logger;
+    const failure = scriptsFailure();
+    if (failure !== null) this.#logger.warn('scripts_unavailable', { detail: failure.message });
   }
 
   #obey(node: ReplicaNode): void {
