@@ -219,8 +219,6 @@ const EVENT_CLASSES: Readonly<Record<CollectionType, string>> = {
 const NO_ELEMENTS: ElementChanges = new Map();
 /** Keyspace events that one transaction keeps, about 30 MiB of heap. A script of level 0 can cause many millions. */
 export const EVENTS_MAX = 400_000;
-/** The events that the leader's run keeps. Only a change set needs them, and a larger request joins none. */
-export const LEADER_EVENTS_MAX = 2048;
 
 /** Stages the changes of one log command. The underlying state is untouched until the caller commits them all. */
 export class StagedTransaction extends MeteredReads implements Transaction {
@@ -520,9 +518,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   }
 
   notify(event: KeyEvent, key: KeyString): void {
-    const { events } = this;
-    if (events !== null && events.length < (this.budget.isLocal ? LEADER_EVENTS_MAX : EVENTS_MAX))
-      events.push([event, key]);
+    if (this.events !== null && this.events.length < EVENTS_MAX) this.events.push([event, key]);
   }
 
   logAs(args: readonly Uint8Array[]): void {

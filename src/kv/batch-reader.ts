@@ -3,12 +3,12 @@ import { LIMITS } from '../base/limits.js';
 import { hasTime, TIME_BYTES, timeOf } from './batch-time.js';
 import { ByteReader } from './byte-reader.js';
 import { copyBytes } from './byte-writer.js';
-import { changesOf, ChangeSetReader, type KeyChange } from './change-set.js';
 import { decodeCommand, readLevel, type DecodedCommand } from './command-decoder.js';
 import { BATCH, COMMAND, EXPIRING_PUT, OPERATION } from './command-fields.js';
 import { uncompressBatch } from './compressed-batch.js';
 import { DecodeError } from './decode-error.js';
-import { hasHints } from './lookup-hints.js';
+import { changesOf, ChangeSetReader, type KeyChange } from './legacy/change-set.js';
+import { hasHints } from './legacy/lookup-hints.js';
 import type { Command } from './types.js';
 
 /** The result of `BatchReader.next`: a plain put, any other command, or the end of the batch. */
@@ -153,7 +153,7 @@ export function withoutLargeReceipt(payload: Uint8Array): Uint8Array {
   return rest;
 }
 
-/** True if a leader may append a forwarded batch: it can be applied, and has no lookup hints yet. Never throws. */
+/** True if a leader may append a forwarded batch: it can be applied, and has no lookup hints, which 0.4 trusts. Never throws. */
 export function validateBatch(payload: Uint8Array): boolean {
   let count = 0;
   try {

@@ -4,7 +4,7 @@ import { LIMITS } from '../base/limits.js';
 import { hasTime, TIME_BYTES } from './batch-time.js';
 import { BATCH } from './command-fields.js';
 import { DecodeError } from './decode-error.js';
-import { proposedStart } from './lookup-hints.js';
+import { proposedStart } from './legacy/lookup-hints.js';
 
 /**
  * The average command size below which a batch is not compressed, because compressing would cost more than applying it.

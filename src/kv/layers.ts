@@ -93,11 +93,10 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
   #inMemory(key: KeyString): T | null | undefined {
     const probe = this.probe.setText(key);
     const entry = this.#active.find(probe);
-    return entry < 0 ? this.inMemoryBelow(probe) : this.#active.valueAt(entry);
+    return entry < 0 ? this.#inMemoryBelow(probe) : this.#active.valueAt(entry);
   }
 
-  /** The value of a key without a live entry in the active memtable; undefined if no other memtable has it either. */
-  inMemoryBelow(probe: KeyProbe): T | null | undefined {
+  #inMemoryBelow(probe: KeyProbe): T | null | undefined {
     return this.#active.hides(probe) ? null : (this.#frozen ?? this.#flushed?.data)?.get(probe);
   }
 
@@ -125,13 +124,8 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
 
   /** Like `peek`, for a key without a live entry in the active memtable. The value is valid until the next read. */
   metadataBelow(probe: KeyProbe): T | null {
-    const known = this.inMemoryBelow(probe);
-    return known === undefined ? this.metadataStored(probe.text) : known;
-  }
-
-  /** Like `metadataBelow`, for a key that no memtable has. */
-  metadataStored(key: KeyString): T | null {
-    return this.#cache?.peek(key) ?? this.metadataInBase(key);
+    const known = this.#inMemoryBelow(probe);
+    return known === undefined ? (this.#cache?.peek(probe.text) ?? this.metadataInBase(probe.text)) : known;
   }
 
   /** Reads a stored key from the checkpoint without copying its value, which is valid until the next read. */

@@ -4,7 +4,6 @@ import type { Revision } from '../base/brand.js';
 import { isKvorumError } from '../base/errors/error.js';
 import type { BatchReader } from './batch-reader.js';
 import { Cache, type CacheBudget } from './cache.js';
-import type { ChangeSetReader } from './change-set.js';
 import { ElementStore } from './collections/element-store.js';
 import { FIRST_ID, type ElementChanges } from './collections/elements.js';
 import { endOf, fieldsEndingKey, firstFieldExpiryOf, isExpired } from './collections/field-expiry.js';
@@ -16,7 +15,8 @@ import type { ChangeHistory } from './history.js';
 import { stageOf } from './closing.js';
 import { ItemMemtable } from './item-memtable.js';
 import { allOf, Layers, type LayerCodec } from './layers.js';
-import type { Hint, OldMetadata } from './lookup-hints.js';
+import type { ChangeSetReader } from './legacy/change-set.js';
+import { commitChangeSet, type VacatedKey } from './legacy/commit-change-set.js';
 import { PROGRESS_CHANGES, type Overlay } from './overlay.js';
 import { decodeItem, encodeItem, PREFIX, PREFIX_END, type FrozenRecords, type KvBase, type KvMeta } from './records.js';
 import { scanLayers } from './scan.js';
@@ -40,12 +40,6 @@ const ESTIMATE_SETTLES = 2000;
 
 /** Shorter values do not count in `valueBytes`: the number of changes bounds their memory. */
 const COUNTED_VALUE_BYTES = 1024;
-
-/** Hints pay if about one in this many puts misses the memtables: a lookup there is that much cheaper than a block read. */
-const PUTS_PER_MISS_MAX = 64;
-
-/** The lookups in the checkpoint between two progress reports: a few milliseconds. */
-const PROGRESS_LOOKUPS = 256;
 
 /** The location of a put's key and value in its batch. */
 type PutBytes = Pick<BatchReader, 'source' | 'keyStart' | 'keyEnd' | 'valueStart' | 'valueEnd'>;
@@ -126,12 +120,8 @@ export class KvState implements KvReader {
   #largeValueBytes = 0;
   #hasDeletes = false;
   /** The counts of the frozen memtable, which apply again if its freeze is abandoned. */
-  #atFreeze = { largeValueBytes: 0, hasDeletes: false, revision: 0 };
+  #atFreeze = { largeValueBytes: 0, hasDeletes: false };
   #revision: Revision;
-  /** The memtables hold every change after this revision. */
-  #baseRevision: number;
-  /** The revision before the last put whose key was in no memtable. */
-  #missedAt = Number.NEGATIVE_INFINITY;
   #timeMs: number;
   #lag: number;
   /** The time of the entry being applied and its lag; 0 if it has none. */
@@ -154,7 +144,7 @@ export class KvState implements KvReader {
     this.#fieldExpiries = new Expiries(base, this.#layers, FIELD_EXPIRIES);
     this.elements = new ElementStore(base, this.#layers.onProgress, cacheBudget);
     this.#keys = size;
-    this.#revision = this.#baseRevision = revision;
+    this.#revision = revision;
     this.#timeMs = this.#shownMs = timeMs;
     this.#lag = lag;
     this.closingLevel = closed;
@@ -380,39 +370,21 @@ export class KvState implements KvReader {
     return scanLayers({ cursor }, options, (item) => liveAt(timeMs, item));
   }
 
-  /** True if recent puts have needed the checkpoint, or a hint in its place. */
-  get needsHints(): boolean {
-    return this.#baseRevision > 0 && this.#revision - this.#missedAt <= PUTS_PER_MISS_MAX;
-  }
-
-  /** True if a key that no memtable has is still as it was at `revision`. */
-  acceptsHintsOf(revision: Revision): boolean {
-    return revision >= this.#baseRevision;
-  }
-
-  /** Looks up the key of a put for its hint. A collection gets none, since a put must also release its records. */
-  hintFor({ keyEnd, keyStart, source }: PutBytes): Hint {
-    const { active } = this.#layers;
-    const probe = this.#probe.setBytes(source, keyStart, keyEnd);
-    const found = active.find(probe);
-    const item = found < 0 ? this.#layers.metadataBelow(probe) : active.valueAt(found);
-    return item !== null && (item.type !== undefined || item.version < 0) ? undefined : item;
-  }
-
   /**
    * Applies a plain put whose command starts at offset `command` of its batch; the hot path. `expiresAtMs` is 0, or
    * after the state's time. Returns true if the key was absent.
    */
-  put(put: PutBytes, command: number, expiresAtMs: number, hint?: Hint): boolean {
+  put(put: PutBytes, command: number, expiresAtMs: number): boolean {
     const probe = this.#probe.setBytes(put.source, put.keyStart, put.keyEnd);
-    return this.#put(this.#layers.active.find(probe), put, command, expiresAtMs, hint);
+    return this.#put(this.#layers.active.find(probe), put, command, expiresAtMs);
   }
 
   /** `found` is the entry of the probe's key in the active memtable, or -1. */
-  #put(found: number, put: PutBytes, command: number, expiresAtMs: number, hint: Hint): boolean {
+  #put(found: number, put: PutBytes, command: number, expiresAtMs: number): boolean {
     const { active } = this.#layers;
-    const below = found < 0 ? this.#takeOver(hint) : null;
-    if (found >= 0 && active.isCollectionAt(found)) this.#release(active.valueAt(found));
+    const below = found < 0 ? this.#layers.metadataBelow(this.#probe) : null;
+    if (below?.type !== undefined) this.#release(below);
+    else if (found >= 0 && active.isCollectionAt(found)) this.#release(active.valueAt(found));
     const entry = found < 0 ? this.#addOver(below) : found;
     if (active.versionAt(entry) < 0) this.#settle(entry);
     const oldVersion = below === null ? active.versionAt(entry) : below.version;
@@ -431,18 +403,6 @@ export class KvState implements KvReader {
     return isNew;
   }
 
-  /** Returns the metadata of the probe's key below the active memtable, and releases its records if it has any. */
-  #takeOver(hint: Hint): OldMetadata | null {
-    let item = this.#layers.inMemoryBelow(this.#probe);
-    if (item === undefined) {
-      this.#missedAt = this.#revision;
-      if (hint !== undefined) return hint;
-      item = this.#layers.metadataStored(this.#probe.text);
-    }
-    if (item?.type !== undefined) this.#release(item);
-    return item;
-  }
-
   /** Deletes the records of a replaced item, if it has any. Its value must still be readable (Layers.metadataBelow). */
   #release(item: Item | null): void {
     const id = collectionId(item);
@@ -450,7 +410,7 @@ export class KvState implements KvReader {
   }
 
   /** Adds an entry for the probe's key, which has the item `below` in the layers below. */
-  #addOver(below: OldMetadata | null): number {
+  #addOver(below: Item | null): number {
     return this.#add(endOf(below), firstFieldExpiryOf(below));
   }
 
@@ -462,13 +422,13 @@ export class KvState implements KvReader {
   }
 
   /** Applies a plain put whose result nobody needs, and defers its lookup in the checkpoint if possible. */
-  putBlind(put: PutBytes, command: number, hint?: Hint): void {
+  putBlind(put: PutBytes, command: number): void {
     const { active } = this.#layers;
     const probe = this.#probe.setBytes(put.source, put.keyStart, put.keyEnd);
     const found = active.find(probe);
     const mayDefer = this.defers && !this.#hasExpiries;
-    if (!mayDefer || (found < 0 ? hint !== undefined || this.#layers.isChanged(probe) : active.versionAt(found) >= 0)) {
-      this.#put(found, put, command, 0, hint);
+    if (!mayDefer || (found < 0 ? this.#layers.isChanged(probe) : active.versionAt(found) >= 0)) {
+      this.#put(found, put, command, 0);
       return;
     }
     const before = found < 0 ? null : active.valueAt(found);
@@ -577,59 +537,33 @@ export class KvState implements KvReader {
     if (item === null) this.#hasDeletes = true;
   }
 
-  /** Commits the commands of a change set at once, each under a revision of its own. Returns the revision after each. */
+  /** Commits a change set of 0.4, and returns the revision after each of its commands. */
   commitSet(set: ChangeSetReader): Revision[] {
-    const { elements, history } = this;
-    const { keys } = set;
-    if (set.usesTime) this.useTime();
-    const firstNewId = elements.nextId;
-    if (set.elements.size > 0) elements.commit(set.elements);
-    const orphans = idsIn(firstNewId, elements.nextId);
-    const entries = keys.map((_key, index) => this.#vacate(set, index, orphans));
-    const revisions: Revision[] = [];
-    for (let left = set.commandCount; left > 0; left--) {
-      const revision = (this.#revision + 1) as Revision;
-      if (set.readChanges(revision, history?.addChange)) {
-        this.#revision = revision;
-        history?.endRevision();
-        const events = set.readNotices(history?.keepsCauses === true);
-        if (events !== null) history?.explain({ events });
-      }
-      revisions.push(this.#revision);
-    }
-    for (let index = 0; index < keys.length; index++) {
-      const item = set.takeLastItem(index);
-      this.#store(entries[index] as number, keys[index] as KeyString, item);
-      if (item !== null) this.#keys++;
-      if (orphans.size > 0) orphans.delete(collectionId(item));
-    }
-    for (const id of orphans) elements.release(id);
+    const revisions = commitChangeSet(set, this, (key) => this.#vacate(key));
+    this.#revision = assertDefined(revisions.at(-1), 'a change set has a command');
     return revisions;
   }
 
-  /**
-   * Takes the old item of a change set's key out of the count, and adds its collection id to `orphans`. Returns the entry
-   * for the key's new item.
-   */
-  #vacate(set: ChangeSetReader, index: number, orphans: Set<number>): number {
+  #vacate(key: KeyString): VacatedKey {
     const { active } = this.#layers;
-    if (index % PROGRESS_LOOKUPS === PROGRESS_LOOKUPS - 1) this.onProgress?.();
-    const probe = this.#probe.setText(set.keys[index] as KeyString);
+    const probe = this.#probe.setText(key);
     const found = active.find(probe);
     if (found >= 0 && active.versionAt(found) < 0) this.#settle(found);
     const old = found < 0 ? this.#layers.metadataBelow(probe) : active.valueAt(found);
-    if (old !== null) {
-      const id = collectionId(old);
-      if (id !== PACKED) orphans.add(id);
-      if (liveAt(this.#timeMs, old) === null) this.#countExpired(old);
-      else set.setCreateRevision(index, old.createRevision);
-      this.#keys--;
-    }
-    return found < 0 ? this.#addOver(old) : found;
+    const oldId = collectionId(old);
+    const live = liveAt(this.#timeMs, old);
+    if (live !== old) this.#countExpired(old);
+    if (old !== null) this.#keys--;
+    const entry = found < 0 ? this.#addOver(old) : found;
+    const store = (item: Item | null): void => {
+      this.#store(entry, key, item);
+      if (item !== null) this.#keys++;
+    };
+    return { oldId, createRevision: live?.createRevision ?? 0, store };
   }
 
   /** Counts the removal of an expired item, which may be null unless it is a hash with expiring fields. */
-  #countExpired(item: OldMetadata | null): void {
+  #countExpired(item: Item | null): void {
     const fields = fieldsEndingKey(item);
     if (fields === 0) this.expiredKeys++;
     else this.expiredFields += fields;
@@ -691,7 +625,7 @@ export class KvState implements KvReader {
 
   freeze(): FrozenRecords {
     assert(this.isSettled, 'blind puts are settled before a checkpoint');
-    this.#atFreeze = { largeValueBytes: this.#largeValueBytes, hasDeletes: this.#hasDeletes, revision: this.#revision };
+    this.#atFreeze = { largeValueBytes: this.#largeValueBytes, hasDeletes: this.#hasDeletes };
     this.#largeValueBytes = this.#settleAt = 0;
     this.#hasDeletes = false;
     const items = this.#layers.freeze();
@@ -699,7 +633,6 @@ export class KvState implements KvReader {
   }
 
   thaw(): void {
-    this.#baseRevision = this.#atFreeze.revision;
     this.#expiries.thaw();
     this.#fieldExpiries.thaw();
     this.#layers.thaw();

@@ -3,8 +3,7 @@
 // An entry is a batch of commands with the leader's time. A plain put, with or without a time to live, goes straight
 // from the payload into the memtable. Any other command is decoded, checked against its client session and guards, and
 // run in a transaction: operations by operations.ts, Redis calls by commands/execute.ts. Its staged changes are then
-// committed under one revision, or discarded. A change set holds the records that several commands have written at the
-// leader, and is stored without running them. After its commands, each entry removes some expired keys.
+// committed under one revision, or discarded. After its commands, each entry removes some expired keys.
 //
 // Invariant: the state and the results depend only on the entries and their order (rule X2), never on a local clock, a
 // cache or the timing of checkpoints. A command that fails does so on every replica; any other exception stops this
@@ -12,7 +11,7 @@
 
 import { assert, InvariantViolation } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
-import { isKvorumError, KvorumError } from '../base/errors/error.js';
+import { KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
 import { BatchReader, withoutLargeReceipt } from '../kv/batch-reader.js';
 import { lagOf } from '../kv/batch-time.js';
@@ -21,17 +20,15 @@ import { stageCalls } from '../commands/execute.js';
 import { reclaimCommand } from '../commands/hash-reclaim.js';
 import { EVENTS_MAX, type StagedTransaction } from '../commands/transaction.js';
 import type { CacheBudget } from '../kv/cache.js';
-import type { ChangeSetReader } from '../kv/change-set.js';
 import { givenClientId, sessionKey } from './client-ids.js';
 import type { DecodedCommand } from '../kv/command-decoder.js';
-import { isCompressed } from '../kv/compressed-batch.js';
 import { digestCommand } from './command-digest.js';
 import { CommandFailure, failureOf } from '../kv/containment.js';
 import { DecodeError } from '../kv/decode-error.js';
-import { HINTS_LEVEL, levelOf } from '../kv/feature-level.js';
+import { levelOf } from '../kv/feature-level.js';
 import { ChangeHistory } from '../kv/history.js';
 import { allOf } from '../kv/layers.js';
-import { hasHints, HintReader, withHints } from '../kv/lookup-hints.js';
+import type { ChangeSetReader } from '../kv/legacy/change-set.js';
 import { isMet, stageOperations, type StagedOperations } from './operations.js';
 import type { PageDigest } from '../kv/page-digest.js';
 import { digestPage } from './page-digest.js';
@@ -56,11 +53,6 @@ const FRESH: KvMeta = {
 /** Each entry removes expired keys: a minimum, plus a few per command, so that removal keeps up with writes. */
 const REMOVED_MIN = 300;
 const REMOVED_PER_COMMAND = 2;
-
-/** A larger batch gets no lookup hints, since it might not fit a frame with them. */
-const HINTED_BYTES_MAX = 4 * LIMITS.entryPayloadBytes;
-/** The lookups for hints between two progress reports: a few milliseconds. */
-const PROGRESS_HINTS = 256;
 
 export type ProjectionBase = Readonly<
   Pick<KvState, 'closed' | 'elements' | 'findAt' | 'level' | 'revision' | 'scanAt' | 'size' | 'timeMs'>
@@ -120,7 +112,6 @@ export class KvStateMachine {
     try {
       const reader = new BatchReader(withoutLargeReceipt(payload));
       state.begin(reader.timeMs, lagOf(payload));
-      const hints = this.#hintsOf(payload);
       for (let position = 0; ; position++) {
         const start = reader.at;
         const form = reader.next();
@@ -128,7 +119,6 @@ export class KvStateMachine {
           state.removeExpired(REMOVED_MIN + REMOVED_PER_COMMAND * position);
           return state.end();
         }
-        const hint = hints?.next();
         if (form === 'command' && !this.#isExpiringPut(reader)) {
           checkLevel(reader.level());
           const set = reader.changeSet();
@@ -139,43 +129,15 @@ export class KvStateMachine {
           }
           state.history?.afterCommand();
         } else if (state.closed !== 0) sink?.onClosed?.(position);
-        else if (form === 'put' && sink === null) state.putBlind(reader, start, hint);
+        else if (form === 'put' && sink === null) state.putBlind(reader, start);
         else {
-          const created = state.put(reader, start, form === 'put' ? 0 : state.useTime() + reader.ttlMs, hint);
+          const created = state.put(reader, start, form === 'put' ? 0 : state.useTime() + reader.ttlMs);
           sink?.onPut(position, created, state.revision);
         }
       }
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       throw new InvariantViolation(`a committed batch does not decode: ${error.message}`, { cause: error });
-    }
-  }
-
-  /** The lookup hints of a batch; null if it has none, or if the checkpoint is newer than they are. */
-  #hintsOf(payload: Uint8Array): HintReader | null {
-    const hints = hasHints(payload) ? new HintReader(payload) : null;
-    return hints !== null && this.#state.acceptsHintsOf(hints.revision) ? hints : null;
-  }
-
-  /**
-   * Adds lookup hints to a batch if they are likely to pay. The log in which it is appended must contain every entry
-   * that this state has applied.
-   */
-  withHints(payload: Uint8Array): Uint8Array {
-    const state = this.#state;
-    if (!state.needsHints || state.level < HINTS_LEVEL || isCompressed(payload)) return payload;
-    if (payload.length > HINTED_BYTES_MAX) return payload;
-    const reader = new BatchReader(payload);
-    try {
-      return withHints(payload, state.revision, (add) => {
-        for (let count = 1, form = reader.next(); form !== 'end'; count++, form = reader.next()) {
-          add(form === 'put' || reader.matchExpiringPut() ? state.hintFor(reader) : undefined);
-          if (count % PROGRESS_HINTS === 0) state.onProgress?.();
-        }
-      });
-    } catch (error) {
-      if (!isKvorumError(error)) throw error;
-      return payload; // The checkpoint is unreadable, which applying the batch reports.
     }
   }
 
@@ -205,7 +167,7 @@ export class KvStateMachine {
     }
   }
 
-  /** Applies a change set, whose first command is at `first`. The state is whole only after its last command. */
+  /** Applies a change set of 0.4, whose first command is at `first`. The state is whole only after its last command. */
   #applySet(set: ChangeSetReader, level: number, first: number, sink: ResultSink | null): void {
     const state = this.#state;
     assert(state.closed === 0, 'a leader executes no call in a closed group');

@@ -46,6 +46,7 @@ const QUICK = {
     'cli/config',
     'cli/daily',
     'cli/wal',
+    'compat/effects',
     'compat/requests',
     'mutants/',
     'sim/',

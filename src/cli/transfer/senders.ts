@@ -46,7 +46,7 @@ export class ItemSender {
 
   /**
    * Like `add`, for items whose keys come only once, so that their order is free. Small collections get frames of their
-   * own, which go in bursts: the leader then logs them as long change sets, and need not run the strings between them.
+   * own, which go in bursts: the leader then need not run the strings between them.
    */
   async addDistinct(keyspace: string, items: readonly BackupItem[]): Promise<void> {
     const [strings, collections] = [writerOf(this.#open, keyspace), writerOf(this.#openCollections, keyspace)];

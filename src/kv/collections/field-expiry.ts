@@ -18,12 +18,9 @@ export const EXPIRY_FIELD = {
   wasUsed: 6,
 } as const;
 
-/** An item, or its metadata if it is a string. */
-type Expiring = Pick<Item, 'expiresAtMs' | 'type'>;
-
 /** The earliest expiry of a stored field; 0 if there is none, or the item is no hash. */
-export function firstFieldExpiryOf(item: Expiring | null): number {
-  return item?.type === 'hash' ? headerField(item as Item, EXPIRY_FIELD.firstMs) : 0;
+export function firstFieldExpiryOf(item: Item | null): number {
+  return item?.type === 'hash' ? headerField(item, EXPIRY_FIELD.firstMs) : 0;
 }
 
 /** Whether a hash stores a field with an expiry, also one that `suspendFieldExpiry` keeps out of the index. */
@@ -32,19 +29,19 @@ export function storesExpiringFields(item: Item): boolean {
 }
 
 /** The time from which a key is absent: its own expiry, or that of its last field if it is earlier; 0 for never. */
-export function endOf(item: Expiring | null): number {
+export function endOf(item: Item | null): number {
   if (item === null) return 0;
   const ownMs = item.expiresAtMs ?? 0;
-  const lastMs = item.type === 'hash' ? headerField(item as Item, EXPIRY_FIELD.lastMs) : 0;
+  const lastMs = item.type === 'hash' ? headerField(item, EXPIRY_FIELD.lastMs) : 0;
   return lastMs > 0 && (ownMs === 0 || lastMs < ownMs) ? lastMs : ownMs;
 }
 
 /** The number of stored fields of a hash that ends with its last field; 0 for any other item. */
-export function fieldsEndingKey(item: Expiring | null): number {
+export function fieldsEndingKey(item: Item | null): number {
   return endOf(item) === (item?.expiresAtMs ?? 0) ? 0 : headerField(item as Item, EXPIRY_FIELD.count);
 }
 
-export function isExpired(item: Expiring | null, timeMs: number): boolean {
+export function isExpired(item: Item | null, timeMs: number): boolean {
   const endMs = endOf(item);
   return endMs > 0 && endMs <= timeMs;
 }

@@ -41,7 +41,7 @@ function puts(round: number): Words[] {
   return times(4 + round, put);
 }
 
-/** Enough bytes for a checkpoint, after which puts get hints. */
+/** Enough bytes for a checkpoint, after which a leader of 0.4 adds lookup hints to puts. */
 function filler(round: number): Words[] {
   return times(3, (at) => ['SET', `filler${at}`, `${round} ${at} `.repeat(8000)]);
 }

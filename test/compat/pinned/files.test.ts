@@ -62,23 +62,28 @@ for (const release of archivedReleases()) {
 
   t.test(`${release}: the log of a leader replays`, async (t) => {
     const folder = unpacked(t, release);
-    const recorded = readJson(folder, 'leader-log.json') as Record<string, EntryFacts[]>;
+    const recorded = readJson(folder, 'leader-log.json') as Record<string, (EntryFacts & { hints?: unknown[] })[]>;
     const log = join(folder, 'leader-log');
     for (const [group, facts] of Object.entries(recorded)) {
       const batches = batchesOf(build, log, group);
-      t.strictSame(plain(factsOf(build, batches)), facts, group);
+      // 0.4 has also recorded the content of its lookup hints, which this build skips.
+      const expected = facts.map(({ hints: _hints, ...read }) => read);
+      t.strictSame(plain(factsOf(build, batches)), expected, group);
       const digests = facts.map(({ digest }) => digest);
       t.strictSame(digestsFromCheckpoints(build, batches), digests, `${group} from checkpoints`);
     }
     const facts = recorded['default/0'] ?? [];
     const commands = batchesOf(build, log, 'default/0').flatMap(({ payload }) => commandsOf(payload, false) ?? []);
-    const hints = facts.flatMap((entry) => entry.hints);
-    const counts = {
+    const hints = facts.flatMap((entry) => entry.hints ?? []);
+    const only04 = {
       changeSets: commands.filter(({ changes }) => changes !== undefined).length,
-      effects: commands.filter(({ calls }) => calls?.isEffects === true).length,
       hintsOfAbsentKeys: hints.filter((hint) => hint === 'null').length,
       hintsWithoutExpiry: hints.filter((hint) => Array.isArray(hint) && hint[2] === 0).length,
       hintsWithExpiry: hints.filter((hint) => Array.isArray(hint) && hint[2] > 0).length,
+    };
+    const counts = {
+      ...(release === 'c9509517' && only04),
+      effects: commands.filter(({ calls }) => calls?.isEffects === true).length,
       lags: facts.filter(({ lag }) => lag > 0).length,
       receipts: facts.filter(({ receipt }) => receipt !== null).length,
     };

@@ -2,7 +2,6 @@
 import { createHash } from 'node:crypto';
 import { assertDefined } from '../../../src/base/assert.js';
 import type { GroupId, Revision } from '../../../src/base/brand.js';
-import type { Hint } from '../../../src/kv/lookup-hints.js';
 import type { KvStateMachine } from '../../../src/state-machine/index.js';
 import { MapBase } from '../../unit/kv/support.js';
 import type { Modules } from './modules.js';
@@ -20,7 +19,6 @@ export interface EntryFacts {
   readonly page: number | undefined;
   /** A hash of the changes and keyspace events that watches get. */
   readonly changes: string;
-  readonly hints: readonly unknown[];
   readonly receipt: unknown;
 }
 
@@ -34,14 +32,6 @@ interface LogEntry {
 export function batchesOf({ fileSystem, replay }: Modules, dir: string, group: string): readonly LogEntry[] {
   const log = replay.replayLog(fileSystem.nodeFileSystem, dir, null).groups.get(group as GroupId);
   return assertDefined(log, `the WAL holds ${group}`).entries.filter(({ kind }) => kind === 'commands');
-}
-
-function hintsOf({ hints, machine }: Modules, payload: Uint8Array): readonly unknown[] {
-  const batch = machine.decodeBatch(payload);
-  if (!hints.hasHints(payload) || !batch.ok) return [];
-  const reader = new hints.HintReader(payload);
-  const fields = (hint: Hint): unknown => (hint ? [hint.createRevision, hint.version, hint.expiresAtMs] : String(hint));
-  return [reader.revision, ...batch.commands.map(() => fields(reader.next()))];
 }
 
 function receiptOf({ receipt }: Modules, payload: Uint8Array): unknown {
@@ -84,13 +74,12 @@ export function factsOf(build: Modules, batches: readonly LogEntry[]): readonly 
       results,
       page: machine.digestPage('')?.digest,
       changes: changesAfter(machine, before),
-      hints: hintsOf(build, payload),
       receipt: receiptOf(build, payload),
     };
   });
 }
 
-/** The digests of a member that restarts from a checkpoint after each entry, and so relies on the hints. */
+/** The digests of a member that restarts from a checkpoint after each entry. */
 export function digestsFromCheckpoints(build: Modules, batches: readonly LogEntry[]): readonly string[] {
   const base = new MapBase();
   let machine = build.machine.KvStateMachine.open(base, null);

@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import type * as ReplyCodec from '../../../src/commands/reply-codec.js';
 import type * as BatchTime from '../../../src/kv/batch-time.js';
 import type * as ByteWriter from '../../../src/kv/byte-writer.js';
-import type * as LookupHints from '../../../src/kv/lookup-hints.js';
 import type * as Records from '../../../src/kv/records.js';
 import type * as Receipt from '../../../src/replica/groups/execution/receipt.js';
 import type * as Request from '../../../src/replica/groups/execution/request.js';
@@ -22,7 +21,6 @@ export interface Modules {
   readonly fileSystem: typeof NodeFileSystem;
   readonly forwarded: typeof Forwarded;
   readonly handshake: typeof Handshake;
-  readonly hints: typeof LookupHints;
   readonly machine: typeof StateMachine;
   readonly receipt: typeof Receipt;
   readonly records: typeof Records;
@@ -41,7 +39,6 @@ const PATHS: Readonly<Record<keyof Modules, string>> = {
   fileSystem: 'storage/node-file-system.js',
   forwarded: 'replica/routing/forwarding/request.js',
   handshake: 'wire/handshake.js',
-  hints: 'kv/lookup-hints.js',
   machine: 'state-machine/index.js',
   receipt: 'replica/groups/execution/receipt.js',
   records: 'kv/records.js',
