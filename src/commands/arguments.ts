@@ -66,7 +66,8 @@ export function integerOf(argument: Uint8Array | undefined): bigint | null {
   return argument === undefined ? null : parseInt64(argument, 0, argument.length);
 }
 
-const DECIMAL = /^[+-]?(\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
+const DECIMAL_START = /^[+-]?(?!0[box])[\d.]/i;
+const NONZERO_DECIMAL = /^[+-]?[0.]*[1-9]/;
 const HEXADECIMAL = /^[+-]?0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?$/i;
 const INFINITE = /^[+-]?inf(?:inity)?$/i;
 /** Hexadecimal digits that hold more bits than a double's mantissa. */
@@ -75,22 +76,23 @@ const HEXADECIMAL_DIGITS = 16;
 /** Parses the whole text as strtod does, except for NaN. With `isStrict`, overflow and underflow to 0 give null. */
 function parseDouble(text: string, isStrict: boolean): number | null {
   meter?.chargeLocal(PARSING_WORK.double);
-  const decimal = DECIMAL.exec(text);
-  let digits: string;
   let value: number;
-  if (decimal === null) {
+  let isUnderflow: boolean;
+  if (DECIMAL_START.test(text)) {
+    // `Number` checks the rest of the syntax, except that it allows trailing spaces. A text of megabytes thus takes one pass.
+    value = Number(text);
+    if (Number.isNaN(value) || text.slice(-1).trim() === '') return null;
+    isUnderflow = value === 0 && NONZERO_DECIMAL.test(text);
+  } else {
     const sign = text.startsWith('-') ? -1 : 1;
     if (INFINITE.test(text)) return sign * Infinity;
     const [, whole, fraction = '', exponent = '0'] = HEXADECIMAL.exec(text) ?? [];
     if (whole === undefined) return null;
-    digits = (whole + fraction).replace(/^0+/, '');
+    const digits = (whole + fraction).replace(/^0+/, '');
     value = sign * scaleHexadecimal(digits, Number(exponent) - 4 * fraction.length);
-  } else {
-    digits = decimal[1] as string;
-    value = Number(text);
+    isUnderflow = value === 0 && digits !== '';
   }
-  const isOutOfRange = value === 0 ? /[^0.]/.test(digits) : !Number.isFinite(value);
-  return isStrict && isOutOfRange ? null : value;
+  return isStrict && (isUnderflow || !Number.isFinite(value)) ? null : value;
 }
 
 /** Computes digits * 2^exponent. Digits beyond the mantissa only decide the rounding. */

@@ -25,7 +25,9 @@ const DOUBLES: readonly (readonly [text: string, strict: number | null, loose?: 
   ['1e-400', null, 0],
   ['0x1p1024', null, Infinity],
   ['0x1p-1075', null, 0],
-  ...['nan', 'infi', '1 ', ' ', '.', '1e', '0x', '0x.', '0b1', '1_0', '1\n'].map((text) => [text, null] as const),
+  ...['nan', 'infi', '1 ', ' ', '.', '1e', '0x', '0x.', '0b1', '0o7', '1\xa0', '1e+', '1.2.3', '1_0', '1\n'].map(
+    (text) => [text, null] as const,
+  ),
 ];
 
 t.test('doubles are parsed as Redis parses them', async (t) => {
