@@ -46,6 +46,8 @@ export function planRepair(record: PlacedRecord, liveness: Liveness): RepairPlan
   for (const repair of record.target === undefined ? [] : (record.repairs ?? [])) {
     const { from, partition, to } = repair;
     if (!target[partition]?.includes(to) || record.assignment?.[partition]?.includes(from) !== true) continue;
+    // A source that has returned may have been chosen since, in place of another dead replica.
+    if (target[partition].includes(from)) continue;
     if (isObsolete(record, repair, liveness)) swap(target, partition, to, from);
     else repairs.push(repair);
   }
@@ -53,11 +55,12 @@ export function planRepair(record: PlacedRecord, liveness: Liveness): RepairPlan
   for (const id of target.flat()) load.set(id, (load.get(id) ?? 0) + 1);
   const staying: RepairPlan['staying'][number][] = [];
   for (const [partition, replicas] of target.entries()) {
-    for (const from of replicas.filter((id) => liveness.dead.includes(id))) {
+    // Release 0.4 may have stored a target that names a replica twice, and so lacks a copy.
+    for (const from of replicas.filter((id, at) => liveness.dead.includes(id) || replicas.indexOf(id) < at)) {
       const choice = choose(record, { partition, from, replicas, load }, liveness);
       const isHolder = record.assignment?.[partition]?.includes(from) === true;
       if ('reason' in choice) {
-        staying.push({ replica: from, partition, reason: choice.reason });
+        if (liveness.dead.includes(from)) staying.push({ replica: from, partition, reason: choice.reason });
         continue;
       }
       swap(target, partition, from, choice.to);
@@ -65,7 +68,7 @@ export function planRepair(record: PlacedRecord, liveness: Liveness): RepairPlan
       if (isHolder) repairs.push({ partition, from, to: choice.to });
     }
   }
-  if (sameReplicas(before, target)) return { next: null, staying };
+  if (sameReplicas(target, before)) return { next: null, staying };
   const isDone = (record.moves ?? []).length === 0 && sameReplicas(record.assignment ?? [], target);
   return { next: { ...record, target: isDone ? undefined : target, repairs: isDone ? undefined : repairs }, staying };
 }

@@ -83,6 +83,16 @@ t.test('moves that have not begun are withdrawn when the replica returns', async
   t.equal(planned(running, cluster('ad')).target, 'ebc ebc', 'a dead destination is replaced');
 });
 
+t.test('a source that has replaced another dead replica is not planned twice', async (t) => {
+  const four = ['', '', '', ''];
+  const first = assertDefined(planRepair(recordOf('raft', ['abc']), cluster('a', four)).next, 'a plan');
+  const running = { ...first, ...begun(first, [{ partition: 0, from: A, to: D }]) };
+  const second = assertDefined(planRepair(running, cluster('b', four)).next, 'a plan');
+  t.same(second.target, [ids('dac')]);
+  t.equal(planned(second, cluster('d', four)).target, 'abc');
+  t.equal(planned({ ...recordOf('raft', ['ac']), target: [ids('aac')] }, cluster('d', four)).target, 'bac');
+});
+
 t.test('a move that has lost its quorum does not hold up the others', async (t) => {
   const record = { ...recordOf('raft', ['abc', 'ace']), target: ['dbc', 'dce'].map(ids) };
   const running = { ...record, ...begun(record, [{ partition: 0, from: A, to: D }]) };
