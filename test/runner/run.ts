@@ -1,20 +1,28 @@
 import { spawn } from 'node:child_process';
-import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, cpSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
-import { dirname } from 'node:path';
+import { dirname, resolve as resolvePath } from 'node:path';
 import { IS_CI } from '../fixtures/ci.js';
+import { firstSeedOf } from '../fixtures/effort.js';
+import { seedsIn, type Seeds } from './breadth.js';
 import { isSimulated, TESTS, type TestProcess } from './files.js';
 import { resultOf, timesOf, type Result, type Time } from './result.js';
 
 /** Bounds what hangs, also on a machine several times slower than a developer's. */
-const TIMEOUT_S = { quick: 600, long: 3600 };
+const TIMEOUT_S = { quick: 1200, long: 3600 };
 /** The output of each process. */
 export const OUTPUT = '.out/tests';
 
 export interface Finished extends Result {
   readonly name: string;
   readonly times: readonly Time[];
+  readonly seeds: readonly Seeds[];
+  /** The process's KVORUM_TEST_SEED. */
+  readonly firstSeed: number;
 }
+
+/** The output and the directories of this run's failed tests, which no later run overwrites. */
+const FAILURES = `${OUTPUT}/failed/${new Date().toISOString().replaceAll(':', '-')}`;
 
 const running = new Set<number>();
 
@@ -44,15 +52,22 @@ function lowerPriority(pid: number): void {
 }
 
 /** Runs test files in a process of their own. */
-export async function run({ files, name }: TestProcess, isLong: boolean): Promise<Finished> {
+export async function run(
+  { files, name }: TestProcess,
+  isLong: boolean,
+  firstSeed = firstSeedOf(isLong),
+): Promise<Finished> {
   const timeoutS = isLong ? TIMEOUT_S.long : TIMEOUT_S.quick;
   const path = `${OUTPUT}/${name.replace(/\.test\.js$/, '')}.tap`;
+  const kept = `${FAILURES}/${name}`;
   mkdirSync(dirname(path), { recursive: true });
   const output = openSync(path, 'w');
   const entry = name.endsWith('.js') ? [`${TESTS}${name}`] : [`${TESTS}runner/together.js`, ...files];
   // KVORUM_SHIFT acts through the loader hook of the mutants.
   if ('KVORUM_SHIFT' in process.env && /^(sim|unit\/lab)/.test(name))
     entry.unshift('--import', `${TESTS}mutants/register.js`);
+  // A simulated world's objects then die young, which saves their promotion.
+  if (isSimulated(name)) entry.unshift('--max-semi-space-size=64');
   const beganMs = performance.now();
   // Without source maps, which cost each process half a second. The shell reports the CPU time of the process and its children.
   const child = spawn('sh', ['-c', '"$@"; code=$?; times; exit $code', 'sh', process.execPath, ...entry], {
@@ -62,6 +77,8 @@ export async function run({ files, name }: TestProcess, isLong: boolean): Promis
       ...process.env,
       NODE_EXTRA_CA_CERTS: undefined,
       TAP_TIMEOUT: String(timeoutS),
+      KVORUM_TEST_SEED: String(firstSeed),
+      KVORUM_TEST_KEEP: resolvePath(kept),
       KVORUM_TEST_LONG: isLong ? '1' : undefined,
     },
     stdio: ['ignore', output, output],
@@ -89,5 +106,8 @@ export async function run({ files, name }: TestProcess, isLong: boolean): Promis
   if (pid !== undefined) running.delete(pid);
   const text = readFileSync(path, 'utf8');
   const times = timesOf(text, name, (performance.now() - beganMs) / 1000);
-  return { name, times, ...resultOf(text, reason, IS_CI) };
+  const finished = { name, times, firstSeed, seeds: seedsIn(text), ...resultOf(text, reason, IS_CI) };
+  if (finished.fail === 0) return finished;
+  cpSync(path, `${kept}/output.tap`);
+  return { ...finished, failures: `${finished.failures}\nKVORUM_TEST_SEED=${firstSeed}; the logs are in ${kept}` };
 }

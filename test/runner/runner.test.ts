@@ -1,7 +1,10 @@
 import { readdirSync } from 'node:fs';
 import t from 'tap';
 import { RELEASES } from '../compat/build.js';
+import { testDirectory } from '../fixtures/test-directory.js';
+import { lackOfBreadth, seedsComment, seedsIn, sumSeeds } from './breadth.js';
 import { processesOf, TESTS, type Tier } from './files.js';
+import { Journal } from './journal.js';
 import { resultOf, timesOf } from './result.js';
 
 t.test('each test file runs once in CI, or in the long tier', async (t) => {
@@ -48,4 +51,24 @@ t.test('each file has its time, also where files share a process', async (t) => 
     { file: 'd/a.js', seconds: 2, cpuSeconds: 1.5 },
     { file: 'd/b.js', seconds: 3, cpuSeconds: 0.5 },
   ]);
+});
+
+t.test('a tier fails with too few seeds, or too many undecided ones', async (t) => {
+  const line = `    # ${seedsComment({ fixed: 50, drawn: 650, undecided: 6 })}; 9 events\n`;
+  const seeds = sumSeeds(seedsIn(`${line}ok 1 - a\n${line}`));
+  t.same(seeds, { fixed: 100, drawn: 1300, undecided: 12 });
+  t.equal(lackOfBreadth('long', seeds), null);
+  t.match(lackOfBreadth('long', { ...seeds, drawn: 1299 }), /1300 new seeds/);
+  t.match(lackOfBreadth('long', { ...seeds, undecided: 14 }), /undecided/);
+  t.match(lackOfBreadth('system', { fixed: 99, drawn: 0, undecided: 0 }), /100 fixed/);
+});
+
+t.test('a resumed run finds the latest results of its own build and tier', async (t) => {
+  const directory = testDirectory(t);
+  const passed = { name: 'a', pass: 1, fail: 0, failures: '', skipped: [], times: [], seeds: [], firstSeed: 7 };
+  const failed = { ...passed, fail: 1, firstSeed: 8 };
+  for (const result of [passed, failed]) new Journal(directory, 'long', 'one').add(result);
+  t.same([...new Journal(directory, 'long', 'one').results()], [['a', failed]]);
+  t.equal(new Journal(directory, 'long', 'another').results().size, 0);
+  t.equal(new Journal(directory, 'system', 'one').results().size, 0);
 });

@@ -4,7 +4,7 @@ for (const engine of ['lww', 'causal'] as const) {
   testWorlds(
     {
       engine,
-      seeds: [1, 20],
+      seeds: [13, 120],
       common: (statistics) => busy(statistics, 80),
       rare: (statistics) => {
         const { damagedDisks, excused, leaderless, runs } = statistics;
@@ -21,6 +21,6 @@ for (const engine of ['lww', 'causal'] as const) {
       },
     },
     { engine, faults: ['rollback'], seeds: [0, 0], rare: ({ leaderless: { renewals } }) => above({ renewals }) },
-    { engine, modes: ['idle'], seeds: [1, 5], common: ({ leaderless: { gossipRounds } }) => above({ gossipRounds }) },
+    { engine, modes: ['idle'], seeds: [2, 20], common: ({ leaderless: { gossipRounds } }) => above({ gossipRounds }) },
   );
 }

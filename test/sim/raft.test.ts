@@ -3,7 +3,7 @@ import { above, busy, faulty, judged, testWorlds } from './sweep.js';
 testWorlds(
   {
     engine: 'raft',
-    seeds: [1, 25],
+    seeds: [16, 180],
     common: busy,
     rare: (statistics) => {
       const { damagedDisks, elections, membershipChanges, runs, snapshotsInstalled, transfers } = statistics;
@@ -17,11 +17,11 @@ testWorlds(
     seeds: [0, 0],
     rare: ({ lostSyncs, lyingDisks }) => above({ lostSyncs, lyingDisks }),
   },
-  { engine: 'raft', modes: ['idle'], seeds: [1, 6], common: ({ elections, runs }) => above({ elections }, 1, runs) },
+  { engine: 'raft', modes: ['idle'], seeds: [2, 30], common: ({ elections, runs }) => above({ elections }, 1, runs) },
   {
     engine: 'raft',
     modes: ['expiry', 'transactions'],
-    seeds: [1, 4],
+    seeds: [1, 12],
     common: (statistics) => ({ ...busy(statistics), ...above({ elections: statistics.elections }) }),
   },
 );

@@ -3,7 +3,7 @@ import { above, busy, faulty, judged, testWorlds } from './sweep.js';
 testWorlds(
   {
     engine: 'semisync',
-    seeds: [1, 20],
+    seeds: [14, 130],
     common: busy,
     rare: (statistics) => {
       const { runs, semisync, snapshotsInstalled } = statistics;
@@ -29,7 +29,7 @@ testWorlds(
   {
     engine: 'semisync',
     modes: ['expiry', 'transactions'],
-    seeds: [1, 4],
+    seeds: [1, 12],
     common: (statistics) => ({ ...busy(statistics), ...above({ elections: statistics.elections }) }),
   },
 );

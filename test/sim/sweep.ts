@@ -5,6 +5,7 @@ import { FAULT_CLASSES, type FaultClass } from '../../src/lab/sim/plan/faults.js
 import type { SimulatedEngine } from '../../src/lab/sim/plan/plan.js';
 import { acknowledged, addStatistics, createStatistics, type Statistics } from '../../src/lab/sim/runner/statistics.js';
 import { FIRST_SEED, IS_LONG, SEED_FACTOR } from '../fixtures/effort.js';
+import { seedsComment } from '../runner/breadth.js';
 
 /** A search for coverage fails after this many seeds. An event of every twentieth world is missed once in 200,000 searches. */
 const COVERAGE_SEEDS_MAX = 240;
@@ -92,17 +93,22 @@ async function sweep(
   const before = process.cpuUsage();
   const sum = createStatistics();
   const violations: string[] = [];
+  let undecided = 0;
   for (let seed = first; !isDone(sum); seed++) {
     const isTwice = first > 1 && sum.runs % DETERMINISM_EVERY === 0;
     const result = await runChunk({ firstSeed: seed, count: 1, draw, determinismEvery: Number(isTwice) });
     addStatistics(sum, result.statistics);
+    if (result.statistics.undecidedKeys > 0) undecided++;
     for (const { detail, invariant } of result.violations) {
       violations.push(`${commandOf(worlds)} --seeds ${seed}: ${invariant}: ${detail}`);
     }
     await setImmediate(); // The test's time limit needs a turn of the event loop.
   }
   const { system, user } = process.cpuUsage(before);
-  t.comment(`${sum.runs} seeds, ${sum.events} events, ${((user + system) / 1e6).toFixed(1)} CPU seconds`);
+  const seeds = first > 1 ? { fixed: 0, drawn: sum.runs } : { fixed: sum.runs, drawn: 0 };
+  t.comment(
+    `${seedsComment({ ...seeds, undecided })}; ${sum.events} events, ${((user + system) / 1e6).toFixed(1)} CPU seconds`,
+  );
   t.same(violations, [], 'invariants');
   return sum;
 }
