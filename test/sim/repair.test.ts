@@ -13,7 +13,7 @@ for (const engine of SIMULATED_ENGINES) {
     {
       engine,
       modes: ['repair'],
-      seeds: [1, 30],
+      seeds: [7, 140],
       common: (statistics) => {
         const { damagedFiles, replacements, wipes } = statistics.repair;
         return { ...busy(statistics, 20), ...above({ wipes, ...(isOrdered && { damagedFiles, replacements }) }) };
@@ -22,7 +22,7 @@ for (const engine of SIMULATED_ENGINES) {
         above({ beyondRepair, groupsSetAside, replacements, returns, ...(isOrdered && { outages }) }),
     },
     { engine, modes: ['splits', 'repair'], seeds: [0, 2] },
-    { engine, modes: ['mixed', 'repair'], seeds: [0, 2] },
+    { engine, modes: ['mixed', 'repair'], seeds: [0, 8] },
   );
 }
 
@@ -137,3 +137,30 @@ t.test('a disk that is brought back to restore the majority does not commit its 
   const { statistics, violation } = await runPlan(plan);
   t.same([violation, statistics.repair.outages, statistics.repair.replacements], [null, 1, 1]);
 });
+
+const FIVE = { ...semisyncReading('strong'), replicas: 5, clients: 1, livenessMs: 5000 };
+
+for (const [target, isKept] of [
+  ['leader', true],
+  ['follower', false],
+] as const) {
+  t.test(
+    `with a write quorum of 1 in 5 and a member down, a ${target} is ${isKept ? 'kept' : 'replaced'}`,
+    async (t) => {
+      const outage = ['crash', { target: 'follower', restartMs: 1500 }] as const;
+      const loss = ['lose-disk', { target, loss: 'nothing', restartMs: 2 }] as const;
+      const plan = repairing([outage, loss], { ...FIVE, everyMs: 100, safetyMs: 2500 });
+      // Repair begins only once all members have raised the feature level.
+      const nemeses = plan.nemeses.map((each) => ({ ...each, atMs: each.atMs + 600 }));
+      const down = new Set<string>();
+      let downAtRetirement: number | undefined;
+      const observer: Observer = {
+        onCrashed: ({ id }) => down.add(id),
+        onStarted: ({ id }) => down.delete(id),
+        onRepair: ({ repair }) => repair.incarnations.epoch > 0 && (downAtRetirement ??= down.size),
+      };
+      const { violation } = await runPlan({ ...plan, nemeses }, { observers: [observer] });
+      t.same([violation, downAtRetirement], [null, isKept ? 0 : 1]);
+    },
+  );
+}

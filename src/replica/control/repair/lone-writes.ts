@@ -1,6 +1,6 @@
 /**
- * Finds the `semisync` groups in which a replica may have acknowledged writes alone. Only the members of a group know its last
- * leader, and the replica that decides on a retirement need not hold a placed partition, so it asks those that do.
+ * Asks the other holders of a replica's partitions before its directory is retired. Only the members of a `semisync` group know
+ * its leader and write quorum. For every engine, an answer proves that the holder runs: a link outlasts a power loss for a while.
  */
 import type { GroupId, LogIndex, ReplicaId } from '../../../base/brand.js';
 import type { Prng } from '../../../base/prng.js';
@@ -9,6 +9,7 @@ import type { RebuildMessage, RebuildRequest, RebuildResponse } from '../../../e
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
 import type { AnyMember } from '../../groups/any-member.js';
+import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { KeyspaceRecord } from '../system/records.js';
 import { NO_FLOOR } from './donor.js';
 import type { IncarnationLinks } from './incarnation-links.js';
@@ -43,7 +44,7 @@ export class LoneWrites {
     this.#options = options;
   }
 
-  /** Why the old directory of `id` must not be retired yet; null if it has acknowledged nothing alone. */
+  /** Why the old directory of `id` must not be retired yet; null if running holders have all acknowledged writes. */
   obstacleTo(id: ReplicaId): string | null {
     const witnesses = this.#witnessesOf(id);
     const answers = this.#inquiryOf(id)?.answers;
@@ -54,20 +55,27 @@ export class LoneWrites {
     return silent.length === 0 ? null : `the members are waiting for an answer from ${silent.join(', ')}`;
   }
 
-  /** A partition of this replica that `id` has led last, and may have written alone. */
+  get #semisyncMembers(): readonly SemisyncMember[] {
+    return [...this.#options.members.values()].filter((member) => member.engine === 'semisync');
+  }
+
+  /** A partition of this replica in which `id` may have the only copy of an acknowledged write. */
   #heldHere(id: ReplicaId): string | undefined {
-    const members = [...this.#options.members.values()];
-    const found = members.find((member) => member.engine === 'semisync' && hasLoneWrites(member, id));
+    const { links, self } = this.#options;
+    const found = this.#semisyncMembers.find((member) =>
+      hasLoneWrites(member, id, (voter) => (voter === self ? member.core?.isIntact === true : links.isUp(voter))),
+    );
     return found === undefined ? undefined : this.#options.nameOf(found);
   }
 
-  /** The peers that can be asked, and share with `id` a placed `semisync` partition that this replica lacks. */
+  /** The peers that can be asked, and share a placed partition or a `semisync` group with the peer `id`. */
   #witnessesOf(id: ReplicaId): readonly ReplicaId[] {
     const { links, self } = this.#options;
-    const holders = this.#options
-      .records()
-      .flatMap(({ assignment = [], config }) => (config.engine === 'semisync' ? assignment : []))
-      .filter((each) => each.includes(id) && !each.includes(self));
+    if (id === self) return [];
+    const holders = [
+      ...this.#options.records().flatMap(({ assignment = [] }) => assignment),
+      ...this.#semisyncMembers.map(({ memberships }) => memberships.latest.membership.voters),
+    ].filter((each) => each.includes(id));
     const canAnswer = (peer: ReplicaId): boolean =>
       links.connected.has(peer) && peerSupports(links, peer, CAPABILITY.surveys);
     return [...new Set(holders.flat())].filter((peer) => peer !== id && canAnswer(peer));

@@ -13,6 +13,9 @@ export interface OnlyCopy {
   readonly hasOlderCopy: boolean;
 }
 
+/** A holder's copy of a partition: out of reach or lost, waiting for its peers, or in service. */
+export type CopyState = 'absent' | 'stalled' | 'working';
+
 /**
  * The placed partitions of `id` in which the other holders with a copy may all lack an acknowledged write. The destination of
  * a move counts as a holder only once it has arrived, and the source no longer does.
@@ -20,22 +23,28 @@ export interface OnlyCopy {
 export function onlyCopiesOf<R extends KeyspaceRecord>(
   records: readonly R[],
   id: ReplicaId,
-  hasCopy: (holder: ReplicaId, record: R, partition: number) => boolean,
+  stateOf: (holder: ReplicaId, record: R, partition: number) => CopyState,
 ): readonly OnlyCopy[] {
   return records.flatMap((record) =>
     (record.assignment ?? []).flatMap((holders, partition) => {
       if (!holders.includes(id)) return [];
-      const others = holders.filter((holder) => holder !== id && !hasCopy(holder, record, partition));
+      const inState = (state: CopyState): readonly ReplicaId[] =>
+        holders.filter((holder) => holder !== id && stateOf(holder, record, partition) === state);
+      const others = inState('absent');
       const copies = holders.length - 1 - others.length;
-      if (copies >= copiesNeeded(record, holders.length)) return [];
+      if (copies >= copiesNeeded(record, holders.length, inState('working').length > 0)) return [];
       return [{ keyspace: record.config.name, partition, others, hasOlderCopy: copies > 0 }];
     }),
   );
 }
 
-/** The number of holders that intersects every majority. `hasLoneWrites` covers a leader that acknowledges alone. */
-function copiesNeeded({ config }: KeyspaceRecord, holders: number): number {
-  return config.engine === 'semisync' && config.writeQuorum === 0 ? 1 : Math.ceil(holders / 2);
+/**
+ * The number of holders that intersects every majority. A `semisync` leader can serve with fewer, and `hasLoneWrites` covers
+ * the write quorums that are smaller than a majority.
+ */
+function copiesNeeded({ config }: KeyspaceRecord, holders: number, isWorking: boolean): number {
+  const half = Math.ceil(holders / 2);
+  return config.engine === 'semisync' && isWorking ? Math.min(half, config.writeQuorum + 1) : half;
 }
 
 /** Why the directory of `id` is not retired, and what an operator can do; null if there is no only copy. */
@@ -57,20 +66,27 @@ export function incumbentOf({ core, logEnd }: SemisyncMember): ReplicaId | null 
   return core?.leader ?? (logEnd.term === 0 ? null : ownerOf(slots, logEnd.term));
 }
 
-/** Whether `id` has led the group last, and may have acknowledged writes alone, so that only force can promote another. */
-export function hasLoneWrites(member: SemisyncMember, id: ReplicaId): boolean {
+/**
+ * Whether, in this member's view, `id` may have an acknowledged write that all running members lack. With N members and the
+ * write quorum W, any N - W have every such write. So has the latest leader, which one of any W + 1 members knows.
+ */
+export function hasLoneWrites(member: SemisyncMember, id: ReplicaId, runs: (voter: ReplicaId) => boolean): boolean {
   const { core, memberships } = member;
-  if (core === null || incumbentOf(member) !== id) return false;
-  return (
-    core.status().writeQuorum === 0 ||
-    (memberships.latest.membership.voters.length === 2 && core.isIntact && !core.isInEveryQuorum)
-  );
+  const { voters } = memberships.latest.membership;
+  if (core === null || !voters.includes(id)) return false;
+  // A change of the write quorum may have committed without this member's knowledge.
+  const writeQuorum = Math.min(...[core.commitIndex, core.lastIndex].map((at) => core.quorumAt(at).writeQuorum));
+  const mayActAlone = writeQuorum === 0 || (voters.length === 2 && core.isIntact && !core.isInEveryQuorum);
+  if (mayActAlone && incumbentOf(member) === id) return true;
+  const running = voters.filter((voter) => voter !== id && runs(voter));
+  if (core.leader !== null && running.includes(core.leader) && running.length > writeQuorum) return false;
+  return running.length < voters.length - Math.max(1, writeQuorum);
 }
 
 /** As `onlyCopiesObstacle`, for `hasLoneWrites`. */
 export function loneWritesObstacle(id: ReplicaId, partition: string): string {
   return (
-    `the old data directory of ${id} may hold the only copy of acknowledged writes to ${partition}. Mount that disk and restart ${id}. ` +
-    `If the disk is lost, give them up with \`kvorum leader transfer --keyspace ${partition} --to <replica> --force\``
+    `the old data directory of ${id} may hold the only copy of acknowledged writes to ${partition}. Mount that disk and restart ${id}, or start any other holder that is down. ` +
+    `If the disks are lost, give the writes up with \`kvorum leader transfer --keyspace ${partition} --to <replica> --force\``
   );
 }

@@ -207,14 +207,16 @@ export class Repair {
     if (system === null) return [];
     return onlyCopiesOf(system.records, id, (holder, record, partition) => {
       const isUp = holder === this.#options.self || this.links.isUp(holder);
-      return isUp && readStallReport(system.member.reader, holder)[stallKey(record, partition)] !== null;
+      const end = isUp ? readStallReport(system.member.reader, holder)[stallKey(record, partition)] : null;
+      if (end === null) return 'absent';
+      return end === undefined ? 'working' : 'stalled';
     });
   }
 
   /** Why the data directory of `id` must not be retired; null if other replicas have all its data. */
   #whyKept(id: ReplicaId): string | null {
     if (this.#host.system()?.isFollowed === false) return 'the members are agreeing on the replacement';
-    return this.#loneWrites.obstacleTo(id) ?? onlyCopiesObstacle(id, this.#onlyCopiesOf(id));
+    return onlyCopiesObstacle(id, this.#onlyCopiesOf(id)) ?? this.#loneWrites.obstacleTo(id);
   }
 
   #createLoneWrites(prng: Prng): LoneWrites {

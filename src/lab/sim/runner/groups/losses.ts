@@ -58,6 +58,8 @@ export class DiskLosses implements Losses {
   #outage: Outage | null = null;
   /** The replicas whose absent disk has an only copy, with its directory. Such a disk always returns. */
   readonly #unmounted = new Map<SimProcess, string | null>();
+  /** The replicas that have reached the feature level of repair, even if they are down now. */
+  readonly #atRepairLevel = new Set<SimProcess>();
   #hasRepairLevel = false;
 
   constructor(options: DiskLossesOptions) {
@@ -91,8 +93,11 @@ export class DiskLosses implements Losses {
           message.type === 'voteResponse' ? !message.preVote : message.type === 'promiseResponse' && !message.ask;
         if (isVote) triggers.fire('voted', process);
       },
-      onTurn: (process) =>
-        this.#outage !== null && checkOutage(this.#outage, process, this.#options.stage.world.topology),
+      onTurn: (process) => {
+        if (!this.#hasRepairLevel && (process.served?.level.current ?? 0) >= REPAIR_LEVEL)
+          this.#atRepairLevel.add(process);
+        if (this.#outage !== null) checkOutage(this.#outage, process, this.#options.stage.world.topology);
+      },
     };
   }
 
@@ -121,7 +126,7 @@ export class DiskLosses implements Losses {
 
   mayLose(victims: readonly SimProcess[], group: GroupId | null): boolean {
     const { plan, stage, view } = this.#options;
-    this.#hasRepairLevel ||= stage.members().every(({ served }) => (served?.level.current ?? 0) >= REPAIR_LEVEL);
+    this.#hasRepairLevel ||= stage.members().every((each) => this.#atRepairLevel.has(each));
     if (!this.#hasRepairLevel || this.#outage !== null || this.isBeyondRepair) return false;
     if (group === null && victims.some((each) => (this.#replacements.get(each) ?? 0) >= REPLACEMENTS_MAX - 1))
       return false;
