@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { ERRORS } from '../src/base/errors/catalogue.js';
 import { VERSION } from '../src/version.js';
+import { containing } from './fixtures/patterns.js';
 
 /** Checks of the tree itself: forbidden calls, dead files, folders without a word in the architecture. */
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -124,7 +125,7 @@ function specifierOf(from: string, target: string): string {
 t.test('every folder of src is explained in src/README.md', async (t) => {
   const architecture = readFileSync(join(root, 'src/README.md'), 'utf8');
   const folders = new Set(sources.filter((path) => path.startsWith('src/')).map((path) => dirname(path)));
-  for (const folder of folders) t.match(architecture, `${folder}/`, `src/README.md names ${folder}/`);
+  for (const folder of folders) t.match(architecture, containing(`${folder}/`), `src/README.md names ${folder}/`);
 });
 
 t.test('what is cited can be opened', async (t) => {
@@ -179,7 +180,7 @@ t.test('every error of the catalogue is used', async (t) => {
     .filter((path) => path.startsWith('src/') && !path.endsWith('catalogue.ts'))
     .map(code)
     .join('\n');
-  for (const name of Object.keys(ERRORS)) t.match(uses, `'${name}'`, name);
+  for (const name of Object.keys(ERRORS)) t.match(uses, containing(`'${name}'`), name);
 });
 
 t.test('the package says the truth about itself', async (t) => {
@@ -187,9 +188,9 @@ t.test('the package says the truth about itself', async (t) => {
   t.equal(manifest['version'], VERSION);
   const [, newest] = /^## \[(.+?)\]/m.exec(readFileSync(join(root, 'CHANGELOG.md'), 'utf8')) ?? [];
   t.equal(newest, VERSION);
-  t.match(readFileSync(join(root, 'docs/procedures.md'), 'utf8'), `kvorum-${VERSION}.tgz`);
+  t.match(readFileSync(join(root, 'docs/procedures.md'), 'utf8'), containing(`kvorum-${VERSION}.tgz`));
   const lock = readFileSync(join(root, 'package-lock.json'), 'utf8');
-  t.match(JSON.parse(lock), { version: VERSION, packages: { '': { version: VERSION } } });
+  t.has(JSON.parse(lock), { version: VERSION, packages: { '': { version: VERSION } } });
   t.notMatch(lock, '"resolved"', 'the lock carries no addresses');
   const dependencies = { ...(manifest['dependencies'] as object), ...(manifest['devDependencies'] as object) };
   for (const [name, version] of Object.entries(dependencies)) t.match(version, /^\d/, `${name} is pinned exactly`);

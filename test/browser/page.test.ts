@@ -4,6 +4,7 @@ import t, { type Test } from 'tap';
 import type { Answer } from '../cluster/status.js';
 import { accessibilityProblems, launchBrowser, NARROW, openPage, overflows, WIDE } from '../fixtures/browser.js';
 import { IS_LONG } from '../fixtures/effort.js';
+import { exactly } from '../fixtures/patterns.js';
 import { LARGE, startMockReplica, viewOf } from './mock-replica.js';
 import { startPageCluster, unrefused } from './page-cluster.js';
 
@@ -132,18 +133,18 @@ t.test('keys are listed by prefix and in pages, edited with a revision check, an
   await sees(page, 'a positive number of seconds');
   await page.getByLabel('Time to live in seconds').fill('7200');
   await save(page);
-  t.match(await stored('/kv/note%2F1'), { value: 'first', expires_at_ms: Number });
+  t.match(await stored('/kv/note%2F1'), { value: exactly('first'), expires_at_ms: Number });
   await sees(card(page, 'Keys of default'), /^(1 h 5\d min|2 h)/);
 
   await valueField(page).fill('mine');
   await ask('PUT', '/kv/note%2F1', { value: 'theirs', ttl_ms: 7_200_000 });
   await click(page, 'Save');
   await sees(page, 'Now: theirs');
-  t.match(await stored('/kv/note%2F1'), { value: 'theirs' }, 'a conflict writes nothing');
+  t.has(await stored('/kv/note%2F1'), { value: 'theirs' }, 'a conflict writes nothing');
   await audit(t, page, 'the editor with a conflict');
   await click(page, 'Keep my edits');
   await save(page);
-  t.match(await stored('/kv/note%2F1'), { value: 'mine', expires_at_ms: Number }, 'the time to live is kept');
+  t.match(await stored('/kv/note%2F1'), { value: exactly('mine'), expires_at_ms: Number }, 'the time to live is kept');
   await page.getByLabel('Remove the time to live').check();
   await ask('PUT', '/kv/note%2F1', { value: 'theirs again', ttl_ms: 7_200_000 });
   await click(page, 'Save');
@@ -161,7 +162,7 @@ t.test('keys are listed by prefix and in pages, edited with a revision check, an
   await click(page, 'Delete');
   await click(page, 'Delete for good');
   await sees(page, 'Deleted note/1');
-  t.match(await stored('/kv/note%2F1'), { code: 'key_not_found' });
+  t.has(await stored('/kv/note%2F1'), { code: 'key_not_found' });
 
   await click(page, 'Follow changes');
   await sees(card(page, 'Changes'), 'Following');
@@ -197,13 +198,13 @@ t.test('markup and odd bytes stay text, and survive an edit', async (t) => {
   await valueField(page).fill('ef bb bf 0d 0a 00 5c ff 21');
   await click(page, 'Escaped');
   await save(page);
-  t.match(await stored('/keyspaces/feed/kv/%FF%00%2F%25%23%3F'), { value_base64: '77u/DQoAXP8h' });
+  t.has(await stored('/keyspaces/feed/kv/%FF%00%2F%25%23%3F'), { value_base64: '77u/DQoAXP8h' });
   await click(page, 'Close');
 
   await click(page, '..', 'link');
   await valueField(page).fill('edited');
   await save(page);
-  t.match(await stored('/keyspaces/feed/kv?prefix=..'), { items: [{ key: '..', value: 'edited' }] });
+  t.has(await stored('/keyspaces/feed/kv?prefix=..'), { items: [{ key: '..', value: 'edited' }] });
 });
 
 t.test('undeclared databases are listed by number, and browsed', async (t) => {
@@ -245,7 +246,7 @@ if (IS_LONG) {
     await click(page, 'Delete');
     await click(page, 'Delete for good');
     await sees(page, 'Deleted queue:wait');
-    t.match(await stored('/kv/queue:wait'), { code: 'key_not_found' });
+    t.has(await stored('/kv/queue:wait'), { code: 'key_not_found' });
   });
 
   t.test('siblings are merged, and a leaderless keyspace is followed', async (t) => {

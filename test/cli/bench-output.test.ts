@@ -4,6 +4,7 @@ import { formatSummary, formatSweep, type BenchRow } from '../../src/cli/output/
 import { createLatencies, recordMs } from '../../src/lab/workload/latency.js';
 import type { WorkloadResult } from '../../src/lab/workload/merge.js';
 import type { MeteredRun } from '../../src/lab/workload/meter.js';
+import { containing } from '../fixtures/patterns.js';
 import { settings } from '../unit/lab/workload/settings.js';
 
 function result(changes: Partial<MeteredRun> = {}): MeteredRun {
@@ -83,12 +84,12 @@ t.test('errors, with what is unknown in capitals', async (t) => {
   const text = formatSummary(row({ errors, failed: 3, unknown: 12, byKind: new Map(), latencies: createLatencies() }));
   t.match(
     text,
-    `errors      3 failed, 12 with an unknown outcome
+    containing(`errors      3 failed, 12 with an unknown outcome
 code            operation  outcome   count  first message
 UNKNOWN         update     UNKNOWN      12  UNKNOWN \\x1b[31mred
 BUSY            read       failed        3  BUSY
 cannot_connect  connect    not sent      1  ECONNREFUSED
-`,
+`),
   );
   t.match(text, /^all +0 +- +-/m, 'nothing succeeded');
 });

@@ -4,6 +4,7 @@ import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
+import { EMPTY, exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology, type Outcome } from './program.js';
 
@@ -92,8 +93,8 @@ t.test('against a cluster', async (t) => {
     t.same(JSON.parse(readFileSync(out, 'utf8')), document);
     t.match(document, {
       schemaVersion: 1,
-      machine: { node: process.version, cpu: String, cores: Number, version: String, date: /^\d{4}-/ },
-      target: { cluster: 'test' },
+      machine: { node: exactly(process.version), cpu: String, cores: Number, version: String, date: /^\d{4}-/ },
+      target: { cluster: exactly('test') },
     });
     t.equal(document.target.endpoints.length, 3);
     const [first] = document.runs;
@@ -103,7 +104,7 @@ t.test('against a cluster', async (t) => {
       latency: { p50Us: Number, p99Us: Number, p999Us: Number, p9999Us: Number, maxUs: Number },
       failed: 0,
       unknown: 0,
-      errors: [],
+      errors: EMPTY,
       schedule: null,
       load: null,
       warmUp: null,
@@ -243,7 +244,7 @@ t.test('errors are counted by code, unknown outcomes apart', async (t) => {
   const unknown = await answering(t, '-UNKNOWN The write may or may not have taken effect\r\n');
   const document = parsed(await run(['bench', '--node', unknown, ...QUICK, '--read-ratio', '0', '-o', 'json']));
   t.match(document.runs[0], { operations: 0, latency: null, failed: 0, cost: { serverUs: null } });
-  t.match(document.runs[0]?.errors, [{ code: 'UNKNOWN', operation: 'update', unknown: true }]);
+  t.has(document.runs[0]?.errors, [{ code: 'UNKNOWN', operation: 'update', unknown: true }]);
   t.ok((document.runs[0]?.unknown ?? 0) > 0);
   t.match(document.target, { cluster: null, version: null });
 });

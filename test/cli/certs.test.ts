@@ -2,6 +2,7 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { loadTopology } from '../../src/config/load.js';
+import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, type Outcome } from './program.js';
 
@@ -50,7 +51,7 @@ t.test('kvorum init writes a folder for each host, and they make an encrypted cl
   const clients = join(cwd, 'shop/clients');
   const ca = ['--node', node, '--ca', join(clients, 'ca.crt')];
   const operator = ['--cert', join(clients, 'operator.crt'), '--key', join(clients, 'operator.key')];
-  t.match(await run(['get', 'greeting', ...ca, ...operator], { cwd }), { exit: 0, stdout: 'hello\n' });
+  t.has(await run(['get', 'greeting', ...ca, ...operator], { cwd }), { exit: 0, stdout: 'hello\n' });
   t.match(await run(['get', 'greeting', ...ca], { cwd }), { exit: 4, stderr: /asks for a client certificate/ });
   t.match(await run(['get', 'greeting', '--node', node], { cwd }), { exit: 4, stderr: /certificate/ }, 'not trusted');
 });
@@ -59,7 +60,7 @@ t.test('kvorum certs makes an authority, and certificates of replicas and client
   const cwd = testDirectory(t);
   const early = await run(['certs', 'issue', 'n1', '--hosts', 'db1'], { cwd });
   t.match(early, { exit: 2, stderr: /no authority.*kvorum certs init/s });
-  t.match(await run(['certs', 'init', '--name', 'shop'], { cwd }), {
+  t.has(await run(['certs', 'init', '--name', 'shop'], { cwd }), {
     exit: 0,
     stdout: 'certs/ca.crt and certs/ca.key\n',
   });
@@ -70,7 +71,7 @@ t.test('kvorum certs makes an authority, and certificates of replicas and client
   t.match(await run(['certs', 'issue', '../x'], { cwd }), { exit: 2, stderr: /cannot be a file/ });
   t.match(await run(['certs', 'issue', 'n2', '--hosts', 'db2:7101'], { cwd }), { exit: 2, stderr: /without a port/ });
   const shown = await run(['certs', 'show', '-o', 'json'], { cwd });
-  t.match(JSON.parse(shown.stdout), [
+  t.has(JSON.parse(shown.stdout), [
     { file: 'certs/app.crt', name: 'app', names: null, authority: 'shop', days: 364 },
     { file: 'certs/ca.crt', name: 'shop', authority: 'is one' },
     { file: 'certs/n1.crt', name: 'n1', names: 'db1, 10.0.0.1', days: 9 },
@@ -80,7 +81,7 @@ t.test('kvorum certs makes an authority, and certificates of replicas and client
   t.match(await run(['certs', 'renew', 'certs/n1.crt', 'certs/app.crt', '--days', '20'], { cwd }), { exit: 0 });
   t.not(readFileSync(join(cwd, 'certs/n1.crt'), 'utf8'), before);
   const renewed = await run(['certs', 'show', 'certs/n1.crt', 'certs/app.crt', '-o', 'json'], { cwd });
-  t.match(JSON.parse(renewed.stdout), [
+  t.has(JSON.parse(renewed.stdout), [
     { name: 'n1', names: 'db1, 10.0.0.1', days: 19 },
     { name: 'app', names: null, days: 19 },
   ]);
@@ -97,13 +98,13 @@ t.test('kvorum init --add writes the folder of another host, and adds it to the 
   writeFileSync(file, `${readFileSync(file, 'utf8')}\n# Ours.\ntiming: { heartbeatMs: 70 }\n`);
   t.match(await add('db4,db4'), {
     exit: 0,
-    stdout: 'n4  for db4\nn5  for db4\n',
+    stdout: exactly('n4  for db4\nn5  for db4\n'),
     stderr: /kvorum member add n4 --promote/,
   });
-  t.match(await add('10.0.0.6'), { stdout: 'n6  for 10.0.0.6\n' });
+  t.has(await add('10.0.0.6'), { stdout: 'n6  for 10.0.0.6\n' });
   for (const id of ['n1', 'n4', 'n5', 'n6']) {
     const { topology } = loadTopology({ file: join(cwd, 'shop', id, 'kvorum.yaml') });
-    t.match(topology, { cluster: 'shop', local: [id], timing: { heartbeatMs: 70 } }, id);
+    t.has(topology, { cluster: 'shop', local: [id], timing: { heartbeatMs: 70 } }, id);
     t.same(
       topology.replicas.map(({ joining, peer }) => [peer.advertise.host, peer.advertise.port, joining]),
       [

@@ -4,6 +4,7 @@ import t, { type Test } from 'tap';
 import { createPrng } from '../../src/base/prng.js';
 import { formatOperation } from '../../src/lab/check/history.js';
 import { createModel } from '../../src/lab/check/model.js';
+import { containing, EMPTY } from '../fixtures/patterns.js';
 import { projectRoot } from '../fixtures/project-root.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { undecidable } from '../unit/lab/check/fixtures.js';
@@ -44,7 +45,7 @@ t.test('one that is not: exit code 9, with the reason on stdout', async (t) => {
   const { exit, stderr, stdout } = await run(['check', BAD]);
   t.equal(exit, 9);
   t.match(Buffer.from(stdout, 'latin1').toString(), /bad-stale-read\.ndjson: not linearizable · model kv/);
-  t.match(stdout, 'line 3, client 2, 40 to 50: get "1" cannot be linearized.');
+  t.match(stdout, containing('line 3, client 2, 40 to 50: get "1" cannot be linearized.'));
   t.match(stdout, /^ {2}1 {2}\|1 put "1"\| +\|2 put "2"\|\n {2}2 +\|X get "1"\|$/m);
   t.match(stderr, /^error: .*bad-stale-read\.ndjson is not linearizable: key "x"\n[^]*docs\/errors\.md, check_failed/);
 });
@@ -52,12 +53,12 @@ t.test('one that is not: exit code 9, with the reason on stdout', async (t) => {
 t.test('-o json says the same', async (t) => {
   const good = await run(['check', '-o', 'json', GOOD]);
   t.equal(good.exit, 0);
-  t.match(JSON.parse(good.stdout), { verdict: 'ok', model: 'kv', operations: 3, keys: 1, violation: null });
+  t.has(JSON.parse(good.stdout), { verdict: 'ok', model: 'kv', operations: 3, keys: 1, violation: null });
   const bad = await run(['-o', 'json', 'check', BAD]);
   t.equal(bad.exit, 9);
-  t.match(JSON.parse(bad.stdout), {
+  t.has(JSON.parse(bad.stdout), {
     verdict: 'violation',
-    undecided: [],
+    undecided: EMPTY,
     violation: {
       key: 'x',
       culprit: { line: 3, client: 2, op: 'get', value: '1', call: 40, return: 50, ok: true },
@@ -78,7 +79,7 @@ t.test('--html writes a page, for a violation only', async (t) => {
   t.throws(() => readFileSync(file));
   const bad = await run(['check', BAD, '--html', file]);
   t.equal(bad.exit, 9);
-  t.match(bad.stderr, `timeline in ${file}`);
+  t.match(bad.stderr, containing(`timeline in ${file}`));
   t.match(readFileSync(file, 'utf8'), /^<!DOCTYPE html>[^]*<svg [^]*class="culprit"[^]*<\/html>\n$/);
 });
 
@@ -111,7 +112,7 @@ t.test('undecided is not a pass: exit code 9 with words of its own (rule H1)', a
   t.match(stdout, /history\.ndjson: undecided .*\nundecided: "k"\nA larger --budget may decide it/);
   t.match(stderr, /^error: .* is undecided: a key took more steps, or memory, than allowed\n/);
   const json = await run(['check', '--budget', '30000', '-o', 'json', file]);
-  t.match(JSON.parse(json.stdout), { verdict: 'unknown', undecided: ['k'], violation: null });
+  t.has(JSON.parse(json.stdout), { verdict: 'unknown', undecided: ['k'], violation: null });
 });
 
 t.test('what cannot be read: exit code 2, with file, line and what is allowed', async (t) => {
@@ -119,8 +120,8 @@ t.test('what cannot be read: exit code 2, with file, line and what is allowed', 
   const { exit, stderr, stdout } = await run(['check', file]);
   t.equal(exit, 2);
   t.equal(stdout, '');
-  t.match(stderr, `error: ${file}:2: "op" is "gte"; allowed: put, get, append, delete, cas\n`);
-  t.match(stderr, 'docs/errors.md, history_invalid');
+  t.match(stderr, containing(`error: ${file}:2: "op" is "gte"; allowed: put, get, append, delete, cas\n`));
+  t.match(stderr, containing('docs/errors.md, history_invalid'));
   t.match(await run(['check', '-'], { input: Buffer.from([0x22, 0xff, 0x22]) }), {
     exit: 2,
     stderr: /stdin:1: the line is not UTF-8/,
@@ -145,7 +146,7 @@ t.test('a long history is checked in threads', async (t) => {
   const wrong = JSON.stringify({ ...read('stale'), key: 'k9', call: 1e7, return: 1e7 + 1 });
   const bad = await run(['check', '-'], { input: Buffer.concat([input, Buffer.from(`\n${wrong}\n`)]) });
   t.equal(bad.exit, 9);
-  t.match(bad.stdout, 'key "k9" is not linearizable');
+  t.match(bad.stdout, containing('key "k9" is not linearizable'));
 });
 
 /** One session writes x, then y; another one sees y. What it finds under x is `value`. */
@@ -172,9 +173,12 @@ t.test('--model causal: exit code 0 or 9, with the pattern and what it takes to 
   const bad = await run(['check', '--model', 'causal', '--html', html, '-'], { input: causal(null) });
   t.equal(bad.exit, 9);
   t.match(bad.stdout, /^stdin: not causally consistent/);
-  t.match(bad.stdout, '\nWriteCOInitRead: a read did not see any of the writes that happened before it\n');
-  t.match(bad.stdout, '  [1] line 1, client a, 0 to 5: put "x" "1", version [1,"n1"]\n');
-  t.match(bad.stdout, '[1] happened before [4]: [1], later in its session [2], read by [3], later in its session [4].');
+  t.match(bad.stdout, containing('\nWriteCOInitRead: a read did not see any of the writes that happened before it\n'));
+  t.match(bad.stdout, containing('  [1] line 1, client a, 0 to 5: put "x" "1", version [1,"n1"]\n'));
+  t.match(
+    bad.stdout,
+    containing('[1] happened before [4]: [1], later in its session [2], read by [3], later in its session [4].'),
+  );
   t.match(bad.stderr, /^timeline in .*\nerror: stdin is not causally consistent: WriteCOInitRead\n/);
   t.match(readFileSync(html, 'utf8'), /^<!DOCTYPE html>[^]*<svg [^]*class="culprit"[^]*class="culprit"[^]*<\/html>\n$/);
 });
@@ -198,7 +202,7 @@ t.test('--model causal: levels, sessions and -o json', async (t) => {
   t.match(await check(causal(null, { session: 2 })), { exit: 0, stdout: /3 sessions/ });
   const json = await check(causal(null), '-o', 'json');
   t.equal(json.exit, 9);
-  t.match(JSON.parse(json.stdout), {
+  t.has(JSON.parse(json.stdout), {
     verdict: 'violation',
     model: 'causal',
     level: 'ccv',
@@ -265,6 +269,9 @@ t.test('nanoseconds since 1970 are compared, and shown, to the last digit', asyn
   const html = join(testDirectory(t), 'why.html');
   const { exit, stdout } = await run(['check', '-o', 'json', '-', '--html', html], { input });
   t.equal(exit, 9);
-  t.match(JSON.parse(stdout), { violation: { culprit: { times: [at(180n), at(225n)] } } });
-  t.match(readFileSync(html, 'utf8'), `<td class="number">${at(180n)}</td><td class="number">${at(225n)}</td>`);
+  t.has(JSON.parse(stdout), { violation: { culprit: { times: [at(180n), at(225n)] } } });
+  t.match(
+    readFileSync(html, 'utf8'),
+    containing(`<td class="number">${at(180n)}</td><td class="number">${at(225n)}</td>`),
+  );
 });

@@ -70,7 +70,7 @@ t.test('explain as JSON; a flag before the file does not swallow it', (t) => {
 });
 
 t.test('schema prints JSON', (t) => {
-  t.match(JSON.parse(run(['schema']).stdout), { title: 'Kvorum topology', required: ['cluster', 'replicas'] });
+  t.has(JSON.parse(run(['schema']).stdout), { title: 'Kvorum topology', required: ['cluster', 'replicas'] });
   t.end();
 });
 

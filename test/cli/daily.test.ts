@@ -63,7 +63,7 @@ t.test('call, get, scan and watch show collections, without control characters',
   t.equal((await kvorum('call', 'hgetall', 'h')).stdout, lines);
   t.equal((await kvorum('get', 'h')).stdout, lines);
   const json: unknown = JSON.parse((await kvorum('get', 'h', '-o', 'json')).stdout);
-  t.match(json, { type: 'hash', length: 2, elements: [{ field: 'a\t' }, { field: 'b', value: '-1' }] });
+  t.has(json, { type: 'hash', length: 2, elements: [{ field: 'a\t' }, { field: 'b', value: '-1' }] });
   t.match(await kvorum('get', 'h', '--raw'), { exit: 6, stdout: /^$/ });
   t.match((await kvorum('scan', 'h')).stdout, /^h +\(hash of 2\)/m);
 });

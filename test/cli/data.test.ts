@@ -23,10 +23,10 @@ t.test('client commands', async (t) => {
 
   t.match(await kvorum('put x 1'), { exit: 0, stdout: /^created \(revision \d+\)\n$/, stderr: '' });
   t.match(await kvorum(`--node ${second} put x 2`), { exit: 0, stdout: /^replaced / }, 'global options before');
-  t.match(document(await kvorum(`put x 3 --node ${third} -o json`)), { result: 'replaced', key: 'x' }, 'and after');
-  t.match(await kvorum('get x', { env: { KVORUM_NODE: second } }), { exit: 0, stdout: '3\n' }, 'or the environment');
-  t.match(document(await kvorum('get x -o json')), { key: 'x', value: '3', version: 3 });
-  t.match(document(await kvorum('get x --consistency stale -o json')), { key: 'x' });
+  t.has(document(await kvorum(`put x 3 --node ${third} -o json`)), { result: 'replaced', key: 'x' }, 'and after');
+  t.has(await kvorum('get x', { env: { KVORUM_NODE: second } }), { exit: 0, stdout: '3\n' }, 'or the environment');
+  t.has(document(await kvorum('get x -o json')), { key: 'x', value: '3', version: 3 });
+  t.has(document(await kvorum('get x --consistency stale -o json')), { key: 'x' });
   t.match(await kvorum('get nope'), { exit: 7, stdout: '', stderr: /^error: There is no key "nope"\n/ });
 
   const session = 'put s 1 --client-id till --seq 4 -o json';
@@ -41,41 +41,41 @@ t.test('client commands', async (t) => {
 
   t.match(await kvorum('cas x 1 2'), { exit: 6, stdout: '', stderr: /current {2}"3" \(revision \d+\)/ });
   t.match(await kvorum('cas x 3 4'), { exit: 0, stdout: /^replaced/ });
-  t.match(document(await kvorum('cas lock mine --expect-absent -o json')), { result: 'created' });
+  t.has(document(await kvorum('cas lock mine --expect-absent -o json')), { result: 'created' });
   t.match(await kvorum('cas x 1'), { exit: 2, stderr: /--expect-absent/ });
 
   t.match(await kvorum('put .. dots'), { exit: 0 });
-  t.match(await kvorum('get ..'), { stdout: 'dots\n' });
+  t.has(await kvorum('get ..'), { stdout: 'dots\n' });
   t.match(await kvorum('put -- n -5'), { exit: 0 });
-  t.match(await kvorum('get n'), { stdout: '-5\n' });
+  t.has(await kvorum('get n'), { stdout: '-5\n' });
 
   const bytes = Buffer.from([0xff, 0, 0x0a]);
   const file = join(folder, 'bytes');
   writeFileSync(file, bytes);
   t.match(await kvorum(`put bin --file ${file}`), { exit: 0 });
   t.match(await kvorum('put bin2 --file -', { input: bytes }), { exit: 0 });
-  t.match(await kvorum('get bin --raw'), { stdout: bytes.toString('latin1') });
-  t.match(await kvorum('get bin2'), { stdout: `${bytes.toString('latin1')}\n` });
-  t.match(document(await kvorum('get bin -o json')), { value: null, value_base64: '/wAK' });
+  t.has(await kvorum('get bin --raw'), { stdout: bytes.toString('latin1') });
+  t.has(await kvorum('get bin2'), { stdout: `${bytes.toString('latin1')}\n` });
+  t.has(document(await kvorum('get bin -o json')), { value: null, value_base64: '/wAK' });
   t.match(await kvorum(`put bin --file ${file}.absent`), { exit: 2, stderr: /cannot be read/ });
   t.match(await kvorum('put bin'), { exit: 2, stderr: /either as an argument or with --file/ });
 
   const page = await kvorum('scan b --limit 1');
   t.match(page.stdout, /^key +value +revision\nbin +\\xff\\x00\\x0a +\d+\n$/);
   const cursor = /^more keys follow: add --cursor (\S+)\n$/.exec(page.stderr)?.[1] ?? '';
-  t.match(document(await kvorum(`scan b --limit 1 --cursor ${cursor} -o json`)), {
+  t.has(document(await kvorum(`scan b --limit 1 --cursor ${cursor} -o json`)), {
     items: [{ key: 'bin2', value: null, value_base64: '/wAK' }],
     next_cursor: null,
   });
   t.match(await kvorum('scan --start s --end t'), { stdout: /^key[^\n]*\ns {2}[^\n]*\n$/ });
-  t.match(await kvorum('scan nothing'), { exit: 0, stdout: 'key  value  revision\n', stderr: '' });
+  t.has(await kvorum('scan nothing'), { exit: 0, stdout: 'key  value  revision\n', stderr: '' });
   t.match(await kvorum('scan --limit 0'), { exit: 2 });
 
   t.match(await kvorum('status'), {
     exit: 0,
     stdout: /^replica n1 [^]*ready[^]*\nkeyspace +engine +role[^]*\ndefault +raft [^]*\nn2 +127\.0\.0\.1:\d+ +yes/,
   });
-  t.match(document(await kvorum('status -o json')), { id: 'n1', cluster: 'test', ready: true });
+  t.has(document(await kvorum('status -o json')), { id: 'n1', cluster: 'test', ready: true });
 
   t.match(await kvorum('del x'), { exit: 0, stdout: /^deleted / });
   t.match(await kvorum('del x'), { exit: 7, stderr: /There is no key "x"/ });

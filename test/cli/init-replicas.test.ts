@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { loadTopology } from '../../src/config/load.js';
 import { identityProblem } from '../../src/tls/identity.js';
+import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { run } from './program.js';
 
@@ -22,7 +23,7 @@ t.test(
     const first = ['n1-1 db1 7101', 'n1-2 db1 7102', 'n2-1 db2_example_com 7101', 'n2-2 db2_example_com 7102'];
     const listed = [...first, 'n3-1 10_0_0_3 7101', 'n3-2 10_0_0_3 7102'];
     t.same([listedIn('.'), listedIn('n2')], [listed, listed]);
-    t.match(topologyIn('n2'), { local: ['n2-1', 'n2-2'], keyspaces: [{ partitions: 8, placement: { copies: 3 } }] });
+    t.has(topologyIn('n2'), { local: ['n2-1', 'n2-2'], keyspaces: [{ partitions: 8, placement: { copies: 3 } }] });
 
     t.match(await run(['certs', 'renew', 'n1/n1.crt'], { cwd }), { exit: 0 });
     const certificate = new X509Certificate(readFileSync(join(cwd, 'n1/n1.crt')));
@@ -32,13 +33,13 @@ t.test(
     t.same(ids.filter(isProven), ['n1-1', 'n1-2'], 'a certificate proves the replicas of its host and no others');
 
     const added = await run(['init', '--hosts', 'db4', '--add'], { cwd });
-    t.match(added, { stdout: 'n4  for db4\n', stderr: /add n4-1 --promote.*add n4-2 --promote.*rebalance/s });
+    t.match(added, { stdout: exactly('n4  for db4\n'), stderr: /add n4-1 --promote.*add n4-2 --promote.*rebalance/s });
     t.same(listedIn('n1'), [...listed, 'n4-1 db4 7101', 'n4-2 db4 7102']);
     t.same(topologyIn('n4').local, ['n4-1', 'n4-2']);
 
     t.match(await run(['init', '--hosts', 'db1,db6,db7', '--anew'], { cwd }), { exit: 0, stdout: /^n5 {2}for db1\n/ });
     t.same(listedIn('n7').slice(0, 3), ['n5-1 db1 7101', 'n5-2 db1 7102', 'n6-1 db6 7101']);
-    t.match(topologyIn('n7'), { local: ['n7-1', 'n7-2'], keyspaces: [{ partitions: 8 }] });
+    t.has(topologyIn('n7'), { local: ['n7-1', 'n7-2'], keyspaces: [{ partitions: 8 }] });
   },
 );
 

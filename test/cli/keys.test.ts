@@ -8,6 +8,7 @@ import { connect } from '../../src/client/client.js';
 import { escapeBytes, keyArgument, typedBytes } from '../../src/cli/arguments.js';
 import { nodesOf } from '../../src/cli/nodes.js';
 import { formatTable } from '../../src/cli/output/table.js';
+import { EMPTY, exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology, type Outcome } from './program.js';
 
@@ -58,7 +59,7 @@ t.test('whatever key was typed', async (t) => {
       t.match(await runBytes(node, ['put', second, first]), { exit: 0, stdout: /^created/ }, 'another key');
       t.equal((await client.get(first))?.value, '1');
       t.same(Buffer.from((await client.get(second))?.valueBytes ?? []), first);
-      t.match(await runBytes(node, ['get', first]), { exit: 0, stdout: '1\n' });
+      t.has(await runBytes(node, ['get', first]), { exit: 0, stdout: '1\n' });
       t.match(await runBytes(node, ['cas', first, '1', '2']), { exit: 0 });
       t.match(await runBytes(node, ['del', first]), { exit: 0, stdout: /^deleted/ });
       t.match(await runBytes(node, ['del', first]), { exit: 7, stderr: /There is no key "caf\\xe9"/ });
@@ -72,7 +73,7 @@ t.test('whatever key was typed', async (t) => {
       exit: 0,
       stdout: /"key": null,\s+"key_base64": "AGH\/"/,
     });
-    t.match(await kvorum('get', 'AGH/', '--key-encoding', 'base64'), { exit: 0, stdout: '1\n' });
+    t.has(await kvorum('get', 'AGH/', '--key-encoding', 'base64'), { exit: 0, stdout: '1\n' });
     t.match(await kvorum('cas', 'AGH_', '1', '2', '--key-encoding', 'base64'), { exit: 0 }, 'or base64url');
     t.match(await kvorum('scan', '%00', '--key-encoding', 'percent'), { exit: 0, stdout: /\n\\x00a\\xff +2 / });
     t.match(await kvorum('del', '%00a%ff', '--key-encoding', 'percent'), { exit: 0 });
@@ -117,7 +118,7 @@ t.test('whatever key was typed', async (t) => {
     t.match(some, { exit: 0, stderr: /^more keys follow: add --cursor \S+\n$/ });
     t.equal((JSON.parse(some.stdout) as { items: unknown[] }).items.length, 12_000);
     const none = await kvorum('scan', 'nothing', '-o', 'json');
-    t.match(JSON.parse(none.stdout), { items: [], next_cursor: null });
+    t.match(JSON.parse(none.stdout), { items: EMPTY, next_cursor: null });
     t.equal((await kvorum('scan', 'many:', '--limit', '12000')).stdout.split('\n').length, 12_002);
   });
 });
@@ -140,7 +141,7 @@ t.test('addresses', async (t) => {
     'http://127.0.0.1:25711',
     'http://127.0.0.1:8101',
   ]);
-  t.throws(() => nodesOf(' ,'), { code: 'usage' });
+  t.throws(() => nodesOf(' ,'), { code: exactly('usage') });
 });
 
 t.test('a table shows what would drive the terminal', async (t) => {

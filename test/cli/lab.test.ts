@@ -57,24 +57,24 @@ async function refusesOtherSites(t: Test, lab: RunningLab): Promise<void> {
   const own = { 'content-type': 'application/json' };
   const post = (headers: OutgoingHttpHeaders, body = '{"fault":"kill all"}'): Promise<object> =>
     ask(`${lab.url}/lab/faults`, 'POST', headers, body);
-  t.match(await post({ ...own, origin: 'http://other.test' }), { status: 403, code: 'forbidden_origin' });
-  t.match(await post({ ...own, origin: 'http://127.0.0.1:1' }), { status: 403, code: 'forbidden_origin' });
-  t.match(await post({ ...own, 'sec-fetch-site': 'cross-site' }), { status: 403, code: 'forbidden_origin' });
-  t.match(await post({ ...own, host: 'other.test', origin: 'http://other.test' }), { code: 'forbidden_host' });
+  t.has(await post({ ...own, origin: 'http://other.test' }), { status: 403, code: 'forbidden_origin' });
+  t.has(await post({ ...own, origin: 'http://127.0.0.1:1' }), { status: 403, code: 'forbidden_origin' });
+  t.has(await post({ ...own, 'sec-fetch-site': 'cross-site' }), { status: 403, code: 'forbidden_origin' });
+  t.has(await post({ ...own, host: 'other.test', origin: 'http://other.test' }), { code: 'forbidden_host' });
   t.match(await post({ 'content-type': 'text/plain' }), { status: 415 });
   t.match(await post({}), { status: 415 });
   t.match(await ask(`${lab.url}/lab/faults?fault=kill+all`, 'GET', {}), { status: 405 });
-  t.match(await ask(`${lab.url}/lab/state`, 'GET', { host: 'localhost.other.test' }), { code: 'forbidden_host' });
-  t.match(await ask(`${lab.url}/lab/events`, 'GET', { 'sec-fetch-site': 'cross-site' }), { code: 'forbidden_origin' });
-  t.match(await post(own, '{"fault":'), { code: 'malformed_json' });
-  t.match(await post(own, 'null'), { code: 'bad_request' });
-  t.match(await post(own, '{"fault":"wipe ../real"}'), { code: 'unknown_replica' });
+  t.has(await ask(`${lab.url}/lab/state`, 'GET', { host: 'localhost.other.test' }), { code: 'forbidden_host' });
+  t.has(await ask(`${lab.url}/lab/events`, 'GET', { 'sec-fetch-site': 'cross-site' }), { code: 'forbidden_origin' });
+  t.has(await post(own, '{"fault":'), { code: 'malformed_json' });
+  t.has(await post(own, 'null'), { code: 'bad_request' });
+  t.has(await post(own, '{"fault":"wipe ../real"}'), { code: 'unknown_replica' });
   t.match(await post(own, `"${'x'.repeat(600_000)}"`), { status: 413 });
   const { cluster, timeline } = await lab.remote.request<LabDocument>('state');
   t.notOk(cluster.has_faults || timeline.some(({ kind }) => kind === 'fault'), 'no refused request had an effect');
   const replica = cluster.replicas[0]?.http ?? '';
   t.match(await ask(`${replica}/lab/faults`, 'POST', own, '{}'), { status: 404 }, 'a replica has no fault controls');
-  t.match(await ask(`${lab.url}/kv/x`, 'PUT', { origin: 'http://other.test' }, '1'), { code: 'forbidden_origin' });
+  t.has(await ask(`${lab.url}/kv/x`, 'PUT', { origin: 'http://other.test' }, '1'), { code: 'forbidden_origin' });
 }
 
 t.test('a lab on a real topology, controlled from a second terminal', async (t) => {
@@ -92,7 +92,7 @@ t.test('a lab on a real topology, controlled from a second terminal', async (t) 
 
     t.match(await control(lab, 'kil', 'n1'), { exit: 2, stderr: /did you mean kill\?/ });
     t.match(await control(lab, 'delay', 'n1'), { exit: 2, stderr: /Write: delay <replicas>[^]*, usage\n/ });
-    t.match(await control(lab, 'clock', 'us', '-3600'), { exit: 0, stdout: 'clock n2 -3600s\n' });
+    t.has(await control(lab, 'clock', 'us', '-3600'), { exit: 0, stdout: 'clock n2 -3600s\n' });
     const status = (await ask(`${second}/status`, 'GET', {})) as { time_ms: number };
     t.ok(Math.abs(Date.now() - 3_600_000 - status.time_ms) < 600_000, 'the replica reads the shifted clock');
 
@@ -114,9 +114,9 @@ t.test('a lab on a real topology, controlled from a second terminal', async (t) 
     await lab.apply('wipe n2');
     t.same(readdirSync(join(lab.temporary, readdirSync(lab.temporary)[0] ?? '')).sort(), ['n1', 'n3']);
     await lab.apply('repair');
-    t.match((await lab.untilHealthy()).replicas[1], { name: 'n2', id: 'n2', http: second, clock_offset_ms: 0 });
+    t.has((await lab.untilHealthy()).replicas[1], { name: 'n2', id: 'n2', http: second, clock_offset_ms: 0 });
     for (const engine of ENGINES) await untilWritable(lab, engine, 'n2');
-    t.match(
+    t.has(
       await eventually(async () => {
         const read = await ask(`${second}/kv/kept`, 'GET', {});
         return 'value' in read ? read : Promise.reject(new Error(JSON.stringify(read)));
@@ -218,7 +218,7 @@ if (IS_LONG) {
       await lab.apply('wipe n1');
       await lab.apply('restart n1');
       await lab.until('cluster', ({ replicas }) => replicas[0]?.state !== 'running');
-      t.match((await lab.untilHealthy()).replicas[0], { id: 'n1', detail: null }, `loss ${round} is not held`);
+      t.has((await lab.untilHealthy()).replicas[0], { id: 'n1', detail: null }, `loss ${round} is not held`);
     }
   });
 }

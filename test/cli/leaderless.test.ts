@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import t from 'tap';
+import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology, type Outcome } from './program.js';
 
@@ -20,12 +21,12 @@ t.test('client commands on leaderless keyspaces', async (t) => {
   };
 
   const written = document(await kvorum(first, 'put x 1 --keyspace likes --consistency all --ttl 60000 -o json'));
-  t.match(written, { result: 'created', key: 'x', version: /^\d+@n1~/, session: /^[\w-]+$/ });
+  t.match(written, { result: exactly('created'), key: exactly('x'), version: /^\d+@n1~/, session: /^[\w-]+$/ });
   const read = document(await kvorum(second, `get x --keyspace likes --session ${String(written['session'])} -o json`));
-  t.match(read, { value: '1', version: written['version'], session: /^[\w-]+$/ });
+  t.match(read, { value: exactly('1'), version: written['version'], session: /^[\w-]+$/ });
   t.type(read['expires_at_ms'], 'number');
   t.notOk('create_revision' in read);
-  t.match(await kvorum(second, 'get x --keyspace likes --consistency quorum'), { stdout: '1\n' });
+  t.has(await kvorum(second, 'get x --keyspace likes --consistency quorum'), { stdout: '1\n' });
   t.match(await kvorum(second, 'get x --keyspace likes --consistency linearizable'), {
     exit: 2,
     stderr: /one order of all/,
@@ -40,7 +41,7 @@ t.test('client commands on leaderless keyspaces', async (t) => {
   await kvorum(first, 'put cart apples');
   await kvorum(first, 'put cart pears');
   const both = document(await kvorum(first, 'get cart -o json'));
-  t.match(both, { value: 'pears', siblings: [{ value: 'pears' }, { value: 'apples' }] });
+  t.has(both, { value: 'pears', siblings: [{ value: 'pears' }, { value: 'apples' }] });
   t.match(await kvorum(first, `put cart fruit --context ${String(both['context'])}`), { exit: 0 });
   t.notOk('siblings' in document(await kvorum(first, 'get cart -o json')));
 

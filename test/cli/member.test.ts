@@ -49,7 +49,7 @@ t.test('members are added, promoted, listed and removed', async (t) => {
   t.match(await kvorum(`member add n9 --peer ${n1.peer}`), { exit: 6, stderr: /is the peer address of n1/ });
 
   const add = `member add n2 --peer ${n2.peer} --http ${n2.http}`;
-  t.match(await kvorum(add), {
+  t.has(await kvorum(add), {
     exit: 0,
     stdout: 'n2 added (keyspace default)\nn2 added (keyspace other)\n',
     stderr: 'n2 is a learner and does not vote yet: kvorum member promote n2\n',
@@ -59,7 +59,7 @@ t.test('members are added, promoted, listed and removed', async (t) => {
   t.match(await kvorum('leader transfer --to n2'), { exit: 5, stderr: /n2 is a learner/ });
   t.match(await kvorum('member promote n2 --wait'), { exit: 0, stdout: /^n2 promoted \(keyspace default\)\n/ });
   const three = JSON.parse((await kvorum('member add n3 --promote -o json', n2.http)).stdout) as unknown;
-  t.match(three, { id: 'n3', results: [{ done: ['added', 'promoted'] }, { keyspace: 'other', ok: true }] });
+  t.has(three, { id: 'n3', results: [{ done: ['added', 'promoted'] }, { keyspace: 'other', ok: true }] });
 
   await eventually('n2 leads', PATIENCE_MS, async () => {
     const { exit, stdout } = await kvorum('leader transfer --to n2', n3.http);
@@ -84,8 +84,8 @@ t.test('members are added, promoted, listed and removed', async (t) => {
   t.match(await kvorum('member remove n2', n3.http), { exit: 0, stdout: /^n2 removed \(keyspace default\)\n/ });
   t.match(await kvorum('member remove n2'), { exit: 0, stdout: /^n2 was removed before \(keyspace default\)\n/ });
   t.match(await kvorum(add), { exit: 6, stderr: /never used again, choose another/ });
-  t.match((await shown()).keyspaces, [{ voters: ['n1', 'n3'] }, { voters: ['n1', 'n3'] }]);
-  t.match(await kvorum('member remove n3 --keyspace other'), { exit: 0, stdout: 'n3 removed (keyspace other)\n' });
+  t.has((await shown()).keyspaces, [{ voters: ['n1', 'n3'] }, { voters: ['n1', 'n3'] }]);
+  t.has(await kvorum('member remove n3 --keyspace other'), { exit: 0, stdout: 'n3 removed (keyspace other)\n' });
   t.match(await kvorum('member remove n1 --keyspace other'), { exit: 6, stderr: /n1 is the only voter/ });
   const partly = await kvorum('member remove n1');
   t.match(partly, { exit: 6, stderr: /last_voter/ });
@@ -129,7 +129,7 @@ t.test('a learner is never handed leadership when the only voter drains', async 
     return outcome.exit === 5 ? outcome : undefined;
   });
   t.match(status, { stdout: /^default +learner +n1 +n2 n3$/m, stderr: /n2 is not ready: .*group default\/0: / });
-  t.match(await run(['get', 'x', '--consistency', 'stale', '--node', `127.0.0.1:${http2}`]), {
+  t.has(await run(['get', 'x', '--consistency', 'stale', '--node', `127.0.0.1:${http2}`]), {
     exit: 0,
     stdout: '1\n',
   });

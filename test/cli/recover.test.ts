@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { PATIENCE_MS, eventually } from '../cluster/eventually.js';
+import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { CALM, run, Server, type Outcome } from './program.js';
 
@@ -70,7 +71,7 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
   const plan = JSON.parse((await run(['recover', '--plan', n1, n2, n3, '-o', 'json'])).stdout) as {
     most_complete: string;
   };
-  t.match(plan, { majority: true, survivors: [{ replica: 'n1' }, {}, {}] });
+  t.has(plan, { majority: true, survivors: [{ replica: 'n1' }, {}, {}] });
   const best = plan.most_complete;
   const id = best.slice(-2);
   const old = IDS.find((other) => other !== id && other !== 'n4') ?? '';
@@ -89,12 +90,12 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
   });
 
   await start(three, '--replica', id);
-  t.match(await ask(id, 'get', 'kept'), { exit: 0, stdout: 'yes\n' });
+  t.has(await ask(id, 'get', 'kept'), { exit: 0, stdout: 'yes\n' });
   const watch = await fetch(`http://${http(id)}/watch?prefix=`, { headers: { 'last-event-id': position } });
   t.equal(watch.status, 410, 'it begins a new history');
   await watch.body?.cancel();
-  t.match(await ask(id, 'get', 'liked', '--keyspace', 'likes'), { exit: 0, stdout: '1\n' });
-  t.match(await ask(id, 'get', 'post', '--keyspace', 'feed'), { exit: 0, stdout: 'x\n' });
+  t.has(await ask(id, 'get', 'liked', '--keyspace', 'likes'), { exit: 0, stdout: '1\n' });
+  t.has(await ask(id, 'get', 'post', '--keyspace', 'feed'), { exit: 0, stdout: 'x\n' });
   t.match(
     await ask(id, 'put', 'post', 'y', '--keyspace', 'feed'),
     { exit: 0 },
@@ -103,8 +104,8 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
 
   await start(file(id, 'n4'), '--replica', 'n4');
   const added = await ask(id, 'member', 'add', 'n4', '--peer', peer('n4'), '--http', http('n4'), '--promote');
-  t.match(added, { exit: 0, stdout: 'n4 added and promoted (keyspace default)\n' }, added.stderr);
-  t.match(await ask('n4', 'get', 'kept'), { exit: 0, stdout: 'yes\n' });
+  t.has(added, { exit: 0, stdout: 'n4 added and promoted (keyspace default)\n' }, added.stderr);
+  t.has(await ask('n4', 'get', 'kept'), { exit: 0, stdout: 'yes\n' });
 
   await start(three, '--replica', old);
   await eventually('a member of before is refused with the reason', PATIENCE_MS, async () => {
@@ -138,9 +139,9 @@ t.test('what a stopped replica holds is written out, and put into another cluste
     .split('\n')
     .map((line) => JSON.parse(line) as Record<string, unknown>);
   t.match(lines, [
-    { keyspace: 'default', key: 'a', value: 'x "quoted"\n' },
-    { keyspace: 'default', key_base64: '/wA=', value_base64: '/wAK' },
-    { keyspace: 'likes', key: 'short', value: '1', expires_at_ms: Number },
+    { keyspace: exactly('default'), key: exactly('a'), value: exactly('x "quoted"\n') },
+    { keyspace: exactly('default'), key_base64: exactly('/wA='), value_base64: exactly('/wAK') },
+    { keyspace: exactly('likes'), key: exactly('short'), value: exactly('1'), expires_at_ms: Number },
   ]);
   t.equal(lines.length, 3);
   t.match(await run(['export', dir, '--keyspace', 'likes']), { exit: 0, stdout: /^\{"keyspace":"likes"[^\n]*\n$/ });
@@ -159,8 +160,8 @@ t.test('what a stopped replica holds is written out, and put into another cluste
   const ndjson = join(dataDir, 'all.ndjson');
   writeFileSync(ndjson, exported.stdout);
   await start(file('n2'), '--replica', 'n2');
-  t.match(await ask('n2', 'import', ndjson), { exit: 0, stdout: '3 keys imported, 0 had expired\n' });
-  t.match(await ask('n2', 'get', 'a'), { exit: 0, stdout: 'x "quoted"\n\n' });
+  t.has(await ask('n2', 'import', ndjson), { exit: 0, stdout: '3 keys imported, 0 had expired\n' });
+  t.has(await ask('n2', 'get', 'a'), { exit: 0, stdout: 'x "quoted"\n\n' });
   const copied = await fetch(`http://${http('n2')}/kv/%FF%00`, { headers: { accept: 'application/octet-stream' } });
   t.same(Buffer.from(await copied.arrayBuffer()), bytes);
   t.match(await ask('n2', 'get', 'short', '--keyspace', 'likes', '-o', 'json'), { exit: 0, stdout: /expires/ });

@@ -16,9 +16,9 @@ t.test('write quorums and promotions from the command line', async (t) => {
   const [first = '', second = ''] = topology.http;
   const kvorum = (node: string, line: string): Promise<Outcome> => run(['--node', node, ...line.split(' ')]);
 
-  t.match(await kvorum(first, 'put x 1'), { exit: 0, stdout: 'created (revision 1)\n' }, 'any replica takes it');
-  t.match(await kvorum(first, 'get x --consistency strong'), { exit: 0, stdout: '1\n' });
-  t.match(await kvorum(first, 'get x --consistency bounded:60000'), { exit: 0, stdout: '1\n' });
+  t.has(await kvorum(first, 'put x 1'), { exit: 0, stdout: 'created (revision 1)\n' }, 'any replica takes it');
+  t.has(await kvorum(first, 'get x --consistency strong'), { exit: 0, stdout: '1\n' });
+  t.has(await kvorum(first, 'get x --consistency bounded:60000'), { exit: 0, stdout: '1\n' });
   t.match(await kvorum(first, 'get x --consistency bounded:soon'), {
     exit: 2,
     stderr: /Allowed choices are .*bounded/,
@@ -30,15 +30,15 @@ t.test('write quorums and promotions from the command line', async (t) => {
   t.match(await kvorum(first, 'quorum 3'), { exit: 2, stderr: /1 to 2/ });
   t.match(await kvorum(first, 'quorum many'), { exit: 2, stderr: /whole number/ });
   t.match(await kvorum(first, 'quorum 1 --keyspace none'), { exit: 7 });
-  t.match(JSON.parse((await kvorum(first, 'quorum -o json')).stdout), { write_quorum: 2, promises: 2, leader: 'n2' });
+  t.has(JSON.parse((await kvorum(first, 'quorum -o json')).stdout), { write_quorum: 2, promises: 2, leader: 'n2' });
   const status = await kvorum(second, 'status');
   t.match(status.stdout, /default +semisync +leader +\d+ +n2/);
   t.match(status.stdout, /default +leader +2 +2 +2 +2 +1 +(\d+|-)\n/);
   t.match(status.stdout, /default +n1 +online +\d+ +0 +\d+\n/);
 
-  t.match(await kvorum(first, 'leader transfer --to n1'), { exit: 0, stdout: 'n1 leads (keyspace default)\n' });
+  t.has(await kvorum(first, 'leader transfer --to n1'), { exit: 0, stdout: 'n1 leads (keyspace default)\n' });
   t.match(await kvorum(first, 'leader show'), { stdout: /default +n1 +http/ });
-  t.match(await kvorum(second, 'put x 2'), { exit: 0, stdout: 'replaced (revision 2)\n' });
+  t.has(await kvorum(second, 'put x 2'), { exit: 0, stdout: 'replaced (revision 2)\n' });
   t.match(await kvorum(first, 'leader transfer --force'), { exit: 2, stderr: /--force needs --to/ });
   t.match(await kvorum(first, 'leader transfer --to n9 --force'), { exit: 7 });
   t.match(await kvorum(second, 'leader transfer --to n3 --force'), {
@@ -60,6 +60,6 @@ t.test('write quorums and promotions from the command line', async (t) => {
     stdout: /^n3 leads \(keyspace default\) by \d of 2 promises, write quorum 1\n$/,
     stderr: '',
   });
-  t.match(JSON.parse((await kvorum(first, 'quorum -o json')).stdout), { write_quorum: 1, leader: 'n3' });
+  t.has(JSON.parse((await kvorum(first, 'quorum -o json')).stdout), { write_quorum: 1, leader: 'n3' });
   t.match(await kvorum(second, 'failovers --file none'), { exit: 7, stderr: /lost_writes_not_found/ });
 });

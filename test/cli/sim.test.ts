@@ -2,6 +2,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { formatPlanFile } from '../../src/lab/sim/plan/file.js';
+import { EMPTY } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { CALM } from '../sim/calm.js';
 import { run } from './program.js';
@@ -40,7 +41,7 @@ t.test('JSON, restricted faults, a fixed number of replicas', async (t) => {
   const args = ['sim', '--seeds', '5', '--faults', 'crash,power', '--replicas', '5', '--jobs', '1', '-o', 'json'];
   const { exit, stdout } = await run([...args, '--check-determinism']);
   t.equal(exit, 0);
-  t.match(document(stdout), { ok: true, engine: 'raft', endedBy: 'seeds', violations: [], statistics: { runs: 1 } });
+  t.has(document(stdout), { ok: true, engine: 'raft', endedBy: 'seeds', violations: EMPTY, statistics: { runs: 1 } });
 });
 
 t.test('a trace shows elections, messages, what is durable and the answers to clients', async (t) => {
@@ -82,7 +83,7 @@ t.test('every engine has worlds of its own', async (t) => {
       'json',
     ]);
     t.equal(exit, 0, stderr);
-    t.match(document(stdout), { engine, ok: true, statistics: { runs: 2 } });
+    t.has(document(stdout), { engine, ok: true, statistics: { runs: 2 } });
   }
 });
 

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import t from 'tap';
+import { containing } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology } from './program.js';
 
@@ -35,7 +36,7 @@ t.test('start prints endpoints that work; restart keeps the data', async (t) => 
   const body = /-d '(.*)'/.exec(server.stdout)?.[1] ?? '';
   const put = await fetch(url, { method: 'PUT', headers: { 'Content-Type': 'application/json' }, body });
   t.equal(put.status, 201);
-  t.match(await (await fetch(url)).json(), { value: 'hello' });
+  t.has(await (await fetch(url)).json(), { value: 'hello' });
   const port = Number(/redis-cli -p (\d+) GET greeting/.exec(server.stdout)?.[1]);
   t.equal(await redis(port, 'PING\r\n'), '+PONG\r\n');
   t.equal(await redis(port, 'GET greeting\r\n'), '$5\r\nhello\r\n');
@@ -61,7 +62,7 @@ t.test('start prints endpoints that work; restart keeps the data', async (t) => 
 
   const again = await new Server([topology.file]).ready();
   t.teardown(() => again.kill());
-  t.match(await (await fetch(url)).json(), { value: 'hello' });
+  t.has(await (await fetch(url)).json(), { value: 'hello' });
   t.equal(again.stdout.split('\n')[0], header?.replace(' (new)', ''));
   again.signal('SIGINT');
   t.equal(await again.ended(), 0);
@@ -86,7 +87,7 @@ t.test('--memory keeps nothing; flags reach the topology; -o json', async (t) =>
   t.teardown(() => server.kill());
   await server.until('stdout', /^\}\n/m);
   const document = JSON.parse(server.stdout) as { replicas: { http: string }[] };
-  t.match(document, { cluster: 'test', data_dir: null, replicas: [{ id: 'n1' }, { id: 'n2' }, { id: 'n3' }] });
+  t.has(document, { cluster: 'test', data_dir: null, replicas: [{ id: 'n1' }, { id: 'n2' }, { id: 'n3' }] });
   t.same(
     document.replicas.map(({ http }) => http),
     topology.http,
@@ -189,7 +190,7 @@ t.test('more clients than files: they are refused, and the replicas go on', asyn
   const [port = 0] = topology.redisPorts;
   const answer = await redis(port, 'CONFIG GET maxclients\r\n');
   const [, max = ''] = /each listener takes (\d+)/.exec(server.stderr) ?? [];
-  t.match(answer, `\r\n${max}\r\n`);
+  t.match(answer, containing(`\r\n${max}\r\n`));
   const clients = topology.redisPorts.flatMap((each) => Array.from({ length: 200 }, () => connect(each, '127.0.0.1')));
   t.teardown(() => clients.forEach((client) => client.destroy()));
   for (const client of clients) client.on('error', () => undefined);

@@ -17,7 +17,7 @@ t.test('status names whom a cluster waits for at first', async (t) => {
   });
   const { exit, stdout } = await run(['status', '--node', topology.http.join(','), '-o', 'json']);
   t.equal(exit, 5, 'the one of several that answers');
-  t.match(JSON.parse(stdout), { id: 'n1', ready: false });
+  t.has(JSON.parse(stdout), { id: 'n1', ready: false });
   const others = new Server([topology.file, '--replica', 'n2', '--replica', 'n3']);
   t.teardown(() => others.kill());
   await server.until('stdout', /^ready after /m);

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { portsBelowEphemeral } from '../cluster/ports.js';
+import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { CALM, run, Server, type Outcome } from './program.js';
 
@@ -23,7 +24,7 @@ t.test('users and tokens by command', async (t) => {
   t.match(await kvorum(`user create ann --role read ${secret('ann')}`, node), { exit: 6, stderr: /role admin/ });
   t.match(await kvorum(`user create ann ${secret('ann')}`, node), {
     exit: 0,
-    stdout: 'user ann created: admin\n',
+    stdout: exactly('user ann created: admin\n'),
     stderr: /from now on everything needs a user/,
   });
   t.match(await kvorum('get x', node), { exit: 2, stderr: /--user/ });
@@ -35,7 +36,7 @@ t.test('users and tokens by command', async (t) => {
   t.match(await kvorum('put x 1'), { exit: 0 });
 
   t.match(await kvorum(`user create shop --role write --prefix cart- ${secret('shop')}`), { exit: 0 });
-  t.match(await kvorum('user grant shop read'), { stdout: 'shop may: write keys cart-*; read\n' });
+  t.has(await kvorum('user grant shop read'), { stdout: 'shop may: write keys cart-*; read\n' });
   t.match(await kvorum('user list'), { stdout: /^user .*\nann +admin .*\nshop +write keys cart-\*; read +yes +0\n$/ });
   const { stdout: token } = await kvorum('token create shop --expires 1d --label till');
   const shop = { ...node, KVORUM_TOKEN: token.trim() };
@@ -44,12 +45,12 @@ t.test('users and tokens by command', async (t) => {
   t.match(await kvorum('keyspace create no', shop), { exit: 2, stderr: /role admin/ });
   const [, id = ''] = /^(\w{8}) +shop +till /m.exec((await kvorum('token list')).stdout) ?? [];
   const revoked = await kvorum(`token revoke ${token.trim()}`);
-  t.match(revoked, { stdout: `token ${id} revoked\n` }, 'the token itself does as well as its id');
+  t.has(revoked, { stdout: `token ${id} revoked\n` }, 'the token itself does as well as its id');
   t.match(await kvorum(`token revoke ${id}`), { stderr: new RegExp(`There is no token ${id}`) });
   t.match(await kvorum('get x', shop), { exit: 2 });
-  t.match(await kvorum('user revoke shop read'), { stdout: 'shop may: write keys cart-*\n' });
+  t.has(await kvorum('user revoke shop read'), { stdout: 'shop may: write keys cart-*\n' });
   t.match(await kvorum('user delete ann'), { exit: 6, stderr: /No user with the role admin/ });
-  t.match(await kvorum('user delete shop'), { stdout: 'user shop deleted\n' });
+  t.has(await kvorum('user delete shop'), { stdout: 'user shop deleted\n' });
 
   t.match(await kvorum(`user reset-admin ${join(folder, 'data', 'n1')} --name ann ${secret('again')}`, {}), {
     exit: 0,
@@ -57,7 +58,7 @@ t.test('users and tokens by command', async (t) => {
   await server.until('stderr', /"action":"resetAdmin"/);
   t.match(await kvorum('get x'), { exit: 2 });
   const again = { ...ann, KVORUM_PASSWORD_FILE: join(folder, 'again') };
-  t.match(await kvorum('get x', again), { exit: 0, stdout: '1\n' });
+  t.has(await kvorum('get x', again), { exit: 0, stdout: '1\n' });
   t.notMatch(server.stderr + server.stdout, /secret of|another secret|kvt_/);
   t.match(await kvorum(`user reset-admin ${folder} ${secret('again')}`, {}), { exit: 2, stderr: /no data directory/ });
 });

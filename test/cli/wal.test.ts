@@ -53,7 +53,7 @@ t.test('verify: a whole log', async (t) => {
   t.match(stdout, /^carts\/0 +0 +- +0 +1 +1$/m);
   t.match(stdout, /: ok, 8 records in \d+ bytes\n$/);
   const json = JSON.parse(run('-o', 'json', 'wal', 'verify', dir).stdout) as Record<string, unknown>;
-  t.match(json, {
+  t.has(json, {
     ok: true,
     cluster: 'demo',
     replica: 'n1',
@@ -72,7 +72,7 @@ t.test('verify: a torn tail is no damage, and is left alone', async (t) => {
   t.equal(exit, 0);
   t.match(stdout, /torn tail: \d+ bytes after offset \d+ of .*segment-0+1\.log .*never durable/);
   t.equal(readFileSync(segment).length, bytes.length - 40);
-  t.match(JSON.parse(run('-o', 'json', 'wal', 'verify', dir).stdout), { ok: true, tornTail: { file: segment } });
+  t.has(JSON.parse(run('-o', 'json', 'wal', 'verify', dir).stdout), { ok: true, tornTail: { file: segment } });
 });
 
 t.test('verify: damage ends with exit code 9, naming file and offset', async (t) => {
@@ -85,7 +85,7 @@ t.test('verify: damage ends with exit code 9, naming file and offset', async (t)
   t.equal(exit, 9);
   t.equal(stdout, '');
   t.match(stderr, /segment-0+1\.log: offset \d+ \(record 3\): the payload checksum is wrong/);
-  t.match(JSON.parse(run('-o', 'json', 'wal', 'verify', dir).stdout), { ok: false, damage: { seq: 3, file: segment } });
+  t.has(JSON.parse(run('-o', 'json', 'wal', 'verify', dir).stdout), { ok: false, damage: { seq: 3, file: segment } });
   const dumped = run('wal', 'dump', dir);
   t.equal(dumped.exit, 9);
   t.match(dumped.stdout, /hardState/, 'what is good is listed');

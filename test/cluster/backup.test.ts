@@ -4,6 +4,7 @@ import t from 'tap';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import type { Cluster } from '../../src/host/cluster.js';
 import { run } from '../cli/program.js';
+import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { startCalmCluster } from './calm-cluster.js';
 import { PATIENCE_MS } from './eventually.js';
@@ -91,7 +92,7 @@ t.test('a backup under load holds exactly what was there at its revision', async
     t.same(await contentOf(connect({ node: urlOf(second), keyspace: name })), new Map(kept), name);
   }
   const likes = connect({ node: urlOf(second), keyspace: 'likes' });
-  t.match(await likes.get('kept'), { value: 'long', expiresAtMs: Number });
+  t.match(await likes.get('kept'), { value: exactly('long'), expiresAtMs: Number });
   t.equal(await likes.get('gone'), null);
   const cart = await connect({ node: urlOf(second), keyspace: 'carts' }).get('c');
   t.same(

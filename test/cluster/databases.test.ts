@@ -6,6 +6,7 @@ import { ItemWriter } from '../../src/backup/items.js';
 import { ChunkBuilder } from '../../src/kv/collections/chunk.js';
 import { run } from '../cli/program.js';
 import { numbersAt, start } from '../fixtures/database-cluster.js';
+import { exactly } from '../fixtures/patterns.js';
 import { talkTo } from '../fixtures/redis-connections.js';
 import { eventually, PATIENCE_MS } from './eventually.js';
 
@@ -63,11 +64,11 @@ t.test('a restore under another default keyspace carries the grants over to the 
     /^6$/,
     denied,
     denied,
-    'OK',
+    exactly('+OK'),
     denied,
   ]);
   const five = await talkTo(t, target, 'n1', `AUTH five ${password}`, 'SELECT 5');
-  t.match(await five('GETSET app:k v', 'SELECT 6', 'GET app:k'), [/^5$/, 'OK', denied]);
+  t.match(await five('GETSET app:k v', 'SELECT 6', 'GET app:k'), [/^5$/, exactly('+OK'), denied]);
   const repeated = await run([...restore, '--overwrite', '--users'], login);
   t.equal(repeated.exit, 0);
   t.notMatch(repeated.stderr, /other rights/);
@@ -98,7 +99,7 @@ t.test('a write quorum and a forced promotion in the default keyspace include it
     },
   );
   await talkTo(t, cluster, 'n1', 'SELECT 2', 'SET k 2', 'SELECT 9', 'SET k 9');
-  t.match(await cluster.client('n1').setWriteQuorum(1), { new: 1, databases: ['default.2', 'default.9'] });
+  t.has(await cluster.client('n1').setWriteQuorum(1), { new: 1, databases: ['default.2', 'default.9'] });
   t.match(await cluster.client('n1').writeQuorum('default.9'), { write_quorum: 1 });
   await Promise.all([cluster.kill('n1'), cluster.kill('n2')]);
   const force = ['leader', 'transfer', '--force', '--to', 'n3', '--write-quorum', '1', '--node', cluster.url('n3')];
@@ -113,7 +114,7 @@ t.test('a write quorum and a forced promotion in the default keyspace include it
     const engine = admin?.status().engine;
     return (engine?.engine === 'semisync' && engine.role === 'pre-candidate') || undefined;
   });
-  t.match(await cluster.client('n4').promote({ force: true }), { databases: ['default.2', 'default.9'] });
+  t.has(await cluster.client('n4').promote({ force: true }), { databases: ['default.2', 'default.9'] });
   t.same(await (await talkTo(t, cluster, 'n4', 'SELECT 2'))('SET k newer'), ['+OK']);
 });
 
@@ -178,10 +179,10 @@ t.test('a database is leaderless or placed like the default keyspace', async (t)
       talkTo(t, cluster, 'n1', 'SELECT 2'),
       talkTo(t, cluster, 'n3', 'SELECT 2'),
     ]);
-    t.match(await other('GET k', 'DEL k', 'ROLE'), ['$-1', ':0', /^\*3 master/]);
+    t.match(await other('GET k', 'DEL k', 'ROLE'), [exactly('$-1'), exactly(':0'), /^\*3 master/]);
     t.same(await one('SET k v', 'GET k'), ['+OK', 'v']);
     await eventually('the write arrives', PATIENCE_MS, async () => (await other('GET k'))[0] === 'v' || undefined);
-    t.match(await cluster.client('n2').database(2), { engine: options.engine, partitions: options.partitions ?? 1 });
+    t.has(await cluster.client('n2').database(2), { engine: options.engine, partitions: options.partitions ?? 1 });
   }
 });
 

@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { KvorumClient } from '../../src/client/client.js';
 import { findingsOf, type Finding } from '../../src/observe/findings.js';
+import { exactly } from '../fixtures/patterns.js';
 import { eventually, PATIENCE_MS } from './eventually.js';
 import { TestCluster } from './test-cluster.js';
 
@@ -98,7 +99,7 @@ t.test('an announced replica keeps its partitions, and removal releases the tomb
   const cluster = await TestCluster.start(t, { replicas: 5, hosts: 'this thread', settings });
   const admin = cluster.client('n1');
   await write(cluster, 'lww', 'one');
-  await t.rejects(admin.announceDowntime('n9', 1000), { code: 'unknown_member' });
+  await t.rejects(admin.announceDowntime('n9', 1000), { code: exactly('unknown_member') });
   await admin.announceDowntime('n4', 600_000);
   await cluster.kill('n4');
   await cluster.kill('n5');

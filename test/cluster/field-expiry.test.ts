@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { run, type Outcome, type RunOptions } from '../cli/program.js';
 import { effort } from '../fixtures/effort.js';
+import { containing } from '../fixtures/patterns.js';
 import type { RawClient } from '../fixtures/resp-wire.js';
 import { leavesOf, runAll, type Words } from '../fixtures/sample-collections.js';
 import { testDirectory } from '../fixtures/test-directory.js';
@@ -97,7 +98,7 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
     await reclaimed(`${leader.endpoints.http}/kv/brief`);
     t.match(await kvorum(['backup', increment, '--since', full, '--keyspace', 'default']), {
       exit: 0,
-      stdout: '\n1 key',
+      stdout: containing('\n1 key'),
     });
     t.match(await kvorum(['restore', full, increment, '--into', 'spread']), { exit: 0 });
     t.same([await wrongIn(askOf(spread)), await leavesOf(spread, 'HKEYS', 'brief')], [[], ['kept']]);
@@ -105,7 +106,7 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
 
   await t.test('JSON lines', async (t) => {
     const { stdout } = await kvorum(['export', '--keyspace', 'spread']);
-    t.match(stdout, `["f2","v",${LATE_MS + 1}],["kept","v"]]`);
+    t.match(stdout, containing(`["f2","v",${LATE_MS + 1}],["kept","v"]]`));
     const input = Buffer.from(`${stdout}{"key":"past","type":"hash","elements":[["f","v",1]]}\n`);
     t.match(await kvorum(['import', '-', '--keyspace', 'feed'], { input }), { exit: 0 });
     t.same([await wrongIn(askOf(feed)), await leavesOf(feed, 'EXISTS', 'past')], [[], ['0']]);

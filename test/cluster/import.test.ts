@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { chosenKeyspace, copyKeyspace } from '../../src/cli/transfer/keyspace-copy.js';
 import { run, type RunOptions, type Outcome } from '../cli/program.js';
+import { containing, exactly } from '../fixtures/patterns.js';
 import { startRedisCluster } from '../fixtures/redis-cluster.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
@@ -26,8 +27,8 @@ t.test('keys come from files, backups and Redis', async (t) => {
       file,
       '\ufeff{"key":"a","value":"1"}\r\n\r\n{"key":"a","value":"2"}\r\n{"key":"gone","value":"x","expires_at_ms":7}',
     );
-    t.match(await kvorum(['import', file]), { exit: 0, stdout: '2 keys imported, 1 had expired\n' });
-    t.match(await client.get('a'), { value: '2' }, 'the last line of a key counts');
+    t.has(await kvorum(['import', file]), { exit: 0, stdout: '2 keys imported, 1 had expired\n' });
+    t.has(await client.get('a'), { value: '2' }, 'the last line of a key counts');
     const input = Buffer.from('{"key":"b","value":"3"}\n{"key":"c"}\n');
     t.match(await kvorum(['import', '-'], { input }), { exit: 2, stderr: /stdin:2 has no "value"/ });
     t.equal(await client.get('b'), null, 'nothing of a wrong file is written');
@@ -46,7 +47,7 @@ t.test('keys come from files, backups and Redis', async (t) => {
     t.match(running, { exit: 0, stdout: /^\{"keyspace":"default","key":"a","value":"2","revision":\d+\}\n$/ });
     const file = join(folder, 'all.backup');
     await kvorum(['backup', file]);
-    t.match(await kvorum(['export', file]), { exit: 0, stdout: running.stdout, stderr: /default: 1 keys\n/ });
+    t.match(await kvorum(['export', file]), { exit: 0, stdout: exactly(running.stdout), stderr: /default: 1 keys\n/ });
     t.match(await kvorum(['export', file, '--keyspace', 'nope']), { exit: 7 });
     t.match(await kvorum(['export', join(folder, 'none')]), { exit: 2 });
   });
@@ -65,17 +66,17 @@ t.test('keys come from files, backups and Redis', async (t) => {
     }
     source.close();
     const limited = await kvorum(['import', `redis://127.0.0.1:${redis.port}/1`]);
-    t.match(limited, { exit: 2, stdout: '1 keys imported, 0 had expired\n', stderr: /2 keys do not fit/ });
+    t.match(limited, { exit: 2, stdout: exactly('1 keys imported, 0 had expired\n'), stderr: /2 keys do not fit/ });
     for (const line of ['more than 8388608 bytes (large)', '1 with an empty name']) {
-      t.match(limited.stderr, line);
+      t.match(limited.stderr, containing(line));
     }
     t.match(await client.get('far'), { expiresAtMs: Number.MAX_SAFE_INTEGER });
     const args = ['import', `redis://127.0.0.1:${redis.port}/0`, '--keyspace', 'likes'];
     const { exit, stderr, stdout } = await kvorum(args);
-    t.match({ exit, stdout }, { exit: 0, stdout: '2 keys imported, 0 had expired\n' });
+    t.has({ exit, stdout }, { exit: 0, stdout: '2 keys imported, 0 had expired\n' });
     t.match(stderr, /1 of type list \(list\)/);
     t.match(stderr, /1 of type hash \(hash\), as the engine lww of keyspace likes holds only strings/);
-    t.match(stderr, '1 of type set (\\x1b[2J\\nset)');
+    t.match(stderr, containing('1 of type set (\\x1b[2J\\nset)'));
     t.match((await kvorum(['get', 'e', '--keyspace', 'likes', '-o', 'json'])).stdout, /"expires_at_ms": \d{13}/);
     const [free = 0] = await portsBelowEphemeral(1);
     const refused = await kvorum(['import', `redis://127.0.0.1:${free}`]);

@@ -5,6 +5,7 @@ import type { LabDocument } from '../../src/lab/live/documents.js';
 import { run } from '../cli/program.js';
 import { effort } from '../fixtures/effort.js';
 import { RunningLab } from '../fixtures/lab.js';
+import { containing } from '../fixtures/patterns.js';
 
 t.test('the guided scenarios happen as they say', async (t) => {
   // With longer election timeouts, a busy machine does not move the leaders that a scenario has placed.
@@ -19,7 +20,7 @@ t.test('the guided scenarios happen as they say', async (t) => {
   for (const { name, title } of scenarios.slice(0, effort(1, scenarios.length))) {
     const { exit, stderr, stdout } = await run(['lab', 'run', name, '--port', String(lab.port)]);
     t.equal(exit, 0, name, { stdout, stderr });
-    t.match(stdout, `${title}\n\n1. `);
+    t.match(stdout, containing(`${title}\n\n1. `));
     t.same(await lab.brokenPromises(), [], 'the load beside it finds no broken promise');
   }
 });

@@ -5,6 +5,7 @@ import { ChunkCutter } from '../../src/backup/chunks.js';
 import { Findings } from '../../src/cli/transfer/findings.js';
 import { RdbOutput } from '../../src/cli/transfer/redis-files/rdb-output.js';
 import { run } from '../cli/program.js';
+import { containing } from '../fixtures/patterns.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { leavesOf } from '../fixtures/sample-collections.js';
 import { eventually } from './eventually.js';
@@ -53,8 +54,8 @@ t.test('a file that is larger than the heap is imported through a change of lead
     (await survivor.ask('KEYS', 'kvorum:loading:*')).startsWith('*1') ? true : undefined,
   );
   await cluster.kill(leader.id);
-  t.match(await importing, { exit: 0, stdout: `${STRINGS + 1} keys imported` });
+  t.match(await importing, { exit: 0, stdout: containing(`${STRINGS + 1} keys imported`) });
   t.same(await leavesOf(survivor, 'LLEN', 'list'), [String(ELEMENTS)], 'no chunk is lost or repeated');
   t.same(await leavesOf(survivor, 'LINDEX', 'list', '456789'), [String(valueOf(456_789, 120))]);
-  t.match(await run([...args, '--verify'], { env }), { exit: 0, stdout: `${STRINGS + 1} keys are equal` });
+  t.match(await run([...args, '--verify'], { env }), { exit: 0, stdout: containing(`${STRINGS + 1} keys are equal`) });
 });

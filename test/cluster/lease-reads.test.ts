@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap';
+import { containing, exactly } from '../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 import { CALM, TestCluster } from './test-cluster.js';
 
@@ -25,7 +26,7 @@ t.test('lease reads on the Redis port behave like other reads', async (t) => {
   await pipeline('CONFIG RESETSTAT');
   await pipeline('GET k', 'GET k', 'GET absent');
   const info = await client.ask('INFO', 'all');
-  for (const line of ['keyspace_hits:2', 'keyspace_misses:1', 'cmdstat_get:calls=3,']) t.match(info, line);
+  for (const line of ['keyspace_hits:2', 'keyspace_misses:1', 'cmdstat_get:calls=3,']) t.match(info, containing(line));
 
   await pipeline('SET brief 1 PX 20');
   while ((await client.ask('GET', 'brief')) === one);
@@ -39,11 +40,11 @@ t.test('lease reads on the Redis port behave like other reads', async (t) => {
     const reply = pipeline(wait, 'GET k');
     while (!(await other.ask('INFO', 'clients')).includes('blocked_clients:1'));
     await other.ask(...write.split(' '));
-    t.match(await reply, [/element/, one], wait);
+    t.match(await reply, [/element/, exactly(one)], wait);
   }
-  t.match(await pipeline('XREAD BLOCK 0 STREAMS stream 0', 'GET k'), [/element/, one]);
+  t.match(await pipeline('XREAD BLOCK 0 STREAMS stream 0', 'GET k'), [/element/, exactly(one)]);
 
   await other.ask('MONITOR');
   await pipeline('GET k');
-  t.match(await other.reply(), '"GET" "k"');
+  t.match(await other.reply(), containing('"GET" "k"'));
 });

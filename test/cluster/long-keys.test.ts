@@ -5,6 +5,7 @@ import t from 'tap';
 import { LIMITS } from '../../src/base/limits.js';
 import type { KvorumClient } from '../../src/client/client.js';
 import { run } from '../cli/program.js';
+import { exactly } from '../fixtures/patterns.js';
 import { talkTo } from '../fixtures/redis-connections.js';
 import { eventually, PATIENCE_MS } from './eventually.js';
 import { TestCluster } from './test-cluster.js';
@@ -66,7 +67,7 @@ t.test('a backup has format 5 only while it holds one, and an earlier client is 
     await eventually('feature level 4', PATIENCE_MS, () => client.put(long, 'v'));
     t.equal(await magicOfBackup(keyspace), 'KVORUM-BACKUP 5', keyspace);
     await t.rejects(client.openBackup(keyspace, { collections: true, expiringFields: true }), {
-      code: 'unsupported_operation',
+      code: exactly('unsupported_operation'),
       message: /keys of more than 1900 bytes.*long_keys=true/,
     });
     await client.delete(long);
@@ -82,7 +83,11 @@ t.test('every engine stores, lists and deletes them, and a replica that was down
     const client = cluster.client('n1', { keyspace, timeoutMs: PATIENCE_MS });
     for (const key of KEYS) await client.put(key, `v${key.at(-1)}`, { ttlMs: 3_600_000 });
     await client.delete(KEYS[3] ?? '');
-    await t.rejects(client.put(`${LONG}kk`, 'v'), { code: 'key_too_large', message: /limit is 65536/ }, keyspace);
+    await t.rejects(
+      client.put(`${LONG}kk`, 'v'),
+      { code: exactly('key_too_large'), message: /limit is 65536/ },
+      keyspace,
+    );
   }
   for (const keyspace of Object.keys(KEYSPACES)) await holdsKeys('n3', keyspace);
   const bounds = { start: KEYS[1] ?? '', end: KEYS[2] ?? '' };

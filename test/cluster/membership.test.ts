@@ -4,6 +4,7 @@ import { replicaId } from '../../src/base/brand.js';
 import { raftStatus } from '../../src/engines/engine.js';
 import type { MembersChanged } from '../../src/client/members.js';
 import type { ReplicaNode } from '../../src/host/node.js';
+import { exactly } from '../fixtures/patterns.js';
 import { Caller } from '../fixtures/replica/caller.js';
 import { Appenders } from './appenders.js';
 import { PATIENCE_MS, eventually } from './eventually.js';
@@ -69,7 +70,7 @@ async function promised(t: Test, { router }: ReplicaNode, { expected }: Appender
       const answer = await caller.read(router.defaultKeyspace, key);
       return answer.ok ? answer : undefined;
     });
-    t.match(read, { ok: true, value }, `${key} as it was promised`);
+    t.has(read, { ok: true, value }, `${key} as it was promised`);
   }
 }
 
@@ -93,7 +94,7 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
     const { peer, http } = addressesOf(cluster.replica(id));
     const client = cluster.client(asked);
     const results = await changed(`${id} joins`, () => client.addMember({ id, peer, http }, { promote: true }));
-    t.match(results, [{ keyspace: 'default', ok: true }], `${id}, asked of ${asked}`);
+    t.has(results, [{ keyspace: 'default', ok: true }], `${id}, asked of ${asked}`);
     await eventually(
       `${id} votes`,
       PATIENCE_MS,
@@ -120,13 +121,13 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
     );
     const [gone, asked] = left.length % 2 === 1 ? [leader, follower] : [follower, follower];
     const results = await changed(`${gone} leaves`, () => cluster.client(asked).removeMember(gone));
-    t.match(results, [{ keyspace: 'default', ok: true }], `${gone}, asked of ${asked}; ${leader} led`);
+    t.has(results, [{ keyspace: 'default', ok: true }], `${gone}, asked of ${asked}; ${leader} led`);
     left.splice(left.indexOf(gone), 1);
     const removed = cluster.node(gone);
     await eventually(`${gone} knows`, PATIENCE_MS, async () =>
       removed.router.readiness().some(({ detail }) => detail === 'removed from the cluster') ? true : undefined,
     );
-    t.match(await new Caller().read(removed.router.defaultKeyspace, 'w1:0', 'stale'), {
+    t.has(await new Caller().read(removed.router.defaultKeyspace, 'w1:0', 'stale'), {
       ok: false,
       code: 'not_member',
     });
@@ -144,10 +145,10 @@ t.test('a cluster grows from 1 to 5 and shrinks to 1 while clients write', async
   await promised(t, last, writers);
   t.same([...writers.caller.answeredTwice], []);
   const client = cluster.client(last.id);
-  await t.rejects(client.removeMember(last.id), { code: 'last_voter' });
+  await t.rejects(client.removeMember(last.id), { code: exactly('last_voter') });
   const back = last.id === 'n5' ? 'n4' : 'n5';
   await t.rejects(client.addMember({ id: back, peer: addressesOf(cluster.replica(back)).peer }), {
-    code: 'id_removed',
+    code: exactly('id_removed'),
   });
   t.comment(`${writers.acknowledged} appends, ${writers.retries} repeated`);
 });
@@ -195,7 +196,7 @@ t.test('a dead voter is replaced, whichever replica dies meanwhile', async (t) =
     return engine.progress.some(({ peer, recentlyActive }) => peer === 'n4' && !recentlyActive) || undefined;
   });
   await t.rejects(cluster.client(leader.id).removeMember(follower), {
-    code: 'would_lose_quorum',
+    code: exactly('would_lose_quorum'),
     message: /\(no response from n4\)/,
   });
   t.match(await changed('n4 goes', () => cluster.client(follower).removeMember('n4')), [{ ok: true }]);

@@ -7,13 +7,14 @@ import t, { type Test } from 'tap';
 import type { MirroredKey, MirrorTarget, TargetOptions } from '../../src/cli/transfer/mirror-target.js';
 import { PostgresTarget } from '../../src/cli/transfer/postgres-target.js';
 import { RedisTarget } from '../../src/cli/transfer/redis-target.js';
+import { exactly } from '../fixtures/patterns.js';
 import { startPostgres } from '../fixtures/postgres-server.js';
 import { startRedisCluster } from '../fixtures/redis-cluster.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { eventually, PATIENCE_MS } from './eventually.js';
 
-const CHANGED = { code: 'mirror_target_changed' };
+const CHANGED = { code: exactly('mirror_target_changed') };
 const said: string[] = [];
 
 function optionsFor(t: Test, url: string, more: Partial<TargetOptions> = {}): TargetOptions {
@@ -88,7 +89,7 @@ t.test('PostgreSQL', async (t) => {
     const first = tableIn(t, `${long}_1`);
     await copy(first, change('a'));
     await t.rejects(tableIn(t, `${long}_2`, { source: 'c/carts' }).open(), /is the mirror of c\/default.*63 bytes/);
-    await t.rejects(tableIn(t, `public.${long}`).open(), { code: 'busy' });
+    await t.rejects(tableIn(t, `public.${long}`).open(), { code: exactly('busy') });
     first.close();
     const again = tableIn(t, `public.${long}`);
     t.equal(await opened(again), '1');
@@ -118,7 +119,7 @@ t.test('PostgreSQL', async (t) => {
     const url = server.url.replace('kvorum@', 'app@');
     t.equal(await copy(tableIn(t, 'reports.orders', { url }), change('a')), 1);
     await t.rejects(tableIn(t, 'orders', { url }).open(), {
-      code: 'external_refused',
+      code: exactly('external_refused'),
       message: /"orders" cannot be created/,
     });
   });
@@ -199,8 +200,8 @@ t.test('Redis', async (t) => {
     const [first, second] = [keysAt(t, ''), keysAt(t, '')];
     await copy(first);
     t.equal(await second.open(), '1');
-    await t.rejects(first.apply([change('a')], '2'), { code: 'busy' });
-    await t.rejects(first.open(), { code: 'busy' });
+    await t.rejects(first.apply([change('a')], '2'), { code: exactly('busy') });
+    await t.rejects(first.open(), { code: exactly('busy') });
     await t.resolves(second.apply([change('a')], '2'));
   });
 
@@ -217,7 +218,10 @@ t.test('Redis', async (t) => {
   });
 
   await t.test('a refusal is permanent', async (t) => {
-    const refused = (message: RegExp): { code: string; message: RegExp } => ({ code: 'external_refused', message });
+    const refused = (message: RegExp): { code: RegExp; message: RegExp } => ({
+      code: exactly('external_refused'),
+      message,
+    });
     await t.rejects(keysAt(t, '', { url: `${url}/16` }).open(), refused(/refuses database 16/));
     await t.rejects(keysAt(t, '', { url: url.replace('//', '//nobody:wrong@') }).open(), refused(/WRONGPASS/));
     await redis.ask('ACL', 'SETUSER', 'narrow', 'on', '>pw', '~p:*', '+@all', '-@dangerous', '-set');
@@ -249,12 +253,14 @@ t.test('a server that never answers is given up, and the signal ends the wait', 
       new PostgresTarget({ ...optionsFor(t, `postgres://a@${at}/b`, more), table: 't', text: false }),
   ]) {
     await t.rejects(make({ silenceMs: 300 }).open(), {
-      code: 'external_unavailable',
+      code: exactly('external_unavailable'),
       message: /no answer within 300 ms/,
     });
     const ending = new AbortController();
     server.once('connection', () => ending.abort());
-    await t.rejects(make({ silenceMs: 2 ** 30, signal: ending.signal }).open(), { code: 'external_unavailable' });
+    await t.rejects(make({ silenceMs: 2 ** 30, signal: ending.signal }).open(), {
+      code: exactly('external_unavailable'),
+    });
   }
 });
 
@@ -269,11 +275,11 @@ t.test('a port of another protocol is refused for good', async (t) => {
   t.teardown(() => void server.close());
   const url = `redis://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const target = new RedisTarget({ ...optionsFor(t, url), prefix: '' });
-  await t.rejects(target.open(), { code: 'external_refused', message: /does not speak the Redis protocol/ });
+  await t.rejects(target.open(), { code: exactly('external_refused'), message: /does not speak the Redis protocol/ });
 });
 
 t.test('a malformed address is refused without being repeated', async (t) => {
-  const refused = { code: 'usage', message: /^The address is not of the form .* percent-encode/ };
+  const refused = { code: exactly('usage'), message: /^The address is not of the form .* percent-encode/ };
   for (const password of ['Ab+c/d==', '12/34', '12#34', '12?34', 'a@b/c']) {
     const rest = `app:${password}@127.0.0.1:1/0`;
     t.throws(() => new RedisTarget({ ...optionsFor(t, `redis://${rest}`), prefix: '' }), refused);

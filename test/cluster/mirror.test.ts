@@ -129,9 +129,13 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
     });
     for (let at = 0; at < 17; at++) {
       const value = (await client.get(`k${at}`))?.value ?? null;
-      t.match(await target.ask('GET', `kv:k${at}`), value ?? '-1', `k${at}`);
+      t.equal(
+        await target.ask('GET', `kv:k${at}`),
+        value === null ? '$-1\r\n' : `$${value.length}\r\n${value}\r\n`,
+        `k${at}`,
+      );
     }
-    t.match(await target.ask('GET', 'foreign'), '1');
+    t.equal(await target.ask('GET', 'foreign'), '$1\r\n1\r\n');
     t.equal(await end(mirror, 'SIGTERM'), 0);
 
     await t.test('a keyspace that no replica holds whole, across a split and a new creation', async (t) => {

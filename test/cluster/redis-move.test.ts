@@ -5,6 +5,7 @@ import t, { type Test } from 'tap';
 import { connect } from '../../src/client/client.js';
 import { run, type Outcome, type RunOptions } from '../cli/program.js';
 import { effort, IS_LONG } from '../fixtures/effort.js';
+import { containing } from '../fixtures/patterns.js';
 import { startRedisCluster } from '../fixtures/redis-cluster.js';
 import { startRedisServer, startValkeyServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
@@ -133,7 +134,7 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     t.match(await kvorum(['import', file, '--dry-run']), {
       exit: 0,
       stdout: new RegExp(`^${KEYS} keys would be imported .*4 stream.*; 1 function libraries`),
-      stderr: 'database 15 → keyspace default.15 (raft, new)',
+      stderr: containing('database 15 → keyspace default.15 (raft, new)'),
     });
     const cut = await kvorum(['import', '-'], { input: bytes.subarray(0, -20) });
     t.match(cut, {
@@ -150,10 +151,16 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
       'nothing is written so far',
     );
 
-    t.match(await kvorum(['import', '-'], { input: gzipSync(bytes) }), { exit: 0, stdout: `${KEYS} keys imported` });
+    t.match(await kvorum(['import', '-'], { input: gzipSync(bytes) }), {
+      exit: 0,
+      stdout: containing(`${KEYS} keys imported`),
+    });
     t.same(differences(await everything(target), await everything(client)), []);
     t.same(await leavesOf(target, 'FCALL', 'answer', '0'), ['42']);
-    t.match(await kvorum(['import', file, '--verify']), { exit: 0, stdout: `${KEYS} keys are equal, 0 differ\n` });
+    t.match(await kvorum(['import', file, '--verify']), {
+      exit: 0,
+      stdout: containing(`${KEYS} keys are equal, 0 differ\n`),
+    });
 
     const back = await serverOf(t, startRedisServer, await exported(t, 'rdb', 0, /default\.3 → database 3: 1 keys/));
     t.same(differences(await everything(back.client), await everything(client)), [], 'Redis loads the export');
@@ -195,7 +202,10 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     await runAll(client, [['SELECT', '3'], ...EXPIRING_FIELDS, ['SAVE']]);
     const wanted = await everything(client);
     await empty();
-    t.match(await kvorum(['import', join(folder, 'dump.rdb')]), { exit: 0, stdout: `${KEYS + 2} keys imported` });
+    t.match(await kvorum(['import', join(folder, 'dump.rdb')]), {
+      exit: 0,
+      stdout: containing(`${KEYS + 2} keys imported`),
+    });
     t.same(differences(await everything(target), wanted), []);
     t.same(await fieldExpiries(target), FIELD_EXPIRIES);
 
@@ -204,7 +214,7 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     t.same(await fieldExpiries(back.client), FIELD_EXPIRIES);
     if (!IS_LONG) return;
 
-    t.match(await kvorum(['import', url, '--verify']), { exit: 0, stdout: `${KEYS + 2} keys are equal` });
+    t.match(await kvorum(['import', url, '--verify']), { exit: 0, stdout: containing(`${KEYS + 2} keys are equal`) });
     const common = await serverOf(
       t,
       startValkeyServer,
@@ -234,9 +244,12 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
       stderr: /left out: the command SWAPDB \(1 calls\)/,
     });
     const live = await kvorum(['import', url]);
-    t.match(live, { exit: 2, stdout: `${KEYS + 3} keys imported, 0 had expired; 1 function libraries` });
-    t.match(live.stderr, 'warning: database 1 goes to keyspace likes, whose engine lww guarantees less than raft');
-    t.match(live.stderr, 'left out: 1 of type set (refused) in database 1, as the engine lww');
+    t.match(live, { exit: 2, stdout: containing(`${KEYS + 3} keys imported, 0 had expired; 1 function libraries`) });
+    t.match(
+      live.stderr,
+      containing('warning: database 1 goes to keyspace likes, whose engine lww guarantees less than raft'),
+    );
+    t.match(live.stderr, containing('left out: 1 of type set (refused) in database 1, as the engine lww'));
     t.same(differences(withoutTimes(await everything(target)), withoutTimes(wanted)), []);
     const offsets = (await fieldExpiries(target)).map((atMs, at) =>
       Math.abs(Number(atMs) - Number(FIELD_EXPIRIES[at])),
@@ -290,7 +303,7 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
       const directory = join(folder, 'appendonlydir');
       t.match(await kvorum(['import', directory]), {
         exit: 0,
-        stdout: `${KEYS} keys imported, 0 had expired; 1 function`,
+        stdout: containing(`${KEYS} keys imported, 0 had expired; 1 function`),
       });
       t.same(await leavesOf(target, 'GETDEL', 'other data'), ['stays']);
       const [found, wanted] = [await everything(target), await everything(client)].map((content) =>
@@ -350,7 +363,7 @@ t.test('a dry run lists what the import then leaves out', async (t) => {
   writeFileSync(base, Buffer.concat([bytes, bytes]));
   const { stderr } = await kvorum([base, '--dry-run']);
   t.match(stderr, new RegExp(`left out: the ${bytes.length} bytes of .* behind the end of its RDB data`));
-  t.match(stderr, 'holds only the writes before the last rewrite');
+  t.match(stderr, containing('holds only the writes before the last rewrite'));
   const marked = await kvorum(['-', '--dry-run'], { input: Buffer.concat([bytes, Buffer.alloc(40, 'f')]) });
   t.notMatch(marked.stderr, 'behind the end', 'the mark of redis-cli --rdb is no data');
 
@@ -363,6 +376,6 @@ t.test('a dry run lists what the import then leaves out', async (t) => {
   };
   t.match(await kvorum(['-', '--dry-run'], line), {
     exit: 2,
-    stderr: 'left out: all keys, as an import takes the role admin',
+    stderr: containing('left out: all keys, as an import takes the role admin'),
   });
 });

@@ -83,7 +83,7 @@ function checkPicture(t: Test, file: string): void {
 
 function checkQuorums(t: Test, summary: Summary): void {
   const { quorum } = summary;
-  t.match(quorum?.cluster, { leader: 'lead', followers: 2, keyspace: 'default' });
+  t.has(quorum?.cluster, { leader: 'lead', followers: 2, keyspace: 'default' });
   t.match(quorum?.restored, { writeQuorum: 2, done: true });
   t.same(
     quorum?.quorums.map(({ writeQuorum }) => writeQuorum),
@@ -92,7 +92,7 @@ function checkQuorums(t: Test, summary: Summary): void {
   for (const { concurrent, parity, sequential, writeQuorum } of quorum?.quorums ?? []) {
     t.match(concurrent, { count: 40, failed: 0, unknown: 0, errors: {} }, `W=${writeQuorum} at once`);
     t.match(sequential, { count: 10, failed: 0, unknown: 0, errors: {} }, `W=${writeQuorum} one by one`);
-    t.match(parity, { inSync: true, keys: 20, followers: [{ comparedBy: 'values' }, { comparedBy: 'values' }] });
+    t.has(parity, { inSync: true, keys: 20, followers: [{ comparedBy: 'values' }, { comparedBy: 'values' }] });
   }
 }
 

@@ -9,6 +9,7 @@ import type { Cluster } from '../../src/host/cluster.js';
 import { run } from '../cli/program.js';
 import { CURRENT_CLI } from '../compat/build.js';
 import { Nodes } from '../fixtures/nodes.js';
+import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { startCalmCluster } from './calm-cluster.js';
 import { PATIENCE_MS } from './eventually.js';
@@ -83,7 +84,9 @@ t.test('a protected cluster is restored after the loss of all hosts', async (t) 
   const far = new ItemWriter();
   far.add({ key: 'far', revision: 1, values: [{ source: Buffer.from('x'), start: 0, end: 1, expiresAtMs: FAR_MS }] });
   await old().restoreItems('default', far.take());
-  await t.rejects(connect({ nodes: urlsOf(first), token: shop.token }).backupSettings(), { code: 'forbidden' });
+  await t.rejects(connect({ nodes: urlsOf(first), token: shop.token }).backupSettings(), {
+    code: exactly('forbidden'),
+  });
 
   const taken = await run(['backup', file, '--node', urlsOf(first)[0] ?? '', '--token', admin.token]);
   t.match(taken, { exit: 0, stdout: /2 users and 2 tokens/, stderr: /^$/ });
@@ -117,7 +120,7 @@ t.test('a protected cluster is restored after the loss of all hosts', async (t) 
   const restored = await restore();
   t.match(restored, { exit: 0, stdout: /41 keys restored.*\n2 users and 2 tokens restored/ }, restored.stderr);
   t.notMatch(restored.stderr, /warning/);
-  await t.rejects(connect({ nodes }).get('far'), { code: 'unauthenticated' });
+  await t.rejects(connect({ nodes }).get('far'), { code: exactly('unauthenticated') });
   const program = connect({ nodes, keyspace: 'placed', token: shop.token, timeoutMs: PATIENCE_MS });
   t.equal((await program.scan({ consistency: 'strong' })).items.length, 40);
   t.same((await now().tokens()).map(({ id }) => id).sort(), [shop.id, admin.id].sort(), 'the restore leaves no token');

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { run, type Outcome, type RunOptions } from '../cli/program.js';
+import { containing, exactly } from '../fixtures/patterns.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import {
@@ -46,11 +47,14 @@ t.test('collections leave and enter a cluster whole', async (t) => {
   await runAll(redis, sampleCollections(1100));
 
   await t.test('a client that reads only the old formats is refused', async (t) => {
-    await t.rejects(client.openBackup('default'), { code: 'unsupported_operation', message: /upgrade it/ });
+    await t.rejects(client.openBackup('default'), { code: exactly('unsupported_operation'), message: /upgrade it/ });
   });
 
   await t.test('a backup and an increment, into another layout', async (t) => {
-    t.match(await kvorum(['backup', full, '--keyspace', 'default']), { exit: 0, stdout: `\n${SAMPLE_KEYS} keys` });
+    t.match(await kvorum(['backup', full, '--keyspace', 'default']), {
+      exit: 0,
+      stdout: containing(`\n${SAMPLE_KEYS} keys`),
+    });
     t.equal(readFileSync(full, 'latin1').slice(0, 16), 'KVORUM-BACKUP 3\n');
     await runAll(redis, [
       ['LPOP', 'list:large', '100'],
@@ -63,18 +67,18 @@ t.test('collections leave and enter a cluster whole', async (t) => {
     ]);
     t.match(await kvorum(['backup', increment, '--since', full, '--keyspace', 'default']), {
       exit: 0,
-      stdout: '\n5 keys',
+      stdout: containing('\n5 keys'),
     });
     const refused = await kvorum(['restore', full, increment, '--into', 'likes']);
     t.match(refused, { exit: 2, stderr: /engine lww of keyspace likes holds only strings .*Nothing was restored/s });
     const restored = await kvorum(['restore', full, increment, '--into', 'spread']);
-    t.match(restored, { exit: 0, stdout: `${SAMPLE_KEYS - 1} keys restored` }, restored.stderr);
+    t.match(restored, { exit: 0, stdout: containing(`${SAMPLE_KEYS - 1} keys restored`) }, restored.stderr);
     t.same(differences(await contentOf(spread), await contentOf(redis)), []);
   });
 
   await t.test('JSON lines, into another engine', async (t) => {
     const exported = await kvorum(['export', '--keyspace', 'spread']);
-    t.match(exported, { exit: 0, stderr: `spread: ${SAMPLE_KEYS - 1} keys\n` });
+    t.match(exported, { exit: 0, stderr: containing(`spread: ${SAMPLE_KEYS - 1} keys\n`) });
     const input = Buffer.from(exported.stdout, 'latin1');
     const refused = await kvorum(['import', '-', '--keyspace', 'likes'], { input });
     t.match(refused, { exit: 2, stderr: /is a \w+, and the engine lww of keyspace likes .*Nothing was imported/s });
@@ -84,7 +88,7 @@ t.test('collections leave and enter a cluster whole', async (t) => {
       ['SET', 'hash:small', 'replaced', 'EX', '1000'],
     ]);
     const imported = await kvorum(['import', '-', '--keyspace', 'feed'], { input });
-    t.match(imported, { exit: 0, stdout: `${SAMPLE_KEYS - 1} keys imported` }, imported.stderr);
+    t.match(imported, { exit: 0, stdout: containing(`${SAMPLE_KEYS - 1} keys imported`) }, imported.stderr);
     t.same(differences(await contentOf(feed), await contentOf(redis)), []);
   });
 
@@ -120,7 +124,7 @@ t.test('collections leave and enter a cluster whole', async (t) => {
     const imported = await kvorum(['import', `${url}/0`, '--keyspace', 'spread']);
     t.match(imported, {
       exit: 2,
-      stdout: `${SAMPLE_KEYS} keys imported, 0 had expired`,
+      stdout: containing(`${SAMPLE_KEYS} keys imported, 0 had expired`),
       stderr: /8388608 bytes \(oversize\)/,
     });
     t.same(differences(withoutTimes(await contentOf(spread)), withoutTimes(wanted)), []);

@@ -2,6 +2,7 @@
 import t from 'tap';
 import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
+import { exactly } from '../fixtures/patterns.js';
 import { talkTo } from '../fixtures/redis-connections.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 import { PATIENCE_MS, restart, SETTINGS } from './hosts.js';
@@ -32,25 +33,27 @@ const early = await talkTo(t, cluster, 'n1', 'SELECT 5');
 
 t.test('among old replicas a database is empty, refuses writes, and is not database 0', async (t) => {
   t.match(await early('GET k', 'FLUSHDB', 'SET k 5'), [
-    '$-1',
-    '+OK',
+    exactly('$-1'),
+    exactly('+OK'),
     /^-ERR Writing to database 5 needs feature level 3.*n2, n3/,
   ]);
   t.same(await (await talkTo(t, cluster, 'n2'))('GET k'), ['0']);
-  await t.rejects(cluster.client('n1').createKeyspace('x', { database: 7 }), { code: 'unsupported_operation' });
-  await t.rejects(cluster.client('n2').database(7), { code: 'unsupported_operation' });
-  t.match(await cluster.client('n2').database(2), { keyspace: 'placed' });
+  await t.rejects(cluster.client('n1').createKeyspace('x', { database: 7 }), {
+    code: exactly('unsupported_operation'),
+  });
+  await t.rejects(cluster.client('n2').database(7), { code: exactly('unsupported_operation') });
+  t.has(await cluster.client('n2').database(2), { keyspace: 'placed' });
 });
 
 t.test('an old replica reuses the number of a keyspace that a new one has dropped', async (t) => {
   await cluster.client('n1').dropKeyspace('dropped');
   await cluster.client('n2').createKeyspace('again');
-  t.match(await cluster.client('n1').database(64), { keyspace: 'again' });
+  t.has(await cluster.client('n1').database(64), { keyspace: 'again' });
 });
 
 t.test('CONFIG SET holds at its replica, and everywhere after the upgrade', async (t) => {
   t.match(await early('CONFIG SET slowlog-max-len 5', 'CONFIG GET slowlog-max-len', 'CONFIG REWRITE'), [
-    '+OK',
+    exactly('+OK'),
     / 5$/,
     /^-ERR/,
   ]);
@@ -66,5 +69,5 @@ t.test('the same connection writes after the upgrade, and the numbers of the rel
   await restart(cluster, 'n2', CURRENT_CLI); // With the first order.
   const talk = await talkTo(t, cluster, 'n2');
   for (const database of ['0', '2', '5', '65']) t.same(await talk(`SELECT ${database}`, 'GET k'), ['+OK', database]);
-  t.match(await cluster.client('n2').database(1), { keyspace: 'likes' });
+  t.has(await cluster.client('n2').database(1), { keyspace: 'likes' });
 });

@@ -48,14 +48,14 @@ TESTS.set('error codes mean what they meant', async (t, from) => {
   for (const [code, before] of Object.entries(ERRORS)) {
     const now = kvorum.ERRORS[code as kvorum.ErrorCode];
     const { exit, http, resp, retry } = before;
-    t.match(now, { exit, http, resp, retry }, code);
+    t.has(now, { exit, http, resp, retry }, code);
   }
 });
 
 TESTS.set('metrics keep their names, types and labels', async (t, from) => {
   const before = (await load(from, 'observe/catalogue.js'))['METRICS'] as typeof METRICS;
   for (const [name, { labels, type }] of Object.entries(before)) {
-    t.match(METRICS[name as keyof typeof METRICS], { type, labels }, name);
+    t.has(METRICS[name as keyof typeof METRICS], { type, labels }, name);
   }
 });
 
@@ -70,7 +70,7 @@ TESTS.set('options keep their names, units and defaults', async (t, from) => {
   for (const option of before) {
     const now = OPTIONS.find(({ path, scope }) => path === option.path && scope === option.scope);
     const { kind, unit } = option as { kind?: string; unit?: string };
-    t.match(
+    t.has(
       now,
       { ...(kind && { kind }), ...(unit && { unit }), default: RAISED[option.path] ?? option.default },
       option.path,
@@ -89,7 +89,7 @@ TESTS.set('topology files are read as before', async (t, from) => {
     const text = readFileSync(file, 'utf8');
     const raised = (['keyBytes', 'valueBytes'] as const).filter((name) => !text.includes(name));
     const limits = { ...topology.limits, ...Object.fromEntries(raised.map((name) => [name, LIMITS[name]])) };
-    t.match(kvorum.loadTopology({ file }).topology, { ...topology, limits }, file.slice(configs.length));
+    t.has(kvorum.loadTopology({ file }).topology, { ...topology, limits }, file.slice(configs.length));
   }
 });
 
@@ -279,7 +279,7 @@ TESTS.set('a cluster is upgraded replica by replica while it takes writes', asyn
     if (id === cluster.ids[0]) await refusesLongKeys(t, cluster.url(id));
     if (id === cluster.ids.at(-1) || from.release !== RELEASES[0]) continue;
     const early = await createUser(cluster.url(id));
-    t.match(early, { status: 503, code: 'not_enough_replicas' }, 'replicas of the first release would ask for no user');
+    t.has(early, { status: 503, code: 'not_enough_replicas' }, 'replicas of the first release would ask for no user');
     t.equal((await fetch(`${cluster.url(id)}/kv/n1-0`)).status, 200, 'and nothing has changed');
   }
   await isMigrated(t, cluster);

@@ -10,6 +10,7 @@ import { openStorage } from '../../src/storage/index.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { drawCommands, FAMILIES, type Words } from '../fixtures/call-commands.js';
 import { effort, FIRST_SEED } from '../fixtures/effort.js';
+import { containing } from '../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 import { releasedCli, requireReleased } from './build.js';
 
@@ -176,7 +177,7 @@ t.test('this version opens the directory, and runs new scripts at the new featur
   t.same(await listing(cluster.url('n1')), before);
   const client = await RawClient.open(cluster.replica('n1').redisPort);
   t.teardown(() => client.close());
-  t.match(await client.ask('GET', 'caught-0'), '-2147483648', 'the wrong result of the release is kept');
+  t.match(await client.ask('GET', 'caught-0'), containing('-2147483648'), 'the wrong result of the release is kept');
   t.equal(await client.ask('EVAL', "return string.format('%d', 1735689600000)", '0'), '$13\r\n1735689600000\r\n');
 });
 

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
+import { exactly } from '../fixtures/patterns.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
 import { digestsOf } from './digests.js';
@@ -122,7 +123,7 @@ t.test('the level stays 0 while one replica is old or down, and an upgraded repl
   t.same(await nextTimes(), [WRONG_TIME], 'without n3');
   const keyspaces = KEYSPACES.map((keyspace) => ({ keyspace, feature_level: 0 }));
   for (const id of ['n1', 'n2'])
-    t.match(await cluster.status(id), { feature_level: { current: 0, waits_for: ['n3'] }, keyspaces });
+    t.has(await cluster.status(id), { feature_level: { current: 0, waits_for: ['n3'] }, keyspaces });
   t.match(await ask('n1', 'default', 'LPUSH', 'list', 'x'), /^-ERR LPUSH needs feature level 2.* \(waiting for n3\)/);
 });
 
@@ -164,7 +165,7 @@ t.test('a replica of the release is not added, but one of this version is', asyn
     PATIENCE_MS,
     async () => reason.test(JSON.stringify(await cluster.status('n4'))) || undefined,
   );
-  t.match(await (await add()).json(), { code: 'unsupported_operation', detail: reason });
+  t.match(await (await add()).json(), { code: exactly('unsupported_operation'), detail: reason });
   await cluster.drain('n4');
   await cluster.start('n4');
   await eventually('n4 is added', PATIENCE_MS, async () => (await add()).ok || undefined);

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { Server } from '../cli/program.js';
+import { EMPTY } from '../fixtures/patterns.js';
 import { requireFreePorts } from '../fixtures/ports.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 
@@ -32,29 +33,29 @@ t.test('the causal document', async (t) => {
   t.equal(await (await fetch('http://127.0.0.1:8090/health')).text(), 'OK');
 
   const created = await ask('PUT', 1, '/kvs/x', { value: '1', 'causal-metadata': null });
-  t.match(created, { status: 201, body: { result: 'created' } });
+  t.has(created, { status: 201, body: { result: 'created' } });
   t.same(Object.keys(created.body), ['result', 'causal-metadata']);
   const found = await ask('GET', 2, `/kvs/x${query(created.body['causal-metadata'])}`);
-  t.match(found, { status: 200, body: { result: 'found', value: '1' } }, 'read your writes at another replica');
+  t.has(found, { status: 200, body: { result: 'found', value: '1' } }, 'read your writes at another replica');
   t.same(Object.keys(found.body), ['result', 'value', 'causal-metadata']);
   const metadata = found.body['causal-metadata'];
   const replaced = await ask('PUT', 3, '/kvs/x', { value: '2', 'causal-metadata': metadata });
-  t.match(replaced, { status: 200, body: { result: 'replaced' } });
+  t.has(replaced, { status: 200, body: { result: 'replaced' } });
   const read = await ask('GET', 1, `/kvs/x${query(replaced.body['causal-metadata'])}`);
-  t.match(read.body, { value: '2' }, 'what was written after a read is newer than what was read');
+  t.has(read.body, { value: '2' }, 'what was written after a read is newer than what was read');
   const deleted = await ask('DELETE', 2, '/kvs/x', { 'causal-metadata': read.body['causal-metadata'] });
-  t.match(deleted, { status: 200, body: { result: 'deleted' } });
+  t.has(deleted, { status: 200, body: { result: 'deleted' } });
   const gone = await ask('GET', 3, `/kvs/x${query(deleted.body['causal-metadata'])}`);
-  t.match(gone, { status: 404, body: { error: 'Key does not exist' } });
+  t.has(gone, { status: 404, body: { error: 'Key does not exist' } });
   t.ok(gone.body['causal-metadata']);
 
   t.match(await ask('PUT', 1, '/kvs/x', { 'causal-metadata': null }), { status: 400 }, 'missing value');
   t.match(await ask('PUT', 1, `/kvs/${'k'.repeat(51)}`, { value: '1' }), { status: 400 }, 'key too long');
-  t.match(await ask('GET', 1, '/kvs/never'), { status: 404, body: { error: 'Key does not exist' } });
-  t.match(await ask('DELETE', 1, '/kvs/never'), { status: 404, body: { error: 'Key does not exist' } });
+  t.has(await ask('GET', 1, '/kvs/never'), { status: 404, body: { error: 'Key does not exist' } });
+  t.has(await ask('DELETE', 1, '/kvs/never'), { status: 404, body: { error: 'Key does not exist' } });
   const forged = await ask('PUT', 1, '/kvs/x', { value: '1', 'causal-metadata': { r1: 7 } });
   t.match(forged, { status: 400, body: { 'causal-metadata': { r1: 7 } } });
   const sync = await ask('GET', 1, '/kvs/sync');
-  t.match(sync, { status: 200, body: { replica: 'r1', items: [], next: null } });
+  t.has(sync, { status: 200, body: { replica: 'r1', items: EMPTY, next: null } });
   t.match(sync.body['vector-clock'], { r1: 1, r2: 1, r3: 1 });
 });

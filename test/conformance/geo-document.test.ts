@@ -4,6 +4,7 @@ import t from 'tap';
 import { Server } from '../cli/program.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { eventually } from '../cluster/eventually.js';
+import { EMPTY } from '../fixtures/patterns.js';
 import { projectRoot } from '../fixtures/project-root.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 
@@ -48,47 +49,47 @@ t.test('the geo document', async (t) => {
       ask('GET', id, '/health/').then(({ body }) => body['ready'] === true || undefined),
     );
   }
-  t.match(await ask('GET', 'us1', '/health/'), { status: 200, body: { status: 'ok', id: 'us1', region: 'us-east' } });
+  t.has(await ask('GET', 'us1', '/health/'), { status: 200, body: { status: 'ok', id: 'us1', region: 'us-east' } });
 
   const ada = { key: 'user:1', value: 'Ada' };
-  t.match(await ask('POST', 'us1', '/kv/', ada), { status: 201, body: { result: 'created', key: 'user:1' } });
-  t.match(await ask('POST', 'us1', '/kv/', ada), { status: 409, body: { code: 'key_exists' } });
-  t.match(await ask('POST', 'us1', '/kv/', { key: 'user:2' }), { status: 400, body: { code: 'missing_value' } });
-  t.match(await ask('GET', 'ap2', '/kv/user:1?consistency=quorum'), { status: 200, body: ada });
+  t.has(await ask('POST', 'us1', '/kv/', ada), { status: 201, body: { result: 'created', key: 'user:1' } });
+  t.has(await ask('POST', 'us1', '/kv/', ada), { status: 409, body: { code: 'key_exists' } });
+  t.has(await ask('POST', 'us1', '/kv/', { key: 'user:2' }), { status: 400, body: { code: 'missing_value' } });
+  t.has(await ask('GET', 'ap2', '/kv/user:1?consistency=quorum'), { status: 200, body: ada });
   const put = await ask('PUT', 'eu2', '/kv/user:1?consistency=each_quorum', { value: 'Eve' });
   const everywhere = { 'us-east': 1, 'eu-west': 1, 'ap-south': 1 };
-  t.match(put, { status: 200, body: { result: 'replaced', required: 3, acks: 3, acks_by_region: everywhere } });
-  for (const id of REPLICAS) t.match(await ask('GET', id, '/kv/user:1'), { status: 200, body: { value: 'Eve' } }, id);
-  t.match(await ask('GET', 'us1', '/kv/user:1?consistency=strong'), {
+  t.has(put, { status: 200, body: { result: 'replaced', required: 3, acks: 3, acks_by_region: everywhere } });
+  for (const id of REPLICAS) t.has(await ask('GET', id, '/kv/user:1'), { status: 200, body: { value: 'Eve' } }, id);
+  t.has(await ask('GET', 'us1', '/kv/user:1?consistency=strong'), {
     status: 400,
     body: { code: 'unsupported_consistency', ordered_keyspaces: ['orders'] },
   });
-  t.match(await ask('DELETE', 'ap1', '/kv/user:1?consistency=quorum'), { status: 200, body: { result: 'deleted' } });
-  t.match(await ask('GET', 'us1', '/kv/user:1?consistency=quorum'), { status: 404, body: { code: 'key_not_found' } });
+  t.has(await ask('DELETE', 'ap1', '/kv/user:1?consistency=quorum'), { status: 200, body: { result: 'deleted' } });
+  t.has(await ask('GET', 'us1', '/kv/user:1?consistency=quorum'), { status: 404, body: { code: 'key_not_found' } });
   t.match(await ask('DELETE', 'us1', '/kv/user:1?consistency=quorum'), { status: 404 });
 
   const entries = ['a', 'b', 'c'].map((key) => ({ key, value: key }));
   const batch = await ask('POST', 'us2', '/replicate/', { entries });
-  t.match(batch, { status: 200, body: { result: 'ok', entries: 3, acks_by_region: everywhere } });
+  t.has(batch, { status: 200, body: { result: 'ok', entries: 3, acks_by_region: everywhere } });
   t.match(await ask('POST', 'us2', '/replicate/', { entries: [] }), { status: 400 });
   const sync = await ask('POST', 'ap1', '/replicate/sync');
-  t.match(sync, { status: 200, body: { id: 'ap1', from: ['us1', 'us2', 'eu1', 'eu2'], equal: true, differing: [] } });
+  t.has(sync, { status: 200, body: { id: 'ap1', from: ['us1', 'us2', 'eu1', 'eu2'], equal: true, differing: EMPTY } });
   const near = await ask('POST', 'ap1', '/replicate/sync', { region: 'eu-west' });
-  t.match(near, { status: 200, body: { from: ['eu1', 'eu2'], equal: true } });
+  t.has(near, { status: 200, body: { from: ['eu1', 'eu2'], equal: true } });
   t.match(await ask('POST', 'ap1', '/replicate/sync', { region: 'moon' }), { status: 400 });
 
   const metrics = await ask('GET', 'eu1', '/admin/metrics');
   t.equal(metrics.status, 200);
   t.ok(JSON.stringify(metrics.body).includes('kvorum_uptime_seconds'));
   const rebalance = await ask('POST', 'eu1', '/admin/rebalance');
-  t.match(rebalance, { status: 200, body: { moves: 0, keyspaces: [{ keyspace: 'default', violations: [] }] } });
+  t.has(rebalance, { status: 200, body: { moves: 0, keyspaces: [{ keyspace: 'default', violations: EMPTY }] } });
   t.match(await ask('GET', 'us1', '/admin/rebalance'), { status: 200, body: { done: true } });
   t.match(await ask('POST', 'eu1', '/admin/rebalance', { drain: ['us9'] }), { status: 404 });
 
   const levels = ['one', 'local_one', 'local_quorum', 'quorum', 'each_quorum', 'all'];
   for (const id of ['us1', 'ap2'] as const) {
     const regions = await ask('GET', id, '/admin/regions');
-    t.match(regions, {
+    t.has(regions, {
       status: 200,
       body: { regions: ['us-east', 'eu-west', 'ap-south'].map((region) => ({ region })) },
     });

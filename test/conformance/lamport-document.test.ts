@@ -66,7 +66,7 @@ t.test('the document of the store with Lamport clocks', async (t) => {
   await eventually('and at C', async () => (await statusOf('C')).keyspaces[0]?.keys === 1);
   const { id, keyspaces } = await statusOf('C');
   t.equal(id, 'C');
-  t.match(keyspaces[0], { state: 'ready', keys: 1, peers: [{ id: 'A', alive: true }, { id: 'B' }] });
+  t.has(keyspaces[0], { state: 'ready', keys: 1, peers: [{ id: 'A', alive: true }, { id: 'B' }] });
   t.ok((keyspaces[0]?.clock ?? 0) >= 1, 'the clock of C is above that of the write at A');
   const table = await client('C', 'status');
   t.match(table.stdout, /^replica C /);
@@ -95,7 +95,7 @@ t.test('the document of the store with Lamport clocks', async (t) => {
     const values = await Promise.all([shown('C', 'k'), shown('C', 'm')]);
     return values[0]?.value === '10' && values[1]?.value === '20';
   });
-  t.match(await client('C', 'get x'), { stdout: '1\n' }, 'and what it had before');
+  t.has(await client('C', 'get x'), { stdout: '1\n' }, 'and what it had before');
 
   t.match(await client('C', 'del x'), { exit: 0, stdout: /^deleted/ });
   await eventually('deletes travel, too', async () => (await client('A', 'get x')).exit === 7);

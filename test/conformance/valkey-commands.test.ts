@@ -4,6 +4,7 @@ import t from 'tap';
 import { redisVersionAt } from '../../src/base/redis-version.js';
 import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
 import { compareWithValkey, sorted, type Draw, type Words } from '../fixtures/compare-types.js';
+import { containing } from '../fixtures/patterns.js';
 import { startValkeyServer } from '../fixtures/redis-server.js';
 import { openRespSession } from '../fixtures/resp-session.js';
 import { RawClient } from '../fixtures/resp-wire.js';
@@ -103,7 +104,7 @@ t.test('every command of the version that INFO reports is offered or refused by 
   t.teardown(() => theirs.disconnect());
   const { client } = await openRespSession(t);
   const version = redisVersionAt(SUPPORTED_LEVEL);
-  t.match(await client.ask('INFO', 'server'), `redis_version:${version}\r\n`);
+  t.match(await client.ask('INFO', 'server'), containing(`redis_version:${version}\r\n`));
   const names = namesUpTo((await theirs.call('COMMAND', 'DOCS')) as Docs, version);
   t.ok(names.length > 300, `${names.length} names`);
   const unknown: string[] = [];

@@ -1,5 +1,6 @@
 import type { Test } from 'tap';
 import { readFileSync, replaceFileSync, type FileSystem } from '../../src/storage/file-system.js';
+import { exactly } from '../fixtures/patterns.js';
 
 /** What every FileSystem does; `dir` is an existing folder. */
 export function fileSystemContract(t: Test, open: (t: Test) => { fs: FileSystem; dir: string }): void {
@@ -41,10 +42,10 @@ export function fileSystemContract(t: Test, open: (t: Test) => { fs: FileSystem;
 
   t.test('modes: create needs absence, the others presence', async (t) => {
     const { fs, dir } = open(t);
-    t.throws(() => fs.openSync(`${dir}/a`, 'read'), { code: 'ENOENT' });
-    t.throws(() => fs.openSync(`${dir}/a`, 'write'), { code: 'ENOENT' });
+    t.throws(() => fs.openSync(`${dir}/a`, 'read'), { code: exactly('ENOENT') });
+    t.throws(() => fs.openSync(`${dir}/a`, 'write'), { code: exactly('ENOENT') });
     fs.openSync(`${dir}/a`, 'create').closeSync();
-    t.throws(() => fs.openSync(`${dir}/a`, 'create'), { code: 'EEXIST' });
+    t.throws(() => fs.openSync(`${dir}/a`, 'create'), { code: exactly('EEXIST') });
     t.equal(fs.existsSync(`${dir}/a`), true);
     t.equal(fs.existsSync(`${dir}/b`), false);
   });
@@ -60,8 +61,8 @@ export function fileSystemContract(t: Test, open: (t: Test) => { fs: FileSystem;
     fs.renameSync(`${dir}/a`, `${dir}/b`);
     t.equal(readFileSync(fs, `${dir}/b`).toString(), 'a');
     fs.unlinkSync(`${dir}/c`);
-    t.throws(() => fs.unlinkSync(`${dir}/c`), { code: 'ENOENT' });
-    t.throws(() => fs.renameSync(`${dir}/c`, `${dir}/d`), { code: 'ENOENT' });
+    t.throws(() => fs.unlinkSync(`${dir}/c`), { code: exactly('ENOENT') });
+    t.throws(() => fs.renameSync(`${dir}/c`, `${dir}/d`), { code: exactly('ENOENT') });
     replaceFileSync(fs, dir, `${dir}/b`, Buffer.from('replaced'));
     t.equal(readFileSync(fs, `${dir}/b`).toString(), 'replaced');
     t.same(fs.listSync(dir), ['b']);
@@ -88,7 +89,7 @@ export function fileSystemContract(t: Test, open: (t: Test) => { fs: FileSystem;
   t.test('a lock is held once and may be taken again after release', async (t) => {
     const { fs, dir } = open(t);
     const lock = fs.lockSync(`${dir}/LOCK`);
-    t.throws(() => fs.lockSync(`${dir}/LOCK`), { code: 'data_dir_locked', message: /this process/ });
+    t.throws(() => fs.lockSync(`${dir}/LOCK`), { code: exactly('data_dir_locked'), message: /this process/ });
     lock.release();
     fs.lockSync(`${dir}/LOCK`).release();
   });

@@ -2,6 +2,7 @@ import type { Test } from 'tap';
 import { groupId } from '../../src/base/brand.js';
 import { compressChunk } from '../../src/storage/checkpoint/snapshot-chunks.js';
 import type { CheckpointChange } from '../../src/storage/storage.js';
+import { exactly } from '../fixtures/patterns.js';
 import { GROUP, markAt, pairs, pieces, put, thousandPairs, type StorageUnderTest } from './storage-fixture.js';
 
 function bytesOf(all: readonly Uint8Array[]): number {
@@ -120,7 +121,7 @@ export function snapshotContract(t: Test, open: (t: Test) => Promise<StorageUnde
           damaged[byte] = (damaged[byte] ?? 0) ^ 0x10;
           const sink = to.openInstall();
           for (const good of all.slice(0, at)) sink.write(good);
-          t.throws(() => sink.write(damaged), { code: 'checkpoint_corrupt' });
+          t.throws(() => sink.write(damaged), { code: exactly('checkpoint_corrupt') });
           sink.abort();
         }
       }
@@ -130,12 +131,12 @@ export function snapshotContract(t: Test, open: (t: Test) => Promise<StorageUnde
         [...all.slice(0, 2), ...all.slice(1)],
       ]) {
         const sink = to.openInstall();
-        t.throws(() => wrong.forEach((piece) => sink.write(piece)), { code: 'checkpoint_corrupt' });
+        t.throws(() => wrong.forEach((piece) => sink.write(piece)), { code: exactly('checkpoint_corrupt') });
         sink.abort();
       }
       const early = to.openInstall();
       for (const piece of all.slice(0, -1)) early.write(piece);
-      await t.rejects(early.finish(), { code: 'checkpoint_corrupt' });
+      await t.rejects(early.finish(), { code: exactly('checkpoint_corrupt') });
       early.abort();
       t.same(pairs(to), [['a', '1']]);
       t.equal(to.mark?.index, 1);

@@ -3,6 +3,7 @@ import type { GroupId, LogIndex, ReplicaId, Term } from '../../src/base/brand.js
 import { PROTOCOL_VERSIONS } from '../../src/base/releases.js';
 import type { RaftMessage } from '../../src/engines/raft/messages.js';
 import type { Envelope, PeerAddress, Transport } from '../../src/transport/transport.js';
+import { exactly } from '../fixtures/patterns.js';
 import { Recorder } from './recorder.js';
 
 /** What the suite needs to run an implementation. */
@@ -76,7 +77,7 @@ export function transportContract(name: string, open: () => Promise<TransportHar
     t.notOk(a.transport.send(N3, [ping(N1, N3, 1)]), 'dropped');
     t.notOk(a.transport.send('n9' as ReplicaId, [ping(N1, 'n9' as ReplicaId, 1)]), 'dropped');
     const status = a.transport.status();
-    t.match(status, [
+    t.has(status, [
       { peer: 'n2', connected: true, reconnects: 0, queuedBytes: 0 },
       { peer: 'n3', connected: false },
     ]);
@@ -101,10 +102,10 @@ export function transportContract(name: string, open: () => Promise<TransportHar
     t.ok(b.transport.send(N1, [ping(N2, N1, 4)]), 'the other direction');
     await b.recorder.until(() => b.recorder.frames.length === 2);
     await a.recorder.until(() => a.recorder.frames.length === 1);
-    t.match(a.recorder.frames[0], { from: 'n2', envelopes: [ping(N2, N1, 4)] });
+    t.has(a.recorder.frames[0], { from: 'n2', envelopes: [ping(N2, N1, 4)] });
     t.equal(b.recorder.frames[0]?.from, N1);
     t.equal(b.recorder.frames[0]?.envelopes.length, 4, 'one call for one frame');
-    t.match(b.recorder.frames[0]?.envelopes, envelopes);
+    t.has(b.recorder.frames[0]?.envelopes, envelopes);
     const received = b.recorder.frames[1]?.envelopes[0]?.message;
     if (received?.type !== 'appendRequest') throw new Error('not what was sent');
     t.strictSame(
@@ -117,7 +118,7 @@ export function transportContract(name: string, open: () => Promise<TransportHar
     );
     t.ok(Buffer.from(received.entries[1]?.payload ?? []).equals(Buffer.alloc(200_000, 'kvorum')));
     t.match(a.transport.status()[0], { sentFrames: 2 });
-    t.match(b.transport.status()[0], { peer: 'n1', receivedFrames: 2 });
+    t.has(b.transport.status()[0], { peer: 'n1', receivedFrames: 2 });
   });
 
   t.test(`${name}: a ping shows that the peer is there`, async (t) => {
@@ -203,8 +204,8 @@ export function transportContract(name: string, open: () => Promise<TransportHar
 
   t.test(`${name}: messages name their sender and their recipient`, async (t) => {
     const { a } = await pair(t);
-    t.throws(() => a.transport.send(N2, [ping(N2, N1, 1)]), { name: 'InvariantViolation' });
-    t.throws(() => a.transport.send(N2, [ping(N1, N3, 1)]), { name: 'InvariantViolation' });
+    t.throws(() => a.transport.send(N2, [ping(N2, N1, 1)]), { name: exactly('InvariantViolation') });
+    t.throws(() => a.transport.send(N2, [ping(N1, N3, 1)]), { name: exactly('InvariantViolation') });
   });
 
   /** n1 with folder A, which judges as `verdict` says, and n2 with folder B; started, not connected. */
@@ -241,7 +242,7 @@ export function transportContract(name: string, open: () => Promise<TransportHar
     t.test(`${name}: ${code}: no message in either direction, and both sides know why (rules M4, M5)`, async (t) => {
       const [, a, b] = await unidentified(t, () => code);
       await b.recorder.until(() => b.recorder.refusals.length > 0);
-      t.match(b.recorder.refusals[0], { by: 'n1', code, text: /n1.*n2/ });
+      t.match(b.recorder.refusals[0], { by: exactly('n1'), code: exactly(code), text: /n1.*n2/ });
       t.notOk(a.transport.isUp(N2));
       t.notOk(b.transport.isUp(N1));
       t.notOk(a.transport.send(N2, [ping(N1, N2, 1)]));
@@ -268,7 +269,7 @@ export function transportContract(name: string, open: () => Promise<TransportHar
     a.recorder.verdict = (peer) => (peer === 'n2' ? 'removed_replica' : null);
     a.transport.setPeers([harness.addressOf(N2)]);
     await b.recorder.until(() => b.recorder.refusals.length > 0);
-    t.match(b.recorder.refusals[0], { by: 'n1', code: 'removed_replica' });
+    t.has(b.recorder.refusals[0], { by: 'n1', code: 'removed_replica' });
     t.notOk(a.transport.isUp(N2));
     t.notOk(b.transport.isUp(N1));
     a.transport.setPeers([]);

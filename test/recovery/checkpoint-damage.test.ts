@@ -19,6 +19,7 @@ import {
   textOf,
 } from '../fixtures/data-directory.js';
 import { effort } from '../fixtures/effort.js';
+import { containing, exactly } from '../fixtures/patterns.js';
 import { install, openStore, TestScheduler } from '../unit/storage/runs/fixture.js';
 
 const DIR = '/data/n1';
@@ -128,7 +129,10 @@ t.test('the log exposes the loss of a checkpoint that had no file but its manife
   t.same(fs.listSync(FILES), ['MANIFEST']);
   fs.replace(`${FILES}/MANIFEST`, null);
   const storage = await openStorage(optionsOn(fs));
-  t.throws(() => recover(storage), { code: 'checkpoint_corrupt', message: /Files of the checkpoint are missing/ });
+  t.throws(() => recover(storage), {
+    code: exactly('checkpoint_corrupt'),
+    message: /Files of the checkpoint are missing/,
+  });
   await storage.close();
 });
 
@@ -142,7 +146,7 @@ t.test('a merge that meets damage reports it, and copies nothing under a new che
   );
   const store = recover(storage);
   await store.write(markAt(10), puts(5, 6, 'new', 300), [[keyOf(30), null]]);
-  t.match(await failure, { code: 'checkpoint_corrupt', message: `${FILES}/${name}` });
-  t.throws(() => stateOf(store), { code: 'checkpoint_corrupt' });
+  t.match(await failure, { code: exactly('checkpoint_corrupt'), message: containing(`${FILES}/${name}`) });
+  t.throws(() => stateOf(store), { code: exactly('checkpoint_corrupt') });
   await storage.close();
 });

@@ -9,6 +9,7 @@ import { openRecord, sealRecord } from '../../src/storage/legacy-lmdb/record.js'
 import { nodeFileSystem } from '../../src/storage/node-file-system.js';
 import type { CheckpointMark } from '../../src/storage/storage.js';
 import { formedBy } from '../fixtures/membership.js';
+import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 
 const KEYS = 1500;
@@ -150,9 +151,9 @@ t.test('a record is bound to its key; an error names file and key', async (t) =>
     for (let bit = 0; bit < record.length * 8; bit++) {
       const flipped = Buffer.from(record);
       flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-      if (bit % 7 === 0) t.throws(() => openRecord('f', key, flipped), { code: 'checkpoint_corrupt' });
+      if (bit % 7 === 0) t.throws(() => openRecord('f', key, flipped), { code: exactly('checkpoint_corrupt') });
     }
-    t.throws(() => openRecord('f', `${key}.`, record), { code: 'checkpoint_corrupt' });
+    t.throws(() => openRecord('f', `${key}.`, record), { code: exactly('checkpoint_corrupt') });
   }
   const large = Buffer.alloc(1_000_000, 'large');
   t.same(openRecord('f', 'k', sealRecord('k', large)), large);
@@ -168,7 +169,7 @@ t.test('a compressed record gives back its value, and no damage', async (t) => {
   for (let bit = 0; bit < record.length * 8; bit++) {
     const flipped = Buffer.from(record);
     flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-    t.throws(() => openRecord('f', 'k', flipped), { code: 'checkpoint_corrupt' });
+    t.throws(() => openRecord('f', 'k', flipped), { code: exactly('checkpoint_corrupt') });
   }
   t.throws(() => openRecord('f', 'k', Buffer.from(sealRecord('k', value, true))), { message: /cannot be read/ });
 });

@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs';
 import t from 'tap';
 import { RELEASES } from '../compat/build.js';
+import { containing } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { lackOfBreadth, seedsComment, seedsIn, sumSeeds } from './breadth.js';
 import { processesOf, TESTS, type Tier } from './files.js';
@@ -32,8 +33,8 @@ t.test('a process that ends without a result, or otherwise than with 0, has fail
     fail: 1,
     failures: 'Error: no such module\nexit code 1',
   });
-  t.match(resultOf('ok 1 - a\n', null), { fail: 1, failures: 'it printed no result' });
-  t.match(resultOf('# { total: 1, pass: 1 }\n', 'SIGSEGV'), { pass: 1, fail: 1, failures: 'SIGSEGV' });
+  t.match(resultOf('ok 1 - a\n', null), { fail: 1, failures: containing('it printed no result') });
+  t.match(resultOf('# { total: 1, pass: 1 }\n', 'SIGSEGV'), { pass: 1, fail: 1, failures: containing('SIGSEGV') });
 });
 
 t.test('a skipped test is listed, and fails in CI', async (t) => {

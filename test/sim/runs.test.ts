@@ -6,6 +6,7 @@ import { runTwice } from '../../src/lab/sim/runner/determinism.js';
 import { acknowledged } from '../../src/lab/sim/runner/statistics.js';
 import { runCaught, shrinkPlan } from '../../src/lab/sim/job.js';
 import { Violation, type Observer, type World } from '../../src/lab/sim/world/types.js';
+import { exactly } from '../fixtures/patterns.js';
 import { CALM } from './calm.js';
 
 function action(atMs: number, nemesis: string, options: Readonly<Record<string, Scalar>>): NemesisAction {
@@ -248,7 +249,7 @@ t.test('a run that depends on more than its plan is found out', async (t) => {
     if (runs === 2) time.after(700, () => time.fold(1));
   };
   const { violation } = await runTwice({ ...CALM, safetyMs: 1000 }, { onWorld });
-  t.match(violation, { invariant: 'determinism', detail: /^event \d+ at 700 ms has hash/, atMs: 700 });
+  t.match(violation, { invariant: exactly('determinism'), detail: /^event \d+ at 700 ms has hash/, atMs: 700 });
 });
 
 t.test('a violation ends the run, and says when', async (t) => {
@@ -258,13 +259,16 @@ t.test('a violation ends the run, and says when', async (t) => {
     },
   };
   const { violation } = await runPlan(CALM, { observers: [observer] });
-  t.match(violation, { invariant: 'twenty', detail: 'there is a revision 20' });
+  t.has(violation, { invariant: 'twenty', detail: 'there is a revision 20' });
   t.ok((violation?.atMs ?? 0) > 0 && (violation?.event ?? 0) > 0);
 });
 
 t.test('an error of the simulator is a finding with a seed, not the end of a sweep', async (t) => {
   const broken = { ...CALM, nemeses: [action(500, 'no such nemesis', {})] };
-  t.match((await runCaught(broken, false)).violation, { invariant: 'simulator', detail: /names a known nemesis/ });
+  t.match((await runCaught(broken, false)).violation, {
+    invariant: exactly('simulator'),
+    detail: /names a known nemesis/,
+  });
   const shrunk = await shrinkPlan({ plan: broken, invariant: 'simulator', runsMax: 200, timeMaxMs: 20_000 });
   t.same(shrunk.plan.nemeses, broken.nemeses, 'the one thing that is needed stays');
   t.same(shrunk.plan.clients, []);

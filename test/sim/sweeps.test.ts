@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { Plan } from '../../src/lab/sim/plan/plan.js';
 import { Sweep, type SweepOptions } from '../../src/lab/sim/sweep.js';
+import { EMPTY } from '../fixtures/patterns.js';
 import { CALM } from './calm.js';
 
 const OPTIONS: SweepOptions = {
@@ -16,14 +17,14 @@ const OPTIONS: SweepOptions = {
 t.test('every seed is run once, whichever worker does it', async (t) => {
   const seen: number[] = [];
   const sweep = new Sweep({ ...OPTIONS, onProgress: ({ statistics }) => seen.push(statistics.runs) });
-  t.match(await sweep.run(), { endedBy: 'seeds', violations: [], statistics: { runs: 6 } });
+  t.has(await sweep.run(), { endedBy: 'seeds', violations: EMPTY, statistics: { runs: 6 } });
   t.equal(seen.at(-1), 6);
   await sweep.close();
 });
 
 t.test('it ends when its time is over, or when it is stopped', async (t) => {
   const late = new Sweep({ ...OPTIONS, timeMaxMs: 0 });
-  t.match(await late.run(), { endedBy: 'time', statistics: { runs: 0 } });
+  t.has(await late.run(), { endedBy: 'time', statistics: { runs: 0 } });
   await late.close();
   const stopped: Sweep = new Sweep({ ...OPTIONS, lastSeed: 10_000, onProgress: () => void stopped.stop() });
   const result = await stopped.run();
@@ -37,7 +38,7 @@ t.test('a failing plan is reduced in a worker', async (t) => {
   const plan: Plan = { ...CALM, faults: ['crash', 'power'], nemeses: [crash], livenessMs: 1, healAll: false };
   const shrunk = await sweep.shrink({ plan, invariant: 'liveness', runsMax: 150, timeMaxMs: 15_000 });
   t.equal(shrunk.violation?.invariant, 'liveness');
-  t.match(shrunk.plan, { nemeses: [], clients: [], replicas: 1, faults: [] });
+  t.match(shrunk.plan, { nemeses: EMPTY, clients: EMPTY, replicas: 1, faults: EMPTY });
   t.ok(shrunk.runs <= 150);
   await sweep.close();
 });

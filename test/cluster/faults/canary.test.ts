@@ -72,7 +72,7 @@ t.test('a stale read of a cut-off replica is found to be stale', async (t) => {
   const ending = await reader.call(get, null);
   end(ending);
   await heal(cluster);
-  t.match(ending, { outcome: 'ok', value: before }, 'what it has, however old');
+  t.has(ending, { outcome: 'ok', value: before }, 'what it has, however old');
   const { verdict, violation } = check(history.operations);
   t.equal(verdict, 'violation', 'reads: stale is not linearizable, and the whole pipeline says so');
   t.ok((violation?.operations.length ?? 0) >= 3, 'and shows the operations of the key');

@@ -49,7 +49,7 @@ t.test('deletes get a replica out of a disk that its own data has filled', { ski
   const written: number[] = [];
   let answer = await request('PUT', keyAt(0));
   while (answer.ok) answer = await request('PUT', keyAt(written.push(written.length)));
-  t.match(JSON.parse(answer.text), { code: 'disk_full', accepts_deletes: true });
+  t.has(JSON.parse(answer.text), { code: 'disk_full', accepts_deletes: true });
   for (const number of written) if (!isKept(number)) await accepted('DELETE', keyAt(number));
   for (let number = 0; number < written.length / 4; number++) await accepted('PUT', `new${number}`);
   const wrong: number[] = [];

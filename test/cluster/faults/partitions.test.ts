@@ -1,5 +1,6 @@
 import t, { type Test } from 'tap';
 import { KvorumClient } from '../../../src/client/client.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { eventually } from '../eventually.js';
 import { heal, served } from './fault-cluster.js';
 import { runningCluster, lasting } from './fixture.js';
@@ -61,7 +62,7 @@ async function writeAlone(t: Test): Promise<string | undefined> {
   await served('a write of the majority', () => majority.put('x', 'majority'));
   const code = await lost;
   t.not(code, 'acknowledged', `a write that the cut-off leader alone has is not acknowledged: ${code}`);
-  await t.rejects(alone.get('x'), 'a read is not answered from the past');
+  await t.rejects(alone.get('x'), { name: exactly('KvorumError') }, 'a read is not answered from the past');
   t.equal((await alone.get('x', { consistency: 'stale' }))?.value, 'before', 'unless the past is asked for');
   await heal(cluster);
   const item = await served('a read', () => alone.get('x'));

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { isKvorumError } from '../../../src/base/errors/error.js';
 import { KvorumClient } from '../../../src/client/client.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { eventually } from '../eventually.js';
 import { served } from './fault-cluster.js';
 import { runningCluster } from './fixture.js';
@@ -49,7 +50,7 @@ t.test('a leader that was paused for longer than an election reads nothing stale
       if (answer.kind === 'reply') t.equal(answer.value, `new ${round}`, 'over the Redis protocol');
       note(answer.kind === 'reply' ? 'read' : 'refused');
     }
-    await t.rejects(late, 'a condition on the past does not hold');
+    await t.rejects(late, { name: exactly('KvorumError') }, 'a condition on the past does not hold');
     t.equal((await served('a read', () => other.get('x')))?.value, `new ${round}`);
     for (const caller of redis) caller.close();
     await cluster.ready();

@@ -3,6 +3,7 @@ import { FlowProducer, Queue, Worker, type Job } from 'bullmq';
 import { Redis } from 'ioredis';
 import t from 'tap';
 import { effort } from '../../fixtures/effort.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { startReplicas, termsOf } from './replicas.js';
 
 const COMPLETED_JOBS = effort(5000, 200_000);
@@ -32,7 +33,8 @@ t.test('a large result completes its job, and one above the limit fails it with 
     return [await job?.getState(), job?.failedReason ?? String(job?.returnvalue).length];
   };
   t.same(await outcomeOf(5_000_000), ['completed', 5_000_000]);
-  for (const bytes of [9_000_000, 40_000_000]) t.match(await outcomeOf(bytes), ['failed', /limit/], `${bytes} bytes`);
+  for (const bytes of [9_000_000, 40_000_000])
+    t.match(await outcomeOf(bytes), [exactly('failed'), /limit/], `${bytes} bytes`);
 });
 
 t.test('removeOnComplete trims a backlog of completed jobs in one run', async (t) => {

@@ -7,6 +7,7 @@ import { createCluster, type Cluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { coreOf } from '../../../src/replica/control/system/move-driver.js';
 import { isLeaderless } from '../../../src/replica/groups/any-member.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { eventually, PATIENCE_MS } from '../eventually.js';
 import { portsBelowEphemeral } from '../ports.js';
@@ -101,7 +102,7 @@ t.test('without repair.auto the minority is only reported, also in an idle clust
   flip(node, 'default');
   const damage = await until('the damage', () => node.replica.repair.status().damaged[0]);
   t.match(damage, {
-    group: 'default/0',
+    group: exactly('default/0'),
     isRepaired: false,
     detail: /^Its data differs from that of n\d, n\d at log index \d+$/,
   });

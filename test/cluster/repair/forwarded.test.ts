@@ -69,8 +69,8 @@ async function checkData(t: Test, cluster: TestCluster, id: string, name: string
     await expect(line, /^[^-]/);
   const { headers } = await cluster.ask(id, 'PUT', `${base}/kv/b`, { value: 'b' });
   const session = { 'x-kvorum-session': headers.get('x-kvorum-session') ?? '' };
-  t.match(await cluster.ask(id, 'GET', `${base}/kv/b`, undefined, session), { body: { value: 'b' } });
-  t.match(await cluster.ask(id, 'GET', `${base}/kv`), { body: { items: [{ key: 'a' }, { key: 'b' }] } });
+  t.has(await cluster.ask(id, 'GET', `${base}/kv/b`, undefined, session), { body: { value: 'b' } });
+  t.has(await cluster.ask(id, 'GET', `${base}/kv`), { body: { items: [{ key: 'a' }, { key: 'b' }] } });
   if (name === 'likes' || name === 'carts') return;
   await expect('RPUSH {a}list 2 1', /^:2/);
   await expect('LRANGE {a}list 0 -1', /^\*2/);

@@ -83,7 +83,7 @@ t.test('a cluster that was formed while all members were down stops when it meet
   await cluster.start('n2');
   await stopsAsSecondCluster(repairing);
   await cluster.kill('n2');
-  await t.rejects(cluster.start('n1'), 'it stays stopped');
+  await t.rejects(cluster.start('n1'), /n1 has formed a cluster by itself/, 'it stays stopped');
   t.equal((await run(['recover', join(cluster.dataDir, 'n1'), '--yes'])).exit, 0);
   await cluster.start('n1');
   await cluster.ready(['n1']);

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { run, type Outcome } from '../../cli/program.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { eventually, PATIENCE_MS } from '../eventually.js';
 import type { TestCluster } from '../test-cluster.js';
 import { RepairingCluster } from './repairing-cluster.js';
@@ -79,7 +80,7 @@ t.test('two of five replicas lose their disks, and their common partitions go on
     stdout: /recovered default\/0/,
   });
   await recoverAll(cluster, [survivor, ...cluster.ids]);
-  await t.rejects(session.get('k0'), { code: 'causal_history_lost' }, 'revisions may have been used again');
+  await t.rejects(session.get('k0'), { code: exactly('causal_history_lost') }, 'revisions may have been used again');
   for (const name of Object.keys(KEYSPACES))
     t.same(
       (await holdersOf(cluster, survivor, name)).map(({ length }) => length),
@@ -108,10 +109,10 @@ for (const engine of ['raft', 'semisync']) {
       const refused = await kvorum(cluster, survivor, 'keyspace', 'recover');
       t.match(refused.stderr, new RegExp(`Not recovered: default/0. Start ${down.join(', ')}`.replace(/n\d/g, 'n\\d')));
       t.not(refused.exit, 0);
-      await t.rejects(client.recoverPartitions({ lost: [survivor] }), { code: 'bad_request' });
-      await t.rejects(client.recoverPartitions({ lost: ['n9'] }), { code: 'unknown_replica' });
+      await t.rejects(client.recoverPartitions({ lost: [survivor] }), { code: exactly('bad_request') });
+      await t.rejects(client.recoverPartitions({ lost: ['n9'] }), { code: exactly('unknown_replica') });
 
-      t.match(await client.recoverPartitions({ lost: down }), [{ partition: 0, survivors: [survivor] }]);
+      t.has(await client.recoverPartitions({ lost: down }), [{ partition: 0, survivors: [survivor] }]);
       await recoverAll(cluster, up, down);
       await repairing.write(survivor);
       t.same((await holdersOf(cluster, survivor, 'default'))[0]?.toSorted(), up);

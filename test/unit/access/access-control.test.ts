@@ -2,6 +2,7 @@ import t from 'tap';
 import { coversRange, rightsIn } from '../../../src/access/grants.js';
 import { checkedPassword, hashPassword, isPassword } from '../../../src/access/secrets.js';
 import { checkedUserName } from '../../../src/access/users.js';
+import { EMPTY, exactly } from '../../fixtures/patterns.js';
 import { accessWith, PASSWORD, tokenOf, USERS, userWith } from '../../fixtures/users.js';
 
 t.test('grants add up, by keyspace and prefix', async (t) => {
@@ -11,8 +12,8 @@ t.test('grants add up, by keyspace and prefix', async (t) => {
     { role: 'write', keyspace: 'users', prefix: 'é' },
   ] as const;
   t.same(rightsIn(grants, 'carts'), { reads: true, writes: true, readPrefixes: [], writePrefixes: [] });
-  t.match(rightsIn(grants, 'users'), { reads: true, writes: false, writePrefixes: ['\xc3\xa9'] });
-  t.match(rightsIn(grants, 'default'), { reads: true, writes: false, writePrefixes: [] });
+  t.has(rightsIn(grants, 'users'), { reads: true, writes: false, writePrefixes: ['\xc3\xa9'] });
+  t.match(rightsIn(grants, 'default'), { reads: true, writes: false, writePrefixes: EMPTY });
 });
 
 t.test('a range is covered when all its keys begin with the prefix', async (t) => {
@@ -58,8 +59,8 @@ t.test('passwords', async (t) => {
   t.ok(reader?.isNobody, 'until the user is removed');
   access.follow({ users: USERS.map((user) => ({ ...user, created: 9 })), tokens: [], secret: null });
   t.ok(reader?.isNobody, 'another user with this name is somebody else');
-  t.throws(() => checkedPassword('short'), { code: 'bad_request' });
-  t.throws(() => checkedUserName('a:b'), { code: 'bad_request' });
+  t.throws(() => checkedPassword('short'), { code: exactly('bad_request') });
+  t.throws(() => checkedUserName('a:b'), { code: exactly('bad_request') });
   t.notOk(await isPassword('x', null));
 });
 
@@ -80,7 +81,7 @@ t.test('tokens, until they expire or are revoked', async (t) => {
   const access = accessWith({ users: USERS, tokens }, { clock, scheduler });
   const first = await access.byToken(lasting.text);
   const second = await access.byToken(ending.text);
-  t.match([first, second], [{ user: 'writer' }, { user: 'writer' }]);
+  t.has([first, second], [{ user: 'writer' }, { user: 'writer' }]);
   t.equal(access.byPassword('writer', ending.text), second, 'in the place of a password');
   t.equal(access.byPassword('reader', ending.text), null);
   t.equal(access.byToken(`${lasting.text.slice(0, -1)}!`), null);
@@ -105,9 +106,9 @@ t.test('while users may have changed, those who say who they are wait', async (t
   const reader = access.principalNamed('reader');
   access.follow({ users: USERS.filter(({ name }) => name !== 'reader'), tokens: [token], secret: null });
   end();
-  t.match(await Promise.all(found.map(async (each) => each)), [{ user: 'writer' }, null, null]);
+  t.has(await Promise.all(found.map(async (each) => each)), [{ user: 'writer' }, null, null]);
   t.ok(reader?.isNobody);
-  t.match(access.byToken(text), { user: 'writer' }, 'at once from then on');
+  t.has(access.byToken(text), { user: 'writer' }, 'at once from then on');
 });
 
 t.test('replicas know each other by a secret that clients never get', async (t) => {

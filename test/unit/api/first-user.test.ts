@@ -1,8 +1,9 @@
 import t from 'tap';
 import { refuseFirstFrom } from '../../../src/api/first-user.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 t.test('the first user is created on the machine of a replica, at whichever address it listens', async (t) => {
-  const refused = { code: 'forbidden', message: /on the machine of the replica/ };
+  const refused = { code: exactly('forbidden'), message: /on the machine of the replica/ };
   for (const [from, to] of [
     ['127.0.0.1', '127.0.0.1'],
     ['::ffff:127.0.0.1', '::ffff:127.0.0.1'],

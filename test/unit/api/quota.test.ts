@@ -3,6 +3,7 @@ import { Quota } from '../../../src/access/quota.js';
 import { createHttpServer } from '../../../src/api/http/index.js';
 import { FakeRouter } from '../../fixtures/fake-router.js';
 import { createHttpApp } from '../../fixtures/http-app.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { openRespSession } from '../../fixtures/resp-session.js';
 import { RawClient } from '../../fixtures/resp-wire.js';
 import { accessWith, basic, PASSWORD, USERS } from '../../fixtures/users.js';
@@ -24,7 +25,12 @@ t.test('HTTP: too many requests are answered 429 with the time to wait', async (
     'another replica has counted it',
   );
   t.equal((await ask('reader', { 'x-kvorum-passed-on': 'x' })).status, 429);
-  t.match(refused.json, { status: 429, code: 'rate_limited', retry: 'after', retry_after_ms: Number });
+  t.match(refused.json, {
+    status: 429,
+    code: exactly('rate_limited'),
+    retry: exactly('after'),
+    retry_after_ms: Number,
+  });
   t.match(refused.headers['retry-after'], /^[12]$/);
   t.equal((await ask('writer')).status, 200, 'another user has a bucket of its own');
   for (let count = 0; count < 4; count++) t.equal((await ask('root')).status, 200, 'administrators always get in');
@@ -56,6 +62,9 @@ t.test('connections from one address', async (t) => {
   const http = await createHttpServer(new FakeRouter({ quota }), { host: '127.0.0.1', port: 0 });
   t.teardown(() => http.close());
   const answer = await fetch(`http://127.0.0.1:${http.address.port}/livez`);
-  t.match([answer.status, await answer.json()], [429, { code: 'rate_limited', detail: /too many connections/ }]);
+  t.match(
+    [answer.status, await answer.json()],
+    [429, { code: exactly('rate_limited'), detail: /too many connections/ }],
+  );
   t.equal(answer.headers.get('retry-after'), '1');
 });

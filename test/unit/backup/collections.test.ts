@@ -9,6 +9,7 @@ import { BACKLOG_BYTES, FrameSender } from '../../../src/cli/transfer/frame-send
 import { ItemSender } from '../../../src/cli/transfer/senders.js';
 import type { KvorumClient } from '../../../src/client/client.js';
 import type { Element } from '../../../src/kv/collections/chunk.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const STRING: BackupItem = {
   key: 'q',
@@ -43,7 +44,8 @@ t.test('a backup whose collection lacks or repeats a chunk is damaged', async (t
     [[first, first, second, last], /chunk 0 of a list out of order/],
     [[second, last], /chunk 1 of a list out of order/],
   ];
-  for (const [items, message] of damages) t.throws(() => checked(items, 1), { code: 'backup_damaged', message });
+  for (const [items, message] of damages)
+    t.throws(() => checked(items, 1), { code: exactly('backup_damaged'), message });
 });
 
 function imported(...lines: readonly (object | string)[]): BackupItem[] {
@@ -116,7 +118,7 @@ t.test('JSON lines with an incomplete or impossible collection are refused', asy
     [[stream(entry, entry)], /f:1 has stream ids that do not ascend/],
     [[stream({ kind: 'consumer', group: 'g', consumer: 'c', seen_ms: 1 })], /before its group/],
   ];
-  for (const [lines, message] of refusals) t.throws(() => imported(...lines), { code: 'usage', message });
+  for (const [lines, message] of refusals) t.throws(() => imported(...lines), { code: exactly('usage'), message });
 });
 
 t.test(
@@ -175,9 +177,9 @@ t.test('the source runs ahead of the cluster by a bounded backlog, which a failu
   await new Promise(setImmediate);
   t.equal(accepted, 64, 'a written frame makes room for one more');
   pending.shift()?.(new KvorumError('forbidden'));
-  await t.rejects(sending, { code: 'forbidden' });
+  await t.rejects(sending, { code: exactly('forbidden') });
   for (const settle of pending.splice(0)) settle();
-  await t.rejects(sender.idle(), { code: 'forbidden' });
+  await t.rejects(sender.idle(), { code: exactly('forbidden') });
   t.equal(pending.length, 0);
 });
 

@@ -6,6 +6,7 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import t from 'tap';
 import { withFiles } from '../../../src/cli/transfer/input-file.js';
 import { OutputFile } from '../../../src/cli/transfer/output-file.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 /** More than a pipe holds. */
@@ -55,12 +56,13 @@ t.test('what cannot be written or read is named', async (t) => {
   symlinkSync('loop', join(folder, 'loop'));
   const attempts: readonly ((path: string) => Promise<unknown>)[] = [write, read];
   for (const attempt of attempts) {
-    await t.rejects(attempt(folder), { code: 'usage', message: /is a directory/ });
-    for (const name of ['loop', 'missing/file']) await t.rejects(attempt(join(folder, name)), { code: 'usage' }, name);
+    await t.rejects(attempt(folder), { code: exactly('usage'), message: /is a directory/ });
+    for (const name of ['loop', 'missing/file'])
+      await t.rejects(attempt(join(folder, name)), { code: exactly('usage') }, name);
   }
-  await t.rejects(write('/dev/full'), { code: 'usage', message: /ENOSPC/ });
+  await t.rejects(write('/dev/full'), { code: exactly('usage'), message: /ENOSPC/ });
   writeFileSync(join(folder, 'cut'), gzipSync(CONTENT).subarray(0, 100));
-  await t.rejects(read(join(folder, 'cut')), { code: 'backup_damaged' });
+  await t.rejects(read(join(folder, 'cut')), { code: exactly('backup_damaged') });
 });
 
 t.test('only copies need the temporary directory, and they are removed', async (t) => {
@@ -71,7 +73,7 @@ t.test('only copies need the temporary directory, and they are removed', async (
   t.teardown(() => void (before === undefined ? delete process.env['TMPDIR'] : (process.env['TMPDIR'] = before)));
   process.env['TMPDIR'] = temporary;
   t.ok((await read(plain)).equals(CONTENT));
-  await t.rejects(read(packed), { code: 'usage', message: /TMPDIR/ });
+  await t.rejects(read(packed), { code: exactly('usage'), message: /TMPDIR/ });
   mkdirSync(temporary);
   t.ok((await read(packed)).equals(CONTENT));
   t.same(readdirSync(temporary), []);

@@ -5,6 +5,7 @@ import { readBackup, type BackupSummary } from '../../../src/backup/checker.js';
 import { MAGIC } from '../../../src/backup/documents.js';
 import { FRAME, sealFrame, sealJson } from '../../../src/backup/frames.js';
 import { ItemWriter, readItems, type BackupItem } from '../../../src/backup/items.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 function bytesOf(prng: Prng, length: number): Buffer {
   return Buffer.from(Array.from({ length }, () => prng.between(0, 255)));
@@ -75,7 +76,7 @@ t.test('what is written is read, however it arrives', async (t) => {
     const file = fileOf(parts);
     const result = await read(file, prng.between(1, 300));
     t.same(result.items.map(plain), parts.flat().map(plain), `seed ${seed}`);
-    t.match(result, { keys: parts.flat().length, bytes: file.length, cluster: 'c' });
+    t.has(result, { keys: parts.flat().length, bytes: file.length, cluster: 'c' });
   }
 });
 
@@ -87,8 +88,8 @@ t.test('any damage is found', async (t) => {
     const flipped = Buffer.from(file);
     const at = prng.between(0, file.length - 1);
     flipped.writeUInt8(flipped.readUInt8(at) ^ (1 << prng.between(0, 7)), at);
-    await t.rejects(read(cut), { code: 'backup_damaged' }, `seed ${seed}: cut at ${cut.length}`);
-    await t.rejects(read(flipped), { code: 'backup_damaged' }, `seed ${seed}: a bit at ${at}`);
+    await t.rejects(read(cut), { code: exactly('backup_damaged') }, `seed ${seed}: cut at ${cut.length}`);
+    await t.rejects(read(flipped), { code: exactly('backup_damaged') }, `seed ${seed}: a bit at ${at}`);
   }
   const whole = fileOf([[], []]);
   await t.rejects(read(Buffer.concat([whole, whole])), /extra data after its end|no frame/);

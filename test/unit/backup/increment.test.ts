@@ -11,6 +11,7 @@ import { checksumOf, KeyWriter } from '../../../src/backup/key-digest.js';
 import { itemsOf, readChain } from '../../../src/cli/transfer/backup-chain.js';
 import { readEarlier } from '../../../src/cli/transfer/earlier-backup.js';
 import { effort } from '../../fixtures/effort.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 interface Value {
@@ -136,7 +137,7 @@ t.test('files that do not continue each other are refused', async (t) => {
     [[full, full], /is a full backup, and continues none/],
   ];
   for (const [paths, message] of refusals) {
-    await t.rejects(restored(paths), { code: 'backup_not_continued', message });
+    await t.rejects(restored(paths), { code: exactly('backup_not_continued'), message });
   }
   t.same(await restored([full, first, second]), model.content());
 });
@@ -149,7 +150,7 @@ t.test('another keyspace with the same name is not taken for the earlier one', a
     after.change(createPrng(2), 3 * keys, keys);
     const full = await save(folder, 'full', before, null);
     await t.rejects(save(folder, 'increment', after, full), {
-      code: 'backup_not_continued',
+      code: exactly('backup_not_continued'),
       message: /Take a full backup/,
     });
   }
@@ -165,5 +166,5 @@ t.test('the same keys with the same revisions, but other values, are noticed', a
     for (const key of ['a', 'b', 'c']) model.items.set(key, { revision: ++model.revision, text });
   }
   const full = await save(folder, 'full', before, null);
-  await t.rejects(save(folder, 'increment', after, full), { code: 'backup_not_continued' });
+  await t.rejects(save(folder, 'increment', after, full), { code: exactly('backup_not_continued') });
 });

@@ -8,6 +8,7 @@ import type { Item } from '../../../src/kv/types.js';
 import type { Keyspace } from '../../../src/replica/router.js';
 import { FakeStore } from '../../fixtures/fake-store.js';
 import { createHttpApp, type HttpApp } from '../../fixtures/http-app.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 function listOf(count: number, value = Buffer.from('v')): BackupItem[] {
   const cutter = new ChunkCutter('q', 'list');
@@ -47,7 +48,7 @@ t.test('a request whose chunks a failover has dropped or reordered can be retrie
       setImmediate(isDropped ? fail : () => submit(command, waiter, token));
     };
     const items = listOf(2500);
-    t.match(await restore(app, items), { code: isDropped ? 'outcome_unknown' : 'busy' });
+    t.has(await restore(app, items), { code: isDropped ? 'outcome_unknown' : 'busy' });
     t.equal(app.store.has('q'), false);
     t.same(await restore(app, items), { keys: 1, expired: 0 });
     t.equal(collectionLength(app.store.get('q') as Item), 2500);
@@ -57,12 +58,12 @@ t.test('a request whose chunks a failover has dropped or reordered can be retrie
 t.test('chunks that cannot become a collection are refused, and write nothing', async (t) => {
   const app = await open(t);
   const items = listOf(2500);
-  t.match(await restore(app, items.slice(1)), { code: 'collection_incomplete' });
-  t.match(await restore(app, items, ''), { code: 'bad_request', detail: /"load" is missing/ });
-  t.match(await restore(app, listOf(1, Buffer.alloc(1024 * 1024 + 1))), { code: 'value_too_large' });
+  t.has(await restore(app, items.slice(1)), { code: 'collection_incomplete' });
+  t.match(await restore(app, items, ''), { code: exactly('bad_request'), detail: /"load" is missing/ });
+  t.has(await restore(app, listOf(1, Buffer.alloc(1024 * 1024 + 1))), { code: 'value_too_large' });
   const unreadable = items.map((item, at) =>
     at === 2 && item.chunk !== undefined ? { ...item, chunk: { ...item.chunk, elements: Uint8Array.of(9) } } : item,
   );
-  t.match(await restore(app, unreadable), { code: 'bad_request' });
+  t.has(await restore(app, unreadable), { code: 'bad_request' });
   t.equal(app.store.size, 0);
 });

@@ -9,6 +9,7 @@ import type { KeyspaceView } from '../../../src/client/status.js';
 import { keyspaceFrom } from '../../../src/config/keyspace.js';
 import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const base64 = (bytes: number, fill = 1): string => Buffer.alloc(bytes, fill).toString('base64');
 const PASSWORD = { cost: 2 ** 15, salt: base64(16), hash: base64(32) };
@@ -38,8 +39,8 @@ t.test('a restore adds the users, or says that the cluster stays open', async (t
   t.match(plan({ protected: true }, {}), staysOpen, 'the users were left out');
   t.match(plan({}, {}), staysOpen, 'a backup of an earlier version');
   t.same(plan({ protected: false, access: access(null, []) }, {}), ['', '']);
-  t.throws(() => plan({}, { wanted: true }), { code: 'usage' });
-  t.throws(() => plan(BACKUP, { target: { protected: false } }), { code: 'unsupported_operation' });
+  t.throws(() => plan({}, { wanted: true }), { code: exactly('usage') });
+  t.throws(() => plan(BACKUP, { target: { protected: false } }), { code: exactly('unsupported_operation') });
 });
 
 t.test('users that exist stay as they are', async (t) => {
@@ -67,9 +68,9 @@ t.test('users of a backup are checked', async (t) => {
     { ...ANN, grants: [{ role: 'admin', keyspace: 'carts' }] },
     ...passwords.map((wrong) => ({ ...ANN, password: { ...PASSWORD, ...wrong } })),
   ];
-  for (const user of users) t.throws(() => checkedUsers([user], []), { code: 'bad_request' });
+  for (const user of users) t.throws(() => checkedUsers([user], []), { code: exactly('bad_request') });
   for (const wrong of [{ id: '~' }, { hash: '' }, { expiresAtMs: 'never' }, { label: 'x'.repeat(129) }]) {
-    t.throws(() => checkedUsers([], [{ ...TOKEN, ...wrong }]), { code: 'bad_request' });
+    t.throws(() => checkedUsers([], [{ ...TOKEN, ...wrong }]), { code: exactly('bad_request') });
   }
 });
 
@@ -115,7 +116,7 @@ t.test('only the options that do not fit the cluster are given up, each with a w
   const semisync = { engine: 'semisync', writeQuorum: 2, reads: 'strong' };
   const others = topologyOf(['n4', 'n5', 'n6'], 'us');
   const [renamed, withoutLeader] = await restore(others, semisync);
-  t.match(renamed, semisync);
+  t.has(renamed, semisync);
   t.same(withoutLeader, ['leader']);
   t.same((await restore(topologyOf(['n1', 'n2'], 'eu'), semisync))[1], ['writeQuorum']);
   const placed = { replicationFactor: 2, leaderRegion: 'eu', reads: 'stale' };

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { Command, Option } from 'commander';
 import t from 'tap';
 import { completionScript } from '../../../src/cli/completion.js';
+import { containing } from '../../fixtures/patterns.js';
 
 function program(): Command {
   const member = new Command('member')
@@ -36,7 +37,10 @@ t.test('bash completes commands, options and choices', async (t) => {
 t.test('the scripts for other shells have the same words', async (t) => {
   t.match(completionScript(program(), 'zsh'), /^#compdef kvorum\n[^]*" member add"\) found="--output --peer --help"/);
   const fish = completionScript(program(), 'fish');
-  t.match(fish, "complete -c kvorum -n 'not __fish_seen_subcommand_from member status help' -f -a member -d 'Members'");
-  t.match(fish, "-f -a add -d 'Adds one that wasn\\'t there'");
-  t.match(fish, "-l output -s o -x -a 'table json' -d 'form'");
+  t.match(
+    fish,
+    containing("complete -c kvorum -n 'not __fish_seen_subcommand_from member status help' -f -a member -d 'Members'"),
+  );
+  t.match(fish, containing("-f -a add -d 'Adds one that wasn\\'t there'"));
+  t.match(fish, containing("-l output -s o -x -a 'table json' -d 'form'"));
 });

@@ -3,6 +3,7 @@ import t from 'tap';
 import type { KvorumError } from '../../../src/base/errors/error.js';
 import { confirm, type Terminal } from '../../../src/cli/commands/confirm.js';
 import { formatError } from '../../../src/cli/output/error.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const WHAT = 'n2 leaves the cluster for ever.';
 
@@ -22,7 +23,7 @@ t.test('a command that cannot be undone asks at a terminal', async (t) => {
   }
   for (const answer of ['', 'n', 'yup', null]) {
     const asked = confirm({ opts: () => ({}) } as never, WHAT, terminal(answer).terminal);
-    await t.rejects(asked, { code: 'usage', message: 'Nothing was changed' }, `answered ${answer}`);
+    await t.rejects(asked, { code: exactly('usage'), message: exactly('Nothing was changed') }, `answered ${answer}`);
     t.equal(await asked.catch((error: KvorumError) => formatError(error)), 'Nothing was changed', 'no mistake');
   }
 });

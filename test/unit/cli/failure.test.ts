@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import type { KvorumError } from '../../../src/base/errors/error.js';
 import { failureOf, withoutPasswords } from '../../../src/cli/failure.js';
+import { containing, exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const KVORUM = fileURLToPath(new URL('../../../src/cli/kvorum.cjs', import.meta.url));
@@ -30,7 +31,8 @@ t.test('errors of the system are not called a bug', async (t) => {
     [() => createSecureContext({ cert: 'no certificate' }), 'certificate_invalid', /OpenSSL/],
     [() => 'x'.repeat(-1), 'internal', /Invalid count/],
   ];
-  for (const [action, code, message] of cases) t.match(failureIn(action), { code, message }, String(message));
+  for (const [action, code, message] of cases)
+    t.match(failureIn(action), { code: exactly(code), message }, String(message));
 
   const { status, stderr } = spawnSync(process.execPath, [KVORUM, 'completion', 'bash'], {
     stdio: ['ignore', full, 'pipe'],
@@ -68,5 +70,5 @@ t.test('a password in an address is masked wherever a message repeats it', async
   const { stderr } = spawnSync(process.execPath, [KVORUM, 'status', '--too=redis://:secret@host'], {
     encoding: 'utf8',
   });
-  t.match(stderr, "unknown option '--too=redis://:***@host'");
+  t.match(stderr, containing("unknown option '--too=redis://:***@host'"));
 });

@@ -3,6 +3,7 @@ import { createPrng, type Prng } from '../../../src/base/prng.js';
 import type { BackupItem } from '../../../src/backup/items.js';
 import { lineOf, readLine, type ExportedItem } from '../../../src/cli/transfer/json-lines.js';
 import { textLines } from '../../../src/cli/transfer/text-lines.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 async function read(file: Buffer, pieceBytes = 7): Promise<ExportedItem[]> {
   async function* pieces(): AsyncGenerator<Buffer> {
@@ -69,7 +70,7 @@ t.test('what is wrong is named with its line', async (t) => {
   ];
   for (const [line, message] of wrong) {
     const file = Buffer.from(`{"key":"x","value":"y"}\r\n${line}\r\n`);
-    await t.rejects(read(file), { code: 'usage', message }, line);
+    await t.rejects(read(file), { code: exactly('usage'), message }, line);
   }
   await t.rejects(read(Buffer.from([0x7b, 0x0a, 0xe9, 0x0a])), /f:1 is not JSON/);
   await t.rejects(read(Buffer.from('{"key":"é","value":"1"}', 'latin1')), /f:1 is not UTF-8/);

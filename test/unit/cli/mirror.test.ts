@@ -6,6 +6,7 @@ import type { WatchEvent, WatchOptions } from '../../../src/client/client.js';
 import { runMirror } from '../../../src/cli/transfer/mirror.js';
 import { MirrorFeed, type FeedSource } from '../../../src/cli/transfer/mirror-feed.js';
 import { targetChanged, type MirroredKey, type MirrorTarget } from '../../../src/cli/transfer/mirror-target.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 type Step = WatchEvent | KvorumError;
 
@@ -159,7 +160,7 @@ t.test('a transient error is tried again from the position, and a permanent one 
   const replace = (): Promise<number> => Promise.reject(new KvorumError('external_refused'));
   await t.rejects(
     mirrorOf(t, scripted(STATE), { replace }, true).done,
-    { code: 'external_refused' },
+    { code: exactly('external_refused') },
     'also with --full',
   );
 });
@@ -171,7 +172,10 @@ t.test('a collection ends the mirror by name, in the first copy and later, unles
   const source = scripted({ state: [typed], old: [typed] });
   const apply = async (): Promise<void> => void t.fail('no part of the revision is applied');
   for (const full of [true, false]) {
-    await t.rejects(mirrorOf(t, source, { apply }, full).done, { code: 'usage', message: /The key jobs holds a list/ });
+    await t.rejects(mirrorOf(t, source, { apply }, full).done, {
+      code: exactly('usage'),
+      message: /The key jobs holds a list/,
+    });
   }
   const skipped: string[] = [];
   const feed = new MirrorFeed(source, 'old', endingWith(t).signal, (key, type) => void skipped.push(`${type} ${key}`));

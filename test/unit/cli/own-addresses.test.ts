@@ -2,6 +2,7 @@ import t from 'tap';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import { withOwnAddresses } from '../../../src/cli/own-addresses.js';
 import { loadTopology } from '../../../src/config/load.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const replicas = [1, 2, 3].map((at) => ({ id: `n${at}`, peer: `10.0.0.${at}:7101`, http: `10.0.0.${at}:8101` }));
 const text = JSON.stringify({ cluster: 'c', insecureAllowRemote: true, replicas });
@@ -10,7 +11,7 @@ const error = new KvorumError('config_invalid', 'cannot listen on 10.0.0.1:7101:
 
 t.test('a start of the replicas of all hosts on one host asks to name its own', async (t) => {
   t.match(withOwnAddresses(error, topology, new Set(['10.0.0.2'])), {
-    code: 'address_not_local',
+    code: exactly('address_not_local'),
     message:
       /does not have the address 10\.0\.0\.1, where n1 listens\. Start only n2 here: add --replica n2, or `local: \[n2\]`/,
   });

@@ -5,6 +5,7 @@ import { libraryOf } from '../../../src/cli/transfer/import-source.js';
 import type { Target } from '../../../src/cli/transfer/import-targets.js';
 import { countLoadable, reportRefusals } from '../../../src/cli/transfer/preflight.js';
 import type { KvorumClient } from '../../../src/client/client.js';
+import { containing, exactly } from '../../fixtures/patterns.js';
 
 t.test('a dry run reports a replica without room, and a target without its write quorum', async (t) => {
   const status = {
@@ -19,7 +20,7 @@ t.test('a dry run reports a replica without room, and a target without its write
   const client: object = { users: async () => [], status: async () => status };
   const findings = new Findings();
   await reportRefusals(client as KvorumClient, [{ view: { keyspace: 'jobs' } } as Target], findings);
-  t.match(findings.document, { warnings: ['replica n1: 1 MiB left'] });
+  t.match(findings.document, { warnings: [containing('replica n1: 1 MiB left')] });
   t.same((findings.document as Record<string, unknown>)['left_out'], [
     'all keys, as replica n1 refuses writes: the disk is full',
     'keyspace jobs: n2 is away',
@@ -41,7 +42,7 @@ t.test('a dry run loads the libraries in order, over those of the cluster', asyn
   t.equal(await countLoadable(client as KvorumClient, imported.map(libraryOf), findings), 2);
   t.match(findings.document, {
     left_out: [
-      'the function library clash: Function g already exists',
+      exactly('the function library clash: Function g already exists'),
       /^the function library broken: Error compiling/,
     ],
   });

@@ -18,6 +18,7 @@ import { ChunkBuilder, type Element } from '../../../src/kv/collections/chunk.js
 import { pick } from '../../fixtures/call-commands.js';
 import { EXPIRING_SAMPLES, SAMPLES, STREAM_PARTS } from '../../fixtures/dump-payloads.js';
 import { effort, FIRST_SEED } from '../../fixtures/effort.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { encodeRequest } from '../../fixtures/resp-wire.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
@@ -117,7 +118,10 @@ t.test('every opcode is read', async (t) => {
     '3/t hash x 1 y 2',
     '3/u hash x 3 y 4',
   ]);
-  t.match(read(open(fileOf('VALKEY080', 'f3 016a 02 0001 0507  00 0161 0131'))), [/^warning: .* slots/, '0/a 1']);
+  t.match(read(open(fileOf('VALKEY080', 'f3 016a 02 0001 0507  00 0161 0131'))), [
+    /^warning: .* slots/,
+    exactly('0/a 1'),
+  ]);
   t.same(read(open(Buffer.concat([Buffer.from('REDIS0004'), hex('00 0161 0131 ff')]))), ['0/a 1'], 'before checksums');
   t.throws(
     () => read(open(fileOf('REDIS0014', '21 0161'))),
@@ -159,9 +163,9 @@ t.test('an intact file that cannot be read is not called damaged', async (t) => 
     [fileOf('REDIS0009', '10 0161 03 010203'), /cannot read the encoding before offset 16 \(in the key a/],
   ] as const;
   for (const [file, message] of files) {
-    t.throws(() => read(open(file)), { code: 'source_unsupported', message });
+    t.throws(() => read(open(file)), { code: exactly('source_unsupported'), message });
     file.writeUInt8(file.readUInt8(file.length - 1) ^ 1, file.length - 1);
-    t.throws(() => read(open(file)), { code: 'source_damaged' }, 'with a wrong checksum');
+    t.throws(() => read(open(file)), { code: exactly('source_damaged') }, 'with a wrong checksum');
   }
 });
 
@@ -452,7 +456,10 @@ t.test('only the last file may have a torn tail, which ends at the last whole tr
     match(warning, new RegExp(`offset ${whole.length}: the last ${at} bytes are ignored`));
   }
   t.same(await replay(Buffer.concat([whole, tail])), ['0/a 2']);
-  await t.rejects(replay(whole.subarray(0, -1), whole), { code: 'source_damaged', message: /truncated at offset 26/ });
+  await t.rejects(replay(whole.subarray(0, -1), whole), {
+    code: exactly('source_damaged'),
+    message: /truncated at offset 26/,
+  });
   await t.rejects(replay(Buffer.concat([whole, hex('00'), whole])), {
     message: /damaged at offset 28: expected a command/,
   });
@@ -495,5 +502,5 @@ t.test('a manifest lists the base file, and then the incremental files', async (
   writeFileSync(path, '# note\nfile old seq 1 type h\nfile "a\\x20b" seq 2 type i\nseq 2 type b file type\n');
   t.same(filesOfManifest(path), [join(folder, 'type'), join(folder, 'a b')]);
   writeFileSync(path, 'file a seq 1 type b\nfile ../b seq 1 type i\n');
-  t.throws(() => filesOfManifest(path), { code: 'source_damaged', message: /offset 20/ });
+  t.throws(() => filesOfManifest(path), { code: exactly('source_damaged'), message: /offset 20/ });
 });

@@ -2,6 +2,7 @@ import t from 'tap';
 import { RELEASES } from '../../../src/base/releases.js';
 import type { Status } from '../../../src/client/status.js';
 import { upgradePlan } from '../../../src/cli/upgrade.js';
+import { containing } from '../../fixtures/patterns.js';
 
 function replica(id: string, version: string, leader = 'n1'): Status {
   const keyspaces = [
@@ -35,6 +36,6 @@ t.test('the notes of each release name the feature level that it brings', async 
     const previous = RELEASES[at - 1];
     if (previous === undefined || previous.level === level) continue;
     const { notes } = upgradePlan([replica('n1', `${previous.name}.0`)], `${name}.0`);
-    t.match(notes.join(' '), `rises to feature level ${level},`, name);
+    t.match(notes.join(' '), containing(`rises to feature level ${level},`), name);
   }
 });

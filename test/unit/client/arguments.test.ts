@@ -3,6 +3,7 @@ import t from 'tap';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { answer, fakeReplica, WRITTEN } from '../../fixtures/fake-replica.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 /** A client without argument types, as plain JavaScript or a cast sees it. */
 type Loose = Record<string, (...args: unknown[]) => Promise<unknown>>;
@@ -32,11 +33,11 @@ t.test('an unknown option is refused, with the one that was meant', async (t) =>
     [() => js['get']?.('k', 'stale'), /get takes its options as an object, not the string 'stale'/],
     [() => js['get']?.('k', { timeoutMs: NaN }), /takes a number of milliseconds/],
   ];
-  for (const [call, message] of cases) await t.rejects(Promise.resolve(call()), { code: 'usage', message });
+  for (const [call, message] of cases) await t.rejects(Promise.resolve(call()), { code: exactly('usage'), message });
   await js['put']?.('k', 'v', { ifAbsent: undefined, whatever: undefined });
   t.equal(seen.length, 1, 'what is undefined is left out');
-  await t.rejects(createCluster({ nodes: 3 } as never), { code: 'usage', message: /did you mean replicas/ });
-  await t.rejects(createCluster({ replicas: '3' } as never), { code: 'usage' });
+  await t.rejects(createCluster({ nodes: 3 } as never), { code: exactly('usage'), message: /did you mean replicas/ });
+  await t.rejects(createCluster({ replicas: '3' } as never), { code: exactly('usage') });
 });
 
 t.test('connect', async (t) => {
@@ -45,10 +46,11 @@ t.test('connect', async (t) => {
   await client.put('k', 'v');
   t.equal(seen.length, 1, 'an address alone is enough');
   const bad: readonly unknown[] = [undefined, null, {}, 8101, [url], { nodes: [] }, { nodes: url }, { node: 5 }];
-  for (const options of bad) t.throws(() => connect(options as never), { code: 'usage' }, JSON.stringify(options));
-  t.throws(() => connect({ url } as never), { code: 'usage', message: /did you mean node\?/ });
-  t.throws(() => connect({ node: url, nodes: [url] }), { code: 'usage' });
-  t.throws(() => connect({ nodes: [url, 'n2:8101'] }), { code: 'usage', message: /n2:8101/ });
+  for (const options of bad)
+    t.throws(() => connect(options as never), { code: exactly('usage') }, JSON.stringify(options));
+  t.throws(() => connect({ url } as never), { code: exactly('usage'), message: /did you mean node\?/ });
+  t.throws(() => connect({ node: url, nodes: [url] }), { code: exactly('usage') });
+  t.throws(() => connect({ nodes: [url, 'n2:8101'] }), { code: exactly('usage'), message: /n2:8101/ });
 });
 
 t.test('keys and values that are none', async (t) => {
@@ -56,9 +58,9 @@ t.test('keys and values that are none', async (t) => {
   using client = connect(url);
   const js = loose(client);
   for (const value of [5, true, null, undefined, 5n, () => 1, Symbol('s')]) {
-    await t.rejects(js['put']!('k', value), { code: 'usage', message: /^The value is / }, String(value));
-    await t.rejects(js['put']!(value, 'v'), { code: 'usage', message: /^The key is / }, String(value));
-    await t.rejects(js['get']!(value), { code: 'usage' });
+    await t.rejects(js['put']!('k', value), { code: exactly('usage'), message: /^The value is / }, String(value));
+    await t.rejects(js['put']!(value, 'v'), { code: exactly('usage'), message: /^The key is / }, String(value));
+    await t.rejects(js['get']!(value), { code: exactly('usage') });
   }
   await t.rejects(js['put']!('k', 5), { message: /for example '5'/ });
   const lost: readonly object[] = [
@@ -69,12 +71,13 @@ t.test('keys and values that are none', async (t) => {
     /x/,
     new Float64Array(2),
   ];
-  for (const value of lost) await t.rejects(client.put('k', value), { code: 'usage', message: /^JSON does not keep/ });
+  for (const value of lost)
+    await t.rejects(client.put('k', value), { code: exactly('usage'), message: /^JSON does not keep/ });
   const ring: Record<string, unknown> = {};
   ring['self'] = ring;
-  await t.rejects(client.put('k', ring), { code: 'usage', message: /cannot be written as JSON/ });
-  await t.rejects(client.put('k', { n: 5n }), { code: 'usage' });
-  await t.rejects(js['mget']!('abc'), { code: 'usage', message: /takes a list, not the string 'abc'/ });
+  await t.rejects(client.put('k', ring), { code: exactly('usage'), message: /cannot be written as JSON/ });
+  await t.rejects(client.put('k', { n: 5n }), { code: exactly('usage') });
+  await t.rejects(js['mget']!('abc'), { code: exactly('usage'), message: /takes a list, not the string 'abc'/ });
   t.equal(seen.length, 0);
 });
 
@@ -92,15 +95,18 @@ t.test('the empty key is refused everywhere', async (t) => {
     client.mput([['', 'v']]),
     client.mdelete([none]),
   ];
-  for (const call of calls) await t.rejects(call, { code: 'empty_key' });
+  for (const call of calls) await t.rejects(call, { code: exactly('empty_key') });
   t.equal(seen.length, 0);
 });
 
 t.test('values that no replica takes are refused before they are sent', async (t) => {
   const { seen, url } = await fakeReplica(t, WRITTEN);
   using client = connect(url);
-  await t.rejects(client.put('k', Buffer.alloc(100_000_000)), { code: 'value_too_large', message: /100000000 bytes/ });
-  await t.rejects(client.cas('k', null, 'x'.repeat(9_000_000)), { code: 'value_too_large' });
+  await t.rejects(client.put('k', Buffer.alloc(100_000_000)), {
+    code: exactly('value_too_large'),
+    message: /100000000 bytes/,
+  });
+  await t.rejects(client.cas('k', null, 'x'.repeat(9_000_000)), { code: exactly('value_too_large') });
   t.equal(seen.length, 0);
 });
 
@@ -122,7 +128,7 @@ t.test('objects and arrays are kept as JSON', async (t) => {
   t.same(Object.keys(found ?? {}), ['key', 'keyBytes', 'value', 'valueBytes', 'revision', 'createRevision', 'version']);
   replica.answering = answer(200, { ...item, value: 'plain' });
   const plain = await client.get('k');
-  t.throws(() => plain?.json(), { code: 'not_json', message: /"k" is not JSON/ });
+  t.throws(() => plain?.json(), { code: exactly('not_json'), message: /"k" is not JSON/ });
 });
 
 t.test('batches', async (t) => {
@@ -151,7 +157,7 @@ t.test('batches', async (t) => {
     ],
   });
   const found = await client.mget(['a', 'x'], { consistency: 'stale' });
-  t.match(found, [{ key: 'a', value: '1', revision: 9 }, null]);
+  t.has(found, [{ key: 'a', value: '1', revision: 9 }, null]);
   t.same(
     replica.seen.map(({ body, method, url }) => [method, url, body]),
     [
@@ -174,7 +180,7 @@ t.test('entries fetches pages as they are needed', async (t) => {
     })(seen, response, socket);
   });
   using client = connect(replica.url);
-  t.throws(() => client.entries({ pref: 'a' } as never), { code: 'usage' }, 'before anything is iterated');
+  t.throws(() => client.entries({ pref: 'a' } as never), { code: exactly('usage') }, 'before anything is iterated');
   const keys = async (options?: Parameters<typeof client.entries>[0]): Promise<string> => {
     let text = '';
     for await (const { key } of client.entries(options)) text += key;
@@ -200,6 +206,6 @@ t.test('a signal ends a call: on its way, between attempts, and before it begins
   t.equal(await client.get('k', { signal: controller.signal }).catch((error: unknown) => error), reason);
   t.equal(replica.seen.length, 1);
   replica.answering = answer(503, { code: 'no_leader' });
-  await t.rejects(client.get('k', { signal: AbortSignal.timeout(300) }), { name: 'TimeoutError' });
-  await t.rejects(client.get('k', { timeoutMs: 100 }), { code: 'no_leader' }, 'a time of its own');
+  await t.rejects(client.get('k', { signal: AbortSignal.timeout(300) }), { name: exactly('TimeoutError') });
+  await t.rejects(client.get('k', { timeoutMs: 100 }), { code: exactly('no_leader') }, 'a time of its own');
 });

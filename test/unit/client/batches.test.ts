@@ -2,6 +2,7 @@ import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { authorizationOf } from '../../../src/client/users.js';
 import { createCluster } from '../../../src/host/cluster.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 t.test('times to live, empty lists and revision 0', async (t) => {
   await using cluster = await createCluster({ replicas: 1 });
@@ -14,13 +15,13 @@ t.test('times to live, empty lists and revision 0', async (t) => {
 
   for (const name of ['ttl', 'ttl_ms', 'ttlMS', 'ex', 'expires']) {
     const entry = { op: 'put', key: 'd', value: '1', [name]: 5 } as const;
-    const refusal = { code: 'usage', message: /did you mean ttlMs/ };
+    const refusal = { code: exactly('usage'), message: /did you mean ttlMs/ };
     await t.rejects(kv.mput([entry]), refusal, name);
     // oxlint-disable-next-line unicorn/no-thenable
     await t.rejects(kv.txn({ then: [entry] }), refusal, name);
   }
   t.equal(await kv.get('d'), null);
-  t.match(
+  t.has(
     await kv.mput([{ ...(await kv.get('b')), key: 'e', value: '1' }]),
     { results: ['created'] },
     'an item that was read',
@@ -28,15 +29,15 @@ t.test('times to live, empty lists and revision 0', async (t) => {
 
   t.same(await kv.mget([]), []);
   t.same([(await kv.mput([])).results, (await kv.mdelete([])).results], [[], []]);
-  t.match(await kv.put('f', '1', { ifRevision: 0 }), { result: 'created' });
-  await t.rejects(kv.put('f', '2', { ifRevision: 0 }), { code: 'precondition_failed' });
+  t.has(await kv.put('f', '1', { ifRevision: 0 }), { result: 'created' });
+  await t.rejects(kv.put('f', '2', { ifRevision: 0 }), { code: exactly('precondition_failed') });
 });
 
 t.test('a token may end with a newline, and a path is no certificate', async (t) => {
   t.equal(authorizationOf({ token: 'abc\r\n' }), 'Bearer abc');
   const tls = { ca: 'certs/ca.pem' };
   t.throws(() => connect({ node: 'https://127.0.0.1:1', tls }), {
-    code: 'usage',
+    code: exactly('usage'),
     message: /tls.ca takes the PEM text/,
   });
 });

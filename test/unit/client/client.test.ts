@@ -5,6 +5,7 @@ import t, { type Test } from 'tap';
 import { isKvorumError } from '../../../src/base/errors/error.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 interface Seen {
   readonly method: string;
@@ -54,15 +55,19 @@ const WRITTEN = json(200, { result: 'replaced', key: 'k', revision: 7 });
 t.test('a replica that has done nothing names the leader, who is asked instead, once', async (t) => {
   const leader = await serve(t, WRITTEN);
   const { client: direct } = await serve(t, json(503, { code: 'not_leader', detail: 'no leader is known' }));
-  await t.rejects(direct.put('k', 'v'), { code: 'not_leader' }, 'no leader is named');
+  await t.rejects(direct.put('k', 'v'), { code: exactly('not_leader') }, 'no leader is named');
   const named = (url: string): Handler => json(403, { code: 'not_leader', detail: 'd', leader_http: url });
   const { client, seen } = await serve(t, named(leader.url));
   t.equal((await client.put('k', 'v')).revision, 7);
   t.same([seen.length, leader.seen.length], [1, 1]);
-  t.match(leader.seen[0], { method: 'PUT', url: '/kv/k', body: '{"value":"v"}' });
+  t.has(leader.seen[0], { method: 'PUT', url: '/kv/k', body: '{"value":"v"}' });
   const other = await serve(t, named(leader.url));
   const { client: twice } = await serve(t, named(other.url));
-  await t.rejects(twice.put('k', 'v'), { code: 'not_leader' }, 'who is named and does not lead either is believed');
+  await t.rejects(
+    twice.put('k', 'v'),
+    { code: exactly('not_leader') },
+    'who is named and does not lead either is believed',
+  );
   t.equal(leader.seen.length, 1);
 });
 
@@ -76,13 +81,13 @@ t.test('requests are those of the HTTP interface', async (t) => {
   await client.delete('k');
   await client.cas('k', null, 'new');
   await client.cas('k', new Uint8Array([0xff]), new Uint8Array([0x61]));
-  t.match(seen[0], { method: 'PUT', url: '/kv/a%2Fb%20%C3%BC', headers: { 'if-match': '"9"' } });
+  t.has(seen[0], { method: 'PUT', url: '/kv/a%2Fb%20%C3%BC', headers: { 'if-match': '"9"' } });
   t.same(JSON.parse(seen[0]?.body ?? ''), { value: 'v', client_id: 'c', seq: 3 });
-  t.match(seen[1]?.headers, { 'if-none-match': '*', 'content-type': 'application/json' });
-  t.match(seen[2], { method: 'DELETE', body: '' });
+  t.has(seen[1]?.headers, { 'if-none-match': '*', 'content-type': 'application/json' });
+  t.has(seen[2], { method: 'DELETE', body: '' });
   t.notOk(seen[2]?.headers['content-type'], 'no type without a body');
-  t.match(seen[3], { method: 'POST', url: '/kv/k/cas', body: '{"expected":null,"value":"new"}' });
-  t.match(seen[4], { body: '{"expected_base64":"/w==","value":"a"}' }, 'base64 only where it must be');
+  t.has(seen[3], { method: 'POST', url: '/kv/k/cas', body: '{"expected":null,"value":"new"}' });
+  t.has(seen[4], { body: '{"expected_base64":"/w==","value":"a"}' }, 'base64 only where it must be');
 });
 
 t.test('keys are sent as they are, dots and bytes included', async (t) => {
@@ -116,7 +121,7 @@ t.test('text comes as text and as its bytes', async (t) => {
 t.test('scan pages', async (t) => {
   const item = { key: 'k', value: 'v', revision: 1, create_revision: 1, version: 1 };
   const { client, seen } = await serve(t, json(200, { items: [item], next_cursor: 'abc', revision: 3 }));
-  t.match(await client.scan({ prefix: 'ü&', limit: 1, consistency: 'stale' }), {
+  t.has(await client.scan({ prefix: 'ü&', limit: 1, consistency: 'stale' }), {
     items: [{ key: 'k', value: 'v' }],
     cursor: 'abc',
     revision: 3,
@@ -134,8 +139,12 @@ t.test('a problem document becomes the error of its code', async (t) => {
     const problem = { code, detail: 'because', title: 'x', etag: '"4"', current: 'now' };
     json(409, problem)(seen, response, seen as never);
   });
-  await t.rejects(client.put('k', 'v'), { code: 'precondition_failed', message: 'because', extra: { etag: '"4"' } });
-  await t.rejects(client.cas('k', 'a', 'b'), { code: 'cas_mismatch', extra: { current: 'now' } });
+  await t.rejects(client.put('k', 'v'), {
+    code: exactly('precondition_failed'),
+    message: exactly('because'),
+    extra: { etag: exactly('"4"') },
+  });
+  await t.rejects(client.cas('k', 'a', 'b'), { code: exactly('cas_mismatch'), extra: { current: exactly('now') } });
 });
 
 t.test('an absent key is null, an absent keyspace is an error', async (t) => {
@@ -145,22 +154,22 @@ t.test('an absent key is null, an absent keyspace is an error', async (t) => {
   });
   t.equal(await client.get('absent'), null);
   t.equal(await client.delete('absent'), null);
-  await t.rejects(client.get('x'), { code: 'unknown_keyspace' });
+  await t.rejects(client.get('x'), { code: exactly('unknown_keyspace') });
 });
 
 t.test('a refused connection: nothing happened, also for a write', async (t) => {
   const [port = 0] = await portsBelowEphemeral(1);
   const client = connect({ node: `http://127.0.0.1:${port}` });
-  await t.rejects(client.put('k', 'v'), { code: 'cannot_connect', message: /ECONNREFUSED/ });
-  await t.rejects(client.get('k'), { code: 'cannot_connect' });
+  await t.rejects(client.put('k', 'v'), { code: exactly('cannot_connect'), message: /ECONNREFUSED/ });
+  await t.rejects(client.get('k'), { code: exactly('cannot_connect') });
 });
 
 t.test('the connection breaks after the request: a write may have taken effect, a read has not', async (t) => {
   const { client } = await serve(t, (_seen, _response, socket) => socket.resetAndDestroy());
-  await t.rejects(client.put('k', 'v'), { code: 'outcome_unknown' });
-  await t.rejects(client.delete('k'), { code: 'outcome_unknown' });
-  await t.rejects(client.cas('k', 'a', 'b'), { code: 'outcome_unknown' });
-  await t.rejects(client.get('k'), { code: 'cannot_connect' });
+  await t.rejects(client.put('k', 'v'), { code: exactly('outcome_unknown') });
+  await t.rejects(client.delete('k'), { code: exactly('outcome_unknown') });
+  await t.rejects(client.cas('k', 'a', 'b'), { code: exactly('outcome_unknown') });
+  await t.rejects(client.get('k'), { code: exactly('cannot_connect') });
 });
 
 t.test('an answer that is cut off is no answer', async (t) => {
@@ -168,25 +177,25 @@ t.test('an answer that is cut off is no answer', async (t) => {
     response.writeHead(200, { 'content-length': '1000' });
     response.write('{"result":', () => socket.destroy());
   });
-  await t.rejects(client.put('k', 'v'), { code: 'outcome_unknown' });
+  await t.rejects(client.put('k', 'v'), { code: exactly('outcome_unknown') });
 });
 
 t.test('no answer in time', async (t) => {
   const { client, seen } = await serve(t, () => undefined, 500);
-  await t.rejects(client.put('k', 'v'), { code: 'outcome_unknown', message: /no answer within 500 ms/ });
-  await t.rejects(client.get('k'), { code: 'read_timeout' });
+  await t.rejects(client.put('k', 'v'), { code: exactly('outcome_unknown'), message: /no answer within 500 ms/ });
+  await t.rejects(client.get('k'), { code: exactly('read_timeout') });
   t.equal(seen.length, 2, 'nothing is sent twice');
 });
 
 t.test('what stands in between answers for itself', async (t) => {
   let status = 502;
   const { client } = await serve(t, (_seen, response) => response.writeHead(status).end('<h1>Bad gateway</h1>'));
-  await t.rejects(client.put('k', 'v'), { code: 'outcome_unknown' }, 'the gateway may have passed it on');
-  await t.rejects(client.get('k'), { code: 'cannot_connect', message: /no replica of Kvorum/ });
+  await t.rejects(client.put('k', 'v'), { code: exactly('outcome_unknown') }, 'the gateway may have passed it on');
+  await t.rejects(client.get('k'), { code: exactly('cannot_connect'), message: /no replica of Kvorum/ });
   status = 401;
-  await t.rejects(client.put('k', 'v'), { code: 'cannot_connect' }, 'refused for certain');
+  await t.rejects(client.put('k', 'v'), { code: exactly('cannot_connect') }, 'refused for certain');
   status = 200;
-  await t.rejects(client.put('k', 'v'), { code: 'outcome_unknown' });
+  await t.rejects(client.put('k', 'v'), { code: exactly('outcome_unknown') });
 });
 
 t.test('a server that does not speak HTTP', async (t) => {
@@ -194,17 +203,17 @@ t.test('a server that does not speak HTTP', async (t) => {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.teardown(() => server.close());
   const client = connect({ node: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
-  await t.rejects(client.get('k'), { code: 'cannot_connect' });
+  await t.rejects(client.get('k'), { code: exactly('cannot_connect') });
 });
 
 t.test('what cannot be sent is refused before anything is', async (t) => {
   for (const node of ['127.0.0.1:1', 'ftp://a', 'http://a/path', 'http://user@a', '']) {
-    t.throws(() => connect({ node }), { code: 'usage' }, node);
+    t.throws(() => connect({ node }), { code: exactly('usage') }, node);
   }
   const { client, seen } = await serve(t, WRITTEN);
-  await t.rejects(client.put('\ud800', 'v'), { code: 'bad_request' }, 'half a surrogate pair has no UTF-8');
-  await t.rejects(client.put('k', '\udc00'), { code: 'bad_request' });
-  await t.rejects(client.put('k', 'v', { ifAbsent: true, ifRevision: 1 }), { code: 'bad_request' });
+  await t.rejects(client.put('\ud800', 'v'), { code: exactly('bad_request') }, 'half a surrogate pair has no UTF-8');
+  await t.rejects(client.put('k', '\udc00'), { code: exactly('bad_request') });
+  await t.rejects(client.put('k', 'v', { ifAbsent: true, ifRevision: 1 }), { code: exactly('bad_request') });
   t.equal(seen.length, 0);
   t.ok(isKvorumError(await client.put('\ud800', '').catch((error: unknown) => error)));
 });
@@ -276,10 +285,10 @@ t.test('what leaderless keyspaces have beside', async (t) => {
     json(200, one.method === 'GET' ? { ...item, siblings } : written)(one, response, response.socket!);
   });
   await client.put('k', 'v', { consistency: 'quorum', ttlMs: 100, context: 'ctx' });
-  t.match(seen[0], { url: '/kv/k?consistency=quorum', body: '{"value":"v","ttl_ms":100,"context":"ctx"}' });
+  t.has(seen[0], { url: '/kv/k?consistency=quorum', body: '{"value":"v","ttl_ms":100,"context":"ctx"}' });
   await client.delete('k', { consistency: 'all', context: 'ctx' });
-  t.match(seen[1], { url: '/kv/k?consistency=all', body: '{"context":"ctx"}' });
-  t.match(await client.get('k', { consistency: 'each_quorum' }), {
+  t.has(seen[1], { url: '/kv/k?consistency=all', body: '{"context":"ctx"}' });
+  t.has(await client.get('k', { consistency: 'each_quorum' }), {
     revision: 9,
     version: '9@n2',
     createRevision: null,

@@ -3,6 +3,7 @@ import { connect, type Command, type ElementPage, type KvorumClient } from '../.
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const KEYSPACES = {
   default: { engine: 'raft' },
@@ -61,10 +62,10 @@ t.test('collections in a cluster of three', async (t) => {
         t.equal(await kv.command(['HGET', 'hash', 'none']), null);
         t.equal(await kv.command(['SADD', 'set', NAMES[0] ?? '']), 0);
         t.equal(await kv.scanElements('none'), null);
-        await t.rejects(kv.get('hash'), { code: 'wrong_type' });
+        await t.rejects(kv.get('hash'), { code: exactly('wrong_type') });
         const listed = Object.keys(FILLS).sort();
         const expected = listed.map((type) => ({ key: type, type, length: LENGTH }));
-        t.match((await kv.scanKeys()).items, expected);
+        t.has((await kv.scanKeys()).items, expected);
         t.match((await kv.mget(listed)).map((item) => item?.valueBytes.length), [0, 0, 0, 0, 0]); // prettier-ignore
       }
     });
@@ -72,8 +73,10 @@ t.test('collections in a cluster of three', async (t) => {
 
   await t.test('refusals', async (t) => {
     using placed = connect({ nodes, keyspace: 'placed' });
-    await t.rejects(placed.command(['SUNION', ...Object.keys(FILLS)]), { code: 'crosses_partitions' });
-    await t.rejects(placed.commands(Object.keys(FILLS).map((key) => ['DEL', key])), { code: 'crosses_partitions' });
+    await t.rejects(placed.command(['SUNION', ...Object.keys(FILLS)]), { code: exactly('crosses_partitions') });
+    await t.rejects(placed.commands(Object.keys(FILLS).map((key) => ['DEL', key])), {
+      code: exactly('crosses_partitions'),
+    });
     for (const name of ['SORT', 'SORT_RO']) {
       await t.rejects(
         placed.command([name, 'list', 'BY', 'weight:*']),
@@ -81,11 +84,14 @@ t.test('collections in a cluster of three', async (t) => {
         'weights of other partitions',
       );
     }
-    await t.rejects(placed.elements('hash', 'set').next(), { code: 'wrong_type' });
-    await t.rejects(placed.command(['GET', undefined as never]), { code: 'usage' });
+    await t.rejects(placed.elements('hash', 'set').next(), { code: exactly('wrong_type') });
+    await t.rejects(placed.command(['GET', undefined as never]), { code: exactly('usage') });
     using likes = connect({ nodes, keyspace: 'likes' });
-    await t.rejects(likes.command(['HSET', 'h', 'f', 'v']), { code: 'unsupported_by_engine', message: /default/ });
-    await t.rejects(likes.scanElements('h'), { code: 'unsupported_by_engine' });
+    await t.rejects(likes.command(['HSET', 'h', 'f', 'v']), {
+      code: exactly('unsupported_by_engine'),
+      message: /default/,
+    });
+    await t.rejects(likes.scanElements('h'), { code: exactly('unsupported_by_engine') });
   });
 
   await t.test('bytes, large numbers and errors in replies, below a key prefix', async (t) => {
@@ -98,8 +104,8 @@ t.test('collections in a cluster of three', async (t) => {
       ['LLEN', 'h'],
     ]);
     t.same(replies.slice(0, 3), [2n ** 60n, [bytes], -Infinity]);
-    t.match(replies[3], { code: 'wrong_type' });
-    t.match(await kv.scanElements('h'), { key: 'h', elements: [{ field: null, fieldBytes: bytes }] });
+    t.has(replies[3], { code: 'wrong_type' });
+    t.has(await kv.scanElements('h'), { key: 'h', elements: [{ field: null, fieldBytes: bytes }] });
     t.equal((await kv.elements('z', 'zset').next()).value?.score, -Infinity);
   });
 
@@ -107,16 +113,16 @@ t.test('collections in a cluster of three', async (t) => {
     using kv = connect({ nodes });
     await using watch = kv.watch({ key: 'list', state: true });
     const next = async (): Promise<unknown> => (await watch.next()).value?.changes[0];
-    t.match(await next(), { type: 'update', item: { type: 'list', length: LENGTH, value: null } });
+    t.has(await next(), { type: 'update', item: { type: 'list', length: LENGTH, value: null } });
     await kv.command(['LPOP', 'list']);
-    t.match(await next(), { type: 'update', item: { type: 'list', length: LENGTH - 1, version: 2 } });
+    t.has(await next(), { type: 'update', item: { type: 'list', length: LENGTH - 1, version: 2 } });
     await kv.command(['LPOP', 'list', LENGTH]);
-    t.match(await next(), { type: 'delete', item: null });
+    t.has(await next(), { type: 'delete', item: null });
   });
 
   await t.test('a dump lists collections apart from the values', async (t) => {
     const dump = (await (await fetch(`${nodes[0]}/dump?keyspace=feed`)).json()) as Record<string, unknown>;
     t.same(dump['data'], {});
-    t.match(dump['collections'], { length: 5, 0: { key: 'hash', type: 'hash', length: LENGTH } });
+    t.has(dump['collections'], { length: 5, 0: { key: 'hash', type: 'hash', length: LENGTH } });
   });
 });

@@ -15,6 +15,7 @@ import {
   type FakeReplica,
   type SeenRequest,
 } from '../../fixtures/fake-replica.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 /** So many replicas, and a client of all of them. */
 async function cluster(
@@ -83,18 +84,18 @@ t.test('when the time is over, the error is the truth', async (t) => {
     setTimeout(() => (skippedMs += 60_000), 3);
   };
   const { client, replicas } = await cluster(t, [noLeader, noLeader], { timeoutMs: 30_000 });
-  await t.rejects(client.put('k', 'v'), { code: 'no_leader' }, 'nothing has happened');
+  await t.rejects(client.put('k', 'v'), { code: exactly('no_leader') }, 'nothing has happened');
   const [first] = replicas;
   if (first !== undefined) first.answering = breakOff;
-  await t.rejects(client.put('k', 'v'), { code: 'outcome_unknown' }, 'the first may have done it');
-  await t.rejects(client.get('k'), { code: 'no_leader' });
+  await t.rejects(client.put('k', 'v'), { code: exactly('outcome_unknown') }, 'the first may have done it');
+  await t.rejects(client.get('k'), { code: exactly('no_leader') });
 });
 
 t.test('no replica answers: that is reported at once, unless one has answered before', async (t) => {
   const { client, replicas } = await cluster(t, [FOUND, FOUND], { timeoutMs: 60_000 });
   await Promise.all(replicas.map((replica) => replica.kill()));
   const startMs = performance.now();
-  await t.rejects(client.get('k'), { code: 'cannot_connect' });
+  await t.rejects(client.get('k'), { code: exactly('cannot_connect') });
   t.ok(performance.now() - startMs < 30_000, 'a wrong address does not take the whole time');
 });
 
@@ -129,7 +130,7 @@ t.test('a write that broke off is repeated until the only known replica is back'
 
 t.test('what must change is refused once', async (t) => {
   const { client, replicas } = await cluster(t, [refuse(412, 'precondition_failed'), WRITTEN]);
-  await t.rejects(client.put('k', 'v', { ifRevision: 3 }), { code: 'precondition_failed' });
+  await t.rejects(client.put('k', 'v', { ifRevision: 3 }), { code: exactly('precondition_failed') });
   t.same(
     replicas.map(({ seen }) => seen.length),
     [1, 0],
@@ -138,7 +139,7 @@ t.test('what must change is refused once', async (t) => {
 
 t.test('the answer to a repeated write is that of the first', async (t) => {
   const { client } = await cluster(t, [breakOff, refuse(412, 'precondition_failed')]);
-  await t.rejects(client.put('k', 'v', { ifAbsent: true }), { code: 'precondition_failed' });
+  await t.rejects(client.put('k', 'v', { ifAbsent: true }), { code: exactly('precondition_failed') });
 });
 
 t.test('a name that the server has forgotten', async (t) => {
@@ -154,7 +155,7 @@ t.test('a name that the server has forgotten', async (t) => {
   const names = replica?.seen.map(nameOf) ?? [];
   t.not(names[0], names[1]);
   const { client: unlucky } = await cluster(t, [breakOff, refuse(409, 'session_evicted')]);
-  await t.rejects(unlucky.put('k', 'v'), { code: 'outcome_unknown' }, 'no replica knows any more');
+  await t.rejects(unlucky.put('k', 'v'), { code: exactly('outcome_unknown') }, 'no replica knows any more');
 });
 
 t.test('keyspaces without an order: no names; only what broke off is written again', async (t) => {
@@ -175,13 +176,13 @@ t.test('keyspaces without an order: no names; only what broke off is written aga
   t.equal((await client.put('k', 'v')).revision, 7);
   t.equal(replicas[1]?.seen.length, 1);
   if (replicas[1] !== undefined) replicas[1].answering = refuse(504, 'outcome_unknown');
-  await t.rejects(client.put('k', 'v'), { code: 'outcome_unknown' }, 'it was written, and will spread');
+  await t.rejects(client.put('k', 'v'), { code: exactly('outcome_unknown') }, 'it was written, and will spread');
   t.equal(replicas[1]?.seen.length, 2);
 });
 
 t.test('retryWrites: false', async (t) => {
   const { client, replicas } = await cluster(t, [breakOff, WRITTEN], { retryWrites: false });
-  await t.rejects(client.put('k', 'v'), { code: 'outcome_unknown' });
+  await t.rejects(client.put('k', 'v'), { code: exactly('outcome_unknown') });
   t.notOk(replicas[0]?.seen[0]?.headers['x-kvorum-client-id']);
   t.equal(
     (await client.put('k', 'v', { session: { clientId: 'c', seq: 1 } })).revision,
@@ -198,7 +199,7 @@ t.test('one replica alone settles what became of a write, and nothing else', asy
   t.equal((await client.put('k', 'v')).revision, 7);
   t.equal(new Set(replica.seen.map(nameOf)).size, 1);
   replica.answering = refuse(503, 'no_leader');
-  await t.rejects(client.put('k', 'v'), { code: 'no_leader' });
+  await t.rejects(client.put('k', 'v'), { code: exactly('no_leader') });
   t.equal(replica.seen.length, 3, 'waiting is left to the caller');
 });
 
@@ -237,8 +238,8 @@ t.test('changes by an operator are sent once, to a replica that answers', async 
   const changed = answer(200, { keyspace: 'default', leader: 'n2' });
   const { client, replicas } = await cluster(t, [changed, refuse(503, 'transfer_failed'), changed]);
   await replicas[0]?.kill();
-  await t.rejects(client.transferLeader('n2'), { code: 'transfer_failed' });
-  await t.rejects(client.promote(), { code: 'cannot_connect' }, 'meant for the first one');
+  await t.rejects(client.transferLeader('n2'), { code: exactly('transfer_failed') });
+  await t.rejects(client.promote(), { code: exactly('cannot_connect') }, 'meant for the first one');
   t.same(
     replicas.map(({ seen }) => seen.length),
     [0, 1, 0],

@@ -5,6 +5,7 @@ import { KvorumError } from '../../../src/base/errors/error.js';
 import { TIME_DRIFT_MAX } from '../../../src/base/time-drift.js';
 import type { LockContext, LockItem, LockStore, LockWatch } from '../../../src/client/lock-context.js';
 import { acquire, holders, type Lock, type LockOptions } from '../../../src/client/lock.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { VirtualTime } from '../lab/workload/virtual-time.js';
 
 const DAY_MS = 86_400_000;
@@ -137,7 +138,7 @@ for (const ttlMs of [100, 20_000]) {
     const first = await a.lock({ ttlMs });
     a.failure = 'cannot_connect';
     await b.lock();
-    t.match(first.lost.reason, { code: 'lock_lost', message: /not renewed in time/ });
+    t.match(first.lost.reason, { code: exactly('lock_lost'), message: /not renewed in time/ });
   });
 }
 
@@ -148,22 +149,22 @@ scenario('a waiter whose key was deleted queues again', async (t, keyspace, a, b
   keyspace.clear();
   const second = await waiting;
   t.equal(keyspace.items.get(second.key)?.createRevision, second.token);
-  await t.rejects(a.lock({ timeoutMs: 0 }), { code: 'lock_timeout' });
+  await t.rejects(a.lock({ timeoutMs: 0 }), { code: exactly('lock_timeout') });
 });
 
 scenario('a lock of 24 days has one key, and notices within seconds that it is gone', async (t, keyspace, a) => {
-  t.throws(() => a.lock({ ttlMs: 30 * DAY_MS }), { code: 'usage' });
+  t.throws(() => a.lock({ ttlMs: 30 * DAY_MS }), { code: exactly('usage') });
   const lock = await a.lock({ ttlMs: 24 * DAY_MS });
   await keyspace.sleep(60_000);
   t.same([lock.lost.aborted, keyspace.items.size], [false, 1]);
   keyspace.clear();
   await keyspace.sleep(5100);
-  t.match(lock.lost.reason, { code: 'lock_lost', message: /deleted/ });
+  t.match(lock.lost.reason, { code: exactly('lock_lost'), message: /deleted/ });
 });
 
 scenario('a time to live below the time of a write is named, and the attempts end', async (t, keyspace, a) => {
   a.latencyMs = 80;
-  const tooShort = { code: 'lock_timeout', message: /ttlMs is 30 .* takes 80 ms/ };
+  const tooShort = { code: exactly('lock_timeout'), message: /ttlMs is 30 .* takes 80 ms/ };
   await t.rejects(a.lock({ ttlMs: 30, timeoutMs: 500 }), tooShort);
   t.equal(keyspace.nowMs, 500);
   await t.rejects(a.lock({ ttlMs: 30 }), tooShort);
@@ -172,11 +173,14 @@ scenario('a time to live below the time of a write is named, and the attempts en
 
 scenario('timeoutMs and signal hold while a write hangs, and its key is removed', async (t, keyspace, a) => {
   a.latencyMs = 9000;
-  await t.rejects(a.lock({ ttlMs: DAY_MS, timeoutMs: 1 }), { code: 'lock_timeout', message: /had not answered/ });
+  await t.rejects(a.lock({ ttlMs: DAY_MS, timeoutMs: 1 }), {
+    code: exactly('lock_timeout'),
+    message: /had not answered/,
+  });
   t.equal(keyspace.nowMs, 1);
   const controller = new AbortController();
   keyspace.time.at(500, () => controller.abort(new Error('enough')));
-  await t.rejects(a.lock({ ttlMs: DAY_MS, signal: controller.signal }), { message: 'enough' });
+  await t.rejects(a.lock({ ttlMs: DAY_MS, signal: controller.signal }), { message: exactly('enough') });
   t.equal(keyspace.nowMs, 500);
   await keyspace.sleep(20_000);
   t.same([keyspace.revision, keyspace.items.size], [2, 0]);
@@ -185,7 +189,7 @@ scenario('timeoutMs and signal hold while a write hangs, and its key is removed'
 scenario('a lock and an observer wait for a leader as long as it takes', async (t, keyspace, a) => {
   a.failure = 'no_leader';
   keyspace.time.at(120_000, () => (a.failure = null));
-  await t.rejects(a.lock({ timeoutMs: 0 }), { code: 'no_leader' });
+  await t.rejects(a.lock({ timeoutMs: 0 }), { code: exactly('no_leader') });
   const observed = holders(a.context, 'lock', 'job', undefined).next();
   t.equal((await a.lock()).lost.aborted, false);
   t.equal((await observed).done, false);
@@ -195,7 +199,7 @@ scenario('a wrong address and a refusal end the call', async (t, _, a) => {
   a.hadContact = false;
   for (const code of ['cannot_connect', 'unknown_keyspace'] as const) {
     a.failure = code;
-    await t.rejects(a.lock(), { code });
+    await t.rejects(a.lock(), { code: exactly(code) });
   }
 });
 
@@ -209,7 +213,7 @@ scenario('writes whose answers are lost leave one key, which is held', async (t,
 
 scenario('timeoutMs 0 takes a free lock, and leaves no key behind a held one', async (t, keyspace, a, b) => {
   const lock = await a.lock({ timeoutMs: 0 });
-  await t.rejects(b.lock({ timeoutMs: 0 }), { code: 'lock_timeout', message: /not free/ });
+  await t.rejects(b.lock({ timeoutMs: 0 }), { code: exactly('lock_timeout'), message: /not free/ });
   t.same([...keyspace.items.keys()], [lock.key]);
 });
 
@@ -227,8 +231,8 @@ scenario('a dropped keyspace ends the holder and the waiter', async (t, keyspace
   const waiting = b.lock({ ttlMs: DAY_MS });
   await keyspace.sleep(100);
   a.failure = b.failure = 'unknown_keyspace';
-  await Promise.all([once(lock.lost, 'abort'), t.rejects(waiting, { code: 'unknown_keyspace' })]);
-  t.match(lock.lost.reason, { code: 'lock_lost', cause: { code: 'unknown_keyspace' } });
+  await Promise.all([once(lock.lost, 'abort'), t.rejects(waiting, { code: exactly('unknown_keyspace') })]);
+  t.has(lock.lost.reason, { code: 'lock_lost', cause: { code: 'unknown_keyspace' } });
   t.ok(keyspace.nowMs < 5100);
 });
 

@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { Leader, Lock } from '../../../src/client/client.js';
 import { createCluster } from '../../../src/host/cluster.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 t.test('locks and elections', async (t) => {
   await using cluster = await createCluster({ replicas: 1 });
@@ -33,11 +34,11 @@ t.test('locks and elections', async (t) => {
   await t.test('who does not wait any more is out of the way', async (t) => {
     await using held = await kv.lock('c');
     const before = await keys();
-    await t.rejects(kv.lock('c', { timeoutMs: 50 }), { code: 'lock_timeout' });
+    await t.rejects(kv.lock('c', { timeoutMs: 50 }), { code: exactly('lock_timeout') });
     const controller = new AbortController();
     const waiting = kv.lock('c', { signal: controller.signal });
     controller.abort(new Error('enough'));
-    await t.rejects(waiting, { message: 'enough' });
+    await t.rejects(waiting, { message: exactly('enough') });
     while ((await keys()) > before) await new Promise((resolve) => setImmediate(resolve));
     await held.release();
     await (await kv.lock('c')).release();
@@ -52,15 +53,15 @@ t.test('locks and elections', async (t) => {
     const lost = new Promise((resolve) => lock.lost.addEventListener('abort', resolve));
     await kv.delete(lock.key);
     await lost;
-    t.match(lock.lost.reason, { code: 'lock_lost' });
+    t.has(lock.lost.reason, { code: 'lock_lost' });
   });
 
   await t.test('the lock of a client that is gone becomes free', async (t) => {
     const other = cluster.client();
     const lock = await other.lock('e', { ttlMs: 300 });
     other.close();
-    t.match(lock.lost.reason, { code: 'lock_lost' });
-    await t.rejects(other.lock('e', { timeoutMs: 1 }), { code: 'lock_timeout' });
+    t.has(lock.lost.reason, { code: 'lock_lost' });
+    await t.rejects(other.lock('e', { timeoutMs: 1 }), { code: exactly('lock_timeout') });
     const next = await kv.lock('e');
     t.ok(next.token > lock.token);
     await next.release();
@@ -85,7 +86,7 @@ t.test('locks and elections', async (t) => {
   });
 
   await t.test('names', async (t) => {
-    for (const name of ['', 'a{b', 'a}b']) await t.rejects(kv.lock(name), { code: 'usage' }, name);
-    await t.rejects(kv.lock('a', { ttl: 5 } as object), { code: 'usage' });
+    for (const name of ['', 'a{b', 'a}b']) await t.rejects(kv.lock(name), { code: exactly('usage') }, name);
+    await t.rejects(kv.lock('a', { ttl: 5 } as object), { code: exactly('usage') });
   });
 });

@@ -9,6 +9,7 @@ import { connect, isKvorumError, type KvorumClient } from '../../../src/client/i
 import { MultiplexingCaller } from '../../../src/client/multiplex.js';
 import { FakeRouter, type FakeRouterOptions } from '../../fixtures/fake-router.js';
 import { exchangeBytes } from '../../fixtures/http-socket.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { accessWith, tokenOf, USERS } from '../../fixtures/users.js';
 
 interface Setup {
@@ -69,9 +70,9 @@ t.test('a thousand concurrent calls share five connections, and each gets its ow
   t.ok(values.every((value, at) => value === `é${at}`));
   t.ok(sockets.length <= 5, `${sockets.length} connections`);
   t.not(client.sessionToken, null);
-  await t.rejects(client.put(keyOf(1), 'x', { ifAbsent: true }), { code: 'precondition_failed' });
-  await t.rejects(client.get('k'.repeat(20_000)), { code: 'key_too_large' }, 'a long URL reaches its route');
-  await t.rejects(client.get('k'.repeat(600_000)), { code: 'headers_too_large' });
+  await t.rejects(client.put(keyOf(1), 'x', { ifAbsent: true }), { code: exactly('precondition_failed') });
+  await t.rejects(client.get('k'.repeat(20_000)), { code: exactly('key_too_large') }, 'a long URL reaches its route');
+  await t.rejects(client.get('k'.repeat(600_000)), { code: exactly('headers_too_large') });
   await client.put('large', 'v'.repeat(900_000));
   const large = await many(4, async () => (await client.get('large'))?.value?.length);
   t.same(large, [900_000, 900_000, 900_000, 900_000]);
@@ -87,9 +88,9 @@ t.test('a slow, aborted or late call does not disturb the others', async (t) => 
   const [first, aborted] = [client.put('slow', '1'), client.put('aborted', '1', { signal: aborting.signal })];
   await until(() => slow.length === 2);
   defaultKeyspace.held = null;
-  t.match(await client.put('quick', '1'), { result: 'created' }, 'answered before the earlier calls');
+  t.has(await client.put('quick', '1'), { result: 'created' }, 'answered before the earlier calls');
   aborting.abort(new Error('not needed'));
-  await t.rejects(aborted, { message: 'not needed' });
+  await t.rejects(aborted, { message: exactly('not needed') });
 
   const withdrawing = new AbortController();
   const caller = new MultiplexingCaller(node, 10_000);
@@ -100,12 +101,12 @@ t.test('a slow, aborted or late call does not disturb the others', async (t) => 
   await until(() => slow.length === 7);
   const withdrawn = caller.send({ ...call, signal: withdrawing.signal });
   withdrawing.abort();
-  t.match(await withdrawn.catch((error: unknown) => error), { stage: 'not-sent' });
+  t.has(await withdrawn.catch((error: unknown) => error), { stage: 'not-sent' });
 
-  await t.rejects(client.put('late', '1', { timeoutMs: 20 }), { code: 'outcome_unknown' });
+  await t.rejects(client.put('late', '1', { timeoutMs: 20 }), { code: exactly('outcome_unknown') });
   await t.rejects(client.get('late', { timeoutMs: 20 }), { code: /read_timeout|cannot_connect/ });
   defaultKeyspace.release();
-  t.match(await first, { result: 'created' });
+  t.has(await first, { result: 'created' });
   await filling;
   t.equal(await client.get('withdrawn'), null);
 });

@@ -3,6 +3,7 @@ import { connect, type Bytes, type ConnectOptions, type KvorumClient } from '../
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const KEYSPACES = {
   default: { engine: 'raft' },
@@ -59,7 +60,7 @@ t.test('daily commands in a cluster of three', async (t) => {
         inside.map(hex),
       );
       t.notOk(keys.some((key) => 'value' in key));
-      t.match(await all(kv.keys({ reverse: true, limit: 1 })), [{ key: 'b' }]);
+      t.has(await all(kv.keys({ reverse: true, limit: 1 })), [{ key: 'b' }]);
       t.same([await kv.count({ prefix }), await kv.count(), await kv.count({ start: 'z', end: 'a' })], [61, 63, 0]);
 
       t.equal(await kv.deleteRange({ prefix, start: Buffer.of(...prefix, 120) }), 30);
@@ -103,10 +104,10 @@ t.test('daily commands in a cluster of three', async (t) => {
       const session = { clientId: 'till', seq: 1 };
       t.same([await kv.incr('n', 1, { session }), await kv.incr('n', 1, { session })], [-4, -4]);
       t.equal(await kv.incr('big', 2n ** 63n - 2n), 2n ** 63n - 2n);
-      await t.rejects(kv.incr('big'), { code: 'usage', extra: { value: String(2n ** 63n - 1n) } });
-      await t.rejects(kv.incr('big', 1n), { code: 'integer_overflow' });
+      await t.rejects(kv.incr('big'), { code: exactly('usage'), extra: { value: exactly(String(2n ** 63n - 1n)) } });
+      await t.rejects(kv.incr('big', 1n), { code: exactly('integer_overflow') });
       await kv.put('text', '1.5');
-      await t.rejects(kv.incr('text'), { code: 'not_an_integer' });
+      await t.rejects(kv.incr('text'), { code: exactly('not_an_integer') });
     });
   }
 
@@ -114,16 +115,16 @@ t.test('daily commands in a cluster of three', async (t) => {
     using kv = clientOf('default');
     using likes = clientOf('likes');
     for (const call of [() => likes.incr('n'), () => likes.expire('n', 5), () => likes.persist('n')]) {
-      await t.rejects(async () => void (await call()), { code: 'unsupported_by_engine' });
+      await t.rejects(async () => void (await call()), { code: exactly('unsupported_by_engine') });
     }
     const unset = undefined as unknown as string;
     for (const range of [{}, { prefix: '' }, { start: 'a', end: unset }, { all: true, prefix: 'a' }]) {
-      await t.rejects(kv.deleteRange(range), { code: 'usage' });
+      await t.rejects(kv.deleteRange(range), { code: exactly('usage') });
     }
-    await t.rejects(kv.incr('n', 0.5), { code: 'usage' });
-    await t.rejects(kv.expire('n', 0), { code: 'usage' });
+    await t.rejects(kv.incr('n', 0.5), { code: exactly('usage') });
+    await t.rejects(kv.expire('n', 0), { code: exactly('usage') });
     for (const query of ['', 'prefix=', 'start=a&end=', 'prefix=a&limit=1', 'all=true&prefix=a', 'key=a']) {
-      t.match(await ask('DELETE', `/range?${query}`), { code: 'bad_request' }, query);
+      t.has(await ask('DELETE', `/range?${query}`), { code: 'bad_request' }, query);
     }
     for (const path of [
       'incr?delta=5',
@@ -132,10 +133,10 @@ t.test('daily commands in a cluster of three', async (t) => {
       'expire?ttl_ms=5&client_id=a&seq=1',
       'persist?ttl_ms=5',
     ]) {
-      t.match(await ask('POST', `/kv/n/${path}`), { code: 'bad_request' }, path);
+      t.has(await ask('POST', `/kv/n/${path}`), { code: 'bad_request' }, path);
     }
     const { cursor } = await kv.scan({ limit: 1 });
-    await t.rejects(kv.scan({ reverse: true, cursor: cursor ?? '' }), { code: 'bad_request' });
+    await t.rejects(kv.scan({ reverse: true, cursor: cursor ?? '' }), { code: exactly('bad_request') });
   });
 
   await t.test('a client with a key prefix sees only its own keys', async (t) => {
@@ -181,6 +182,7 @@ t.test('daily commands in a cluster of three', async (t) => {
     await lock?.release();
 
     t.same([await kv.count(), await kv.deleteRange({ all: true }), await plain.count({ prefix: 'app' })], [3, 3, 2]);
-    for (const keyPrefix of ['a{}', 'a{b']) t.throws(() => clientOf('parts', { keyPrefix }), { code: 'usage' });
+    for (const keyPrefix of ['a{}', 'a{b'])
+      t.throws(() => clientOf('parts', { keyPrefix }), { code: exactly('usage') });
   });
 });

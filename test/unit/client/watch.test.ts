@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap';
 import { connect, type KvorumClient, type WatchEvent } from '../../../src/client/client.js';
 import { fakeReplica, refuse, type Answering, type FakeReplica } from '../../fixtures/fake-replica.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 /** A stream with these events, which breaks then, or goes on without another one. */
 function stream(ids: readonly number[], then: 'break' | 'wait' | object): Answering {
@@ -55,11 +56,11 @@ t.test('what is forgotten everywhere is an error, and so is what will never do',
   t.same(await take(client.watch({ key: 'k', after: '7' }), 1), ['8'], 'the other one has it');
   const [, second] = replicas;
   if (second !== undefined) second.answering = compacted;
-  await t.rejects(client.watch({ key: 'k', after: '7' }).next(), { code: 'compacted' });
+  await t.rejects(client.watch({ key: 'k', after: '7' }).next(), { code: exactly('compacted') });
   for (const replica of replicas) replica.answering = refuse(409, 'unsupported_by_engine');
   const refused = client.watch({ key: 'k' });
-  await t.rejects(refused.next(), { code: 'unsupported_by_engine' });
-  await t.rejects(refused.ready, { code: 'unsupported_by_engine' });
+  await t.rejects(refused.next(), { code: exactly('unsupported_by_engine') });
+  await t.rejects(refused.ready, { code: exactly('unsupported_by_engine') });
   t.same(await refused.next(), { done: true, value: undefined }, 'it has ended');
 });
 
@@ -70,7 +71,7 @@ t.test('a watch ends with its signal, its client, and by itself', async (t) => {
   await watch.next();
   const next = watch.next();
   controller.abort(new Error('enough'));
-  await t.rejects(next, { message: 'enough' });
+  await t.rejects(next, { message: exactly('enough') });
   const closed = client.watch({ key: 'k' });
   await closed.next();
   const last = closed.next();
@@ -85,7 +86,7 @@ t.test('a watch ends with its signal, its client, and by itself', async (t) => {
 
 t.test('options', (t) => {
   const client = connect('http://127.0.0.1:1');
-  t.throws(() => client.watch({ from: 0 }), { code: 'usage' });
+  t.throws(() => client.watch({ from: 0 }), { code: exactly('usage') });
   t.throws(() => client.watch({ fro: 1 } as object), { message: /did you mean from/ });
   t.end();
 });
@@ -112,5 +113,5 @@ t.test('a watch with state is not left to replicas that ignore it', async (t) =>
   await watch.ready;
   t.equal(watch.id, '7@aa.0.1~');
   const { client } = await cluster(t, older, older);
-  await t.rejects(client.watch({ key: 'k', state: true }).ready, { code: 'unsupported_operation' });
+  await t.rejects(client.watch({ key: 'k', state: true }).ready, { code: exactly('unsupported_operation') });
 });

@@ -2,6 +2,7 @@ import t from 'tap';
 import type { CallRequest, Command, CommandResult } from '../../../src/state-machine/index.js';
 import type { Reply } from '../../../src/commands/types.js';
 import type { Revision } from '../../../src/base/brand.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { bytes, fresh, put, run, textOf } from '../kv/support.js';
 
 function calls(...lines: readonly string[]): Command {
@@ -56,7 +57,14 @@ t.test(
     const machine = fresh();
     run(machine, { operations: [put('a', '0123456789')] });
     const result = run(machine, calls('setbit a 7 1', 'rename a b', 'persist b', 'append b x', 'del ', 'get b'));
-    t.match(repliesOf(result), [0, { status: 'OK' }, 0, { error: /^ERR string exceeds/ }, 0, '1123456789']);
+    t.match(repliesOf(result), [
+      0,
+      { status: exactly('OK') },
+      0,
+      { error: /^ERR string exceeds/ },
+      0,
+      exactly('1123456789'),
+    ]);
   },
 );
 
@@ -64,7 +72,7 @@ t.test('guards decide whether calls are run', async (t) => {
   const machine = fresh();
   run(machine, { operations: [put('a', '1')] });
   const guards = [{ key: 'a', condition: { kind: 'revision', revision: 1 as Revision } }] as const;
-  t.match(run(machine, { ...calls('set a 2'), guards }), { held: true, revision: 2, replies: [{ status: 'OK' }] });
+  t.has(run(machine, { ...calls('set a 2'), guards }), { held: true, revision: 2, replies: [{ status: 'OK' }] });
   const again = run(machine, { ...calls('set a 3'), guards });
   t.match(again, { held: false, revision: 2 });
   t.equal(again.replies, undefined);

@@ -129,7 +129,7 @@ t.test('quotes of an environment file are no part of any value', async (t) => {
     KVORUM_LOCAL: '"n1"',
   };
   const { local, log, memory, timing } = loadTopology({ text: SMALL, env }).topology;
-  t.match(
+  t.has(
     { local, log, memory, tickMs: timing.tickMs },
     { local: ['n1'], log: { level: 'info' }, memory: true, tickMs: 5 },
   );

@@ -4,6 +4,7 @@ import { formatDiagnostics } from '../../../src/config/diagnostics.js';
 import { explainTopology } from '../../../src/config/explain.js';
 import { ConfigError } from '../../../src/config/errors.js';
 import { loadTopology, type LoadRequest } from '../../../src/config/load.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const THREE = `cluster: demo
 replicas:
@@ -87,7 +88,7 @@ t.test('the environment can supply what the file must not leave out', (t) => {
   const { topology } = loadTopology({ text, env });
   t.equal(topology.cluster, 'fromenv');
   t.equal(topology.replicas[0]?.peer.listen.port, 7101);
-  t.throws(() => loadTopology({ text }), { code: 'config_invalid' });
+  t.throws(() => loadTopology({ text }), { code: exactly('config_invalid') });
   t.end();
 });
 
@@ -110,18 +111,19 @@ t.test('mistakes in the environment and in flags are named as such', (t) => {
 
 t.test('a message shows the line with a caret beneath', (t) => {
   t.throws(() => load('log: { level: inof }\n'), {
-    message:
+    message: exactly(
       'a.yaml:6:15: error: log.level is "inof": allowed is one of debug, info, warn, error, silent; did you mean "info"?\n' +
-      '  6 | log: { level: inof }\n' +
-      '    |               ^^^^',
+        '  6 | log: { level: inof }\n' +
+        '    |               ^^^^',
+    ),
   });
   t.end();
 });
 
 t.test('a file that cannot be read', (t) => {
   t.throws(() => loadTopology({ file: 'configs/lcoal.yaml' }), {
-    code: 'config_invalid',
-    message: 'error: there is no file configs/lcoal.yaml; did you mean configs/local.yaml?',
+    code: exactly('config_invalid'),
+    message: exactly('error: there is no file configs/lcoal.yaml; did you mean configs/local.yaml?'),
   });
   t.throws(() => loadTopology({ file: 'configs' }), { message: /configs is a directory/ });
   t.end();
@@ -193,7 +195,7 @@ t.test('options of leaderless keyspaces have defaults of their own', (t) => {
     { name: 'carts', engine: 'causal', ...defaults, writes: 'quorum' },
   ]);
   const siblings = 'conflicts: siblings, conflictLog: 0, forwardTo: n2, reads: quorum';
-  t.match(load(`keyspaces: { default: { engine: causal, ${siblings} } }\n`).topology.keyspaces[0], {
+  t.has(load(`keyspaces: { default: { engine: causal, ${siblings} } }\n`).topology.keyspaces[0], {
     conflicts: 'siblings',
     conflictLog: 0,
     forwardTo: 'n2',
@@ -222,7 +224,7 @@ t.test('rule Q1: a keyspace with a write quorum waits for no more followers than
   ]);
   const asked = 'leader: n2, writeQuorum: 2, promotion: manual, reads: follower, maxLagMs: 200';
   const all = load(`keyspaces: { default: { engine: semisync, ${asked} } }\n`);
-  t.match(all.topology.keyspaces[0], {
+  t.has(all.topology.keyspaces[0], {
     leader: 'n2',
     writeQuorum: 2,
     promotion: 'manual',
@@ -265,7 +267,7 @@ t.test('delays between regions name regions that there are', (t) => {
     /regionPairs is \[eu us 5 60\].*such late heartbeats/s,
   );
   const { network } = loaded({ KVORUM_NETWORK_REGION_PAIRS: 'eu us 5 6' }).topology;
-  t.match(network, { regionDelayMs: null, regionPairs: ['eu us 5 6'] });
+  t.has(network, { regionDelayMs: null, regionPairs: ['eu us 5 6'] });
   for (const [pair, why] of [
     ['eu ap 5 6', /no replica is in the region ap/],
     ['eu us 6 5', /the minimum is above the maximum/],
@@ -305,7 +307,7 @@ t.test('the key of sessions is never shown', (t) => {
   });
   t.equal(loaded.topology.session.key, 'staple-correct-horse');
   const explained = explainTopology(loaded);
-  t.match(
+  t.has(
     explained.find(({ option }) => option === 'session.key'),
     { value: '(hidden)', origin: 'environment KVORUM_SESSION_KEY', overruled: [{ value: '(hidden)' }] },
   );

@@ -15,8 +15,8 @@ function keyspaceWith(joining: number, options: object): KeyspaceConfig | undefi
 }
 
 t.test('a semisync keyspace loads after all initial replicas have been replaced', async (t) => {
-  t.match(keyspaceWith(3, { engine: 'semisync' }), { leader: 'n4' });
-  t.match(keyspaceWith(3, { engine: 'semisync', leader: 'n5' }), { leader: 'n5' });
+  t.has(keyspaceWith(3, { engine: 'semisync' }), { leader: 'n4' });
+  t.has(keyspaceWith(3, { engine: 'semisync', leader: 'n5' }), { leader: 'n5' });
   t.throws(() => keyspaceWith(3, { engine: 'semisync', leader: 'n1' }), /those are n4, n5, n6/);
 });
 

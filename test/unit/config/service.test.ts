@@ -32,22 +32,22 @@ t.test('each replica of the topology has the name, the address and the ports of 
   );
   for (const { id, ...listeners } of topology.replicas)
     for (const name of ['peer', 'http', 'redis'] as const)
-      t.match(listeners[name], {
+      t.has(listeners[name], {
         listen: { host: '0.0.0.0', port: ports[name] },
         advertise: { host: `${id}.${serviceName}`, port: ports[name] },
       });
   const headless = resources.find(({ metadata }) => metadata.name === serviceName);
-  t.match(headless?.spec, { clusterIP: 'None', publishNotReadyAddresses: true });
+  t.has(headless?.spec, { clusterIP: 'None', publishNotReadyAddresses: true });
   for (const { kind, spec } of resources) {
     if (kind === 'Service') for (const { name, port } of spec.ports as Port[]) t.equal(port, ports[name]);
-    t.match(spec.selector.matchLabels ?? spec.selector, template.metadata.labels, `${kind} selects the pods`);
+    t.has(spec.selector.matchLabels ?? spec.selector, template.metadata.labels, `${kind} selects the pods`);
   }
 });
 
 t.test('a namespace with the Pod Security Standard "restricted" takes the pods', async (t) => {
   const { containers, securityContext } = set.spec.template.spec;
-  t.match(securityContext, { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } });
-  t.match(containers[0].securityContext, { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } });
+  t.has(securityContext, { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } });
+  t.has(containers[0].securityContext, { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } });
 });
 
 t.test('each replica of the topology has the name and the address of its container', async (t) => {

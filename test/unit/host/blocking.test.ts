@@ -5,6 +5,7 @@ import { assertDefined } from '../../../src/base/assert.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
 
 const PASSWORD = 'correct-horse';
@@ -67,7 +68,7 @@ t.test('blocked clients', async (t) => {
 
   await t.test('a leaderless keyspace refuses', async (t) => {
     const client = await open('SELECT 1', 'BLPOP k 0', 'XREAD BLOCK 0 STREAMS s $');
-    t.match(await client.replies(3), ['+OK', /unsupported_by_engine/, /unsupported_by_engine/]);
+    t.match(await client.replies(3), [exactly('+OK\r\n'), /unsupported_by_engine/, /unsupported_by_engine/]);
   });
 
   await t.test('a revoked right ends the wait', async (t) => {
@@ -78,7 +79,7 @@ t.test('blocked clients', async (t) => {
     const ann = await open(`AUTH ann ${PASSWORD}`, 'BLPOP k 0');
     await untilBlocked(1);
     await users.revoke('ann', { role: 'write' });
-    t.match(await ann.replies(2), ['+OK', /^-NOPERM/]);
+    t.match(await ann.replies(2), [exactly('+OK\r\n'), /^-NOPERM/]);
   });
 
   await t.test('a shutdown delivers the pop in flight, and closes the other connections', async (t) => {

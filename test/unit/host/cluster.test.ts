@@ -3,6 +3,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import type { RaftMember } from '../../../src/replica/groups/raft/member.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 t.test('leader() is a node that runs, and a client goes on, whichever node was closed', async (t) => {
   await using cluster = await createCluster();
@@ -38,5 +39,5 @@ t.test('a cluster without a leader reports that at once', async (t) => {
   const replicas = [{ id: 'n1', peer: `127.0.0.1:${peer}`, http: `127.0.0.1:${http}` }];
   const text = JSON.stringify({ cluster: 'flat', memory: true, replicas, keyspaces: { default: { engine: 'lww' } } });
   await using cluster = await createCluster({ topology: loadTopology({ text }).topology });
-  await t.rejects(cluster.leader(), { code: 'unsupported_by_engine' });
+  await t.rejects(cluster.leader(), { code: exactly('unsupported_by_engine') });
 });

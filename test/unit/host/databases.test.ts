@@ -3,6 +3,7 @@ import t, { type Test } from 'tap';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { numbersAt, start } from '../../fixtures/database-cluster.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
 import { encodeRequest } from '../../fixtures/resp-wire.js';
 
@@ -27,11 +28,19 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     t.equal((await talk('WATCH k', 'MULTI', 'GET k', 'DBSIZE', 'HGETALL h', 'EXEC')).at(-1), '*3 $-1 :0 *0');
     t.match(await talk('XREADGROUP GROUP g c BLOCK 0 STREAMS s >', 'EVAL_RO return(redis.call("exists","k")) 0'), [
       /^-NOGROUP/,
-      ':0',
+      exactly(':0'),
     ]);
     t.match(
       await talk('ROLE', 'INFO', 'WAIT 1 0', 'CLUSTER SLOTS', 'CLIENT INFO', 'CONFIG GET databases', 'SELECT 16'),
-      [/^\*3 master/, /role:master/, /^:[12]$/, /^\*1/, / db=15 /, '*2 databases 16', '-ERR DB index is out of range'],
+      [
+        /^\*3 master/,
+        /role:master/,
+        /^:[12]$/,
+        /^\*1/,
+        / db=15 /,
+        exactly('*2 databases 16'),
+        exactly('-ERR DB index is out of range'),
+      ],
     );
     t.equal(await cluster.client('n2', { keyspace: 'default.4' }).get('k'), null);
     t.same(await numbersAt(cluster, 'n1'), { default: 0 });
@@ -63,9 +72,9 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     );
     t.same(await numbersAt(cluster, 'n2'), { default: 0, 'default.1': 1 });
     t.match(await (await talkTo(t, cluster, 'n3'))('DBSIZE', 'SELECT default.1', 'GET n', 'INFO keyspace'), [
-      ':0',
-      '+OK',
-      '3',
+      exactly(':0'),
+      exactly('+OK'),
+      exactly('3'),
       /^# Keyspace db1:keys=4/,
     ]);
     await t.rejects(cluster.client('n1').dropKeyspace('default.1'), /empty it with FLUSHDB/);
@@ -126,8 +135,8 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     await t.rejects(redis.flushdb(), /SELECT 16 was refused/);
     await redis.select(0);
     t.equal(await redis.get('kept'), '1');
-    t.match(await talk('SELECT 16', 'INFO server', 'GET kept'), [/^-ERR/, /redis_version/, '1']);
-    t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'GET kept'), [/^-ERR/, '1']);
+    t.match(await talk('SELECT 16', 'INFO server', 'GET kept'), [/^-ERR/, /redis_version/, exactly('1')]);
+    t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'GET kept'), [/^-ERR/, exactly('1')]);
     t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'INFO', 'GET kept'), [
       /^-ERR/,
       /redis_version/,
@@ -140,7 +149,11 @@ t.test('undeclared databases of a raft cluster', async (t) => {
   });
 
   await t.test('a client that handles a refused SELECT may flush database 0, as in Redis and in 0.3', async (t) => {
-    t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'FLUSHDB', 'EXISTS kept'), [/^-ERR/, '+OK', /0/]);
+    t.match(await (await talkTo(t, cluster, 'n1'))('SELECT 16', 'FLUSHDB', 'EXISTS kept'), [
+      /^-ERR/,
+      exactly('+OK'),
+      /0/,
+    ]);
   });
 
   await t.test('without a majority the first write fails, and leaves a transaction closed', async (t) => {
@@ -148,10 +161,10 @@ t.test('undeclared databases of a raft cluster', async (t) => {
     await Promise.all([cluster.kill('n2'), cluster.kill('n3')]);
     t.match(await talk('SET k v', 'MULTI', 'SET k v', 'EXEC', 'PING'), [
       /^-CLUSTERDOWN The first write to database 14 needs a majority/,
-      '+OK',
-      '+QUEUED',
+      exactly('+OK'),
+      exactly('+QUEUED'),
       /^-EXECABORT .*CLUSTERDOWN/,
-      '+PONG',
+      exactly('+PONG'),
     ]);
     await cluster.startAll();
     t.same(await talk('SET k v', 'SELECT 10', 'GET watched'), ['+OK', '+OK', 'v']);
@@ -232,7 +245,7 @@ t.test('databases, keyspaces and splits that do not fit the smallest heap are re
   t.equal(replies.filter((reply) => reply === '+OK').length, 2, 'concurrent first writes count each other');
   t.equal(replies.filter((reply) => /^-OOM .* does not fit the smallest heap/.test(reply)).length, 4);
   const client = cluster.client('n1');
-  await t.rejects(client.createKeyspace('two', { partitions: 2 }), { code: 'memory_full' });
+  await t.rejects(client.createKeyspace('two', { partitions: 2 }), { code: exactly('memory_full') });
   await client.createKeyspace('one', {});
   await t.rejects(
     cluster.node('n1').router.system?.split('one') as Promise<unknown>,
@@ -255,7 +268,12 @@ t.test('a number keeps its keyspace when the topology changes, and when a keyspa
   t.match(await client.createKeyspace('first'), { database: 64 });
   const ofDropped = await talkTo(t, cluster, 'n1', 'SET k 0', 'SELECT 64');
   for (const name of ['first', 'five']) await client.dropKeyspace(name);
-  t.match(await ofDropped('MOVE k 6', 'FLUSHALL', 'SELECT 0', 'GET k'), [/was dropped/, /was dropped/, '+OK', '0']);
+  t.match(await ofDropped('MOVE k 6', 'FLUSHALL', 'SELECT 0', 'GET k'), [
+    /was dropped/,
+    /was dropped/,
+    exactly('+OK'),
+    exactly('0'),
+  ]);
   await ofDropped('SELECT 5', 'MULTI');
   ofDropped.client.send(
     encodeRequest('FUNCTION', 'LOAD', "#!lua name=l\nredis.register_function('f', function() end)"),
@@ -269,8 +287,8 @@ t.test('a number keeps its keyspace when the topology changes, and when a keyspa
   t.match(await client.createKeyspace('five'), { database: 5 });
   await client.dropKeyspace('five');
   t.equal(claims(), claimed, 'a name has one claim, however often it is created');
-  await t.rejects(client.database(5), { code: 'unknown_keyspace' });
-  t.match(await client.database(7), { keyspace: 'default.7', database: 7, engine: 'raft', created: false });
+  await t.rejects(client.database(5), { code: exactly('unknown_keyspace') });
+  t.has(await client.database(7), { keyspace: 'default.7', database: 7, engine: 'raft', created: false });
 
   await cluster.drain('n1');
   const keyspaces = { default: {}, c: { engine: 'lww' }, d: { database: 4 }, e: { database: 3 }, a: {} };
@@ -282,8 +300,8 @@ t.test('a number keeps its keyspace when the topology changes, and when a keyspa
   t.match(await talk('SELECT 2', 'SET k lost', 'SELECT 3', 'GET k'), [
     /^-ERR DB index is out of range. Database 2 is reserved for keyspace b/,
     /^-ERR SELECT 2 was refused/,
-    '+OK',
-    '3',
+    exactly('+OK'),
+    exactly('3'),
   ]);
 });
 
@@ -296,22 +314,27 @@ t.test('the grants for the default keyspace cover the undeclared databases, and 
   await admin.createUser({ name: 'guest', password, role: 'write', keyspace: 'other' });
   const app = await talkTo(t, cluster, 'n1', `AUTH app ${password}`);
   t.match(await app('SELECT 2', 'SET k v', 'SET app:k v', 'SELECT 1', 'SET app:k v'), [
-    '+OK',
+    exactly('+OK'),
     /^-NOPERM/,
-    '+OK',
-    '+OK',
+    exactly('+OK'),
+    exactly('+OK'),
     /^-NOPERM/,
   ]);
   const guest = await talkTo(t, cluster, 'n1', `AUTH guest ${password}`);
-  t.match(await guest('SELECT 3', 'SET k v', 'SELECT 2', 'GET app:k'), ['+OK', /^-NOPERM/, '+OK', /^-NOPERM/]);
+  t.match(await guest('SELECT 3', 'SET k v', 'SELECT 2', 'GET app:k'), [
+    exactly('+OK'),
+    /^-NOPERM/,
+    exactly('+OK'),
+    /^-NOPERM/,
+  ]);
   const ofGuest = cluster.client('n1', { user: 'guest', password, keyspace: 'default.3' });
-  await t.rejects(ofGuest.put('k', 'v'), { code: 'forbidden' });
-  await t.rejects(ofGuest.database(3), { code: 'forbidden' });
+  await t.rejects(ofGuest.put('k', 'v'), { code: exactly('forbidden') });
+  await t.rejects(ofGuest.database(3), { code: exactly('forbidden') });
   const ofApp = cluster.client('n1', { user: 'app', password, keyspace: 'default.4' });
   t.equal(await ofApp.get('app:k'), null);
   await ofApp.put('app:k', 'v');
-  t.match(await ofApp.get('app:k'), { value: 'v' }, 'the session of the unwritten database goes on');
-  t.match((await admin.keyspaces()).slice(2), [{ keyspace: 'default.2', partitions: 2 }, { keyspace: 'default.4' }]);
+  t.has(await ofApp.get('app:k'), { value: 'v' }, 'the session of the unwritten database goes on');
+  t.has((await admin.keyspaces()).slice(2), [{ keyspace: 'default.2', partitions: 2 }, { keyspace: 'default.4' }]);
   t.equal((await admin.keyspaces()).length, 4);
 });
 
@@ -336,15 +359,15 @@ t.test('where a database cannot exist, its client works in no other', async (t) 
   t.match(await (await talkTo(t, leaderless, 'n1', 'SET k 0'))('SELECT 1', 'FLUSHDB', 'SELECT 0', 'GET k'), [
     /^-ERR DB index is out of range. .* must be declared/,
     /^-ERR SELECT 1 was refused/,
-    '+OK',
-    '0',
+    exactly('+OK'),
+    exactly('0'),
   ]);
   const sharded = await start(t, { default: {} }, 1, { api: { redisCluster: true } });
   t.match(await (await talkTo(t, sharded, 'n1'))('SELECT 1', 'info', 'FLUSHDB', 'CONFIG GET databases'), [
-    '-ERR SELECT is not allowed in cluster mode',
+    exactly('-ERR SELECT is not allowed in cluster mode'),
     /redis_mode:cluster/,
     /^-ERR SELECT 1 was refused/,
-    '*2 databases 1',
+    exactly('*2 databases 1'),
   ]);
 });
 
@@ -352,7 +375,7 @@ t.test('a client above its rate limit still gets the database that it selects', 
   const cluster = await start(t, { default: {} }, 1, { api: { clientRequestsPerSecond: 5 } });
   const talk = await talkTo(t, cluster, 'n1');
   const replies = await talk(...Array.from({ length: 50 }, () => 'PING'), 'SELECT 1');
-  t.match(replies.slice(-2), [/^-BUSY/, '+OK']);
+  t.match(replies.slice(-2), [/^-BUSY/, exactly('+OK')]);
 });
 
 t.test('FUNCTION answers no client while a new replica does not know the users', async (t) => {
@@ -363,5 +386,10 @@ t.test('FUNCTION answers no client while a new replica does not know the users',
   t.match(refusal, /^-/);
   for (const command of ['LIST', 'STATS', 'DUMP', 'DELETE l', 'FLUSH'])
     t.same(await talk(`FUNCTION ${command}`), [refusal]);
-  t.match(await talk('MULTI', 'FUNCTION LIST', 'EXEC', 'PING'), ['+OK', refusal, /^-EXECABORT/, '+PONG']);
+  t.match(await talk('MULTI', 'FUNCTION LIST', 'EXEC', 'PING'), [
+    exactly('+OK'),
+    exactly(refusal),
+    /^-EXECABORT/,
+    exactly('+PONG'),
+  ]);
 });

@@ -68,6 +68,6 @@ for (const [what, exchange] of Object.entries(EXCHANGES)) {
 
     const again = await startNode(options);
     t.teardown(() => again.close());
-    t.match(await connect({ node: `http://${http}` }).get('key'), { value: 'of the other directory' });
+    t.has(await connect({ node: `http://${http}` }).get('key'), { value: 'of the other directory' });
   });
 }

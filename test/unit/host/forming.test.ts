@@ -7,6 +7,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
@@ -77,7 +78,7 @@ t.test('bootstrap, and a lost disk, as shown by /readyz and in answers to client
   await until('it refuses requests', () => n1.replica.admission.notBootstrapped ?? undefined);
   const early = await fetch(`${n1.endpoints.http}/kv/k`, { method: 'PUT', body: 'v' });
   t.equal(early.status, 503);
-  t.match(await early.json(), { code: 'no_leader', detail: /not formed yet: waiting for n2, n3/ });
+  t.match(await early.json(), { code: exactly('no_leader'), detail: /not formed yet: waiting for n2, n3/ });
   const n2 = await host.start(three, 'n2');
   const n3 = await host.start(three, 'n3');
   const leader = await leading([n1, n2, n3]);
@@ -95,7 +96,10 @@ t.test('bootstrap, and a lost disk, as shown by /readyz and in answers to client
     /\[-\]admission failed: replica n[12] knows replica n3 with another data directory: its disk was wiped/,
   );
   const read: unknown = await (await fetch(`${wiped.endpoints.http}/kv/a`)).json();
-  t.match(read, { code: 'no_leader', detail: /^n3 takes no part: replica n[12] knows replica n3 with another/ });
+  t.match(read, {
+    code: exactly('no_leader'),
+    detail: /^n3 takes no part: replica n[12] knows replica n3 with another/,
+  });
   t.equal((await fetch(`${wiped.endpoints.http}/livez`)).status, 200, 'a restart would not help');
   t.equal((await fetch(`${wiped.endpoints.http}/status`)).status, 200);
   const link = wiped.router.links().find(({ closedBy }) => (closedBy['foreign_folder'] ?? 0) > 0);
@@ -127,7 +131,7 @@ t.test('one topology has another address of a replica: both sides name the diffe
   await n3.close();
   const moved = await host.start(three, 'n3');
   await leading([n1, n2, moved]);
-  t.match(moved.router.readiness(), [{}, {}, {}, {}, {}, { name: 'addresses', ok: true, detail: /^no / }]);
+  t.match(moved.router.readiness(), [{}, {}, {}, {}, {}, { name: exactly('addresses'), ok: true, detail: /^no / }]);
 });
 
 t.test('a replica that joins is let in where it was added, and its disk is known once it votes', async (t) => {

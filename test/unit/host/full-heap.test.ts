@@ -2,6 +2,7 @@ import t from 'tap';
 import { FullHeap } from '../../../src/host/full-heap.js';
 import { heapSizes } from '../../../src/host/heap.js';
 import { CHANGE_BYTES } from '../../../src/kv/overlay.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const MIB = 1024 * 1024;
 
@@ -20,7 +21,7 @@ t.test('writes end before the heap does, and begin again when there is room', as
   heap.check();
   t.match(
     heap.refusal,
-    { code: 'memory_full', message: /heap of 1000 MiB is 83 % full, with 33135[\d.]+ changes/ },
+    { code: exactly('memory_full'), message: /heap of 1000 MiB is 83 % full, with 33135[\d.]+ changes/ },
     'before anything was collected',
   );
   heap.onCollected(600 * MIB);
@@ -28,10 +29,10 @@ t.test('writes end before the heap does, and begin again when there is room', as
   t.equal(heap.refusal, null, 'the changes were smaller than estimated');
   count += (250 * MIB) / CHANGE_BYTES;
   heap.check();
-  t.match(heap.refusal, { code: 'memory_full' });
+  t.has(heap.refusal, { code: 'memory_full' });
   count -= (80 * MIB) / CHANGE_BYTES;
   heap.check();
-  t.match(heap.refusal, { code: 'memory_full' }, 'a little room is not enough');
+  t.has(heap.refusal, { code: 'memory_full' }, 'a little room is not enough');
   count -= (50 * MIB) / CHANGE_BYTES;
   heap.check();
   t.equal(heap.refusal, null);
@@ -52,7 +53,7 @@ t.test(
     count -= (300 * MIB) / CHANGE_BYTES;
     heap.onCollected(790 * MIB);
     heap.check(1000);
-    t.match([heap.refusal, collections], [{ code: 'memory_full' }, 1]);
+    t.has([heap.refusal, collections], [{ code: 'memory_full' }, 1]);
     // So was this one: a request that is in progress holds its memory, too.
     heap.onCollected(850 * MIB);
     heap.check(2000);
@@ -112,7 +113,7 @@ t.test('a burst of writes is refused before the timer checks again', async (t) =
   t.equal(heap.refusal, null);
   count = (790 * MIB) / CHANGE_BYTES;
   while (heap.refusal === null); // No timer runs meanwhile.
-  t.match(heap.refusal, { code: 'memory_full' });
+  t.has(heap.refusal, { code: 'memory_full' });
 });
 
 t.test('the heap of this thread is collected, and its size read again', async (t) => {
@@ -127,7 +128,7 @@ t.test('the heap of this thread is collected, and its size read again', async (t
   count = 0;
   heap.onCollected(0.9 * heapBytes);
   heap.check();
-  t.match(heap.refusal, { code: 'memory_full' });
+  t.has(heap.refusal, { code: 'memory_full' });
   while (heap.refusal !== null) {
     await new Promise((resolve) => setImmediate(resolve));
     heap.check();

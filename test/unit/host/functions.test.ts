@@ -3,6 +3,7 @@ import t from 'tap';
 import { LIMITS } from '../../../src/base/limits.js';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
 import { IDS, Nodes } from '../../fixtures/nodes.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
 import { RawClient } from '../../fixtures/resp-wire.js';
 
@@ -181,7 +182,7 @@ t.test('the client lists and loads libraries over HTTP', async (t) => {
     Buffer.from(library(1, 'http')),
     Buffer.from('#!lua name=x\nx x'),
   ]);
-  await t.rejects(broken, { code: 'bad_request', message: /Error compiling function/ });
+  await t.rejects(broken, { code: exactly('bad_request'), message: /Error compiling function/ });
   t.equal(await ask('n3', 'FCALL_RO http_get 1 none'), ':9000\r\n');
 });
 
@@ -218,7 +219,11 @@ t.test('only a grant for all keyspaces covers libraries, and a call needs the ri
     const [get, post] = await Promise.allSettled([client.functionLibraries(), client.loadFunctionLibraries([])]);
     permitted[user] = [...names, `GET ${get.status}`, `POST ${post.status}`].join(' ');
     if (user === 'writer') continue;
-    t.match(await nodes.pipeline('n1', ['MULTI'], ['FUNCTION', 'FLUSH'], ['EXEC']), [OK, /QUEUED/, /^\*1\r\n-NOPERM/]);
+    t.match(await nodes.pipeline('n1', ['MULTI'], ['FUNCTION', 'FLUSH'], ['EXEC']), [
+      exactly(OK),
+      /QUEUED/,
+      /^\*1\r\n-NOPERM/,
+    ]);
   }
   t.same(permitted, {
     part: 'list GET rejected POST rejected',

@@ -11,6 +11,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
@@ -43,7 +44,7 @@ t.test('a replica does not start with another layout than that of its data, and 
   const refusesOthers = async (): Promise<void> => {
     for (const options of [{ partitions: 4 }, {}, { partitions: 2, hashSeed: 7 }]) {
       await t.rejects(createCluster({ topology: topologyOf(options) }), {
-        code: 'data_dir_mismatch',
+        code: exactly('data_dir_mismatch'),
         message: /keyspace default, which began with `partitions: 2` and no `hashSeed`; the topology has/,
       });
     }
@@ -76,7 +77,7 @@ t.test(
     const plain = new Redis(port, '127.0.0.1');
     const aware = new Cluster([{ host: '127.0.0.1', port }]);
     for (const [at, key] of KEYS.entries()) await (at % 2 === 0 ? plain : aware).set(key, key);
-    t.match(await plain.cluster('SLOTS'), [[0, 16_383, ['127.0.0.1', port]]]);
+    t.has(await plain.cluster('SLOTS'), [[0, 16_383, ['127.0.0.1', port]]]);
     const other = KEYS.find(
       (key) => partitionOf(key, 4, 7) !== partitionOf('k0', 4, 7) && partitionOf(key, 4) === partitionOf('k0', 4),
     );
@@ -91,7 +92,7 @@ t.test(
     await cluster.close();
 
     await t.rejects(createCluster({ topology: topologyOf({ ...options, hashSeed: 8 }) }), {
-      code: 'data_dir_mismatch',
+      code: exactly('data_dir_mismatch'),
     });
     await using again = await createCluster({ topology: topologyOf(options) });
     for (const node of again.nodes) t.same(await valuesAt(clientOf(node)), KEYS);

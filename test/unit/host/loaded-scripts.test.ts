@@ -3,6 +3,7 @@ import t from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { scriptCache } from '../../../src/lua/index.js';
 import { IDS, Nodes } from '../../fixtures/nodes.js';
+import { containing, exactly } from '../../fixtures/patterns.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
 
 const NO_SCRIPT = /^-NOSCRIPT/;
@@ -69,7 +70,7 @@ t.test('a pipeline keeps its order while a replica looks for a script', async (t
     ['APPEND', 'order', 'c'],
     ['GET', 'order'],
   );
-  t.match(replies, ['+OK\r\n', NO_SCRIPT, ':2\r\n', ':3\r\n', '$3\r\nabc\r\n']);
+  t.match(replies, [exactly('+OK\r\n'), NO_SCRIPT, exactly(':2\r\n'), exactly(':3\r\n'), exactly('$3\r\nabc\r\n')]);
 });
 
 t.test(
@@ -123,7 +124,7 @@ t.test('a replica that was down learns loads and flushes, which outlast a checkp
 
 t.test('a follower of a semisync keyspace loads scripts for its leader', async (t) => {
   for (const id of ['n1', 'n2']) await nodes.client(id).ask('SELECT', '1');
-  t.match(await askUncached('n2', 'SCRIPT', 'LOAD', 'return 400'), shaOf('return 400'));
+  t.match(await askUncached('n2', 'SCRIPT', 'LOAD', 'return 400'), containing(shaOf('return 400')));
   t.equal(await askUncached('n1', 'EVALSHA', shaOf('return 400'), '0'), ':400\r\n');
 });
 
@@ -132,7 +133,7 @@ t.test('without a quorum of the system group, a keyspace that still takes writes
   await until('n1 has no leader', () => nodes.node('n1').router.system?.group.leader() === null || undefined);
   t.equal(await askUncached('n1', 'EVALSHA', shaOf('return 400'), '0'), ':400\r\n');
   t.match(await askUncached('n1', 'EVALSHA', shaOf('return 500'), '0'), NO_SCRIPT);
-  t.match(await askUncached('n1', 'SCRIPT', 'LOAD', 'return 500'), shaOf('return 500'));
+  t.match(await askUncached('n1', 'SCRIPT', 'LOAD', 'return 500'), containing(shaOf('return 500')));
   t.equal(await nodes.client('n1').ask('EVALSHA', shaOf('return 500'), '0'), ':500\r\n');
   t.match(await nodes.client('n1').ask('SCRIPT', 'FLUSH'), /^-/, 'a flush that cannot be replicated fails');
 });

@@ -6,6 +6,7 @@ import type { WriteOptions } from '../../../src/replica/router.js';
 import type { Revision } from '../../../src/base/brand.js';
 import { assertDefined } from '../../../src/base/assert.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { basic, PASSWORD } from '../../fixtures/users.js';
 
 const [peer, http] = await portsBelowEphemeral(2);
@@ -51,7 +52,7 @@ t.test('a change of users asks for its right again after its password is hashed'
   let isAllowed = true;
   const created = users.guardedBy(() => isAllowed || lost()).create('eve', PASSWORD, [{ role: 'admin' }]);
   isAllowed = false;
-  await t.rejects(created, { code: 'forbidden' });
+  await t.rejects(created, { code: exactly('forbidden') });
   t.same(
     users.known.users.map(({ name }) => name),
     ['ann'],

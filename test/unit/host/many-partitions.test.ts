@@ -3,6 +3,7 @@ import { replicaId } from '../../../src/base/brand.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
+import { containing, exactly } from '../../fixtures/patterns.js';
 import { Caller } from '../../fixtures/replica/caller.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
@@ -57,8 +58,10 @@ for (const engine of ['raft', 'lww']) {
     }
     const checkOf = ({ router }: ReplicaNode, name: string): unknown =>
       router.readiness().filter((check) => check.name.startsWith(name));
-    t.match(checkOf(one, 'group '), [{ name: 'group default/0', ok: true }]);
-    t.match(checkOf(many, 'keyspace '), [{ name: 'keyspace default', ok: true, detail: `${PARTITIONS} partitions` }]);
+    t.has(checkOf(one, 'group '), [{ name: 'group default/0', ok: true }]);
+    t.match(checkOf(many, 'keyspace '), [
+      { name: exactly('keyspace default'), ok: true, detail: containing(`${PARTITIONS} partitions`) },
+    ]);
     t.same(checkOf(many, 'group '), []);
   });
 }

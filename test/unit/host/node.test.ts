@@ -8,6 +8,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 
@@ -32,7 +33,7 @@ for (const which of ['peer', 'http', 'redis'] as const) {
     const { topology, ports } = await oneReplica(t);
     const other = createServer();
     await new Promise<void>((resolve) => other.listen(ports[which], '127.0.0.1', resolve));
-    await t.rejects(start(topology, 1), { code: 'address_in_use' });
+    await t.rejects(start(topology, 1), { code: exactly('address_in_use') });
     await new Promise((resolve) => other.close(resolve));
     const node = await start(topology, 2);
     t.pass('the data directory and the other ports are free again');
@@ -44,7 +45,7 @@ for (const which of ['peer', 'http', 'redis'] as const) {
 t.test('the data directory of a running node is not touched', async (t) => {
   const { topology } = await oneReplica(t);
   const node = await start(topology, 1);
-  await t.rejects(start(topology, 2), { code: 'data_dir_locked' });
+  await t.rejects(start(topology, 2), { code: exactly('data_dir_locked') });
   await node.drain();
 });
 
@@ -67,5 +68,5 @@ t.test('a drained leader hands over, answers, and closes', async (t) => {
   );
   const other = rest[0];
   t.equal((await cluster.client(other).get('x'))?.value, '1');
-  await t.rejects(client.put('y', '1'), 'and it takes nothing any more');
+  await t.rejects(client.put('y', '1'), { name: exactly('KvorumError') }, 'and it takes nothing any more');
 });

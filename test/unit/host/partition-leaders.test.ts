@@ -6,6 +6,7 @@ import { createCluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { eventually } from '../../cluster/eventually.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const PATIENCE_MS = 60_000;
@@ -99,12 +100,12 @@ t.test('so they do on the Redis port of a replica that leads nothing', async (t)
 t.test('a client that declines forwarding is sent to the leader of its partition', async (t) => {
   const answer = await fetch(`${n3.endpoints.http}/kv/a?forward=false`, { redirect: 'manual' });
   t.equal(answer.status, 307);
-  t.match(await answer.json(), { leader: 'n2' });
+  t.has(await answer.json(), { leader: 'n2' });
 });
 
 t.test('members, failovers and the state of gossip cover all partitions', async (t) => {
   const { keyspaces: shown, members } = await clientOf(n3).members();
-  t.match(shown, [{ keyspace: 'default', leader: null, leaders: { n1: 1, n2: 1 } }, { keyspace: 'votes' }]);
+  t.has(shown, [{ keyspace: 'default', leader: null, leaders: { n1: 1, n2: 1 } }, { keyspace: 'votes' }]);
   t.same(
     members.map(({ role }) => role),
     ['leader', 'leader', 'voter'],
@@ -114,22 +115,22 @@ t.test('members, failovers and the state of gossip cover all partitions', async 
     { partition: 1 },
   );
   const dump = await fetch(`${n1.endpoints.http}/dump`);
-  t.match(await dump.json(), { code: 'bad_request', detail: /name one, default\/0 to default\/1/ });
+  t.match(await dump.json(), { code: exactly('bad_request'), detail: /name one, default\/0 to default\/1/ });
   t.equal((await fetch(`${n1.endpoints.http}/admin/sync`)).status, 200);
 });
 
 t.test('any replica changes the write quorum of all partitions, also of those that it does not hold', async (t) => {
-  t.match(await clientOf(n3).setWriteQuorum(2), { keyspace: 'default', old: 1, new: 2, partitions: 2 });
+  t.has(await clientOf(n3).setWriteQuorum(2), { keyspace: 'default', old: 1, new: 2, partitions: 2 });
   t.match(await clientOf(n1).writeQuorum('default/0'), { write_quorum: 2 });
   t.match(await clientOf(n2).writeQuorum('default/1'), { write_quorum: 2 });
   t.match(await clientOf(n3).setWriteQuorum(1), { old: 2, new: 1 });
-  t.match(await clientOf(n1).writeQuorum(), { keyspace: 'default', write_quorum: 1, leader: null });
+  t.has(await clientOf(n1).writeQuorum(), { keyspace: 'default', write_quorum: 1, leader: null });
   t.match(await patiently('all have leaders', () => clientOf(n3).setWriteQuorum(1, 'placed')), { partitions: 4 });
 });
 
 t.test('a transfer gives the target all partitions', async (t) => {
   for (const name of ['default', 'votes']) {
-    t.match(await patiently('n3 leads', () => clientOf(n1).transferLeader('n3', name)), {
+    t.has(await patiently('n3 leads', () => clientOf(n1).transferLeader('n3', name)), {
       leader: 'n3',
       partitions: 2,
     });
@@ -161,8 +162,11 @@ t.test('a keyspace that needs all its followers: warned of, named in the status,
     const { without_write_quorum: found = [] } = await client.status();
     return found.length > 0 ? found : undefined;
   });
-  t.match(short, { keyspace: 'all', detail: wayOut });
-  await t.rejects(client.removeMember('n3', { timeoutMs: PATIENCE_MS }), { code: 'change_pending', message: wayOut });
+  t.match(short, { keyspace: exactly('all'), detail: wayOut });
+  await t.rejects(client.removeMember('n3', { timeoutMs: PATIENCE_MS }), {
+    code: exactly('change_pending'),
+    message: wayOut,
+  });
   t.match(await client.promote({ keyspace: 'all', force: true, writeQuorum: 1 }), { write_quorum: 1, partitions: 2 });
   await patiently('n3 is removed', () => client.removeMember('n3'));
   await patiently('it takes writes again', () => clientOf(n2, 'all').mput(KEYS.map((key) => [key, ''])));

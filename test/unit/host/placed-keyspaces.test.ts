@@ -128,7 +128,7 @@ t.test('a region is lost: the others serve what they hold, and everything is the
     method: 'PUT',
     body: 'x',
   });
-  t.match(await everywhere.json(), { code: 'not_enough_replicas' }, 'nothing was written');
+  t.has(await everywhere.json(), { code: 'not_enough_replicas' }, 'nothing was written');
   await cluster.close();
 
   await using again = await createCluster({ topology });

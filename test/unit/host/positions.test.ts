@@ -3,6 +3,7 @@ import { connect, type KvorumClient, type WatchEvent } from '../../../src/client
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
@@ -88,7 +89,7 @@ for (const engine of ['raft', 'semisync']) {
     t.same(await take(late, 1), ['a=3']);
     await t.rejects(
       kv.watch({ prefix: '', after: half.id ?? '' }).ready,
-      { code: 'bad_request' },
+      { code: exactly('bad_request') },
       'it lacks partitions',
     );
     const { revision } = await kv.scan();
@@ -125,7 +126,7 @@ t.test('a watch begins with the state, while keys change and partitions are spli
   t.ok(pages > 20, 'in bounded pages');
   t.same(copy, listed);
   await kv.put('s:03', '3');
-  t.match((await watch.next()).value, { synced: undefined, changes: [{ key: 's:03' }] });
+  t.has((await watch.next()).value, { synced: undefined, changes: [{ key: 's:03' }] });
   t.match((await kv.watch({ key: 'none', state: true }).next()).value, { synced: true, changes: { length: 0 } });
 });
 
@@ -141,7 +142,7 @@ for (const engine of ['lww', 'causal']) {
     t.equal((await unlisted.get('k0'))?.value, '2', 'also one that has seen more than it lists');
     await admin.dropKeyspace(engine);
     await created(engine, { engine });
-    await t.rejects(kv.get('k0'), { code: 'causal_history_lost', message: /dropped and created again/ });
+    await t.rejects(kv.get('k0'), { code: exactly('causal_history_lost'), message: /dropped and created again/ });
     t.equal(await kv.get('k0'), null);
   });
 }
@@ -156,8 +157,8 @@ t.test('a keyspace that is created again refuses the positions of its predecesso
   await admin.dropKeyspace('again');
   const next = await created('again');
   for (const value of ['a', 'b', 'new']) await putAll(next, value);
-  await t.rejects(watch.next(), { code: 'unknown_keyspace' });
-  const lost = { code: 'causal_history_lost', message: /dropped and created again/ };
+  await t.rejects(watch.next(), { code: exactly('unknown_keyspace') });
+  const lost = { code: exactly('causal_history_lost'), message: /dropped and created again/ };
   await t.rejects(next.watch({ prefix: '', after: watch.id ?? '' }).ready, lost);
   await t.rejects(next.scan({ cursor: cursor ?? '' }), lost);
   await t.rejects(kv.get('k0'), lost);
@@ -171,7 +172,7 @@ t.test('another cluster refuses positions, although it has reached their revisio
   const other = await start({ memory: true });
   await putAll(clientOf('default', other), '1');
   await putAll(clientOf('default', other), '2');
-  const lost = { code: 'causal_history_lost', message: /another cluster/ };
+  const lost = { code: exactly('causal_history_lost'), message: /another cluster/ };
   await t.rejects(clientOf('default', other).watch({ prefix: '', after: position ?? '' }).ready, lost);
   await t.rejects(clientOf('default', other, admin.sessionToken ?? true).get('a'), lost);
 });

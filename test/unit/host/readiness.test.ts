@@ -9,6 +9,7 @@ import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { groupChecks } from '../../../src/host/readiness.js';
 import type { HealthCheck } from '../../../src/replica/router.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { containing, exactly } from '../../fixtures/patterns.js';
 import { Caller } from '../../fixtures/replica/caller.js';
 import { LocalCluster, until, type LocalReplica } from '../../fixtures/replica/local-cluster.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
@@ -61,13 +62,18 @@ t.test('a replica that cannot connect to its leader is not ready, and names the 
   const address = `127.0.0.1:${ports[leader.id === 'n2' ? 3 : 4]}`;
   t.match(
     check.detail,
-    `receives from the leader ${leader.id}, but cannot connect to it: no connection to ${leader.id} at ${address}`,
+    containing(
+      `receives from the leader ${leader.id}, but cannot connect to it: no connection to ${leader.id} at ${address}`,
+    ),
   );
   const refused = await new Promise((resolve) => {
     const onError = (_token: number, error: KvorumError): void => resolve(error);
     misled.router.defaultKeyspace.read('linearizable', { onError, onReadable: () => resolve(null) }, 0);
   });
-  t.match(refused, { code: 'no_leader', message: `n1 cannot reach the leader ${leader.id}. Use another replica` });
+  t.match(refused, {
+    code: exactly('no_leader'),
+    message: containing(`n1 cannot reach the leader ${leader.id}. Use another replica`),
+  });
 });
 
 t.test('a replica whose snapshot cannot be stored is not ready, and gives the reason', async (t) => {

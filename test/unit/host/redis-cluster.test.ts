@@ -4,6 +4,7 @@ import t, { type Test } from 'tap';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`).sort();
@@ -135,7 +136,9 @@ t.test('with api.redisStandalone no reply describes a cluster or a slave that an
   const { clients } = await start(t, keyspaces, { redisStandalone: true });
   const [first] = clients as [Redis];
   for (const subcommand of ['SLOTS', 'SHARDS', 'NODES', 'INFO', 'MYID']) {
-    await t.rejects(first.call('CLUSTER', subcommand), { message: 'ERR This instance has cluster support disabled' });
+    await t.rejects(first.call('CLUSTER', subcommand), {
+      message: exactly('ERR This instance has cluster support disabled'),
+    });
   }
   const at = (port: unknown): Redis => clients.find(({ options }) => options.port === Number(port)) as Redis;
   const counts: Record<string, readonly number[]> = {};

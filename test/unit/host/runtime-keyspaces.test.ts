@@ -8,6 +8,7 @@ import { createCluster } from '../../../src/host/cluster.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 
@@ -39,7 +40,7 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
   const [first, second, third] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
   await cluster.leader();
   for (const [name, engine] of Object.entries(ENGINES)) {
-    t.match(await clientOf(first, 'default').createKeyspace(name, { engine }), {
+    t.has(await clientOf(first, 'default').createKeyspace(name, { engine }), {
       keyspace: name,
       engine,
       created: true,
@@ -62,9 +63,9 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
   }
   await clientOf(third, 'default').createKeyspace('wide', { partitions: 4 });
   await clientOf(third, 'wide').mput([['a', '1'], ['b', '2'], ['c', '3']]); // prettier-ignore
-  await t.rejects(clientOf(second, 'default').createKeyspace('wide'), { code: 'keyspace_exists' });
+  await t.rejects(clientOf(second, 'default').createKeyspace('wide'), { code: exactly('keyspace_exists') });
   await t.rejects(clientOf(second, 'default').createKeyspace('bad', { engine: 'raft', writes: 'one' }), {
-    code: 'bad_request',
+    code: exactly('bad_request'),
     message: /keyspaces\.bad\.writes/,
   });
   await cluster.close();
@@ -112,8 +113,8 @@ t.test('a keyspace that is dropped is gone from every disk, also where the repli
   await third.close();
   await client.dropKeyspace('orders');
   await client.dropKeyspace('likes');
-  await t.rejects(clientOf(first, 'orders').get('k'), { code: 'unknown_keyspace' });
-  await t.rejects(client.dropKeyspace('default'), { code: 'unsupported_operation' });
+  await t.rejects(clientOf(first, 'orders').get('k'), { code: exactly('unknown_keyspace') });
+  await t.rejects(client.dropKeyspace('default'), { code: exactly('unsupported_operation') });
   await client.createKeyspace('orders', { engine: 'causal' });
   t.equal(await clientOf(first, 'orders').get('k'), null, 'another keyspace with the same name');
 

@@ -52,5 +52,5 @@ t.test('a running replica replaces its IDENTITY and its whole WAL from memory, i
   await using again = await createCluster({ topology });
   await again.leader();
   for (const client of clients)
-    t.match(await client.mget(['before', 'meanwhile']), [{ value: 'kept' }, { value: 'kept' }]);
+    t.has(await client.mget(['before', 'meanwhile']), [{ value: 'kept' }, { value: 'kept' }]);
 });

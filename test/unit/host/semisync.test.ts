@@ -8,6 +8,7 @@ import type { Topology } from '../../../src/config/topology.js';
 import type { EmbeddedKeyspace } from '../../../src/host/embedded-router.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
 import { get, put } from '../../fixtures/replica/semisync-caller.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
@@ -54,7 +55,7 @@ t.test(
     t.teardown(() => Promise.all(nodes.map((node) => node.close())));
     await ready(nodes);
     const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
-    t.match(feed(n1).leader(), { id: 'n2', isSelf: false });
+    t.has(feed(n1).leader(), { id: 'n2', isSelf: false });
     await until('a follower', () =>
       (feed(n2).status().engine as { available: number }).available === 2 ? true : undefined,
     );
@@ -74,22 +75,24 @@ t.test(
     await ready([n4]);
     const feedCheck = n4.router.readiness().find(({ name }) => name === 'group feed/0');
     t.match(feedCheck, { ok: true, detail: /not a member of the group yet/ });
-    t.match(await put(feed(n4), 'k', '2'), { ok: false, code: 'not_member' });
-    t.match(await get(feed(n4), 'k', 'follower'), { ok: false, code: 'not_member' });
-    await t.rejects(assertDefined(feed(n4).semisync, 'it has a write quorum').promote(true), { code: 'not_member' });
+    t.has(await put(feed(n4), 'k', '2'), { ok: false, code: 'not_member' });
+    t.has(await get(feed(n4), 'k', 'follower'), { ok: false, code: 'not_member' });
+    await t.rejects(assertDefined(feed(n4).semisync, 'it has a write quorum').promote(true), {
+      code: exactly('not_member'),
+    });
     await n1.router.defaultKeyspace.changeMembership({ op: 'promote', replica: replicaId('n4'), untilCaughtUp: true });
     const members = (...ids: string[]): Promise<true> =>
       until(`members ${ids.join(' ')}`, () =>
         feed(n2).memberships().committed.membership.voters.join() === ids.join() ? true : undefined,
       );
     await members('n1', 'n2', 'n3', 'n4');
-    t.match(await get(feed(n4), 'k', 'follower'), { ok: true, value: '1' });
+    t.has(await get(feed(n4), 'k', 'follower'), { ok: true, value: '1' });
     await n1.router.defaultKeyspace.changeMembership({ op: 'remove', replica: replicaId('n3') });
     await until('that n3 knows', () => (n3.replica.raftMembers[0]?.membershipStatus === 'removed' ? true : undefined));
     await until('that it takes nothing', () =>
       n3.replica.semisyncMembers[0]?.membershipStatus === 'removed' ? true : undefined,
     );
-    t.match(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
+    t.has(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
     await members('n1', 'n2', 'n4');
     t.match(await put(feed(n2), 'k', '3'), { ok: true });
   },
@@ -115,7 +118,7 @@ t.test('a removed replica is disconnected also when a leader-follower group is t
   t.match(await put(feed(n2), 'k', '2'), { ok: true }, 'the write quorum needs n3, so it stays in this group');
   await assertDefined(feed(n2).semisync, 'it has a write quorum').setWriteQuorum(1);
   await until('the refusal of n3', () => n3.replica.semisyncMembers[0]?.membershipStatus === 'removed' || undefined);
-  t.match(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
+  t.has(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
   t.match(await put(feed(n2), 'k', '3'), { ok: true });
 });
 

@@ -2,6 +2,7 @@ import t from 'tap';
 import type { ClusterSettings } from '../../../src/backup/settings.js';
 import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
 
 const cluster = await TestCluster.start(t, {
@@ -60,7 +61,7 @@ t.test('without a majority a value holds here, and is stored later', async (t) =
   await Promise.all([cluster.kill('n2'), cluster.kill('n3')]);
   const talk = await talkTo(t, cluster, 'n1', 'CONFIG SET latency-monitor-threshold 5');
   t.match(await talk('CONFIG GET latency-monitor-threshold', 'CONFIG REWRITE'), [
-    '*2 latency-monitor-threshold 5',
+    exactly('*2 latency-monitor-threshold 5'),
     /^-ERR Rewriting config file: latency-monitor-threshold will be stored/,
   ]);
   await cluster.startAll();
@@ -93,7 +94,7 @@ t.test('setting maxmemory back to the heap limit stores no cap for replicas with
     const response = await fetch(`${cluster.url('n2')}/admin/backup/settings`);
     return ((await response.json()) as ClusterSettings).redis?.['maxmemory'];
   };
-  t.match(await talk('CONFIG SET maxmemory 1', 'SET k v'), ['+OK', /^-OOM/]);
+  t.match(await talk('CONFIG SET maxmemory 1', 'SET k v'), [exactly('+OK'), /^-OOM/]);
   t.equal(await saved(), '1');
   t.same(await talk(`CONFIG SET maxmemory ${limit}`, 'SET k v'), ['+OK', '+OK']);
   t.same(await valuesOf('maxmemory'), [limit, limit, limit]);

@@ -6,6 +6,7 @@ import type { ReplicaNode } from '../../../src/host/node.js';
 import type { SplitReport } from '../../../src/replica/control/system/split-reports.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { eventually } from '../../cluster/eventually.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const PATIENCE_MS = 60_000;
@@ -87,7 +88,7 @@ t.test('a split that copies takes writes, and can be cancelled', async (t) => {
   await writeAll('while it copies');
   for (const name of NAMES) t.match(await clientOf(1).cancelSplit(name), { partitions: 1 });
   t.same(await codes, CANCELLED);
-  await t.rejects(clientOf(1).cancelSplit('lww'), { code: 'split_not_cancelled', message: /No split of lww/ });
+  await t.rejects(clientOf(1).cancelSplit('lww'), { code: exactly('split_not_cancelled'), message: /No split of lww/ });
 });
 
 t.test('a split that holds writes can be cancelled: the groups reopen', async (t) => {
@@ -110,7 +111,7 @@ t.test('the next split does not use the halves that a replica kept of a cancelle
   cluster = await createCluster({ topology });
   const split = (name: string): Promise<unknown> =>
     eventually(`${name} is split`, PATIENCE_MS, () => clientOf(0).splitKeyspace(name));
-  t.match(
+  t.has(
     await Promise.all(NAMES.map(split)),
     NAMES.map(() => ({ partitions: 2 })),
   );

@@ -79,7 +79,7 @@ t.test('a keyspace whose partitions are on some of the replicas is split, and mo
   t.match(await clientOf(second).splitKeyspace('wide'), { partitions: 4 });
   const values = async (): Promise<readonly unknown[]> => (await client.mget(KEYS)).map((item) => item?.value);
   t.same(await values(), KEYS);
-  t.match(await client.rebalance({ drain: [first.id] }), { drained: [first.id] });
+  t.has(await client.rebalance({ drain: [first.id] }), { drained: [first.id] });
   while (!(await client.rebalanceProgress()).done) await new Promise((resolve) => setTimeout(resolve, 10));
   t.same(await values(), KEYS);
   const held = [...first.replica.members.keys()].filter((group) => group.startsWith('wide~'));

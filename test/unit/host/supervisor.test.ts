@@ -9,6 +9,7 @@ import type { Scheduler } from '../../../src/base/scheduler.js';
 import { loadTopology } from '../../../src/config/load.js';
 import type { HeapSizes } from '../../../src/host/heap.js';
 import { SupervisedReplica } from '../../../src/host/supervisor.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { until } from '../../fixtures/replica/local-cluster.js';
 
 /** Time that stops until a test advances it. */
@@ -135,7 +136,7 @@ t.test('a thread that dies at every start is given up', async (t) => {
   }
   await reach('failed');
   t.equal(replica.restarts, 3);
-  t.match(replica.error, { code: 'internal' });
+  t.has(replica.error, { code: 'internal' });
   t.equal(time.timers.length, 0, 'no further start is planned');
 });
 
@@ -143,7 +144,7 @@ t.test('an error that a restart cannot cure ends it at once', async (t) => {
   const { replica, time, reach } = supervise(t, 'n3');
   replica.start();
   await reach('failed');
-  t.match(replica.error, { code: 'log_corrupt', message: /damaged/ });
+  t.match(replica.error, { code: exactly('log_corrupt'), message: /damaged/ });
   await replica.drain();
   t.equal(replica.state, 'failed');
   t.equal(time.timers.length, 0);
@@ -222,10 +223,10 @@ t.test('a replica whose keys do not fit gets a larger heap once, and is given up
   const { replica, time, reach } = supervise(t, 'n7', { firstMiB: 16, lastMiB: 24 });
   replica.start();
   await reach('backing-off');
-  t.match(replica.error, { code: 'memory_full', message: /heap of 16 MiB/ });
+  t.match(replica.error, { code: exactly('memory_full'), message: /heap of 16 MiB/ });
   time.advance(100);
   await reach('failed');
-  t.match(replica.error, { code: 'memory_full', message: /heap of 24 MiB/ });
+  t.match(replica.error, { code: exactly('memory_full'), message: /heap of 24 MiB/ });
   t.equal(replica.restarts, 1, 'it would run out while it starts, each time');
 });
 

@@ -7,6 +7,7 @@ import { createCluster, type Cluster } from '../../../src/host/cluster.js';
 import { requestAdminReset } from '../../../src/host/first-user.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { RawClient } from '../../fixtures/resp-wire.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { basic, PASSWORD } from '../../fixtures/users.js';
@@ -72,16 +73,16 @@ t.test('the first user closes the cluster, and a change holds on every replica',
   const [first, second, third] = nodesOf(cluster);
   t.equal((await ask(second, 'PUT /kv/k', {}, { value: '1' })).status, 201, 'without users everybody may write');
   const weak = { name: 'ann', password: PASSWORD, role: 'write' };
-  t.match(await ask(first, 'POST /admin/users', {}, weak), {
+  t.has(await ask(first, 'POST /admin/users', {}, weak), {
     status: 409,
     json: { code: 'last_admin' },
   });
   const created = await ask(first, 'POST /admin/users', {}, { name: 'ann', password: PASSWORD });
-  t.match(created, {
+  t.has(created, {
     status: 201,
     json: { user: 'ann', grants: [{ role: 'admin' }], first: true },
   });
-  t.match(await ask(third, 'GET /kv/k'), {
+  t.has(await ask(third, 'GET /kv/k'), {
     status: 401,
     json: { code: 'unauthenticated' },
   });
@@ -95,7 +96,7 @@ t.test('the first user closes the cluster, and a change holds on every replica',
     prefix: 'bob-',
   };
   t.equal((await ask(second, 'POST /admin/users', ann, bob)).status, 201);
-  t.match(await ask(second, 'POST /admin/users', ann, bob), {
+  t.has(await ask(second, 'POST /admin/users', ann, bob), {
     status: 409,
     json: { code: 'user_exists' },
   });
@@ -105,7 +106,7 @@ t.test('the first user closes the cluster, and a change holds on every replica',
   t.equal(await redis.ask('SET', 'bob-1', 'x'), '+OK\r\n');
   t.match(await redis.ask('SET', 'ann-1', 'x'), /^-NOPERM/);
   const grant = { role: 'write', prefix: 'ann-' };
-  t.match(await ask(first, 'POST /admin/users/bob/grants', ann, grant), {
+  t.has(await ask(first, 'POST /admin/users/bob/grants', ann, grant), {
     json: { grants: [bob, grant].map(({ prefix }) => ({ prefix })) },
   });
   t.equal(await redis.ask('SET', 'ann-1', 'x'), '+OK\r\n');
@@ -130,11 +131,11 @@ t.test('the first user closes the cluster, and a change holds on every replica',
     ).status,
     200,
   );
-  t.match(await ask(second, 'DELETE /admin/users/ann', ann), {
+  t.has(await ask(second, 'DELETE /admin/users/ann', ann), {
     status: 409,
     json: { code: 'last_admin' },
   });
-  t.match(await ask(second, 'DELETE /admin/users/ann/grants?role=admin', ann), { json: { code: 'last_admin' } });
+  t.has(await ask(second, 'DELETE /admin/users/ann/grants?role=admin', ann), { json: { code: 'last_admin' } });
   t.equal((await ask(second, 'DELETE /admin/users/bob', ann)).status, 200);
   t.match(await redis.ask('GET', 'bob-1'), /^-NOAUTH/);
   t.equal((await ask(second, 'GET /kv/bob-1', bearer)).status, 401, 'his tokens are gone as well');
@@ -239,7 +240,7 @@ t.test('the first user of the topology, and a lost password', async (t) => {
   t.equal((await ask(node, 'GET /status', basic('boss'))).status, 401, 'the topology is not looked at any more');
   await requestAdminReset(join(dataDir, 'n1'), 'boss', 'found again');
   await until(async () => (await ask(node, 'GET /status', basic('boss', 'found again'))).status === 200);
-  t.match(lines.filter((line) => JSON.stringify(line).includes('resetAdmin')), [['audit', { target: 'boss', result: 'ok' }]]); // prettier-ignore
+  t.has(lines.filter((line) => JSON.stringify(line).includes('resetAdmin')), [['audit', { target: 'boss', result: 'ok' }]]); // prettier-ignore
   t.notMatch(JSON.stringify(lines), /found again|forgotten|correct horse/);
 });
 
@@ -352,7 +353,7 @@ t.test('where no keyspace votes the topology has the only user', async (t) => {
     password: PASSWORD,
   });
   t.match(refused.json, {
-    code: 'unsupported_operation',
+    code: exactly('unsupported_operation'),
     detail: /auth\.password/,
   });
 });
@@ -361,6 +362,10 @@ t.test('a password file that cannot be used ends the start', async (t) => {
   const dir = testDirectory(t, { short: 'x\n' });
   for (const name of ['short', 'absent']) {
     const topology = await topologyWith({ memory: true, auth: { passwordFile: join(dir, name) } }, 1);
-    await t.rejects(createCluster({ topology }), { code: 'config_invalid', message: /auth\.passwordFile/ }, name);
+    await t.rejects(
+      createCluster({ topology }),
+      { code: exactly('config_invalid'), message: /auth\.passwordFile/ },
+      name,
+    );
   }
 });

@@ -30,7 +30,7 @@ t.test('a warning is logged when it begins and when it ends, and is a metric mea
   });
   look();
   look();
-  t.match(warnings.all, [{ name: 'memory_nearly_full' }]);
+  t.has(warnings.all, [{ name: 'memory_nearly_full' }]);
   t.match(await metrics.text(), /kvorum_warning\{name="memory_nearly_full",replica="n1"\} 1/);
   heap.share = 0.3;
   look();

@@ -94,13 +94,13 @@ t.test('a replica that fails while a checkpoint is written ends, with open conne
     removed = true;
     renameSync(logDir, `${logDir}.gone`); // The next file of the log cannot be made.
   });
-  t.match(await failed, { code: 'storage_failed', fatal: false });
+  t.has(await failed, { code: 'storage_failed', fatal: false });
   t.equal(await ended, 1);
 });
 
 t.test('one that is drained then ends as well', async (t) => {
   const { ended, ping, redisPort, stop } = await start(t);
-  t.match(await ping(), { type: 'pong' });
+  t.has(await ping(), { type: 'pong' });
   writeMuch(redisPort, (answers) => {
     if (answers >= 500) stop();
   });

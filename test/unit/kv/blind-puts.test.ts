@@ -2,6 +2,7 @@ import t from 'tap';
 import { KvStateMachine, type FrozenState } from '../../../src/state-machine/index.js';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import { createPrng } from '../../../src/base/prng.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { batchOf, fresh, MapBase, put, textOf } from './support.js';
 
 /** Machines with the same checkpoint and the same log after it; the puts of the first one are blind. */
@@ -68,7 +69,7 @@ t.test('the size is estimated also if their lookup meets damage', async (t) => {
   };
   Object.assign(base, { get: damaged, peek: damaged });
   t.equal(blind.reader.sizeEstimate, 5);
-  t.throws(() => blind.reader.size, { code: 'checkpoint_corrupt' });
+  t.throws(() => blind.reader.size, { code: exactly('checkpoint_corrupt') });
 });
 
 t.test('to delete all keys leaves none to be looked up', async (t) => {

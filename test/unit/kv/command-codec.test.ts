@@ -10,6 +10,7 @@ import {
   type Operation,
 } from '../../../src/state-machine/index.js';
 import { enumNames, messageType, type Fields } from '../../../src/wire/protobuf.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { command, key, value } from './arbitraries.js';
 import { batchOf, bytes, put, ref } from './support.js';
 import * as fc from '../../fixtures/fast-check.js';
@@ -234,11 +235,11 @@ t.test('the bounds of a command', async (t) => {
       session: { clientId: 'c', seq: 1 },
     },
   ];
-  for (const given of refused) t.throws(() => batchOf(given), { name: 'InvariantViolation' });
+  for (const given of refused) t.throws(() => batchOf(given), { name: exactly('InvariantViolation') });
   const builder = new BatchBuilder();
-  t.throws(() => builder.addPut(ref(''), ref('v')), { name: 'InvariantViolation' });
-  t.throws(() => builder.addPut({ ...ref('k'), end: 2 }, ref('v')), { name: 'InvariantViolation' });
-  t.throws(() => builder.addPut(ref('k'), { ...ref('v'), end: 2 }), { name: 'InvariantViolation' });
+  t.throws(() => builder.addPut(ref(''), ref('v')), { name: exactly('InvariantViolation') });
+  t.throws(() => builder.addPut({ ...ref('k'), end: 2 }, ref('v')), { name: exactly('InvariantViolation') });
+  t.throws(() => builder.addPut(ref('k'), { ...ref('v'), end: 2 }), { name: exactly('InvariantViolation') });
 });
 
 t.test('what a peer must not send is refused', async (t) => {

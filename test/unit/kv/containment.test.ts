@@ -15,11 +15,12 @@ import {
   type ResultSink,
 } from '../../../src/state-machine/index.js';
 import { KvState } from '../../../src/kv/state.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { call, script, transaction } from './hostile-input.js';
 import { batchOf, bytes, fresh, MapBase, put, run, textOf } from './support.js';
 
 const MIB = 1024 * 1024;
-const OK = { status: 'OK' };
+const OK = { status: exactly('OK') };
 
 function replies(machine: KvStateMachine, ...list: readonly CallRequest[]): readonly Reply[] {
   return run(machine, transaction(...list)).replies ?? [];
@@ -109,7 +110,7 @@ t.test('a failed read of the checkpoint stops the replica, whatever its class', 
     const base = new MapBase();
     const machine = KvStateMachine.open(base, null);
     Object.assign(base, { get: broken, range: broken });
-    t.throws(() => run(machine, command), { message: 'the store is broken' });
+    t.throws(() => run(machine, command), { message: exactly('the store is broken') });
   }
 });
 
@@ -124,7 +125,7 @@ t.test('a failed operation changes neither keys nor the session table', async (t
   const sink = failures();
   machine.applyBatch(batchOf(command), sink);
   restore();
-  t.match(sink.errors, [{ code: 'internal' }]);
+  t.has(sink.errors, [{ code: 'internal' }]);
   t.equal(machine.digest(), digest);
   t.match(run(machine, command), { duplicate: false, revision: 1 });
 });
@@ -137,7 +138,7 @@ t.test('a leaderless group skips a command that it cannot apply', async (t) => {
   const sink = failures();
   const origin = 'n1~1' as OriginId;
   machine.apply({ origin, seq: 1, boot: 1, counter: 1, commands: 3, wallMs: 1, dependencies: [], payload }, sink);
-  t.match(sink.errors, [{ code: 'unsupported_operation' }, { code: 'unsupported_operation' }]);
+  t.has(sink.errors, [{ code: 'unsupported_operation' }, { code: 'unsupported_operation' }]);
   t.same([machine.reader.size, textOf(machine.reader.get('b'))], [1, '1']);
 });
 
@@ -149,7 +150,7 @@ t.test('a command that replicas could not decode or send does not get into a bat
     guards: [{ key: 'a', condition }],
   });
   const value = new Uint8Array(LIMITS.valueBytesCeiling + 1);
-  t.throws(() => builder.addCommand(guarded({ kind: 'value', value })), { code: 'value_too_large' });
+  t.throws(() => builder.addCommand(guarded({ kind: 'value', value })), { code: exactly('value_too_large') });
   t.throws(
     () => builder.addCommand(guarded({ kind: 'revision', revision: (2 ** 60) as Revision })),
     InvariantViolation,
@@ -159,7 +160,7 @@ t.test('a command that replicas could not decode or send does not get into a bat
     InvariantViolation,
   );
   const large = call('eval', value, '0');
-  t.throws(() => builder.addCommand(transaction(large, large, large, large)), { code: 'request_too_large' });
+  t.throws(() => builder.addCommand(transaction(large, large, large, large)), { code: exactly('request_too_large') });
   t.equal(builder.count, 1);
   t.ok(validateBatch(builder.take()));
 });

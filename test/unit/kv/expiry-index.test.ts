@@ -189,5 +189,5 @@ t.test('a put with a time to live has the same bytes, results and history on the
     const [item, wanted] = [hotHistory, generalHistory].map((history) => history.at(history.last)[0]?.item);
     t.same([item?.expiresAtMs, item?.version], [wanted?.expiresAtMs, wanted?.version]);
   }
-  t.match(hotHistory.causeOf(hotHistory.first), { operations: [{ op: 'put', key: 'k', expiresAtMs: 1005 }] });
+  t.has(hotHistory.causeOf(hotHistory.first), { operations: [{ op: 'put', key: 'k', expiresAtMs: 1005 }] });
 });

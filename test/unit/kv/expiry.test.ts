@@ -86,9 +86,9 @@ t.test('a value whose time is over leaves no key, and conditions see none', asyn
   apply(machine, 1000, putFor('b', 10));
   const ifAbsent: Operation = { op: 'put', key: 'b', value: bytes('new'), condition: { kind: 'absent' } };
   const [before] = applyAll(machine, withTime(batchOf({ operations: [ifAbsent] }), 1009));
-  t.match(before, { operations: [{ status: 'unmet', previous: { expiresAtMs: 1010 } }] });
+  t.has(before, { operations: [{ status: 'unmet', previous: { expiresAtMs: 1010 } }] });
   const [after] = applyAll(machine, withTime(batchOf({ operations: [ifAbsent] }), 1010));
-  t.match(after, { operations: [{ status: 'created' }] });
+  t.has(after, { operations: [{ status: 'created' }] });
   t.match(machine.reader.get('b'), { version: 1, createRevision: 4 });
 });
 

@@ -26,8 +26,8 @@ for (const replays of [false, true]) {
     t.match(machine.reader.get('a'), { createRevision: 1, modRevision: HIGH + 1, version: 2 });
     t.equal(machine.reader.get('b')?.modRevision, 2);
     t.same([history.first, history.last], [HIGH + 1, HIGH + 2], 'the history begins behind the gap');
-    t.match(history.at(history.first), [{ key: 'a', item: { createRevision: 1, version: 2 } }]);
-    t.match(history.at(history.last), [{ key: 'c', item: { createRevision: HIGH + 2 } }]);
+    t.has(history.at(history.first), [{ key: 'a', item: { createRevision: 1, version: 2 } }]);
+    t.has(history.at(history.last), [{ key: 'c', item: { createRevision: HIGH + 2 } }]);
     t.equal(KvStateMachine.open(EMPTY, machine.freeze().meta).reader.revision, HIGH + 2);
   });
 }

@@ -2,6 +2,7 @@ import t from 'tap';
 import type { Revision } from '../../../src/base/brand.js';
 import { LIMITS } from '../../../src/base/limits.js';
 import { BatchBuilder, KvStateMachine, type Command, type Operation } from '../../../src/state-machine/index.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { applyAll, batchOf, bytes, fresh, MapBase, one, put, ref, run, textOf } from './support.js';
 
 const rev = (revision: number): Revision => revision as Revision;
@@ -14,8 +15,8 @@ t.test('revisions and versions are those of etcd', async (t) => {
   const { reader } = machine;
   t.match(reader.get('a'), { createRevision: 1, modRevision: 3, version: 2 });
   t.match(reader.get('b'), { createRevision: 2, modRevision: 2, version: 1 });
-  t.match(one(machine, { op: 'delete', key: 'a' }), { status: 'deleted', revision: 4 });
-  t.match(one(machine, { op: 'delete', key: 'a' }), { status: 'absent', revision: 0 });
+  t.has(one(machine, { op: 'delete', key: 'a' }), { status: 'deleted', revision: 4 });
+  t.has(one(machine, { op: 'delete', key: 'a' }), { status: 'absent', revision: 0 });
   t.equal(reader.revision, 4, 'what changes nothing takes no revision');
   one(machine, put('a', '3'));
   t.match(reader.get('a'), { createRevision: 5, modRevision: 5, version: 1 }, 'a key that comes back is a new one');
@@ -157,7 +158,7 @@ t.test('a checkpoint holds what was applied before it, whatever is applied while
   machine.applyBatch(batchOf({ operations: [put('a', '1'), put('b', '1'), put('c', '1')] }), null);
   const wanted = machine.digest();
   const frozen = machine.freeze();
-  t.throws(() => machine.freeze(), { name: 'InvariantViolation' }, 'one at a time');
+  t.throws(() => machine.freeze(), { name: exactly('InvariantViolation') }, 'one at a time');
   const changes = frozen.changes()[Symbol.iterator]();
   const first = changes.next();
   machine.applyBatch(batchOf({ operations: [put('a', '2'), { op: 'delete', key: 'b' }, put('d', '2')] }), null);
@@ -173,8 +174,8 @@ t.test('a checkpoint holds what was applied before it, whatever is applied while
       ['d', '2'],
     ],
   );
-  t.throws(() => machine.thaw(), { name: 'InvariantViolation' });
-  t.throws(() => machine.abandonFreeze(), { name: 'InvariantViolation' });
+  t.throws(() => machine.thaw(), { name: exactly('InvariantViolation') });
+  t.throws(() => machine.abandonFreeze(), { name: exactly('InvariantViolation') });
 });
 
 t.test('a scan follows byte order through many keys in every layer', async (t) => {
@@ -223,15 +224,17 @@ t.test('a scan follows byte order through many keys in every layer', async (t) =
 t.test('what is damaged is refused', async (t) => {
   const machine = fresh();
   const payload = batchOf({ operations: [put('a', '1')] }, { operations: [{ op: 'delete', key: 'b' }] });
-  t.throws(() => machine.applyBatch(payload.subarray(0, -1), null), { name: 'InvariantViolation' });
-  t.throws(() => KvStateMachine.open(new MapBase(), Uint8Array.of()), { code: 'checkpoint_corrupt' });
-  t.throws(() => KvStateMachine.open(new MapBase(), Uint8Array.of(9, 0, 0, 0, 0, 0)), { code: 'checkpoint_corrupt' });
+  t.throws(() => machine.applyBatch(payload.subarray(0, -1), null), { name: exactly('InvariantViolation') });
+  t.throws(() => KvStateMachine.open(new MapBase(), Uint8Array.of()), { code: exactly('checkpoint_corrupt') });
+  t.throws(() => KvStateMachine.open(new MapBase(), Uint8Array.of(9, 0, 0, 0, 0, 0)), {
+    code: exactly('checkpoint_corrupt'),
+  });
   const base = new MapBase();
   base.records.set('dk', Uint8Array.of(0x80));
   const damaged = KvStateMachine.open(base, null);
-  t.throws(() => damaged.reader.get('k'), { code: 'checkpoint_corrupt' });
+  t.throws(() => damaged.reader.get('k'), { code: exactly('checkpoint_corrupt') });
   base.records.set('sc', Uint8Array.of(1, 1, 1, 1));
-  t.throws(() => KvStateMachine.open(base, null), { code: 'checkpoint_corrupt' });
+  t.throws(() => KvStateMachine.open(base, null), { code: exactly('checkpoint_corrupt') });
 });
 
 t.test('equal batches give equal states', async (t) => {

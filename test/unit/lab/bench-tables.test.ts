@@ -28,7 +28,7 @@ t.test('a workload of several programs agrees only if every pair does', async (t
     { program: 'c', rates: { write: around(1150), read: null } },
   ]);
   t.same(differing, ['write']);
-  t.match(rows, [
+  t.has(rows, [
     { workload: 'write', agree: '**no**' },
     { workload: 'read', a: '1,000 ± 10 %', c: '', agree: 'yes' },
   ]);

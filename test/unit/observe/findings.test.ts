@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { Status } from '../../../src/client/status.js';
 import { findingsOf, type Examined } from '../../../src/observe/findings.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const REPLICAS = ['n1', 'n2', 'n3'].map((id) => ({
   id,
@@ -66,10 +67,10 @@ t.test('each replica is asked for its checks and warnings', async (t) => {
     { ...examined('n3', ''), node: null },
   ]);
   t.match(found, [
-    { replica: 'n1', finding: 'not_ready: disk', detail: 'full' },
-    { replica: 'n1', finding: 'slow_disk', detail: 'slow' },
-    { replica: 'n2', finding: 'no_answer', detail: /^connect ECONNREFUSED\. Does it run/ },
-    { replica: 'n3', finding: 'not_examined' },
+    { replica: exactly('n1'), finding: exactly('not_ready: disk'), detail: exactly('full') },
+    { replica: exactly('n1'), finding: exactly('slow_disk'), detail: exactly('slow') },
+    { replica: exactly('n2'), finding: exactly('no_answer'), detail: /^connect ECONNREFUSED\. Does it run/ },
+    { replica: exactly('n3'), finding: exactly('not_examined') },
   ]);
 });
 
@@ -82,10 +83,10 @@ t.test('replicas are compared', async (t) => {
     examined('n3', { replicas: moved, time_ms: 1_000_900, keyspaces: two }),
   ]);
   t.match(found, [
-    { replica: 'cluster', finding: 'versions_differ', detail: /^n1: 0\.1\.0; n2, n3: 0\.2\.0\./ },
-    { replica: 'n2', finding: 'clock_differs', detail: /^its clock is 3\.1 s ahead of the others/ },
-    { replica: 'n2', finding: 'addresses_differ', detail: /n2:7101 for n1, n2; old:7101 for n3/ },
-    { replica: 'cluster', finding: 'even_voters', detail: /has 2 voters, and stops when 1 are lost/ },
+    { replica: exactly('cluster'), finding: exactly('versions_differ'), detail: /^n1: 0\.1\.0; n2, n3: 0\.2\.0\./ },
+    { replica: exactly('n2'), finding: exactly('clock_differs'), detail: /^its clock is 3\.1 s ahead of the others/ },
+    { replica: exactly('n2'), finding: exactly('addresses_differ'), detail: /n2:7101 for n1, n2; old:7101 for n3/ },
+    { replica: exactly('cluster'), finding: exactly('even_voters'), detail: /has 2 voters, and stops when 1 are lost/ },
   ]);
 });
 

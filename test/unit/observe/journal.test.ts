@@ -53,7 +53,7 @@ t.test('no event shows a missing field or an internal name', async (t) => {
 t.test('a burst is one event, and the journal is bounded', async (t) => {
   const { clock, journal, logger } = open('n1');
   for (let at = 0; at < 500; at++) logger.info('role_changed', { group: `orders/${at}`, role: 'leader', term: 2 });
-  t.match(journal.events, [{ message: 'became leader of orders', count: 500 }, { message: 'started' }]);
+  t.has(journal.events, [{ message: 'became leader of orders', count: 500 }, { message: 'started' }]);
   for (let at = 0; at < 500; at++) {
     clock.nowMs += 10_000;
     logger.warn('slow_disk', { detail: 'slow' });

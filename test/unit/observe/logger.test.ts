@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import t from 'tap';
 import { createLogger, type LoggerOptions } from '../../../src/observe/logger.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 function capture(options: Partial<LoggerOptions> = {}): {
   logger: ReturnType<typeof createLogger>;
@@ -17,8 +18,14 @@ t.test('one JSON object per line', async (t) => {
   logger.info('became_leader', { term: 3 });
   logger.error('disk_failed');
   t.match(lines, [
-    { level: 'info', replica: 'n1', event: 'became_leader', term: 3, time: /^\d{4}-\d\d-\d\dT.*Z$/ },
-    { level: 'error', event: 'disk_failed' },
+    {
+      level: exactly('info'),
+      replica: exactly('n1'),
+      event: exactly('became_leader'),
+      term: 3,
+      time: /^\d{4}-\d\d-\d\dT.*Z$/,
+    },
+    { level: exactly('error'), event: exactly('disk_failed') },
   ]);
 });
 
@@ -63,7 +70,7 @@ t.test('lines of a worker that crashes at once are on stderr', async (t) => {
     .split('\n')
     .map((line) => JSON.parse(line) as Record<string, unknown>);
   t.equal(lines.length, 100);
-  t.match(lines.at(-1), { event: 'line', at: 99, replica: 'w' });
+  t.has(lines.at(-1), { event: 'line', at: 99, replica: 'w' });
   t.equal(stdout, '', 'stdout is for results');
 });
 

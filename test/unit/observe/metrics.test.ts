@@ -89,7 +89,7 @@ t.test('values are read at each scrape, and nothing else is shown', async (t) =>
     json.map(({ name }) => name),
     catalogue.map(([name]) => name),
   );
-  t.match(json.find(({ name }) => name === 'kvorum_keys')?.values, [{ value: 2, labels: { replica: 'n1' } }]);
+  t.has(json.find(({ name }) => name === 'kvorum_keys')?.values, [{ value: 2, labels: { replica: 'n1' } }]);
 });
 
 t.test('the thread is watched', async (t) => {

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { WarningJudge, type Vitals } from '../../../src/observe/warnings.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const GIB = 1024 ** 3;
 const HEALTHY: Vitals = {
@@ -54,7 +55,7 @@ t.test('a link that is down for a while is named with the reason', async (t) => 
   const judge = new WarningJudge();
   const links = [{ peer: 'n2', address: 'b:7101', connected: false, lastError: 'ECONNREFUSED' }];
   t.same(judge.judge({ ...HEALTHY, links }), []);
-  t.match(judge.judge({ ...HEALTHY, links, nowMs: 20_000 }), [
+  t.has(judge.judge({ ...HEALTHY, links, nowMs: 20_000 }), [
     { name: 'peer_unreachable', detail: 'no link with n2 at b:7101 for 20 s: ECONNREFUSED' },
   ]);
   t.same(judge.judge({ ...HEALTHY, nowMs: 25_000 }), []);
@@ -73,7 +74,10 @@ t.test('a follower that does not go on is stuck; one that is only behind is not'
   t.same(at(20_000, 6), []);
   t.same(at(40_000, 6), []);
   t.match(at(60_000, 6), [
-    { name: 'member_stuck', detail: /^n2 has been at entry 6 of 100 of default\/0, and of 1 further groups for 40 s/ },
+    {
+      name: exactly('member_stuck'),
+      detail: /^n2 has been at entry 6 of 100 of default\/0, and of 1 further groups for 40 s/,
+    },
   ]);
   t.same(at(65_000, 100), []);
 });
@@ -85,8 +89,8 @@ t.test('a certificate file that several ports have is refused in one warning', a
   });
   const warnings = new WarningJudge().judge({ ...HEALTHY, certificates });
   t.match(warnings, [
-    { name: 'certificate_refused', detail: /of the http, redis ports is not used.*: it has expired$/ },
-    { name: 'certificate_refused', detail: /of the peer port is not used.*: it is empty$/ },
+    { name: exactly('certificate_refused'), detail: /of the http, redis ports is not used.*: it has expired$/ },
+    { name: exactly('certificate_refused'), detail: /of the peer port is not used.*: it is empty$/ },
   ]);
   t.equal(warnings.length, 2);
 });

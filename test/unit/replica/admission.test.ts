@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { groupId, replicaId, type ReplicaId } from '../../../src/base/brand.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { Caller, valueOf } from '../../fixtures/replica/caller.js';
 import { LocalCluster, until, type LocalReplica } from '../../fixtures/replica/local-cluster.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
@@ -176,7 +177,7 @@ t.test('data directories of an older version work, whatever their names become',
   for (const id of [N1, N2, N3]) age(dir, id);
   for (const id of [N1, N2]) await cluster.startReplica(id);
   const leader = await cluster.leader();
-  t.match(await caller.read(leader.keyspace, 'k', 'linearizable'), { ok: true, value: 'v' });
+  t.has(await caller.read(leader.keyspace, 'k', 'linearizable'), { ok: true, value: 'v' });
   t.match(leader.storage, { folder: /^[0-9a-f]{32}$/, formation: { formed: true, prepared: { length: 3 } } });
   const { folder } = leader.storage;
   await cluster.stopReplica(leader.id);
@@ -202,7 +203,7 @@ t.test('a removed replica is refused, also when it missed its removal (rule M5)'
       op: 'add',
       member: { id: gone, folder: null, peer: null, http: null, redis: null, region: null },
     }),
-    { code: 'id_removed' },
+    { code: exactly('id_removed') },
     'an id is never used again (rule M3)',
   );
 });

@@ -55,7 +55,7 @@ t.test('raft: a stalled leader holds local and forwarded writes in order, and se
   t.same([leader.member.revision, leader.member.stats.writeStalls], [FILLING, 1]);
   release();
   t.same((await Promise.all(writes)).map(codeOf), ['ok', 'ok', 'ok']);
-  t.match(await caller.read(leader.keyspace, 'b'), { value: '2' });
+  t.has(await caller.read(leader.keyspace, 'b'), { value: '2' });
 });
 
 t.test('raft: a stalled follower takes no entries, keeps its leader, votes, and catches up', async (t) => {
@@ -151,7 +151,7 @@ for (const obstacle of ['a slow checkpoint', 'a task that excludes checkpoints']
     const next = await cluster.leader();
     release();
     await cluster.converged();
-    t.match(await caller.read(small.keyspace, 'copy11'), { ok: true, value: VALUE });
+    t.has(await caller.read(small.keyspace, 'copy11'), { ok: true, value: VALUE });
     t.equal(small.member.digest(), next.member.digest());
     await until('the end of the stall', () => small.member.stallTrouble === null || undefined);
   });

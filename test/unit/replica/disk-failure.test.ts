@@ -74,7 +74,7 @@ t.test('a checkpoint that waits for a failed log does not keep the replica from 
   isBroken = () => only.member.raft.lastIndex > lastIndex;
   const last = caller.put(only.keyspace, 'k', 'last');
   const checkpoint = only.member.checkpointNow();
-  t.match(await last, { ok: false, code: 'storage_failed' });
+  t.has(await last, { ok: false, code: 'storage_failed' });
   await checkpoint;
   await cluster.stopReplica(only.id);
 });

@@ -21,7 +21,7 @@ t.test('idle groups of a partitioned keyspace are quiescent, take writes at once
   const caller = new Caller();
   for (const { id, keyspace } of cluster.running) {
     t.match(await caller.put(keyspace, id, 'v'), { ok: true }, `put through ${id}`);
-    t.match(await caller.read(keyspace, id), { value: 'v' });
+    t.has(await caller.read(keyspace, id), { value: 'v' });
     await quiescent(cluster);
   }
   t.equal(leader.member.raft.term, term, 'no election was needed');
@@ -62,5 +62,5 @@ t.test('idle replicas wake each other for a write, and replace a leader that was
   cluster.isolate(id);
   const next = await cluster.leader(cluster.running.filter((node) => node.id !== id));
   t.not(next.id, id);
-  t.match(await new Caller().read(next.keyspace, 'k'), { value: 'v' });
+  t.has(await new Caller().read(next.keyspace, 'k'), { value: 'v' });
 });

@@ -3,6 +3,7 @@ import { replicaId } from '../../../src/base/brand.js';
 import { isDirectoryDamage, openStorage, type StorageOptions } from '../../../src/storage/index.js';
 import type { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
 import type { CheckpointStore, Damage } from '../../../src/storage/storage.js';
+import { containing, exactly } from '../../fixtures/patterns.js';
 import {
   append,
   DIR,
@@ -126,9 +127,13 @@ t.test('a read reports a damaged table once, after it has thrown', async (t) => 
       const reports: Damage[] = [];
       storage.onDamaged((damage) => reports.push(damage));
       flip(fs, TABLE, offset);
-      for (const _ of [1, 2]) t.throws(() => read(store), { code: 'checkpoint_corrupt' }, name);
+      for (const _ of [1, 2]) t.throws(() => read(store), { code: exactly('checkpoint_corrupt') }, name);
       t.equal(reports.length, 0);
-      t.match(await nextDamage(storage), { group: GROUP, foundBy: 'read', error: { message: TABLE } });
+      t.match(await nextDamage(storage), {
+        group: exactly(GROUP),
+        foundBy: exactly('read'),
+        error: { message: containing(TABLE) },
+      });
       t.equal(reports.length, 1);
       await storage.close();
     }
@@ -142,7 +147,7 @@ t.test('damage belongs to the store that has it, not to one that copies from it'
   const groups: string[] = [];
   storage.onDamaged(({ group }) => groups.push(group));
   const copy = storage.checkpoint(OTHER).write(markAt(LAST), storage.checkpoint(GROUP).range('', null));
-  await t.rejects(copy, { code: 'checkpoint_corrupt' });
+  await t.rejects(copy, { code: exactly('checkpoint_corrupt') });
   await storage.close();
   t.same(groups, [GROUP]);
 });
@@ -152,8 +157,8 @@ t.test('a flush reports a missing checkpoint directory, and setting it aside end
   const storage = await openStorage(optionsOn(fs));
   const store = storage.checkpoint(GROUP);
   fs.removeDirSync(FILES);
-  await t.rejects(store.write(markAt(LAST), pairs('new')), { code: 'checkpoint_corrupt' });
-  t.match(await nextDamage(storage), { group: GROUP });
+  await t.rejects(store.write(markAt(LAST), pairs('new')), { code: exactly('checkpoint_corrupt') });
+  t.has(await nextDamage(storage), { group: GROUP });
   await storage.closeCheckpoint(GROUP);
   storage.setAside(GROUP);
   storage.onDamaged(() => t.fail('the group is new'));
@@ -168,6 +173,6 @@ t.test('a data directory that is gone as a whole is not damage', async (t) => {
   storage.onDamaged(() => t.fail('nothing may be set aside'));
   flip(fs, TABLE, 5);
   fs.renameSync(DIR, `${DIR}-away`);
-  t.throws(() => store.get('key00'), { code: 'checkpoint_corrupt' });
+  t.throws(() => store.get('key00'), { code: exactly('checkpoint_corrupt') });
   await storage.close();
 });

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import type { Scheduler } from '../../../src/base/scheduler.js';
 import { acceptsDeletes, DiskSpace } from '../../../src/storage/disk-space.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const MIB = 1024 ** 2;
@@ -46,10 +47,10 @@ t.test('writes stop before the disk is full, and go on by themselves when there 
   t.equal(look(65 * MIB), 1000, 'once a second');
   t.equal(space.refusal, null);
   t.equal(look(63 * MIB), 50, 'sooner when it could be full by then');
-  t.match(space.refusal, { code: 'disk_full', message: /data\/n1 has 63\.0 MiB left.* below 64\.0 MiB/ });
+  t.match(space.refusal, { code: exactly('disk_full'), message: /data\/n1 has 63\.0 MiB left.* below 64\.0 MiB/ });
   look(66 * MIB);
   t.match(space.refusal, { message: /66\.0 MiB left/ });
-  t.match(space.refusal, { code: 'disk_full' }, 'a little room would be used up at once');
+  t.has(space.refusal, { code: 'disk_full' }, 'a little room would be used up at once');
   look(90 * MIB);
   t.equal(space.refusal, null);
   t.same(refusals, ['disk_full', null]);
@@ -91,10 +92,10 @@ t.test('a disk without inodes is full, however many bytes are free', (t) => {
   const { disk, look, space, refusals } = stage(1000 * MIB);
   disk.freeFiles = 63;
   look(1000 * MIB);
-  t.match(space.refusal, { code: 'disk_full', message: /data\/n1 has 63 inodes left.* below 64 \(df -i/ });
+  t.match(space.refusal, { code: exactly('disk_full'), message: /data\/n1 has 63 inodes left.* below 64 \(df -i/ });
   disk.freeFiles = 70;
   look(1000 * MIB);
-  t.match(space.refusal, { code: 'disk_full' });
+  t.has(space.refusal, { code: 'disk_full' });
   disk.freeFiles = 5000;
   look(1000 * MIB);
   t.equal(space.refusal, null);
@@ -120,7 +121,7 @@ t.test('nothing is written to a data directory that was removed', async (t) => {
   t.equal(space.refusal, null);
   renameSync(join(dir, 'n1'), join(dir, 'away'));
   for (let look = 0; look < 2; look++) timers.shift()?.();
-  t.match(space.refusal, { code: 'data_dir_gone', message: /n1 was removed while the replica runs/ });
+  t.match(space.refusal, { code: exactly('data_dir_gone'), message: /n1 was removed while the replica runs/ });
   renameSync(join(dir, 'away'), join(dir, 'n1'));
   timers.shift()?.();
   t.equal(space.refusal, null, 'it was moved back');
@@ -132,7 +133,7 @@ t.test('the reserve is small enough for a disk of 64 MiB', async (t) => {
   look(6 * MIB);
   t.equal(space.refusal, null);
   look(3 * MIB);
-  t.match(space.refusal, { code: 'disk_full' });
+  t.has(space.refusal, { code: 'disk_full' });
 });
 
 t.test('a full disk at the start is noticed at once', async (t) => {
@@ -171,7 +172,7 @@ t.test('writes stop while the file RESERVE is not whole', async (t) => {
   Object.assign(reserve, { missingBytes: 2 * MIB });
   disk.freeBytes = 65 * MIB;
   look();
-  t.match(space.refusal, { code: 'disk_full', message: /has 63\.0 MiB left/ }, 'what it lacks is not free');
+  t.match(space.refusal, { code: exactly('disk_full'), message: /has 63\.0 MiB left/ }, 'what it lacks is not free');
   t.equal(reserve.made, 1);
   disk.freeBytes = 100 * MIB;
   look();
@@ -179,7 +180,7 @@ t.test('writes stop while the file RESERVE is not whole', async (t) => {
   t.equal(reserve.made, 2);
   reserve.refused = true; // A quota: the file system says that there is room.
   look();
-  t.match(space.refusal, { code: 'disk_full', message: /has no room for the file RESERVE left/ });
+  t.match(space.refusal, { code: exactly('disk_full'), message: /has no room for the file RESERVE left/ });
   t.equal(reserve.made, 3, 'it is tried again');
   reserve.refused = false;
   look();

@@ -8,6 +8,7 @@ import { openStorage, type StorageOptions } from '../../../src/storage/index.js'
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
 import type { Storage } from '../../../src/storage/storage.js';
 import { formedBy } from '../../fixtures/membership.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const GROUP = groupId('default', 0);
@@ -35,16 +36,16 @@ t.test('the data directory is private, names its replica, and is checked at the 
   await (await openStorage(wanted)).close();
   t.equal(statSync(wanted.dir).mode & 0o777, 0o700);
   const identity = identityOf(wanted);
-  t.match(identity, { formatVersion: 3, cluster: 'demo', replica: 'n1' });
+  t.has(identity, { formatVersion: 3, cluster: 'demo', replica: 'n1' });
   const other = { ...wanted, identity: { cluster: 'prod', replica: replicaId('n2') } };
   await t.rejects(openStorage(other), {
-    code: 'data_dir_mismatch',
+    code: exactly('data_dir_mismatch'),
     message: /'n1' of cluster 'demo'.*'n2' of cluster 'prod'/,
   });
   writeFileSync(join(wanted.dir, 'IDENTITY'), JSON.stringify({ ...identity, formatVersion: 99, createdBy: '7.0.0' }));
-  await t.rejects(openStorage(wanted), { code: 'data_dir_newer', message: /99.*7\.0\.0/ });
+  await t.rejects(openStorage(wanted), { code: exactly('data_dir_newer'), message: /99.*7\.0\.0/ });
   writeFileSync(join(wanted.dir, 'IDENTITY'), 'nonsense');
-  await t.rejects(openStorage(wanted), { code: 'data_dir_mismatch' });
+  await t.rejects(openStorage(wanted), { code: exactly('data_dir_mismatch') });
   writeFileSync(join(wanted.dir, 'IDENTITY'), JSON.stringify(identity));
   await (await openStorage(wanted)).close();
 });
@@ -54,7 +55,7 @@ t.test('a log that vanished is refused, not begun anew', async (t) => {
   await (await withEntries(wanted, 2)).close();
   const log = join(wanted.dir, 'log');
   renameSync(log, `${log}-away`);
-  await t.rejects(openStorage(wanted), { code: 'log_corrupt', message: /the log is missing/ });
+  await t.rejects(openStorage(wanted), { code: exactly('log_corrupt'), message: /the log is missing/ });
   rmSync(log, { recursive: true, force: true });
   renameSync(`${log}-away`, log);
   const storage = await openStorage(wanted);
@@ -95,19 +96,23 @@ t.test('a bootstrap record is durable when it was written, and never undone', as
     { id: replicaId('n2'), folder: null },
   ];
   storage.recordBootstrap({ prepared, formed: false, joining: false });
-  t.match(identityOf(wanted), { folder: storage.folder, formation: { prepared, formed: false } });
+  t.has(identityOf(wanted), { folder: storage.folder, formation: { prepared, formed: false } });
   storage.recordBootstrap({ prepared, formed: true, joining: false });
   const other = { prepared: prepared.slice(1), formed: true, joining: false };
-  t.throws(() => storage.recordBootstrap(other), { name: 'InvariantViolation' });
-  t.throws(() => storage.recordBootstrap({ ...other, prepared, formed: false }), { name: 'InvariantViolation' });
-  t.throws(() => storage.recordBootstrap({ ...other, prepared, joining: true }), { name: 'InvariantViolation' });
+  t.throws(() => storage.recordBootstrap(other), { name: exactly('InvariantViolation') });
+  t.throws(() => storage.recordBootstrap({ ...other, prepared, formed: false }), {
+    name: exactly('InvariantViolation'),
+  });
+  t.throws(() => storage.recordBootstrap({ ...other, prepared, joining: true }), {
+    name: exactly('InvariantViolation'),
+  });
   await storage.close();
   const again = await openStorage(wanted);
   t.strictSame(again.formation, { prepared, formed: true, joining: false });
   await again.close();
   for (const formation of [{ formed: true }, 'yes', { prepared: [{ id: 7 }], formed: true, joining: false }]) {
     writeFileSync(join(wanted.dir, 'IDENTITY'), JSON.stringify({ ...identityOf(wanted), formation }));
-    await t.rejects(openStorage(wanted), { code: 'data_dir_mismatch', message: /invalid bootstrap record/ });
+    await t.rejects(openStorage(wanted), { code: exactly('data_dir_mismatch'), message: /invalid bootstrap record/ });
   }
 });
 
@@ -122,7 +127,7 @@ t.test('a checkpoint that cannot be opened is a storage failure that names its p
   });
   const storage = await openStorage(refusing(full));
   t.throws(() => storage.checkpoint(GROUP), {
-    code: 'storage_failed',
+    code: exactly('storage_failed'),
     message: /checkpoint.default%2F0 cannot be opened: ENOSPC/,
     cause: full,
   });
@@ -130,7 +135,7 @@ t.test('a checkpoint that cannot be opened is a storage failure that names its p
   const damaged = await openStorage(refusing(new KvorumError('checkpoint_corrupt', 'damaged')));
   t.throws(
     () => damaged.checkpoint(GROUP),
-    { code: 'checkpoint_corrupt', message: 'damaged' },
+    { code: exactly('checkpoint_corrupt'), message: exactly('damaged') },
     'that is known already',
   );
   await damaged.close();
@@ -139,7 +144,7 @@ t.test('a checkpoint that cannot be opened is a storage failure that names its p
   writeFileSync(join(wanted.dir, 'checkpoint'), '');
   const real = await openStorage(wanted);
   t.throws(() => real.checkpoint(GROUP), {
-    code: 'storage_failed',
+    code: exactly('storage_failed'),
     message: /checkpoint.default%2F0 cannot be opened/,
   });
   await real.close();
@@ -169,7 +174,7 @@ t.test(
         for (const survives of [() => true, () => false]) {
           const fs = new SimulatedFileSystem({ failAt, fault });
           const storage = await openStorage({ ...wanted, fs });
-          t.throws(() => storage.recordBootstrap(record), { code: 'storage_failed' });
+          t.throws(() => storage.recordBootstrap(record), { code: exactly('storage_failed') });
           t.equal(storage.formation, null, 'not claimed');
           const after = await openStorage({ ...wanted, fs: fs.crash({ survives }) });
           t.equal(after.folder, storage.folder);
@@ -193,7 +198,7 @@ t.test(
       const storage = await openStorage(wanted);
       t.match(storage.folder, /^[0-9a-f]{32}$/);
       t.strictSame(storage.formation, used ? { prepared: [], formed: true, joining: false } : null);
-      t.match(identityOf(wanted), { ...old, folder: storage.folder }, 'durable at once');
+      t.has(identityOf(wanted), { ...old, folder: storage.folder }, 'durable at once');
       await storage.close();
     }
   },
@@ -205,13 +210,13 @@ t.test('a log in use without an IDENTITY is refused: the others knew us by it', 
   rmSync(join(wanted.dir, 'IDENTITY'));
   await (await withEntries(wanted, 2)).close(); // As after a crash during the very first start.
   rmSync(join(wanted.dir, 'IDENTITY'));
-  await t.rejects(openStorage(wanted), { code: 'data_dir_mismatch', message: /no file IDENTITY/ });
+  await t.rejects(openStorage(wanted), { code: exactly('data_dir_mismatch'), message: /no file IDENTITY/ });
 });
 
 t.test('two openings of one data directory: the second is refused with the holder, also in one process', async (t) => {
   const wanted = options(t);
   const first = await openStorage(wanted);
-  await t.rejects(openStorage(wanted), { code: 'data_dir_locked', message: /held by this process/ });
+  await t.rejects(openStorage(wanted), { code: exactly('data_dir_locked'), message: /held by this process/ });
   await first.close();
   await (await openStorage(wanted)).close();
 });
@@ -230,7 +235,10 @@ t.test('the lock of another process is named by its pid and dies with it', async
   });
   const ended = new Promise((resolve) => child.once('exit', resolve));
   await new Promise((resolve) => child.stdout.once('data', resolve));
-  await t.rejects(openStorage(wanted), { code: 'data_dir_locked', message: new RegExp(`process ${child.pid}`) });
+  await t.rejects(openStorage(wanted), {
+    code: exactly('data_dir_locked'),
+    message: new RegExp(`process ${child.pid}`),
+  });
   child.kill('SIGKILL');
   await ended;
   await (await openStorage(wanted)).close();
@@ -323,7 +331,7 @@ t.test('groups have directories of their own; other files are left alone', async
 t.test('a directory that cannot be made is a storage error', async (t) => {
   const wanted = options(t);
   writeFileSync(join(t.testdirName, 'deep'), 'a file');
-  await t.rejects(openStorage(wanted), { code: 'storage_failed', message: /cannot be opened/ });
+  await t.rejects(openStorage(wanted), { code: exactly('storage_failed'), message: /cannot be opened/ });
 });
 
 t.test('without fsync everything works, and survives the process', async (t) => {
@@ -370,6 +378,6 @@ t.test('the incarnation is in IDENTITY only where there are writes; older files 
     { incarnation, boot: 0, whole: true },
   ]) {
     writeFileSync(join(wanted.dir, 'IDENTITY'), JSON.stringify({ ...identityOf(wanted), writing }));
-    await t.rejects(openStorage(wanted), { code: 'data_dir_mismatch', message: /invalid writer identity/ });
+    await t.rejects(openStorage(wanted), { code: exactly('data_dir_mismatch'), message: /invalid writer identity/ });
   }
 });

@@ -4,6 +4,7 @@ import { openStorage } from '../../../src/storage/index.js';
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
 import type { Storage } from '../../../src/storage/storage.js';
 import { incarnationAt } from '../../../src/storage/writer-identity.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const GROUP = groupId('default', 0);
 
@@ -93,7 +94,7 @@ t.test('a boot is recorded whole or not at all: no boot is used twice, whenever 
         for (const survives of [() => true, () => false]) {
           const fs = new SimulatedFileSystem({ failAt, fault });
           const storage = await opened(fs);
-          t.throws(() => change(storage), { code: 'storage_failed' });
+          t.throws(() => change(storage), { code: exactly('storage_failed') });
           const after = await openStorage({
             ...SIMULATED,
             fsync: true,

@@ -8,6 +8,7 @@ import { LostWritesMemory } from '../../../src/storage/lost-writes/memory.js';
 import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
 import type { LostWritesHead } from '../../../src/storage/storage.js';
+import { EMPTY, exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const GROUP = groupId('feed', 0);
@@ -50,10 +51,10 @@ t.test('what is saved is listed and read back; entries and their order stay (rul
     t.same(store.list(GROUP), []);
     const some = entries(5, 3);
     const file = store.save(head(some), some);
-    t.match(store.list(GROUP), [{ file, head: head(some), damage: null }]);
+    t.has(store.list(GROUP), [{ file, head: head(some), damage: null }]);
     t.same(store.list(OTHER), []);
     const read = store.read(GROUP, file, MIB);
-    t.match(read, { head: head(some), damage: null });
+    t.has(read, { head: head(some), damage: null });
     t.same(
       read?.entries.map(({ index, kind, payload }) => [index, kind, [...payload]]),
       [
@@ -97,7 +98,7 @@ t.test('a damaged file is reported, with what can be read of it; nothing throws'
   t.match(store.list(GROUP), [
     { head: { epoch: 130, fromIndex: 5, toIndex: 7, entries: 0 }, damage: /header is damaged/ },
   ]);
-  t.match(store.read(GROUP, 'epoch-130-5-7.log', MIB), { entries: [], damage: /header is damaged/ });
+  t.match(store.read(GROUP, 'epoch-130-5-7.log', MIB), { entries: EMPTY, damage: /header is damaged/ });
   writeFileSync(path, '');
   t.match(store.list(GROUP), [{ damage: /not a lost-writes file/ }]);
   appendFileSync(join(dir, 'notes.txt'), 'not ours');
@@ -123,5 +124,5 @@ t.test('it survives the loss of power once it was reported, and a failed write i
   const full = new SimulatedFileSystem({
     hooks: { fault: () => 'ENOSPC', later: () => undefined, onDurable: () => undefined },
   });
-  t.throws(() => new LostWritesDirectory(full, '/d').save(head(some), some), { code: 'storage_failed' });
+  t.throws(() => new LostWritesDirectory(full, '/d').save(head(some), some), { code: exactly('storage_failed') });
 });

@@ -7,6 +7,7 @@ import { LmdbCheckpoint } from '../../../src/storage/legacy-lmdb/lmdb-checkpoint
 import { isDiskFull, isMachineCode, withMachineCause } from '../../../src/storage/machine-failure.js';
 import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
 import { formedBy } from '../../fixtures/membership.js';
+import { containing, exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 function refused(code: string, syscall = 'open'): Error {
@@ -29,7 +30,7 @@ t.test('what the machine refuses has a code of its own, and the cure in its text
     const named = withMachineCause(new KvorumError('storage_failed', inner.message, { cause: inner }));
     t.equal(named.code, code);
     t.ok(isMachineCode(named.code));
-    t.match(named.message, '/data/n1');
+    t.match(named.message, containing('/data/n1'));
     t.match(named.message, cure);
   }
 });
@@ -47,8 +48,8 @@ t.test('everything else stays what it is', async (t) => {
 t.test("LMDB's numbers get their names; its own errors stay", async (t) => {
   const dir = testDirectory(t);
   const lmdb = (code: number) => Object.assign(new Error('said by LMDB'), { code });
-  t.match(systemError(join(dir, 'gen-1.mdb'), lmdb(28)), { code: 'ENOSPC', message: /said by LMDB/ });
-  t.match(systemError(dir, lmdb(5)), { code: 'EIO' }, 'there is room: the disk is to blame');
+  t.match(systemError(join(dir, 'gen-1.mdb'), lmdb(28)), { code: exactly('ENOSPC'), message: /said by LMDB/ });
+  t.has(systemError(dir, lmdb(5)), { code: 'EIO' }, 'there is room: the disk is to blame');
   const own = lmdb(-30_796);
   t.equal(systemError(dir, own), own);
 });

@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 t.test('every directory that gets a new entry is synced: a name is in its parent', async (t) => {
@@ -25,8 +26,8 @@ t.test('every directory that gets a new entry is synced: a name is in its parent
 
 t.test('what stands in the way is named by its own error', async (t) => {
   const root = testDirectory(t, { file: 'here' });
-  t.throws(() => nodeFileSystem.makeDirSync(join(root, 'file')), { code: 'EEXIST' });
-  t.throws(() => nodeFileSystem.makeDirSync(join(root, 'file', 'below')), { code: 'ENOTDIR' });
+  t.throws(() => nodeFileSystem.makeDirSync(join(root, 'file')), { code: exactly('EEXIST') });
+  t.throws(() => nodeFileSystem.makeDirSync(join(root, 'file', 'below')), { code: exactly('ENOTDIR') });
 });
 
 t.test('replicas that start together make their common parent at the same time', async (t) => {
@@ -62,5 +63,5 @@ t.test('a file that is freed later loses its name at once, and is closed in the 
     fs.close = close;
   }
   t.same(closed, [`${path} (deleted)`]);
-  t.throws(() => nodeFileSystem.unlinkSync(path, true), { code: 'ENOENT' });
+  t.throws(() => nodeFileSystem.unlinkSync(path, true), { code: exactly('ENOENT') });
 });

@@ -143,7 +143,7 @@ t.test('records and blocks larger than one read are verified', async (t) => {
   t.equal(large.length, 2);
   for (const file of large) {
     flip(fs, file, 290_000);
-    t.match(await logged('damage_found'), { file });
+    t.has(await logged('damage_found'), { file });
   }
   await storage.close();
 });
@@ -155,7 +155,7 @@ t.test('a damaged or missing table is reported once, although it is open and its
       t.equal([...storage.checkpoint(GROUP).range('', null)].length, 40);
       damage(fs);
       const error = { code: 'checkpoint_corrupt', message: path };
-      t.match(await nextDamage(storage), { group: GROUP, foundBy: 'scrubber', error });
+      t.has(await nextDamage(storage), { group: GROUP, foundBy: 'scrubber', error });
       await passes(2);
       t.same(scrubber.stats.damaged, { ...NO_DAMAGE, table: 1 });
       await storage.close();
@@ -167,7 +167,7 @@ t.test('a missing file is found within seconds, however slow the passes are', as
   for (const file of [IDENTITY, MANIFEST, ...SEGMENTS, TABLES.at(-1) ?? '']) {
     const { clock, fs, logged, storage } = await scrubbed(t, { scrubRateBytes: 1 });
     fs.replace(file, null);
-    t.match(await logged('damage_found'), { file });
+    t.has(await logged('damage_found'), { file });
     t.ok(clock.monotonicMs() < 3000);
     await storage.close();
   }
@@ -180,7 +180,7 @@ t.test('IDENTITY and a manifest are rewritten, and the damaged file is kept', as
       storage.onDamaged(() => t.fail('no peer is needed'));
       damage(fs);
       const damagedBytes = fs.existsSync(file) ? fs.content(file).length : 0;
-      t.match(await logged('damage_repaired'), { file });
+      t.has(await logged('damage_repaired'), { file });
       t.equal(storage.setAsideBytes, damagedBytes);
       await expectWhole(t, fs.crash({ survives: () => false }));
       await storage.close();
@@ -287,7 +287,7 @@ t.test('a rollover or log compaction that meets a deleted directory before the s
     for (let index = ENTRIES + 1; index <= 2 * ENTRIES; index++)
       storage.log.append([entryAt(GROUP, index)], true, () => {});
     t.match(await once(events, 'log_segment_begun'), [{ file: /segment-/ }]);
-    t.match(await once(events, 'damage_found'), [{ detail: 'the file is missing' }]);
+    t.has(await once(events, 'damage_found'), [{ detail: 'the file is missing' }]);
   });
   await t.test('log compaction', async (t) => {
     const { dir, events, storage } = await onDisk(t);

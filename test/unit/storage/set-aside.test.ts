@@ -6,6 +6,7 @@ import { openStorage, setAsideDirectory } from '../../../src/storage/index.js';
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
 import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
 import type { Storage } from '../../../src/storage/storage.js';
+import { containing, exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import {
   append,
@@ -50,7 +51,7 @@ t.test('a group that is set aside is new under the same id, at once and after a 
   const before = pathsIn(fs, FILES).map((path) => fs.content(path));
   const storage = await openStorage(optionsOn(fs));
   t.equal(stateOf(storage), OLD);
-  t.throws(() => storage.setAside(GROUP), { name: 'InvariantViolation' }, 'not while its store is open');
+  t.throws(() => storage.setAside(GROUP), { name: exactly('InvariantViolation') }, 'not while its store is open');
   await storage.closeCheckpoint(GROUP);
   void append(storage, entryAt(GROUP, LAST + 1));
   void append(storage, entryAt(ORIGIN_LOG, LAST + 1));
@@ -68,7 +69,7 @@ t.test('a group that is set aside is new under the same id, at once and after a 
   await storage.close();
   const again = await openStorage(optionsOn(fs));
   t.equal(stateOf(again), 'new checkpoint, vote -, entries 1 and 0');
-  t.match(again.log.recovered.get(OTHER), { hardState: { vote: 'n2' }, entries: { length: LAST } });
+  t.has(again.log.recovered.get(OTHER), { hardState: { vote: 'n2' }, entries: { length: LAST } });
   await again.close();
 });
 
@@ -131,14 +132,14 @@ t.test('a directory that is set aside opens as a new one, and other files stay',
   const options = optionsOn(new SimulatedFileSystem(), { dir, fs: nodeFileSystem });
   const storage = await openStorage(options);
   await fill(storage);
-  t.throws(() => setAsideDirectory({ dir, reason: 'none' }), { code: 'data_dir_locked' });
+  t.throws(() => setAsideDirectory({ dir, reason: 'none' }), { code: exactly('data_dir_locked') });
   await storage.close();
   mkdirSync(join(dir, 'lost-writes'), { recursive: true });
   for (const name of ['CLOCK', 'RESERVE', 'notes.txt']) writeFileSync(join(dir, name), name);
   const entry = setAsideDirectory({ dir, reason: 'a flipped byte' });
   t.match(entry, /set-aside.[\dT.]+Z-all$/);
   t.same(readdirSync(entry), ['CLOCK', 'IDENTITY', 'REASON', 'checkpoint', 'log']);
-  t.match(readFileSync(join(entry, 'REASON'), 'utf8'), 'a flipped byte');
+  t.match(readFileSync(join(entry, 'REASON'), 'utf8'), containing('a flipped byte'));
   t.same(
     readdirSync(dir).filter((name) => !name.startsWith('LOCK')),
     ['RESERVE', 'lost-writes', 'notes.txt', 'set-aside'],
@@ -162,7 +163,7 @@ t.test('a crash at any step leaves the old directory or a new one', async (t) =>
     try {
       setAsideDirectory({ dir: DIR, fs, reason: 'test' });
     } catch (error) {
-      t.match(error, { code: 'storage_failed' });
+      t.has(error, { code: 'storage_failed' });
     }
     hasCrashed = fs.crashed;
     for (const restarted of restartsOf(fs)) {

@@ -8,6 +8,7 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { systemScheduler } from '../../../src/base/scheduler.js';
 import { Certificates } from '../../../src/tls/certificates.js';
 import { Credentials, type OwnReplica } from '../../../src/tls/credentials.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const DAY_MS = 24 * 3_600_000;
@@ -64,7 +65,7 @@ t.test('a reload refuses what peers would refuse, on every port with these files
     ['stranger', /names neither replica n1/],
   ] as const) {
     install(name);
-    await t.rejects(certificates.reload(), { code: 'certificate_invalid' });
+    await t.rejects(certificates.reload(), { code: exactly('certificate_invalid') });
     t.match(certificates.infos, [{ refused: why }, { refused: why }], name);
   }
   install('renewed');
@@ -73,7 +74,7 @@ t.test('a reload refuses what peers would refuse, on every port with these files
 
 t.test('a start is refused only where no link could come up', async (t) => {
   install('server');
-  await t.rejects(open(), { code: 'certificate_invalid', message: /serverAuth and clientAuth/ });
+  await t.rejects(open(), { code: exactly('certificate_invalid'), message: /serverAuth and clientAuth/ });
   t.ok(await open({ ...N1, others: [] }), 'a replica without peers starts');
   install('foreign');
   await t.rejects(open({ ...N1, sharesFiles: true }), { message: /does not lead to a root/ });

@@ -8,6 +8,7 @@ import type { TlsPortConfig } from '../../../src/config/topology.js';
 import { Certificates } from '../../../src/tls/certificates.js';
 import { Credentials } from '../../../src/tls/credentials.js';
 import { expired, TestAuthority, valid } from '../../fixtures/certificates.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 function portConfig(files: Pick<TlsPortConfig, 'cert' | 'key' | 'ca'>): TlsPortConfig {
@@ -57,9 +58,12 @@ t.test('a port without a usable certificate does not start', async (t) => {
   const authority = new TestAuthority(testDirectory(t));
   const [one, two] = [authority.files('n1'), authority.files('n2')];
   const mixed = Credentials.open('http', portConfig({ ...one, key: two.key }));
-  await t.rejects(mixed, { code: 'certificate_invalid', message: /http port.*n2.key is not the private key of/ });
+  await t.rejects(mixed, {
+    code: exactly('certificate_invalid'),
+    message: /http port.*n2.key is not the private key of/,
+  });
   const missing = Credentials.open('redis', portConfig({ ...one, cert: `${one.cert}.gone` }));
-  await t.rejects(missing, { code: 'certificate_invalid', message: /ENOENT/ });
+  await t.rejects(missing, { code: exactly('certificate_invalid'), message: /ENOENT/ });
   const late = await Credentials.open('http', portConfig(authority.files('n3', expired())));
   t.ok(late.info.expiresMs < Date.now(), 'an expired one does: it waits for the next');
 });
@@ -79,7 +83,7 @@ t.test('reloading by hand reports each port that keeps its old certificate', asy
   writeFileSync(http.cert, next.cert);
   writeFileSync(http.key, next.key);
   writeFileSync(peer.cert, '');
-  await t.rejects(certificates.reload(), { code: 'certificate_invalid', message: /is kept: peer: .*n1.crt/ });
+  await t.rejects(certificates.reload(), { code: exactly('certificate_invalid'), message: /is kept: peer: .*n1.crt/ });
   t.same(
     certificates.infos.map(({ refused }) => refused === null),
     [true, false],

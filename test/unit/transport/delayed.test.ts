@@ -9,6 +9,7 @@ import type {
   TransportHandlers,
 } from '../../../src/transport/transport.js';
 import { Recorder } from '../../contract/recorder.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { VirtualTime } from '../lab/workload/virtual-time.js';
 
 const [N1, N2, N3] = ['n1', 'n2', 'n3'] as [ReplicaId, ReplicaId, ReplicaId];
@@ -277,10 +278,12 @@ t.test('everything else is as it was', async (t) => {
   recorder.verdict = (peer, folder) => (peer === 'n2' && folder === 'B' ? 'foreign_folder' : null);
   t.equal(wire.peers.admits('n2', 'B'), 'foreign_folder', 'handshakes are not delayed');
   wire.peers.onRefused(N3, 'removed_replica', 'gone');
-  t.match(recorder.refusals, [{ by: 'n3', code: 'removed_replica', text: 'gone' }]);
+  t.has(recorder.refusals, [{ by: 'n3', code: 'removed_replica', text: 'gone' }]);
   t.equal(delayed.folderOf(N2), 'A');
   t.equal(delayed.queuedBytes(N2), 7);
-  t.throws(() => createDelayedTransport(wire, { self: N1, rangeMs: [9, 5], seed: 1 }), { name: 'InvariantViolation' });
+  t.throws(() => createDelayedTransport(wire, { self: N1, rangeMs: [9, 5], seed: 1 }), {
+    name: exactly('InvariantViolation'),
+  });
 });
 
 t.test('how long a message waits may depend on its sender', async (t) => {

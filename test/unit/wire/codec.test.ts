@@ -8,6 +8,7 @@ import { envelopeBytes, WireError, type WireEnvelope } from '../../../src/wire/c
 import { FrameDecoder } from '../../../src/wire/frame-decoder.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../src/wire/protocol.js';
 import { enumNames, messageType, type Fields } from '../../../src/wire/protobuf.js';
+import { EMPTY, exactly } from '../../fixtures/patterns.js';
 import { anyEnvelopes, appendOf, deltaOf, heartbeat, plain, ROUTE } from './arbitraries.js';
 import * as fc from '../../fixtures/fast-check.js';
 
@@ -162,15 +163,19 @@ t.test('the encoder refuses what the protocol forbids', async (t) => {
   const holed = { ...message, entries: [(message as unknown as { entries: unknown[] }).entries[1]] } as RaftMessage;
   t.throws(
     () => encodeFrames([{ ...heartbeat(1), message: holed }]),
-    { name: 'InvariantViolation' },
+    { name: exactly('InvariantViolation') },
     'a hole (rule A7)',
   );
-  t.throws(() => encodeFrames([heartbeat(2 ** 53)]), { name: 'InvariantViolation' }, 'an unsafe number');
-  t.throws(() => encodeFrames([heartbeat(-1)]), { name: 'InvariantViolation' });
-  t.throws(() => encodeFrames([]), { name: 'InvariantViolation' });
-  t.throws(() => encodeFrames([deltaOf([new Uint8Array(0)])]), { name: 'InvariantViolation' }, 'a batch of nothing');
+  t.throws(() => encodeFrames([heartbeat(2 ** 53)]), { name: exactly('InvariantViolation') }, 'an unsafe number');
+  t.throws(() => encodeFrames([heartbeat(-1)]), { name: exactly('InvariantViolation') });
+  t.throws(() => encodeFrames([]), { name: exactly('InvariantViolation') });
+  t.throws(
+    () => encodeFrames([deltaOf([new Uint8Array(0)])]),
+    { name: exactly('InvariantViolation') },
+    'a batch of nothing',
+  );
   const many = Array.from({ length: LIMITS.deltaBatches + 1 }, () => new Uint8Array(1));
-  t.throws(() => encodeFrames([deltaOf(many)]), { name: 'InvariantViolation' });
+  t.throws(() => encodeFrames([deltaOf(many)]), { name: exactly('InvariantViolation') });
   const positions = Array.from({ length: 16_385 }, () => ({ origin: originId('n1~1'), seq: 1 }));
   const ack = { ...deltaOf([]), message: { type: 'gossipAck', ...ROUTE, positions } } as const;
   t.throws(() => encodeFrames([ack]), new WireError('too_many_elements', 'gossipAck is too long'));
@@ -179,7 +184,7 @@ t.test('the encoder refuses what the protocol forbids', async (t) => {
 });
 
 t.test('pings and pongs', async (t) => {
-  t.match(decodeFrame(encodePing(7).subarray(12), ROUTE), { ping: 7, pong: null, envelopes: [] });
+  t.match(decodeFrame(encodePing(7).subarray(12), ROUTE), { ping: 7, pong: null, envelopes: EMPTY });
   const large = Number.MAX_SAFE_INTEGER;
-  t.match(decodeFrame(encodePong(large).subarray(12), ROUTE), { ping: null, pong: large, envelopes: [] });
+  t.match(decodeFrame(encodePong(large).subarray(12), ROUTE), { ping: null, pong: large, envelopes: EMPTY });
 });

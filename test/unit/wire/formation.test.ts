@@ -2,6 +2,7 @@ import t from 'tap';
 import { replicaId } from '../../../src/base/brand.js';
 import { decodeFrame, encodeFormation, WireError, type WireErrorReason } from '../../../src/wire/codec.js';
 import { messageType, type Fields } from '../../../src/wire/protobuf.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { ROUTE } from './arbitraries.js';
 
 function decode(frame: Uint8Array): ReturnType<typeof decodeFrame>['formation'] {
@@ -69,7 +70,7 @@ t.test('Formation messages that no replica sends (rule F7)', async (t) => {
     .encode({ formation: { replicas: [{ id: 'n1', folder: 'f1' }] } })
     .finish();
   cut[5] = 60; // The length of the id.
-  t.throws(() => decode(cut), { name: 'WireError', reason: 'malformed' });
+  t.throws(() => decode(cut), { name: exactly('WireError'), reason: exactly('malformed') });
 });
 
 t.test(

@@ -3,6 +3,7 @@ import { writeFrameHeader } from '../../../native-like/frame-scan/index.js';
 import { encodeFrames, frameOf, WireError } from '../../../src/wire/codec.js';
 import { FrameDecoder } from '../../../src/wire/frame-decoder.js';
 import { FRAME_BODY_BYTES_MAX, HANDSHAKE_BODY_BYTES_MAX } from '../../../src/wire/protocol.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { appendOf, heartbeat } from './arbitraries.js';
 import { busyMs } from '../../fixtures/work.js';
 
@@ -95,14 +96,18 @@ t.test('damage is found, and never believed', async (t) => {
     const damaged = Buffer.from(frame);
     damaged[bit >> 3] = (damaged[bit >> 3] as number) ^ (1 << (bit & 7));
     const reason = bit < 64 ? 'bad_header' : 'bad_crc';
-    t.throws(() => bodiesOf(decoderAfterHandshake(), [damaged]), { name: 'WireError', reason }, `bit ${bit}`);
+    t.throws(
+      () => bodiesOf(decoderAfterHandshake(), [damaged]),
+      { name: exactly('WireError'), reason: exactly(reason) },
+      `bit ${bit}`,
+    );
   }
-  const tooLarge = { name: 'WireError', reason: 'frame_too_large' };
+  const tooLarge = { name: exactly('WireError'), reason: exactly('frame_too_large') };
   t.throws(() => bodiesOf(decoderAfterHandshake(), [header(FRAME_BODY_BYTES_MAX + 1)]), tooLarge);
   t.throws(() => bodiesOf(decoderAfterHandshake(), [header(0xffff_ffff)]), tooLarge);
   t.throws(
     () => bodiesOf(decoderAfterHandshake(), [Buffer.alloc(64)]),
-    { name: 'WireError', reason: 'bad_header' },
+    { name: exactly('WireError'), reason: exactly('bad_header') },
     'zeros',
   );
 });

@@ -17,6 +17,7 @@ import {
 } from '../../../src/wire/handshake.js';
 import { HANDSHAKE_BODY_BYTES_MAX, HELLO_MAGIC } from '../../../src/wire/protocol.js';
 import { messageType, type Fields } from '../../../src/wire/protobuf.js';
+import { exactly } from '../../fixtures/patterns.js';
 
 const nonce = Uint8Array.from({ length: 16 }, (_, at) => at);
 const hello: Hello = {
@@ -88,13 +89,13 @@ t.test(
     const dialled = { ...accepted, dials: '10.0.0.1:7101' } as HelloAnswer;
     t.strictSame(decodeAnswer(encodeAnswer(dialled, nonce).subarray(12), nonce), dialled);
     t.throws(() => decodeHello(encodeHello({ ...hello, address: 'x'.repeat(260) }).subarray(12)), {
-      name: 'WireError',
-      reason: 'out_of_range',
+      name: exactly('WireError'),
+      reason: exactly('out_of_range'),
     });
     const refused = judgeHello(hello, own, () => 'other_history');
-    t.match(refused, { code: 'other_history', text: /n2 goes on without n1 since `kvorum recover`/ });
+    t.match(refused, { code: exactly('other_history'), text: /n2 goes on without n1 since `kvorum recover`/ });
     t.match(decodeAnswer(encodeAnswer(refused, nonce).subarray(12), nonce), {
-      code: 'wrong_cluster',
+      code: exactly('wrong_cluster'),
       text: /kvorum recover/,
     });
   },
@@ -115,10 +116,10 @@ t.test('which peers a replica admits', async (t) => {
   ];
   for (const [code, change] of cases) {
     const answer = judgeHello({ ...hello, ...change }, own, admits);
-    t.match(answer, { outcome: 'refused', code, from: 'n2', cluster: 'demo', versions: own.versions });
+    t.has(answer, { outcome: 'refused', code, from: 'n2', cluster: 'demo', versions: own.versions });
     t.match(answer, { text: /n2/ }, 'the text names this replica');
   }
-  t.match(
+  t.has(
     judgeHello(hello, own, admits),
     { outcome: 'accepted', version: 3, folder: 'ours' },
     'the highest common version',
@@ -138,11 +139,11 @@ t.test('the dialler checks who has answered', async (t) => {
   const n1 = 'n1' as ReplicaId;
   const judge = (change: object, dialled = n1) => judgeAcceptance({ ...accepted, ...change }, own, dialled, admits);
   t.equal(judge({}), null);
-  t.match(judge({}, 'n4' as ReplicaId), { code: 'wrong_recipient', text: /n1/ });
-  t.match(judge({ cluster: 'x' }), { code: 'wrong_cluster', text: /x/ });
-  t.match(judge({ version: 1 }), { code: 'wrong_version' });
-  t.match(judge({ folder: 'another' }), { code: 'foreign_folder', text: /n2.*n1.*wiped/ });
-  t.match(judge({ from: 'n6' }, 'n6' as ReplicaId), { code: 'removed_replica', text: /n2.*n6/ });
+  t.match(judge({}, 'n4' as ReplicaId), { code: exactly('wrong_recipient'), text: /n1/ });
+  t.match(judge({ cluster: 'x' }), { code: exactly('wrong_cluster'), text: /x/ });
+  t.has(judge({ version: 1 }), { code: 'wrong_version' });
+  t.match(judge({ folder: 'another' }), { code: exactly('foreign_folder'), text: /n2.*n1.*wiped/ });
+  t.match(judge({ from: 'n6' }, 'n6' as ReplicaId), { code: exactly('removed_replica'), text: /n2.*n6/ });
 });
 
 t.test('bad first frames', async (t) => {
@@ -152,18 +153,30 @@ t.test('bad first frames', async (t) => {
     return Buffer.from(messageType('peer.Hello').encode(all).finish());
   };
   t.ok(decodeHello(bytes({})));
-  t.throws(() => decodeHello(bytes({ magic: 1 })), { name: 'WireError', reason: 'bad_magic' });
-  t.throws(() => decodeHello(Buffer.alloc(0)), { name: 'WireError', reason: 'bad_magic' });
-  t.throws(() => decodeHello(bytes({ incarnation: 2 ** 53 })), { name: 'WireError', reason: 'out_of_range' });
-  t.throws(() => decodeHello(bytes({ nonce: new Uint8Array(15) })), {
-    name: 'WireError',
-    reason: 'protocol_violation',
+  t.throws(() => decodeHello(bytes({ magic: 1 })), { name: exactly('WireError'), reason: exactly('bad_magic') });
+  t.throws(() => decodeHello(Buffer.alloc(0)), { name: exactly('WireError'), reason: exactly('bad_magic') });
+  t.throws(() => decodeHello(bytes({ incarnation: 2 ** 53 })), {
+    name: exactly('WireError'),
+    reason: exactly('out_of_range'),
   });
-  t.throws(() => decodeHello(bytes({ versionMin: 4 })), { name: 'WireError', reason: 'protocol_violation' });
-  t.throws(() => decodeHello(bytes({ folder: 'f'.repeat(65) })), { name: 'WireError', reason: 'out_of_range' });
-  t.throws(() => decodeHello(bytes({ from: '' })), { name: 'WireError', reason: 'protocol_violation' });
+  t.throws(() => decodeHello(bytes({ nonce: new Uint8Array(15) })), {
+    name: exactly('WireError'),
+    reason: exactly('protocol_violation'),
+  });
+  t.throws(() => decodeHello(bytes({ versionMin: 4 })), {
+    name: exactly('WireError'),
+    reason: exactly('protocol_violation'),
+  });
+  t.throws(() => decodeHello(bytes({ folder: 'f'.repeat(65) })), {
+    name: exactly('WireError'),
+    reason: exactly('out_of_range'),
+  });
+  t.throws(() => decodeHello(bytes({ from: '' })), {
+    name: exactly('WireError'),
+    reason: exactly('protocol_violation'),
+  });
   const whole = bytes({});
-  t.throws(() => decodeHello(whole.subarray(0, -1)), { name: 'WireError', reason: 'malformed' });
+  t.throws(() => decodeHello(whole.subarray(0, -1)), { name: exactly('WireError'), reason: exactly('malformed') });
 
   const answer = encodeAnswer(
     { outcome: 'accepted', version: 1, cluster: 'd', from: 'n2', incarnation: 1, folder: null },
@@ -172,11 +185,14 @@ t.test('bad first frames', async (t) => {
   const other = Uint8Array.from(nonce, (byte) => byte + 1);
   t.throws(
     () => decodeAnswer(answer.subarray(12), other),
-    { name: 'WireError', reason: 'protocol_violation' },
+    { name: exactly('WireError'), reason: exactly('protocol_violation') },
     'a replayed answer',
   );
   const empty = messageType('peer.HelloAnswer').encode({ magic: HELLO_MAGIC, nonce }).finish();
-  t.throws(() => decodeAnswer(Buffer.from(empty), nonce), { name: 'WireError', reason: 'unknown_message' });
+  t.throws(() => decodeAnswer(Buffer.from(empty), nonce), {
+    name: exactly('WireError'),
+    reason: exactly('unknown_message'),
+  });
 });
 
 t.test('a handshake fits its frame, however long the names of a topology are', async (t) => {
@@ -197,22 +213,22 @@ t.test('a replica refuses a peer whose topology partitions a keyspace in another
     const sent = decodeHello(encodeHello(helloOf(sender, 'n2', nonce)).subarray(12));
     return judgeHello(sent, { ...own, keyspaces: ours }, admits);
   };
-  t.match(answerTo(ours), { outcome: 'accepted' });
-  t.match(answerTo([]), { outcome: 'accepted' }, 'an older version');
-  t.match(
+  t.has(answerTo(ours), { outcome: 'accepted' });
+  t.has(answerTo([]), { outcome: 'accepted' }, 'an older version');
+  t.has(
     answerTo([{ name: 'other', partitions: 2 }]),
     { outcome: 'accepted' },
     'keyspaces are added one replica at a time',
   );
-  t.match(answerTo([{ name: 'feed', partitions: 2 }]), {
+  t.has(answerTo([{ name: 'feed', partitions: 2 }]), {
     code: 'wrong_cluster',
     text: 'keyspace feed has `partitions: 1` and no `hashSeed` in the topology of n2, but `partitions: 2` and no `hashSeed` in that of n1',
   });
-  t.match(answerTo([{ name: 'default', partitions: 4 }]), { code: 'wrong_cluster' });
-  t.match(answerTo([{ name: 'default', partitions: 4, hashSeed: 8 }]), { code: 'wrong_cluster' });
-  t.match(answerTo([{ name: 'carts', partitions: 1, engine: 'lww' }]), { outcome: 'accepted' });
-  t.match(answerTo([{ name: 'carts', partitions: 1 }]), { outcome: 'accepted' }, 'a release that states no engine');
-  t.match(answerTo([{ name: 'carts', partitions: 1, engine: 'raft' }]), {
+  t.has(answerTo([{ name: 'default', partitions: 4 }]), { code: 'wrong_cluster' });
+  t.has(answerTo([{ name: 'default', partitions: 4, hashSeed: 8 }]), { code: 'wrong_cluster' });
+  t.has(answerTo([{ name: 'carts', partitions: 1, engine: 'lww' }]), { outcome: 'accepted' });
+  t.has(answerTo([{ name: 'carts', partitions: 1 }]), { outcome: 'accepted' }, 'a release that states no engine');
+  t.has(answerTo([{ name: 'carts', partitions: 1, engine: 'raft' }]), {
     code: 'wrong_cluster',
     text: 'keyspace carts has the engine causal in the topology of n2, but raft in that of n1',
   });
@@ -221,6 +237,6 @@ t.test('a replica refuses a peer whose topology partitions a keyspace in another
     partitions: 4096,
     hashSeed: 2 ** 53 - 1,
   }));
-  t.match(answerTo(most), { outcome: 'accepted' });
+  t.has(answerTo(most), { outcome: 'accepted' });
   t.ok(encodeHello(helloOf({ ...own, keyspaces: most }, 'n1', nonce)).length < HANDSHAKE_BODY_BYTES_MAX / 2);
 });

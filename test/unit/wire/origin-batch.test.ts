@@ -2,6 +2,7 @@ import t from 'tap';
 import { originId } from '../../../src/base/brand.js';
 import { decodeBatch, encodeBatch } from '../../../src/engines/leaderless/batch-codec.js';
 import { messageType } from '../../../src/wire/protobuf.js';
+import { EMPTY } from '../../fixtures/patterns.js';
 import { plain } from './arbitraries.js';
 import * as fc from '../../fixtures/fast-check.js';
 
@@ -46,7 +47,15 @@ t.test('a number that is 0 is written, too', async (t) => {
   const fields = { origin: originId('n1~1'), seq: 1, boot: 0, counter: 1, commands: 1, dependencies: [], wallMs: 0 };
   const { encoded } = encodeBatch(fields, new Uint8Array([1]));
   t.match(OriginBatch.decode(encoded), { boot: 0, wallMs: 0, commands: 1 });
-  t.match(decodeBatch(encoded), fields);
+  t.has(decodeBatch(encoded), {
+    boot: 0,
+    wallMs: 0,
+    seq: 1,
+    counter: 1,
+    commands: 1,
+    origin: 'n1~1',
+    dependencies: EMPTY,
+  });
   t.equal(
     decodeBatch(OriginBatch.encode({ ...fields, payload: new Uint8Array([1]) }).finish()),
     null,

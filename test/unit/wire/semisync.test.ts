@@ -6,6 +6,7 @@ import type { EntryKind } from '../../../src/engines/entry.js';
 import type { PlacedQuorum, Tail } from '../../../src/engines/semisync/messages.js';
 import { decodeFrame, encodeFrames, isSupportedIn, WireError } from '../../../src/wire/codec.js';
 import { enumNames, messageType, type Fields } from '../../../src/wire/protobuf.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { appendOf, deltaOf, heartbeat, ROUTE } from './arbitraries.js';
 
 const PeerFrame = messageType('peer.PeerFrame');
@@ -111,7 +112,7 @@ function encode(message: EngineMessage): Buffer {
 }
 
 t.test('the encoder sends no tail that the receiver would cut the connection for', async (t) => {
-  const violation = { name: 'InvariantViolation' };
+  const violation = { name: exactly('InvariantViolation') };
   t.doesNotThrow(() => encode(promiseOf({ quorums: [placed(11), placed(20)] })));
   t.throws(
     () => encode(promiseOf({ lastIndex: 200 as LogIndex, quorums: many(129, (at) => placed(11 + at)) })),
@@ -149,7 +150,7 @@ t.test('messages that raft and semisync share: what raft sends are the bytes of 
   t.equal(encode(chunk).toString('hex'), bytes);
   t.equal(encode({ ...chunk, replaces: false, forcedTerm: 0 as Term } as EngineMessage).toString('hex'), bytes);
   const [decoded] = decodeFrame(Buffer.from(bytes, 'hex'), ROUTE).envelopes;
-  t.match(decoded?.message, { type: 'snapshotChunk', last: true, replaces: false, forcedTerm: 0 });
+  t.has(decoded?.message, { type: 'snapshotChunk', last: true, replaces: false, forcedTerm: 0 });
 });
 
 const OWN = [

@@ -87,7 +87,7 @@ t.test('how a client says who it is', async (t) => {
   t.equal((await ask({ authorization: `Bearer ${token}` })).status, 200);
   t.equal((await ask(basic('reader', token))).status, 200, 'a token in the place of the password');
   const nobody = await ask({});
-  t.match(nobody.json, { code: 'unauthenticated', retry: 'never', status: 401 });
+  t.has(nobody.json, { code: 'unauthenticated', retry: 'never', status: 401 });
   t.match(nobody.headers['www-authenticate'], /Basic realm="kvorum"/);
   for (const authorization of [
     'Bearer x',
@@ -97,7 +97,7 @@ t.test('how a client says who it is', async (t) => {
     'Kvorum-Replica 1.x',
     basic('reader', 'wrong').authorization,
   ]) {
-    t.match((await ask({ authorization })).json, { code: 'wrong_password', status: 401 }, authorization);
+    t.has((await ask({ authorization })).json, { code: 'wrong_password', status: 401 }, authorization);
   }
   t.match((await app.ask('GET', '/livez', { headers: basic('reader', 'wrong') })).status, 200, 'nobody is asked there');
 });
@@ -108,7 +108,7 @@ t.test('the log names who did what, and no secret', async (t) => {
   await app.ask('POST', '/admin/users', { body, headers: basic('root') });
   await app.ask('POST', '/admin/read-policy', { body: { policy: 'stale' }, headers: basic('reader') });
   await app.ask('POST', '/admin/read-policy', { body: { policy: 'stale' }, headers: basic('root') });
-  t.match(lines, [
+  t.has(lines, [
     [
       'audit',
       { action: 'createUser', user: 'root', details: { name: 'new', role: 'admin' }, result: 'unsupported_operation' },
@@ -125,7 +125,7 @@ t.test('a restore is thousands of requests, and one line a minute', async (t) =>
   const restore = (keyspace: string) =>
     app.ask('POST', `/admin/restore?keyspace=${keyspace}`, { body: {}, headers: basic('root') });
   for (const keyspace of ['default', 'default', 'other', 'default']) await restore(keyspace);
-  t.match(lines, [
+  t.has(lines, [
     ['audit', { action: 'restore', user: 'root', details: { keyspace: 'default' } }],
     ['audit', { action: 'restore', user: 'root', details: { keyspace: 'other' } }],
   ]);

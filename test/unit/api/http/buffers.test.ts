@@ -8,6 +8,7 @@ import { parseJsonObject } from '../../../../src/api/http/format/json.js';
 import { FakeRouter } from '../../../fixtures/fake-router.js';
 import { createHttpApp } from '../../../fixtures/http-app.js';
 import { exchangeBytes, startHttpServer } from '../../../fixtures/http-socket.js';
+import { containing, exactly } from '../../../fixtures/patterns.js';
 import { accessWith, USERS } from '../../../fixtures/users.js';
 
 const KIB = 1024;
@@ -33,7 +34,7 @@ t.test('the body for an unknown path or method is not awaited', async (t) => {
     ['POST /livez', 405],
   ] as const) {
     const socket = open(server, `${line} ${HOST}Content-Length: 16000000\r\n\r\n`);
-    t.match(String(await once(socket, 'data')), `HTTP/1.1 ${status} `);
+    t.match(String(await once(socket, 'data')), containing(`HTTP/1.1 ${status} `));
     socket.destroy();
   }
 });
@@ -89,17 +90,17 @@ t.test('a client without a login cannot pipeline without end', async (t) => {
 
 t.test('wide JSON is refused before it is parsed', async (t) => {
   const wide = Buffer.from(`{"keys":[${'{},'.repeat(130_000)} not JSON`);
-  t.throws(() => parseJsonObject(wide), { code: 'too_many_operations', message: /250000 JSON values/ });
+  t.throws(() => parseJsonObject(wide), { code: exactly('too_many_operations'), message: /250000 JSON values/ });
   t.throws(() => parseJsonObject(Buffer.from(`{${'"a":1,'.repeat(10_001)}`)), { message: /10000 members/ });
   const text = '\\",[{'.repeat(300_000);
   t.equal(parseJsonObject(Buffer.from(`{"a":"\\\\","b":"${text}"}`))['a'], '\\', 'strings do not count');
   const app = await createHttpApp();
   t.teardown(() => app.close());
   const names = Object.fromEntries(Array.from({ length: 1001 }, (_, at) => [`member${at}`, 1]));
-  t.match((await app.ask('PUT', '/kv/a', { body: { value: '1', ...names } })).json, { code: 'request_too_large' });
+  t.has((await app.ask('PUT', '/kv/a', { body: { value: '1', ...names } })).json, { code: 'request_too_large' });
   await app.ask('PUT', '/kv/a', { body: Buffer.alloc(60 * KIB) });
   const { json } = await app.ask('POST', '/kv/mget', { body: { keys: [...'a'.repeat(7).split(''), 'absent'] } });
-  t.match(
+  t.has(
     json['entries'],
     { length: 8, 6: { value: '\0'.repeat(60 * KIB) }, 7: { found: false } },
     'a long answer is whole',

@@ -10,7 +10,7 @@ t.teardown(() => app.close());
 
 t.test('unknown paths and methods', async (t) => {
   for (const path of ['/', '/nothing', '/kv/a/b', '/keyspaces', '/kv/a/cas/x', '/KV/a', '//kv/a']) {
-    t.match((await ask('GET', path)).json, { status: 404, code: 'route_not_found' }, path);
+    t.has((await ask('GET', path)).json, { status: 404, code: 'route_not_found' }, path);
   }
   t.match((await ask('PUT', '/kv/a/b')).json, { detail: /%2F/ }, 'how to write a slash');
   for (const [method, path, allow] of [
@@ -22,10 +22,10 @@ t.test('unknown paths and methods', async (t) => {
     ['OPTIONS', '/admin/transfer-leader', 'POST'],
   ] as const) {
     const answer = await ask(method, path);
-    t.match(answer.json, { status: 405, code: 'method_not_allowed' }, path);
+    t.has(answer.json, { status: 405, code: 'method_not_allowed' }, path);
     t.equal(answer.headers['allow'], allow);
   }
-  t.match((await ask('GET', '/kv/mput')).json, { code: 'key_not_found' }, 'mput is a key like any other');
+  t.has((await ask('GET', '/kv/mput')).json, { code: 'key_not_found' }, 'mput is a key like any other');
 });
 
 t.test('a request id is echoed when it is harmless', async (t) => {
@@ -41,9 +41,9 @@ t.test('bodies are bounded', async (t) => {
   const small = await createHttpApp({ bodyBytesMax: 20_000 });
   t.teardown(() => small.close());
   const body = { keys: ['x'.repeat(30_000)] };
-  t.match((await small.ask('POST', '/kv/mget', { body })).json, { status: 413, code: 'request_too_large' });
+  t.has((await small.ask('POST', '/kv/mget', { body })).json, { status: 413, code: 'request_too_large' });
   const admin = await ask('POST', '/admin/read-policy', { body: { policy: 'x'.repeat(17_000) } });
-  t.match(admin.json, { status: 413, code: 'request_too_large' });
+  t.has(admin.json, { status: 413, code: 'request_too_large' });
   t.match((await ask('PUT', '/kv/a', { body: 'x', headers: { 'content-type': ';;' } })).json, { status: 415 });
 });
 
@@ -175,7 +175,7 @@ t.test('the OpenAPI document describes bodies as they are sent', async (t) => {
   const { get, put } = paths['/kv/{key}'] ?? {};
   const types = ['application/json', 'application/octet-stream', 'text/plain'];
   t.same(Object.keys(put?.requestBody?.content ?? {}), types);
-  t.match(put?.requestBody?.content['text/plain'], { schema: { type: 'string' } });
+  t.has(put?.requestBody?.content['text/plain'], { schema: { type: 'string' } });
   t.same(Object.keys(get?.responses['200']?.content ?? {}), types);
   t.notOk('content' in (get?.responses['304'] ?? {}), 'a 304 has no body');
   t.notMatch(text, /x-optional-body/);

@@ -2,6 +2,7 @@ import t from 'tap';
 import { isKvorumError } from '../../../../src/base/errors/error.js';
 import { findJsonError } from '../../../../src/api/http/format/json-position.js';
 import { member, parseJsonObject } from '../../../../src/api/http/format/json.js';
+import { containing } from '../../../fixtures/patterns.js';
 import { busyMs } from '../../../fixtures/work.js';
 import * as fc from '../../../fixtures/fast-check.js';
 
@@ -95,7 +96,7 @@ t.test('deep nesting is refused before it is parsed', async (t) => {
   t.ok(tookMs < 1000, `${tookMs} ms`);
   t.equal(refusal(`{"a":"${'['.repeat(1000)}","b":"\\"${'{'.repeat(1000)}"}`), 'none', 'brackets in strings are text');
   t.equal(refusal(`{"a":${'[[],'.repeat(20)}1${']'.repeat(20)}}`), 'none', 'wide is not deep');
-  t.match(findJsonError('['.repeat(100_000)).found, 'the end');
+  t.match(findJsonError('['.repeat(100_000)).found, containing('the end'));
 });
 
 t.test('half a surrogate pair has no UTF-8 form', async (t) => {

@@ -2,6 +2,7 @@
 import t from 'tap';
 import { FakeStore } from '../../../fixtures/fake-store.js';
 import { createHttpApp } from '../../../fixtures/http-app.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 const MIB = 1024 * 1024;
 const BIG = `${'x'.repeat(MIB - 4)}\0€`;
@@ -28,7 +29,7 @@ t.test('the answer of a transaction is bounded', async (t) => {
     { if: [{ key: 'big', exists: false }], then: [], else: [WRITE, ...gets(17)] },
     { then: [WRITE, { op: 'put', key: 'new', value: BIG }, ...gets(17, 'new')] },
   ]) {
-    t.match(await txn(body), { status: 413, json: { code: 'request_too_large', detail: /16777216 bytes/ } });
+    t.match(await txn(body), { status: 413, json: { code: exactly('request_too_large'), detail: /16777216 bytes/ } });
   }
   t.equal(store.has('written'), false, 'a refused one has no effect');
   t.match(await txn({ then: [], else: [WRITE] }), { status: 400 });
@@ -47,6 +48,6 @@ t.test('the answer of a transaction is bounded', async (t) => {
     waiter.onResult(token, store.apply(command));
   };
   t.match(await txn({ then: [WRITE, ...gets(17, 'grows')] }), {
-    json: { code: 'outcome_unknown', detail: /has taken effect/, succeeded: true },
+    json: { code: exactly('outcome_unknown'), detail: /has taken effect/, succeeded: true },
   });
 });

@@ -22,6 +22,7 @@ import type { ClusterView } from '../../../../src/observe/cluster-view.js';
 import { createMetrics } from '../../../../src/observe/metrics.js';
 import { FakeRouter } from '../../../fixtures/fake-router.js';
 import { createHttpApp } from '../../../fixtures/http-app.js';
+import { containing, exactly } from '../../../fixtures/patterns.js';
 import { accessWith, tokenOf, USERS } from '../../../fixtures/users.js';
 
 const BROWSER = { accept: 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8' };
@@ -35,7 +36,11 @@ t.test('only a browser gets the page at /', async (t) => {
   const app = await createHttpApp({ access: accessWith({ users: USERS }) });
   t.teardown(() => app.close());
   const page = await app.ask('GET', '/?from=bookmark', { headers: BROWSER });
-  t.match(page, { status: 200, text: /<title>Kvorum/, headers: { 'content-type': 'text/html; charset=utf-8' } });
+  t.match(page, {
+    status: 200,
+    text: /<title>Kvorum/,
+    headers: { 'content-type': exactly('text/html; charset=utf-8') },
+  });
   t.match(page.headers['content-security-policy'], /^default-src 'none'; script-src 'self';.*frame-ancestors 'none'/);
   t.notMatch(page.headers['content-security-policy'], /unsafe/);
   const java = 'text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2';
@@ -93,9 +98,9 @@ t.test('the stream is as documented, follows the grants, and ends with its token
   const ajv = new Ajv2020({ strict: false });
   t.ok(ajv.validate(schema.itemSchema, view), ajv.errorsText());
   access.follow({ ...known, users: USERS.map((user) => ({ ...user, grants: [{ role: 'write' }] })) });
-  t.match(await next('session'), { grants: [{ role: 'write' }] });
+  t.has(await next('session'), { grants: [{ role: 'write' }] });
   access.follow({ ...known, tokens: [] });
-  t.match(await next('end'), { code: 'unauthenticated' });
+  t.has(await next('end'), { code: 'unauthenticated' });
   t.equal(await next('cluster'), null);
 });
 
@@ -177,7 +182,7 @@ t.test('an older replica is asked for its status until it restarts', async (t) =
   } = { ...own, id: 'n2' };
   const refresh = await samplerAt(t, (url) => (asked.push(url), url === '/status' ? status : undefined));
   await refresh();
-  t.match(await refresh(), { sample: { id: 'n2', ready: true }, rates: null });
+  t.has(await refresh(), { sample: { id: 'n2', ready: true }, rates: null });
   status.uptime_ms = 1;
   await refresh();
   await refresh();
@@ -191,7 +196,8 @@ t.test('the answer of another server is no sample, and the events of the replica
   const answers: unknown[] = [{ ...own, id: 'n2' }, own, { ...own, id: 'n2', cluster: 'other' }, null];
   const refresh = await samplerAt(t, () => answers.shift());
   await refresh();
-  while (answers.length > 0) t.match(await refresh(), { sample: /another server/, events: [{ message: 'started' }] });
+  while (answers.length > 0)
+    t.match(await refresh(), { sample: /another server/, events: [{ message: exactly('started') }] });
 });
 
 interface Answering {
@@ -248,13 +254,13 @@ t.test('the view tells dead replicas from broken links, and believes the right l
   t.equal(summary(viewOf(follows('n1'), follows('n1'), follows('n1'))), 'ready, ready, ready, healthy n1');
   const dead = viewOf(follows('n2', ['n2']), null, follows('n2', ['n2']));
   t.equal(summary(dead), 'ready, down, ready, unavailable null', 'followers still name a dead leader');
-  t.match(dead.findings, [{ replica: 'n2', finding: 'no_answer' }]);
+  t.has(dead.findings, [{ replica: 'n2', finding: 'no_answer' }]);
   t.equal(
     summary(viewOf(follows('n1', ['n2', 'n3']), follows('n2', ['n1'], 2), follows('n2', [], 2))),
     'ready-n2-n3, ready-n1, ready-n1, degraded n2',
     'a deposed leader still names itself',
   );
-  t.match(summary(viewOf(follows('n1', ['n2', 'n3']), null, null)), 'ready, down, down, unavailable n1');
+  t.match(summary(viewOf(follows('n1', ['n2', 'n3']), null, null)), containing('ready, down, down, unavailable n1'));
   t.equal(summary(viewOf(follows('n2', ['n2']), null, follows('n2'))), 'ready-n2, unreachable-n1, ready, degraded n2');
   t.equal(
     summary(viewOf(follows('n2'), {}, null)),

@@ -9,6 +9,7 @@ import { createCluster } from '../../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../../src/host/node.js';
 import type { ApiRequest } from '../../../../src/replica/router.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { until } from '../../../fixtures/replica/local-cluster.js';
 import { basic, PASSWORD } from '../../../fixtures/users.js';
 
@@ -68,12 +69,12 @@ t.test('a follower forwards over the peer link, as the user and without the cred
   };
   const value = 'x'.repeat(100_000);
   const put = await ask(n2, 'PUT', '/kv/%2e%2e', { value });
-  t.match(put, { status: 201, headers: { 'x-kvorum-forwarded-to': 'n1', 'x-kvorum-revision': /^\d+$/ } });
+  t.match(put, { status: 201, headers: { 'x-kvorum-forwarded-to': exactly('n1'), 'x-kvorum-revision': /^\d+$/ } });
   const got = await ask(n2, 'GET', '/kv/%2e%2e?consistency=strong');
   t.same([got.json['key'], got.json['value'] === value], ['..', true]);
   const head = await ask(n2, 'HEAD', '/kv/%2e%2e?consistency=strong');
   t.same([head.status, head.headers['content-length']], [200, got.headers['content-length']]);
-  t.match(await ask(n2, 'GET', '/kv/absent?consistency=strong'), { status: 404, json: { code: 'key_not_found' } });
+  t.has(await ask(n2, 'GET', '/kv/absent?consistency=strong'), { status: 404, json: { code: 'key_not_found' } });
   t.same(received[0]?.client, { user: 'root', token: null, address: '127.0.0.1' });
   t.notMatch(JSON.stringify(received.map(({ headers }) => headers)), /authorization/);
   t.same(proxied, []);
@@ -96,8 +97,8 @@ t.test('the receiver checks the rights of the client itself', async (t) => {
 
 t.test('administrative calls travel over the peer link, and are audited', async (t) => {
   t.match(await ask(n1, 'GET', '/admin/replica-status'), { status: 200, json: { in_sync: true } });
-  t.match(await ask(n1, 'POST', '/admin/transfer-leader', { target: 'n2' }), { status: 200, json: { leader: 'n2' } });
-  t.match(audit.slice(-2), [
+  t.has(await ask(n1, 'POST', '/admin/transfer-leader', { target: 'n2' }), { status: 200, json: { leader: 'n2' } });
+  t.has(audit.slice(-2), [
     { user: '~replica', from: '127.0.0.1', path: '/admin/promote', result: 'ok' },
     { user: 'root', path: '/admin/transfer-leader', result: 'ok' },
   ]);
@@ -114,7 +115,7 @@ t.test('an older replica is asked at its HTTP port', async (t) => {
 
 t.test('/kvs is forwarded, and refused while its replica is down', async (t) => {
   const put = await ask(n1, 'PUT', '/kvs/k', { value: 'v' });
-  t.match(put, { status: 201, headers: { 'x-kvorum-forwarded-to': 'n3' } });
+  t.has(put, { status: 201, headers: { 'x-kvorum-forwarded-to': 'n3' } });
   await n3.close();
   await until('the link is down', () => n1.router.links().find(({ connected }) => !connected));
   t.match(await ask(n1, 'PUT', '/kvs/k', { value: 'v' }), { status: 503, json: { error: /^Cannot forward request/ } });

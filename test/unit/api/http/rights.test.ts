@@ -45,7 +45,7 @@ t.test('a read that has waited is refused if its right went meanwhile', async (t
   while (keyspace.held.length === 0) await nextTurn();
   access.follow({ ...ALL, tokens: [] });
   keyspace.release();
-  t.match((await answer).json, { code: 'forbidden' });
+  t.has((await answer).json, { code: 'forbidden' });
 });
 
 t.test('requests without a login count against their address', async (t) => {

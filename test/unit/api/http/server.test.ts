@@ -5,6 +5,7 @@ import t from 'tap';
 import { createHttpServer, type HttpServer, type HttpServerOptions } from '../../../../src/api/http/index.js';
 import { isKvorumError } from '../../../../src/base/errors/error.js';
 import { FakeRouter } from '../../../fixtures/fake-router.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 /** Real sockets: what a client can do to the server itself. */
 async function start(
@@ -73,7 +74,7 @@ t.test('requests over a socket', async (t) => {
   const { server } = await start(t);
   t.ok(server.address.port > 0);
   t.equal((await ask(server, 'PUT', '/kv/%ff%2f', '{"value":"1"}')).status, 201);
-  t.match(JSON.parse((await ask(server, 'GET', '/kv/%FF%2F')).text), { key: null, key_base64: '/y8=', value: '1' });
+  t.has(JSON.parse((await ask(server, 'GET', '/kv/%FF%2F')).text), { key: null, key_base64: '/y8=', value: '1' });
 });
 
 t.test('a GET may have a body at /kvs', async (t) => {
@@ -246,7 +247,7 @@ t.test('draining finishes what is in progress', async (t) => {
   while (router.defaultKeyspace.held.length === 0) await new Promise(setImmediate);
   let drained = false;
   const draining = server.drain().then(() => (drained = true));
-  await t.rejects(open(server), { code: 'ECONNREFUSED' }, 'no new connections');
+  await t.rejects(open(server), { code: exactly('ECONNREFUSED') }, 'no new connections');
   t.equal(drained, false);
   router.defaultKeyspace.release();
   const answer = await inProgress;
@@ -260,7 +261,7 @@ t.test('closing ends everything at once', async (t) => {
   router.defaultKeyspace.held = [];
   const inProgress = ask(server, 'PUT', '/kv/a', '{"value":"1"}');
   while (router.defaultKeyspace.held.length === 0) await new Promise(setImmediate);
-  const rejected = t.rejects(inProgress, { code: 'ECONNRESET' });
+  const rejected = t.rejects(inProgress, { code: exactly('ECONNRESET') });
   await server.close();
   await server.close();
   await rejected;
@@ -275,5 +276,5 @@ t.test('an address in use is named', async (t) => {
     (failure: unknown) => failure,
   );
   t.ok(isKvorumError(error));
-  t.match(error, { code: 'address_in_use', message: new RegExp(`${host}:${port}`) });
+  t.match(error, { code: exactly('address_in_use'), message: new RegExp(`${host}:${port}`) });
 });

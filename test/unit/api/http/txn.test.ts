@@ -4,6 +4,7 @@ import { connect } from '../../../../src/client/client.js';
 import { loadTopology } from '../../../../src/config/load.js';
 import { createCluster } from '../../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
+import { EMPTY } from '../../../fixtures/patterns.js';
 
 const KEYSPACES = { default: { engine: 'raft' }, split: { engine: 'raft', partitions: 4 }, likes: { engine: 'lww' } };
 
@@ -31,8 +32,8 @@ t.test('transactions over HTTP and with the client', async (t) => {
 
   const take = { if: [{ key: 'lock', exists: false }], then: [{ op: 'put', key: 'lock', value: 'me' }], else: [{ op: 'get', key: 'lock' }] }; // prettier-ignore
   const first = await post(take);
-  t.match(first, { status: 200, body: { succeeded: true, results: [{ key: 'lock', result: 'created' }] } });
-  t.match(await post(take), { status: 200, body: { succeeded: false, results: [{ result: 'found', value: 'me' }] } });
+  t.has(first, { status: 200, body: { succeeded: true, results: [{ key: 'lock', result: 'created' }] } });
+  t.has(await post(take), { status: 200, body: { succeeded: false, results: [{ result: 'found', value: 'me' }] } });
 
   const { revision } = (await client.get('lock')) ?? { revision: 0 };
   const done = await client.txn({
@@ -42,7 +43,7 @@ t.test('transactions over HTTP and with the client', async (t) => {
   t.same(done.results.map(({ result }) => result), ['created', 'found', 'deleted', 'absent']); // prettier-ignore
   t.same(done.results[1]?.item?.json(), { n: 1 });
   t.equal(done.revision, revision + 1, 'one revision for all');
-  t.match(await client.txn({ if: [{ key: 'lock', exists: true }], then: [{ op: 'delete', key: 'a' }] }), { succeeded: false, results: [] }); // prettier-ignore
+  t.match(await client.txn({ if: [{ key: 'lock', exists: true }], then: [{ op: 'delete', key: 'a' }] }), { succeeded: false, results: EMPTY }); // prettier-ignore
 
   const session = { clientId: 'c', seq: 1 };
   const put = { then: [{ op: 'put', key: 'b', value: '1' }], if: [{ key: 'b', exists: false }] } as const;
@@ -58,10 +59,10 @@ t.test('transactions over HTTP and with the client', async (t) => {
   ] as const) {
     t.match(await post(body), { status: 400, body: { detail: problem } }, JSON.stringify(body));
   }
-  t.match(await post(take, '/keyspaces/likes/txn'), { status: 409, body: { code: 'unsupported_by_engine' } });
+  t.has(await post(take, '/keyspaces/likes/txn'), { status: 409, body: { code: 'unsupported_by_engine' } });
   const apart = {
     then: ['a', 'b', 'c'].map((key) => ({ op: 'put', key, value: '1' })),
     if: [{ key: 'a', exists: false }],
   };
-  t.match(await post(apart, '/keyspaces/split/txn'), { status: 409, body: { code: 'crosses_partitions' } });
+  t.has(await post(apart, '/keyspaces/split/txn'), { status: 409, body: { code: 'crosses_partitions' } });
 });

@@ -7,6 +7,7 @@ import { createRespServer, type RespLimits } from '../../../../src/api/resp/inde
 import { KvorumError } from '../../../../src/base/errors/error.js';
 import { silentLogger } from '../../../../src/base/logger.js';
 import { createFakeRouter, type FakeRouterOptions } from '../../../fixtures/fake-router-resp.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { openRespSession } from '../../../fixtures/resp-session.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
 
@@ -207,7 +208,7 @@ t.test('a half closed client still gets its answers', async (t) => {
 
 t.test('a port in use is an error of the catalogue', async (t) => {
   const { server } = await start(t);
-  await t.rejects(createRespServer(createFakeRouter(), server.address), { code: 'address_in_use' });
+  await t.rejects(createRespServer(createFakeRouter(), server.address), { code: exactly('address_in_use') });
 });
 
 t.test('the kernel asks silent clients whether they are there, after 300 s as for Redis', async (t) => {

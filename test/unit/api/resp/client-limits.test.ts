@@ -7,6 +7,7 @@ import { RespService } from '../../../../src/api/resp/service.js';
 import { Shares } from '../../../../src/base/shares.js';
 import { PubSub } from '../../../../src/replica/streams/pubsub/pubsub.js';
 import { createFakeRouter, type FakeRouter } from '../../../fixtures/fake-router-resp.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
 import { accessWith, PASSWORD, tokenOf, USERS } from '../../../fixtures/users.js';
 
@@ -98,12 +99,12 @@ t.test('names of clients are short', async (t) => {
 t.test('a connection, a user and a replica each have their share', async (t) => {
   const shares = new Shares(100);
   const own = names(3, '').map(() => shares.open('ann'));
-  t.match(own[0]?.exceededBy(26), { of: 'connection', limit: 25 });
+  t.has(own[0]?.exceededBy(26), { of: 'connection', limit: 25 });
   for (const share of own) share.take(25);
-  t.match(shares.open('ann').exceededBy(1), { of: 'user', limit: 75 });
+  t.has(shares.open('ann').exceededBy(1), { of: 'user', limit: 75 });
   shares.open('bob').take(20);
   t.equal(shares.open('eve').exceededBy(5), null);
-  t.match(shares.open('eve').exceededBy(6), { of: 'replica', limit: 100 });
+  t.has(shares.open('eve').exceededBy(6), { of: 'replica', limit: 100 });
   own[0]?.release();
   t.equal(shares.open('ann').exceededBy(25), null);
 });
@@ -240,8 +241,8 @@ t.test('a transaction has few commands about the server', async (t) => {
     return [last, await client.ask('EXEC')];
   };
   const refused = [/^-ERR A transaction has at most 64 commands about the server/, /^-EXECABORT/];
-  t.match(await run(64, 'CLIENT', 'LIST'), ['+QUEUED', /^\*64\r\n/]);
+  t.match(await run(64, 'CLIENT', 'LIST'), [exactly('+QUEUED\r\n'), /^\*64\r\n/]);
   t.match(await run(65, 'INFO'), refused);
   t.match(await run(3, 'CONFIG', 'GET', ...names(1000, '*')), refused);
-  t.match(await run(65, 'PUBLISH', 'a', 'x'), ['+QUEUED', /^\*65\r\n/]);
+  t.match(await run(65, 'PUBLISH', 'a', 'x'), [exactly('+QUEUED\r\n'), /^\*65\r\n/]);
 });

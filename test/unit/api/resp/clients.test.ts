@@ -2,6 +2,7 @@ import { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
 import { createRespServer } from '../../../../src/api/resp/index.js';
 import { createFakeRouter } from '../../../fixtures/fake-router-resp.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 async function start(t: Test, protocol: 2 | 3): Promise<Redis> {
   const server = await createRespServer(createFakeRouter(), { host: '127.0.0.1', port: 0 });
@@ -29,7 +30,7 @@ for (const protocol of [2, 3] as const) {
     const bytes = Buffer.from([0, 255, 13, 10]);
     await redis.set(bytes, bytes);
     t.same(await redis.getBuffer(bytes), bytes);
-    await t.rejects(redis.incr('k'), { message: 'ERR value is not an integer or out of range' });
+    await t.rejects(redis.incr('k'), { message: exactly('ERR value is not an integer or out of range') });
     const results = await redis.pipeline().set('p', '1').get('p').incr('p').get('p').del('p').get('p').exec();
     t.same(
       results?.map(([, value]) => value),

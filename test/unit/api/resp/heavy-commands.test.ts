@@ -3,6 +3,7 @@ import t, { type Test } from 'tap';
 import { HeavyWindow } from '../../../../src/api/resp/heavy-window.js';
 import { createRespServer } from '../../../../src/api/resp/index.js';
 import { createFakeRouter, type FakeKeyspace } from '../../../fixtures/fake-router-resp.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
 
 async function start(t: Test) {
@@ -58,8 +59,8 @@ t.test('EXEC past the budget answers one error and runs nothing', async (t) => {
   const replies = await pipeline(['MULTI'], ['SET', 'a', '1'], ['CLIENT', 'SETNAME', 'x'], bitop, ['EXEC']);
   t.match(replies.at(-1), /^-EXECABORT Transaction discarded because of: Request too large: .* Nothing was changed/);
   t.match(await pipeline(['EXISTS', 'a', 'all'], ['CLIENT', 'GETNAME'], bitop), [
-    ':0\r\n',
-    '$-1\r\n',
+    exactly(':0\r\n'),
+    exactly('$-1\r\n'),
     /^-ERR Request too large/,
   ]);
 });

@@ -8,6 +8,7 @@ import { RequestScanner } from '../../../../src/api/resp/request-scanner.js';
 import { RESP_LIMITS, RespStatus } from '../../../../native-like/resp-scan/index.js';
 import type { Router } from '../../../../src/replica/router.js';
 import { createFakeRouter, type FakeRouter, type FakeRouterOptions } from '../../../fixtures/fake-router-resp.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
 
 const MIB = 1024 * 1024;
@@ -86,7 +87,7 @@ t.test('arguments of 20 and 100 MB are refused in their place in the pipeline', 
     client.send(encodeRequest('SET', 'k', Buffer.alloc(bytes)));
     client.send(encodeRequest('GET', 'k'));
     const refusal = new RegExp(`^-ERR .* has ${bytes} bytes, the limit is \\d+.*limits\\.valueBytes`);
-    t.match(await client.replies(3), ['+OK\r\n', refusal, '$1\r\nv\r\n']);
+    t.match(await client.replies(3), [exactly('+OK\r\n'), refusal, exactly('$1\r\nv\r\n')]);
   }
 });
 

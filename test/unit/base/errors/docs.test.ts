@@ -38,7 +38,7 @@ t.test('errors', async (t) => {
   const busy = new KvorumError('busy');
   t.equal(toKvorumError(busy), busy);
   const cause = new Error('boom');
-  t.match(toKvorumError(cause), { code: 'internal', message: 'boom', cause });
+  t.has(toKvorumError(cause), { code: 'internal', message: 'boom', cause });
   t.equal(toKvorumError('text').message, 'text');
   t.notOk(isKvorumError(cause));
 });

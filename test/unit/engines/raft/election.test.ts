@@ -60,11 +60,11 @@ t.test('rule E2: a pre-candidate learns a newer term from a rejection', (t) => {
 t.test('rule E3: a leader of an older term gets the current one; an older candidate as well', (t) => {
   const solo = new Solo({ terms: [1], term: 5 });
   solo.append('b', 3, [1, 1], [3]);
-  t.match(solo.persist()[0], { type: 'appendResponse', rejected: true, term: 5 });
+  t.has(solo.persist()[0], { type: 'appendResponse', rejected: true, term: 5 });
   solo.receive('b', 3, 'heartbeat', { commit: 0, readRound: 1 });
-  t.match(solo.persist()[0], { type: 'appendResponse', rejected: true, term: 5 });
+  t.has(solo.persist()[0], { type: 'appendResponse', rejected: true, term: 5 });
   solo.receive('c', 4, 'voteRequest', { preVote: true, ...FRESH });
-  t.match(solo.persist()[0], { type: 'voteResponse', granted: false, term: 5 });
+  t.has(solo.persist()[0], { type: 'voteResponse', granted: false, term: 5 });
   t.end();
 });
 
@@ -148,7 +148,7 @@ t.test('rule E4: a returning member does not depose a healthy leader', (t) => {
 t.test('R1, R3: a vote is durable before it is sent, and one per term', (t) => {
   const solo = new Solo({ terms: [1] });
   solo.receive('b', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.match(solo.last?.persist, { hardState: { term: 2, vote: 'b' }, mustSync: true });
+  t.has(solo.last?.persist, { hardState: { term: 2, vote: 'b' }, mustSync: true });
   t.equal(solo.sent('voteResponse').length, 0);
   solo.receive('c', 2, 'voteRequest', { preVote: false, ...FRESH });
   t.match(
@@ -161,7 +161,7 @@ t.test('R1, R3: a vote is durable before it is sent, and one per term', (t) => {
 t.test('rule R3: a vote in a term that is known already is written as well', (t) => {
   const solo = new Solo({ terms: [1], term: 2 });
   solo.receive('b', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.match(solo.last?.persist, { hardState: { term: 2, vote: 'b' }, mustSync: true });
+  t.has(solo.last?.persist, { hardState: { term: 2, vote: 'b' }, mustSync: true });
   t.strictSame(solo.now, []);
   t.match(solo.persist()[0], { granted: true });
   t.end();
@@ -303,7 +303,7 @@ t.test('transfer: the target takes over without waiting for a timeout', (t) => {
   const refused = network.propose('a');
   network.settle();
   t.equal(network.leader?.id, 'c');
-  t.match(
+  t.has(
     network.member('a').proposals.find(({ id }) => id === refused),
     { refused: 'transferring' },
   );

@@ -7,7 +7,7 @@ t.test('rule R1: an acknowledgement waits for the disk', (t) => {
   solo.append('b', 1, [0, 0], [1, 1], 1);
   t.equal(solo.sent('appendResponse').length, 0);
   const [response] = solo.persist();
-  t.match(response, { type: 'appendResponse', rejected: false, index: 2, term: 1 });
+  t.has(response, { type: 'appendResponse', rejected: false, index: 2, term: 1 });
   t.end();
 });
 
@@ -33,7 +33,7 @@ t.test('rule R1: what is overwritten before it reached the disk is not acknowled
   append('b', 1);
   append('c', 2);
   solo.drain();
-  t.match(solo.persist(), [{ to: 'c', term: 2, rejected: false, index: 2 }], 'b gets no acknowledgement of its entry');
+  t.has(solo.persist(), [{ to: 'c', term: 2, rejected: false, index: 2 }], 'b gets no acknowledgement of its entry');
   t.end();
 });
 

@@ -1,5 +1,6 @@
 import t from 'tap';
 import type { LogIndex } from '../../../../src/base/brand.js';
+import { EMPTY } from '../../../fixtures/patterns.js';
 import { entriesOf, Solo } from './solo.js';
 
 /** A follower that knows entries 1 to 3 of term 1 to be committed. */
@@ -22,8 +23,8 @@ t.test('an append that contradicts what is committed here proves that it was los
   for (const [name, [prev, terms]] of Object.entries(cases)) {
     const solo = holder();
     solo.append('b', 2, prev, terms);
-    t.match(solo.raft.lostHistory, { holder: 'a', leader: 'b', acknowledgedBy: [] }, name);
-    t.match(
+    t.has(solo.raft.lostHistory, { holder: 'a', leader: 'b', acknowledgedBy: EMPTY }, name);
+    t.has(
       solo.persist(),
       [{ type: 'appendResponse', rejected: true, diverged: true, term: 2 }],
       'the leader is notified',
@@ -37,7 +38,7 @@ t.test('a snapshot that contradicts what is committed here proves it as well', (
   const solo = holder();
   const piece = { streamId: 1, sequence: 0, last: true, data: new Uint8Array(1) };
   solo.receive('b', 3, 'snapshotChunk', { index: 2, indexTerm: 2, ...piece });
-  t.match(solo.raft.lostHistory, { index: 2, holder: 'a', leader: 'b' });
+  t.has(solo.raft.lostHistory, { index: 2, holder: 'a', leader: 'b' });
   t.strictSame(solo.last?.snapshotChunks, []);
   t.end();
 });
@@ -46,7 +47,7 @@ t.test('it is proof also where the committed entry was cut away: no earlier one 
   const solo = holder();
   solo.raft.step({ type: 'checkpointed', index: 3 as LogIndex, cutIndex: 3 as LogIndex });
   solo.append('b', 2, [0, 0], [1, 2]);
-  t.match(solo.raft.lostHistory, { index: 2, holder: 'a' });
+  t.has(solo.raft.lostHistory, { index: 2, holder: 'a' });
   t.end();
 });
 
@@ -81,7 +82,7 @@ t.test('a former leader names who acknowledged the entry', (t) => {
   t.equal(solo.raft.commitIndex, 1);
   const term = solo.raft.term + 1;
   solo.append('c', term, [0, 0], [term]);
-  t.match(solo.raft.lostHistory, { index: 1, holder: 'a', leader: 'c', acknowledgedBy: ['b'] });
+  t.has(solo.raft.lostHistory, { index: 1, holder: 'a', leader: 'c', acknowledgedBy: ['b'] });
   t.end();
 });
 
@@ -106,11 +107,11 @@ t.test('a member that led reminds others of what they acknowledged', (t) => {
   solo.raft.step({ type: 'reachable', peer: 'b' as never });
   solo.drain();
   solo.persist();
-  t.match(solo.sent('voteResponse'), [{ to: 'b', term: 0, granted: false, preVote: true, acknowledged: 1 }]);
+  t.has(solo.sent('voteResponse'), [{ to: 'b', term: 0, granted: false, preVote: true, acknowledged: 1 }]);
   solo.tick(20).now = [];
   solo.receive('b', solo.raft.term + 1, 'voteRequest', { preVote: true, lastIndex: 0, lastTerm: 0, transfer: false });
   solo.persist();
-  t.match(solo.sent('voteResponse'), [{ to: 'b', granted: false, acknowledged: 1 }]);
+  t.has(solo.sent('voteResponse'), [{ to: 'b', granted: false, acknowledged: 1 }]);
   t.end();
 });
 
@@ -153,9 +154,9 @@ t.test('a leader does not count an acknowledgement of another entry than its own
   solo.sent('appendRequest');
   const accepted = { rejected: false, index: 2, hintIndex: 2 };
   solo.receive('b', term, 'appendResponse', { ...accepted, hintTerm: 1 });
-  t.match(solo.raft.lostHistory, { index: 2, holder: 'b', leader: 'a' });
+  t.has(solo.raft.lostHistory, { index: 2, holder: 'b', leader: 'a' });
   t.equal(solo.raft.status().progress.find(({ peer }) => peer === 'b')?.matchIndex, 0);
-  t.match(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 2, prevTerm: 2 }], 'b is shown what is here');
+  t.has(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 2, prevTerm: 2 }], 'b is shown what is here');
 
   // One that cannot compare goes on from what it has, and rejects it.
   for (let round = 0; round < 10; round++) {
@@ -176,7 +177,7 @@ t.test('a leader shows what it had, before a snapshot replaces what a follower h
     solo.receive('b', term, 'appendResponse', { rejected: true, index, hintIndex, hintTerm });
 
   reject(4, 3, 1); // Its third entry is of term 1, ours was of term 2.
-  t.match(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 3, prevTerm: 2, entries: [] }]);
+  t.has(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 3, prevTerm: 2, entries: EMPTY }]);
   t.strictSame(solo.last?.sendSnapshots, []);
   reject(3, 2, 2); // It was not committed there. Before it our logs agree.
   t.strictSame(solo.last?.sendSnapshots, [{ to: 'b', term }]);
@@ -189,7 +190,7 @@ t.test('a killed member remembers what was committed: it is written in a quiet m
   solo.persist();
   solo.receive('b', 1, 'heartbeat', { commit: 2, readRound: 1 });
   solo.tick(3);
-  t.match(solo.last?.persist, { hardState: { commit: 2, term: 1 }, entries: [], mustSync: false });
+  t.match(solo.last?.persist, { hardState: { commit: 2, term: 1 }, entries: EMPTY, mustSync: false });
   const { batch } = solo;
   solo.persist();
   solo.tick(5);
@@ -197,7 +198,7 @@ t.test('a killed member remembers what was committed: it is written in a quiet m
 
   const restarted = new Solo({ terms: [1, 1], commit: 2 });
   restarted.appendEntries('c', 2, [1, 1], entriesOf([2], 1));
-  t.match(restarted.raft.lostHistory, { index: 2, holder: 'a' });
+  t.has(restarted.raft.lostHistory, { index: 2, holder: 'a' });
   t.end();
 });
 
@@ -205,7 +206,7 @@ t.test('a leader accepts the report of a follower that knows another entry to be
   const solo = new Solo({ terms: [1, 2] }).lead('c');
   const answer = { rejected: true, index: 2, hintIndex: 2, hintTerm: 1, diverged: true };
   solo.receive('b', solo.raft.term, 'appendResponse', answer);
-  t.match(solo.raft.lostHistory, { index: 2, holder: 'b', leader: 'a' });
+  t.has(solo.raft.lostHistory, { index: 2, holder: 'b', leader: 'a' });
   t.end();
 });
 
@@ -217,7 +218,7 @@ t.test(
     solo.raft.step({ type: 'checkpointed', index: 5 as LogIndex, cutIndex: 5 as LogIndex });
     solo.sent('appendRequest');
     solo.receive('b', solo.raft.term, 'appendResponse', { rejected: false, index: 3, hintIndex: 3, hintTerm: 1 });
-    t.match(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 3, prevTerm: 2, entries: [] }]);
+    t.has(solo.sent('appendRequest'), [{ to: 'b', prevIndex: 3, prevTerm: 2, entries: EMPTY }]);
     t.strictSame(solo.last?.sendSnapshots, []);
     t.end();
   },

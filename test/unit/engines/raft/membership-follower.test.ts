@@ -20,7 +20,7 @@ function changing(): Solo {
 
 t.test('rule M2: a membership is in force on a follower when it is in its log, long before it is committed', (t) => {
   const solo = changing();
-  t.match(solo.memberships, [{ index: 2, membership: { outgoing: ['a', 'b', 'c'] } }, { index: 3 }]);
+  t.has(solo.memberships, [{ index: 2, membership: { outgoing: ['a', 'b', 'c'] } }, { index: 3 }]);
   t.equal(solo.raft.membership.index, 3);
   t.equal(solo.raft.committedMembership.index, 0);
   t.match(solo.last?.persist, {
@@ -53,7 +53,7 @@ t.test(
     const joint = membershipEntry(2, 2, membershipOf('bc', { outgoing: 'abc' }));
     solo.appendEntries('c', 2, [1, 1], [joint]);
     t.equal(solo.memberships.length, before + 1);
-    t.match(solo.memberships.slice(before), [{ index: 2, membership: { voters: ['b', 'c'] } }]);
+    t.has(solo.memberships.slice(before), [{ index: 2, membership: { voters: ['b', 'c'] } }]);
     t.end();
   },
 );
@@ -168,12 +168,12 @@ t.test('rule E5: campaign_learner_must_vote: a learner that was promoted without
   solo.tick(25);
   solo.receive('c', 2, 'voteRequest', { preVote: true, ...FRESH });
   solo.receive('c', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.match(solo.persist(), [
+  t.has(solo.persist(), [
     { type: 'voteResponse', preVote: true, granted: true },
     { type: 'voteResponse', preVote: false, granted: true },
   ]);
   solo.receive('b', 2, 'voteRequest', { preVote: false, ...FRESH });
-  t.match(solo.persist(), [{ type: 'voteResponse', granted: false }], 'once per term, as all others');
+  t.has(solo.persist(), [{ type: 'voteResponse', granted: false }], 'once per term, as all others');
   t.end();
 });
 
@@ -182,9 +182,9 @@ t.test('a replica that has got no membership is passive: it follows and votes wh
   solo.tick(100);
   t.equal(solo.raft.role, 'follower');
   t.strictSame(solo.now, []);
-  t.match(solo.change(add('a')), 'no_leader');
+  t.equal(solo.change(add('a')), 'no_leader');
   solo.receive('c', 1, 'voteRequest', { preVote: false, ...FRESH });
-  t.match(solo.persist(), [{ type: 'voteResponse', granted: true }], 'E5');
+  t.has(solo.persist(), [{ type: 'voteResponse', granted: true }], 'E5');
   solo.append('c', 1, [0, 0], [1, 1], 1);
   t.equal(solo.raft.leader, 'c');
   t.equal(solo.raft.commitIndex, 1);
@@ -220,9 +220,9 @@ t.test('a change is forwarded to the leader, and its answer is the outcome', (t)
   solo.receive('b', 1, 'heartbeat', { commit: 0, readRound: 1 });
   solo.membershipOutcomes = [];
   for (const id of [2, 3, 4, 5]) solo.change(remove('c'), id);
-  t.match(solo.membershipOutcomes, [{ id: 5, refused: 'busy' }], 'forwards are bounded');
+  t.has(solo.membershipOutcomes, [{ id: 5, refused: 'busy' }], 'forwards are bounded');
   const forwards = solo.sent('forwardProposal');
-  t.match(forwards, [{ kind: 'membership', to: 'b' }, {}, {}]);
+  t.has(forwards, [{ kind: 'membership', to: 'b' }, {}, {}]);
   t.strictSame(membershipCodec.decodeChange(forwards[0]?.payload ?? new Uint8Array()), remove('c'));
   const [first, second] = forwards.map(({ id }) => id);
   const answers = [
@@ -242,7 +242,7 @@ t.test('who does not lead refuses a forwarded change', (t) => {
   const solo = new Solo({ terms: [1] });
   const payload = membershipCodec.encodeChange({ op: 'remove', replica: 'c' as ReplicaId });
   solo.receive('c', 1, 'forwardProposal', { id: 1, kind: 'membership', payload });
-  t.match(solo.sent('forwardProposalResponse'), [{ id: 1, refused: 'not_leader' }]);
+  t.has(solo.sent('forwardProposalResponse'), [{ id: 1, refused: 'not_leader' }]);
   t.end();
 });
 

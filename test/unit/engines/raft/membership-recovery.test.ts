@@ -3,6 +3,7 @@ import type { LogIndex, Term } from '../../../../src/base/brand.js';
 import type { RaftOptions } from '../../../../src/engines/raft/events.js';
 import { MembershipHistory } from '../../../../src/engines/raft/membership-history.js';
 import { UNKNOWN_MEMBERSHIP, type Membership, type PlacedMembership } from '../../../../src/engines/raft/membership.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { entriesOf, membershipEntry, membershipOf, Solo } from './solo.js';
 
 const JOINT = membershipOf('ab', { outgoing: 'abc' });
@@ -81,7 +82,7 @@ t.test('a disagreement of log, checkpoint and what was recorded stops the start'
       recovered(0, FORMED, FORMED, { entries: [membershipEntry(1, 1, membershipOf('ab', { learners: 'b' }))] }),
     ],
   ];
-  for (const [name, state] of cases) t.throws(() => start(state), { name: 'InvariantViolation' }, name);
+  for (const [name, state] of cases) t.throws(() => start(state), { name: exactly('InvariantViolation') }, name);
   t.end();
 });
 
@@ -125,7 +126,7 @@ t.test('membershipAt answers for every index from the last checkpoint on', (t) =
   solo.raft.step({ type: 'checkpointed', index: 3 as LogIndex, cutIndex: 1 as LogIndex });
   t.equal(solo.raft.membershipAt(3 as LogIndex).index, 2);
   t.equal(solo.raft.membershipAt(4 as LogIndex).index, 4);
-  t.throws(() => solo.raft.membershipAt(2 as LogIndex), { name: 'InvariantViolation' });
+  t.throws(() => solo.raft.membershipAt(2 as LogIndex), { name: exactly('InvariantViolation') });
   solo.raft.step({ type: 'checkpointed', index: 5 as LogIndex, cutIndex: 5 as LogIndex });
   t.equal(solo.raft.membershipAt(5 as LogIndex).index, 4);
   t.equal(solo.raft.membership.index, 4);

@@ -217,7 +217,7 @@ for (const [what, event] of Object.entries(FOLLOWER_WAKES)) {
     solo.raft.step(event);
     solo.drain();
     t.equal(solo.raft.quiescent, false);
-    t.match(solo.sent('heartbeatResponse'), [{ to: 'b', readRound: 0 }]);
+    t.has(solo.sent('heartbeatResponse'), [{ to: 'b', readRound: 0 }]);
     solo.tick(9);
     t.equal(solo.raft.role, 'follower', 'not before an election timeout');
     solo.tick(12);
@@ -240,7 +240,7 @@ t.test('a vote request of another member wakes a follower, which asks its leader
   const solo = quiescentFollower();
   solo.receive('c', 2, 'voteRequest', { preVote: true, lastIndex: 1, lastTerm: 1, transfer: false });
   t.strictSame(solo.sent('voteResponse'), [], 'rule E4');
-  t.match(solo.sent('heartbeatResponse'), [{ to: 'b', readRound: 0 }]);
+  t.has(solo.sent('heartbeatResponse'), [{ to: 'b', readRound: 0 }]);
   t.end();
 });
 

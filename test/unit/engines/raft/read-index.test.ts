@@ -30,7 +30,7 @@ t.test('rule L1: no read index before an entry of the own term is committed', (t
 t.test('rule L1: the queue of reads is bounded', (t) => {
   const solo = new Solo({ limits: { pendingReads: 2 } }).lead('b');
   for (const id of [1, 2, 3]) read(solo, id);
-  t.match(solo.reads, [{ id: 3, refused: 'busy' }]);
+  t.has(solo.reads, [{ id: 3, refused: 'busy' }]);
   t.end();
 });
 
@@ -105,7 +105,7 @@ t.test('rule L3: a partitioned old leader does not answer', (t) => {
   network.tick('a', 10);
   t.strictSame(network.member('a').reads, []);
   network.tick('a', 60);
-  t.match(network.member('a').reads, [{ refused: 'no_leader' }]);
+  t.has(network.member('a').reads, [{ refused: 'no_leader' }]);
   t.end();
 });
 
@@ -154,9 +154,9 @@ t.test('rule L7: without a leader for an election timeout reads are refused', (t
   solo.tick(19);
   t.strictSame(solo.reads, []);
   solo.tick(1);
-  t.match(solo.reads, [{ id: 1, refused: 'no_leader' }]);
+  t.has(solo.reads, [{ id: 1, refused: 'no_leader' }]);
   read(solo, 2);
-  t.match(solo.reads[1], { id: 2, refused: 'no_leader' }, 'at once, once that is known');
+  t.has(solo.reads[1], { id: 2, refused: 'no_leader' }, 'at once, once that is known');
   t.end();
 });
 

@@ -104,7 +104,7 @@ t.test('rule A3: stale rejections change nothing, and next stays above match', (
   solo.ack('b', 4);
   solo.sent('appendRequest');
   solo.receive('b', solo.raft.term, 'appendResponse', { rejected: true, index: 2, hintIndex: 0, hintTerm: 0 });
-  t.match(progressOf(solo, 'b'), { state: 'replicate', matchIndex: 4, nextIndex: 5 });
+  t.has(progressOf(solo, 'b'), { state: 'replicate', matchIndex: 4, nextIndex: 5 });
   t.end();
 });
 
@@ -128,7 +128,7 @@ t.test('rule M6: nothing counts that a learner acknowledged before it lost its d
   solo.ack('b', 1).ack('c', 1);
   t.match(progressOf(solo, 'c'), { matchIndex: 1 });
   for (const peer of ['b', 'c']) solo.raft.step({ type: 'unreachable', peer: peer as never, directoryReplaced: true });
-  t.match(progressOf(solo, 'c'), { state: 'probe', matchIndex: 0 });
+  t.has(progressOf(solo, 'c'), { state: 'probe', matchIndex: 0 });
   t.match(progressOf(solo, 'b'), { matchIndex: 1 }, 'a voter that lost its data directory is refused for good');
   t.end();
 });
@@ -143,7 +143,7 @@ t.test('without disks, a follower that comes back empty is served from the start
   solo.sent('appendRequest');
   solo.raft.step({ type: 'unreachable', peer: 'b' as never });
   propose(solo, 1);
-  t.match(progressOf(solo, 'b'), { state: 'probe', matchIndex: 0 });
+  t.has(progressOf(solo, 'b'), { state: 'probe', matchIndex: 0 });
   const [probe] = toB(solo);
   solo.receive('b', solo.raft.term, 'appendResponse', {
     rejected: true,

@@ -16,11 +16,11 @@ function withReturned(): Solo {
   solo.change(remove('c'));
   commit(solo, 'b', 'c');
   commit(solo, 'b', 'c');
-  t.match(inForce(solo), { voters: 'ab', outgoing: '', removed: '' });
+  t.has(inForce(solo), { voters: 'ab', outgoing: '', removed: '' });
   solo.raft.step({ type: 'propose', id: 1, payload: new Uint8Array(1) });
   commit(solo, 'b');
   t.equal(solo.change(add('c')), null);
-  t.match(inForce(solo), { voters: 'ab', learners: 'c' });
+  t.has(inForce(solo), { voters: 'ab', learners: 'c' });
   return commit(solo, 'b');
 }
 
@@ -29,7 +29,7 @@ t.test('rule M3: where members return, ids are not used up', (t) => {
   t.equal(solo.raft.lastIndex, 5);
   t.equal(solo.change(remove('c')), null);
   commit(solo, 'b');
-  t.match(inForce(solo), { voters: 'ab', learners: '', removed: '' });
+  t.has(inForce(solo), { voters: 'ab', learners: '', removed: '' });
   t.equal(solo.change(remove('c')), 'unknown_member');
   t.equal(solo.change(add('c')), null);
   t.end();
@@ -39,7 +39,7 @@ t.test('a leader does not rely on what a learner acknowledged in an earlier stay
   const solo = withReturned();
   solo.sent('appendRequest');
   solo.ack('c', 4);
-  t.match(solo.sent('appendRequest'), [{ to: 'c', prevIndex: 4 }], 'it is sent what follows');
+  t.has(solo.sent('appendRequest'), [{ to: 'c', prevIndex: 4 }], 'it is sent what follows');
   t.equal(solo.change(promote('c')), 'not_caught_up');
   solo.sent('heartbeat');
   pass(solo, 2, 'b');
@@ -47,7 +47,7 @@ t.test('a leader does not rely on what a learner acknowledged in an earlier stay
 
   solo.sent('appendRequest');
   solo.receive('c', 1, 'appendResponse', { rejected: true, index: 4, hintIndex: 0, hintTerm: 0 });
-  t.match(solo.sent('appendRequest'), [{ to: 'c', prevIndex: 0 }], 'it rejects that, and gets everything');
+  t.has(solo.sent('appendRequest'), [{ to: 'c', prevIndex: 0 }], 'it rejects that, and gets everything');
   solo.ack('c', 5);
   t.equal(solo.change(promote('c')), null);
   t.end();
@@ -64,7 +64,7 @@ t.test('a former leader holds nobody to what was acknowledged in an earlier stay
   for (const peer of ['b', 'c'] as ReplicaId[]) solo.raft.step({ type: 'reachable', peer });
   solo.drain();
   solo.persist();
-  t.match(solo.sent('voteResponse'), [{ to: 'b', acknowledged: 3 }]);
+  t.has(solo.sent('voteResponse'), [{ to: 'b', acknowledged: 3 }]);
   t.end();
 });
 

@@ -28,7 +28,7 @@ t.test('a follower outside of the quorum gets the entries of a tick in one appen
   }
   t.equal(network.raft('a').commitIndex, before + 3);
   network.tick('a');
-  t.match(network.wire, [{ type: 'appendRequest', to: 'c', entries: { length: 3 } }]);
+  t.has(network.wire, [{ type: 'appendRequest', to: 'c', entries: { length: 3 } }]);
   t.end();
 });
 

@@ -78,7 +78,7 @@ t.test(
     network.wire = [];
     const nothing = { rejected: true, index: 6, hintIndex: 0, hintTerm: 0, diverged: false } as const;
     network.deliver({ type: 'appendResponse', from: 'b', to: 'c', term: 130, ...nothing } as never);
-    t.match(network.wire, [{ type: 'appendRequest', to: 'b', prevIndex: 0 }]);
+    t.has(network.wire, [{ type: 'appendRequest', to: 'b', prevIndex: 0 }]);
     network.settle();
     t.equal(network.engine('c').commitIndex, 7);
     t.equal(network.engine('b').lastIndex, 7, 'no full sync was needed');
@@ -152,7 +152,7 @@ t.test('rule C4: a member whose disk lost what it acknowledged sends nothing any
   network.crash('a');
   network.promote('c');
   network.run(35);
-  t.match(network.member('c').promotions, [{ refused: 'not_enough_promises', promised: ['c'] }], 'it does not count');
+  t.has(network.member('c').promotions, [{ refused: 'not_enough_promises', promised: ['c'] }], 'it does not count');
 });
 
 t.test('Appendix F 9: a leader that comes back empty does not use its ballot again', async (t) => {

@@ -47,7 +47,7 @@ t.test('as many followers as confirm its ballot are enough to go on, whatever th
   network.crash('d');
   network.run(PATIENCE_TICKS);
   t.equal(network.leader?.id, 'a', 'P is 4: two of the others exclude all others');
-  t.match(network.propose('a')?.refused, { reason: 'not_enough_replicas' });
+  t.has(network.propose('a')?.refused, { reason: 'not_enough_replicas' });
   network.crash('c');
   network.run(PATIENCE_TICKS);
   t.equal(network.leader, undefined);

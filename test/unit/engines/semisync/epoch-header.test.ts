@@ -29,12 +29,12 @@ t.test(
   async (t) => {
     const network = stuck('abc');
     const refused = { reason: 'not_enough_replicas', available: 1, required: 2 } as const;
-    t.match(network.propose('a')?.refused, refused);
-    t.match(network.setQuorum('a', 1)?.refused, refused, 'the change itself takes what cannot be had (rule Q3)');
+    t.has(network.propose('a')?.refused, refused);
+    t.has(network.setQuorum('a', 1)?.refused, refused, 'the change itself takes what cannot be had (rule Q3)');
     t.equal(network.engine('a').commitIndex, 2);
     network.promote('a', true, 1);
     network.run(3);
-    t.match(outcome(network, 'a'), {
+    t.has(outcome(network, 'a'), {
       refused: null,
       accepted: { term: 128, index: 4 },
       promised: ['a', 'b'],
@@ -60,10 +60,10 @@ t.test('the leader stops before it stands again: reads and writes that are under
   network.read('a');
   network.promote('a', true, 1);
   t.equal(network.engine('a').role, 'pre-candidate');
-  t.match(network.member('a').reads.at(-1), { refused: 'not_leader' });
-  t.match(network.propose('a')?.refused, { reason: 'not_leader' });
+  t.has(network.member('a').reads.at(-1), { refused: 'not_leader' });
+  t.has(network.propose('a')?.refused, { reason: 'not_leader' });
   network.run(40);
-  t.match(outcome(network, 'a'), { refused: null, promised: ['a'], required: 2, lossPossible: true });
+  t.has(outcome(network, 'a'), { refused: null, promised: ['a'], required: 2, lossPossible: true });
   t.equal(network.engine('a').commitIndex, 2, 'alone it acknowledges nothing');
 });
 
@@ -71,10 +71,10 @@ t.test('a promotion sets the write quorum by force only, and only to what the gr
   const network = group('abc');
   for (const [force, writeQuorum] of [[false, 1] as const, [true, 3] as const, [true, 0] as const]) {
     network.promote('b', force, writeQuorum);
-    t.match(outcome(network, 'b'), { refused: 'invalid', accepted: null }, `force ${force}, ${writeQuorum}`);
+    t.has(outcome(network, 'b'), { refused: 'invalid', accepted: null }, `force ${force}, ${writeQuorum}`);
   }
   network.promote('a', true);
-  t.match(outcome(network, 'a'), { refused: 'already_leader' }, 'without a write quorum there is nothing to do');
+  t.has(outcome(network, 'a'), { refused: 'already_leader' }, 'without a write quorum there is nothing to do');
   t.equal(network.engine('a').term, 64);
 });
 
@@ -97,7 +97,7 @@ t.test(
     t.equal(network.engine('a').commitIndex, 3, 'from now on one follower is enough');
     network.promote('d');
     network.run(40);
-    t.match(
+    t.has(
       outcome(network, 'd'),
       { refused: 'not_enough_promises', required: 4 },
       'c sends it to the others: W is 1 (rule Q3)',
@@ -131,7 +131,7 @@ t.test('the next leader takes along what was open as well: the new write quorum 
   network.heal();
   network.promote('b', true);
   network.run(40);
-  t.match(outcome(network, 'b'), { refused: null, promised: ['b', 'c', 'd'], required: 4, lossPossible: true });
+  t.has(outcome(network, 'b'), { refused: null, promised: ['b', 'c', 'd'], required: 4, lossPossible: true });
   t.equal(network.engine('b').commitIndex, 5, 'b, c and d have all of it; the write needed four followers');
   network.restart('a');
   network.run(5);
@@ -145,7 +145,7 @@ t.test('with too few promises the epoch says both: what may be missing, and the 
   network.run(2);
   network.promote('c', true, 1);
   network.run(40);
-  t.match(outcome(network, 'c'), { refused: null, promised: ['c', 'd'], required: 3, lossPossible: true });
+  t.has(outcome(network, 'c'), { refused: null, promised: ['c', 'd'], required: 3, lossPossible: true });
   t.same(network.engine('c').quorumAt(2 as LogIndex), { index: 2, writeQuorum: 1, forcedTerm: 130 });
   t.equal(network.engine('c').commitIndex, 2);
   network.checkpoint('c');

@@ -29,7 +29,7 @@ function lossy(cut = false): Network {
 
 t.test('rule Q4: force takes the members that answer in time, and says that this may lose writes', async (t) => {
   const network = lossy();
-  t.match(network.member('c').promotions, [
+  t.has(network.member('c').promotions, [
     { refused: null, accepted: { term: 130, index: 2 }, promised: ['c', 'd'], required: 3, lossPossible: true },
   ]);
   t.equal(network.engine('c').commitIndex, 2, 'd is enough for W = 1');
@@ -48,7 +48,7 @@ t.test(
     t.equal(network.engine('a').commitIndex, 3);
     network.promote('c', true);
     network.run(35);
-    t.match(network.member('c').promotions, [{ refused: null, promised: ['c', 'd'], required: 5, lossPossible: true }]);
+    t.has(network.member('c').promotions, [{ refused: null, promised: ['c', 'd'], required: 5, lossPossible: true }]);
     t.same(network.engine('c').acksOf(2 as never), { acks: 1, required: 2 }, 'W = 1 is not enough for the first entry');
     t.ok(network.propose('c')?.accepted);
     network.run(3);
@@ -72,7 +72,7 @@ t.test('rule Q4: force with promises enough loses nothing, and says so', async (
   network.crash('a');
   network.promote('c', true);
   network.run(3);
-  t.match(network.member('c').promotions, [{ refused: null, promised: ['b', 'c', 'd'], lossPossible: false }]);
+  t.has(network.member('c').promotions, [{ refused: null, promised: ['b', 'c', 'd'], lossPossible: false }]);
 });
 
 t.test(
@@ -129,11 +129,11 @@ t.test('who is rebuilt after force does not count towards P until it has what th
   network.restart('a');
   t.equal(network.engine('a').status().diverged, true, 'not even after a restart');
   network.promote('a');
-  t.match(network.member('a').promotions, [{ refused: 'diverged' }]);
+  t.has(network.member('a').promotions, [{ refused: 'diverged' }]);
   network.crash('c');
   network.promote('d');
   network.run(35);
-  t.match(network.member('d').promotions, [{ refused: 'not_enough_promises', promised: ['d'] }]);
+  t.has(network.member('d').promotions, [{ refused: 'not_enough_promises', promised: ['d'] }]);
   network.heal();
   network.restart('c');
   network.run(50);
@@ -154,10 +154,10 @@ t.test('by force even one that is being rebuilt leads: it may be all that is lef
   network.crash('c');
   network.crash('d');
   network.promote('b');
-  t.match(network.member('b').promotions, [{ refused: 'diverged' }]);
+  t.has(network.member('b').promotions, [{ refused: 'diverged' }]);
   network.promote('b', true);
   network.run(40);
-  t.match(network.member('b').promotions.at(-1), { refused: null, promised: ['b'], lossPossible: true });
+  t.has(network.member('b').promotions.at(-1), { refused: null, promised: ['b'], lossPossible: true });
   t.same(network.member('b').state.slice(0, 4), ['1@64', '2@64', '3@64', '4@64'], 'with its own history');
   network.heal();
   for (const id of 'cd') network.restart(id);

@@ -32,7 +32,7 @@ t.test(
   'rule M10: a log that ends before the floors is promoted only by force, and then refills their members',
   async (t) => {
     t.doesNotThrow(() => promotedAfterDamage(true), 'no acknowledged write is lost');
-    t.match(promotedAfterDamage(true).member('c').promotions, [{ refused: 'not_enough_promises' }]);
+    t.has(promotedAfterDamage(true).member('c').promotions, [{ refused: 'not_enough_promises' }]);
     const network = promotedAfterDamage(true, true);
     t.match(network.member('c').promotions, [{ refused: null, lossPossible: true }]);
     for (const id of 'ab') {

@@ -59,7 +59,7 @@ t.test('rule Q4: without P promises no leader is disturbed', async (t) => {
   network.run(2);
   network.promote('c');
   network.run(40);
-  t.match(outcome(network, 'c'), { refused: 'not_enough_promises', promised: ['c', 'd'], required: 3 });
+  t.has(outcome(network, 'c'), { refused: 'not_enough_promises', promised: ['c', 'd'], required: 3 });
   t.equal(network.engine('c').term, 64, 'no ballot was taken');
   network.heal();
   network.run(4);
@@ -170,7 +170,7 @@ t.test('rule Q4: a promise is on disk before it is sent, and holds after a crash
   t.equal(network.engine('c').term, 129);
   t.equal(network.wire.length, 0, 'c says nothing yet');
   network.persist('c');
-  t.match(network.wire, [{ type: 'promiseResponse', ask: false, granted: true, term: 129 }]);
+  t.has(network.wire, [{ type: 'promiseResponse', ask: false, granted: true, term: 129 }]);
   network.crash('c');
   network.restart('c');
   t.equal(network.engine('c').term, 129);
@@ -179,7 +179,7 @@ t.test('rule Q4: a promise is on disk before it is sent, and holds after a crash
   network.propose('a');
   network.deliverAll(({ to }) => to === 'c');
   network.persist('c');
-  t.match(
+  t.has(
     network.wire.filter(({ from }) => from === 'c').map(({ type }) => type),
     ['fenced'],
     'the old leader is refused',
@@ -261,13 +261,13 @@ t.test('rule Q4: nothing of an older epoch is committed but by an entry of its o
 t.test('a promotion that cannot begin says why', async (t) => {
   const network = group('abc');
   network.promote('a');
-  t.match(outcome(network, 'a'), { refused: 'already_leader' });
+  t.has(outcome(network, 'a'), { refused: 'already_leader' });
   network.isolate('b');
   network.promote('b');
   network.promote('b');
-  t.match(outcome(network, 'b'), { refused: 'busy' });
+  t.has(outcome(network, 'b'), { refused: 'busy' });
   network.run(31);
-  t.match(outcome(network, 'b'), { refused: 'not_enough_promises', promised: ['b'], required: 2 });
+  t.has(outcome(network, 'b'), { refused: 'not_enough_promises', promised: ['b'], required: 2 });
 });
 
 t.test('the first epoch is left to the member that the topology names, for a while', (t) => {

@@ -43,10 +43,10 @@ t.test('rule L1: none before the no-op of the epoch is committed', async (t) => 
 t.test('reads without a confirmation are refused; followers confirm none', async (t) => {
   const network = group('abc', { limits: { pendingReads: 2 } });
   network.read('b');
-  t.match(network.member('b').reads, [{ index: null, refused: 'not_leader' }]);
+  t.has(network.member('b').reads, [{ index: null, refused: 'not_leader' }]);
   network.isolate('a');
   for (let at = 0; at < 3; at++) network.read('a');
-  t.match(network.member('a').reads, [{ refused: 'busy' }]);
+  t.has(network.member('a').reads, [{ refused: 'busy' }]);
   network.run(85);
   t.same(
     network.member('a').reads.map(({ refused }) => refused),

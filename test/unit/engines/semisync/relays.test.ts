@@ -56,12 +56,7 @@ t.test('when a relay fails, the others get everything directly, and no write is 
     net.persist('b3');
     net.deliverAll();
   }
-  t.match(net.engine('a1').status().followers, [
-    {},
-    {},
-    { peer: 'b2', state: 'probe' },
-    { peer: 'b3', state: 'probe' },
-  ]);
+  t.has(net.engine('a1').status().followers, [{}, {}, { peer: 'b2', state: 'probe' }, { peer: 'b3', state: 'probe' }]);
   t.equal(net.engine('a1').status().available, 4);
   net.propose('a1');
   net.settle();

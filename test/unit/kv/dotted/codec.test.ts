@@ -2,6 +2,7 @@ import t from 'tap';
 import { KvorumError } from '../../../../src/base/errors/error.js';
 import { DottedKv, LEAF_BYTES, LEAVES } from '../../../../src/kv/dotted/index.js';
 import { markKey, parseMark } from '../../../../src/kv/marks.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { MapBase } from '../support.js';
 import { contents, del, fresh, fullSync, LWW, put, SIBLINGS, valueOf, Writer } from './support.js';
 import * as fc from '../../../fixtures/fast-check.js';
@@ -102,9 +103,9 @@ t.test('a damaged record is refused when it is read', async (t) => {
   base.flush(frozen);
   base.records.set('ik', Uint8Array.of(1, 0, 9, 1, 1, 1, 0));
   const opened = DottedKv.open(base, frozen.meta, LWW);
-  t.throws(() => opened.reader.get('k'), { code: 'checkpoint_corrupt' }, 'an unknown origin');
+  t.throws(() => opened.reader.get('k'), { code: exactly('checkpoint_corrupt') }, 'an unknown origin');
   base.records.set('ik', Uint8Array.of(...(base.records.get('il') ?? []), 0));
-  t.throws(() => opened.reader.get('k'), { code: 'checkpoint_corrupt' }, 'bytes behind it');
+  t.throws(() => opened.reader.get('k'), { code: exactly('checkpoint_corrupt') }, 'bytes behind it');
 });
 
 t.test('marks are ordered by their numbers', async (t) => {

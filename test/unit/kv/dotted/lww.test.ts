@@ -4,6 +4,7 @@ import { KvorumError } from '../../../../src/base/errors/error.js';
 import { DottedKv, validateDottedBatch } from '../../../../src/kv/dotted/index.js';
 import { decodePiece } from '../../../../src/kv/dotted/pieces.js';
 import type { KvBase } from '../../../../src/state-machine/index.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { batchOf, MapBase } from '../support.js';
 import {
   applyAll,
@@ -48,8 +49,8 @@ t.test('results have the state before, the counter of the command and the dot', 
   const results = applyAll(kv, first);
   t.same(results[0], { created: true, revision: 5, dot });
   t.same(results[1], { created: false, revision: 6, dot });
-  t.match(results[2], { revision: 7, dot, operations: [{ status: 'deleted', revision: 7 }] });
-  t.match(results[3], { revision: 8, dot, operations: [{ status: 'absent', revision: 8 }] });
+  t.has(results[2], { revision: 7, dot, operations: [{ status: 'deleted', revision: 7 }] });
+  t.has(results[3], { revision: 8, dot, operations: [{ status: 'absent', revision: 8 }] });
   t.equal(kv.counter, 8);
   t.equal(kv.reader.revision, 8 as Revision);
   t.same(kv.tombstones.count, 2);
@@ -58,7 +59,7 @@ t.test('results have the state before, the counter of the command and the dot', 
 t.test('a batch with a hole before it is a bug', async (t) => {
   const kv = fresh();
   t.throws(() => kv.apply(batch({ from: 'a', seq: 2, counter: 1, operations: [put('k', 'v')] }), null), {
-    name: 'InvariantViolation',
+    name: exactly('InvariantViolation'),
   });
 });
 
@@ -148,7 +149,7 @@ t.test('an expired key in a damaged block counts as live, and other errors are n
   };
   t.equal(sizeWith(new KvorumError('checkpoint_corrupt'), 'item'), 1);
   t.equal(sizeWith(new KvorumError('checkpoint_corrupt'), 'index'), 2);
-  t.throws(() => sizeWith(new KvorumError('storage_failed'), 'item'), { code: 'storage_failed' });
+  t.throws(() => sizeWith(new KvorumError('storage_failed'), 'item'), { code: exactly('storage_failed') });
   t.equal(base.openRanges, 0);
 });
 
@@ -164,7 +165,7 @@ t.test('a write that meets a damaged block is skipped on request, and its key st
     return get(key);
   });
   const writes = batch({ from: 'b', seq: 1, counter: 5, operations: [put('lost', 'new'), put('intact', 'new')] });
-  const damage = { code: 'checkpoint_corrupt' };
+  const damage = { code: exactly('checkpoint_corrupt') };
   t.throws(() => DottedKv.open(base, frozen.meta, LWW).apply(writes, null), damage);
 
   const kv = DottedKv.open(base, frozen.meta, LWW);
@@ -209,7 +210,7 @@ t.test('an overwritten concurrent value is remembered, one that was seen is not 
   for (const each of [seen, winner]) left.apply(each, null);
   for (const kv of [left, right]) {
     const last = kv.overwritten(1).entries[0];
-    t.match(last, { key: 'k', winner: { origin: origin('b') }, loser: { origin: origin('a'), seq: 2, counter: 2 } });
+    t.has(last, { key: 'k', winner: { origin: origin('b') }, loser: { origin: origin('a'), seq: 2, counter: 2 } });
     t.equal(last?.valueBytes, 3000);
     t.equal(last?.value?.length, 1024, 'enough to recognise it');
   }
@@ -293,10 +294,10 @@ t.test('who missed what was collected takes the whole state: nothing comes back 
 
 t.test('a keyspace does not change its way with conflicts', async (t) => {
   const { meta } = fresh().freeze();
-  t.throws(() => DottedKv.open(new MapBase(), meta, SIBLINGS), { code: 'config_invalid' });
+  t.throws(() => DottedKv.open(new MapBase(), meta, SIBLINGS), { code: exactly('config_invalid') });
   const later = Uint8Array.from(meta);
   later[0] = 2;
-  t.throws(() => DottedKv.open(new MapBase(), later, LWW), { code: 'checkpoint_corrupt' });
+  t.throws(() => DottedKv.open(new MapBase(), later, LWW), { code: exactly('checkpoint_corrupt') });
 });
 
 t.test('only single unconditional puts and deletes are taken', async (t) => {

@@ -147,9 +147,9 @@ t.test('results of writes to siblings', async (t) => {
   const kv = create();
   const spec = { from: 'a', seq: 1, counter: 1, operations: [put(KEY, 'v1'), put(KEY, 'v2'), del(KEY)] };
   const results = applyAll(kv, batch(spec));
-  t.match(results, [{ created: true }, { created: false }, { operations: [{ status: 'deleted' }] }]);
+  t.has(results, [{ created: true }, { created: false }, { operations: [{ status: 'deleted' }] }]);
   const rest = { from: 'a', seq: 2, counter: 4, operations: [del(KEY, join(kv)), put(KEY, 'v3')] };
-  t.match(applyAll(kv, batch(rest)), [{ operations: [{ status: 'absent' }] }, { created: true }]);
+  t.has(applyAll(kv, batch(rest)), [{ operations: [{ status: 'absent' }] }, { created: true }]);
   t.equal(kv.reader.size, 1);
   t.equal(kv.overwritten(1).total, 0, 'nothing is lost silently');
 });

@@ -2,6 +2,7 @@ import t from 'tap';
 import { createPrng } from '../../../../src/base/prng.js';
 import { checkLinearizable, createModel } from '../../../../src/lab/check/index.js';
 import type { Operation } from '../../../../src/lab/check/operation.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { isLinearizable } from './brute-force.js';
 import { fixtures, op, undecidable } from './fixtures.js';
 import { randomHistory } from './random-history.js';
@@ -49,17 +50,17 @@ t.test('what keys start with: --init, and whether "" is absent', async (t) => {
 
 t.test('operations that the model does not have, and times that run backwards, are errors', async (t) => {
   t.throws(() => checkLinearizable([op([0, 1], { kind: 'append', value: 'a' })], 'register'), {
-    code: 'history_invalid',
+    code: exactly('history_invalid'),
     message: /the model register has no operation append; it has put, get/,
   });
-  t.throws(() => checkLinearizable([op([5, 1], { kind: 'get' })], kv), { code: 'history_invalid' });
+  t.throws(() => checkLinearizable([op([5, 1], { kind: 'get' })], kv), { code: exactly('history_invalid') });
 });
 
 t.test('an empty history, and one in which nothing is known, are linearizable', async (t) => {
-  t.match(checkLinearizable([], kv), { verdict: 'ok', operations: 0, keys: 0 });
+  t.has(checkLinearizable([], kv), { verdict: 'ok', operations: 0, keys: 0 });
   const silent = [op([0], { kind: 'get' }), op([0, 1], { kind: 'put', value: 'a', outcome: 'failed' })];
-  t.match(checkLinearizable(silent, kv), { verdict: 'ok', operations: 0, keys: 0 });
-  t.match(checkLinearizable([op([0], { kind: 'put', value: 'a' })], kv), { verdict: 'ok', operations: 1 });
+  t.has(checkLinearizable(silent, kv), { verdict: 'ok', operations: 0, keys: 0 });
+  t.has(checkLinearizable([op([0], { kind: 'put', value: 'a' })], kv), { verdict: 'ok', operations: 1 });
 });
 
 t.test('a search that runs out of budget is undecided, which is no pass (rule H1)', async (t) => {

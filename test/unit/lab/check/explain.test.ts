@@ -5,6 +5,7 @@ import { explainViolation, type Explanation } from '../../../../src/lab/check/ex
 import { opened, completionOf, type Operation } from '../../../../src/lab/check/operation.js';
 import { shrink } from '../../../../src/lab/check/shrink.js';
 import { describeViolation } from '../../../../src/lab/check/text.js';
+import { containing } from '../../../fixtures/patterns.js';
 import { isLinearizable } from './brute-force.js';
 import { fixtures, op } from './fixtures.js';
 import { randomHistory } from './random-history.js';
@@ -41,7 +42,7 @@ t.test('a violation is shown with what it takes to see it, and no more', async (
     602,
     'what was not called by then, and the read that had no answer yet, are not part of it',
   );
-  t.match(explanation.culprit, { client: 'r', value: 'n299', line: 77 });
+  t.has(explanation.culprit, { client: 'r', value: 'n299', line: 77 });
   t.same(explanation.possible, ['new']);
   t.same(
     explanation.witnesses.map(({ operation, place }) => [operation.value, place]),
@@ -140,9 +141,11 @@ t.test('the timeline has a lane for each client and shows which operations have 
   );
   t.match(
     text,
-    'line 4, client c, 50 to 60: get "1" cannot be linearized.\nThe history is linearizable until this operation returns.',
+    containing(
+      'line 4, client c, 50 to 60: get "1" cannot be linearized.\nThe history is linearizable until this operation returns.',
+    ),
   );
-  t.match(text, 'It could have read "2".');
+  t.match(text, containing('It could have read "2".'));
   const lanes = text.split('\n').filter((line) => /^ {2}[abc] /.test(line));
   t.equal(lanes.length, 3);
   t.match(lanes[0], /^ {2}a {2}\|1 put "1"\|$/);
@@ -157,7 +160,7 @@ t.test('hostile keys, values and clients do not reach the terminal as they are',
   );
   // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
   t.notMatch(text, /[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u202e]/);
-  t.match(text, '\\u001b[31m');
+  t.match(text, containing('\\u001b[31m'));
   for (const line of text.split('\n')) t.ok(line.length <= 200, line);
 });
 
@@ -167,6 +170,6 @@ t.test('a wide timeline goes on below', async (t) => {
   );
   const all = operations.map(({ value }) => value).join('');
   const text = describeViolation(explain([...operations, op([500, 501], { kind: 'get', value: `${all}token 3;` })]));
-  t.match(text, '... later:');
+  t.match(text, containing('... later:'));
   t.match(text, /^All 21 operations of the key are shown/m);
 });

@@ -4,6 +4,7 @@ import { wereRounded } from '../../../../src/lab/check/exact.js';
 import { formatOperation, parseHistory } from '../../../../src/lab/check/history.js';
 import { createModel } from '../../../../src/lab/check/model.js';
 import type { Operation } from '../../../../src/lab/check/operation.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { randomHistory } from './random-history.js';
 
 const GOOD = { client: 1, op: 'put', key: 'k', value: 'v', call: 1, return: 2, ok: true };
@@ -25,21 +26,25 @@ t.test('what a line means', async (t) => {
     outcome: 'ok',
     line: 1,
   });
-  t.match(read({ ok: null }), { outcome: 'unknown', return: 2 });
-  t.match(read({ return: null }), { outcome: 'unknown', return: null });
-  t.match(read({ ok: false }), { outcome: 'failed' });
-  t.match(read({ op: 'cas', expected: 'e' }), { expected: 'e', outcome: 'ok' });
-  t.match(read({ op: 'cas', expected: null, ok: false }), { expected: null, outcome: 'mismatch' });
-  t.match(read({ op: 'cas', expected: 'e', ok: false, refused: true }), { outcome: 'failed' });
-  t.match(read({ op: 'get', value: null }), { value: null, outcome: 'ok' });
-  t.match(read({ op: 'get', value: undefined, ok: null }), { value: null, outcome: 'unknown' });
+  t.has(read({ ok: null }), { outcome: 'unknown', return: 2 });
+  t.has(read({ return: null }), { outcome: 'unknown', return: null });
+  t.has(read({ ok: false }), { outcome: 'failed' });
+  t.has(read({ op: 'cas', expected: 'e' }), { expected: 'e', outcome: 'ok' });
+  t.has(read({ op: 'cas', expected: null, ok: false }), { expected: null, outcome: 'mismatch' });
+  t.has(read({ op: 'cas', expected: 'e', ok: false, refused: true }), { outcome: 'failed' });
+  t.has(read({ op: 'get', value: null }), { value: null, outcome: 'ok' });
+  t.has(read({ op: 'get', value: undefined, ok: null }), { value: null, outcome: 'unknown' });
   t.match(read({ op: 'delete', value: undefined, existed: true }), { existed: true, value: null });
-  t.match(read({ client: 'c1', node: 'n2', extra: [1] }), { client: 'c1' });
+  t.has(read({ client: 'c1', node: 'n2', extra: [1] }), { client: 'c1' });
 });
 
 t.test('what cannot be read names the line, what was read and what is allowed', async (t) => {
   const refused = (text: string, message: RegExp): void => {
-    t.throws(() => parseHistory(`${JSON.stringify(GOOD)}\n\n${text}`, 'h'), { code: 'history_invalid', message }, text);
+    t.throws(
+      () => parseHistory(`${JSON.stringify(GOOD)}\n\n${text}`, 'h'),
+      { code: exactly('history_invalid'), message },
+      text,
+    );
   };
   const changed = (changes: Readonly<Record<string, unknown>>): string =>
     JSON.stringify({ ...GOOD, client: 2, ...changes });
@@ -74,7 +79,7 @@ t.test('a client does one thing at a time', async (t) => {
   const lines = (...all: readonly object[]): string =>
     all.map((each) => JSON.stringify({ ...GOOD, ...each })).join('\n');
   t.throws(() => parseHistory(lines({ call: 1, return: 10 }, { client: 2 }, { call: 9, return: 12 }), 'h'), {
-    code: 'history_invalid',
+    code: exactly('history_invalid'),
     message: /^h:3: client 1 calls at 9, before its operation of line 1 returned at 10/,
   });
   t.throws(() => parseHistory(lines({ call: 9, return: 12 }, { call: 1, return: 10 }), 'h'), {
@@ -111,13 +116,16 @@ t.test('sessions and versions are read for the models that use them, and passed 
   const parse = (change: object = {}, readsVersions = true): Operation | undefined =>
     parseHistory(JSON.stringify({ ...record, ...change }), 'history', readsVersions)[0];
   const operation = parse();
-  t.match(operation, { session: 2, version: [7, 'n1'] });
+  t.has(operation, { session: 2, version: [7, 'n1'] });
   t.same(JSON.parse(formatOperation(operation as Operation)), record);
   t.notMatch(parse({ version: 'mine', session: {} }, false), { version: 'mine' });
   t.equal(parse({ version: null, session: null })?.version, undefined);
   t.equal(parse({ ok: null, version: 'of a read without an answer' })?.version, undefined);
   for (const version of [7, [7], ['7', 'n1'], [7, null], [7, 'n1', 2]]) {
-    t.throws(() => parse({ version }), { code: 'history_invalid', message: /"version" is .*; allowed: a counter and/ });
+    t.throws(() => parse({ version }), {
+      code: exactly('history_invalid'),
+      message: /"version" is .*; allowed: a counter and/,
+    });
   }
   t.throws(() => parse({ session: [] }), { message: /"session" is \[\]; allowed: a string or a number/ });
 });

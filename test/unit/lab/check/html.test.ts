@@ -3,6 +3,7 @@ import { checkLinearizable, createModel } from '../../../../src/lab/check/index.
 import { explainViolation } from '../../../../src/lab/check/explain.js';
 import { renderViolation } from '../../../../src/lab/check/html.js';
 import type { Operation } from '../../../../src/lab/check/operation.js';
+import { containing } from '../../../fixtures/patterns.js';
 import { fixtures, op } from './fixtures.js';
 
 const kv = createModel('kv');
@@ -98,5 +99,5 @@ t.test('hostile keys, values and clients are shown, not obeyed', async (t) => {
   t.equal(tags.filter((tag) => tag === 'svg').length, 1);
   // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
   t.notMatch(html, /[\u0000-\u0009\u000b-\u001f\u202e\ud800]/);
-  t.match(html, '&lt;script&gt;');
+  t.match(html, containing('&lt;script&gt;'));
 });

@@ -8,6 +8,7 @@ import { checkLinearizable } from '../../../../src/lab/check/check.js';
 import { parseHistory } from '../../../../src/lab/check/history.js';
 import { createModel, MODEL_NAMES } from '../../../../src/lab/check/model.js';
 import { readHistory } from '../../../../src/cli/commands/check-input.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { projectRoot } from '../../../fixtures/project-root.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
 
@@ -37,7 +38,9 @@ t.test('a history as editors, PowerShell and spreadsheets save it', async (t) =>
   t.not(quoted, HISTORY);
   const packed = join(dir, 'history.ndjson.gz');
   writeFileSync(packed, gzipSync(HISTORY));
-  await t.rejects(readHistory(packed, 'h', KINDS, false), { message: 'h is packed: zcat FILE | kvorum check -' });
+  await t.rejects(readHistory(packed, 'h', KINDS, false), {
+    message: exactly('h is packed: zcat FILE | kvorum check -'),
+  });
   const latin = join(dir, 'latin1.ndjson');
   writeFileSync(latin, HISTORY.replace('"x"', '"\u00fc"'), 'latin1');
   await t.rejects(readHistory(latin, 'h', KINDS, false), { message: /^h:1: the line is not UTF-8; save the file as/ });
@@ -54,7 +57,7 @@ t.test('no model takes neighbours of nanoseconds since 1970 for concurrent', asy
   t.equal(checkCausal(parseHistory(stale, 'h', true)).verdict, 'violation', 'causal');
   const [newer, older] = ['[9007199254740993,"n1"]', '[9007199254740992,"n1"]'];
   const versions = [line('1', 'put', '2', 0n, newer), line('1', 'get', '1', 90n, older)].join('\n');
-  t.match(checkVersions(parseHistory(versions, 'h', true)), {
+  t.has(checkVersions(parseHistory(versions, 'h', true)), {
     verdict: 'violation',
     violation: { sentences: [`[1] wrote version ${newer}.`, `Later in the same session [2] read version ${older}.`] },
   });

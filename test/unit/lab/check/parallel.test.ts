@@ -3,6 +3,7 @@ import { createPrng } from '../../../../src/base/prng.js';
 import { checkLinearizable, createModel } from '../../../../src/lab/check/index.js';
 import { checkInParallel } from '../../../../src/lab/check/parallel.js';
 import { partitionByKey } from '../../../../src/lab/check/partition.js';
+import { EMPTY } from '../../../fixtures/patterns.js';
 import { op, undecidable } from './fixtures.js';
 import { randomHistory } from './random-history.js';
 
@@ -16,7 +17,7 @@ t.test('threads come to the same verdict', async (t) => {
   let decided = 0;
   const good = await checkInParallel(partitions, kv, { onDecided: (count) => (decided += count) });
   const inline = checkLinearizable(history, kv);
-  t.match(good, { verdict: 'ok', operations: inline.operations, keys: 24, violation: null, undecided: [] });
+  t.has(good, { verdict: 'ok', operations: inline.operations, keys: 24, violation: null, undecided: EMPTY });
   t.equal(decided, inline.operations);
   const wrong = op([1e6, 1e6 + 1], { kind: 'get', key: 'k7', value: 'stale' });
   const bad = await checkInParallel(partitionByKey([...history, wrong], kv), kv);

@@ -50,5 +50,5 @@ t.test('sessions and versions are kept for the checks that need them (rule D5)',
   recorder.complete(recorder.invoke('c', { kind: 'put', key: 'x', value: '1', session: 2 }), 'ok', {
     version: [7, 'n1'],
   });
-  t.match(JSON.parse(recorder.toNdjson()), { client: 'c', session: 2, op: 'put', version: [7, 'n1'] });
+  t.has(JSON.parse(recorder.toNdjson()), { client: 'c', session: 2, op: 'put', version: [7, 'n1'] });
 });

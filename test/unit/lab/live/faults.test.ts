@@ -1,5 +1,6 @@
 import t from 'tap';
 import { formatFault, parseFault } from '../../../../src/lab/live/faults.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 const TARGETS = {
   replicas: [
@@ -53,7 +54,7 @@ t.test('a wrong fault is refused with what to write', async (t) => {
     ['quorum 3', 'bad_request', /from 1 to 2/],
     [`kill ${'n1,'.repeat(1000)}n1`, 'bad_request', /at most 2000 characters/],
   ] as const) {
-    t.throws(() => parseFault(typed, TARGETS), { code, message });
+    t.throws(() => parseFault(typed, TARGETS), { code: exactly(code), message });
   }
-  t.throws(() => parseFault('kill leader', { ...TARGETS, leader: null }), { code: 'no_leader' });
+  t.throws(() => parseFault('kill leader', { ...TARGETS, leader: null }), { code: exactly('no_leader') });
 });

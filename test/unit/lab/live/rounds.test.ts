@@ -14,6 +14,7 @@ import {
   Rounds,
   SETTLE_MS,
 } from '../../../../src/lab/live/rounds.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 const NAMES = ['a', 'b'] as const;
 type Name = (typeof NAMES)[number];
@@ -207,8 +208,11 @@ t.test('memory stays bounded while a replica is down, and the verdict admits wha
   for (let count = 0; count < FINISHED_ROUNDS_MAX + 4; count++) await bench.finishRound();
   await bench.audit();
   t.equal(bench.rounds.size, FINISHED_ROUNDS_MAX + 1);
-  t.match(bench.rounds.document().verdicts.converged, { status: 'pending', detail: /b cannot be read/ });
+  t.match(bench.rounds.document().verdicts.converged, { status: exactly('pending'), detail: /b cannot be read/ });
   bench.states.b = 'running';
   while (bench.rounds.size > 1) await bench.audit();
-  t.match(bench.rounds.document().verdicts.converged, { status: 'holds', detail: /120 rounds; 3 rounds could not be/ });
+  t.match(bench.rounds.document().verdicts.converged, {
+    status: exactly('holds'),
+    detail: /120 rounds; 3 rounds could not be/,
+  });
 });

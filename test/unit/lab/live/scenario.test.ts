@@ -5,6 +5,7 @@ import { LabClock } from '../../../../src/lab/live/history.js';
 import { checkScenario, ScenarioRun, type Stage } from '../../../../src/lab/live/scenario-run.js';
 import { replayOf, scenarioOf, ShippedScenarios, type Action } from '../../../../src/lab/live/scenario.js';
 import { Timeline } from '../../../../src/lab/live/timeline.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 function clusterOf(regions: Readonly<Record<string, string>>): ClusterDocument {
   const replicas = Object.entries(regions).map(([name, region]) => ({ name, id: name, region, state: 'running' }));
@@ -37,7 +38,10 @@ t.test('the shipped scenarios are valid, and follow the names of another topolog
     for (const { name } of available) checkScenario(await scenarios.named(name), cluster);
   }
   const scenarios = new ShippedScenarios(shipped('lab/scenarios'), THREE.replicas);
-  t.match((await scenarios.named('leader-dies')).steps[1], { expect: /^a is killed/, actions: [{ do: 'kill a' }] });
+  t.match((await scenarios.named('leader-dies')).steps[1], {
+    expect: /^a is killed/,
+    actions: [{ do: exactly('kill a') }],
+  });
   const regional = await scenarios.named('region-lost');
   t.throws(() => checkScenario(regional, THREE), { message: /needs the regions eu \(2\)/ });
   t.throws(() => scenarios.named('../topology'), { message: /use leader-dies, / });
@@ -54,13 +58,13 @@ t.test('a wrong scenario or timeline is refused before it begins', async (t) => 
     [withAction({ get: 'k', in: 'raft', at: 'a', return: 'v' }), /additional properties: return/],
     [withAction({ put: 'k', value: 'v', in: 'raft', at: 'a', times: 1e6 }), /must be <= 100/],
   ] as const) {
-    await t.rejects(scenarioOf(value), { code: 'bad_request', message });
+    await t.rejects(scenarioOf(value), { code: exactly('bad_request'), message });
   }
   for (const action of [{ do: 'kill d' }, { get: 'k', in: 'raft', at: 'd' }]) {
     const scenario = await scenarioOf(withAction(action));
-    t.throws(() => checkScenario(scenario, THREE), { code: 'unknown_replica' });
+    t.throws(() => checkScenario(scenario, THREE), { code: exactly('unknown_replica') });
   }
-  await t.rejects(replayOf({ faults: [] }), { code: 'bad_request' });
+  await t.rejects(replayOf({ faults: [] }), { code: exactly('bad_request') });
   await t.rejects(replayOf({ faults: [{ at_ms: -1, fault: 'heal' }] }), { message: /faults\/0\/at_ms must be >= 0/ });
 });
 
@@ -80,7 +84,7 @@ t.test('a run fails at the first expectation that is not met', async (t) => {
     ];
     const run = new ScenarioRun(1, { title: 'x', steps }, stageOf(applied), 0);
     await run.ended;
-    t.match(run.document(), { state: 'failed', steps: [{ state: 'failed' }, { state: 'waiting' }] });
+    t.has(run.document(), { state: 'failed', steps: [{ state: 'failed' }, { state: 'waiting' }] });
     t.match(run.document().steps[0]?.observations.at(-1), { as_expected: false, text });
     t.same(applied, ['repair']);
   }

@@ -3,6 +3,7 @@ import { loadTopology } from '../../../../src/config/load.js';
 import type { Topology } from '../../../../src/config/topology.js';
 import { labTopology, PortAllocator } from '../../../../src/lab/live/topology.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 function topologyOf(count: number, more: object = {}): Topology {
   const replicas = Array.from({ length: count }, (_, at) => ({
@@ -24,7 +25,7 @@ t.test("nothing of the lab's topology reaches the real cluster", async (t) => {
     keyspaces: { default: { engine: 'lww' } },
   });
   const topology = await labTopology(given, '/tmp/own', new PortAllocator(port));
-  t.match(topology, { dataDir: '/tmp/own', cluster: 'lab', local: ['h0', 'h1', 'h2'], replicas: [{ region: 'eu' }] });
+  t.has(topology, { dataDir: '/tmp/own', cluster: 'lab', local: ['h0', 'h1', 'h2'], replicas: [{ region: 'eu' }] });
   t.notMatch(JSON.stringify(topology), /real|\.test|\*/);
   t.ok(topology.api.ui, "the lab's page needs /admin/live");
   const addresses = topology.replicas.flatMap(({ http, peer, redis }) => [http, peer, redis]);
@@ -50,6 +51,6 @@ t.test('a topology that the lab cannot run is refused', async (t) => {
     [topologyOf(13), /has 13/],
     [topologyOf(3, clashing), /lab-lww: rename yours/],
   ] as const) {
-    await t.rejects(labTopology(given, '/tmp/own', new PortAllocator(65_535)), { code: 'usage', message });
+    await t.rejects(labTopology(given, '/tmp/own', new PortAllocator(65_535)), { code: exactly('usage'), message });
   }
 });

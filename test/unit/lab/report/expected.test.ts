@@ -44,7 +44,7 @@ t.test('followers with different delays: as many draws say', async (t) => {
     const { meanMs } = orderStatistic(delays, quorum);
     t.ok(Math.abs(meanMs - drawn) < 0.15, `W=${quorum}: ${meanMs}, drawn ${drawn}`);
   }
-  t.throws(() => orderStatistic(delays, 5), 'there are only four');
+  t.throws(() => orderStatistic(delays, 5), /a write quorum of 1 to F/, 'there are only four');
 });
 
 t.test('the deviation is stated less the overhead; within 5 % and the overhead is said', async (t) => {

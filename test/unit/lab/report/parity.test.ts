@@ -17,7 +17,7 @@ t.test('values are compared key by key, whatever the leader says of it', async (
   });
   t.equal(inSync, false);
   t.equal(keys, 3);
-  t.match(followers, [
+  t.has(followers, [
     { id: 'follower1', inSync: true, comparedBy: 'values', mismatches: 0 },
     { id: 'follower2', inSync: false, mismatchedKeys: ['b'], mismatches: 1 },
     { id: 'follower3', inSync: false, mismatches: 0 },
@@ -35,7 +35,7 @@ t.test('large keyspaces are compared by hash; a follower that cannot be asked is
     },
   });
   t.equal(inSync, false);
-  t.match(followers, [
+  t.has(followers, [
     { id: 'f1', inSync: true, comparedBy: 'hash' },
     { id: 'f2', inSync: false, error: 'cannot be reached' },
     { id: 'f3', inSync: false },

@@ -11,6 +11,7 @@ import {
 import { loadRasterizer } from '../../../../src/lab/report/plot/png.js';
 import { drawPictures } from '../../../../src/lab/report/run.js';
 import { FONT_PX_MIN, widthOf } from '../../../../src/lab/report/plot/svg.js';
+import { containing } from '../../../fixtures/patterns.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
 import { enginesReport, figures, quorumReport, quorumRow, replicationReport } from './reports.js';
 
@@ -108,43 +109,43 @@ t.test('pictures are SVG where the packages for PNG are not installed, and say s
 });
 
 t.test('figures have units, and the caption says where they come from', async (t) => {
-  t.match(pictures.quorums, 'write latency (ms)');
-  t.match(pictures.quorums, 'uniform from 5 to 50 ms');
-  t.match(pictures.quorums, 'the expected line applies only to these');
-  t.match(pictures.quorums, '0123456-dirty');
-  t.match(pictures['unknown delays'], 'Follower delays: not known');
+  t.match(pictures.quorums, containing('write latency (ms)'));
+  t.match(pictures.quorums, containing('uniform from 5 to 50 ms'));
+  t.match(pictures.quorums, containing('the expected line applies only to these'));
+  t.match(pictures.quorums, containing('0123456-dirty'));
+  t.match(pictures['unknown delays'], containing('Follower delays: not known'));
   t.notMatch(pictures['unknown delays'], 'expected sequential mean');
-  t.match(pictures.engines, 'writes per second');
-  t.match(pictures.engines, 'latency (ms)');
-  t.match(pictures.engines, 'W = 1 of its followers');
+  t.match(pictures.engines, containing('writes per second'));
+  t.match(pictures.engines, containing('latency (ms)'));
+  t.match(pictures.engines, containing('W = 1 of its followers'));
   t.notMatch(pictures.engines, 'not valid');
-  t.match(pictures['engines, not valid'], 'not valid');
+  t.match(pictures['engines, not valid'], containing('not valid'));
 });
 
 t.test('a machine that was busy with other work is said to have been', async (t) => {
   t.notMatch(pictures.quorums, 'BUSY');
-  t.match(quorumPicture(quorumReport({ loadBefore: 40 })), 'BUSY');
+  t.match(quorumPicture(quorumReport({ loadBefore: 40 })), containing('BUSY'));
 });
 
 t.test('every figure can be read, and how far the sequential means are from the formula', async (t) => {
   const words = (svg: string): string => svg.replaceAll(/<[^>]*>/g, ' ').replaceAll(/\s+/g, ' ');
   const picture = words(pictures.quorums);
-  t.match(picture, 'expected mean, no overhead 12.5 20.0 27.5 35.0 42.5');
-  t.match(picture, 'sequential writes: mean 14.5 22.0 29.5 37.0 44.5 p50 ');
-  t.match(picture, 'mean without delays 1.9 1.9 1.9 1.9 1.9');
-  t.match(picture, 'mean minus expected 2.0 2.0');
-  t.match(picture, 'sampling error, 95 % ± 0.9 ± 1.4');
-  t.match(picture, '100 concurrent writes: mean 16.3 26.0 35.8 45.5 55.3 p50 ');
+  t.match(picture, containing('expected mean, no overhead 12.5 20.0 27.5 35.0 42.5'));
+  t.match(picture, containing('sequential writes: mean 14.5 22.0 29.5 37.0 44.5 p50 '));
+  t.match(picture, containing('mean without delays 1.9 1.9 1.9 1.9 1.9'));
+  t.match(picture, containing('mean minus expected 2.0 2.0'));
+  t.match(picture, containing('sampling error, 95 % ± 0.9 ± 1.4'));
+  t.match(picture, containing('100 concurrent writes: mean 16.3 26.0 35.8 45.5 55.3 p50 '));
   t.match(
     picture,
-    'Net of overhead (the mean without delays), their mean is within 5 % of the expected value at every W.',
+    containing('Net of overhead (the mean without delays), their mean is within 5 % of the expected value at every W.'),
   );
   const { deviation } = quorumRow(2);
   t.ok(deviation);
   if (deviation === null) return;
   const far = quorumRow(2, { deviation: { ...deviation, within5PercentAndOverhead: false } });
   const other = words(quorumPicture(quorumReport({ quorums: [quorumRow(1), far] })));
-  t.match(other, 'at W = 1; NOT within 5 % of the expected value at W = 2.');
+  t.match(other, containing('at W = 1; NOT within 5 % of the expected value at W = 2.'));
   t.notMatch(words(pictures['unknown delays']), 'sampling error', 'where nothing is expected');
 });
 

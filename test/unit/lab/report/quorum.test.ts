@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap';
 import { QuorumSweep, type QuorumRequest } from '../../../../src/lab/report/quorum.js';
 import type { QuorumReport } from '../../../../src/lab/report/summary.js';
+import { EMPTY, exactly } from '../../../fixtures/patterns.js';
 import { fakeLeader, type FakeLeader } from './fake-leader.js';
 
 const SETTINGS = {
@@ -42,7 +43,7 @@ t.test('the document’s workload: each write quorum in turn, at once and one by
   const report = await sweep(t, fake);
   t.same(fake.quorums, [1, 2, 3, 2], '1 to F, then what was found');
   t.same(report.restored, { writeQuorum: 2, done: true });
-  t.match(report.cluster, { leader: 'leader', followers: 3, keyspace: 'default', spawned: false });
+  t.has(report.cluster, { leader: 'leader', followers: 3, keyspace: 'default', spawned: false });
   t.equal(report.quorums.length, 3);
   for (const { concurrent, expectedMs, parity, sequential, writeQuorum } of report.quorums) {
     t.equal(concurrent.count, 40, 'two rounds; the one before them is not counted');
@@ -54,7 +55,7 @@ t.test('the document’s workload: each write quorum in turn, at once and one by
     t.match(parity, { inSync: true, keys: 20 });
   }
   t.equal(fake.together, 20, 'all at once');
-  t.match(report.machine, { node: process.version });
+  t.has(report.machine, { node: process.version });
 });
 
 t.test('sequential writes are never together; they are measured where nothing is delayed as well', async (t) => {
@@ -65,7 +66,7 @@ t.test('sequential writes are never together; they are measured where nothing is
   t.teardown(() => quorums.close());
   const found = await quorums.sequentialAt(3);
   t.equal(plain.together, 1);
-  t.match(found, { count: 3, invalid: [] });
+  t.match(found, { count: 3, invalid: EMPTY });
   const measured = await QuorumSweep.open(request(fake, { writeQuorums: [1, 2] }));
   t.teardown(() => measured.close());
   const report = await measured.run({ spawned: true, topology: null }, (each) => quorums.sequentialAt(each));
@@ -124,10 +125,10 @@ t.test('an interrupted sweep puts it back as well', async (t) => {
 t.test('what cannot be measured is refused before anything is written', async (t) => {
   const raft = await fakeLeader(t, 'raft');
   await t.rejects(sweep(t, raft), {
-    code: 'usage',
+    code: exactly('usage'),
     message: /No keyspace of the target has a write quorum.*default \(raft\)/,
   });
   const fake = await fakeLeader(t);
-  await t.rejects(sweep(t, fake, { writeQuorums: [4] }), { code: 'usage', message: /there are 3 followers/ });
+  await t.rejects(sweep(t, fake, { writeQuorums: [4] }), { code: exactly('usage'), message: /there are 3 followers/ });
   t.equal(raft.writes + fake.writes, 0);
 });

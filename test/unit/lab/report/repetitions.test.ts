@@ -12,7 +12,7 @@ function run(operationsPerSecond: number, isDisturbed = false, invalid: string[]
 
 t.test('a load is described by its median run among the valid and undisturbed ones', async (t) => {
   const runs = [run(1, true), run(2, true), run(3, false, ['busy']), run(70), run(90), run(80)];
-  t.match(repeated(runs, WARM), {
+  t.has(repeated(runs, WARM), {
     figures: { operationsPerSecond: 80 },
     cost: { serverUs: 80 },
     spread: { low: 1, high: 90, samples: 6 },

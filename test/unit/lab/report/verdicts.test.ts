@@ -4,6 +4,7 @@ import { formatReport } from '../../../../src/cli/output/report-tables.js';
 import { deviationOf } from '../../../../src/lab/report/quorum.js';
 import type { QuorumRow, Summary } from '../../../../src/lab/report/summary.js';
 import { withinFivePercent } from '../../../../src/lab/report/verdicts.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { enginesReport, figures, quorumReport, quorumRow, replicationReport } from './reports.js';
 
 /** 20 ms are expected. */
@@ -25,7 +26,7 @@ t.test('a report fails when a part that it has measured is invalid', async (t) =
   const quorum = quorumReport({ quorums: [quorumRow(1), row(22, 2, ['busy'])] });
   const summary: Summary = { schemaVersion: 1, quorum, engines: enginesReport() };
   t.throws(() => failWhenInvalid(summary, ['quorum', 'engines']), {
-    code: 'check_failed',
+    code: exactly('check_failed'),
     message: /of W=2 are INVALID/,
   });
   t.doesNotThrow(() => failWhenInvalid(summary, ['engines']));
@@ -34,7 +35,7 @@ t.test('a report fails when a part that it has measured is invalid', async (t) =
 
 t.test('invalid figures of the replication part fail the run that measured them', async (t) => {
   const summary = { schemaVersion: 1, quorum: null, engines: null, replication: replicationReport(['busy']) } as const;
-  t.throws(() => failWhenInvalid(summary, ['replication']), { code: 'check_failed' });
+  t.throws(() => failWhenInvalid(summary, ['replication']), { code: exactly('check_failed') });
   t.doesNotThrow(() => failWhenInvalid(summary, ['quorum']));
   t.match(formatReport(summary), /^raft +7 +256 +27298 +31\.50 +300\.00 +1686 +0 +NO( +-){4}$/m);
 });

@@ -4,6 +4,7 @@ import { Kind } from '../../../../src/lab/workload/kinds.js';
 import { mergeLatencies, percentilesOf, type Percentiles } from '../../../../src/lab/workload/latency.js';
 import type { Counts, SecondReport } from '../../../../src/lab/workload/recorder.js';
 import { LoadSource } from '../../../../src/lab/workload/source.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { fakeLanes, READS, type FakeLane, type FakeServer } from './fake-lane.js';
 import { VirtualTime } from './virtual-time.js';
 
@@ -95,7 +96,7 @@ t.test('what waits is bounded: older operations are dropped and counted', async 
   const { counts, result } = await generate(server, { rate: 1000, durationMs: 20_000, timeoutMs: 500 });
   t.equal(result.waitingAtEnd, 10_000, 'ten seconds of the rate');
   t.ok(result.dropped >= 19_990, 'nothing of it was ever sent');
-  t.match(counts.errors, [{ code: 'no_answer', operation: 'read', unknown: false, count: 1 }]);
+  t.has(counts.errors, [{ code: 'no_answer', operation: 'read', unknown: false, count: 1 }]);
 });
 
 t.test('a rate that is too high is seen by what waits at the end', async (t) => {
@@ -160,7 +161,7 @@ t.test(
     const server = { time: new VirtualTime(), answerAtMs: (sentMs: number) => (sentMs < 900 ? sentMs + 1 : Infinity) };
     const source = { ...READS, kind: Kind.UPDATE };
     const { counts } = await generate(server, { clients: 5, pipeline: 2, durationMs: 1000, source });
-    t.match(counts.errors, [{ code: 'no_answer', operation: 'update', unknown: true, count: 10 }]);
+    t.has(counts.errors, [{ code: 'no_answer', operation: 'update', unknown: true, count: 10 }]);
   },
 );
 
@@ -172,7 +173,7 @@ t.test('a client that is refused waits longer and longer; refusals are no latenc
     failureAt: (sentMs) => (sentMs >= 1000 && sentMs < 3000 ? failure : null),
   };
   const { counts, latencies } = await generate(server, { durationMs: 4000 });
-  t.match(counts.errors, [{ code: 'BUSY', operation: 'read', unknown: false, example: 'BUSY too much' }]);
+  t.has(counts.errors, [{ code: 'BUSY', operation: 'read', unknown: false, example: 'BUSY too much' }]);
   const refused = counts.errors[0]?.count ?? 0;
   t.ok(refused > 20 && refused < 40, `${refused} times in two seconds: at most every 100 ms`);
   t.ok((latencies?.count ?? 0) > 1850, 'and goes on at once when it is served again');
@@ -204,7 +205,7 @@ t.test('no server: cannot_connect; some are: the run goes on with them', async (
   const time = new VirtualTime();
   const refused = { time, answerAtMs: () => Infinity, refused: true };
   await t.rejects(generate(refused, { clients: 2 }), {
-    code: 'cannot_connect',
+    code: exactly('cannot_connect'),
     message: /fake:1 cannot be reached/,
   });
   const good = { time, answerAtMs: (sentMs: number) => sentMs + 1 };

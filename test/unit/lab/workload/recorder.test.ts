@@ -3,6 +3,7 @@ import { Kind } from '../../../../src/lab/workload/kinds.js';
 import { createLatencies, recordMs } from '../../../../src/lab/workload/latency.js';
 import { mergeErrors, mergeThreads, SecondsMerger } from '../../../../src/lab/workload/merge.js';
 import { Recorder, type ErrorCount } from '../../../../src/lab/workload/recorder.js';
+import { EMPTY } from '../../../fixtures/patterns.js';
 import { settings } from './settings.js';
 
 const failure = (code: string, unknown = false): { code: string; message: string; unknown: boolean } => ({
@@ -103,7 +104,7 @@ t.test('threads are added up', async (t) => {
     unknown: 7,
     misses: 2,
     waitingMax: 4,
-    invalid: [],
+    invalid: EMPTY,
   });
   t.same(
     merged.errors.map(({ code, count }) => [code, count]),

@@ -9,6 +9,7 @@ import type { Failure, LaneEvents } from '../../../../src/lab/workload/lane.js';
 import { RespProtocol } from '../../../../src/lab/workload/lanes/resp.js';
 import { SocketLane } from '../../../../src/lab/workload/lanes/socket-lane.js';
 import { Values } from '../../../../src/lab/workload/values.js';
+import { containing, exactly } from '../../../fixtures/patterns.js';
 
 /** A listener whose connections a test answers by hand. */
 class Listener {
@@ -127,7 +128,7 @@ t.test('values larger than any buffer arrive whole', async (t) => {
   const requests = server.received.split('*3\r\n').slice(1);
   t.equal(requests.length, 4);
   for (const [at, request] of requests.entries()) {
-    t.match(request.slice(0, 60), `key:00000000000${at + 1}\r\n$${valueBytes}\r\n`);
+    t.match(request.slice(0, 60), containing(`key:00000000000${at + 1}\r\n$${valueBytes}\r\n`));
     t.match(request.slice(-20), /^[\w-]{18}\r\n$/);
   }
 });
@@ -140,7 +141,7 @@ t.test('a keyspace is selected first; a server that refuses it is no connection'
   t.equal(lane.free, 0);
   server.sockets[0]?.write("-ERR There is no such keyspace: 'orders'\r\n");
   await events.until(() => events.downs.length === 1);
-  t.match(events.downs, [{ code: 'cannot_connect', message: /no such keyspace/ }]);
+  t.match(events.downs, [{ code: exactly('cannot_connect'), message: /no such keyspace/ }]);
   await server.until(() => server.sockets.length === 2);
   server.sockets[1]?.write('+OK\r\n');
   await events.until(() => events.rooms > 0);
@@ -174,7 +175,7 @@ t.test('when one replica cannot be reached the next one is tried', async (t) => 
   const server = await Listener.open(t);
   const { lane, events } = openLane(t, [port, server.port]);
   await events.until(() => lane.free === 4);
-  t.match(events.downs, [{ code: 'cannot_connect', message: new RegExp(`127.0.0.1:${port} .*ECONNREFUSED`) }]);
+  t.match(events.downs, [{ code: exactly('cannot_connect'), message: new RegExp(`127.0.0.1:${port} .*ECONNREFUSED`) }]);
   t.equal(server.sockets.length, 1);
 });
 
@@ -201,7 +202,7 @@ t.test('bytes that are no answer, and answers without a request, cost the connec
   await server.until(() => server.received.includes('key:'));
   server.sockets[0]?.write('HTTP/1.1 400 Bad Request\r\n\r\n');
   await events.until(() => events.done_.length === 1);
-  t.match(events.done_, [[1, 'bad_answer', true]]);
+  t.has(events.done_, [[1, 'bad_answer', true]]);
   await server.until(() => server.sockets.length === 2);
   await events.until(() => lane.free === 4);
   server.sockets[1]?.write('+OK\r\n');

@@ -10,6 +10,7 @@ import {
   stepsOf,
 } from '../../../../src/lab/workload/sweep.js';
 import type { Target } from '../../../../src/lab/workload/targets.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { settings } from './settings.js';
 
 const target: Target = {
@@ -41,7 +42,7 @@ t.test('values: lists, ranges, engines', async (t) => {
     ['clients=1..9999', /at most 1000 values/],
     ['engine=paxos', /none of raft, semisync, causal, lww/],
   ] as const) {
-    t.throws(() => parseSweep(text), { code: 'usage', message }, text);
+    t.throws(() => parseSweep(text), { code: exactly('usage'), message }, text);
   }
 });
 
@@ -60,7 +61,7 @@ t.test('several sweeps: every combination', async (t) => {
 
 t.test('a step changes the settings; engines choose a keyspace that has them', async (t) => {
   const step = { clients: 7, pipeline: 3, 'value-bytes': 9, rate: 5, engine: 'causal' } as const;
-  t.match(settingsOf(step, settings(), target), {
+  t.has(settingsOf(step, settings(), target), {
     clients: 7,
     pipeline: 3,
     valueBytes: { min: 9, max: 9 },
@@ -69,7 +70,7 @@ t.test('a step changes the settings; engines choose a keyspace that has them', a
     keys: 100,
   });
   t.throws(() => settingsOf({ engine: 'lww' }, settings(), target), {
-    code: 'usage',
+    code: exactly('usage'),
     message: /engine lww: it has default \(raft\), carts \(causal\)/,
   });
   t.throws(() => settingsOf({ engine: 'raft' }, settings(), { ...target, keyspaces: [] }), /http:\/\/ addresses/);
@@ -117,9 +118,12 @@ t.test('a target without write quorums says so, and keeps its own errors otherwi
     else answer(response, 404, { code: codes.shift(), detail: 'no' });
   });
   const reached = { ...target, nodes: [node] };
-  await t.rejects(setWriteQuorum(reached, null, 1), { code: 'unsupported_operation', message: /default \(raft\)/ });
-  await t.rejects(setWriteQuorum(reached, null, 99), { code: 'bad_request' });
-  await t.rejects(setWriteQuorum(target, null, 1), { code: 'usage' });
+  await t.rejects(setWriteQuorum(reached, null, 1), {
+    code: exactly('unsupported_operation'),
+    message: /default \(raft\)/,
+  });
+  await t.rejects(setWriteQuorum(reached, null, 99), { code: exactly('bad_request') });
+  await t.rejects(setWriteQuorum(target, null, 1), { code: exactly('usage') });
 });
 
 t.test('a write quorum is checked before anything is run', async (t) => {
@@ -130,13 +134,16 @@ t.test('a write quorum is checked before anything is run', async (t) => {
   const feed = { name: 'feed', engine: 'semisync', leader: 'n1', partitions: 1 };
   const reached = { ...target, nodes: [node], keyspaces: [...target.keyspaces, feed] };
   await checkWriteQuorum(reached, 'feed', 2);
-  await t.rejects(checkWriteQuorum(reached, 'feed', 3), { code: 'usage', message: /2 followers: a write quorum of 3/ });
+  await t.rejects(checkWriteQuorum(reached, 'feed', 3), {
+    code: exactly('usage'),
+    message: /2 followers: a write quorum of 3/,
+  });
   await t.rejects(
     checkWriteQuorum(reached, null, 1),
-    { code: 'usage', message: /default \(raft\) has no write quorum.*feed \(semisync\)/ },
+    { code: exactly('usage'), message: /default \(raft\) has no write quorum.*feed \(semisync\)/ },
     'not that of another keyspace than the one under load',
   );
-  await t.rejects(checkWriteQuorum(target, 'default', 1), { code: 'usage' });
+  await t.rejects(checkWriteQuorum(target, 'default', 1), { code: exactly('usage') });
 });
 
 t.test('without a name the write quorum of the default keyspace is meant', async (t) => {

@@ -3,6 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import t, { type Test } from 'tap';
 import { resolveTarget, type Target, type TargetRequest } from '../../../../src/lab/workload/targets.js';
+import { EMPTY, exactly } from '../../../fixtures/patterns.js';
 
 const KEYSPACES = [
   { keyspace: 'default', engine: 'raft', leader: 'n2' },
@@ -38,13 +39,13 @@ function resolve(nodes: readonly string[], changes: Partial<TargetRequest> = {})
 
 t.test('a replica is asked for its Redis address; HTTP goes where it was asked', async (t) => {
   const node = await replica(t);
-  t.match(await resolve([node]), {
+  t.has(await resolve([node]), {
     endpoints: [{ host: '127.0.0.1', port: 6101, name: 'n1' }],
     nodes: [`http://${node}`],
     keyspaces: [{ name: 'default', engine: 'raft', leader: 'n2' }, { name: 'orders' }, { name: 'likes' }],
     version: '0.1.0',
     cluster: 'c',
-    warnings: [],
+    warnings: EMPTY,
   });
   const [endpoint] = (await resolve([`http://${node}/`], { protocol: 'http' })).endpoints;
   t.equal(`${endpoint?.host}:${endpoint?.port}`, node);
@@ -57,9 +58,9 @@ t.test('the leader is found also when it is not among those that are asked', asy
   t.same(await found('resp'), [{ host: '::1', port: 6102, name: 'n2' }]);
   t.same(await found('http'), [{ host: '127.0.0.1', port: 8102, name: 'n2' }]);
   const wanted = { leaderOnly: true, keyspace: 'orders' };
-  await t.rejects(resolve([node], wanted), { code: 'no_leader', message: /Keyspace orders has no leader/ });
+  await t.rejects(resolve([node], wanted), { code: exactly('no_leader'), message: /Keyspace orders has no leader/ });
   await t.rejects(resolve([node], { ...wanted, keyspace: 'likes' }), {
-    code: 'usage',
+    code: exactly('usage'),
     message: /likes \(lww\) never has a leader/,
   });
 });
@@ -72,19 +73,19 @@ t.test('where there are several partitions, each leader gets requests for those 
     { host: '::1', port: 6102, name: 'n2', leads: { partitions: [1, 2], of: 4 } },
   ]);
   await t.rejects(resolve([node], { leaderOnly: true, keyspace: 'carts' }), {
-    code: 'no_leader',
-    message: 'Partition 1 of keyspace carts has no leader',
+    code: exactly('no_leader'),
+    message: exactly('Partition 1 of keyspace carts has no leader'),
   });
 });
 
 t.test('what the target does not have', async (t) => {
   const node = await replica(t, null);
   await t.rejects(resolve([node]), {
-    code: 'usage',
+    code: exactly('usage'),
     message: /n1 does not serve the Redis protocol: use --protocol http/,
   });
   await t.rejects(resolve([node], { keyspace: 'x' }), {
-    code: 'unknown_keyspace',
+    code: exactly('unknown_keyspace'),
     message: /no keyspace x: the target has default \(raft\), orders \(raft\), likes \(lww\)/,
   });
 });
@@ -95,5 +96,5 @@ t.test('anything that speaks the Redis protocol', async (t) => {
     { host: 'localhost', port: 6379, name: 'localhost:6379' },
     { host: '::1', port: 7000, name: '[::1]:7000' },
   ]);
-  t.match(target, { keyspaces: [], nodes: [], cluster: null, version: null });
+  t.match(target, { keyspaces: EMPTY, nodes: EMPTY, cluster: null, version: null });
 });

@@ -15,6 +15,7 @@ import type {
   IntroducedMember,
 } from '../../../../src/transport/transport.js';
 import { NO_REPAIR } from '../../../../src/storage/repair-record.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 /** Introductions, as n3 gets them: bootstrapped with n1 and n2, and down while others joined. */
 const [N1, N2, N3, N4] = ['n1', 'n2', 'n3', 'n4'].map(replicaId) as [ReplicaId, ReplicaId, ReplicaId, ReplicaId];
@@ -196,10 +197,10 @@ t.test('a refusal that only one of two can be right about, and one of an earlier
   t.equal(bench.gate.admits('n1', 'n1-2'), 'foreign_folder');
   t.match(admitted(), { ok: false });
   t.equal(bench.gate.admits('n1', 'n1-1'), null, 'its next process speaks with this replica');
-  t.match(admitted(), { ok: true, detail: 'no peer refuses this replica' });
+  t.has(admitted(), { ok: true, detail: 'no peer refuses this replica' });
   bench.gate.onRefused(N1, 'foreign_folder', 'wiped');
   t.equal(bench.gate.admits('n1', 'n1-1'), null);
-  t.match(admitted(), { ok: false, detail: 'wiped' }, 'that it knows this replica better stays true');
+  t.has(admitted(), { ok: false, detail: 'wiped' }, 'that it knows this replica better stays true');
 });
 
 t.test('a replica that joins is to be added, unless a member refuses it', async (t) => {
@@ -207,7 +208,7 @@ t.test('a replica that joins is to be added, unless a member refuses it', async 
   const others = membership({ voters: [N1, N2] });
   bench.latest = bench.committed = { ...others, members: others.members.filter(({ id }) => id !== N3) };
   const failed = () => bench.gate.checks().filter(({ ok }) => !ok);
-  t.match(failed(), [{ name: 'formation', detail: /kvorum member add n3/ }]);
+  t.match(failed(), [{ name: exactly('formation'), detail: /kvorum member add n3/ }]);
   bench.gate.onRefused(N1, 'foreign_folder', 'wiped');
   t.strictSame(failed(), [{ name: 'admission', ok: false, detail: 'wiped' }], 'it is a member whose disk was wiped');
 });
@@ -300,9 +301,9 @@ t.test('where no keyspace votes, any replica serves alone, and a wiped disk is l
   t.equal(bench.gate.notBootstrapped, null);
   t.equal(bench.formed, 0);
   t.match(bench.gate.checks(), [
-    { name: 'formation', ok: true, detail: /no keyspace votes/ },
-    { name: 'admission', ok: true },
-    { name: 'addresses', ok: true },
+    { name: exactly('formation'), ok: true, detail: /no keyspace votes/ },
+    { name: exactly('admission'), ok: true },
+    { name: exactly('addresses'), ok: true },
   ]);
   t.strictSame(bench.dials, ['n1:1', 'n2:2'], 'the members are those of the topology');
   t.equal(bench.gate.admits('n1', 'n1-1'), null);

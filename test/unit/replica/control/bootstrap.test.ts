@@ -67,7 +67,7 @@ t.test('three replicas form in two phases, and not before all have said so', asy
 t.test('nothing is said before it is durable', async (t) => {
   const [a, b, c] = [formation(N1), formation(N2), formation(N3)];
   exchange(a, b, c);
-  t.match(a.next(), { prepared: LIST });
+  t.has(a.next(), { prepared: LIST });
   t.match(a.report(N2), { prepared: false }, 'the disk has not confirmed it');
 });
 

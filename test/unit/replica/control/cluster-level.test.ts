@@ -3,6 +3,7 @@ import { replicaId, type ReplicaId } from '../../../../src/base/brand.js';
 import { silentLogger } from '../../../../src/base/logger.js';
 import { ClusterLevel } from '../../../../src/replica/control/cluster-level.js';
 import { SUPPORTED_LEVEL } from '../../../../src/state-machine/supported-level.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { LocalCluster, until } from '../../../fixtures/replica/local-cluster.js';
 import { script, submit, textOf } from '../../../fixtures/replica/scripts.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
@@ -134,7 +135,7 @@ t.test('the level is settled by a rise, by a peer that rules one out, or by the 
 
 t.test('a data directory of a higher level is refused', async (t) => {
   t.throws(() => new World({ featureLevel: 4 }), {
-    code: 'data_dir_newer',
+    code: exactly('data_dir_newer'),
     message: /n1 is at feature level 4.* up to 3/,
   });
 });

@@ -34,7 +34,7 @@ t.test(
     const claims = claimsOf(true, { 1: 'a', 2: 'gone', 3: 'default.3' });
     const later = { default: {}, b: {}, c: { database: 3 }, d: { database: 4 }, a: { database: 5 } };
     t.same(numbers(later, claims), { default: 0, a: 1, gone: 2, 'default.3': 3, d: 4, b: 16, c: 17 });
-    t.match(claimsFor(numbersOf(topologyOf(later).keyspaces, [], claims), claims), [
+    t.has(claimsFor(numbersOf(topologyOf(later).keyspaces, [], claims), claims), [
       { key: 'database/4', condition: { kind: 'absent' } },
       { key: 'database/16', condition: { kind: 'absent' } },
       { key: 'database/17', condition: { kind: 'absent' } },

@@ -93,7 +93,7 @@ t.test('members that came later are known by id, and dialled where they were add
   ]);
   t.strictSame(ids(peersToDial(N4, known)), [N1, N2], 'never oneself');
   const moved = membership({ members: [info(N2, '127.0.0.1:99', 'n2-1')] });
-  t.match(peersToDial(N1, { ...formed, memberships: [moved] })[0], { id: N2, port: 2 }, 'the topology knows better');
+  t.has(peersToDial(N1, { ...formed, memberships: [moved] })[0], { id: N2, port: 2 }, 'the topology knows better');
 });
 
 function introduce(
@@ -121,7 +121,7 @@ t.test('an id that nothing is known of is let in as a member introduces it, and 
   };
   t.equal(checkAdmission('n4', 'n4-1', twice), null);
   t.equal(checkAdmission('n4', 'other', twice), 'foreign_folder', 'one of them knows the folder');
-  t.match(peersToDial(N3, twice)[2], { id: N4, host: 'b', port: 2 }, 'the address comes from the newest message');
+  t.has(peersToDial(N3, twice)[2], { id: N4, host: 'b', port: 2 }, 'the address comes from the newest message');
   t.same(peersToDial(N3, { ...formed, introductions: [introduce(N1, [N4, null, 'nonsense'])] }).length, 2);
 });
 

@@ -2,6 +2,7 @@ import t from 'tap';
 import { replicaId } from '../../../../src/base/brand.js';
 import { votersOnly } from '../../../../src/engines/raft/membership.js';
 import { PlacementControl, type PlacementControlOptions } from '../../../../src/replica/control/placement-control.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 const IDS = ['n1', 'n2'].map(replicaId);
 const config = { name: 'likes', engine: 'lww', partitions: 1, placement: { copies: 1, perRegion: false } };
@@ -28,7 +29,7 @@ function drain(before: object, after: object): Promise<unknown> {
 
 t.test('a rebalance is refused during a split, whose partitions its plan would not match', async (t) => {
   await t.resolves(drain(WHOLE, WHOLE));
-  await t.rejects(drain(SPLITTING, WHOLE), { code: 'busy' }, 'the split began before');
-  await t.rejects(drain(WHOLE, SPLITTING), { code: 'busy' }, 'it began meanwhile');
-  await t.rejects(drain(WHOLE, SPLIT), { code: 'busy' }, 'it ended meanwhile');
+  await t.rejects(drain(SPLITTING, WHOLE), { code: exactly('busy') }, 'the split began before');
+  await t.rejects(drain(WHOLE, SPLITTING), { code: exactly('busy') }, 'it began meanwhile');
+  await t.rejects(drain(WHOLE, SPLIT), { code: exactly('busy') }, 'it ended meanwhile');
 });

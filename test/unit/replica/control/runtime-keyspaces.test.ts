@@ -1,5 +1,6 @@
 import t from 'tap';
 import { RuntimeKeyspaces, type RuntimeKeyspacesOptions } from '../../../../src/replica/control/runtime-keyspaces.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 /** A replica whose keyspace `orders` is being split. */
 function splitting() {
@@ -26,11 +27,11 @@ function splitting() {
 t.test('a request for a split ends when its keyspace is dropped and created again between two looks', async (t) => {
   const { record, split, state } = splitting();
   state.records = [{ config: record.config, created: 5, revision: 5 }];
-  await t.rejects(split, { code: 'unknown_keyspace' });
+  await t.rejects(split, { code: exactly('unknown_keyspace') });
 });
 
 t.test('it ends when the replica stops', async (t) => {
   const { split, state } = splitting();
   state.member.closed = true;
-  await t.rejects(split, { code: 'outcome_unknown' });
+  await t.rejects(split, { code: exactly('outcome_unknown') });
 });

@@ -5,6 +5,7 @@ import type { CallRequest, Command } from '../../../../src/kv/types.js';
 import { LoadedScripts } from '../../../../src/replica/control/loaded-scripts.js';
 import { acceptsDeletes } from '../../../../src/storage/disk-space.js';
 import { IS_LONG } from '../../../fixtures/effort.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { call, calls, run, script, submit } from '../../../fixtures/replica/scripts.js';
 import { MIB, SmallDiskCluster } from '../../../fixtures/replica/small-disk-cluster.js';
 
@@ -122,7 +123,7 @@ t.test(
     await cluster.pass(2500);
     const copies = Array.from({ length: 5 }, (_, n) => call('copy', 'a', `copy${n}`));
     const refusal = await submit(keyspace, calls(...copies));
-    t.match(refusal, { code: 'disk_full', message: /left for writes, and this request needs 20\.0 MiB/ });
+    t.match(refusal, { code: exactly('disk_full'), message: /left for writes, and this request needs 20\.0 MiB/ });
     t.equal(await run(keyspace, call('setrange', 'wide', String(8 * MIB - 1), 'x')), 'disk_full');
     t.equal(await run(keyspace, call('dbsize')), '2');
     t.equal(await run(keyspace, call('del', 'a', 'b')), '2');

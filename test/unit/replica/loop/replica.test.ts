@@ -1,5 +1,6 @@
 import t from 'tap';
 import { BatchBuilder } from '../../../../src/state-machine/index.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { bytes, Caller } from '../../../fixtures/replica/caller.js';
 import { LocalCluster, until, type LocalReplica } from '../../../fixtures/replica/local-cluster.js';
 
@@ -170,7 +171,7 @@ t.test('a forward to the leader of a term that is over is refused: it was not ap
     id: 77,
     payload: payload.take(),
   });
-  t.match(await answer, { id: 77, refused: 'not_leader', term: term - 1 });
+  t.has(await answer, { id: 77, refused: 'not_leader', term: term - 1 });
 });
 
 t.test('a replica that stops answers every waiter once', async (t) => {
@@ -186,8 +187,8 @@ t.test('a replica that stops answers every waiter once', async (t) => {
   await until('it is appended', () => raft.lastIndex > before || undefined);
   const untaken = caller.put(leader.keyspace, 'y', '1');
   await cluster.stopReplica(leader.id);
-  t.match(await taken, { ok: false, code: 'outcome_unknown' }, 'appended here: the outcome is not known');
-  t.match(await untaken, { ok: false, code: 'draining' }, 'never given to the engine: it did not happen');
+  t.has(await taken, { ok: false, code: 'outcome_unknown' }, 'appended here: the outcome is not known');
+  t.has(await untaken, { ok: false, code: 'draining' }, 'never given to the engine: it did not happen');
   t.match(await read, { ok: false });
   t.match(await caller.put(leader.keyspace, 'z', '1'), { ok: false }, 'what comes later is refused, not forgotten');
   t.match(await caller.read(leader.keyspace, 'z'), { ok: false });
@@ -204,5 +205,5 @@ t.test('a replica on its own has no member to hand leadership to', async (t) => 
   const only = await cluster.leader();
   const caller = new Caller();
   for (let at = 0; at < 50; at++) await caller.put(only.keyspace, `k${at % 10}`, String(at));
-  await t.rejects(only.keyspace.transferLeader(null), { code: 'transfer_failed' });
+  await t.rejects(only.keyspace.transferLeader(null), { code: exactly('transfer_failed') });
 });

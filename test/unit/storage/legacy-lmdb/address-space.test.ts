@@ -8,6 +8,7 @@ import { withMachineCause } from '../../../../src/storage/machine-failure.js';
 import type { KvorumError } from '../../../../src/base/errors/error.js';
 import type { CheckpointChange, CheckpointMark } from '../../../../src/storage/storage.js';
 import { formedBy } from '../../../fixtures/membership.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
 
 const MIB = 1024 ** 2;
@@ -50,8 +51,8 @@ t.test('too few addresses are refused with the cause', async (t) => {
   checkAddressSpace('gen-1.mdb', 1024 * MIB, 2048 * MIB);
   const refused = new Promise(() => checkAddressSpace('gen-1.mdb', 1024 * MIB, 1100 * MIB));
   const error = await refused.catch((reason: unknown) => reason);
-  t.match(error, { code: 'storage_failed', message: /needs 1024 MiB of address space.*1100 MiB left/ });
-  t.match(withMachineCause(error as KvorumError), { code: 'out_of_memory', message: /ulimit -v/ });
+  t.match(error, { code: exactly('storage_failed'), message: /needs 1024 MiB of address space.*1100 MiB left/ });
+  t.match(withMachineCause(error as KvorumError), { code: exactly('out_of_memory'), message: /ulimit -v/ });
 });
 
 const OPEN = `

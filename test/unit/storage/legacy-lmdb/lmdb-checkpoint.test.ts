@@ -11,6 +11,7 @@ import { isDiskFull } from '../../../../src/storage/machine-failure.js';
 import { nodeFileSystem } from '../../../../src/storage/node-file-system.js';
 import type { CheckpointChange, CheckpointMark } from '../../../../src/storage/storage.js';
 import { formedBy } from '../../../fixtures/membership.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { SmallDisk } from '../../../fixtures/small-disk.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
 
@@ -81,7 +82,7 @@ t.test('a file that is no checkpoint is refused with an error, not with a signal
     writeFileSync(path, bytes);
     t.throws(
       () => new LmdbCheckpoint(nodeFileSystem, dir),
-      { code: 'checkpoint_corrupt', message: /gen-1\.mdb/ },
+      { code: exactly('checkpoint_corrupt'), message: /gen-1\.mdb/ },
       name,
     );
   }

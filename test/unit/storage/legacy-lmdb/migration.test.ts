@@ -28,6 +28,7 @@ import {
   stateOf,
   textOf,
 } from '../../../fixtures/data-directory.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { LeaderlessCluster } from '../../../fixtures/replica/leaderless-cluster.js';
 import { until } from '../../../fixtures/replica/local-cluster.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
@@ -193,7 +194,7 @@ t.test('a stopped directory of a later format is refused', async (t) => {
   await (await openStorage(optionsAt(dir))).close();
   const identity = readIdentity(fs, dir);
   if (identity !== null) writeIdentity(fs, dir, { ...identity, formatVersion: 4 });
-  await t.rejects(StoppedDirectory.open(dir), { code: 'data_dir_newer' });
+  await t.rejects(StoppedDirectory.open(dir), { code: exactly('data_dir_newer') });
 });
 
 t.test('groups that are dropped before or during their migration leave no file and hold up no other', async (t) => {
@@ -226,7 +227,10 @@ t.test('an LMDB file that vanishes during its migration is reported', async (t) 
   await upgrade.interrupt(SMALL_PAIRS);
   for (const name of ['gen-1.mdb', 'gen-1.mdb-lock']) rmSync(join(checkpointDir(upgrade.options.dir, LARGE), name));
   const again = await openStorage(upgrade.options);
-  t.throws(() => again.checkpoint(LARGE), { code: 'checkpoint_corrupt', message: /being migrated is missing/ });
+  t.throws(() => again.checkpoint(LARGE), {
+    code: exactly('checkpoint_corrupt'),
+    message: /being migrated is missing/,
+  });
   await again.close();
 });
 

@@ -5,6 +5,7 @@ import { Worker } from 'node:worker_threads';
 import t, { type Test } from 'tap';
 import { takeProcessLock } from '../../../../src/storage/lock/process-lock.js';
 import { nodeFileSystem } from '../../../../src/storage/node-file-system.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
 
 const MODULE = JSON.stringify(new URL('../../../../src/storage/node-file-system.js', import.meta.url).href);
@@ -148,7 +149,7 @@ t.test('another thread is refused, and a thread that ended gives it back', async
   `;
   const worker = new Worker(script, { eval: true, workerData: path });
   await new Promise((resolve) => worker.once('message', resolve));
-  t.throws(() => nodeFileSystem.lockSync(path), { code: 'data_dir_locked', message: /held by this process/ });
+  t.throws(() => nodeFileSystem.lockSync(path), { code: exactly('data_dir_locked'), message: /held by this process/ });
   t.match((await hold(path, { searchPath: '/nowhere' }).then(killed)).said, /^data_dir_locked/, 'it is still held');
   await worker.terminate();
   nodeFileSystem.lockSync(path).release();

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { reserveLockFile } from '../../../../src/storage/lock/lock-file.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { SmallDisk } from '../../../fixtures/small-disk.js';
 
 t.test('a lock file has all of its blocks, or none', { skip: SmallDisk.missing() ?? false }, async (t) => {
@@ -16,7 +17,7 @@ t.test('a lock file has all of its blocks, or none', { skip: SmallDisk.missing()
   writeFileSync(join(folder, 'room'), Buffer.alloc(8192));
   disk.fill();
   rmSync(join(folder, 'room'));
-  t.throws(() => reserveLockFile(path), { code: 'ENOSPC' });
+  t.throws(() => reserveLockFile(path), { code: exactly('ENOSPC') });
   t.equal(statSync(`${path}-lock`).size, 0, 'LMDB would write to a hole in it, and end the process');
   disk.makeRoom();
   reserveLockFile(path);

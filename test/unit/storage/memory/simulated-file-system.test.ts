@@ -1,5 +1,6 @@
 import t from 'tap';
 import { SimulatedFileSystem } from '../../../../src/storage/memory/simulated-file-system.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 const never = { survives: () => false };
 const always = { survives: () => true };
@@ -66,7 +67,7 @@ t.test('a failed sync loses what it should have saved, for good', async (t) => {
   const file = fs.openSync('/d/a', 'create');
   fs.syncDirSync('/d');
   file.writevSync([Buffer.from('lost')], 0);
-  t.throws(() => file.syncSync(), { code: 'EIO' });
+  t.throws(() => file.syncSync(), { code: exactly('EIO') });
   t.equal(fs.content('/d/a').toString(), 'lost', 'programs still see it');
   t.equal(fs.crash(always).content('/d/a').length, 0);
 });
@@ -103,8 +104,8 @@ t.test('a lost sync acknowledges what only a later one makes durable', async (t)
 t.test('after a crash nothing happens any more', async (t) => {
   const fs = new SimulatedFileSystem({ failAt: 2, fault: 'crash after' });
   const file = fs.openSync('/d/a', 'create');
-  t.throws(() => file.writevSync([Buffer.from('written')], 0), { code: 'ECRASHED' });
-  t.throws(() => file.writevSync([Buffer.from('more')], 0), { code: 'ECRASHED' });
+  t.throws(() => file.writevSync([Buffer.from('written')], 0), { code: exactly('ECRASHED') });
+  t.throws(() => file.writevSync([Buffer.from('more')], 0), { code: exactly('ECRASHED') });
   file.sync(() => t.fail('no process is left to be called'));
   await new Promise((resolve) => setImmediate(resolve));
   const next = fs.crash(always);

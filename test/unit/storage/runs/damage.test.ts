@@ -11,6 +11,7 @@ import { mapTables, tablesOf } from '../../../../src/storage/runs/run.js';
 import type { CheckpointChange } from '../../../../src/storage/storage.js';
 import { markAt } from '../../../contract/storage-fixture.js';
 import { effort, FIRST_SEED } from '../../../fixtures/effort.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { chunksOf, contentOf, DIR, keyAt, listed, openStore, text } from './fixture.js';
 
 const MANIFEST = `${DIR}/MANIFEST`;
@@ -108,7 +109,7 @@ t.test('a missing or truncated file is found at startup, an exchanged one when i
       (): Buffer => Buffer.alloc(0),
     ]) {
       t.throws(() => openStore(damaged(path, change)), {
-        code: 'checkpoint_corrupt',
+        code: exactly('checkpoint_corrupt'),
         message: new RegExp(`^${path} `),
       });
     }
@@ -122,7 +123,7 @@ t.test('a missing or truncated file is found at startup, an exchanged one when i
   );
   const [fs, other] = twins as [SimulatedFileSystem, SimulatedFileSystem];
   fs.replace(`${DIR}/1.run`, other.content(`${DIR}/1.run`));
-  t.throws(() => openStore(fs).store.get('key'), { code: 'checkpoint_corrupt' });
+  t.throws(() => openStore(fs).store.get('key'), { code: exactly('checkpoint_corrupt') });
 });
 
 function resealed(manifest: Buffer): Buffer {
@@ -132,7 +133,7 @@ function resealed(manifest: Buffer): Buffer {
 
 t.test('a newer format is refused', async (t) => {
   const fs = damaged(MANIFEST, (bytes) => resealed(bytes.fill(2, 4, 5)));
-  t.throws(() => openStore(fs), { code: 'data_dir_newer', message: /MANIFEST has format 2/ });
+  t.throws(() => openStore(fs), { code: exactly('data_dir_newer'), message: /MANIFEST has format 2/ });
 });
 
 t.test('a merge that meets damage reports it, and does not copy it under a new checksum', async (t) => {
@@ -140,7 +141,7 @@ t.test('a merge that meets damage reports it, and does not copy it under a new c
   const fs = damaged(path, (bytes) => flipped(bytes, 10));
   const { failures, store } = openStore(fs, { tuning: { ...TINY_TUNING, fanIn: 2, runBytesMin: 1e6 } });
   await store.compacted();
-  t.match(failures, [{ code: 'checkpoint_corrupt' }]);
+  t.has(failures, [{ code: 'checkpoint_corrupt' }]);
   t.ok(fs.existsSync(path));
 });
 

@@ -4,6 +4,7 @@ import { withMachineCause } from '../../../../src/storage/machine-failure.js';
 import type { KvorumError } from '../../../../src/base/errors/error.js';
 import { JobPool } from '../../../../src/storage/runs/job-pool.js';
 import type { Job } from '../../../../src/storage/runs/jobs.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
 
 const JOB = { kind: 'merge' } as Job;
@@ -37,8 +38,8 @@ for (const [how, code, message, errorCode] of FAILURES) {
     );
     if (how === 'hangs while it starts') expire();
     t.match(await outcomes, [
-      { code: errorCode, message },
-      { code: errorCode, message },
+      { code: exactly(errorCode), message },
+      { code: exactly(errorCode), message },
     ]);
     overrides.execArgv = [];
     t.same(await pool.run(JOB), { runs: [] });

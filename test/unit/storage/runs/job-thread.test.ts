@@ -6,6 +6,7 @@ import type { FileSystem } from '../../../../src/storage/file-system.js';
 import { RunHost, RunStore } from '../../../../src/storage/runs/index.js';
 import type { CheckpointChange } from '../../../../src/storage/storage.js';
 import { markAt } from '../../../contract/storage-fixture.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
 import { keyAt, text } from './fixture.js';
 
@@ -49,7 +50,7 @@ t.test('the job thread flushes and merges, reports damage, and stops when the st
   const path = join(dir, readdirSync(dir).find((name) => name.endsWith('.run')) as string);
   writeFileSync(path, readFileSync(path).fill(0, 0, 2_000_000));
   await t.rejects(store.write(markAt(4), changesOf('d')), {
-    code: 'checkpoint_corrupt',
+    code: exactly('checkpoint_corrupt'),
     message: /\.run at offset \d+/,
   });
   t.equal(readdirSync(dir).length, 2);

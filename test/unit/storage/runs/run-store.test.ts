@@ -4,6 +4,7 @@ import { isDiskFull } from '../../../../src/storage/machine-failure.js';
 import { RunStore, TINY_TUNING, type RunTuning } from '../../../../src/storage/runs/index.js';
 import type { CheckpointChange, KeyRange } from '../../../../src/storage/storage.js';
 import { markAt } from '../../../contract/storage-fixture.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { bottomWith, contentOf, CountingDisk, DIR, diskBytes, keyAt, openStore, text } from './fixture.js';
 
 const VALUE = Buffer.alloc(100, 'v');
@@ -208,7 +209,7 @@ t.test('a store closes without waiting for its turn to merge, and an interrupted
   const writing = store.write(markAt(4), changesIn(0, 500));
   while (fs.listSync(DIR).length < names.length + 5) await Promise.resolve();
   store.interrupt();
-  await t.rejects(writing, { code: 'storage_failed' });
+  await t.rejects(writing, { code: exactly('storage_failed') });
   await store.close();
   t.same([fs.listSync(DIR), fs.openFiles, failures], [names, 0, []]);
 });
@@ -286,7 +287,7 @@ t.test('a deleted table stays readable while it is open, and is damage otherwise
     await store.write(markAt(1), changesIn(0, keys));
     for (const name of fs.listSync(DIR)) if (name.endsWith('.run')) fs.replace(`${DIR}/${name}`, null);
     if (keys === 100) t.equal([...store.range('', null)].length, keys);
-    else t.throws(() => contentOf(store), { code: 'checkpoint_corrupt' });
+    else t.throws(() => contentOf(store), { code: exactly('checkpoint_corrupt') });
     t.equal(reports.filter((message) => message.includes('the file is missing')).length, keys === 100 ? 0 : 1);
   }
 });
@@ -339,5 +340,5 @@ t.test('migration: a bottom layer that is missing or damaged is reported', async
   t.match(failures, [{ message: /lacks records/ }]);
   t.same([bottom.isRemoved, fs.listSync(DIR)], [false, ['MANIFEST']]);
   await store.close();
-  t.throws(() => openStore(fs), { code: 'checkpoint_corrupt' });
+  t.throws(() => openStore(fs), { code: exactly('checkpoint_corrupt') });
 });

@@ -3,6 +3,7 @@ import { systemScheduler, type Scheduler } from '../../../../src/base/scheduler.
 import { SimulatedFileSystem } from '../../../../src/storage/memory/simulated-file-system.js';
 import type { LogOptions } from '../../../../src/storage/wal/open-segments.js';
 import type { SegmentedLog } from '../../../../src/storage/wal/segmented-log.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { append, entryRecord, filler, indexes, openOn, segments } from './fixture.js';
 
 const never = { survives: () => false };
@@ -89,7 +90,7 @@ t.test('a log that waits for room is closed without what was never durable', asy
   const { fs, log } = await stage({ onFailed: (error) => failures.push(error) });
   void append(log, [entryRecord(2, filler(5000, 2))]).then(() => t.fail('it is not durable'));
   await log.close();
-  t.match(log.failed, { code: 'storage_failed', message: /ENOSPC/ });
+  t.match(log.failed, { code: exactly('storage_failed'), message: /ENOSPC/ });
   const after = openOn(fs.release());
   t.same(indexes(after), [1]);
   t.equal(after.report.tornTail, null);
@@ -100,5 +101,5 @@ t.test('a sync that fails for lack of room is not repeated (rule F1)', async (t)
   const failed = new Promise((resolve) => {
     void append(openOn(fs, { onFailed: resolve }), [entryRecord(1)]);
   });
-  t.match(await failed, { code: 'storage_failed', message: /ENOSPC: sync/ });
+  t.match(await failed, { code: exactly('storage_failed'), message: /ENOSPC: sync/ });
 });

@@ -3,6 +3,7 @@ import { logIndex, replicaId, term } from '../../../../src/base/brand.js';
 import { isKvorumError } from '../../../../src/base/errors/error.js';
 import { SimulatedFileSystem } from '../../../../src/storage/memory/simulated-file-system.js';
 import type { Log, LogRecord } from '../../../../src/storage/storage.js';
+import { EMPTY, exactly } from '../../../fixtures/patterns.js';
 import {
   append,
   DIR,
@@ -96,7 +97,7 @@ t.test('what leader-follower groups write: write quorums, epochs by force, hard 
 t.test('a gap is refused before it reaches the disk', async (t) => {
   const log = openOn(new SimulatedFileSystem());
   await append(log, [entryRecord(1)]);
-  t.throws(() => log.append([entryRecord(3)], true, () => undefined), { name: 'InvariantViolation' });
+  t.throws(() => log.append([entryRecord(3)], true, () => undefined), { name: exactly('InvariantViolation') });
 });
 
 t.test('appends gather while a sync runs, and are done in order after one more sync', async (t) => {
@@ -255,7 +256,7 @@ t.test(
     await log.close();
     t.ok(segments(fs).length < before);
     const after = openOn(fs);
-    t.match(after.recovered.get(OTHER), { baseIndex: 70, baseTerm: 2, entries: [] });
+    t.match(after.recovered.get(OTHER), { baseIndex: 70, baseTerm: 2, entries: EMPTY });
     t.same(indexes(after), [31, 32, 33, 34, 35, 36, 37, 38, 39, 40]);
     await append(after, [entryRecord(71, 'next', OTHER)]);
     await after.close();
@@ -284,9 +285,9 @@ t.test('a checkpoint record voids a log that is behind it or contradicts it', as
 t.test('another cluster, another replica and a newer format are refused', async (t) => {
   const fs = new SimulatedFileSystem();
   await openOn(fs).close();
-  t.throws(() => openOn(fs, { identity: { ...IDENTITY, cluster: 'prod' } }), { code: 'data_dir_mismatch' });
+  t.throws(() => openOn(fs, { identity: { ...IDENTITY, cluster: 'prod' } }), { code: exactly('data_dir_mismatch') });
   t.throws(() => openOn(fs, { identity: { ...IDENTITY, replica: replicaId('n9') } }), {
-    code: 'data_dir_mismatch',
+    code: exactly('data_dir_mismatch'),
     message: /n1.*n9/,
   });
 });
@@ -303,5 +304,8 @@ t.test('after silence a mark confirms the last batch', async (t) => {
   const at = bytes.indexOf('payload-1');
   bytes[at] = (bytes[at] ?? 0) ^ 1;
   damaged.replace(path, bytes);
-  t.throws(() => openOn(damaged), { code: 'log_corrupt', message: new RegExp(`${path}: offset \\d+ \\(record 2\\)`) });
+  t.throws(() => openOn(damaged), {
+    code: exactly('log_corrupt'),
+    message: new RegExp(`${path}: offset \\d+ \\(record 2\\)`),
+  });
 });

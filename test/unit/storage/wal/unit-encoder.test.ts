@@ -7,6 +7,7 @@ import { UnitEncoder, type StoredRecord } from '../../../../src/storage/wal/unit
 import { messageType } from '../../../../src/wire/protobuf.js';
 import { pairOf } from '../../../fixtures/membership.js';
 import * as fc from '../../../fixtures/fast-check.js';
+import { exactly } from '../../../fixtures/patterns.js';
 
 const Unit = messageType('log.Unit');
 const ownGroup = fc
@@ -100,5 +101,5 @@ t.test('large payloads are not copied', async (t) => {
 });
 
 t.test('a record never claims to be durable before it is written', async (t) => {
-  t.throws(() => new UnitEncoder().unit(5, 5, 0, []), { name: 'InvariantViolation' });
+  t.throws(() => new UnitEncoder().unit(5, 5, 0, []), { name: exactly('InvariantViolation') });
 });

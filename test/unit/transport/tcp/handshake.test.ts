@@ -6,6 +6,7 @@ import { BatchBuilder } from '../../../../src/state-machine/index.js';
 import { encodeFrames } from '../../../../src/wire/codec.js';
 import type { HelloAnswer } from '../../../../src/wire/handshake.js';
 import type { Envelope } from '../../../../src/transport/transport.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { ACCEPTED, at, eventually, FAST, heartbeat, N1, N2, node, rawListener, RawPeer } from './harness.js';
 
 t.test('who is refused, and how both sides know', async (t) => {
@@ -25,9 +26,17 @@ t.test('who is refused, and how both sides know', async (t) => {
     t.notOk(b.transport.isUp(target as ReplicaId));
     t.strictSame(b.recorder.links, [], 'not counted as a peer');
     const closed = b.log.find(({ event }) => event === 'peer_connection_closed');
-    t.match(closed?.fields, { peer: target, reason: code, detail: /n1/, self }, `${code}: the dialler logs both ids`);
+    t.match(
+      closed?.fields,
+      { peer: exactly(target), reason: exactly(code), detail: /n1/, self: exactly(self) },
+      `${code}: the dialler logs both ids`,
+    );
     const said = a.log.find(({ event }) => event === 'peer_refused');
-    t.match(said?.fields, { reason: code, from: self, to: target, detail: /n1/ }, 'and so does the acceptor');
+    t.match(
+      said?.fields,
+      { reason: exactly(code), from: exactly(self), to: exactly(target), detail: /n1/ },
+      'and so does the acceptor',
+    );
     const counted = code === 'unknown_replica' ? a.transport.unidentified() : a.transport.status()[0]?.closedBy;
     t.ok((counted?.[code] ?? 0) > 0, 'counted there too');
     await b.transport.close();
@@ -53,9 +62,9 @@ t.test('a replica whose id or disk is not welcome waits as long, and comes at on
     a.recorder.verdict = () => code;
     const b = await node(t, N2, { peers: [at(a.port, N1)], folder: 'B', timings });
     await b.recorder.until(() => b.recorder.refusals.length === 1);
-    t.match(b.recorder.refusals[0], { by: 'n1', code, text: /replica n1 .*replica n2/ });
-    t.match(b.log.find(({ event }) => event === 'peer_connection_closed')?.fields, { peer: 'n1', reason: code });
-    t.match(a.log.findLast(({ event }) => event === 'peer_refused')?.fields, { reason: code, from: 'n2', to: 'n1' });
+    t.match(b.recorder.refusals[0], { by: exactly('n1'), code: exactly(code), text: /replica n1 .*replica n2/ });
+    t.has(b.log.find(({ event }) => event === 'peer_connection_closed')?.fields, { peer: 'n1', reason: code });
+    t.has(a.log.findLast(({ event }) => event === 'peer_refused')?.fields, { reason: code, from: 'n2', to: 'n1' });
     a.recorder.verdict = () => null;
     a.transport.setPeers([at(b.port, N2)]);
     await b.recorder.until(() => b.transport.isUp(N1));
@@ -134,7 +143,7 @@ t.test('a peer of release 0.1 gets the batches of a compressing one as they were
   await old.recorder.until(() => old.recorder.frames.length === 1);
   const [appended, forwarded, gossip] = old.recorder.frames[0]?.envelopes.map(({ message }) => message) ?? [];
   t.ok(appended?.type === 'appendRequest' && batch.equals(appended.entries[0]?.payload ?? new Uint8Array()));
-  t.match(appended, { entries: [{ kind: 'commands' }, { kind: 'membership', payload: { 0: 0x1a, length: 1 } }] });
+  t.has(appended, { entries: [{ kind: 'commands' }, { kind: 'membership', payload: { 0: 0x1a, length: 1 } }] });
   t.ok(forwarded?.type === 'forwardProposal' && batch.equals(forwarded.payload));
   const plain = Buffer.from(encodeBatch(header, batch).encoded);
   t.ok(gossip?.type === 'gossipDelta' && plain.equals(gossip.batches[0]?.encoded ?? new Uint8Array()));
@@ -155,7 +164,7 @@ t.test('a second connection of one replica', async (t) => {
   t.equal(first.answer.outcome, 'accepted');
 
   const older = await RawPeer.greet(t, a.port, { incarnation: 9 });
-  t.match(older.answer, { outcome: 'refused', code: 'duplicate_replica', text: /newer incarnation/ });
+  t.match(older.answer, { outcome: exactly('refused'), code: exactly('duplicate_replica'), text: /newer incarnation/ });
   await older.peer.closed;
   t.equal(a.transport.status()[0]?.closedBy['duplicate_replica'], 1, 'two processes with one id: counted');
   t.notOk(first.peer.isClosed, 'the newer incarnation keeps its connection');

@@ -2,6 +2,7 @@ import t from 'tap';
 import { writeFrameHeader } from '../../../../native-like/frame-scan/index.js';
 import { encodeFrames, frameOf } from '../../../../src/wire/codec.js';
 import { encodeHello } from '../../../../src/wire/handshake.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { at, eventually, heartbeat, HELLO, N1, N2, node, RawPeer } from './harness.js';
 
 const TLS_CLIENT_HELLO = Buffer.from('16030100f8010000f40303deadbeefdeadbeefdeadbeef', 'hex');
@@ -41,7 +42,7 @@ t.test('bytes of another protocol close the connection at once, with a reason', 
     ({ event, fields }) => event === 'peer_inbound_closed' && fields['reason'] === 'bad_magic',
   );
   t.equal(lines.length, 1, 'one line a minute for one reason, not six');
-  t.match(lines[0], { level: 'warn', fields: { peer: 'unknown', remote: /^127\.0\.0\.1:/ } });
+  t.match(lines[0], { level: exactly('warn'), fields: { peer: exactly('unknown'), remote: /^127\.0\.0\.1:/ } });
   const { answer } = await RawPeer.greet(t, a.port);
   t.equal(answer.outcome, 'accepted', 'a peer is still let in');
 });

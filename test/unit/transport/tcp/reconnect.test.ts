@@ -4,6 +4,7 @@ import { createPrng } from '../../../../src/base/prng.js';
 import { createTcpTransport } from '../../../../src/transport/tcp/index.js';
 import { portsBelowEphemeral } from '../../../cluster/ports.js';
 import { Recorder } from '../../../contract/recorder.js';
+import { exactly } from '../../../fixtures/patterns.js';
 import { ACCEPTED, at, eventually, FAST, heartbeat, N1, N2, node, rawListener, RawPeer } from './harness.js';
 
 async function freePort(): Promise<number> {
@@ -71,16 +72,19 @@ t.test('peers can move, leave and join', async (t) => {
   t.strictSame(a.transport.status(), []);
   t.notOk(a.transport.isUp(N2));
   t.notOk(a.transport.send(N2, [heartbeat(N1, N2, 1)]));
-  t.match((await RawPeer.greet(t, a.port)).answer, { outcome: 'refused', code: 'unknown_replica' });
+  t.has((await RawPeer.greet(t, a.port)).answer, { outcome: 'refused', code: 'unknown_replica' });
 });
 
 t.test('a taken address is an error that says so', async (t) => {
   const a = await node(t, N1);
   const options = { self: N2, cluster: 'demo', incarnation: 1, peers: [], logger: silentLogger, prng: createPrng(1) };
   const taken = createTcpTransport({ ...options, listen: { host: '127.0.0.1', port: a.port } });
-  await t.rejects(taken.start(new Recorder()), { code: 'address_in_use', message: new RegExp(`127.0.0.1:${a.port}`) });
+  await t.rejects(taken.start(new Recorder()), {
+    code: exactly('address_in_use'),
+    message: new RegExp(`127.0.0.1:${a.port}`),
+  });
   const foreign = createTcpTransport({ ...options, listen: { host: '203.0.113.1', port: 0 } });
-  await t.rejects(foreign.start(new Recorder()), { code: 'config_invalid' });
+  await t.rejects(foreign.start(new Recorder()), { code: exactly('config_invalid') });
 });
 
 t.test('what was sent before close still arrives', async (t) => {

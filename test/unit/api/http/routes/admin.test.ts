@@ -3,6 +3,7 @@ import type { ReplicaId } from '../../../../../src/base/brand.js';
 import type { Logger } from '../../../../../src/base/logger.js';
 import { silentLogger } from '../../../../../src/base/logger.js';
 import { createHttpApp } from '../../../../fixtures/http-app.js';
+import { EMPTY, exactly } from '../../../../fixtures/patterns.js';
 
 const errors: Record<string, unknown>[] = [];
 const logger: Logger = { ...silentLogger, error: (event, fields) => errors.push({ event, ...fields }) };
@@ -14,7 +15,7 @@ t.test('health', async (t) => {
   const text = await ask('GET', '/health');
   t.equal(text.text, 'OK');
   t.match(text.headers['content-type'], /text\/plain/);
-  for (const path of ['/health/', '/healthz']) t.match((await ask('GET', path)).json, { status: 'ok', id: 'n1' });
+  for (const path of ['/health/', '/healthz']) t.has((await ask('GET', path)).json, { status: 'ok', id: 'n1' });
   t.equal((await ask('GET', '/livez')).text, 'ok');
   t.equal((await ask('GET', '/readyz?verbose')).text, '[+]disk ok\n[+]leader ok\nreadyz check passed\n');
 });
@@ -24,14 +25,14 @@ t.test('liveness does not depend on a leader, readiness may', async (t) => {
   t.teardown(() => router.failedReadiness.clear());
   t.equal((await ask('GET', '/livez')).status, 200);
   t.equal((await ask('GET', '/health')).status, 200);
-  t.match((await ask('GET', '/healthz')).json, { status: 'ok', ready: false });
+  t.has((await ask('GET', '/healthz')).json, { status: 'ok', ready: false });
   const ready = await ask('GET', '/readyz');
   t.equal(ready.status, 503);
   t.match(ready.text, /^\[-\]leader failed: no leader is known$/m);
   t.match(ready.text, /readyz check failed/);
-  t.match(await ask('GET', '/readyz?exclude=leader'), { status: 200, text: 'ok' });
+  t.has(await ask('GET', '/readyz?exclude=leader'), { status: 200, text: 'ok' });
   t.match(await ask('GET', '/readyz?exclude=disk'), { status: 503 });
-  t.match(await ask('GET', '/readyz?exclude=disk,laeder'), {
+  t.has(await ask('GET', '/readyz?exclude=disk,laeder'), {
     status: 400,
     json: { detail: 'There is no check "laeder" to exclude' },
   });
@@ -46,7 +47,7 @@ t.test('a failed disk is reported everywhere', async (t) => {
 });
 
 t.test('status shows the replica, its members and the topology', async (t) => {
-  t.match((await ask('GET', '/status')).json, {
+  t.has((await ask('GET', '/status')).json, {
     id: 'n1',
     cluster: 'test',
     region: 'eu',
@@ -56,7 +57,7 @@ t.test('status shows the replica, its members and the topology', async (t) => {
       { keyspace: 'other' },
     ],
     replicas: [{ id: 'n1' }, { id: 'n2' }, { id: 'n3', http: null }],
-    links: [],
+    links: EMPTY,
   });
 });
 
@@ -71,15 +72,17 @@ t.test('an unexpected failure is logged, and not shown', async (t) => {
   router.metricsFailure = new Error('secret path /home/x');
   t.teardown(() => (router.metricsFailure = null));
   const answer = await ask('GET', '/metrics', { headers: { 'x-request-id': 'mine-1' } });
-  t.match(answer.json, { status: 500, code: 'internal', instance: 'mine-1' });
+  t.has(answer.json, { status: 500, code: 'internal', instance: 'mine-1' });
   t.notMatch(answer.text, /secret/);
-  t.match(errors, [{ event: 'request_failed', request: 'mine-1', operation: 'metrics', detail: /secret/ }]);
+  t.match(errors, [
+    { event: exactly('request_failed'), request: exactly('mine-1'), operation: exactly('metrics'), detail: /secret/ },
+  ]);
 });
 
 t.test('the read policy changes at run time', async (t) => {
-  t.match((await ask('GET', '/admin/read-policy')).json, { keyspace: 'default', policy: 'readindex' });
+  t.has((await ask('GET', '/admin/read-policy')).json, { keyspace: 'default', policy: 'readindex' });
   const stale = await ask('POST', '/admin/read-policy', { body: { policy: 'stale' } });
-  t.match(stale.json, { keyspace: 'default', policy: 'stale', consistency: 'stale' });
+  t.has(stale.json, { keyspace: 'default', policy: 'stale', consistency: 'stale' });
   router.defaultKeyspace.reads.length = 0;
   await ask('GET', '/kv/a');
   t.same(router.defaultKeyspace.reads, ['stale']);
@@ -87,7 +90,7 @@ t.test('the read policy changes at run time', async (t) => {
   await ask('POST', '/admin/read-policy', { body: { policy: 'lease', keyspace: 'other' } });
   t.equal(router.other.defaultConsistency, 'lease');
   const back = await ask('POST', '/admin/read-policy', { body: { policy: 'readindex' } });
-  t.match(back.json, { policy: 'readindex', consistency: 'linearizable' });
+  t.has(back.json, { policy: 'readindex', consistency: 'linearizable' });
   t.equal((await ask('POST', '/admin/read-policy', { body: { policy: 'quorums' } })).status, 400);
   t.equal((await ask('POST', '/admin/read-policy', { body: {} })).status, 400);
   t.equal((await ask('POST', '/admin/read-policy', { body: { policy: 'stale', keyspace: 'x' } })).status, 404);
@@ -100,15 +103,15 @@ t.test('leadership is handed over by the leader only', async (t) => {
     keyspace.failWith = null;
   });
   t.match((await ask('POST', '/admin/transfer-leader', { body: { target: 'n9' } })).json, {
-    code: 'unknown_replica',
+    code: exactly('unknown_replica'),
     detail: /"n9"/,
   });
   t.same((await ask('POST', '/admin/transfer-leader')).json, { keyspace: 'default', leader: 'n2' });
   const follower = await ask('POST', '/admin/transfer-leader', { body: { target: 'n3' } });
-  t.match(follower.json, { code: 'not_leader', leader: 'n2', leader_http: 'http://127.0.0.1:8102' });
+  t.has(follower.json, { code: 'not_leader', leader: 'n2', leader_http: 'http://127.0.0.1:8102' });
   keyspace.leaderId = null;
-  t.match((await ask('POST', '/admin/transfer-leader')).json, { code: 'no_leader' });
+  t.has((await ask('POST', '/admin/transfer-leader')).json, { code: 'no_leader' });
   keyspace.leaderId = 'n1' as ReplicaId;
   keyspace.failWith = 'transfer_failed';
-  t.match((await ask('POST', '/admin/transfer-leader')).json, { status: 503, code: 'transfer_failed' });
+  t.has((await ask('POST', '/admin/transfer-leader')).json, { status: 503, code: 'transfer_failed' });
 });

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { createHttpApp } from '../../../../fixtures/http-app.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 const app = await createHttpApp();
 const { ask } = app;
@@ -76,7 +77,7 @@ t.test('a wrong entry refuses the whole batch', async (t) => {
 
 t.test('mget answers per key, in the order asked', async (t) => {
   const answer = await ask('POST', '/kv/mget', { body: { keys: ['b', 'none', { key_base64: '/w==' }, 'b'] } });
-  t.match(answer.json, {
+  t.has(answer.json, {
     revision: 2,
     entries: [
       { key: 'b', found: true, value: null, value_base64: '/w==', version: 2 },
@@ -93,12 +94,12 @@ t.test('mget answers per key, in the order asked', async (t) => {
 t.test('mget does not gather more than a request may hold', async (t) => {
   await ask('PUT', '/kv/large', { body: 'v'.repeat(1024 * 1024), headers: { 'content-type': 'text/plain' } });
   const answer = await ask('POST', '/kv/mget', { body: { keys: Array.from({ length: 17 }, () => 'large') } });
-  t.match(answer.json, { status: 413, code: 'request_too_large' });
+  t.has(answer.json, { status: 413, code: 'request_too_large' });
 });
 
 t.test('mdelete reports which keys existed', async (t) => {
   const answer = await ask('POST', '/kv/mdelete', { body: { keys: ['a', 'none', 'b'] } });
-  t.match(answer.json, {
+  t.has(answer.json, {
     deleted: 2,
     results: [
       { key: 'a', result: 'deleted' },
@@ -115,7 +116,7 @@ t.test('batches take JSON only', async (t) => {
     const headers: Record<string, string> = type === '' ? {} : { 'content-type': type };
     const answer = await ask('POST', '/kv/mput', { body: Buffer.from(body), headers });
     t.equal(answer.status, 415, type);
-    t.match(answer.json, { code: 'unsupported_media_type', detail: /application\/json/ });
+    t.match(answer.json, { code: exactly('unsupported_media_type'), detail: /application\/json/ });
   }
   const charset = { 'content-type': 'Application/JSON; charset=utf-8' };
   t.equal((await ask('POST', '/kv/mput', { body: Buffer.from(body), headers: charset })).status, 200);

@@ -37,28 +37,28 @@ t.test('no route shows the header of a collection as a value', async (t) => {
   const refused = { status: 409, json: { code: 'wrong_type', value_type: 'hash' } };
   for (const accept of ['application/json', 'application/octet-stream', 'text/plain']) {
     const answer = await app.ask('GET', '/kv/h', { headers: { accept } });
-    t.match(answer, { ...refused, json: { ...refused.json, length: 2, revision: 1 } }, accept);
+    t.has(answer, { ...refused, json: { ...refused.json, length: 2, revision: 1 } }, accept);
   }
-  t.match(await app.ask('HEAD', '/kv/h'), { status: 409, headers: { 'x-kvorum-type': 'hash' } });
-  t.match(await app.ask('POST', '/kv/h/incr'), refused);
-  t.match(await app.ask('POST', '/kv/h/incr?ttl_ms=1000&client_id=c&seq=1'), refused);
-  t.match(await app.ask('POST', '/kv/h/cas', { body: { expected: '', value: 'v' } }), refused);
-  t.match(await app.ask('POST', '/kv/h/cas', { body: { expected: null, value: 'v' } }), refused);
-  t.match(await app.ask('POST', '/kv', { body: { key: 'h', value: 'v' } }), { json: { code: 'key_exists' } });
+  t.has(await app.ask('HEAD', '/kv/h'), { status: 409, headers: { 'x-kvorum-type': 'hash' } });
+  t.has(await app.ask('POST', '/kv/h/incr'), refused);
+  t.has(await app.ask('POST', '/kv/h/incr?ttl_ms=1000&client_id=c&seq=1'), refused);
+  t.has(await app.ask('POST', '/kv/h/cas', { body: { expected: '', value: 'v' } }), refused);
+  t.has(await app.ask('POST', '/kv/h/cas', { body: { expected: null, value: 'v' } }), refused);
+  t.has(await app.ask('POST', '/kv', { body: { key: 'h', value: 'v' } }), { json: { code: 'key_exists' } });
   const then = [
     { op: 'put', key: 'other', value: 'v' },
     { op: 'get', key: 'h' },
   ];
-  t.match(await app.ask('POST', '/txn', { body: { then } }), refused);
+  t.has(await app.ask('POST', '/txn', { body: { then } }), refused);
   t.equal((await app.ask('GET', '/kv/other')).status, 404, 'the transaction has changed nothing');
 
   t.equal((await app.ask('POST', '/kv/h/expire?ttl_ms=600000')).status, 200);
   t.match((await app.ask('GET', '/kv/h/elements')).json, { length: 2, expires_at_ms: Number });
   t.equal((await app.ask('PUT', '/kv/h', { body: 'text', headers: { 'if-match': '"2"' } })).status, 200);
-  t.match((await app.ask('GET', '/kv/h/elements')).json, { code: 'wrong_type', value_type: 'string' });
+  t.has((await app.ask('GET', '/kv/h/elements')).json, { code: 'wrong_type', value_type: 'string' });
   await call(app, 'SADD', 's', 'a');
   t.equal((await app.ask('DELETE', '/kv/s')).status, 200);
-  t.match((await app.ask('GET', '/kv/s/elements')).json, { code: 'key_not_found' });
+  t.has((await app.ask('GET', '/kv/s/elements')).json, { code: 'key_not_found' });
 });
 
 t.test('the elements of each type, with any bytes', async (t) => {
@@ -75,7 +75,7 @@ t.test('the elements of each type, with any bytes', async (t) => {
     const { json } = await app.ask('GET', `/kv/${command[1]}/elements`);
     t.same([json['type'], json['elements'], json['next_cursor']], [command[1], elements, null]);
     for (const cursor of ['x', 'other.1', `${command[1]}.x`, `${command[1]}.-1`]) {
-      t.match((await app.ask('GET', `/kv/${command[1]}/elements?cursor=${cursor}`)).json, { code: 'bad_request' });
+      t.has((await app.ask('GET', `/kv/${command[1]}/elements?cursor=${cursor}`)).json, { code: 'bad_request' });
     }
     const beyond = await app.ask('GET', `/kv/${command[1]}/elements?cursor=${command[1]}.99999999999`);
     t.match(beyond.json, { complete: true });
@@ -85,7 +85,7 @@ t.test('the elements of each type, with any bytes', async (t) => {
 t.test('a page is bounded in bytes', async (t) => {
   const app = await open(t);
   for (let count = 0; count < 6; count++) await call(app, 'RPUSH', 'l', 'v'.repeat(1024 * 1024));
-  t.match((await app.ask('GET', '/kv/l/elements')).json, { elements: { length: 4 }, next_cursor: 'list.4' });
+  t.has((await app.ask('GET', '/kv/l/elements')).json, { elements: { length: 4 }, next_cursor: 'list.4' });
 });
 
 t.test('replies and errors of commands', async (t) => {

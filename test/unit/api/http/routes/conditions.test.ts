@@ -65,7 +65,7 @@ t.test('with a client and its sequence number a condition is one command', async
   }
   const one = { ...session, 'if-match': `"${String(revision)}", "abc"` };
   t.equal((await put(one)).status, 200);
-  t.match(await put(one), { status: 200, headers: { 'x-kvorum-duplicate': 'true' } }, 'and can be repeated');
+  t.has(await put(one), { status: 200, headers: { 'x-kvorum-duplicate': 'true' } }, 'and can be repeated');
 });
 
 t.test('a key that changes between the look at it and the write', async (t) => {
@@ -87,7 +87,7 @@ t.test('a key that changes between the look at it and the write', async (t) => {
   defaultKeyspace.release();
   t.equal((await other).status, 200);
   t.equal((await conditional).status, 200, 'which is no reason to refuse it');
-  t.match((await app.ask('GET', '/kv/a')).json, { value: 'x', version: 3 });
+  t.has((await app.ask('GET', '/kv/a')).json, { value: 'x', version: 3 });
 });
 
 t.test('each form of a value has an ETag of its own', async (t) => {
@@ -97,7 +97,7 @@ t.test('each form of a value has an ETag of its own', async (t) => {
     const tags: string[] = [];
     for (const accept of types) {
       const got = await app.ask('GET', path, { headers: { accept } });
-      t.match(got, { status: 200, headers: { vary: 'accept' } });
+      t.has(got, { status: 200, headers: { vary: 'accept' } });
       tags.push(String(got.headers['etag']));
     }
     t.equal(new Set(tags).size, 3, tags.join(' '));

@@ -27,11 +27,11 @@ t.test('what a write cannot do is refused wherever it is asked for', async (t) =
         const inBody = await app.ask(method, url, { body: { ...body, [name]: value } });
         const inQuery = await app.ask(method, `${url}?${name}=${value}`, { body });
         t.equal(inBody.status, 400, `${method} ${url} ${name}`);
-        t.match(inQuery.json, { status: 400, code: inBody.json['code'] }, 'in the query');
+        t.has(inQuery.json, { status: 400, code: inBody.json['code'] }, 'in the query');
       }
       for (const level of ['most', 'bounded', 'nonsense']) {
         const answer = await app.ask(method, `${url}?consistency=${level}`, { body });
-        t.match(answer.json, { code: 'unsupported_consistency' }, `${method} ${url} ${level}`);
+        t.has(answer.json, { code: 'unsupported_consistency' }, `${method} ${url} ${level}`);
       }
     }
     t.equal((await app.ask('PUT', `/keyspaces/${keyspace}/kv/b?consistency=strong`, { body: 'x' })).status, 201);
@@ -85,16 +85,16 @@ t.test('ttl_ms', async (t) => {
 t.test('fields of administration', async (t) => {
   const { feed } = app.router;
   const policy = await app.ask('POST', '/admin/read-policy?keyspace=feed&policy=strong', { body: {} });
-  t.match(policy.json, { keyspace: 'feed', consistency: 'strong' });
+  t.has(policy.json, { keyspace: 'feed', consistency: 'strong' });
   t.equal(app.router.defaultKeyspace.defaultConsistency, 'linearizable', 'the other keyspaces are as they were');
   const transferred = await app.ask('POST', '/admin/transfer-leader?keyspace=other&target=n2');
-  t.match(transferred.json, { keyspace: 'other', leader: 'n2' });
+  t.has(transferred.json, { keyspace: 'other', leader: 'n2' });
   t.equal(app.router.defaultKeyspace.leaderId, 'n1');
   const other = await app.ask('POST', '/admin/transfer-leader?keyspace=other', { body: { keyspace: 'default' } });
   t.equal(other.status, 400, 'the body and the query name another one');
   t.match((await app.ask('POST', '/admin/quorum?write_quorum=2', { body: {} })).json, { write_quorum: 2 });
   t.equal((await app.ask('POST', '/admin/promote?force=perhaps')).status, 400);
-  t.match((await app.ask('POST', '/admin/promote?force=true')).json, { keyspace: 'feed' });
+  t.has((await app.ask('POST', '/admin/promote?force=true')).json, { keyspace: 'feed' });
   t.equal(feed.name, 'feed');
   t.equal((await app.ask('POST', '/admin/scrub?keyspace=default')).status, 400);
 });

@@ -6,6 +6,7 @@ import type { ReplicaId } from '../../../../../src/base/brand.js';
 import type { ReplicaInfo } from '../../../../../src/replica/router.js';
 import { ORIGINS, testSessions, tokenOf } from '../../../../fixtures/fake-leaderless.js';
 import { createHttpApp, type HttpApp } from '../../../../fixtures/http-app.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 /** The causal document's API: statuses and bodies as it has them, metadata on every answer. */
 let app: HttpApp;
@@ -25,14 +26,14 @@ t.test('create, replace, find, delete', async (t) => {
   t.equal(found.status, 200);
   t.equal(found.text, JSON.stringify({ result: 'found', value: '1', 'causal-metadata': METADATA_1 }));
   const replaced = await app.ask('PUT', '/kvs/x', { body: { value: '2', 'causal-metadata': METADATA_1 } });
-  t.match(replaced, { status: 200, json: { result: 'replaced', 'causal-metadata': { clock: { n1: 2 } } } });
+  t.has(replaced, { status: 200, json: { result: 'replaced', 'causal-metadata': { clock: { n1: 2 } } } });
   const deleted = await app.ask('DELETE', '/kvs/x', { body: { 'causal-metadata': replaced.json['causal-metadata'] } });
-  t.match(deleted, { status: 200, json: { result: 'deleted', 'causal-metadata': { clock: { n1: 3 } } } });
+  t.has(deleted, { status: 200, json: { result: 'deleted', 'causal-metadata': { clock: { n1: 3 } } } });
   const gone = await app.ask('GET', '/kvs/x');
-  t.match(gone, { status: 404, json: { error: 'Key does not exist', 'causal-metadata': { clock: { n1: 3 } } } });
+  t.has(gone, { status: 404, json: { error: 'Key does not exist', 'causal-metadata': { clock: { n1: 3 } } } });
   t.same(Object.keys(gone.json), ['error', 'causal-metadata']);
   const again = await app.ask('DELETE', '/kvs/x');
-  t.match(again, { status: 404, json: { error: 'Key does not exist', 'causal-metadata': { clock: { n1: 3 } } } });
+  t.has(again, { status: 404, json: { error: 'Key does not exist', 'causal-metadata': { clock: { n1: 3 } } } });
   t.equal((await app.ask('GET', '/kvs/none')).text, '{"error":"Key does not exist","causal-metadata":null}');
 });
 
@@ -51,12 +52,12 @@ t.test('a value and a short key are needed', async (t) => {
   ] as const) {
     // prettier-ignore
     const long = await app.ask(method, `/kvs/${'k'.repeat(51)}`, body === undefined ? {} : { body });
-    t.match(long, { status: 400, json: { error: 'Key is too long', 'causal-metadata': null } }, method);
+    t.has(long, { status: 400, json: { error: 'Key is too long', 'causal-metadata': null } }, method);
   }
   const broken = await app.ask('PUT', '/kvs/x', { body: '{', headers: { 'content-type': 'application/json' } });
   t.match(broken, {
     status: 400,
-    json: { error: /line 1, column 2/, code: 'malformed_json', 'causal-metadata': null },
+    json: { error: /line 1, column 2/, code: exactly('malformed_json'), 'causal-metadata': null },
   });
   const form = { body: '{"value":"1"}', headers: { 'content-type': 'application/x-www-form-urlencoded' } };
   t.equal((await app.ask('PUT', '/kvs/x', form)).status, 201, 'curl -d sends JSON under this name');
@@ -78,7 +79,7 @@ t.test('metadata are taken from body, query or header, in every form that was gi
   ] as const;
   for (const [url, options] of requests) {
     const answer = await app.ask('GET', url, options);
-    t.match(answer.json, { result: 'found', 'causal-metadata': METADATA_1 }, `${url} ${JSON.stringify(options)}`);
+    t.has(answer.json, { result: 'found', 'causal-metadata': METADATA_1 }, `${url} ${JSON.stringify(options)}`);
     t.match(carts.asked.at(-1)?.options, { seen: { counter: 1 } });
   }
   for (const fresh of [null, {}, '', 'null']) {
@@ -87,7 +88,7 @@ t.test('metadata are taken from body, query or header, in every form that was gi
   }
   for (const bad of ['nonsense', { clock: {} }, 7, ['x'], { token: 1 }]) {
     const answer = await app.ask('PUT', '/kvs/x', { body: { value: '1', 'causal-metadata': bad } });
-    t.match(answer, { status: 400, json: { code: 'session_token_invalid' } }, JSON.stringify(bad));
+    t.has(answer, { status: 400, json: { code: 'session_token_invalid' } }, JSON.stringify(bad));
     t.same(answer.json['causal-metadata'], bad, 'as it was sent');
   }
 });
@@ -111,15 +112,15 @@ t.test('unmet dependencies are a 503 that gives the metadata back unchanged', as
   }
   app.router.carts.deliver(ORIGINS.n2, 3, 5, 'y', 'v');
   const met = await app.ask('PUT', '/kvs/x', { body: { value: '1', 'causal-metadata': { token } } });
-  t.match(met.json, { result: 'created', 'causal-metadata': { clock: { n1: 1, n2: 3 } } });
+  t.has(met.json, { result: 'created', 'causal-metadata': { clock: { n1: 1, n2: 3 } } });
 });
 
 t.test('other errors have a text', async (t) => {
   app.router.carts.failWith = 'outcome_unknown';
   const unknown = await app.ask('PUT', '/kvs/x', { body: { value: '1', 'causal-metadata': METADATA_1 } });
-  t.match(unknown, { status: 504, json: { code: 'outcome_unknown', 'causal-metadata': METADATA_1 } });
+  t.has(unknown, { status: 504, json: { code: 'outcome_unknown', 'causal-metadata': METADATA_1 } });
   app.router.carts.failWith = 'causal_history_lost';
-  t.match(await app.ask('GET', '/kvs/x'), { status: 410, json: { code: 'causal_history_lost' } });
+  t.has(await app.ask('GET', '/kvs/x'), { status: 410, json: { code: 'causal_history_lost' } });
 });
 
 t.test('GET /kvs/sync shows what a replica holds, in pages', async (t) => {
@@ -127,12 +128,12 @@ t.test('GET /kvs/sync shows what a replica holds, in pages', async (t) => {
   carts.deliver(ORIGINS.n2, 4, 9, 'a', '1');
   carts.deliver(ORIGINS.n3, 2, 5, 'b', '2');
   const first = await app.ask('GET', '/kvs/sync?limit=1');
-  t.match(first, {
+  t.has(first, {
     status: 200,
     json: { replica: 'n1', 'vector-clock': { n2: 4, n3: 2 }, items: [{ key: 'a', value: '1' }], next: { key: 'a' } },
   });
   const second = await app.ask('GET', '/kvs/sync?after=a');
-  t.match(second.json, { items: [{ key: 'b' }], next: null, 'causal-metadata': null });
+  t.has(second.json, { items: [{ key: 'b' }], next: null, 'causal-metadata': null });
   t.match((await app.ask('GET', '/kvs/sync?limit=0')).json, { error: /limit/ });
 });
 
@@ -140,7 +141,7 @@ t.test('where siblings are kept, what the client has seen is what it replaces', 
   app.router.carts.conflicts = 'siblings';
   app.router.carts.deliver(ORIGINS.n1, 1, 1, 'x', 'v');
   await app.ask('PUT', '/kvs/x', { body: { value: '2', 'causal-metadata': METADATA_1 } });
-  t.match(app.router.carts.asked.at(-1)?.options, { context: [{ origin: ORIGINS.n1, seq: 1 }] });
+  t.has(app.router.carts.asked.at(-1)?.options, { context: [{ origin: ORIGINS.n1, seq: 1 }] });
 });
 
 t.test('without a causal keyspace there is nothing here', async (t) => {
@@ -173,9 +174,9 @@ t.test('requests are handed to the replica that the keyspace names', async (t) =
 
   const body = { value: '1', 'causal-metadata': { token: TOKEN_1 } };
   const answer = await app.ask('PUT', '/kvs/a%2Fb?x=1', { body });
-  t.match(answer, { status: 201, text: '{"result":"created"}', headers: { 'x-kvorum-session': 'theirs' } });
+  t.has(answer, { status: 201, text: '{"result":"created"}', headers: { 'x-kvorum-session': 'theirs' } });
   t.equal(seen[0]?.request.url, '/kvs/a%2Fb?x=1');
-  t.match(seen[0]?.request.headers, { 'x-kvorum-forwarded': 'n1', 'content-type': 'application/json' });
+  t.has(seen[0]?.request.headers, { 'x-kvorum-forwarded': 'n1', 'content-type': 'application/json' });
   t.same(JSON.parse(seen[0]?.body ?? ''), body);
   t.equal((await app.ask('GET', '/kvs/teapot')).status, 418, 'whatever its body is');
 
@@ -186,7 +187,10 @@ t.test('requests are handed to the replica that the keyspace names', async (t) =
   replicas[1] = { ...replicas[1], http: 'http://127.0.0.1:1' };
   app.router.carts.forwardTo = 'n2' as ReplicaId;
   const down = await app.ask('PUT', '/kvs/x', { body });
-  t.match(down, { status: 503, json: { error: /Cannot forward request/, 'causal-metadata': { token: TOKEN_1 } } });
+  t.match(down, {
+    status: 503,
+    json: { error: /Cannot forward request/, 'causal-metadata': { token: exactly(TOKEN_1) } },
+  });
   app.router.carts.forwardTo = 'n1' as ReplicaId;
   t.equal((await app.ask('PUT', '/kvs/x', { body: { value: '1' } })).status, 201, 'which may be this one');
 });
@@ -201,5 +205,5 @@ t.test('the key named sync is no path of its own', async (t) => {
     t.match(answer, { status: 400, json: { error: /\/keyspaces\/carts\/kv\/sync/ } }, `${method} ${path}`);
   }
   t.equal((await app.ask('PUT', '/keyspaces/carts/kv/sync', { body: { value: '1' } })).status, 201);
-  t.match((await app.ask('GET', '/kvs/sync')).json, { items: [{ key: 'sync', value: '1' }], complete: true });
+  t.has((await app.ask('GET', '/kvs/sync')).json, { items: [{ key: 'sync', value: '1' }], complete: true });
 });

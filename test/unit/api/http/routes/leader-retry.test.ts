@@ -31,9 +31,9 @@ t.test(
     const { first, follower, third } = await changing(t, 'n3');
     await first.close();
     const written = await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } });
-    t.match(written, { status: 201, headers: { 'x-kvorum-forwarded-to': 'n3' } });
+    t.has(written, { status: 201, headers: { 'x-kvorum-forwarded-to': 'n3' } });
     t.equal(third.router.feed.reader.size, 1);
-    t.match(await follower.ask('GET', `${KV}/a`), { status: 200, json: { value: '1' } });
+    t.has(await follower.ask('GET', `${KV}/a`), { status: 200, json: { value: '1' } });
   },
 );
 
@@ -69,7 +69,7 @@ t.test('a write that was sent is never sent again, a read is (rule F6)', async (
   await once(dying, 'listening');
   t.teardown(() => dying.close());
   setHttp(follower.router.replicas, 0, `http://127.0.0.1:${(dying.address() as AddressInfo).port}`);
-  t.match((await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } })).json, { code: 'outcome_unknown' });
+  t.has((await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } })).json, { code: 'outcome_unknown' });
   t.equal(asked, 1);
   t.equal(third.router.feed.reader.size, 0, 'no other replica was asked');
   t.equal((await follower.ask('GET', `${KV}/a`)).status, 404, 'n3 has no such key');

@@ -2,6 +2,7 @@ import t from 'tap';
 import type { ReplicaId } from '../../../../../src/base/brand.js';
 import { createHttpApp, type HttpApp } from '../../../../fixtures/http-app.js';
 import { voters } from '../../../../fixtures/membership.js';
+import { EMPTY, exactly } from '../../../../fixtures/patterns.js';
 
 const app: HttpApp = await createHttpApp();
 const { ask, router } = app;
@@ -23,7 +24,7 @@ t.test('members are listed by replica and by keyspace', async (t) => {
   router.other.membership = { ...voters('n1', 'n2'), learners: ['n5' as ReplicaId], removed: ['n3' as ReplicaId] };
   const { json, status } = await ask('GET', '/admin/members');
   t.equal(status, 200);
-  t.match(json, {
+  t.has(json, {
     id: 'n1',
     cluster: 'test',
     members: [
@@ -42,7 +43,7 @@ t.test('members are listed by replica and by keyspace', async (t) => {
 t.test('a replica is added to every keyspace as a learner', async (t) => {
   const { json, status } = await ask('POST', '/admin/members', { body: N4 });
   t.equal(status, 201);
-  t.match(json, {
+  t.has(json, {
     id: 'n4',
     results: [
       { keyspace: 'default', ok: true, done: ['added'] },
@@ -50,13 +51,13 @@ t.test('a replica is added to every keyspace as a learner', async (t) => {
     ],
     members: [{ id: 'n1' }, { id: 'n2' }, { id: 'n3' }, { id: 'n4', role: 'learner' }],
   });
-  for (const { changes } of keyspaces) t.match(changes, [{ request: { op: 'add', member: { ...N4, folder: null } } }]);
+  for (const { changes } of keyspaces) t.has(changes, [{ request: { op: 'add', member: { ...N4, folder: null } } }]);
   const again = await ask('POST', '/admin/members', { body: N4 });
   t.equal(again.status, 200, 'the request may be repeated');
   t.match(again.json, {
     results: [
-      { ok: true, done: [] },
-      { ok: true, done: [] },
+      { ok: true, done: EMPTY },
+      { ok: true, done: EMPTY },
     ],
   });
 });
@@ -65,19 +66,19 @@ t.test('one keyspace alone, promoted when it has caught up', async (t) => {
   const body = { ...N4, keyspace: 'other', promote: true };
   const { json, status } = await ask('POST', '/admin/members', { body });
   t.equal(status, 201);
-  t.match(json, { results: [{ keyspace: 'other', done: ['added', 'promoted'] }] });
+  t.has(json, { results: [{ keyspace: 'other', done: ['added', 'promoted'] }] });
   t.equal(router.defaultKeyspace.changes.length, 0);
-  t.match(router.other.changes[1], { request: { op: 'promote', replica: 'n4', untilCaughtUp: true } });
+  t.has(router.other.changes[1], { request: { op: 'promote', replica: 'n4', untilCaughtUp: true } });
   t.ok((router.other.changes[1]?.timeoutMs ?? 0) > 30_000, 'with more time than other changes');
 });
 
 t.test('fields that the topology has of a replica may be left out', async (t) => {
   router.defaultKeyspace.membership = voters('n1', 'n2');
   t.equal((await ask('POST', '/admin/members', { body: { id: 'n3', keyspace: 'default' } })).status, 201);
-  t.match(router.defaultKeyspace.changes[0]?.request, { member: { id: 'n3', peer: '127.0.0.1:7103', region: 'eu' } });
+  t.has(router.defaultKeyspace.changes[0]?.request, { member: { id: 'n3', peer: '127.0.0.1:7103', region: 'eu' } });
   t.match((await ask('POST', '/admin/members', { body: { id: 'n9' } })).json, {
     status: 400,
-    code: 'bad_request',
+    code: exactly('bad_request'),
     detail: /"peer" is missing/,
   });
 });
@@ -85,24 +86,24 @@ t.test('fields that the topology has of a replica may be left out', async (t) =>
 t.test('promotion and removal', async (t) => {
   await ask('POST', '/admin/members', { body: N4 });
   const promoted = await ask('POST', '/admin/members/n4/promote');
-  t.match(promoted, { status: 200, json: { results: [{ done: ['promoted'] }, { done: ['promoted'] }] } });
-  t.match(router.other.changes.at(-1)?.request, { op: 'promote', replica: 'n4', untilCaughtUp: false });
+  t.has(promoted, { status: 200, json: { results: [{ done: ['promoted'] }, { done: ['promoted'] }] } });
+  t.has(router.other.changes.at(-1)?.request, { op: 'promote', replica: 'n4', untilCaughtUp: false });
   const waiting = await ask('POST', '/admin/members/n4/promote', { body: { wait: true, keyspace: 'other' } });
-  t.match(waiting.json, { results: [{ keyspace: 'other', ok: true, done: [] }] });
+  t.has(waiting.json, { results: [{ keyspace: 'other', ok: true, done: EMPTY }] });
   t.match(router.other.changes.at(-1)?.request, { untilCaughtUp: true });
   const removed = await ask('DELETE', '/admin/members/n4?timeout_ms=700');
-  t.match(removed.json, { results: [{ done: ['removed'] }, { done: ['removed'] }], keyspaces: [{ removed: ['n4'] }] });
+  t.has(removed.json, { results: [{ done: ['removed'] }, { done: ['removed'] }], keyspaces: [{ removed: ['n4'] }] });
   t.ok((router.defaultKeyspace.changes.at(-1)?.timeoutMs ?? 1000) <= 700);
   const one = await ask('DELETE', '/admin/members/n3?keyspace=other');
-  t.match(one.json, { results: [{ keyspace: 'other', done: ['removed'] }] });
+  t.has(one.json, { results: [{ keyspace: 'other', done: ['removed'] }] });
 });
 
 t.test('a change of one keyspace is one of that alone, wherever it is named', async (t) => {
   const only = { results: [{ keyspace: 'other' }] };
-  t.match((await ask('POST', '/admin/members?keyspace=other', { body: N4 })).json, only);
-  t.match((await ask('POST', '/admin/members/n4/promote?keyspace=other&wait=true')).json, only);
+  t.has((await ask('POST', '/admin/members?keyspace=other', { body: N4 })).json, only);
+  t.has((await ask('POST', '/admin/members/n4/promote?keyspace=other&wait=true')).json, only);
   t.match(router.other.changes.at(-1)?.request, { untilCaughtUp: true });
-  t.match((await ask('DELETE', '/admin/members/n4', { body: { keyspace: 'other' } })).json, only);
+  t.has((await ask('DELETE', '/admin/members/n4', { body: { keyspace: 'other' } })).json, only);
   t.equal(router.defaultKeyspace.changes.length, 0);
 });
 
@@ -111,25 +112,25 @@ t.test('a refusal in one keyspace shows what was done in the others, and may be 
   const { headers, json, status } = await ask('POST', '/admin/members', { body: N4 });
   t.equal(status, 503);
   t.equal(headers['retry-after'], '1');
-  t.match(json, {
+  t.has(json, {
     code: 'change_pending',
     retry: 'after',
     detail: 'Keyspace default: default says no',
     leader: 'n1',
     results: [
-      { keyspace: 'default', ok: false, code: 'change_pending', retry: 'after', done: [] },
+      { keyspace: 'default', ok: false, code: 'change_pending', retry: 'after', done: EMPTY },
       { keyspace: 'other', ok: true, done: ['added'] },
     ],
   });
   router.defaultKeyspace.failWith = null;
-  t.match((await ask('POST', '/admin/members', { body: N4 })).json, { results: [{ done: ['added'] }, { done: [] }] });
+  t.has((await ask('POST', '/admin/members', { body: N4 })).json, { results: [{ done: ['added'] }, { done: EMPTY }] });
 });
 
 t.test('an unknown outcome is reported before any refusal', async (t) => {
   router.defaultKeyspace.failWith = 'would_lose_quorum';
   router.other.failWith = 'outcome_unknown';
   const { json } = await ask('DELETE', '/admin/members/n2');
-  t.match(json, {
+  t.has(json, {
     status: 504,
     code: 'outcome_unknown',
     keyspace: 'other',
@@ -153,13 +154,17 @@ t.test('every refusal has its status', async (t) => {
   for (const [code, status] of Object.entries(statuses)) {
     router.defaultKeyspace.failWith = code as keyof typeof statuses;
     const body = { keyspace: 'default' };
-    t.match((await ask('POST', '/admin/members/n4/promote', { body })).json, { code, status }, code);
+    t.has((await ask('POST', '/admin/members/n4/promote', { body })).json, { code, status }, code);
   }
 });
 
 t.test('what makes no sense is refused before anything is changed', async (t) => {
   const refused = async (body: unknown, detail: RegExp, code = 'bad_request'): Promise<void> => {
-    t.match((await ask('POST', '/admin/members', { body })).json, { code, detail }, JSON.stringify(body));
+    t.match(
+      (await ask('POST', '/admin/members', { body })).json,
+      { code: exactly(code), detail },
+      JSON.stringify(body),
+    );
   };
   await refused({}, /"id" is missing/);
   await refused({ ...N4, id: 'a/b' }, /"a\/b" is no id/);
@@ -171,17 +176,17 @@ t.test('what makes no sense is refused before anything is changed', async (t) =>
   await refused({ ...N4, promote: 'yes' }, /"promote" must be true or false/);
   await refused({ ...N4, timeout_ms: 0 }, /timeout_ms must be an integer from 1/);
   await refused({ ...N4, keyspace: 'nope' }, /no keyspace "nope"/, 'unknown_keyspace');
-  t.match((await ask('POST', '/admin/members', { body: 'id=n4' })).json, { code: 'unsupported_media_type' });
-  t.match((await ask('DELETE', '/admin/members/%ff')).json, { code: 'bad_request' });
-  t.match((await ask('PUT', '/admin/members/n4')).json, { status: 405, allow: ['DELETE'] });
+  t.has((await ask('POST', '/admin/members', { body: 'id=n4' })).json, { code: 'unsupported_media_type' });
+  t.has((await ask('DELETE', '/admin/members/%ff')).json, { code: 'bad_request' });
+  t.has((await ask('PUT', '/admin/members/n4')).json, { status: 405, allow: ['DELETE'] });
   for (const { changes } of keyspaces) t.equal(changes.length, 0);
 });
 
 t.test('status shows what the replica is, and the membership', async (t) => {
   router.other.membership = { ...voters('n2', 'n3'), learners: ['n1' as ReplicaId] };
-  t.match((await ask('GET', '/status')).json, {
+  t.has((await ask('GET', '/status')).json, {
     keyspaces: [
-      { member: 'leader', membership: { voters: ['n1', 'n2', 'n3'], learners: [], joint: false } },
+      { member: 'leader', membership: { voters: ['n1', 'n2', 'n3'], learners: EMPTY, joint: false } },
       { member: 'learner', membership: { voters: ['n2', 'n3'], learners: ['n1'] } },
     ],
   });

@@ -4,15 +4,16 @@ import type { ErrorCode } from '../../../../../src/base/errors/catalogue.js';
 import { EPOCH_1, EPOCH_2 } from '../../../../fixtures/fake-semisync.js';
 import { createHttpApp, type HttpApp } from '../../../../fixtures/http-app.js';
 import { createFeedPair } from '../../../../fixtures/http-pair.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 t.test('rule Q3: the write quorum is changed at the leader', async (t) => {
   const { follower, leader, url } = await createFeedPair(t);
   const set = (app: HttpApp, body: unknown): ReturnType<HttpApp['ask']> => app.ask('POST', '/admin/quorum', { body });
-  t.match(await set(leader, { write_quorum: 2 }), {
+  t.has(await set(leader, { write_quorum: 2 }), {
     status: 200,
     json: { keyspace: 'feed', old: 1, new: 2, write_quorum: 2, effective_offset: 7, failover_tolerance: 2 },
   });
-  t.match((await leader.ask('GET', '/admin/quorum')).json, {
+  t.has((await leader.ask('GET', '/admin/quorum')).json, {
     keyspace: 'feed',
     write_quorum: 2,
     follower_count: 2,
@@ -23,22 +24,25 @@ t.test('rule Q3: the write quorum is changed at the leader', async (t) => {
   });
   const forbidden = await set(follower, { write_quorum: 2 });
   const { code, ...rest } = { code: 'not_leader', status: 403, error: 'not_leader', leader: 'n1', leader_http: url };
-  t.match(forbidden, { status: 403, json: { code, ...rest, detail: /The leader is n1: ask it at http/ } });
-  t.match((await follower.ask('GET', '/admin/quorum')).json, { write_quorum: 1, available: null, leader: 'n1' });
+  t.match(forbidden, {
+    status: 403,
+    json: { code: exactly(code), ...rest, detail: /The leader is n1: ask it at http/ },
+  });
+  t.has((await follower.ask('GET', '/admin/quorum')).json, { write_quorum: 1, available: null, leader: 'n1' });
   for (const wrong of [-1, 3, 1.5, '2', null, true, undefined]) {
     const answer = await set(leader, { write_quorum: wrong });
-    t.match(answer, { status: 400, json: { code: 'bad_request', detail: /1 to 2$/ } }, JSON.stringify(wrong));
+    t.match(answer, { status: 400, json: { code: exactly('bad_request'), detail: /1 to 2$/ } }, JSON.stringify(wrong));
   }
-  t.match((await set(leader, { write_quorum: 1, keyspace: 'default' })).json, { code: 'unsupported_operation' });
-  t.match((await set(leader, { write_quorum: 1, keyspace: 'x' })).json, { code: 'unknown_keyspace' });
+  t.has((await set(leader, { write_quorum: 1, keyspace: 'default' })).json, { code: 'unsupported_operation' });
+  t.has((await set(leader, { write_quorum: 1, keyspace: 'x' })).json, { code: 'unknown_keyspace' });
   const { semisync } = leader.router.feed;
   for (const refused of ['not_enough_replicas', 'outcome_unknown', 'bad_request'] as const satisfies ErrorCode[]) {
     semisync.failWith = refused;
-    t.match((await set(leader, { write_quorum: 1 })).json, { code: refused });
+    t.has((await set(leader, { write_quorum: 1 })).json, { code: refused });
   }
   semisync.failWith = 'not_leader';
   leader.router.feed.leaderId = null;
-  t.match(await set(leader, { write_quorum: 1 }), { status: 503, json: { code: 'no_leader' } });
+  t.has(await set(leader, { write_quorum: 1 }), { status: 503, json: { code: 'no_leader' } });
 });
 
 t.test('a replica that came later knows nothing of it', async (t) => {
@@ -49,9 +53,9 @@ t.test('a replica that came later knows nothing of it', async (t) => {
   const { json } = await app.ask('GET', '/status');
   const feed = (json['keyspaces'] as Record<string, unknown>[]).find(({ keyspace }) => keyspace === 'feed');
   t.match(feed, { member: null, write_quorum: null, promises: null, failover_tolerance: null });
-  t.match((await app.ask('GET', '/admin/quorum')).json, { code: 'not_member' });
+  t.has((await app.ask('GET', '/admin/quorum')).json, { code: 'not_member' });
   const change = await app.ask('POST', '/admin/quorum', { body: { write_quorum: 1 } });
-  t.match(change, { status: 503, json: { code: 'no_leader' } }, 'nothing is wrong with the number');
+  t.has(change, { status: 503, json: { code: 'no_leader' } }, 'nothing is wrong with the number');
 });
 
 t.test('without such a keyspace there is nothing to administer', async (t) => {
@@ -62,7 +66,7 @@ t.test('without such a keyspace there is nothing to administer', async (t) => {
     const { json } = await ask('GET', path);
     t.match(
       json,
-      { status: 400, code: 'unsupported_operation', detail: /^No keyspace of this cluster has a write/ },
+      { status: 400, code: exactly('unsupported_operation'), detail: /^No keyspace of this cluster has a write/ },
       path,
     );
   }
@@ -70,46 +74,53 @@ t.test('without such a keyspace there is nothing to administer', async (t) => {
 
 t.test('rule Q4: promotion is asked of who is to lead', async (t) => {
   const { follower, leader } = await createFeedPair(t);
-  t.match(await follower.ask('POST', '/admin/promote'), {
+  t.has(await follower.ask('POST', '/admin/promote'), {
     status: 200,
     json: { keyspace: 'feed', leader: 'n2', epoch: EPOCH_2, promised: ['n2'], required: 2, loss_possible: false },
   });
   t.match((await follower.ask('POST', '/admin/promote', { body: { force: true } })).json, { loss_possible: true });
-  t.match((await follower.ask('POST', '/admin/promote', { body: { force: 1 } })).json, { code: 'bad_request' });
+  t.has((await follower.ask('POST', '/admin/promote', { body: { force: 1 } })).json, { code: 'bad_request' });
   const { asked } = follower.router.feed.semisync;
   for (const writeQuorum of [-1, 3, 1.5, '1', null]) {
     const body = { force: true, write_quorum: writeQuorum };
     const answer = await follower.ask('POST', '/admin/promote', { body });
-    t.match(answer, { status: 400, json: { code: 'bad_request', detail: /write_quorum/ } }, String(writeQuorum));
+    t.match(
+      answer,
+      { status: 400, json: { code: exactly('bad_request'), detail: /write_quorum/ } },
+      String(writeQuorum),
+    );
   }
   const gently = await follower.ask('POST', '/admin/promote', { body: { write_quorum: 1 } });
-  t.match(gently, { status: 400, json: { code: 'bad_request', detail: /takes "force": true/ } });
+  t.match(gently, { status: 400, json: { code: exactly('bad_request'), detail: /takes "force": true/ } });
   t.same(asked.at(-1), { force: true }, 'nothing of that has reached the keyspace');
   const chosen = await follower.ask('POST', '/admin/promote', { body: { force: true, write_quorum: 2 } });
-  t.match(chosen, { status: 200, json: { leader: 'n2', write_quorum: 2 } });
+  t.has(chosen, { status: 200, json: { leader: 'n2', write_quorum: 2 } });
   t.same(asked.at(-1), { force: true, writeQuorum: 2 });
   follower.router.failedReadiness.add('draining');
-  t.match(await follower.ask('POST', '/admin/promote'), { status: 503, json: { code: 'draining' } });
+  t.has(await follower.ask('POST', '/admin/promote'), { status: 503, json: { code: 'draining' } });
   follower.router.failedReadiness.clear();
   follower.router.feed.semisync.failWith = 'not_enough_promises';
-  t.match(await follower.ask('POST', '/admin/promote'), { status: 503, json: { code: 'not_enough_promises' } });
+  t.has(await follower.ask('POST', '/admin/promote'), { status: 503, json: { code: 'not_enough_promises' } });
   const transfer = (app: HttpApp, target?: string): ReturnType<HttpApp['ask']> =>
     app.ask('POST', '/admin/transfer-leader', { body: { keyspace: 'feed', ...(target && { target }) } });
-  t.match(
+  t.has(
     await transfer(leader, 'n2'),
     { status: 503, json: { code: 'not_enough_promises' } },
     'the answer of the target',
   );
   follower.router.feed.semisync.failWith = null;
-  t.match((await transfer(leader, 'n2')).json, { leader: 'n2', keyspace: 'feed' });
-  t.match((await transfer(leader)).json, { leader: 'n2' }, 'the follower that has most');
-  t.match((await transfer(follower, 'n2')).json, { leader: 'n2' }, 'itself');
-  t.match((await transfer(leader, 'n3')).json, { code: 'cannot_connect', detail: /cannot be asked over HTTP/ });
-  t.match((await transfer(leader, 'n9')).json, { code: 'unknown_replica' });
+  t.has((await transfer(leader, 'n2')).json, { leader: 'n2', keyspace: 'feed' });
+  t.has((await transfer(leader)).json, { leader: 'n2' }, 'the follower that has most');
+  t.has((await transfer(follower, 'n2')).json, { leader: 'n2' }, 'itself');
+  t.match((await transfer(leader, 'n3')).json, {
+    code: exactly('cannot_connect'),
+    detail: /cannot be asked over HTTP/,
+  });
+  t.has((await transfer(leader, 'n9')).json, { code: 'unknown_replica' });
   leader.router.feed.followers = [];
-  t.match((await transfer(leader)).json, { code: 'transfer_failed' });
+  t.has((await transfer(leader)).json, { code: 'transfer_failed' });
   leader.router.feed.leaderId = 'n2' as ReplicaId;
-  t.match((await transfer(leader)).json, { code: 'not_leader', leader: 'n2' });
+  t.has((await transfer(leader)).json, { code: 'not_leader', leader: 'n2' });
 });
 
 t.test('rule Q5: failovers and lost writes are listed', async (t) => {
@@ -134,7 +145,7 @@ t.test('rule Q5: failovers and lost writes are listed', async (t) => {
     { ...second, forced: true, discarded },
     { ...first, discarded: null },
   ];
-  t.match((await ask('GET', '/admin/failovers')).json, {
+  t.has((await ask('GET', '/admin/failovers')).json, {
     id: 'n1',
     keyspace: 'feed',
     acknowledged_lost: 1,
@@ -169,7 +180,7 @@ t.test('rule Q5: failovers and lost writes are listed', async (t) => {
   ] as const;
   const command = { operations, session: { clientId: 'c', seq: 9 } };
   semisync.lost = { ...discarded, commands: [{ index: 3 as LogIndex, epoch: EPOCH_1, command }] };
-  t.match((await ask('GET', '/admin/failovers?file=epoch-64-3-4.log')).json, {
+  t.has((await ask('GET', '/admin/failovers?file=epoch-64-3-4.log')).json, {
     acknowledged: 1,
     maybe_acknowledged: 2,
     commands: [
@@ -188,5 +199,5 @@ t.test('rule Q5: failovers and lost writes are listed', async (t) => {
     ],
   });
   const missing = await ask('GET', '/admin/failovers?file=..%2F..%2Fx');
-  t.match(missing, { status: 404, json: { code: 'lost_writes_not_found' } });
+  t.has(missing, { status: 404, json: { code: 'lost_writes_not_found' } });
 });

@@ -4,6 +4,7 @@ import type { ErrorCode } from '../../../../../src/base/errors/catalogue.js';
 import { PartialReader, stateOf } from '../../../../../src/replica/routing/forwarding/partial-state.js';
 import { decodeAnswer, encodeAnswer } from '../../../../../src/replica/routing/forwarding/answer.js';
 import { createHttpApp } from '../../../../fixtures/http-app.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 import { accessWith, tokenOf, USERS } from '../../../../fixtures/users.js';
 
 t.test('a range must lie within the rights of the user', async (t) => {
@@ -46,9 +47,9 @@ t.test('a range delete that fails midway never claims to have had no effect', as
     }
     return (await answer).json;
   };
-  t.match(await failingAt(2, 'no_leader'), { code: 'no_leader' });
+  t.has(await failingAt(2, 'no_leader'), { code: 'no_leader' });
   t.match(await failingAt(4, 'no_leader'), { deleted: 1000, complete: false, next_cursor: String });
-  t.match(await failingAt(4, 'outcome_unknown'), { code: 'outcome_unknown', deleted: 1000 });
+  t.has(await failingAt(4, 'outcome_unknown'), { code: 'outcome_unknown', deleted: 1000 });
 });
 
 t.test('a forward page from an older replica is not taken for a reverse one', async (t) => {
@@ -61,6 +62,6 @@ t.test('a forward page from an older replica is not taken for a reverse one', as
   if (answer?.kind !== 'state') throw new Error('no state');
   t.equal(answer.state.keys[0]?.item?.value.length, 0, 'keys only');
   t.throws(() => new PartialReader(answer.state, { range: { ...range, reverse: true } }), {
-    code: 'unsupported_operation',
+    code: exactly('unsupported_operation'),
   });
 });

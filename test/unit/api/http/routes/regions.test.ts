@@ -1,5 +1,6 @@
 import t from 'tap';
 import { createHttpApp, type HttpApp } from '../../../../fixtures/http-app.js';
+import { EMPTY } from '../../../../fixtures/patterns.js';
 
 let app: HttpApp;
 t.beforeEach(async () => void (app = await createHttpApp({ feed: true })));
@@ -12,21 +13,21 @@ t.test('/replicate/ writes at each_quorum: with a leader one batch, without one 
     { key: 'b', value: '2' },
   ];
   const batch = await app.ask('POST', '/replicate/', { body: { entries } });
-  t.match(batch, { status: 200, json: { result: 'ok', keyspace: 'default', entries: 2 } });
-  t.match(defaultKeyspace.options.at(-1), { level: 'each_quorum' });
-  t.match((await app.ask('GET', '/kv/b')).json, { value: '2' });
+  t.has(batch, { status: 200, json: { result: 'ok', keyspace: 'default', entries: 2 } });
+  t.has(defaultKeyspace.options.at(-1), { level: 'each_quorum' });
+  t.has((await app.ask('GET', '/kv/b')).json, { value: '2' });
   const each = await app.ask('POST', '/replicate', { body: { keyspace: 'likes', entries } });
-  t.match(each, { status: 200, json: { keyspace: 'likes', entries: 2 } });
-  t.match(likes.asked.slice(-2), [{ options: { level: 'each_quorum' } }, { options: { level: 'each_quorum' } }]);
+  t.has(each, { status: 200, json: { keyspace: 'likes', entries: 2 } });
+  t.has(likes.asked.slice(-2), [{ options: { level: 'each_quorum' } }, { options: { level: 'each_quorum' } }]);
   likes.failWith = 'not_enough_replicas';
   const refused = await app.ask('POST', '/replicate/', { body: { keyspace: 'likes', entries } });
-  t.match(refused, { status: 503, json: { code: 'not_enough_replicas' } });
+  t.has(refused, { status: 503, json: { code: 'not_enough_replicas' } });
   t.equal((await app.ask('POST', '/replicate/', { body: { entries: [] } })).status, 400);
 });
 
 t.test('/replicate/sync answers when this replica has what the others had', async (t) => {
   const { defaultKeyspace, likes } = app.router;
-  t.match(await app.ask('POST', '/replicate/sync'), {
+  t.has(await app.ask('POST', '/replicate/sync'), {
     status: 200,
     json: { id: 'n1', keyspace: 'default', equal: true },
   });
@@ -34,16 +35,16 @@ t.test('/replicate/sync answers when this replica has what the others had', asyn
   t.match(defaultKeyspace.options.at(-1), { maxStalenessMs: 0, here: true });
   likes.differing = app.router.replicas.slice(1, 2).map(({ id }) => id);
   const differing = await app.ask('POST', '/replicate/sync', { body: { keyspace: 'likes' } });
-  t.match(differing, { status: 200, json: { from: ['n2', 'n3'], equal: false, differing: ['n2'] } });
+  t.has(differing, { status: 200, json: { from: ['n2', 'n3'], equal: false, differing: ['n2'] } });
   likes.failWith = 'too_stale';
-  t.match(await app.ask('POST', '/replicate/sync?keyspace=likes'), { status: 503, json: { code: 'too_stale' } });
+  t.has(await app.ask('POST', '/replicate/sync?keyspace=likes'), { status: 503, json: { code: 'too_stale' } });
   t.equal((await app.ask('POST', '/replicate/sync?region=moon')).status, 400);
 });
 
 t.test('/admin/regions shows regions and what can be asked for now', async (t) => {
   const { json, status } = await app.ask('GET', '/admin/regions');
   t.equal(status, 200);
-  t.match(json['regions'], [
+  t.has(json['regions'], [
     {
       region: 'eu',
       replicas: [
@@ -55,9 +56,9 @@ t.test('/admin/regions shows regions and what can be asked for now', async (t) =
   ]);
   const here = ['eventual', 'session', 'one', 'local_one'];
   const keyspaces = json['keyspaces'] as readonly { keyspace: string; reads: string[]; writes: string[] }[];
-  t.match(
+  t.has(
     keyspaces.find(({ keyspace }) => keyspace === 'default'),
-    { reads: here, writes: [] },
+    { reads: here, writes: EMPTY },
     'no other member answers',
   );
   const likes = keyspaces.find(({ keyspace }) => keyspace === 'likes');

@@ -46,10 +46,10 @@ t.test('the empty key is no listing', async (t) => {
   for (const path of ['/kv/', '/kv/?consistency=stale', '/keyspaces/likes/kv/']) {
     for (const method of ['GET', 'PUT', 'DELETE'] as const) {
       const answer = await ask(method, path, method === 'PUT' ? { body: { value: '1' } } : {});
-      t.match(answer.json, { status: 400, code: 'empty_key' }, `${method} ${path}`);
+      t.has(answer.json, { status: 400, code: 'empty_key' }, `${method} ${path}`);
     }
   }
-  t.match((await ask('POST', '/kv//cas', { body: { expected: null, value: '1' } })).json, { code: 'empty_key' });
+  t.has((await ask('POST', '/kv//cas', { body: { expected: null, value: '1' } })).json, { code: 'empty_key' });
 });
 
 t.test('a plus in a query is a blank, as in forms; in a path it is a plus', async (t) => {
@@ -58,8 +58,8 @@ t.test('a plus in a query is a blank, as in forms; in a path it is a plus', asyn
   for (const path of ['a+b', 'a%20b']) await other.ask('PUT', `/kv/${path}`, { body: { value: path } });
   const found = async (query: string): Promise<unknown> =>
     (await other.ask('GET', `/kv?prefix=${query}`)).json['items'];
-  t.match(await found('a%2Bb'), [{ key: 'a+b' }]);
-  t.match(await found('a+b'), [{ key: 'a b' }]);
+  t.has(await found('a%2Bb'), [{ key: 'a+b' }]);
+  t.has(await found('a+b'), [{ key: 'a b' }]);
 });
 
 t.test('a page reports whether it is complete, and its limit', async (t) => {

@@ -4,22 +4,23 @@ import { EPOCH_1, EPOCH_2 } from '../../../../fixtures/fake-semisync.js';
 import { testSessions } from '../../../../fixtures/fake-leaderless.js';
 import { createHttpApp } from '../../../../fixtures/http-app.js';
 import { createFeedPair } from '../../../../fixtures/http-pair.js';
+import { containing, exactly } from '../../../../fixtures/patterns.js';
 
 const KV = '/keyspaces/feed/kv';
 
 t.test('rule Q1: a follower hands writes and reads of the leader over, and gives its answer back', async (t) => {
   const { follower, leader } = await createFeedPair(t);
   const written = await follower.ask('PUT', `${KV}/a`, { body: { value: '1', client_id: 'c', seq: 1 } });
-  t.match(written, { status: 201, json: { result: 'created', key: 'a', revision: 1 } });
-  t.match(written.headers, { 'x-kvorum-forwarded-to': 'n1', 'x-kvorum-revision': '1' });
+  t.has(written, { status: 201, json: { result: 'created', key: 'a', revision: 1 } });
+  t.has(written.headers, { 'x-kvorum-forwarded-to': 'n1', 'x-kvorum-revision': '1' });
   t.equal(follower.router.feed.reader.size, 0, 'nothing was written at the follower');
   const again = await follower.ask('PUT', `${KV}/a`, { body: { value: '1', client_id: 'c', seq: 1 } });
-  t.match(again.headers, { 'x-kvorum-duplicate': 'true' });
+  t.has(again.headers, { 'x-kvorum-duplicate': 'true' });
   const unmet = await follower.ask('PUT', `${KV}/a`, { body: { value: '2' }, headers: { 'if-none-match': '*' } });
   t.equal(unmet.status, 412, 'conditions go along');
   t.match(await follower.ask('PUT', `${KV}/a`, { body: { value: '2' } }), { status: 200 });
-  t.match((await follower.ask('GET', `${KV}/a`)).json, { value: '2' });
-  t.match((await follower.ask('GET', `${KV}/a?consistency=strong`)).json, { value: '2' });
+  t.has((await follower.ask('GET', `${KV}/a`)).json, { value: '2' });
+  t.has((await follower.ask('GET', `${KV}/a?consistency=strong`)).json, { value: '2' });
   t.same(leader.router.feed.reads, ['leader', 'strong']);
   t.equal((await follower.ask('GET', `${KV}/a?consistency=follower`)).status, 404, 'any member serves what it has');
   t.same(follower.router.feed.reads, ['follower']);
@@ -39,7 +40,7 @@ t.test('with forward=false the client goes to the leader itself', async (t) => {
     ['GET', `${KV}?forward=false`],
   ] as const) {
     const answer = await follower.ask(method, path, method === 'PUT' ? { body: { value: '1' } } : {});
-    t.match(answer, { status: 307, headers: { location: `${url}${path}`, 'x-kvorum-leader': 'n1' } }, path);
+    t.has(answer, { status: 307, headers: { location: `${url}${path}`, 'x-kvorum-leader': 'n1' } }, path);
   }
   t.equal((await follower.ask('GET', `${KV}/a?forward=false&consistency=follower`)).status, 404);
 });
@@ -51,14 +52,14 @@ t.test('bounded reads are served here, or by the leader', async (t) => {
   t.equal((await follower.ask('GET', `${KV}/a?consistency=bounded:250`)).status, 404);
   t.same(feed.options.at(-1), { keys: ['a'], maxStalenessMs: 250 });
   feed.failWith = 'too_stale';
-  t.match(await follower.ask('GET', `${KV}/a?consistency=bounded:250`), { status: 200, json: { value: '1' } });
+  t.has(await follower.ask('GET', `${KV}/a?consistency=bounded:250`), { status: 200, json: { value: '1' } });
   t.same(
     [leader.router.feed.reads.at(-1), leader.router.feed.options.at(-1)],
     ['bounded', { keys: ['a'], maxStalenessMs: 250 }],
   );
   t.equal((await follower.ask('GET', `${KV}/a?consistency=bounded:250&forward=false`)).status, 307);
   leader.router.feed.failWith = 'too_stale';
-  t.match(await follower.ask('GET', `${KV}/a?consistency=bounded:0`), { status: 503, json: { code: 'too_stale' } });
+  t.has(await follower.ask('GET', `${KV}/a?consistency=bounded:0`), { status: 503, json: { code: 'too_stale' } });
 });
 
 t.test('a leader that is found out to be none hands over what it has not done', async (t) => {
@@ -66,7 +67,7 @@ t.test('a leader that is found out to be none hands over what it has not done', 
   const { feed } = follower.router;
   feed.leaderId = null;
   feed.failWith = 'not_leader';
-  t.match(await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } }), {
+  t.has(await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } }), {
     status: 503,
     json: { code: 'not_leader' },
   });
@@ -79,7 +80,7 @@ t.test('a leader that is found out to be none hands over what it has not done', 
   await leader.close();
   const refused = await follower.ask('PUT', `${KV}/b`, { body: { value: '1' } });
   t.ok(['cannot_connect', 'outcome_unknown'].includes(String(refused.json['code'])), 'the leader is gone');
-  t.match((await follower.ask('GET', `${KV}/b`)).json, { code: 'cannot_connect' }, 'a read has no outcome');
+  t.has((await follower.ask('GET', `${KV}/b`)).json, { code: 'cannot_connect' }, 'a read has no outcome');
 });
 
 t.test('consistencies that the engine has not are refused with those that it has', async (t) => {
@@ -94,15 +95,15 @@ t.test('consistencies that the engine has not are refused with those that it has
     ['bounded', 'bounded:500'],
   ]) {
     const { json, status } = await ask('GET', `${KV}/a?consistency=${asked}`);
-    t.match({ status, json }, { status: 400, json: { code: 'unsupported_consistency', offered } });
-    t.match(json['detail'], `offers leader, strong, follower, bounded:<ms>; ${nearest} is the nearest`);
+    t.has({ status, json }, { status: 400, json: { code: 'unsupported_consistency', offered } });
+    t.match(json['detail'], containing(`offers leader, strong, follower, bounded:<ms>; ${nearest} is the nearest`));
   }
-  t.match((await ask('GET', `${KV}/a?consistency=most`)).json, { code: 'unsupported_consistency', offered });
-  t.match((await ask('GET', `${KV}/a?consistency=bounded:x`)).json, { code: 'unsupported_consistency', offered });
+  t.has((await ask('GET', `${KV}/a?consistency=most`)).json, { code: 'unsupported_consistency', offered });
+  t.has((await ask('GET', `${KV}/a?consistency=bounded:x`)).json, { code: 'unsupported_consistency', offered });
   t.equal((await ask('GET', '/kv/a?consistency=bounded:5')).status, 404, 'raft has it, too');
   const policy = (wanted: string): Promise<{ json: Readonly<Record<string, unknown>> }> =>
     ask('POST', '/admin/read-policy', { body: { keyspace: 'feed', policy: wanted } });
-  t.match((await policy('follower')).json, { policy: 'follower', consistency: 'follower' });
+  t.has((await policy('follower')).json, { policy: 'follower', consistency: 'follower' });
   t.equal(router.feed.defaultConsistency, 'follower');
   t.match((await policy('bounded:500')).json, { detail: /can be asked for by a request only/ });
 });
@@ -133,25 +134,25 @@ t.test('a dump shows everything, or a hash', async (t) => {
   await ask('PUT', `${KV}/a`, { body: { value: '1' } });
   await ask('PUT', `${KV}/__proto__`, { body: { value: 'é' } });
   const dump = await ask('GET', '/dump');
-  t.match(dump.json, { id: 'n1', keyspace: 'feed', role: 'leader', epoch: EPOCH_1, offset: 2, commit: 2, keys: 2 });
+  t.has(dump.json, { id: 'n1', keyspace: 'feed', role: 'leader', epoch: EPOCH_1, offset: 2, commit: 2, keys: 2 });
   t.equal(dump.text.includes('"data":{"__proto__":"é","a":"1"}'), true, 'whatever keys are called');
   t.notOk('hash' in dump.json);
   await ask('PUT', `${KV}/%FF`, { body: Buffer.from([255]), headers: { 'content-type': 'application/octet-stream' } });
-  t.match((await ask('GET', '/dump')).json, { binary: [{ key: null, key_base64: '/w==', value_base64: '/w==' }] });
+  t.has((await ask('GET', '/dump')).json, { binary: [{ key: null, key_base64: '/w==', value_base64: '/w==' }] });
   t.match((await ask('GET', '/dump?hash=1')).json, {
     data: null,
     data_left_out: /not asked/,
-    hash: 'd0',
+    hash: exactly('d0'),
     hash_offset: 0,
   });
-  t.match((await ask('GET', '/dump?at=7')).json, { data: { a: '1' }, hash: 'd0' });
+  t.has((await ask('GET', '/dump?at=7')).json, { data: { a: '1' }, hash: 'd0' });
   t.same(router.feed.semisync.asked.at(-1), { index: 7 });
   router.feed.semisync.digest = null;
   t.match((await ask('GET', '/dump?at=7')).json, { hash: null, hash_offset: null });
-  t.match((await ask('GET', '/dump?at=x')).json, { code: 'bad_request' });
-  t.match((await ask('GET', '/dump?hash=x')).json, { code: 'bad_request' });
+  t.has((await ask('GET', '/dump?at=x')).json, { code: 'bad_request' });
+  t.has((await ask('GET', '/dump?hash=x')).json, { code: 'bad_request' });
   router.feed.failWith = 'starting';
-  t.match((await ask('GET', '/dump')).json, { code: 'starting' });
+  t.has((await ask('GET', '/dump')).json, { code: 'starting' });
 });
 
 t.test('rule Q6: replica-status compares each follower with the leader', async (t) => {
@@ -160,7 +161,7 @@ t.test('rule Q6: replica-status compares each follower with the leader', async (
   const digest = { index: 7 as LogIndex, revision: 1 as never, keys: 1, digest: 'same' };
   leader.router.feed.semisync.digest = follower.router.feed.semisync.digest = digest;
   const status = await leader.ask('GET', '/admin/replica-status');
-  t.match(status.json, {
+  t.has(status.json, {
     keyspace: 'feed',
     id: 'n1',
     leader: { id: 'n1', data: { a: '1' }, head: 2, commit: 1, epoch: EPOCH_1, write_quorum: 1, hash: 'same' },
@@ -188,9 +189,9 @@ t.test('rule Q6: replica-status compares each follower with the leader', async (
   t.match((await leader.ask('GET', '/admin/replica-status')).json, { followers: { n2: { error: /it answered 503/ } } });
   follower.router.feed.failWith = null;
   t.match((await follower.ask('GET', '/admin/replica-status')).json, {
-    id: 'n2',
-    leader: { id: 'n1', http: /^http/ },
-    followers: { n2: { state: 'follower', data: {} } },
+    id: exactly('n2'),
+    leader: { id: exactly('n1'), http: /^http/ },
+    followers: { n2: { state: exactly('follower'), data: {} } },
   });
   await follower.close();
   t.match((await leader.ask('GET', '/admin/replica-status')).json, {
@@ -204,7 +205,7 @@ t.test('rule Q6: while writes go on, all are asked for a position that no replic
   const digest = { revision: 1 as never, keys: 1, digest: 'same' };
   leader.router.feed.semisync.digestOf = (index) => ({ ...digest, index: index ?? (0 as LogIndex) });
   follower.router.feed.semisync.digestOf = (index) => (index === 0 ? null : { ...digest, index: index as LogIndex });
-  t.match((await leader.ask('GET', '/admin/replica-status')).json, {
+  t.has((await leader.ask('GET', '/admin/replica-status')).json, {
     leader: { hash: 'same', data: { a: '1' } },
     followers: { n2: { in_sync: true, error: null } },
   });
@@ -220,7 +221,7 @@ t.test('status and members show who follows how far', async (t) => {
   const { ask, router } = app;
   const find = (json: Readonly<Record<string, unknown>>): unknown =>
     (json['keyspaces'] as Record<string, unknown>[]).find(({ keyspace }) => keyspace === 'feed');
-  t.match(find((await ask('GET', '/status')).json), {
+  t.has(find((await ask('GET', '/status')).json), {
     engine: 'semisync',
     role: 'leader',
     epoch: EPOCH_1,
@@ -240,14 +241,14 @@ t.test('status and members show who follows how far', async (t) => {
   router.feed.semisync.staleMs = Number.POSITIVE_INFINITY;
   t.match(find((await ask('GET', '/status')).json), { staleness_ms: null }, 'not known');
   const members = (await ask('GET', '/admin/members')).json;
-  t.match(find(members), { keyspace: 'feed', leader: 'n1', voters: ['n1', 'n2', 'n3'] });
+  t.has(find(members), { keyspace: 'feed', leader: 'n1', voters: ['n1', 'n2', 'n3'] });
   const [, n2] = members['members'] as { keyspaces: unknown[] }[];
-  t.match(
+  t.has(
     n2?.keyspaces.find((each) => (each as { keyspace: string }).keyspace === 'feed'),
     { role: 'voter', match_index: 6, lag: 0, active: true },
   );
   const add = await ask('POST', '/admin/members', { body: { id: 'n4', peer: '127.0.0.1:7104', keyspace: 'feed' } });
-  t.match(add.json, { code: 'unsupported_operation', detail: /are the voters of the cluster/ });
-  t.match((await ask('DELETE', '/admin/members/n3?keyspace=feed')).json, { code: 'unsupported_operation' });
+  t.match(add.json, { code: exactly('unsupported_operation'), detail: /are the voters of the cluster/ });
+  t.has((await ask('DELETE', '/admin/members/n3?keyspace=feed')).json, { code: 'unsupported_operation' });
   t.same(router.feed.changes, []);
 });

@@ -7,6 +7,7 @@ import { FakeFeed } from '../../../../fixtures/fake-feed.js';
 import { createHttpApp } from '../../../../fixtures/http-app.js';
 import { voters } from '../../../../fixtures/membership.js';
 import { startHttpServer } from '../../../../fixtures/http-socket.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 type Event = Readonly<Record<string, string>>;
 
@@ -61,7 +62,7 @@ t.test('events of a prefix, which go on behind the last id', async (t) => {
   const feed = feedOf(router);
   feed.put('b');
   const events = await open(`${url}/watch?prefix=a`);
-  t.match(events.response.headers, { 'content-type': 'text/event-stream', 'x-kvorum-served-by': 'n1' });
+  t.has(events.response.headers, { 'content-type': 'text/event-stream', 'x-kvorum-served-by': 'n1' });
   t.same(await events.next(), { retry: '500', event: 'progress', id: '1', data: '{"revision":1}' });
   feed.apply({
     operations: [
@@ -83,14 +84,14 @@ t.test('events of a prefix, which go on behind the last id', async (t) => {
   t.same(await events.next(), { id: '3', data: '{"revision":3,"changes":[{"type":"delete","key":"a"}]}' });
 
   const again = await open(`${url}/keyspaces/default/watch?prefix=a&from=1`, { 'last-event-id': '2' });
-  t.match(await again.next(), { event: 'progress', id: '2' });
-  t.match(await again.next(), { id: '3' });
+  t.has(await again.next(), { event: 'progress', id: '2' });
+  t.has(await again.next(), { id: '3' });
   again.response.destroy();
 
   const drained = server.drain();
   const end = await events.next();
-  t.match(end, { event: 'end' });
-  t.match(JSON.parse(end?.['data'] ?? ''), { code: 'draining', retry: 'elsewhere' });
+  t.has(end, { event: 'end' });
+  t.has(JSON.parse(end?.['data'] ?? ''), { code: 'draining', retry: 'elsewhere' });
   t.equal(await events.next(), null);
   await drained;
   t.equal(feed.listeners, 0);
@@ -126,17 +127,17 @@ t.test('a keyspace with partitions', async (t) => {
   second.put('{b}1');
 
   const all = await open(`${url}/keyspaces/here/watch?prefix=&from=1`);
-  t.match(await all.next(), { id: '0,0' });
+  t.has(await all.next(), { id: '0,0' });
   const ids = [await all.next(), await all.next(), await all.next()].map((event) => event?.['id']);
   t.same(ids, ['1,0', '2,0', '2,1']);
   all.response.destroy();
   const rest = await open(`${url}/keyspaces/here/watch?prefix=`, { 'last-event-id': '1,1' });
-  t.match(await rest.next(), { id: '1,1' });
-  t.match(await rest.next(), { id: '2,1' });
+  t.has(await rest.next(), { id: '1,1' });
+  t.has(await rest.next(), { id: '2,1' });
   rest.response.destroy();
   const one = await open(`${url}/keyspaces/placed/watch?prefix=&partition=1&from=1`);
   t.equal((await one.next())?.['id'], '0000', 'three zeros stand for four partitions');
-  t.match(await one.next(), { id: '0001', data: /\{b\}1/ });
+  t.match(await one.next(), { id: exactly('0001'), data: /\{b\}1/ });
   one.response.destroy();
 
   const other = await open(`${url}/keyspaces/placed/watch?prefix=&partition=2`);
@@ -173,5 +174,5 @@ t.test('refusals', async (t) => {
     t.match(await ask('GET', '/watch?prefix=', { headers: { 'last-event-id': id } }), { status: 400 }, id);
   }
   router.defaultKeyspace.failWith = 'no_leader';
-  t.match(await ask('GET', '/watch?prefix='), { status: 503, json: { code: 'no_leader' } });
+  t.has(await ask('GET', '/watch?prefix='), { status: 503, json: { code: 'no_leader' } });
 });

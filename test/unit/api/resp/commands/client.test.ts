@@ -1,4 +1,5 @@
 import t from 'tap';
+import { exactly } from '../../../../fixtures/patterns.js';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
 import { RawClient } from '../../../../fixtures/resp-wire.js';
 
@@ -127,7 +128,7 @@ t.test('CLIENT UNBLOCK ends a WAIT', async (t) => {
   ] as const) {
     other.send('WAIT 9 0\r\nPING\r\n');
     while ((await client.ask('CLIENT', 'UNBLOCK', '2', how)) !== ':1\r\n');
-    t.match(await other.replies(2), [how === 'ERROR' ? reply : /^:\d\r\n$/, '+PONG\r\n']);
+    t.match(await other.replies(2), [how === 'ERROR' ? exactly(reply) : /^:\d\r\n$/, exactly('+PONG\r\n')]);
     t.equal(await client.ask('CLIENT', 'UNBLOCK', '2', how), ':0\r\n');
   }
 });

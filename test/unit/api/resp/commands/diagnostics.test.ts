@@ -1,4 +1,5 @@
 import t from 'tap';
+import { containing } from '../../../../fixtures/patterns.js';
 import { openRespSession, stopMonotonicClock } from '../../../../fixtures/resp-session.js';
 import { RawClient } from '../../../../fixtures/resp-wire.js';
 
@@ -166,8 +167,8 @@ t.test('MONITOR shows what all clients send, without passwords', async (t) => {
   await client.ask('HELLO', '2', 'AUTH', 'default', 'secret');
   const lines = await monitor.replies(3);
   t.match(lines[0], /^\+\d{10}\.\d{6} \[1 127\.0\.0\.1:\d+\] "SELECT" "1"\r\n$/);
-  t.match(lines[1], String.raw`"set" "a\"\n\x01\xff" "\\"`);
-  t.match(lines[2], '"HELLO" "2" "AUTH" "(redacted)" "(redacted)"');
+  t.match(lines[1], containing(String.raw`"set" "a\"\n\x01\xff" "\\"`));
+  t.match(lines[2], containing('"HELLO" "2" "AUTH" "(redacted)" "(redacted)"'));
   t.equal(await monitor.ask('RESET'), '+RESET\r\n');
   await client.ask('PING');
   t.equal(await monitor.ask('PING'), '+PONG\r\n');

@@ -80,7 +80,10 @@ t.test('a request during an election waits for the new leader, and subscribers s
   ]);
   t.match(await client.ask('PING'), /pong/, 'a client that has found the new master is not told to switch');
   link.connected = true;
-  t.match(await events(), ['-sdown slave 127.0.0.1:6102 127.0.0.1 6102 @ mymaster 127.0.0.1 6101', '@ default']);
+  t.has(await events(), [
+    'pmessage [-+]sdown -sdown slave 127.0.0.1:6102 127.0.0.1 6102 @ mymaster 127.0.0.1 6101',
+    'pmessage [-+]sdown -sdown slave 127.0.0.1:6102 127.0.0.1 6102 @ default 127.0.0.1 6101',
+  ]);
 });
 
 t.test('a replica that is cut off names no master, and disconnects the clients of the keyspace', async (t) => {

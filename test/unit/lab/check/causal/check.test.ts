@@ -7,6 +7,7 @@ import {
 } from '../../../../../src/lab/check/index.js';
 import { parseHistory } from '../../../../../src/lab/check/history.js';
 import { CM_OPERATIONS_MAX } from '../../../../../src/lab/check/causal/cm.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 import { history } from './histories.js';
 
 function pattern(text: string | readonly Operation[], options: CausalOptions = {}): string | null {
@@ -146,23 +147,23 @@ t.test('--init and --absent-empty mean what they mean elsewhere', async (t) => {
 t.test('cm is not checked for long histories, and that is no pass', async (t) => {
   const long = history(`p0: ${Array.from({ length: CM_OPERATIONS_MAX + 1 }, (_, at) => `w x ${at + 1}`).join(', ')}`);
   t.match(checkCausal(long, { level: 'cm' }), {
-    verdict: 'unknown',
+    verdict: exactly('unknown'),
     violation: null,
     undecided: /^cm .* 2000 operations/,
   });
-  t.match(checkCausal(long.slice(1), { level: 'cm' }), { verdict: 'ok', undecided: null });
+  t.has(checkCausal(long.slice(1), { level: 'cm' }), { verdict: 'ok', undecided: null });
   const bad = [
     ...long,
     ...history('q: r x 2, r x 1').map((each) => ({ ...each, call: each.call + 9999, return: 99999 })),
   ];
-  t.match(checkCausal(bad, { level: 'cm' }), { verdict: 'violation', violation: { pattern: 'WriteCORead' } });
+  t.has(checkCausal(bad, { level: 'cm' }), { verdict: 'violation', violation: { pattern: 'WriteCORead' } });
 });
 
 t.test('the empty history, and operations that have no place in one', async (t) => {
-  t.match(checkCausal([]), { verdict: 'ok', operations: 0, sessions: 0, keys: 0 });
+  t.has(checkCausal([]), { verdict: 'ok', operations: 0, sessions: 0, keys: 0 });
   const [put] = history('p0: w x 1') as [Operation];
   t.throws(() => checkCausal([{ ...put, kind: 'cas', line: 3 }]), {
-    code: 'history_invalid',
+    code: exactly('history_invalid'),
     message: /line 3.*no cas/,
   });
 });
@@ -172,7 +173,7 @@ t.test('a cycle is shown with as few operations as it takes (a)', async (t) => {
   const text = `p0: ${noise('a')}, w x 1, ${noise('b')}, r x 2 | p1: ${noise('c')}, w x 2, ${noise('d')}, r x 1`;
   const { violation } = checkCausal(history(text));
   t.equal(violation?.operations.length, 4);
-  t.match(violation?.sentences, [
+  t.has(violation?.sentences, [
     '[2] read [3] although [1] happened before it: [1], later in its session [2].',
     'So [1] comes before [3].',
     '[4] read [1] although [3] happened before it: [3], later in its session [4].',

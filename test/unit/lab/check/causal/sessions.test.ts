@@ -8,6 +8,7 @@ import {
   type SessionOperation,
   type Version,
 } from '../../../../../src/lab/check/index.js';
+import { EMPTY, exactly } from '../../../../fixtures/patterns.js';
 
 type Vector = Readonly<Record<string, number>>;
 
@@ -65,10 +66,12 @@ t.test('an absent key needs a delete that was applied, also one that was never a
   checker.add(op('put', 'a1', {}));
   checker.accept({ kind: 'delete', key: 'x', dot: { replica: 'b', seq: 1 }, vector: new Map() });
   t.same(checker.add(op('get', null, { a: 1, b: 1 })), []);
-  t.match(checker.add(op('get', null, { a: 1 })), [{ guarantee: 'read-your-writes', message: /the key was absent/ }]);
+  t.match(checker.add(op('get', null, { a: 1 })), [
+    { guarantee: exactly('read-your-writes'), message: /the key was absent/ },
+  ]);
   checker.end('s');
   t.same(checker.add(op('get', null, {})), [], 'the session is forgotten');
-  t.match(checker.result(), {
+  t.has(checker.result(), {
     verdict: 'violation',
     operations: 4,
     sessions: 2,
@@ -90,9 +93,7 @@ t.test('what is lost with its disks is forgotten: its number may name another wr
   checker.add(op('delete', 'a1', {}));
   t.same(checker.add(op('get', null, { a: 1 })), [], 'the delete counts, and not what had its number');
   checker.add(op('put', 'a2', { a: 1 }));
-  t.match(checker.add(op('get', null, { a: 1 })), [
-    { guarantee: 'read-your-writes', missing: { replica: 'a', seq: 2 } },
-  ]);
+  t.has(checker.add(op('get', null, { a: 1 })), [{ guarantee: 'read-your-writes', missing: { replica: 'a', seq: 2 } }]);
   checker.add(op('put', 'b1', {}, { session: 't' }));
   checker.forget({ key: 'x', dot: { replica: 'a', seq: 1 } });
   t.match(
@@ -105,7 +106,7 @@ t.test('what is lost with its disks is forgotten: its number may name another wr
 t.test('a store that promises less is asked for less (rule D5: lww)', async (t) => {
   const operations = [op('put', 'a1', {}), op('put', 'b1', {}), op('get', 'b1', { b: 1 })];
   t.match(checkSessions(operations).counts, { 'monotonic-writes': 1, 'read-your-writes': 1 });
-  t.match(checkSessions(operations, ['monotonic-reads']), { verdict: 'ok', violations: [] });
+  t.has(checkSessions(operations, ['monotonic-reads']), { verdict: 'ok', violations: EMPTY });
 });
 
 let now = 0;
@@ -139,10 +140,7 @@ t.test('versions: a session reads nothing older than what it wrote or read (rule
   t.equal(pattern({ ...put(3), outcome: 'unknown', return: null }, get(2)), null, 'it was not promised to happen');
   const { operations, violation } = checkVersions([put(3), put(7), get(2)]);
   t.equal(operations, 3);
-  t.match(violation?.sentences, [
-    '[1] wrote version [7,"n1"].',
-    'Later in the same session [2] read version [2,"n1"].',
-  ]);
+  t.has(violation?.sentences, ['[1] wrote version [7,"n1"].', 'Later in the same session [2] read version [2,"n1"].']);
 });
 
 t.test('versions: absent keys, and reads that do not say what they read', async (t) => {
@@ -163,5 +161,5 @@ t.test('versions: absent keys, and reads that do not say what they read', async 
   );
   const other = versioned('put', 'b', [2, 'm'], { client: 'd' });
   t.equal(pattern(put, other, versioned('get', 'b')), 'ReadYourWrites', 'the version is that of the write');
-  t.match(checkVersions([put, versioned('get', 'c')]), { verdict: 'ok', unversioned: 1 });
+  t.has(checkVersions([put, versioned('get', 'c')]), { verdict: 'ok', unversioned: 1 });
 });

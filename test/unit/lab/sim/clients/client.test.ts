@@ -25,7 +25,7 @@ t.test('an answer ends the operation; replicas learn of it before the client', a
   const cluster = new FakeCluster(3, ({ write }) => write?.onResult(0, done(7)), [observer]);
   await play(cluster);
   t.same(acknowledged, [7]);
-  t.match(cluster.history.operations, [{ client: '0.0', kind: 'append', key: 'k0', value: '0.1;', outcome: 'ok' }]);
+  t.has(cluster.history.operations, [{ client: '0.0', kind: 'append', key: 'k0', value: '0.1;', outcome: 'ok' }]);
   t.match(cluster.context.stats, { ok: 1, retries: 0 });
 });
 
@@ -37,13 +37,13 @@ t.test('after a timeout the same request is sent again, with the same id and num
   t.equal(cluster.received.length, 3);
   t.equal(new Set(cluster.received.map(({ command }) => JSON.stringify(command))).size, 1);
   t.same(cluster.received[0]?.command?.session, { clientId: 'c0', seq: 1 });
-  t.match(cluster.history.operations, [{ outcome: 'ok' }]);
+  t.has(cluster.history.operations, [{ outcome: 'ok' }]);
 });
 
 t.test('an abandoned operation is unknown, and the client goes on under a new id (rule H2)', async (t) => {
   const cluster = new FakeCluster(3, () => undefined);
   await play(cluster, { ...APPENDER, retry: 0, operations: 2 });
-  t.match(cluster.history.operations, [
+  t.has(cluster.history.operations, [
     { client: '0.0', outcome: 'unknown', return: null },
     { client: '0.1', outcome: 'unknown', return: null },
   ]);
@@ -61,14 +61,14 @@ t.test('without a session nothing is sent again that may have happened', async (
   await play(cluster, { ...APPENDER, session: false });
   t.equal(cluster.received.length, 1);
   t.equal(cluster.received[0]?.command?.session, undefined);
-  t.match(cluster.history.operations, [{ outcome: 'unknown' }]);
+  t.has(cluster.history.operations, [{ outcome: 'unknown' }]);
 });
 
 t.test('a certain refusal is sent again some times, and then has failed', async (t) => {
   const cluster = new FakeCluster(3, ({ write }) => write?.onError(0, new KvorumError('no_leader')));
   await play(cluster, { ...APPENDER, session: false });
   t.ok(cluster.received.length > 1);
-  t.match(cluster.history.operations, [{ outcome: 'failed' }]);
+  t.has(cluster.history.operations, [{ outcome: 'failed' }]);
 });
 
 t.test('a refusal after a lost attempt leaves the outcome unknown', async (t) => {
@@ -76,14 +76,14 @@ t.test('a refusal after a lost attempt leaves the outcome unknown', async (t) =>
     if (number > 1) write?.onError(0, new KvorumError('busy'));
   });
   await play(cluster);
-  t.match(cluster.history.operations, [{ outcome: 'unknown' }]);
+  t.has(cluster.history.operations, [{ outcome: 'unknown' }]);
 });
 
 t.test('a replica that is down refuses; one that crashes breaks connections, or says nothing', async (t) => {
   const cluster = new FakeCluster(1, () => undefined);
   for (const process of cluster.processes) cluster.down.add(process.id);
   await play(cluster);
-  t.match(cluster.history.operations, [{ outcome: 'failed' }]);
+  t.has(cluster.history.operations, [{ outcome: 'failed' }]);
 
   const crashing = new FakeCluster(1, () => {
     crashing.time.after(1, () => {
@@ -91,7 +91,7 @@ t.test('a replica that is down refuses; one that crashes breaks connections, or 
     });
   });
   await play(crashing);
-  t.match(crashing.history.operations, [{ outcome: 'unknown' }]);
+  t.has(crashing.history.operations, [{ outcome: 'unknown' }]);
 });
 
 t.test('a hedged request goes to two replicas; one answer is enough, one refusal is not', async (t) => {
@@ -102,12 +102,12 @@ t.test('a hedged request goes to two replicas; one answer is enough, one refusal
   });
   await play(cluster, plan);
   t.equal(new Set(cluster.received.map(({ replica }) => replica)).size, 2);
-  t.match(cluster.history.operations, [{ outcome: 'ok' }]);
+  t.has(cluster.history.operations, [{ outcome: 'ok' }]);
   const silent = new FakeCluster(3, ({ write }, number) => {
     if (number % 2 === 1) write?.onError(0, new KvorumError('no_leader'));
   });
   await play(silent, { ...plan, retry: 0 });
-  t.match(silent.history.operations, [{ outcome: 'unknown' }], 'the other one may have done it');
+  t.has(silent.history.operations, [{ outcome: 'unknown' }], 'the other one may have done it');
 });
 
 t.test('two clients with one id: the one that is refused never did anything', async (t) => {
@@ -121,7 +121,7 @@ t.test('two clients with one id: the one that is refused never did anything', as
     if (number === 2) write?.onResult(0, conflict);
   });
   await play(cluster, APPENDER, true);
-  t.match(cluster.history.operations, [{ outcome: 'failed' }]);
+  t.has(cluster.history.operations, [{ outcome: 'failed' }]);
 });
 
 t.test('compare-and-set reports a mismatch, and expects what was read', async (t) => {

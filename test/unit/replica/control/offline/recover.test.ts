@@ -5,6 +5,7 @@ import { votersOnly, type Membership } from '../../../../../src/engines/raft/mem
 import { faultOf, mayFollow } from '../../../../../src/engines/raft/membership-rules.js';
 import type { StoppedDirectory, StoppedGroup } from '../../../../../src/replica/control/offline/directory.js';
 import { planRecovery, stepsTo } from '../../../../../src/replica/control/offline/recover.js';
+import { EMPTY, exactly } from '../../../../fixtures/patterns.js';
 
 const [N1, N2, N3, N4, N5] = ['n1', 'n2', 'n3', 'n4', 'n5'].map(replicaId) as [never, never, never, never, never];
 
@@ -21,15 +22,15 @@ function lastOf(t: Test, from: Membership): Membership | undefined {
 
 t.test('the survivor becomes the only voter by ordinary steps, whatever was in force', async (t) => {
   const five = votersOnly([N1, N2, N3, N4, N5]);
-  const alone = { voters: [N1], outgoing: [], learners: [], members: [{ id: N1, folder: 'new' }] };
-  t.match(lastOf(t, five), { ...alone, removed: [N2, N3, N4, N5] });
-  t.match(lastOf(t, votersOnly([N1])), alone, 'once more: only the data directory has another name');
-  t.match(lastOf(t, { ...five, voters: [N1, N2, N3], learners: [N4, N5] }), alone);
-  t.match(lastOf(t, { ...five, voters: [N2, N3, N4, N5], learners: [N1] }), alone, 'a learner has the data as well');
+  const alone = { voters: [N1], outgoing: EMPTY, learners: EMPTY, members: [{ id: N1, folder: 'new' }] };
+  t.has(lastOf(t, five), { ...alone, removed: [N2, N3, N4, N5] });
+  t.has(lastOf(t, votersOnly([N1])), alone, 'once more: only the data directory has another name');
+  t.has(lastOf(t, { ...five, voters: [N1, N2, N3], learners: [N4, N5] }), alone);
+  t.has(lastOf(t, { ...five, voters: [N2, N3, N4, N5], learners: [N1] }), alone, 'a learner has the data as well');
   const adding = { ...five, voters: [N1, N2, N3, N4, N5], outgoing: [N1, N2, N3, N4] };
-  t.match(lastOf(t, adding), alone, 'in the middle of a change');
+  t.has(lastOf(t, adding), alone, 'in the middle of a change');
   const leaving = { ...five, voters: [N2, N3, N4, N5], outgoing: [N1, N2, N3, N4, N5] };
-  t.throws(() => stepsTo(N1, leaving, 'new'), { code: 'not_member' }, 'its removal was under way');
+  t.throws(() => stepsTo(N1, leaving, 'new'), { code: exactly('not_member') }, 'its removal was under way');
 });
 
 t.test('a partition without a checkpoint begins with its own holders, not with all replicas', async (t) => {

@@ -76,7 +76,7 @@ for (const isKnown of [true, false]) {
           expected,
         );
         for (const key of expected) t.same(half.get(key), group.store.get(key), key);
-        t.match(half.mark, { index: 1, membership: { membership: MEMBERSHIP } });
+        t.has(half.mark, { index: 1, membership: { membership: MEMBERSHIP } });
         t.match(decodeMeta(half.mark?.meta ?? new Uint8Array()), { size: own.length, closed: 0, revision: 9 });
       }
     },

@@ -103,7 +103,7 @@ t.test('a move that has lost its quorum does not hold up the others', async (t) 
     isUp: () => true,
     candidates: () => [],
   } as unknown as RebalancerOptions).check([running]);
-  t.match(moves, [{ partition: 0 }, { partition: 1, from: A, to: D }]);
+  t.has(moves, [{ partition: 0 }, { partition: 1, from: A, to: D }]);
 });
 
 t.test('a stranded copy stays a member that is not heard, until its move is resumed', async (t) => {

@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
 import { KvorumError } from '../../../../../src/base/errors/error.js';
 import { Steps } from '../../../../../src/replica/control/system/steps.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 t.test('a step runs once at a time, and a lasting failure is logged once', async (t) => {
   const logged: unknown[] = [];
@@ -13,6 +14,8 @@ t.test('a step runs once at a time, and a lasting failure is logged once', async
     await setImmediate();
     t.equal(steps.keys.size, 0);
   }
-  t.match(logged, [['split_step_failed', { step: '7/copy', code: 'storage_failed', detail: /EIO/ }]]);
+  t.match(logged, [
+    [exactly('split_step_failed'), { step: exactly('7/copy'), code: exactly('storage_failed'), detail: /EIO/ }],
+  ]);
   t.equal(logged.length, 1);
 });

@@ -6,6 +6,7 @@ import { StateTransfers } from '../../../../../src/replica/groups/common/state-t
 import { createMemberStats } from '../../../../../src/replica/groups/common/stats.js';
 import type { KeyRange } from '../../../../../src/storage/storage.js';
 import { formedBy } from '../../../../fixtures/membership.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 import { memberOptions } from '../../../../fixtures/replica/member-options.js';
 
 /** A member that has applied entries up to `applied`. */
@@ -64,7 +65,7 @@ t.test('a task that needs the checkpoint of all that is applied is given no olde
   await look();
   state.applied = 2;
   fillDisk();
-  await t.rejects(look(), { code: 'disk_full' });
+  await t.rejects(look(), { code: exactly('disk_full') });
   t.equal(store.mark?.index, 1);
   await look();
   t.same(seen, [
@@ -73,7 +74,7 @@ t.test('a task that needs the checkpoint of all that is applied is given no olde
   ]);
   state.applied = 3;
   checkpointer.cancel();
-  await t.rejects(look(), { code: 'draining' });
+  await t.rejects(look(), { code: exactly('draining') });
   t.equal(seen.length, 2);
 });
 
@@ -82,7 +83,7 @@ t.test('nor is one that copies the state', async (t) => {
   await transfers.checkpointNow();
   state.applied = 2;
   fillDisk();
-  await t.rejects(transfers.copy(store), { code: 'disk_full' });
+  await t.rejects(transfers.copy(store), { code: exactly('disk_full') });
   const copy = await transfers.copy(store);
   t.equal(copy?.mark.index, 2);
   copy?.close();

@@ -5,6 +5,7 @@ import { ByteReader } from '../../../../../src/kv/byte-reader.js';
 import { REQUEST } from '../../../../../src/kv/command-fields.js';
 import { uncompressBatch } from '../../../../../src/kv/compressed-batch.js';
 import type { Command, CommandResult } from '../../../../../src/kv/types.js';
+import { containing } from '../../../../fixtures/patterns.js';
 import { Caller, valueOf } from '../../../../fixtures/replica/caller.js';
 import { LocalCluster, until, type LocalReplica } from '../../../../fixtures/replica/local-cluster.js';
 import { call, calls, run, script, submit, textOf } from '../../../../fixtures/replica/scripts.js';
@@ -67,7 +68,7 @@ for (const at of ['leader', 'follower'] as const) {
       [['channel', 'news', 'hello']],
     );
     await expectEqualStates(t, cluster);
-    t.match(logOf(node), 'written');
+    t.match(logOf(node), containing('written'));
     t.notMatch(logOf(node), 'secret');
   });
 

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import t from 'tap';
 import type { Command } from '../../../../../src/kv/types.js';
+import { containing } from '../../../../fixtures/patterns.js';
 import { valueOf } from '../../../../fixtures/replica/caller.js';
 import { LocalCluster } from '../../../../fixtures/replica/local-cluster.js';
 import { calls, run, script, submit } from '../../../../fixtures/replica/scripts.js';
@@ -14,7 +15,7 @@ t.test('at feature level 0 the log carries the source, and every replica runs it
   const logged = { operations: [], calls: { ...current, level: 0 } };
   await Promise.all(Array.from({ length: 8 }, () => submit(member.writes, logged)));
   const entry = Buffer.from(member.raft.entryAt(member.appliedIndex).payload).toString('latin1');
-  t.match(entry, 'math.random');
+  t.match(entry, containing('math.random'));
   t.notMatch(entry, draw.script?.sha);
 
   void submit(member.writes, logged);

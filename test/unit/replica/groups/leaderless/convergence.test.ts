@@ -36,8 +36,8 @@ for (const engine of ['lww', 'causal'] as const) {
       await cluster.stopReplica('n1');
       const n3 = await cluster.startReplica('n3');
       await cluster.converged();
-      t.match(await read(n3.keyspace, 'a'), { value: '1' });
-      t.match(await read(n3.keyspace, 'b'), { value: '2' });
+      t.has(await read(n3.keyspace, 'a'), { value: '1' });
+      t.has(await read(n3.keyspace, 'b'), { value: '2' });
       await until('n3 is ready', () => (n3.member.caughtUp ? true : undefined));
     });
   }
@@ -49,7 +49,7 @@ t.test('what is deleted at one replica is deleted everywhere, and forgotten when
   const [n1, n2] = cluster.running;
   await put(assertDefined(n1, 'n1').keyspace, 'k', 'v');
   await cluster.converged();
-  t.match((await del(assertDefined(n2, 'n2').keyspace, 'k')).result?.operations, [{ status: 'deleted' }]);
+  t.has((await del(assertDefined(n2, 'n2').keyspace, 'k')).result?.operations, [{ status: 'deleted' }]);
   await cluster.converged();
   for (const { keyspace } of cluster.running) t.match(await read(keyspace, 'k'), { ok: true, value: null });
   await until('tombstones go', () =>
@@ -79,7 +79,7 @@ t.test('deleting what is not there writes nothing (decided by what is here)', as
   t.teardown(() => cluster.close());
   const n1 = cluster.node('n1');
   const outcome = await del(n1.keyspace, 'never');
-  t.match(outcome.result?.operations, [{ status: 'absent' }]);
+  t.has(outcome.result?.operations, [{ status: 'absent' }]);
   t.equal(outcome.dot, null);
   t.equal(n1.member.kv.vector.size, 0);
 });

@@ -85,7 +85,7 @@ t.test('a request that is lost is repeated, and a repeated one is the same strea
   );
   passMs(1000);
   const [again] = sent;
-  t.match(again, { type: 'fullSyncRequest' });
+  t.has(again, { type: 'fullSyncRequest' });
   if (again?.type === 'fullSyncRequest') {
     sender.onRequest(again);
     sender.onRequest(again);

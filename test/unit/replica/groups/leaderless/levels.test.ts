@@ -2,6 +2,7 @@ import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
 import { countOf, isMet, requirementOf } from '../../../../../src/replica/groups/common/levels.js';
 import type { Level } from '../../../../../src/replica/router.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
 import { del, put, read, submit } from '../../../../fixtures/replica/leaderless-caller.js';
 import { until } from '../../../../fixtures/replica/local-cluster.js';
@@ -57,11 +58,11 @@ t.test('a write that too few confirm is answered as unknown with its count, and 
   t.equal(outcome.code, 'outcome_unknown');
   t.match(outcome.error?.message, /^1 of 2 replicas/);
   t.same(outcome.error?.extra, { acks: 1, required: 2, acks_by_region: { '': 1 } });
-  t.match(await read(n1.keyspace, 'k'), { value: 'v' });
+  t.has(await read(n1.keyspace, 'k'), { value: 'v' });
   cluster.network.pause(replicaId('n2'), false);
   cluster.network.pause(replicaId('n3'), false);
   await cluster.converged();
-  t.match(await read(cluster.node('n3').keyspace, 'k'), { value: 'v' });
+  t.has(await read(cluster.node('n3').keyspace, 'k'), { value: 'v' });
 });
 
 t.test('with too few alive nothing is written: the refusal comes at once (fail fast)', async (t) => {
@@ -87,7 +88,7 @@ t.test('a read at level all finds what was written on the other side of a cut', 
   await put(n2?.keyspace as never, 'k', 'new');
   cluster.isolate('n2', false);
   await until('n2 is back', () => (n1?.member.canMeet('all') === true ? true : undefined));
-  t.match(await read(n1?.keyspace as never, 'k', 'all'), { ok: true, value: 'new' });
+  t.has(await read(n1?.keyspace as never, 'k', 'all'), { ok: true, value: 'new' });
   for (const { id, member } of cluster.running) t.equal(member.reader.has('k'), true, `${id} has it before the answer`);
 });
 
@@ -131,8 +132,8 @@ t.test('what needs an order of all writes is refused with the reason (rule G9: d
   for (const consistency of ['linearizable', 'lease', 'stale'] as const) {
     t.equal((await read(keyspace, 'k', consistency)).code, 'unsupported_consistency');
   }
-  await t.rejects(keyspace.transferLeader(), { code: 'unsupported_by_engine' });
-  await t.rejects(keyspace.changeMembership(), { code: 'unsupported_by_engine' });
+  await t.rejects(keyspace.transferLeader(), { code: exactly('unsupported_by_engine') });
+  await t.rejects(keyspace.changeMembership(), { code: exactly('unsupported_by_engine') });
 });
 
 t.test('a delete of several keys is several deletes with one answer', async (t) => {

@@ -47,7 +47,7 @@ t.test('a full sync that is merged while the disk is busy with a batch that it c
   release();
   await until('its end', () => n2.failure ?? (n2.member.stats.fullSyncsReceived === 1 ? true : undefined));
   t.equal(n2.failure, null, 'the batch is not applied a second time');
-  t.match(await read(n2.keyspace, 'first'), { value: '1' });
+  t.has(await read(n2.keyspace, 'first'), { value: '1' });
 });
 
 for (const end of ['space returns', 'the replica stops', 'a minute has passed']) {

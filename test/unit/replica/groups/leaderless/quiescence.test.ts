@@ -98,7 +98,7 @@ t.test('a quiescent group serves every level, scrubs, and collects tombstones', 
   const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
   t.match(await put(n1.keyspace, 'k', 'v', { level: 'all' }), { ok: true });
   await pass(cluster, 20_000);
-  t.match(await read(n2.keyspace, 'k', 'all'), { value: 'v' });
+  t.has(await read(n2.keyspace, 'k', 'all'), { value: 'v' });
   t.same(await n2.member.scrub(), []);
   await del(n2.keyspace, 'k');
   await cluster.converged();
@@ -114,12 +114,12 @@ t.test('after a bounded-staleness read the group gossips, so later ones are serv
   const { keyspace } = cluster.node('n1');
   await put(cluster.node('n2').keyspace, 'k', 'v');
   await pass(cluster, 20_000);
-  t.match(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { value: 'v' });
+  t.has(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { value: 'v' });
   await pass(cluster, 5000);
   cluster.isolate('n3');
-  t.match(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { value: 'v' });
+  t.has(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { value: 'v' });
   await pass(cluster, 2000);
-  t.match(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { code: 'too_stale' });
+  t.has(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 1000 }), { code: 'too_stale' });
   await quiescent(cluster);
 });
 
@@ -130,9 +130,9 @@ t.test('the first bounded-staleness read of an idle group is served until the ou
   await pass(cluster, 60_000);
   cluster.isolate('n3');
   await pass(cluster, 1000);
-  t.match(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 2000 }), { value: 'v' });
+  t.has(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 2000 }), { value: 'v' });
   await pass(cluster, 1100);
-  t.match(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 2000 }), { code: 'too_stale' });
+  t.has(await read(keyspace, 'k', 'bounded', { maxStalenessMs: 2000 }), { code: 'too_stale' });
 });
 
 t.test('a freshness probe confirms nothing while the peer has a write that the quiescent member lacks', async (t) => {

@@ -98,7 +98,7 @@ t.test('a version that only this member has is brought to those asked (monotonic
   reads.read('quorum', ['k'], waiter, 1);
   reads.seal();
   answer(N2, [[]]);
-  t.match(events, [{ type: 'awaitDots', dots: [AT_3], need: [{ members: [N2, N1], count: 2 }] }]);
+  t.has(events, [{ type: 'awaitDots', dots: [AT_3], need: [{ members: [N2, N1], count: 2 }] }]);
 });
 
 t.test(
@@ -112,7 +112,7 @@ t.test(
     own.k = [AT_5];
     replicationWaits.onOutcome({ id: 1, result: 'covered', missing: [] });
     t.same(answers, [], 'n2 was made to have 3: a later read there would show less than 5');
-    t.match(events.slice(1), [{ type: 'awaitDots', id: 2, dots: [AT_5], need: [{ members: [N2, N1], count: 2 }] }]);
+    t.has(events.slice(1), [{ type: 'awaitDots', id: 2, dots: [AT_5], need: [{ members: [N2, N1], count: 2 }] }]);
     replicationWaits.onOutcome({ id: 2, result: 'covered', missing: [] });
     t.same(answers, ['read 1']);
     t.equal(events.length, 2, 'what all of them have is not asked for again');
@@ -130,7 +130,7 @@ t.test(
     answer(N2, [[AT_5]]);
     own.k = [AT_5, OF_B];
     replicationWaits.onOutcome({ id: 1, result: 'covered', missing: [] });
-    t.match(events.slice(1), [{ type: 'awaitDots', id: 2, dots: [OF_B] }], 'only what they were not made to have');
+    t.has(events.slice(1), [{ type: 'awaitDots', id: 2, dots: [OF_B] }], 'only what they were not made to have');
     replicationWaits.expire(1000);
     t.match(answers, [/^read_timeout 1: /]);
     t.equal(reads.pending, 0);
@@ -157,7 +157,7 @@ t.test('two reads one after the other, at two members: the second shows no less 
   second.reads.read('quorum', ['k'], second.waiter, 1);
   second.reads.seal();
   second.answer(N2, [at(N2).k]);
-  t.match(second.events, [{ type: 'awaitDots', dots: shown }], 'it has to have what the first one has shown');
+  t.has(second.events, [{ type: 'awaitDots', dots: shown }], 'it has to have what the first one has shown');
 });
 
 t.test('members that do not answer are asked again, and given up in time', async (t) => {

@@ -3,6 +3,7 @@ import { groupId, logIndex, originId, originLog, term, type GroupId } from '../.
 import { encodeBatch } from '../../../../../src/engines/leaderless/batch-codec.js';
 import { recoverLogs } from '../../../../../src/replica/groups/leaderless/recover.js';
 import type { RecoveredGroup } from '../../../../../src/storage/storage.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 const GROUP = groupId('likes', 0);
 const A = originId('n1~0123456789abcdef');
@@ -62,12 +63,12 @@ t.test(
 t.test('a log that begins after the checkpoint: files are missing, and nothing is guessed', async (t) => {
   const run = (): unknown =>
     recoverLogs(GROUP, new Map([logOf(A, 5, 8)]), { vector: new Map([[A, 4]]), boots: new Map() });
-  t.throws(run, { code: 'checkpoint_corrupt' });
+  t.throws(run, { code: exactly('checkpoint_corrupt') });
 });
 
 t.test('an entry that is no batch of its origin is damage', async (t) => {
   const [, ofB] = logOf(B, 0, 2);
   const run = (): unknown =>
     recoverLogs(GROUP, new Map([[originLog(GROUP, A), ofB]]), { vector: new Map(), boots: new Map() });
-  t.throws(run, { code: 'log_corrupt' });
+  t.throws(run, { code: exactly('log_corrupt') });
 });

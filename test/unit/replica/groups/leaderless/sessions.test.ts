@@ -1,6 +1,7 @@
 import t from 'tap';
 import { originId, replicaId } from '../../../../../src/base/brand.js';
 import { LIMITS } from '../../../../../src/base/limits.js';
+import { EMPTY } from '../../../../fixtures/patterns.js';
 import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
 import { del, put, read } from '../../../../fixtures/replica/leaderless-caller.js';
 import { until } from '../../../../fixtures/replica/local-cluster.js';
@@ -43,7 +44,7 @@ t.test('what the session has seen is fetched; unmet in time: 503 with what is mi
   t.equal((await read(n2.keyspace, 'k', 'one')).ok, true, 'without a session it is served');
   cluster.isolate('n2', false);
   await until('n2 is served again', () => (n2.member.reader.has('k') ? true : undefined));
-  t.match(await read(n2.keyspace, 'k', 'session', { seen }), { ok: true, value: 'v' });
+  t.has(await read(n2.keyspace, 'k', 'session', { seen }), { ok: true, value: 'v' });
 });
 
 t.test('a waiting request is woken by what it waits for', async (t) => {
@@ -56,10 +57,10 @@ t.test('a waiting request is woken by what it waits for', async (t) => {
   const write = put(n2.keyspace, 'k', 'later', { seen });
   await until('both wait', () => (n2.member.sessions.waiting === 2 ? true : undefined));
   cluster.network.pause(replicaId('n2'), false);
-  t.match(await waiting, { value: 'v' });
+  t.has(await waiting, { value: 'v' });
   t.match(await write, { ok: true });
   await cluster.converged();
-  t.match(await read(cluster.node('n1').keyspace, 'k'), { value: 'later' }, 'above what the session had seen');
+  t.has(await read(cluster.node('n1').keyspace, 'k'), { value: 'later' }, 'above what the session had seen');
 });
 
 t.test('a write that exists nowhere any more is reported as lost at once (rule D4: 410)', async (t) => {
@@ -96,7 +97,7 @@ t.test('causal order across three replicas with one link cut: no answer before i
     t.ok(Number(asked.value ?? -1) >= Number(answer.value ?? -1), `${asked.value} answered by ${answer.value}`);
   }
   await cluster.converged();
-  t.match(await read(n3?.keyspace as never, 'question'), { value: '49' }, 'n2 passed on what n1 could not send');
+  t.has(await read(n3?.keyspace as never, 'question'), { value: '49' }, 'n2 passed on what n1 could not send');
   t.ok(orders.length > 0);
 });
 
@@ -113,7 +114,7 @@ t.test('siblings: concurrent values are kept until a client that read them write
   t.same([...both.siblings].sort(), ['apple', 'pear']);
   await put(n1?.keyspace as never, 'cart', 'apple and pear', { context: both.seen.dots ?? [] });
   await cluster.converged();
-  t.match(await read(n2?.keyspace as never, 'cart'), { value: 'apple and pear', siblings: [] });
+  t.has(await read(n2?.keyspace as never, 'cart'), { value: 'apple and pear', siblings: EMPTY });
 });
 
 t.test('a context that is ahead of the replica is waited for: nothing is dropped by it later (rule G10)', async (t) => {
@@ -134,11 +135,11 @@ t.test('a context that is ahead of the replica is waited for: nothing is dropped
   t.equal(refused.code, 'dependencies_not_satisfied');
   t.same(refused.error?.extra, { missing: [{ replica: 'n1', have: 1, need: dot?.seq }] });
   t.equal((await del(n2?.keyspace as never, 'cart', { context: ahead })).code, 'dependencies_not_satisfied');
-  t.match(await read(n2?.keyspace as never, 'cart'), { value: 'apple' }, 'and nothing was written');
+  t.has(await read(n2?.keyspace as never, 'cart'), { value: 'apple' }, 'and nothing was written');
   cluster.isolate('n2', false);
   t.match(await put(n2?.keyspace as never, 'cart', 'plum', { context: ahead, waitMs: 5000 }), { ok: true });
   await cluster.converged();
-  t.match(await read(n1?.keyspace as never, 'cart'), { value: 'plum', siblings: [] });
+  t.has(await read(n1?.keyspace as never, 'cart'), { value: 'plum', siblings: EMPTY });
 });
 
 t.test('siblings: a client without contexts replaces what is there, its own last writes included', async (t) => {
@@ -147,16 +148,16 @@ t.test('siblings: a client without contexts replaces what is there, its own last
   const [n1, n2] = ['n1', 'n2'].map((id) => cluster.node(id));
   const set = (value: string) => put(n1?.keyspace as never, 'k', value, { replacesAll: true });
   await Promise.all(['1', '2', '3'].map((value) => set(value)));
-  t.match(await read(n1?.keyspace as never, 'k'), { value: '3', siblings: [] }, 'of one turn the last');
+  t.has(await read(n1?.keyspace as never, 'k'), { value: '3', siblings: EMPTY }, 'of one turn the last');
   const unanswered = [];
   for (const value of ['4', '5', '6']) {
     unanswered.push(set(value));
     await new Promise((resolve) => setImmediate(resolve));
   }
   await Promise.all(unanswered);
-  t.match(await read(n1?.keyspace as never, 'k'), { value: '6', siblings: [] }, 'and of turns that overlap');
+  t.has(await read(n1?.keyspace as never, 'k'), { value: '6', siblings: EMPTY }, 'and of turns that overlap');
   await cluster.converged();
-  t.match(await read(n2?.keyspace as never, 'k'), { value: '6', siblings: [] });
+  t.has(await read(n2?.keyspace as never, 'k'), { value: '6', siblings: EMPTY });
   cluster.isolate('n2');
   await put(n2?.keyspace as never, 'k', 'there', { replacesAll: true });
   await set('here');
@@ -167,9 +168,9 @@ t.test('siblings: a client without contexts replaces what is there, its own last
   await set('alone');
   await set('again');
   await cluster.converged();
-  t.match(
+  t.has(
     await read(n2?.keyspace as never, 'k'),
-    { value: 'again', siblings: [] },
+    { value: 'again', siblings: EMPTY },
     'no context is left to drop writes',
   );
 });

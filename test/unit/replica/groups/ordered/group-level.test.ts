@@ -7,6 +7,7 @@ import type { Command } from '../../../../../src/kv/types.js';
 import { atKnownLevel, GroupLevel } from '../../../../../src/replica/groups/ordered/group-level.js';
 import { BatchBuilder, decodeBatch, KvStateMachine, type KvBase } from '../../../../../src/state-machine/index.js';
 import { SUPPORTED_LEVEL } from '../../../../../src/state-machine/supported-level.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 import { call } from '../../../../fixtures/replica/scripts.js';
 
 const EMPTY: KvBase = { get: () => undefined, has: () => false, range: () => [] };
@@ -96,7 +97,13 @@ t.test('an entry or a checkpoint of an unknown level is refused with group, leve
   const machine = machineAfter();
   // The command has a field that no version can decode.
   const newer = Buffer.from([0x0a, 7, ...batchOf({ operations: [], level }).subarray(2), 0xff]);
-  t.throws(() => atKnownLevel(group, () => machine.applyBatch(newer, null)), { code: 'data_dir_newer', message });
+  t.throws(() => atKnownLevel(group, () => machine.applyBatch(newer, null)), {
+    code: exactly('data_dir_newer'),
+    message,
+  });
   const meta = encodeMeta({ ...decodeMeta(machine.freeze().meta), level });
-  t.throws(() => atKnownLevel(group, () => KvStateMachine.open(EMPTY, meta)), { code: 'data_dir_newer', message });
+  t.throws(() => atKnownLevel(group, () => KvStateMachine.open(EMPTY, meta)), {
+    code: exactly('data_dir_newer'),
+    message,
+  });
 });

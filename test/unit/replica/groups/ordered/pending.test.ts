@@ -1,6 +1,7 @@
 import t from 'tap';
 import { logIndex, replicaId, term } from '../../../../../src/base/brand.js';
 import { ProposalTable, type WriteBatch } from '../../../../../src/replica/groups/common/pending.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 const N1 = replicaId('n1');
 const N2 = replicaId('n2');
@@ -49,7 +50,11 @@ t.test('what leaders of several terms appended at one index stays open until one
     ],
   );
   t.equal(table.size, 1);
-  t.throws(() => table.appended(batch(4), logIndex(9), term(3)), 'one leader fills an index once');
+  t.throws(
+    () => table.appended(batch(4), logIndex(9), term(3)),
+    { name: exactly('InvariantViolation') },
+    'one leader fills an index once',
+  );
 });
 
 t.test('an entry of a newer term settles what is older, wherever it was', async (t) => {

@@ -237,7 +237,7 @@ t.test('without repair, a write that stops the replica has an unknown outcome', 
   leader.storage.checkpoint(leader.member.group).get = () => {
     throw new KvorumError('checkpoint_corrupt');
   };
-  t.match(await new Caller().put(leader.keyspace, 'key', 'value'), { code: 'outcome_unknown' });
+  t.has(await new Caller().put(leader.keyspace, 'key', 'value'), { code: 'outcome_unknown' });
   t.equal(leader.failure?.code, 'checkpoint_corrupt');
 });
 

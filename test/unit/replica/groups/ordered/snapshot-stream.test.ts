@@ -164,7 +164,7 @@ t.test('a last piece that cannot be taken now tells the engine that nothing will
   t.equal(bench.chunks.at(-1)?.last, true, 'all of it fits the window');
   await bench.deliver();
   t.equal(bench.aborted, 1);
-  t.match(bench.steps, [{ type: 'snapshotSent', ok: false }]);
+  t.has(bench.steps, [{ type: 'snapshotSent', ok: false }]);
 });
 
 t.test('a leader of another term streams no more', async (t) => {
@@ -173,7 +173,7 @@ t.test('a leader of another term streams no more', async (t) => {
   bench.sender.check(term(1), 0);
   t.equal(bench.steps.length, 0);
   bench.sender.check(term(3), 0);
-  t.match(bench.steps, [{ type: 'snapshotSent', ok: false }]);
+  t.has(bench.steps, [{ type: 'snapshotSent', ok: false }]);
 });
 
 /** Its disk has no room for a snapshot until there is some. */

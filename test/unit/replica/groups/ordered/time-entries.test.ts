@@ -284,7 +284,7 @@ t.test('the first command that needs the time waits until most clocks are known'
     agreedMs: 0,
     asks: true,
   });
-  t.match(alone.sent.at(-1), { to: 'n2', asks: false }, 'who asks is answered');
+  t.has(alone.sent.at(-1), { to: 'n2', asks: false }, 'who asks is answered');
 });
 
 t.test('another leader whose clock differs a little goes on from the log', async (t) => {

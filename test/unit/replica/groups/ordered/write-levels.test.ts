@@ -78,7 +78,7 @@ t.test('local is the region of the replica that the client asked', async (t) => 
 t.test('too few are alive: nothing is written; too few confirm in time: how many did', async (t) => {
   const bench = new Bench();
   bench.alive = MEMBERS.slice(0, 4);
-  t.match(bench.begin('all'), { code: 'not_enough_replicas', extra: { alive: 4, required: 5 } });
+  t.has(bench.begin('all'), { code: 'not_enough_replicas', extra: { alive: 4, required: 5 } });
   bench.alive = MEMBERS;
   bench.commit('all', 'a1', 'a1', 'a2', 'b1');
   bench.nowMs = 99;
@@ -101,7 +101,7 @@ t.test(
       t.same(bench.acknowledged, { required: 3, regions: null }, level);
     }
     for (const level of ['local_one', 'local_quorum', 'each_quorum', 'all'] as const) {
-      t.match(bench.begin(level), { code: 'not_leader', extra: { leader: 'a2' } }, level);
+      t.has(bench.begin(level), { code: 'not_leader', extra: { leader: 'a2' } }, level);
     }
   },
 );
@@ -111,7 +111,7 @@ t.test('a leader that is replaced meanwhile does not know who has the write', as
   bench.commit('all', 'a1', 'a1', 'a2', 'b1');
   bench.leads = false;
   bench.levels.check();
-  t.match(bench.answers, [['outcome_unknown']]);
+  t.has(bench.answers, [['outcome_unknown']]);
 });
 
 t.test('what was not written waits for no member', async (t) => {

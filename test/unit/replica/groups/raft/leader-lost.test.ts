@@ -23,7 +23,7 @@ t.test('writes that reach a follower after its leader was lost wait for the next
     (await Promise.all(outcomes)).filter(({ ok }) => !ok),
     [],
   );
-  t.match(await caller.read(follower.keyspace, 'k19'), { ok: true, value: '19' });
+  t.has(await caller.read(follower.keyspace, 'k19'), { ok: true, value: '19' });
 });
 
 t.test(

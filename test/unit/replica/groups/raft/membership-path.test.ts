@@ -11,6 +11,7 @@ import { MembershipPath } from '../../../../../src/replica/groups/raft/membershi
 import type { MembershipRequest, MembershipResult } from '../../../../../src/replica/router.js';
 import { createMemberStats } from '../../../../../src/replica/groups/common/stats.js';
 import { voters } from '../../../../fixtures/membership.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 const N4 = replicaId('n4');
 const INFO: MemberInfo = { id: N4, folder: null, peer: '10.0.0.4:1', http: null, redis: null, region: null };
@@ -123,7 +124,7 @@ t.test('done is what is committed, not what was appended (rule M2)', async (t) =
   harness.accept(11);
   t.equal(await code(change), 'waits');
   harness.commit(11, LEARNING);
-  t.match(await change.settled(), { changed: true, index: 11, membership: { learners: ['n4'] } });
+  t.has(await change.settled(), { changed: true, index: 11, membership: { learners: ['n4'] } });
   t.match(harness.stats, { membershipChangesDone: 1, membershipChangesRefused: 0 });
 });
 
@@ -201,7 +202,7 @@ t.test('what is done already is done', async (t) => {
   const elsewhere = harness.start({ op: 'add', member: { ...INFO, peer: '10.0.0.9:1' } });
   harness.refuse('already_member');
   harness.pass(0);
-  t.match(await elsewhere.settled(), { code: 'already_member', extra: { member: { peer: '10.0.0.4:1' } } });
+  t.has(await elsewhere.settled(), { code: 'already_member', extra: { member: { peer: '10.0.0.4:1' } } });
   harness.committed = GONE;
   const remove = harness.start(REMOVE);
   harness.refuse('unknown_member');
@@ -238,7 +239,7 @@ t.test('refusals that pass by themselves are waited for, the others are answered
   }
   const removed = harness.start(ADD);
   harness.refuse('id_removed');
-  t.match(await removed.settled(), { code: 'id_removed', message: /never used again/ });
+  t.match(await removed.settled(), { code: exactly('id_removed'), message: /never used again/ });
 });
 
 t.test('patience ends', async (t) => {
@@ -258,7 +259,7 @@ t.test('a promotion may wait until the learner has caught up (rule M6)', async (
   harness.progress = [{ ...progress, matchIndex: logIndex(100), recentlyActive: true }];
   const impatient = harness.start(PROMOTE);
   harness.refuse('not_caught_up');
-  t.match(await impatient.settled(), {
+  t.has(await impatient.settled(), {
     code: 'not_caught_up',
     message: 'n4 has 100 of 500 log entries (lag 400)',
     extra: { match_index: 100, last_index: 500, lag: 400, active: true },
@@ -284,7 +285,7 @@ t.test('at the deadline the answer says what is certain, and what is not', async
   const accepted = harness.start(ADD, 100);
   harness.accept(11);
   harness.pass(101);
-  t.match(await accepted.settled(), { code: 'outcome_unknown', message: /accepted at index 11/ });
+  t.match(await accepted.settled(), { code: exactly('outcome_unknown'), message: /accepted at index 11/ });
   harness.accept(12);
   t.equal(harness.path.pending, 0, 'a late answer has no request');
   const refused = harness.start(ADD, 100);

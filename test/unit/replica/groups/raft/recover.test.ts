@@ -4,6 +4,7 @@ import type { Entry } from '../../../../../src/engines/raft/messages.js';
 import { reconcile } from '../../../../../src/replica/groups/raft/recover.js';
 import type { CheckpointMark, RecoveredGroup } from '../../../../../src/storage/storage.js';
 import { formedBy, pairOf } from '../../../../fixtures/membership.js';
+import { EMPTY, exactly } from '../../../../fixtures/patterns.js';
 
 const GROUP = groupId('default', 0);
 const membership = formedBy('n1', 'n2', 'n3');
@@ -24,14 +25,14 @@ function mark(index: number, of: number): CheckpointMark {
 }
 
 t.test('nothing, or a log without a checkpoint', async (t) => {
-  t.match(reconcile(GROUP, undefined, null), { hardState: null, baseIndex: 0, appliedIndex: 0, entries: [] });
+  t.match(reconcile(GROUP, undefined, null), { hardState: null, baseIndex: 0, appliedIndex: 0, entries: EMPTY });
   t.match(reconcile(GROUP, log(0, 0, [1, 1]), null), { baseIndex: 0, appliedIndex: 0, entries: { length: 2 } });
 });
 
 t.test('a checkpoint within the log keeps the whole log', async (t) => {
   const found = reconcile(GROUP, log(2, 1, [1, 2, 2]), mark(4, 2));
   t.match(found, { baseIndex: 2, baseTerm: 1, appliedIndex: 4, entries: { length: 3 } });
-  t.match(found.hardState, { term: 9, vote: 'n2', commit: 4 });
+  t.has(found.hardState, { term: 9, vote: 'n2', commit: 4 });
 });
 
 t.test('a checkpoint ahead of the log, or at odds with it, restarts the log (rule S5)', async (t) => {
@@ -47,6 +48,6 @@ t.test('a checkpoint of a newer term raises ours, without a vote', async (t) => 
 });
 
 t.test('a log that begins after the checkpoint has lost entries', async (t) => {
-  t.throws(() => reconcile(GROUP, log(7, 1, [1]), mark(6, 1)), { code: 'checkpoint_corrupt' });
-  t.throws(() => reconcile(GROUP, log(7, 1, [1]), null), { code: 'checkpoint_corrupt' });
+  t.throws(() => reconcile(GROUP, log(7, 1, [1]), mark(6, 1)), { code: exactly('checkpoint_corrupt') });
+  t.throws(() => reconcile(GROUP, log(7, 1, [1]), null), { code: exactly('checkpoint_corrupt') });
 });

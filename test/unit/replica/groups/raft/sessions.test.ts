@@ -34,7 +34,7 @@ t.test('what does not come in time is answered with what is missing, and nothing
   t.equal(follower.member.writes.pendingBatches, 0);
   const waiting = read(follower.keyspace, 'k', 'stale', seen);
   cluster.isolate(follower.id, false);
-  t.match(await waiting, { value: 'v' });
+  t.has(await waiting, { value: 'v' });
 });
 
 t.test('a session of a history that was lost is refused and does not hang', async (t) => {
@@ -47,7 +47,7 @@ t.test('a session of a history that was lost is refused and does not hang', asyn
     t.equal((await read(keyspace, 'k', consistency, future)).code, 'causal_history_lost', consistency);
   }
   t.equal((await put(keyspace, 'k', 'w', future)).code, 'causal_history_lost');
-  t.match(await read(keyspace, 'k', 'linearizable', after(member.revision)), { value: 'v' });
+  t.has(await read(keyspace, 'k', 'linearizable', after(member.revision)), { value: 'v' });
   await until('no session waits any more', () => (member.sessions.waiting === 0 ? true : undefined));
 });
 

@@ -185,7 +185,7 @@ t.test('peers of an older version are not asked, nor does a sole voter ask', asy
   const replicas = new Replicas('abc', 'ab');
   replicas.older.add('b');
   t.same(replicas.read('a', 0, 1), [true, false]);
-  t.match(replicas.wire, { length: 1, 0: { to: 'c' } });
+  t.has(replicas.wire, { length: 1, 0: { to: 'c' } });
   replicas.older.add('c');
   t.same(replicas.read('a', 0), [false]);
   t.same(new Replicas('a', 'a').read('a', 0), [false]);

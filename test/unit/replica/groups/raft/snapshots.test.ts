@@ -59,7 +59,7 @@ for (const kind of ['memory', 'disk'] as const) {
     await leader.member.checkpointNow(); // Nothing comes after the snapshot that could wake up the read.
     cluster.isolate(away.id, false);
     const read = caller.read(away.keyspace, `k${next - 1}`);
-    t.match(await read, { ok: true, value: `${next - 1}:${VALUE}` }, 'served without another write');
+    t.has(await read, { ok: true, value: `${next - 1}:${VALUE}` }, 'served without another write');
     await sameEverywhere(t, cluster);
     t.equal(away.member.stats.snapshotsReceived, 1);
     t.equal(away.member.checkpointIndex > last, true);

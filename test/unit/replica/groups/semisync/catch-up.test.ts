@@ -1,4 +1,5 @@
 import t from 'tap';
+import { exactly } from '../../../../fixtures/patterns.js';
 import { get, put } from '../../../../fixtures/replica/semisync-caller.js';
 import { FEED, SemisyncCluster } from '../../../../fixtures/replica/semisync-cluster.js';
 import { testDirectory } from '../../../../fixtures/test-directory.js';
@@ -38,8 +39,8 @@ t.test('everything is there after all have stopped, from log and checkpoint', as
   for (const id of cluster.ids) await cluster.startReplica(id);
   const { keyspace, member } = await cluster.led();
   t.equal(member.revision, revision);
-  t.match(await get(keyspace, 'last', 'strong'), { value: '1' });
-  t.match(await get(keyspace, 'k7', 'strong'), { value: '7' });
+  t.has(await get(keyspace, 'last', 'strong'), { value: '1' });
+  t.has(await get(keyspace, 'k7', 'strong'), { value: '7' });
   await cluster.converged();
 });
 
@@ -53,8 +54,8 @@ t.test(
     await cluster.restartReplica('n1');
     const { keyspace, member } = await cluster.led('n1', 2);
     t.ok((member.core?.term ?? 0) > before, 'a ballot is used once');
-    t.match(await get(keyspace, 'a', 'strong'), { value: '1' });
-    t.match(await keyspace.semisync.failovers(), [{ leader: 'n1', before: 'n1', forced: false }, { leader: 'n1' }]);
+    t.has(await get(keyspace, 'a', 'strong'), { value: '1' });
+    t.has(await keyspace.semisync.failovers(), [{ leader: 'n1', before: 'n1', forced: false }, { leader: 'n1' }]);
   },
 );
 
@@ -66,8 +67,8 @@ t.test('a group of one serves, and one of two needs both', async (t) => {
   });
   t.teardown(() => alone.close());
   t.match(await put(alone.node('n1').keyspace, 'a', '1'), { ok: true });
-  t.match(await get(alone.node('n1').keyspace, 'a', 'strong'), { value: '1' });
-  t.match(alone.node('n1').keyspace.memberships().latest.membership.voters, ['n1']);
+  t.has(await get(alone.node('n1').keyspace, 'a', 'strong'), { value: '1' });
+  t.has(alone.node('n1').keyspace.memberships().latest.membership.voters, ['n1']);
 });
 
 t.test('the members are the voters of the cluster, which are changed elsewhere', async (t) => {
@@ -77,10 +78,10 @@ t.test('the members are the voters of the cluster, which are changed elsewhere',
   t.same(keyspace.memberships().committed.membership.voters, ['n1', 'n2']);
   t.equal(member.membershipStatus, 'voter');
   t.equal(keyspace.semisync.followers, 1);
-  await t.rejects(keyspace.changeMembership(), { code: 'unsupported_by_engine' });
-  await t.rejects(keyspace.transferLeader('n2' as never), { code: 'unsupported_by_engine' });
+  await t.rejects(keyspace.changeMembership(), { code: exactly('unsupported_by_engine') });
+  await t.rejects(keyspace.transferLeader('n2' as never), { code: exactly('unsupported_by_engine') });
   t.match(storage.log.recovered.get(FEED) ?? null, null, 'a fresh folder');
-  t.match(keyspace.status(), { engine: { engine: 'semisync', role: 'leader' }, keyspace: 'feed', partition: 0 });
+  t.has(keyspace.status(), { engine: { engine: 'semisync', role: 'leader' }, keyspace: 'feed', partition: 0 });
 });
 
 t.test('without disks, who comes back with nothing is brought up again, follower or leader', async (t) => {
@@ -94,7 +95,7 @@ t.test('without disks, who comes back with nothing is brought up again, follower
   await cluster.converged();
   await cluster.restartReplica('n1');
   const { keyspace } = await cluster.led();
-  t.match(await get(keyspace, 'b', 'strong'), { value: '1' });
+  t.has(await get(keyspace, 'b', 'strong'), { value: '1' });
   t.match(await put(keyspace, 'c', '1'), { ok: true });
   await cluster.converged();
   t.equal(cluster.running.length, 3, 'no member took the empty log for a disk that was wiped');

@@ -55,15 +55,15 @@ async function deposed(t: Test) {
 /** Whatever is asked of n1 now, and later: nothing of its suffix is seen. */
 async function servesNothingOfIt(t: Test, members: SemisyncMembers): Promise<void> {
   const n1 = members.keyspace('n1');
-  t.match(await get(n1, 'a', 'follower'), { value: 'before' });
-  t.match(await get(n1, 'a', 'leader'), { ok: false, code: 'not_leader', error: { extra: { leader: 'n2' } } });
+  t.has(await get(n1, 'a', 'follower'), { value: 'before' });
+  t.has(await get(n1, 'a', 'leader'), { ok: false, code: 'not_leader', error: { extra: { leader: 'n2' } } });
   const strong = get(n1, 'a', 'strong');
   members.turn('n1');
-  t.match(await strong, { ok: false, code: 'not_leader' });
-  t.match(await put(n1, 'a', 'late'), { ok: false, code: 'not_leader' });
+  t.has(await strong, { ok: false, code: 'not_leader' });
+  t.has(await put(n1, 'a', 'late'), { ok: false, code: 'not_leader' });
   members.runUntil(() => members.member('n1').reader.size === 2);
-  t.match(await get(n1, 'a', 'follower'), { value: 'before' });
-  t.match(await get(n1, 'b', 'follower'), { value: 'after' });
+  t.has(await get(n1, 'a', 'follower'), { value: 'before' });
+  t.has(await get(n1, 'b', 'follower'), { value: 'after' });
   t.equal(members.member('n1').digest(), members.member('n2').digest());
 }
 

@@ -53,7 +53,7 @@ t.test('a large state is hashed a step per turn, while writes go on, and as of i
   for (let turn = 0; turn < 20; turn++) for (const id of IDS) members.turn(id);
   await Promise.all(asked);
   t.same(digests, [before, before, before]);
-  t.match(await again, { index: at, keys: MANY_KEYS, digest: before }, 'who asks for the same one joins');
+  t.has(await again, { index: at, keys: MANY_KEYS, digest: before }, 'who asks for the same one joins');
   t.not(n1.digest(), before);
   t.equal(n1.digest(), members.member('n2').digest(), 'what was written meanwhile is not lost with the frozen state');
 });
@@ -88,7 +88,7 @@ t.test('one at a time, and a checkpoint waits for it: another position passes by
   t.ok(n2.checkpointIndex > at, 'the checkpoint was written afterwards');
   const now = semisync.digestAt(null, 0);
   for (let turn = 0; turn < 20; turn++) members.turn('n2');
-  t.match(await now, { index: n2.appliedIndex, digest: n2.digest() });
+  t.has(await now, { index: n2.appliedIndex, digest: n2.digest() });
 });
 
 t.test('a replica that stops ends what it has begun', async (t) => {

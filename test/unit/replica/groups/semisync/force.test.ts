@@ -5,6 +5,7 @@ import { assert } from '../../../../../src/base/assert.js';
 import { BatchBuilder } from '../../../../../src/state-machine/index.js';
 import { Failovers } from '../../../../../src/replica/groups/semisync/failovers.js';
 import { createSemisyncStats } from '../../../../../src/replica/groups/semisync/stats.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 import { until } from '../../../../fixtures/replica/local-cluster.js';
 import { get, put, putAcknowledged } from '../../../../fixtures/replica/semisync-caller.js';
 import { FEED, SemisyncCluster } from '../../../../fixtures/replica/semisync-cluster.js';
@@ -45,7 +46,7 @@ t.test('force goes on with what answers, says what it may cost, and the others a
   const dir = testDirectory(t);
   const { cluster, promotion } = await forced(dir);
   t.teardown(() => cluster.close());
-  t.match(promotion, { leader: 'n3', promised: ['n3'], required: 2, lossPossible: true });
+  t.has(promotion, { leader: 'n3', promised: ['n3'], required: 2, lossPossible: true });
   t.match(await put(cluster.node('n3').keyspace, 'a', '1'), { ok: false }, 'nothing is acknowledged by it alone');
   cluster.isolate('n1', false);
   cluster.isolate('n3', false);
@@ -55,14 +56,14 @@ t.test('force goes on with what answers, says what it may cost, and the others a
   for (const id of ['n1', 'n2']) {
     const { discarded, keyspace, member } = cluster.node(id);
     t.match(await get(keyspace, 'lost', 'follower'), { value: null });
-    t.match(await get(keyspace, 'kept', 'follower'), { value: '1' });
+    t.has(await get(keyspace, 'kept', 'follower'), { value: '1' });
     t.equal(member.core?.status().diverged, false);
     t.equal(member.stats.snapshotsReceived, 1, 'its state was rolled back by a full sync');
     t.equal(member.stats.discardedAcked, 1);
     t.ok(discarded.some(({ commit, entries }) => (entries[0]?.index ?? Infinity) <= commit));
     const failovers = await keyspace.semisync.failovers();
     const row = failovers.find((failover) => failover.discarded !== null);
-    t.match(row, {
+    t.has(row, {
       epoch: promotion.epoch,
       leader: 'n3',
       forced: true,
@@ -141,7 +142,7 @@ t.test('a member that does not know what was acknowledged does not deny it (rule
     builder.addCommand({ operations: [{ op: 'delete', key: 'a' }] });
     const entry = { index: 5, term: 64, kind: 'commands', payload: builder.take() };
     failovers.keep({ epoch: 128, entries: [entry], commit, certain: true, beforeLog: false } as never, led as never);
-    t.match(logged, [{ writes: 1, ...counts }], `commit ${commit}, led ${led}`);
+    t.has(logged, [{ writes: 1, ...counts }], `commit ${commit}, led ${led}`);
   }
   t.end();
 });
@@ -158,7 +159,7 @@ t.test(
     await putAcknowledged(cluster.node('n1').keyspace, 'a', '1');
     await cluster.converged();
     for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, true);
-    t.match(await put(cluster.node('n1').keyspace, 'a', '2'), { code: 'outcome_unknown' });
+    t.has(await put(cluster.node('n1').keyspace, 'a', '2'), { code: 'outcome_unknown' });
     cluster.isolate('n1');
     cluster.isolate('n2');
     for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, false);
@@ -186,13 +187,13 @@ t.test('earlier sessions get the error that their history is lost, at every memb
   assert(written.ok, 'it was acknowledged');
   const seen = { revision: written.revision, epoch: (promotion.epoch - 64) as typeof promotion.epoch };
   for (const { keyspace } of cluster.running) {
-    t.match(await get(keyspace, 'kept', 'follower', { seen }), { ok: false, code: 'causal_history_lost' });
+    t.has(await get(keyspace, 'kept', 'follower', { seen }), { ok: false, code: 'causal_history_lost' });
   }
-  t.match(await put(cluster.node('n3').keyspace, 'a', '1', { seen }), { ok: false, code: 'causal_history_lost' });
+  t.has(await put(cluster.node('n3').keyspace, 'a', '1', { seen }), { ok: false, code: 'causal_history_lost' });
   const now = { revision: written.revision, epoch: promotion.epoch };
   t.match(await put(cluster.node('n3').keyspace, 'a', '2'), { ok: true });
   await cluster.converged();
-  t.match(await get(cluster.node('n1').keyspace, 'a', 'follower', { seen: now }), { value: '2' });
+  t.has(await get(cluster.node('n1').keyspace, 'a', 'follower', { seen: now }), { value: '2' });
 });
 
 t.test('a read that waits while its member is rolled back gets the error that its history is lost', async (t) => {
@@ -204,7 +205,7 @@ t.test('a read that waits while its member is rolled back gets the error that it
   const ofOther = get(keyspace, 'lost', 'bounded', { here: true });
   t.equal(member.reads.pendingBatches, 2, 'n2 has what the session has seen, and waits for a leader');
   cluster.isolate('n3', false, ['n2']);
-  t.match(await ofSession, { ok: false, code: 'causal_history_lost' });
+  t.has(await ofSession, { ok: false, code: 'causal_history_lost' });
   t.match(await ofOther, { ok: true, value: null });
 });
 
@@ -248,7 +249,7 @@ t.test('who is being rebuilt does not count towards promises, also after a resta
   const { keyspace, member } = cluster.node('n2');
   t.equal(member.core?.status().diverged, true, 'that was on disk before anything was discarded');
   t.ok((member.core?.term ?? 0) >= promotion.epoch);
-  await t.rejects(keyspace.semisync.promote(false), { code: 'diverged' });
+  await t.rejects(keyspace.semisync.promote(false), { code: exactly('diverged') });
 });
 
 t.test('by force even a member that never had anything leads, and the others go back to nothing', async (t) => {
@@ -283,5 +284,5 @@ t.test('by force even a member that never had anything leads, and the others go 
   }
   for (const id of cluster.ids) await cluster.restartReplica(id);
   await cluster.led('n3', 2);
-  t.match(await get(cluster.node('n3').keyspace, 'new', 'strong'), { value: '1' });
+  t.has(await get(cluster.node('n3').keyspace, 'new', 'strong'), { value: '1' });
 });

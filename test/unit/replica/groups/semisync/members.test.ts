@@ -2,6 +2,7 @@ import t from 'tap';
 import type { ReplicaId } from '../../../../../src/base/brand.js';
 import { votersOnly } from '../../../../../src/engines/raft/membership.js';
 import type { MembershipRequest, MembershipResult } from '../../../../../src/replica/router.js';
+import { EMPTY, exactly } from '../../../../fixtures/patterns.js';
 import { put } from '../../../../fixtures/replica/semisync-caller.js';
 import { SemisyncMembers } from '../../../../fixtures/replica/semisync-members.js';
 
@@ -39,7 +40,7 @@ t.test('a replica joins with everything, leaves, and comes back with nothing', a
     await members.join('n4');
     t.equal(members.member('n4').membershipStatus, 'unknown');
     const added = await change(members, adding('n4'));
-    t.match(added, { changed: true, membership: { voters: ['n1', 'n2', 'n3', 'n4'], outgoing: [] } }, `stay ${stay}`);
+    t.has(added, { changed: true, membership: { voters: ['n1', 'n2', 'n3', 'n4'], outgoing: EMPTY } }, `stay ${stay}`);
     members.runUntil(() => members.member('n4').reader.size === 1);
     t.equal(members.member('n4').membershipStatus, 'voter');
     t.equal(members.keyspace('n1').semisync.followers, 3);
@@ -47,7 +48,7 @@ t.test('a replica joins with everything, leaves, and comes back with nothing', a
     t.match(await change(members, { op: 'promote', replica: 'n4' as ReplicaId, untilCaughtUp: true }), {
       changed: false,
     });
-    t.match(await change(members, removing('n4')), { changed: true, membership: { voters: ['n1', 'n2', 'n3'] } });
+    t.has(await change(members, removing('n4')), { changed: true, membership: { voters: ['n1', 'n2', 'n3'] } });
     members.remove('n4');
   }
   t.match(await change(members, removing('n4')), { changed: false });
@@ -55,14 +56,23 @@ t.test('a replica joins with everything, leaves, and comes back with nothing', a
 
 t.test('a change that cannot be made is refused', async (t) => {
   const members = await SemisyncMembers.start({ writeQuorum: 2 });
-  await t.rejects(change(members, removing('n3'), 'n2'), { code: 'not_leader', extra: { leader: 'n1' } });
-  await t.rejects(change(members, removing('n1')), { code: 'change_pending', message: /promote another member/ });
-  await t.rejects(change(members, removing('n3')), { code: 'would_lose_quorum' });
+  await t.rejects(change(members, removing('n3'), 'n2'), {
+    code: exactly('not_leader'),
+    extra: { leader: exactly('n1') },
+  });
+  await t.rejects(change(members, removing('n1')), {
+    code: exactly('change_pending'),
+    message: /promote another member/,
+  });
+  await t.rejects(change(members, removing('n3')), { code: exactly('would_lose_quorum') });
   await t.rejects(change(members, { op: 'promote', replica: 'n4' as ReplicaId, untilCaughtUp: true }), {
-    code: 'unknown_member',
+    code: exactly('unknown_member'),
   });
   members.old.add('n2');
-  await t.rejects(change(members, removing('n3')), { code: 'unsupported_by_engine', message: /n2 runs a version/ });
+  await t.rejects(change(members, removing('n3')), {
+    code: exactly('unsupported_by_engine'),
+    message: /n2 runs a version/,
+  });
 });
 
 t.test('one who stops leading, or the replica, answers what is open', async (t) => {
@@ -71,10 +81,10 @@ t.test('one who stops leading, or the replica, answers what is open', async (t) 
   const waits = member.changeMembership(adding('n4'), LONG_MS);
   members.turn('n1');
   members.tick('n1', 0, 2 * LONG_MS);
-  await t.rejects(waits, { code: 'not_caught_up' }, 'it does not run');
+  await t.rejects(waits, { code: exactly('not_caught_up') }, 'it does not run');
   for (const id of ['n2', 'n3']) members.cut.add(id);
   const begun = member.changeMembership(removing('n3'), LONG_MS);
   members.turn('n1');
   members.tick('n1', 0, 2 * LONG_MS);
-  await t.rejects(begun, { code: 'outcome_unknown' });
+  await t.rejects(begun, { code: exactly('outcome_unknown') });
 });

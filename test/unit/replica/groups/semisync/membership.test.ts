@@ -2,6 +2,7 @@ import t from 'tap';
 import { votersOnly } from '../../../../../src/engines/raft/membership.js';
 import { changed, formedWith, type Members } from '../../../../../src/engines/semisync/members.js';
 import { Memberships } from '../../../../../src/replica/groups/semisync/membership.js';
+import { EMPTY } from '../../../../fixtures/patterns.js';
 
 const ids = (names: string) => names.split('') as never[];
 
@@ -14,12 +15,12 @@ t.test('members are described once, and again when they or their place have chan
   const next = changed(first, { op: 'remove', replica: ids('b')[0] as never }) as Members;
   const during = { committed: at(0, first), latest: at(5, next) };
   const described = memberships.of(during);
-  t.match(described.committed, { index: 0, membership: { voters: ids('abc'), outgoing: [] } });
-  t.match(described.latest, { index: 5, membership: { voters: ids('ac'), outgoing: ids('abc') } });
+  t.has(described.committed, { index: 0, membership: { voters: ids('abc'), outgoing: EMPTY } });
+  t.has(described.latest, { index: 5, membership: { voters: ids('ac'), outgoing: ids('abc') } });
   t.equal(memberships.of({ ...during }), described);
   const committed = memberships.of({ committed: at(5, next), latest: at(5, next) });
   t.equal(committed.committed, committed.latest);
-  t.match(committed.committed, { index: 5, membership: { voters: ids('ac') } });
+  t.has(committed.committed, { index: 5, membership: { voters: ids('ac') } });
   const unknown = memberships.of({ committed: at(0, null), latest: at(0, null) });
-  t.match(unknown.latest, { membership: { voters: [], members: [] } });
+  t.match(unknown.latest, { membership: { voters: EMPTY, members: EMPTY } });
 });

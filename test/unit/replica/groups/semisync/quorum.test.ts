@@ -1,4 +1,5 @@
 import t from 'tap';
+import { exactly } from '../../../../fixtures/patterns.js';
 import { until } from '../../../../fixtures/replica/local-cluster.js';
 import { get, put, putAcknowledged } from '../../../../fixtures/replica/semisync-caller.js';
 import { SemisyncCluster } from '../../../../fixtures/replica/semisync-cluster.js';
@@ -25,10 +26,10 @@ t.test('numbers that make no sense are refused, and so is asking a follower', as
   t.teardown(() => cluster.close());
   const { semisync } = cluster.node('n1').keyspace;
   for (const number of [0, -1, 3, 1.5, Number.NaN]) {
-    await t.rejects(semisync.setWriteQuorum(number), { code: 'bad_request' }, `${number}`);
+    await t.rejects(semisync.setWriteQuorum(number), { code: exactly('bad_request') }, `${number}`);
   }
   const follower = cluster.node('n2').keyspace.semisync;
-  await t.rejects(follower.setWriteQuorum(2), { code: 'not_leader', extra: { leader: 'n1' } });
+  await t.rejects(follower.setWriteQuorum(2), { code: exactly('not_leader'), extra: { leader: exactly('n1') } });
 });
 
 t.test('with allowAsync a write quorum of 0 answers when the leader has it', async (t) => {
@@ -42,7 +43,7 @@ t.test('with allowAsync a write quorum of 0 answers when the leader has it', asy
   t.match(await keyspace.semisync.setWriteQuorum(0), { before: 1, writeQuorum: 0 });
   cluster.isolate('n1');
   t.match(await put(keyspace, 'a', '2'), { ok: true }, 'no other member receives it');
-  t.match(await get(keyspace, 'a'), { value: '2' });
+  t.has(await get(keyspace, 'a'), { value: '2' });
 });
 
 t.test('it survives another leader and restarts, and an edited topology changes nothing', async (t) => {
@@ -102,10 +103,13 @@ t.test('a change that finds no followers is refused; one that loses them has an 
   const { keyspace, member } = cluster.node('n1');
   await putAcknowledged(keyspace, 'a', '1');
   for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, true);
-  await t.rejects(keyspace.semisync.setWriteQuorum(2), { code: 'outcome_unknown' });
+  await t.rejects(keyspace.semisync.setWriteQuorum(2), { code: exactly('outcome_unknown') });
   for (const id of ['n2', 'n3']) cluster.network.pause(cluster.node(id).id, false);
   await until('that it is committed', () => (member.core?.status().promises === 2 ? true : undefined));
   cluster.isolate('n1');
   await until('that no follower is left', () => (member.core?.status().available === 0 ? true : undefined));
-  await t.rejects(keyspace.semisync.setWriteQuorum(1), { code: 'not_enough_replicas', extra: { required: 2 } });
+  await t.rejects(keyspace.semisync.setWriteQuorum(1), {
+    code: exactly('not_enough_replicas'),
+    extra: { required: 2 },
+  });
 });

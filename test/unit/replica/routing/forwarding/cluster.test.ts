@@ -9,6 +9,7 @@ import { createCluster, type Cluster } from '../../../../../src/host/cluster.js'
 import type { SemisyncStatus } from '../../../../../src/engines/semisync/semisync.js';
 import type { ReplicaNode } from '../../../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../../../cluster/ports.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 import { forwardBetween, makeRemote, partitionOfGroup } from '../../../../fixtures/remote-keyspaces.js';
 import { until } from '../../../../fixtures/replica/local-cluster.js';
 import { RawClient } from '../../../../fixtures/resp-wire.js';
@@ -157,7 +158,7 @@ t.test('a replica without partitions', async (t) => {
       t.same(new Set(seen.keys()), new Set(groups));
       if (keyspace === 'default') for (const each of seen.values()) t.ok((each.epoch ?? 0) > 0, 'with its epoch');
       const read = await ask('GET', `${prefix}/a`, session);
-      t.match(await read.json(), { value: 'a' });
+      t.has(await read.json(), { value: 'a' });
       const listing = await ask('GET', `${prefix}?limit=10`, '');
       const read1 = cluster.nodes[0]?.router.sessions.decode(listing.headers.get('x-kvorum-session') ?? '');
       t.ok((read1?.size ?? 0) >= groups.length, 'a listing has seen all partitions');
@@ -167,18 +168,18 @@ t.test('a replica without partitions', async (t) => {
   await t.test('reports the members that have a write', async (t) => {
     const path = `${url}/keyspaces/notes/kv/n`;
     const put = await fetch(`${path}?consistency=quorum`, { method: 'PUT', body: 'one' });
-    t.match(await put.json(), { result: 'created', level: 'quorum', required: 2 });
+    t.has(await put.json(), { result: 'created', level: 'quorum', required: 2 });
     const read = await fetch(path);
-    t.match(await read.json(), { value: 'one' });
+    t.has(await read.json(), { value: 'one' });
     const leveled = await fetch(`${url}/kv/x?consistency=all`, { method: 'PUT', body: 'one' });
-    t.match(await leveled.json(), { level: 'all', required: 3 }, 'only the leader can tell');
+    t.has(await leveled.json(), { level: 'all', required: 3 }, 'only the leader can tell');
   });
 
   await t.test('names the members to operators', async (t) => {
     const [keyspace] = far.router.groups;
     await t.rejects(assertDefined(keyspace, 'there are groups').transferLeader(null), {
-      code: 'not_member',
-      message: 'n3 does not hold default/0: ask n2, n1',
+      code: exactly('not_member'),
+      message: exactly('n3 does not hold default/0: ask n2, n1'),
     });
   });
 

@@ -143,7 +143,7 @@ t.test('an answer comes back as it was sent', async (t) => {
   );
   const error = new KvorumError('not_leader', 'The leader is n2', { extra: { leader: 'n2' } });
   const back = decodeAnswer(encodeAnswer({ kind: 'error', error })) as ForwardedAnswer & { kind: 'error' };
-  t.match(back.error, { code: 'not_leader', message: 'The leader is n2', extra: { leader: 'n2' } });
+  t.has(back.error, { code: 'not_leader', message: 'The leader is n2', extra: { leader: 'n2' } });
 });
 
 t.test('damaged bytes give a WireError, or something else that was meant', async (t) => {
@@ -175,7 +175,7 @@ t.test('too many keys, and keys that are too long, are refused before they are d
   const of = (keys: readonly KeyString[]): Uint8Array =>
     encodeRequest({ kind: 'read', consistency: 'stale', options: { keys } });
   const many = Array.from({ length: LIMITS.batchOperations }, () => 'k');
-  t.match(decodeRequest(of(many)), { kind: 'read' });
+  t.has(decodeRequest(of(many)), { kind: 'read' });
   t.throws(() => decodeRequest(of([...many, 'k'])), { message: /too many|more than/ });
   t.throws(() => decodeRequest(of(['k'.repeat(LIMITS.keyBytesCeiling + 1)])), { message: /keys of/ });
 });
@@ -241,7 +241,7 @@ t.test('what does not fit an answer is cut, or refused', async (t) => {
   t.equal(items.length, 16);
   t.equal(next, 'k016');
   const keys = large.scan({ start: '', end: null, limit: 40, maxBytes: 1e9 }).items.map(([name]) => name);
-  t.match(stateOf(large, { keys }), { code: 'request_too_large' });
+  t.has(stateOf(large, { keys }), { code: 'request_too_large' });
   t.equal(sent(large, { keys: keys.slice(0, 16) }).get('k015')?.end, 1024 * 1024);
   t.equal(sent(large, { keys: ['absent'] }).get('absent'), undefined);
   t.match(sent(large, {}), { size: 40, revision: 7, nowMs: null });

@@ -87,7 +87,7 @@ t.test('a request goes to the first member that is connected, and its answer com
   links.read('r');
   t.same(links.take(), ['w>n2', 'r>n2']);
   links.answer(DONE);
-  t.match(links.answers.get('w'), DONE);
+  t.has(links.answers.get('w'), DONE);
   t.equal(links.forwarder.pending, 1);
   links.answer(refusal('draining'));
   t.same(links.take(), ['r>n3'], 'a refusal is tried elsewhere');
@@ -188,7 +188,7 @@ t.test('no member can be reached', async (t) => {
   links.tick(1000);
   t.equal(links.answers.size, 0);
   links.tick(1000);
-  t.match(links.answers.get('w'), { error: { code: 'not_member', extra: { members: [N1, N2, N3] } } });
+  t.has(links.answers.get('w'), { error: { code: 'not_member', extra: { members: [N1, N2, N3] } } });
   t.equal(links.codeOf('r'), 'not_member');
 });
 
@@ -211,7 +211,7 @@ t.test('an answer to what the replica had forwarded before its restart is no ans
   after.forwarder.onAnswer({ type: 'clientAnswer', from: to, to: from, id, body: encodeAnswer(DONE) });
   t.equal(after.answers.size, 0);
   after.answer(DONE);
-  t.match(after.answers.get('new'), DONE);
+  t.has(after.answers.get('new'), DONE);
 });
 
 t.test('each answer restarts the timeout of the writes behind it, and of no earlier one', async (t) => {

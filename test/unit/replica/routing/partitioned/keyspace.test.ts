@@ -63,7 +63,7 @@ t.test('what spans partitions says that it is not atomic, and what cannot be spl
   const { client, cluster, redis } = await start();
   t.teardown(() => cluster.close());
   const apart = await client('default').mput([['a', '1'], ['b', '2'], ['c', '3']]); // prettier-ignore
-  t.match(apart, { atomic: false, results: ['created', 'created', 'created'] });
+  t.has(apart, { atomic: false, results: ['created', 'created', 'created'] });
   const together = await client('default').mput([['{u}a', '1'], ['{u}b', '2']]); // prettier-ignore
   t.equal(together.atomic, undefined);
   const connection = await RawClient.open(redis);

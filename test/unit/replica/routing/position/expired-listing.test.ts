@@ -44,7 +44,7 @@ t.test('a page passes a bounded number of expired keys, and the client goes on o
   t.match(await (await fetch(`${url}/kv?limit=10`)).json(), { items: { length: 0 }, complete: false });
   t.equal(passed.keys, LIMITS.scanKeys + 1);
   using client = connect(url);
-  t.match(await client.scan({ limit: 10 }), { items: [{ key: nameOf(KEYS - 1) }], cursor: null });
+  t.has(await client.scan({ limit: 10 }), { items: [{ key: nameOf(KEYS - 1) }], cursor: null });
 });
 
 t.test('so does the replica that another one asks', async (t) => {

@@ -52,7 +52,7 @@ t.test('a position from before a promotion by force is refused after splits as w
   const { forcedEpochs } = splitDone(splitDone(record));
   const lineage = { ...FOUR, partitions: 8, forcedEpochs };
   t.equal(outcome(position(2, { 1: at(9, 64) }), lineage), 'lost causal_history_lost');
-  t.match(outcome(position(2, { 0: at(3, 64), 1: at(9, 130) }), lineage), { 0: at(3), 7: at(9) });
+  t.has(outcome(position(2, { 0: at(3, 64), 1: at(9, 130) }), lineage), { 0: at(3), 7: at(9) });
 });
 
 t.test('the entries of a token, also those of older versions, are one position', async (t) => {

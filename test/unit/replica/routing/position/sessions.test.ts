@@ -116,7 +116,7 @@ t.test('a token of a later layout waits for the split, or is refused', async (t)
   const token = ahead.written(fresh(), 'a', 9);
   const refused = behind.read('a', behind.optionsOf(token));
   behind.expire();
-  t.match(await refused, { code: 'dependencies_not_satisfied' });
+  t.has(await refused, { code: 'dependencies_not_satisfied' });
   t.same(behind.groupOf('a').reads, []);
   const served = behind.read('a', behind.optionsOf(token));
   behind.split();
@@ -129,14 +129,14 @@ t.test('a token of another history is refused once, and goes on in other keyspac
   const before = fresh();
   before.observe('other', { revision: revision(3) });
   const scope = new SessionScope(tokens, old.written(before, 'a', 9));
-  t.match(await created.read('b', scope.optionsFor(created.keyspace)), {
+  t.has(await created.read('b', scope.optionsFor(created.keyspace)), {
     code: 'causal_history_lost',
     extra: { new_history: 'aa.5' },
   });
   t.strictSame(Object.fromEntries(tokens.decode(scope.header())), { other: { revision: 3 } });
   const newer = old.read('a', old.optionsOf(created.written(fresh(), 'a', 1)));
   old.expire();
-  t.match(await newer, { code: 'dependencies_not_satisfied' }, 'a replica that has missed the new creation');
+  t.has(await newer, { code: 'dependencies_not_satisfied' }, 'a replica that has missed the new creation');
 });
 
 t.test('a local read of a session with unlisted writes is bounded by their age', async (t) => {

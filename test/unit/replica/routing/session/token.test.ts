@@ -9,6 +9,7 @@ import {
 } from '../../../../../src/replica/routing/session/token.js';
 import type { Session } from '../../../../../src/replica/session-tokens.js';
 import * as fc from '../../../../fixtures/fast-check.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 const SECRET = Buffer.alloc(32, 7);
 const tokens = createSessionTokens({ cluster: 'c1', keys: [{ id: 1, secret: SECRET }] });
@@ -81,20 +82,32 @@ t.test('a token that was changed anywhere, cut or lengthened is not taken (rule 
   for (let at = 0; at < bytes.length; at++) {
     const changed = Buffer.from(bytes);
     changed[at] = (changed[at] ?? 0) ^ 0x10;
-    t.throws(() => tokens.decode(changed.toString('base64url')), { code: 'session_token_invalid' }, `byte ${at}`);
+    t.throws(
+      () => tokens.decode(changed.toString('base64url')),
+      { code: exactly('session_token_invalid') },
+      `byte ${at}`,
+    );
   }
   for (let length = 0; length < token.length; length++) {
-    t.throws(() => tokens.decode(token.slice(0, length)), { code: 'session_token_invalid' }, `cut to ${length}`);
+    t.throws(
+      () => tokens.decode(token.slice(0, length)),
+      { code: exactly('session_token_invalid') },
+      `cut to ${length}`,
+    );
   }
   for (const odd of [`${token}A`, `${token}==`, ` ${token}`, token.replace(/^./, '+'), 'null', '💥'.repeat(40)]) {
-    t.throws(() => tokens.decode(odd), { code: 'session_token_invalid' }, odd);
+    t.throws(() => tokens.decode(odd), { code: exactly('session_token_invalid') }, odd);
   }
-  t.throws(() => tokens.decode('A'.repeat(TOKEN_CHARACTERS_MAX + 4)), { code: 'session_token_invalid' }, 'too long');
+  t.throws(
+    () => tokens.decode('A'.repeat(TOKEN_CHARACTERS_MAX + 4)),
+    { code: exactly('session_token_invalid') },
+    'too long',
+  );
 });
 
 t.test('a token of another cluster is not taken, not even with the same secret', async (t) => {
   const other = createSessionTokens({ cluster: 'c2', keys: [{ id: 1, secret: SECRET }] });
-  t.throws(() => other.decode(tokens.encode(SESSION)), { code: 'session_token_invalid' });
+  t.throws(() => other.decode(tokens.encode(SESSION)), { code: exactly('session_token_invalid') });
 });
 
 t.test('keys are rotated: tokens of the old key are taken while it is listed', async (t) => {
@@ -104,7 +117,7 @@ t.test('keys are rotated: tokens of the old key are taken while it is listed', a
   const one = createSessionTokens({ cluster: 'c1', keys: [fresh] });
   t.same(both.decode(old), SESSION);
   t.same(one.decode(both.encode(SESSION)), SESSION, 'the first key signs');
-  t.throws(() => one.decode(old), { code: 'session_token_invalid' });
+  t.throws(() => one.decode(old), { code: exactly('session_token_invalid') });
 });
 
 t.test(
@@ -115,7 +128,7 @@ t.test(
       seq: at + 1,
     }));
     const large = sessionOf({ likes: { dots, counter: 5 } });
-    t.throws(() => tokens.encode(large), { code: 'session_token_invalid' });
+    t.throws(() => tokens.encode(large), { code: exactly('session_token_invalid') });
     const pruning = createSessionTokens({
       cluster: 'c1',
       keys: [{ id: 1, secret: SECRET }],

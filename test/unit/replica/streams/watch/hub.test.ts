@@ -6,6 +6,7 @@ import type { Filter } from '../../../../../src/replica/streams/watch/filter.js'
 import { WatchHub, type Watch, type Watcher } from '../../../../../src/replica/streams/watch/hub.js';
 import { FakeFeed } from '../../../../fixtures/fake-feed.js';
 import * as fc from '../../../../fixtures/fast-check.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 
 /** Takes so many revisions, and then nothing until it is told to. */
 class Taker implements Watcher {
@@ -74,7 +75,7 @@ t.test('from an earlier revision on, or not at all when that was forgotten', (t)
   feed.keep(3);
   const taker = new Taker();
   t.throws(() => hub.watch({ key: 'a' }, rev(2), taker), {
-    code: 'compacted',
+    code: exactly('compacted'),
     extra: { first_revision: 3, revision: 5 },
   });
   t.equal(feed.listeners, 0, 'nothing is left behind');
@@ -108,7 +109,7 @@ t.test('one that does not keep up is left where it is, and told when that is for
   feed.put('e', 'f');
   feed.keep(1);
   watch.resume();
-  t.match(slow.ended, { code: 'compacted' });
+  t.has(slow.ended, { code: 'compacted' });
   t.equal(quick.ended, null);
   t.end();
 });
@@ -119,7 +120,7 @@ t.test('when a snapshot takes the place of the state, all watches end', (t) => {
   hub.watch({ prefix: '' }, rev(1), taker);
   feed.put('a');
   feed.replace();
-  t.match(taker.ended, { code: 'compacted' });
+  t.has(taker.ended, { code: 'compacted' });
   t.equal(feed.listeners, 0);
   t.end();
 });
@@ -131,7 +132,7 @@ t.test('a command that deletes too many keys to tell them ends all watches, too'
   feed.put('a');
   feed.skip();
   t.same(taker.got, ['1+a']);
-  t.match(taker.ended, { code: 'compacted', extra: { first_revision: 3, revision: 2 } });
+  t.has(taker.ended, { code: 'compacted', extra: { first_revision: 3, revision: 2 } });
   const next = new Taker();
   hub.watch({ prefix: '' }, rev(3), next);
   feed.put('b');

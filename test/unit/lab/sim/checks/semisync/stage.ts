@@ -6,6 +6,7 @@ import type { EngineMessage } from '../../../../../../src/engines/messages.js';
 import { createSemisyncChecks, type SemisyncChecks } from '../../../../../../src/lab/sim/checks/semisync/index.js';
 import type { SimProcess } from '../../../../../../src/lab/sim/world/types.js';
 import type { StoredRecord } from '../../../../../../src/storage/wal/unit-encoder.js';
+import { exactly } from '../../../../../fixtures/patterns.js';
 
 export const GROUP = groupId('default', 0);
 
@@ -148,5 +149,5 @@ export class Stage {
 }
 
 export function violates(t: Test, invariant: string, act: () => void): void {
-  t.throws(act, { name: 'Violation', invariant }, invariant);
+  t.throws(act, { name: exactly('Violation'), invariant: exactly(invariant) }, invariant);
 }

@@ -16,6 +16,7 @@ import { SPLIT_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/split.
 import { SEMISYNC_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/semisync.js';
 import type { Plan } from '../../../../../../src/lab/sim/plan/plan.js';
 import { checkPlan } from '../../../../../../src/lab/sim/plan/schema.js';
+import { exactly } from '../../../../../fixtures/patterns.js';
 
 const SEEDS = 1000;
 const plans = Array.from({ length: SEEDS }, (_, seed) => drawPlan(seed));
@@ -123,13 +124,13 @@ t.test('names of faults are added and taken out', async (t) => {
     parseFaults('-rot,-wipe'),
     FAULT_CLASSES.filter((each) => each !== 'rot' && each !== 'wipe'),
   );
-  t.throws(() => parseFaults('crashes'), { code: 'usage', message: /no class of faults "crashes"/ });
+  t.throws(() => parseFaults('crashes'), { code: exactly('usage'), message: /no class of faults "crashes"/ });
 });
 
 t.test('a plan that was written by hand is checked', async (t) => {
   const [plan] = plans;
   const nemeses = [{ atMs: 1, nemesis: 'pause', seed: 1, options: { target: 'leader', durationMs: 77 } }];
-  t.match(checkPlan({ ...plan, nemeses }), { nemeses }, 'any number where the table has numbers');
+  t.has(checkPlan({ ...plan, nemeses }), { nemeses }, 'any number where the table has numbers');
   const wrong: readonly (readonly [string, unknown, RegExp])[] = [
     ['not an object', null, /the plan must be object/],
     ['of another version', { ...plan, version: 99 }, /\/version/],
@@ -144,7 +145,8 @@ t.test('a plan that was written by hand is checked', async (t) => {
     ['a missing option', { ...plan, nemeses: [{ ...nemeses[0], options: { target: 'all' } }] }, /target|durationMs/],
     ['an option too many', { ...plan, nemeses: [{ ...nemeses[0], options: { a: 1 } }] }, /has no option a/],
   ];
-  for (const [name, value, message] of wrong) t.throws(() => checkPlan(value), { code: 'usage', message }, name);
+  for (const [name, value, message] of wrong)
+    t.throws(() => checkPlan(value), { code: exactly('usage'), message }, name);
 });
 
 t.test('idle times leave everything but clients and one option as it is', async (t) => {

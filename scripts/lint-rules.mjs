@@ -1,0 +1,89 @@
+// The project's own rules for oxlint.
+
+/** The assertions of tap that match a string as a substring. */
+const BY_SUBSTRING = new Set([
+  'match',
+  'matchStrict',
+  'matchOnly',
+  'matchOnlyStrict',
+  'resolveMatch',
+  'throws',
+  'rejects',
+]);
+/** The assertions of tap that compare strings exactly, but ignore surplus elements. */
+const BY_SUBSET = new Set(['has', 'hasStrict']);
+
+/** The initializer of the constant that an identifier names, if this file declares it. */
+function initializerOf(identifier, sourceCode) {
+  let scope = sourceCode.getScope(identifier);
+  while (scope !== null && !scope.set.has(identifier.name)) scope = scope.upper;
+  const node = scope?.set.get(identifier.name).defs[0]?.node;
+  if (node?.type !== 'VariableDeclarator' || node.id.type !== 'Identifier' || node.parent.kind !== 'const') return null;
+  // A constant that begins as an empty array is filled later.
+  return isEmptyArray(node.init) ? null : node.init;
+}
+
+/** The expressions that make up a pattern, at any depth. */
+function partsOf(node, sourceCode) {
+  if (node === null) return [];
+  return [node, ...childrenOf(node, sourceCode).flatMap((child) => partsOf(child, sourceCode))];
+}
+
+function childrenOf(node, sourceCode) {
+  switch (node.type) {
+    case 'ObjectExpression':
+      return node.properties;
+    case 'Property':
+      return [node.value];
+    case 'ArrayExpression':
+      return node.elements;
+    case 'SpreadElement':
+      return [node.argument];
+    case 'ConditionalExpression':
+      return [node.consequent, node.alternate];
+    case 'LogicalExpression':
+      return [node.left, node.right];
+    case 'TSAsExpression':
+    case 'TSSatisfiesExpression':
+      return [node.expression];
+    case 'Identifier':
+      return [initializerOf(node, sourceCode)];
+    default:
+      return [];
+  }
+}
+
+function isEmptyArray(node) {
+  return node?.type === 'ArrayExpression' && node.elements.length === 0;
+}
+
+/** tap compares the empty string exactly. */
+function isBareString({ type, value }) {
+  return type === 'TemplateLiteral' || (type === 'Literal' && typeof value === 'string' && value !== '');
+}
+
+const noLoosePattern = {
+  meta: {
+    messages: {
+      array: 'An empty array matches any array. Use t.same, or EMPTY of test/fixtures/patterns.ts.',
+      string:
+        'A bare string matches any text that contains it. Use t.equal, t.has, a regular expression, or exactly() or containing() of test/fixtures/patterns.ts.',
+      title: 'A string in this place is the title, so any error passes. Put a pattern before it.',
+    },
+  },
+  create: (context) => ({
+    CallExpression({ callee, arguments: [, pattern] }) {
+      if (callee.type !== 'MemberExpression' || callee.object.name !== 't' || pattern === undefined) return;
+      const { name } = callee.property;
+      if (!BY_SUBSTRING.has(name) && !BY_SUBSET.has(name)) return;
+      const parts = partsOf(pattern, context.sourceCode);
+      if (parts.some(isEmptyArray)) context.report({ node: pattern, messageId: 'array' });
+      if (!BY_SUBSTRING.has(name) || !parts.some(isBareString)) return;
+      const isTitle = (name === 'throws' || name === 'rejects') && isBareString(pattern);
+      context.report({ node: pattern, messageId: isTitle ? 'title' : 'string' });
+    },
+  }),
+};
+
+// oxlint-disable-next-line import/no-default-export -- oxlint loads a plugin from its default export.
+export default { meta: { name: 'kvorum' }, rules: { 'no-loose-pattern': noLoosePattern } };
