@@ -260,4 +260,13 @@ export const READ_MUTANTS: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'lease-without-drift-margin',
+    title: 'a lease is one tick shorter than its promise, not a tenth',
+    rule: 'L4',
+    test: 'test/unit/engines/raft/lease-promise.test.ts',
+    edits: [
+      { file: 'src/engines/raft/read-index.js', find: 'reads.promisedTicks * 0.9', replace: 'reads.promisedTicks' },
+    ],
+  },
 ];

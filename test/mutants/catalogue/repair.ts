@@ -214,4 +214,18 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     plan: repairing(['damage-all-copies'], { client: { keys: 200, paddingBytes: 400, thinkMeanMs: 10, mix: PUTS } }),
     edits: [{ file: `${REPAIR}/damaged-copies.js`, find: '!mayGo(member, damage, nowMs)', replace: 'false' }],
   },
+  {
+    name: 'any-incarnation-table-believed',
+    title: 'the incarnation table of any peer is adopted',
+    rule: 'M10',
+    test: 'test/unit/replica/control/repair/replacer.test.ts',
+    edits: [{ file: `${REPAIR}/replacer.js`, find: 'this.#isCredible(table, from)', replace: 'true' }],
+  },
+  {
+    name: 'used-directory-claims-name',
+    title: 'a data directory with log entries asks to replace the known one',
+    rule: 'M10',
+    test: 'test/unit/replica/control/repair/replacer.test.ts',
+    edits: [{ file: `${REPAIR}/replacer.js`, find: ' && this.#options.isEmpty()', replace: '' }],
+  },
 ];
