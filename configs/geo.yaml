@@ -7,7 +7,7 @@
 #   curl -X PUT 'localhost:8300/kv/x?consistency=each_quorum' -H 'Content-Type: application/json' -d '{"value":"2"}'    # when all regions have it
 #   curl localhost:8300/admin/regions
 #   curl localhost:8300/admin/placement
-# docs/partitions.md explains placement, and docs/guarantees.md the consistency levels.
+# docs/placement.md explains placement, and docs/guarantees.md the consistency levels.
 
 cluster: geo
 

@@ -18,5 +18,5 @@ await generate('docs/errors.md', 'base/errors/docs.js', 'generateErrorDocs');
 await generate('docs/metrics.md', 'observe/docs.js', 'generateMetricDocs');
 await generate('docs/configuration.md', 'config/docs.js', 'generateConfigurationDocs');
 await generate('configs/schema.json', 'config/schema.js', 'generateConfigurationSchema');
-const redisPage = readFileSync(join(root, 'docs/redis.md'), 'utf8');
-await generate('docs/redis.md', 'api/resp/commands/docs.js', 'generateCommandDocs', redisPage);
+const redisPage = readFileSync(join(root, 'docs/redis-commands.md'), 'utf8');
+await generate('docs/redis-commands.md', 'api/resp/commands/docs.js', 'generateCommandDocs', redisPage);

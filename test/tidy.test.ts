@@ -156,7 +156,7 @@ function anchorsOf(page: string): string[] {
   return headings.map((heading) => heading.replaceAll(/[^\w -]/g, '').replaceAll(' ', '-'));
 }
 
-t.test('the links of all pages resolve, and the manual lists every design note', async (t) => {
+t.test('the links of all pages resolve, and the architecture lists every design note', async (t) => {
   for (const page of pages) {
     const broken = [...prose(page).matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)]+))?\)/g)].filter(([, path, anchor]) => {
       const target = path ? join(dirname(page), path) : page;
@@ -168,11 +168,34 @@ t.test('the links of all pages resolve, and the manual lists every design note',
       page,
     );
   }
-  const index = prose('docs/README.md');
+  const index = prose('docs/architecture.md');
   t.same(
     pages.filter((page) => /(DESIGN|FORMAT)\.md$/.test(page) && !index.includes(`(../${page})`)),
     [],
   );
+});
+
+t.test('the pages and anchors that source, configs and other pages cite exist', async (t) => {
+  const citation = '(^|[^[:alnum:]./-])(docs|src|test|bench)/[[:alnum:]/-]+[.]md(#[[:alnum:]_-]+)?';
+  const found = execFileSync('git', ['grep', '-IoE', citation], { cwd: root, encoding: 'utf8' }).trim().split('\n');
+  const broken = found.filter((line) => {
+    const [, page = '', anchor] = /([\w/-]+\.md)(?:#([\w-]+))?$/.exec(line) ?? [];
+    return !pages.includes(page) || (anchor !== undefined && !anchorsOf(page).includes(anchor));
+  });
+  t.same(broken, []);
+});
+
+t.test('the manual stays short, and its index lists every page', async (t) => {
+  const generated = ['docs/configuration.md', 'docs/errors.md', 'docs/metrics.md'];
+  const index = prose('docs/README.md');
+  let total = 0;
+  for (const page of pages.filter((path) => path.startsWith('docs/'))) {
+    const words = readFileSync(join(root, page), 'utf8').trim().split(/\s+/).length;
+    total += words;
+    if (!generated.includes(page)) t.ok(words <= 2500, `${page} has ${words} words, of at most 2,500`);
+    if (page !== 'docs/README.md') t.ok(index.includes(`(${relative('docs', page)})`), `the index lists ${page}`);
+  }
+  t.ok(total <= 55_000, `the manual has ${total} words, of at most 55,000`);
 });
 
 t.test('every error of the catalogue is used', async (t) => {
@@ -188,7 +211,10 @@ t.test('the package says the truth about itself', async (t) => {
   t.equal(manifest['version'], VERSION);
   const [, newest] = /^## \[(.+?)\]/m.exec(readFileSync(join(root, 'CHANGELOG.md'), 'utf8')) ?? [];
   t.equal(newest, VERSION);
-  t.match(readFileSync(join(root, 'docs/procedures.md'), 'utf8'), containing(`kvorum-${VERSION}.tgz`));
+  for (const page of ['docs/deploy.md', 'docs/upgrading.md']) {
+    const named = readFileSync(join(root, page), 'utf8').match(/kvorum-[\d.]+tgz/g);
+    t.same([...new Set(named)], [`kvorum-${VERSION}.tgz`], page);
+  }
   const lock = readFileSync(join(root, 'package-lock.json'), 'utf8');
   t.has(JSON.parse(lock), { version: VERSION, packages: { '': { version: VERSION } } });
   t.notMatch(lock, '"resolved"', 'the lock carries no addresses');

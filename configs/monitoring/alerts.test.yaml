@@ -38,7 +38,7 @@ tests:
           - exp_labels: { severity: page, job: kvorum, instance: 'n3:8101' }
             exp_annotations:
               summary: 'Replica n3:8101 does not answer'
-              action: 'Start it, if need be with an empty disk: docs/operations.md'
+              action: 'Start it, if need be with an empty disk: docs/repair.md#a-lost-disk'
       - eval_time: 3m
         alertname: KvorumNoLeader
         exp_alerts:

@@ -8,7 +8,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Replica {{ $labels.instance }} does not answer'
-          action: 'Start it, if need be with an empty disk: docs/operations.md'
+          action: 'Start it, if need be with an empty disk: docs/repair.md#a-lost-disk'
       - alert: KvorumNoLeader
         expr: min by (keyspace) (kvorum_raft_has_leader) == 0 or min by (keyspace) (kvorum_semisync_has_leader) == 0
         for: 30s
@@ -42,7 +42,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Replicas hold different data of keyspace {{ $labels.keyspace }} at the same position'
-          action: 'A disk or memory is faulty, and no majority tells whose. The log names the replicas (integrity_mismatch); see docs/repair.md'
+          action: 'A disk or memory is faulty, and no majority tells whose. The log names the replicas (integrity_mismatch); see docs/repair.md#copies-that-differ'
       - alert: KvorumCopyDamaged
         expr: kvorum_repair_groups{state="damaged"} > 0
         for: 2m

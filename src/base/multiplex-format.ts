@@ -1,6 +1,6 @@
 /**
  * The format of a multiplexed connection, which carries many concurrent requests of the HTTP API and answers them in
- * any order. docs/http.md describes it for authors of clients.
+ * any order. src/api/http/PROTOCOL.md describes it for authors of clients.
  */
 import { Buffer } from 'node:buffer';
 

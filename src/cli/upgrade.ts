@@ -17,7 +17,7 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
   '0.4.0': [
     'Replicas of 0.1 to 0.3 work together with 0.4.',
     'Make a backup first. A replica can go back to 0.3 only until the last one has started with 0.4: then the cluster rises to feature level 3, and 0.3 can neither open its data directories nor connect.',
-    'An application that is configured with an undeclared Redis database, such as db: 2, has worked in database 0, and will now find its database empty. Before the upgrade, set it to database 0; docs/operations.md shows how to move its keys afterwards.',
+    'An application that is configured with an undeclared Redis database, such as db: 2, has worked in database 0, and will now find its database empty. Before the upgrade, set it to database 0; docs/upgrading.md shows how to move its keys afterwards.',
     'From feature level 3 the smallest heap among the replicas bounds what one request may write, and a script or transaction that meets a limit changes nothing.',
   ],
   '0.5.0': [

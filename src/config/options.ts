@@ -384,7 +384,7 @@ export const SCOPES: Readonly<Record<OptionScope, { readonly title: string; read
     title: 'Redis settings',
     doc:
       'The settings of redis.conf that have an effect here. `CONFIG SET` overrides an option until the topology gives ' +
-      'it another value (docs/redis.md). Give every replica the same values.',
+      'it another value (docs/redis-databases.md#settings). Give every replica the same values.',
   },
   repair: {
     title: 'Repair',

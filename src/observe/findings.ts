@@ -205,7 +205,7 @@ function splits(answered: readonly Answered[], down: ReadonlySet<string>): Findi
 function versions(answered: readonly Answered[]): Finding[] {
   const byVersion = grouped(answered, ({ status }) => status.version);
   if (byVersion.size < 2) return [];
-  const detail = `${[...byVersion].map(([version, ids]) => `${ids.join(', ')}: ${version}`).join('; ')}. Finish the upgrade (docs/operations.md)`;
+  const detail = `${[...byVersion].map(([version, ids]) => `${ids.join(', ')}: ${version}`).join('; ')}. Finish the upgrade (docs/upgrading.md)`;
   return [{ replica: 'cluster', finding: 'versions_differ', detail }];
 }
 

@@ -26,7 +26,7 @@ const CAUSES: Readonly<Record<string, { readonly code: MachineCode; readonly cur
   ENFILE: { code: 'too_many_open_files', cure: () => 'The machine may not open more files: raise fs.file-max' },
   ENOMEM: {
     code: 'out_of_memory',
-    cure: () => 'The memory or the address space of the process is used up: see ulimit -v and docs/storage.md',
+    cure: () => 'The memory or the address space of the process is used up: see ulimit -v and docs/service.md',
   },
   EROFS: {
     code: 'data_dir_not_writable',

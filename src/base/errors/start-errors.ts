@@ -114,7 +114,7 @@ export const START_ERRORS = {
     'ERR',
     2,
     'never',
-    'The message names the line, the value found and the allowed values; docs/cli.md describes the format.',
+    'The message names the line, the value found and the allowed values; docs/check.md describes the format.',
   ),
   check_failed: spec('A check failed', 500, 'ERR', 9, 'never', 'The output lists the failed checks.'),
   usage: spec('The command line is wrong', 400, 'ERR', 2, 'never', 'See --help.'),

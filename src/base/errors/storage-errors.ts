@@ -37,7 +37,7 @@ export const STORAGE_ERRORS = {
     'ERR',
     5,
     'after',
-    'The memory or the address space (`ulimit -v`) of the process is used up; docs/storage.md says how much a replica needs.',
+    'The memory or the address space (`ulimit -v`) of the process is used up; docs/service.md says how much a replica needs.',
   ),
   data_dir_not_writable: spec(
     'The data directory cannot be written',

@@ -23,7 +23,7 @@ const PROGRESS_MS = 200;
 const EXAMPLES = `
 Verdicts: linearizable (exit code 0), not linearizable (9), undecided within the budget (9: that is not a pass).
 --model causal asks for causal consistency instead, --model sessions for read your writes and monotonic reads.
-A line of a history, described in docs/cli.md:
+A line of a history, described in docs/check.md:
   {"client":1,"op":"put","key":"x","value":"1","call":100,"return":250,"ok":true}
 
 Examples:

@@ -68,7 +68,7 @@ function addCommand(): Command {
     .addHelpText(
       'after',
       `
-Start the new replica first, with an empty data directory and a topology that names a present member (docs/operations.md).
+Start the new replica first, with an empty data directory and a topology that names a present member (docs/members.md).
 
 Examples:
   $ kvorum member add n4 --peer 10.0.0.4:7101 --http 10.0.0.4:8101

@@ -9,7 +9,7 @@ import { upgradePlan } from '../upgrade.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
 
 const EXAMPLES = `
-Changes nothing: prints the restart order and the upgrade notes. docs/operations.md has the commands.
+Changes nothing: prints the restart order and the upgrade notes. docs/upgrading.md has the commands.
 
 Examples:
   $ kvorum upgrade --node http://10.0.0.1:8101     # with the new version of this program`;

@@ -1,4 +1,4 @@
-/** The elements of a collection in JSON lines (docs/mirror.md). */
+/** The elements of a collection in JSON lines (docs/export.md). */
 import { Buffer, isUtf8 } from 'node:buffer';
 import { decodeBase64 } from '../../api/http/format/bytes.js';
 import { unreachable } from '../../base/assert.js';

@@ -10,7 +10,7 @@ const SHOWN_CHARS_MAX = 60;
 const ARRAY = "a JSON array begins here; a history has one object per line (convert with jq -c '.[]')";
 const KINDS: readonly OperationKind[] = ['put', 'get', 'append', 'delete', 'cas'];
 
-/** Parses NDJSON histories (docs/cli.md). Timestamps are never rounded, because equal times count as overlapping. */
+/** Parses NDJSON histories (docs/check.md). Timestamps are never rounded, because equal times count as overlapping. */
 export class HistoryReader {
   readonly #name: string;
   readonly #kinds: readonly OperationKind[];

@@ -64,7 +64,7 @@ export interface Endpoint {
 export const WORKLOAD_LIMITS = {
   /** Connections are limited by the file descriptors of one process. */
   clients: 10_000,
-  /** The pipeline depth matches a replica's limit on unanswered commands per connection (docs/redis.md). */
+  /** The pipeline depth matches a replica's limit on unanswered commands per connection (src/api/resp/README.md). */
   pipeline: 10_000,
   /** Limit on requests in flight over all connections. Each takes ring buffer slots and is accounted for at the end. */
   inFlight: 1_000_000,

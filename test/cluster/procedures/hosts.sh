@@ -1,4 +1,4 @@
-# Stand-ins for what the commands of docs/procedures.md reach other machines with. A host is a folder of $HOSTS, a service a process
+# Stand-ins for what the commands of the manual reach other machines with. A host is a folder of $HOSTS, a service a process
 # that its unit file there describes. What npm installs is the build that $PACKAGE names.
 
 ssh() {

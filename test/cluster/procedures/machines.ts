@@ -30,7 +30,7 @@ const WRITES = 50;
 const CALM = { KVORUM_TIMING_ELECTION_TIMEOUT_MS: '1500,3000', KVORUM_TIMEOUT: '60000' };
 
 /**
- * The machines of docs/procedures.md: a host is a folder with a loopback address of its own, where the services run that the commands of
+ * The machines of docs/deploy.md: a host is a folder with a loopback address of its own, where the services run that the commands of
  * the page start. `db1` is db1 of the page, `web1` has the program that writes.
  */
 export class Machines {
@@ -74,9 +74,9 @@ export class Machines {
     return readFileSync(join(this.host(host), file), 'utf8');
   }
 
-  /** Types the commands under a heading of the page. */
-  async follow(heading: string): Promise<void> {
-    await this.type(commandsOf(heading));
+  /** Types the commands under a heading of a page. */
+  async follow(page: string, heading: string): Promise<void> {
+    await this.type(commandsOf(page, heading));
   }
 
   /** All commands are typed in one shell, as it seems: variables and the directory stay. */

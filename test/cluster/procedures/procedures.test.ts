@@ -8,10 +8,18 @@ import { Machines } from './machines.js';
 t.setTimeout(900_000);
 
 const HOSTS = [1, 2, 3];
+const DEPLOYMENT = [
+  '2. Start the cluster',
+  '3. Create an administrator',
+  "4. Create the application's credentials",
+  '5. Run the application',
+  '6. Back up',
+  '7. Restore',
+];
 
 /** Follows the page, and sees that the program goes on and had no error. */
-async function follow(t: Test, machines: Machines, heading: string): Promise<void> {
-  await machines.follow(heading);
+async function follow(t: Test, machines: Machines, page: string, heading: string): Promise<void> {
+  await machines.follow(page, heading);
   await machines.writesGoOn();
   t.same(machines.failed, [], heading);
 }
@@ -36,22 +44,26 @@ t.test('certificates, tokens, passwords and hosts are replaced while a program w
   t.teardown(() => machines.close());
   const nodes = HOSTS.map((n) => `https://${machines.network}.${n}:8101`);
   machines.write('web1', 'nodes', nodes.join());
-  await follow(t, machines, 'A new cluster');
-  await follow(t, machines, 'Certificates');
-  await follow(t, machines, 'The authority');
-  await follow(t, machines, 'Tokens');
-  await follow(t, machines, 'Passwords');
+  await machines.type('npm pack');
+  for (const step of DEPLOYMENT) await machines.follow('docs/deploy.md', step);
+  await machines.type('test "$(kvorum get greeting)" = hello; ssh root@web1 systemctl start shop');
+  await machines.writesGoOn();
+  t.same(machines.failed, [], 'a new cluster');
+  await follow(t, machines, 'docs/rotation.md', 'Certificates');
+  await follow(t, machines, 'docs/rotation.md', 'The authority');
+  await follow(t, machines, 'docs/rotation.md', 'Tokens');
+  await follow(t, machines, 'docs/rotation.md', 'Passwords');
   await machines.type('ssh root@db3 systemctl stop kvorum');
   rmSync(machines.host(`${machines.network}.3`), { recursive: true });
-  await follow(t, machines, 'Replace a host that is lost');
-  await follow(t, machines, 'Replace a host that still runs');
+  await follow(t, machines, 'docs/members.md', 'Replace a host that is lost');
+  await follow(t, machines, 'docs/members.md', 'Replace a host that still runs');
   const read = (file: string): string => machines.read('web1', file);
   const tls = { ca: read('ca.crt'), cert: read('web1.crt'), key: read('web1.key') };
   await checkWrites(t, machines, nodes, { tls, user: 'shop', password: read('secret').trim() });
 
-  await machines.follow('A backup');
+  await machines.follow('docs/deploy.md', '6. Back up');
   await machines.type('for n in 2 4 5; do ssh root@db$n systemctl stop kvorum; done');
-  await machines.follow('All hosts are lost');
+  await machines.follow('docs/recovery.md', 'All hosts are lost');
   const successors = [6, 7, 8].map((n) => `https://${machines.network}.${n}:8101`);
   machines.write('web1', 'nodes', successors.join());
   await machines.type('ssh root@web1 systemctl start shop');
@@ -78,6 +90,6 @@ t.test('a cluster of the released version is upgraded while a program writes', a
   await machines.type('for n in 1 2 3; do until kvorum status --node db$n:8101; do sleep 1; done; done');
   await machines.type('ssh root@web1 systemctl start shop; npm pack');
   await machines.writesGoOn();
-  await follow(t, machines, 'Upgrade');
+  await follow(t, machines, 'docs/upgrading.md', 'Upgrade each host');
   await checkWrites(t, machines, nodes);
 });

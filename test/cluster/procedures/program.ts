@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { connect } from '../../../src/client/client.js';
 
 /**
- * The program `shop` of docs/procedures.md: it writes without pause, with the client's own retries alone, and keeps a line for each
+ * The program `shop` of docs/rotation.md: it writes without pause, with the client's own retries alone, and keeps a line for each
  * write that was acknowledged or failed. Its folder holds `nodes`, and where the cluster asks for them `secret` and certificates.
  */
 const WRITERS = 4;

@@ -20,7 +20,9 @@ interface Example {
 }
 
 function examples(): Example[] {
-  const page = readFileSync(join(ROOT, 'docs/client.md'), 'utf8');
+  const page = ['docs/client.md', 'docs/watching.md', 'docs/locks.md']
+    .map((path) => readFileSync(join(ROOT, path), 'utf8'))
+    .join('');
   return [...page.matchAll(/^```ts\n(.*?)^```$/gms)].map(([, code = '']) => ({
     code: code.includes('import ') ? code : PRELUDE + code,
     prints: [...code.matchAll(/console\.log\(.*; *\/\/ (.*)$|console\.log\(.*\)\); \/\/ (.*)$/gm)].flatMap(
@@ -29,7 +31,7 @@ function examples(): Example[] {
   }));
 }
 
-t.test('the examples of docs/client.md compile, run, and print what their comments promise', async (t) => {
+t.test('the examples of the client compile, run, and print what their comments promise', async (t) => {
   const ports = await portsBelowEphemeral(6);
   const replicas = [0, 1, 2].map((at) => ({
     id: `n${at + 1}`,

@@ -18,14 +18,14 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
   return lines.map((cells) => `| ${cells.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join(' | ')} |`);
 }
 
-/** Returns the text of docs/redis.md with a current table of commands. */
+/** Returns the text of docs/redis-commands.md with a current table of commands. */
 export function generateCommandDocs(page: string): string {
   const begin = page.indexOf(BEGIN);
   const end = page.indexOf(END);
-  assert(begin >= 0 && end > begin, 'docs/redis.md has the markers of its generated part');
+  assert(begin >= 0 && end > begin, 'docs/redis-commands.md has the markers of its generated part');
   const rows = Object.keys(GROUPS).map((name) => [name, listed(COMMANDS.all.filter(({ group }) => group === name))]);
   const blind = listed([...CALLS.values()].filter(({ toOperations }) => toOperations !== undefined));
-  const note = `Blind writes, which do not read the stored value (see [keyspaces without a leader](#keyspaces-without-a-leader)): ${blind}.`;
+  const note = `Keyspaces without a leader accept only the writes that do not read the stored value: ${blind}.`;
   const part = [BEGIN, '', ...table(['group', 'commands'], rows), '', note, '', ''];
   return page.slice(0, begin) + part.join('\n') + page.slice(end);
 }

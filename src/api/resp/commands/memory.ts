@@ -67,7 +67,7 @@ function doctor(client: Client, _request: Request, out: ReplyWriter): void {
   const { heapUsed } = process.memoryUsage();
   const limit = memoryLimitBytes();
   const share = Math.round((heapUsed / limit) * 100);
-  const advice = share < 80 ? '' : ' Writes may be refused: raise the limit (docs/redis.md, Monitoring).';
+  const advice = share < 80 ? '' : ' Writes may be refused: raise the limit (docs/service.md#memory).';
   out.verbatim(
     `The heap holds ${humanBytes(heapUsed)} of at most ${humanBytes(limit)} (${share} %), with ${keysOf(client)} keys.${advice}`,
   );

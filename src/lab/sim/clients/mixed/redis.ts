@@ -16,7 +16,7 @@ const CONNECT_MS = 300;
 const MOVE_CHANCE = 0.05;
 /** The reply to a command whose connection ended first. */
 export const LOST: Reply = { error: 'UNKNOWN The connection is closed' };
-/** The errors that promise that nothing happened (docs/redis.md, "Errors"). */
+/** The errors that promise that nothing happened (docs/redis.md#errors). */
 const REFUSAL = /^(BUSY|CLUSTERDOWN|TRYAGAIN|OOM|MISCONF|LOADING|NOREPLICAS|READONLY|NOTLEADER|EXECABORT) /;
 
 export function isUnknown(reply: Reply | undefined): boolean {

@@ -105,7 +105,7 @@ export class RaftLiveness {
     return this.#core.length > 1 && !this.#core.some((other) => other.id !== id && known.includes(other.id));
   }
 
-  /** Restarts a stranded replica with a newer topology file, as docs/operations.md tells operators to. */
+  /** Restarts a stranded replica with a newer topology file, as docs/members.md tells operators to. */
   #inform(process: SimProcess): void {
     process.inform(this.#core.map(({ id }) => id));
     if (process.state === 'running' || process.state === 'paused') this.#options.stage.crash(process, 'nothing', 0);

@@ -5,8 +5,8 @@ import { generateCommandDocs } from '../../../../../src/api/resp/commands/docs.j
 import { COMMANDS } from '../../../../../src/api/resp/commands/registry.js';
 import { projectRoot } from '../../../../fixtures/project-root.js';
 
-t.test('the table of commands in docs/redis.md is current', async (t) => {
-  const page = readFileSync(join(projectRoot(), 'docs/redis.md'), 'utf8');
+t.test('the table of commands in docs/redis-commands.md is current', async (t) => {
+  const page = readFileSync(join(projectRoot(), 'docs/redis-commands.md'), 'utf8');
   t.equal(page, generateCommandDocs(page), 'run `node scripts/docs.mjs` after a build');
   const rows = page.split('\n').filter((line) => line.startsWith('| '));
   const missing = COMMANDS.all.filter(({ name }) => !rows.some((row) => row.includes(`\`${name.toUpperCase()}\``)));
