@@ -18,7 +18,6 @@ import { GET } from './commands/calls.js';
 import type { AnyReadCommand, WritePlan } from './commands/command.js';
 import type { DataCommands } from './data-commands.js';
 import { DatabaseGate } from './database-gate.js';
-import { descriptorOf } from './direct-socket.js';
 import { Dispatcher } from './dispatcher.js';
 import { LOGIN_PAUSE_BYTES } from './limits.js';
 import type { Lookups } from './lookups.js';
@@ -67,8 +66,7 @@ export interface ConnectionHost extends ServerView {
 
 /**
  * One client connection. Requests are parsed in place and dispatched. Results arrive through the waiter interfaces,
- * identified by the token of their reply slot. Replies are written once per turn of the replica, or at once if no
- * request of a chunk has to wait.
+ * identified by the token of their reply slot. Replies are written once per turn of the replica.
  *
  * Invariant: replies leave in the order of the requests.
  */
@@ -128,9 +126,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #awaitsAccepts = false;
   /** The input has ended. The connection closes when all requests are answered. */
   #ended = false;
-  /** A flush is scheduled or follows anyway; `#isFlushDue` notes that one was requested meanwhile. */
   #flushing = false;
-  #isFlushDue = false;
   #closed = false;
   readonly #flush = (): void => this.flush();
 
@@ -228,7 +224,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   buffers(): ClientBuffers {
     const { out } = this.replies;
     return {
-      fd: descriptorOf(this.#socket),
+      fd: (this.#socket as { readonly _handle?: { readonly fd?: number } | null })._handle?.fd ?? -1,
       query: this.#query.length,
       queryFree: this.#query.free,
       reply: out.length,
@@ -250,24 +246,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#query.append(chunk, this.replies.slots.size > 0);
     if (this.server.quota !== null) this.#countBytes(chunk.length);
     this.lastActiveMs = this.server.clock.monotonicMs();
-    if (!this.#stalled) this.#processChunk(this.lastActiveMs);
+    if (!this.#stalled) this.#process(this.lastActiveMs);
     this.#countHeap();
     if (this.#query.length === 0) return;
     if (this.#stalled && this.#query.length > (this.#mustLogIn ? LOGIN_PAUSE_BYTES : limits.queryPauseBytes))
       this.#pause();
     this.#countBuffers();
-  }
-
-  /** Runs the requests of a new chunk. If it leaves none unanswered and no more input, the replies wait for no turn. */
-  #processChunk(nowMs: number): void {
-    if (this.#flushing || this.#socket.isDrained !== true) return this.#process(nowMs);
-    this.#flushing = true;
-    this.#isFlushDue = false;
-    this.#process(nowMs);
-    this.#flushing = false;
-    if (!this.#isFlushDue) return;
-    if (this.#stalled || this.replies.slots.size > 0) this.scheduleFlush();
-    else this.flush();
   }
 
   /** Leaves the received requests in the query buffer while new connections are accepted. */
@@ -523,7 +507,6 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   scheduleFlush(): void {
-    this.#isFlushDue = true;
     if (this.#flushing) return;
     this.#flushing = true;
     this.server.router.atTurnEnd(this.#flush);

@@ -6,7 +6,6 @@ import { silentLogger } from '../../base/logger.js';
 import { sizeReadsFor } from '../../commands/reply-limit.js';
 import type { Router } from '../../replica/router.js';
 import { PendingHandshakes, serverOptions } from '../../tls/accept.js';
-import { withDirectIo } from './direct-socket.js';
 import { BACKLOG, KEEP_ALIVE_SECONDS } from './limits.js';
 import { memoryLimitBytes } from './memory.js';
 import { RespService } from './service.js';
@@ -40,9 +39,7 @@ class RespListener implements RespServer {
     const settings = { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_SECONDS * 1000 };
     const { tls = null } = options;
     if (tls === null) {
-      this.#server = createServer({ ...settings, pauseOnConnect: true }, (socket) =>
-        service.accept(withDirectIo(socket.setNoDelay(true))),
-      );
+      this.#server = createServer(settings, (socket) => service.accept(socket.setNoDelay(true)));
       this.#arrivals = null;
     } else {
       const server = createSecureServer({ ...settings, ...serverOptions(tls) });

@@ -52,9 +52,6 @@ export interface RespServer {
 
 /** The part of `net.Socket` that a connection uses. */
 export interface ClientSocket {
-  readonly fd?: number;
-  /** True if no input was left in the socket after the last chunk; absent if that is unknown. */
-  readonly isDrained?: boolean;
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
   readonly localAddress?: string | undefined;
