@@ -132,6 +132,8 @@ export const CAPABILITY = {
   surveys: since(RELEASE_0_5),
   /** Accepts TLS connections that carry the pulses of a blocked peer (transport/tcp/pulses.ts). */
   pulses: since(RELEASE_0_5),
+  /** Answers the probes of a snapshot stream (replica/groups/ordered/snapshot-probes.ts). */
+  snapshotProbes: since(RELEASE_0_5),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -16,8 +16,7 @@ const ROUNDS = 5;
 const MEMBERS_MAX = 5;
 const WRITE_MS = 7;
 const ASK_MS = 120;
-/** The virtual time that a step gets with faults, and then without. */
-const DISTURBED_MS = 10_000;
+/** The virtual time that a step gets, while the faults go on. */
 const PATIENCE_MS = 60_000;
 
 const LOSSY = { ...CALM, loss: 0.01, duplicate: 0.01, reorder: 0.01, slowTail: 0.01 };
@@ -84,15 +83,9 @@ class ChangingCluster {
     }
   }
 
-  /** Progress is due only without faults: each one restarts a full sync, which takes longer as the data grows. */
   async #until(what: string, isDone: () => boolean): Promise<void> {
-    const { network, time } = this.#world;
-    const wasCalm = this.#isCalm;
-    await time.run(time.nowMs + DISTURBED_MS, isDone);
-    if (isDone()) return;
-    [this.#isCalm, network.faults] = [true, CALM];
+    const { time } = this.#world;
     await time.run(time.nowMs + PATIENCE_MS, isDone);
-    [this.#isCalm, network.faults] = [wasCalm, LOSSY];
     if (!isDone()) throw new Error(`${what} does not happen; members are to be ${this.#voters.join(' ')}`);
   }
 

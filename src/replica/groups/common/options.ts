@@ -71,6 +71,8 @@ export interface MemberOptions {
   compresses?(members: readonly ReplicaId[]): boolean;
   /** Whether `peer` may be sent a snapshot in the format `runs`. Without it snapshots are sent as pairs. */
   knowsRuns?(peer: ReplicaId): boolean;
+  /** Whether `peer` answers the probes of a snapshot stream. */
+  answersProbes?(peer: ReplicaId): boolean;
   /** Schedules a turn that drains this member. */
   wake(): void;
   /** Sends heartbeats during long work that blocks the event loop (loop/keep-alive.ts). */

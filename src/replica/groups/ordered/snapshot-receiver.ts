@@ -1,4 +1,4 @@
-import type { LogIndex, ReplicaId } from '../../../base/brand.js';
+import type { LogIndex, ReplicaId, Term } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import type { Logger } from '../../../base/logger.js';
@@ -8,6 +8,7 @@ import type { CheckpointMark, CheckpointStore, SnapshotSink } from '../../../sto
 import type { MemberStats } from '../common/stats.js';
 import type { TransferRoom } from '../common/transfer-room.js';
 import { BackOff } from './back-off.js';
+import { isProbe, RETRANSMIT } from './snapshot-probes.js';
 
 /**
  * An incoming stream without a chunk for this long is aborted, because it holds the maintenance lock (rules S8, S10).
@@ -24,6 +25,7 @@ export type ReceivedChunk = SnapshotChunk & { readonly replaces?: boolean };
 
 interface Incoming {
   readonly from: ReplicaId;
+  readonly term: Term;
   readonly streamId: number;
   readonly index: LogIndex;
   readonly replaces: boolean;
@@ -35,6 +37,11 @@ interface Incoming {
   progressMs: number;
   /** True from the last chunk on, while the store turns the snapshot into its checkpoint. */
   finishing: boolean;
+}
+
+/** A restarted sender reuses its stream ids, so term and index are compared too. */
+function isOfStream(chunk: ReceivedChunk, { from, index, streamId, term }: Incoming): boolean {
+  return chunk.from === from && chunk.streamId === streamId && chunk.term === term && chunk.index === index;
 }
 
 export interface SnapshotReceiverOptions {
@@ -96,16 +103,19 @@ export class SnapshotReceiver {
       return;
     }
     const incoming = this.#incoming;
-    if (incoming === null || incoming.streamId !== chunk.streamId || incoming.from !== chunk.from) {
+    if (incoming === null || !isOfStream(chunk, incoming)) {
       this.#refuse(chunk); // The chunk belongs to an aborted stream (rule S11).
       return;
     }
-    if (chunk.sequence !== incoming.nextSequence) {
+    if (isProbe(chunk)) {
+      const isStored = chunk.sequence < incoming.nextSequence;
+      this.#respond(isStored ? chunk : { ...chunk, sequence: RETRANSMIT }, isStored);
+    } else if (chunk.sequence === incoming.nextSequence) this.#store(incoming, chunk);
+    else if (chunk.last) {
+      // Other chunks after a gap wait for the sender's probe, but the last one has frozen the engine's log.
       this.#abort('a chunk is missing');
       this.#refuse(chunk);
-      return;
     }
-    this.#store(incoming, chunk);
   }
 
   /**
@@ -118,7 +128,7 @@ export class SnapshotReceiver {
 
   #begin(chunk: ReceivedChunk): boolean {
     if (this.#incoming !== null) this.#abort('a newer stream began');
-    const { from, streamId, index, replaces = false } = chunk;
+    const { from, term, streamId, index, replaces = false } = chunk;
     const behind = index <= this.#options.appliedIndex() && !replaces;
     const progressMs = this.#options.clock.monotonicMs();
     const isPaused = this.#options.room?.isHeld === true || this.#backOff.paused('store', progressMs);
@@ -127,6 +137,7 @@ export class SnapshotReceiver {
     if (sink === null) return false;
     this.#incoming = {
       from,
+      term,
       streamId,
       index,
       replaces,

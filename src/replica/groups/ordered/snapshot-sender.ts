@@ -7,10 +7,13 @@ import type { MemberStats } from '../common/stats.js';
 import { BackOff } from './back-off.js';
 import type { RateLimiter } from '../common/rate-limiter.js';
 import { compressChunk, MANIFEST_CHUNK } from '../../../storage/checkpoint/snapshot-chunks.js';
-import { ChunkStreams, type ChunkSource, type SourcedChunk } from '../common/chunk-streams.js';
+import { ChunkStreams, type ChunkSource, type ChunkStream, type SourcedChunk } from '../common/chunk-streams.js';
+import { probeOf, RETRANSMIT } from './snapshot-probes.js';
 
 /** The backoff between snapshots to a follower that cannot store them, for example on a full disk. */
 const PAUSE_MS = { min: 100, max: 15_000 };
+/** The time without an acknowledgement before the first probe. Each further probe waits until that time has doubled. */
+const PROBE_MS = 100;
 
 type Chunk<Extra> = SnapshotChunk & Extra;
 
@@ -18,6 +21,9 @@ type Chunk<Extra> = SnapshotChunk & Extra;
 class Snapshot<Extra extends object> implements ChunkSource<Chunk<Extra>> {
   readonly term: Term;
   readonly mark: CheckpointMark;
+  probedMs = Number.NEGATIVE_INFINITY;
+  /** True from a probe to the next retransmission, so that several queued probes cause only one. */
+  mayRetransmit = false;
   readonly #source: SnapshotSource;
   readonly #head: Omit<SnapshotChunk, 'sequence' | 'last' | 'data'> & Extra;
   readonly #packs: boolean;
@@ -57,6 +63,7 @@ export interface SnapshotSenderOptions<Extra> {
   compresses?(members: readonly ReplicaId[]): boolean;
   /** Whether the protocol of `peer` has snapshots in the format `runs`. */
   knowsRuns?(peer: ReplicaId): boolean;
+  answersProbes?(peer: ReplicaId): boolean;
   readonly rateLimiter?: RateLimiter | undefined;
 }
 
@@ -115,7 +122,24 @@ export class SnapshotSender<Extra extends object = object> {
     if (stream?.id !== streamId) return; // The response belongs to an older stream (rule S11).
     if (!ok && sequence === MANIFEST_CHUNK) this.#needPairs.add(from);
     if (ok) this.#streams.onAcknowledged(stream, sequence);
-    else this.#streams.end(stream, false);
+    else if (sequence !== RETRANSMIT) this.#streams.end(stream, false);
+    else if (stream.source.mayRetransmit) {
+      stream.source.mayRetransmit = false;
+      this.#streams.sendAgain(stream);
+    }
+  }
+
+  /** Probes a silent stream whose first chunk is acknowledged: repeating that chunk would restart the stream. */
+  #probe(stream: ChunkStream<Chunk<Extra>, Snapshot<Extra>>, nowMs: number): void {
+    const { acked, ended, progressMs, source, to, unacked } = stream;
+    const newest = unacked.at(-1);
+    if (newest === undefined || acked < 0 || this.#options.answersProbes?.(to) !== true) return;
+    // A probe that arrives after the installation would make the receiver discard its history again.
+    if (ended && 'replaces' in newest.chunk && newest.chunk.replaces === true) return;
+    if (nowMs - progressMs < Math.max(PROBE_MS, 2 * (source.probedMs - progressMs))) return;
+    source.probedMs = nowMs;
+    source.mayRetransmit = true;
+    this.#options.send(probeOf(newest.chunk));
   }
 
   #onEnded(to: ReplicaId, index: LogIndex, ok: boolean): void {
@@ -143,6 +167,7 @@ export class SnapshotSender<Extra extends object = object> {
     this.#streams.resume();
     const old = [...this.#streams.all()].filter(({ source }) => source.term !== term);
     for (const stream of new Set([...old, ...this.#streams.stalled(nowMs)])) this.#streams.end(stream, false);
+    for (const stream of this.#streams.all()) this.#probe(stream, nowMs);
     for (const [to, postponed] of this.#postponed) {
       if (postponed.term !== term) this.#postponed.delete(to);
       else if (!this.#backOff.paused(to, nowMs)) this.start(to, term, postponed.extra);

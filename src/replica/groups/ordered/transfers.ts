@@ -70,6 +70,7 @@ export class Transfers<Extra extends object> extends StateTransfers {
       nowMs: () => clock.monotonicMs(),
       compresses: (members) => member.compresses?.(members) === true,
       knowsRuns: (peer) => member.knowsRuns?.(peer) === true,
+      answersProbes: (peer) => member.answersProbes?.(peer) === true,
       rateLimiter: member.rateLimiter,
     });
     this.receiver = new SnapshotReceiver({

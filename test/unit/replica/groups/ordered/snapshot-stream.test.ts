@@ -27,6 +27,7 @@ class Bench {
   nowMs = 0;
   applied: LogIndex = logIndex(0);
   locked = false;
+  answersProbes = true;
   roomBytes = Infinity;
   readonly chunks: SnapshotChunk[] = [];
   readonly answers: RaftMessage[] = [];
@@ -46,6 +47,7 @@ class Bench {
       send: (piece) => this.chunks.push(piece),
       onSent: (peer, index, ok) => this.steps.push({ type: 'snapshotSent', peer, index, ok }),
       nowMs: () => this.nowMs,
+      answersProbes: () => this.answersProbes,
     });
     this.receiver = new SnapshotReceiver({
       self: N2,
@@ -110,8 +112,82 @@ t.test('a disk that is full at the commit of a snapshot aborts the stream and do
   t.match(bench.receiver.trouble, /ENOSPC/);
 });
 
-t.test('a lost piece ends the stream on both sides', async (t) => {
-  const bench = new Bench(await filled(9, 3000));
+/** A stream whose first window is acknowledged, and whose second one is in flight. */
+async function midway(): Promise<Bench> {
+  const bench = new Bench(await filled(9, 5000));
+  bench.sender.start(N2, term(1), {});
+  for (const chunk of bench.chunks.splice(0)) bench.receiver.onChunk(chunk);
+  for (const answer of bench.answers.splice(0))
+    if (answer.type === 'snapshotChunkResponse') bench.sender.onResponse(answer);
+  return bench;
+}
+
+const LINK_FAULTS: Readonly<Record<string, (bench: Bench) => unknown>> = {
+  'a lost chunk': ({ chunks }) => chunks.splice(1, 1),
+  'a lost window': ({ chunks }) => chunks.splice(0),
+  'duplicated chunks': ({ chunks }) => chunks.push(...chunks),
+  'reordered chunks': ({ chunks }) => chunks.push(...chunks.splice(0, 1)),
+  'lost acknowledgements': ({ answers, chunks, receiver }) => {
+    for (const chunk of chunks.splice(0)) receiver.onChunk(chunk);
+    answers.length = 0;
+  },
+};
+
+for (const [name, strike] of Object.entries(LINK_FAULTS)) {
+  t.test(`a stream continues after ${name}`, async (t) => {
+    const bench = await midway();
+    strike(bench);
+    await bench.deliver();
+    bench.sender.check(term(1), (bench.nowMs = 100));
+    await bench.deliver();
+    t.same([bench.installed, bench.aborted], [1, 0]);
+    t.same(bench.steps, [{ type: 'snapshotSent', peer: N2, index: 9, ok: true }]);
+  });
+}
+
+t.test('a lost last chunk is sent again, unless the snapshot replaces a history', async (t) => {
+  for (const replaces of [false, true]) {
+    const bench = new Bench(await filled(9, 10));
+    bench.sender.start(N2, term(1), { replaces });
+    bench.chunks.pop();
+    await bench.deliver();
+    bench.sender.check(term(1), (bench.nowMs = 100));
+    await bench.deliver();
+    t.equal(bench.installed, replaces ? 0 : 1);
+  }
+});
+
+t.test('a slow link carries few probes, and no chunk twice', async (t) => {
+  const bench = await midway();
+  for (; bench.nowMs < 5000; bench.nowMs += 50) bench.sender.check(term(1), bench.nowMs);
+  t.same(
+    bench.chunks.slice(4).map(({ data }) => data.length),
+    [0, 0, 0, 0, 0, 0],
+  );
+  for (const chunk of bench.chunks.splice(0)) bench.receiver.onChunk(chunk);
+  t.ok(bench.answers.every((answer) => answer.type === 'snapshotChunkResponse' && answer.ok));
+  await bench.deliver();
+  t.equal(bench.installed, 1);
+});
+
+t.test('a peer of an older release gets no probe', async (t) => {
+  const bench = await midway();
+  bench.answersProbes = false;
+  bench.sender.check(term(1), 5000);
+  t.equal(bench.chunks.length, 4);
+});
+
+t.test('a stream is not continued by the chunks of a restarted sender', async (t) => {
+  const { answers, chunks, receiver } = await midway();
+  for (const chunk of chunks) receiver.onChunk({ ...chunk, term: term(2) });
+  t.same(
+    answers.map((answer) => 'ok' in answer && answer.ok),
+    [false, false, false, false],
+  );
+});
+
+t.test('a gap before the last chunk ends the stream on both sides', async (t) => {
+  const bench = new Bench(await filled(9, 400));
   bench.sender.start(N2, term(1), {});
   bench.chunks.splice(1, 1);
   await bench.deliver();
