@@ -18,6 +18,7 @@ const NAMES = Object.keys(KEYSPACES);
 const SYSTEM = '~system';
 /** The pause between the rounds of the reader, which bounds the test's processor time. */
 const PAUSE_MS = 300;
+const REPAIR_EVENTS = ['damage_found', 'damage_repaired', 'group_rebuilt', 'log_segment_removed'] as const;
 
 type Harm = 'flipped byte' | 'deleted file' | 'deleted directory';
 type Role = 'leader' | 'follower';
@@ -209,10 +210,8 @@ class Subject {
 function harmFiles(t: Test, subject: Subject, id: string, kind: Kind, harm: Harm, state: State): () => boolean {
   const paths = kind.files(subject.dirOf(id));
   t.ok(paths.length > 0, 'there are such files');
-  // Log compaction may retire a deleted segment before the scrubber misses it.
-  const repairs = (): readonly Logged[] =>
-    logged(subject.cluster, id, 'damage_repaired', 'group_rebuilt', 'log_segment_removed');
-  const before = repairs().length;
+  const events = (): readonly Logged[] => logged(subject.cluster, id, ...REPAIR_EVENTS);
+  const before = events().length;
   // The descriptors keep a new file from getting the inode of a harmed one.
   const files = paths.map((path) => ({ path, fd: openSync(path, 'r') }));
   t.teardown(() => files.forEach(({ fd }) => closeSync(fd)));
@@ -220,10 +219,16 @@ function harmFiles(t: Test, subject: Subject, id: string, kind: Kind, harm: Harm
     if (harm === 'flipped byte') flip(path, kind.offset);
     else rmSync(harm === 'deleted file' ? path : dirname(path), { force: true, recursive: true });
   }
-  const isRepaired = (path: string): boolean =>
-    repairs()
+  const has = (name: (typeof REPAIR_EVENTS)[number], path: string): boolean =>
+    events()
       .slice(before)
+      .filter(({ event }) => event === name)
       .some(({ file, group }) => file === path || path.includes(`/${encodeURIComponent(String(group))}/`));
+  // Log compaction may retire a deleted segment before the scrubber misses it. The WAL then begins after that segment.
+  const isCompacted = (path: string): boolean =>
+    has('log_segment_removed', path) && !has('damage_found', path) && (segmentsOf(subject.dirOf(id))[0] ?? '') > path;
+  const isRepaired = (path: string): boolean =>
+    has('damage_repaired', path) || has('group_rebuilt', path) || isCompacted(path);
   return () =>
     files.every(({ fd, path }) =>
       harm === 'flipped byte'
