@@ -6,7 +6,6 @@ import { keysOfCommand } from '../../../commands/command-keys.js';
 import type { Command, CommandResult, KvReader } from '../../../kv/types.js';
 import type { Consistency, Keyspace, ReadWaiter, Seen, WriteWaiter } from '../../../replica/router.js';
 import type { ClientLinks } from '../plan/plan.js';
-import type { Served } from '../world/served.js';
 import type { Observer, SimProcess, World } from '../world/types.js';
 import { answerOfError, answerOfResult, type Answer, type ShownItem } from './answer.js';
 import { ClientNetwork, guarded } from './client-network.js';
@@ -86,7 +85,7 @@ export class ClientWire {
   #enter(process: SimProcess, request: Request, reply: (answer: Answer) => void): boolean {
     return process.request((keyspace) => {
       // Only locally served requests are checked here. A request may still be forwarded once the leader is known.
-      const isHere = followServing(process, keyspace, keyOf(request));
+      const isHere = (): boolean => isServedHere(process, keyspace, keyOf(request));
       if (request.type === 'write') {
         for (const command of request.ahead ?? [])
           keyspace.submit(
@@ -146,27 +145,12 @@ export class ClientWire {
   }
 }
 
-/** Observes a request from its arrival. The returned function tells whether the replica's own member has served it. */
-export function followServing(process: SimProcess, keyspace: Keyspace, key: string): () => boolean {
-  const { served } = process;
-  if (served === null) return () => true; // A replica without a router forwards nothing.
-  // A partitioned semisync keyspace forwards to the presumed leader while its member knows none.
-  const presumesLeader = (): boolean => {
-    const { can, partitions } = keyspace;
-    return can.writeQuorum && partitions?.groups[partitions.of(key)]?.leader() === null;
-  };
-  const [wasHere, presumedLeader] = [isServedHere(served, keyspace, key), presumesLeader()];
-  return () => wasHere && isServedHere(served, keyspace, key) && !(presumedLeader && presumesLeader());
-}
-
-/** True if the replica serves the key from its own member, without forwarding. */
-function isServedHere(served: Served, keyspace: Keyspace, key: string): boolean {
-  if (!served.admission.open || ![...served.members.keys()].every((group) => served.repair.serves(group))) return false;
-  const { can, partitions } = keyspace;
-  const partition = partitions?.of(key) ?? 0;
-  if (partitions?.isHere(partition) === false) return false;
-  const leader = (partitions?.groups[partition] ?? keyspace).leader();
-  return !can.writeQuorum || leader === null || leader.isSelf;
+/** Whether the response that the replica gives at this moment comes from its own member of the key's group. */
+export function isServedHere({ served }: SimProcess, keyspace: Keyspace, key: string): boolean {
+  if (served === null) return true; // A replica without a router forwards nothing.
+  const { partitions } = keyspace;
+  // A member under repair answers its last writes with the results of a peer's replay.
+  return !served.isRelaying() && (partitions?.groups[partitions.of(key)] ?? keyspace).isRemote !== true;
 }
 
 export function keyOf(request: Request): string {

@@ -73,6 +73,8 @@ export interface LastReads extends LivenessWait {
   readonly history: History;
   readonly keys: readonly string[];
   readonly consistency: Extract<Request, { type: 'read' }>['consistency'];
+  /** If set, the reads get this long, and need not succeed. */
+  readonly optionalForMs?: number;
   choose(): SimProcess;
   /** Called with each result. `call` is the logical time at which the read was sent. */
   onRead(key: string, answer: Extract<Answer, { type: 'read' }>, call: number): void;
@@ -101,7 +103,9 @@ export async function readLast(reads: LastReads): Promise<void> {
       if (answer.type === 'read') reads.onRead(key, answer, call);
     });
   });
-  await mustAnswer(reads, 'a group that served does', [...lists, ...probes]);
+  const all = [...lists, ...probes];
+  if (reads.optionalForMs === undefined) await mustAnswer(reads, 'a group that served does', all);
+  else await reads.run(reads.world.time.nowMs + reads.optionalForMs, () => all.every(({ done }) => done));
 }
 
 /** Checks, after convergence, that watchers have received exactly the committed changes. Throws Violation. */

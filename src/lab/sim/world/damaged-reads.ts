@@ -1,4 +1,7 @@
-import { isKvorumError } from '../../../base/errors/error.js';
+import { isCorrupt } from '../../../storage/runs/errors.js';
+import type { SimDisk } from './types.js';
+
+export type CheckedDisk = Pick<SimDisk, 'checkCorruption'>;
 
 let checkerReads = 0;
 
@@ -7,14 +10,15 @@ export function isCheckerReading(): boolean {
   return checkerReads > 0;
 }
 
-/** Runs a checker's read of a member's state. Returns null if it meets a damaged table. */
-export function unlessDamaged<T>(read: () => T): T | null {
+/** Runs a checker's read of a member's state. Returns null if it meets damage, which a fault of `disk` must explain. */
+export function unlessDamaged<T>(disk: CheckedDisk, read: () => T): T | null {
   checkerReads++;
   try {
     return read();
   } catch (error) {
-    if (isKvorumError(error) && error.code === 'checkpoint_corrupt') return null;
-    throw error;
+    if (!isCorrupt(error)) throw error;
+    disk.checkCorruption(error.message);
+    return null;
   } finally {
     checkerReads--;
   }

@@ -10,7 +10,7 @@ import type {
   SnapshotSink,
   SnapshotSource,
 } from '../../../storage/storage.js';
-import { unlessDamaged } from './damaged-reads.js';
+import { unlessDamaged, type CheckedDisk } from './damaged-reads.js';
 
 /** The chunk size of snapshot streams; small, so that streams have many chunks. */
 const SNAPSHOT_CHUNK_BYTES = 1024;
@@ -20,7 +20,7 @@ const REWRITE_SHARE = 0.3;
 
 type Pair = readonly [key: string, value: Uint8Array];
 
-export interface CheckpointObserver {
+export interface CheckpointObserver extends CheckedDisk {
   /** Called when a checkpoint is durable. `installed` marks a received snapshot; `digest` covers mark and state. */
   onWritten(mark: CheckpointMark, installed: boolean, digest?: number): void;
   /** Called if a durable checkpoint exists on open. */
@@ -100,7 +100,7 @@ export class ObservedCheckpoint implements CheckpointStore {
 
   /** Returns null if a table is damaged. */
   #readAll(): readonly Pair[] | null {
-    return unlessDamaged(() => [...this.#store.range('', null)]);
+    return unlessDamaged(this.#observer, () => [...this.#store.range('', null)]);
   }
 
   /** Simulated clients never empty a keyspace, so range tombstones come from rewrites that leave the state as it is. */

@@ -32,7 +32,7 @@ import { monitorOf, watchDisk } from './disk/monitor.js';
 import type { Machine } from './machine.js';
 import { createLinks } from './network/links.js';
 import type { Network } from './network/network.js';
-import { isCheckerReading } from './damaged-reads.js';
+import { isCheckerReading, type CheckedDisk } from './damaged-reads.js';
 import { ObservedCheckpoint } from './observed-checkpoint.js';
 import type { Knobs, LeaderlessOptions } from './options.js';
 import { placedKeyspaces, replicasOf, withPubSub, type Served } from './served.js';
@@ -45,7 +45,7 @@ const DIRECTORY_ID_WORDS = 4;
 /** The pace of worlds with the knob `paced`, which a few clients exceed. */
 const SLOW_PACE = { batchMs: 5, writesMin: 2 };
 
-export interface DirectoryOptions {
+export interface DirectoryOptions extends CheckedDisk {
   readonly topology: Topology;
   readonly machine: Machine;
   readonly runId: number;
@@ -255,6 +255,7 @@ export function openDirectory(options: DirectoryOptions): Promise<Storage> {
     wrapCheckpoint: (store, group) =>
       new ObservedCheckpoint(store, createPrng(runId).fork(`${self} ${group}`), {
         onWritten: (mark, installed, digest) => options.onCheckpoint(group, mark, installed, digest),
+        checkCorruption: (message) => options.checkCorruption(message),
         onFound: (mark) => options.onCheckpointFound(group, mark),
       }),
   };

@@ -246,6 +246,7 @@ export class Process implements SimProcess {
       onCheckpoint: (group, mark, installed, digest) => {
         if (this.machine.runId === runId) dispatcher.onCheckpoint(this, group, mark, installed, digest);
       },
+      checkCorruption: (message) => this.disk.checkCorruption(message),
       onCheckpointFound: (group, mark) => dispatcher.onCheckpointFound(this, group, mark),
     };
   }

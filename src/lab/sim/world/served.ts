@@ -31,6 +31,8 @@ export interface Served {
   readonly redis: RespService;
   /** Has no timer here: a client calls `sweep`, also while its MOVE still runs. */
   readonly unfinishedMoves: UnfinishedMoves;
+  /** True while the replica passes on a peer's answer to a forwarded request. */
+  isRelaying(): boolean;
   keyspace(name: string): Keyspace | undefined;
   /** The system group revision that created the keyspace, as known to this replica; null if it has no record. */
   createdAt(name: string): number | null;
@@ -51,6 +53,24 @@ export function withPubSub({ machine, runId, self }: ProcessRunOptions, transpor
   return new PubSubTransport(transport, { self, pubsub: new PubSub(), scheduler: machine.schedulerOf(runId) });
 }
 
+/** Implements `Served.isRelaying`. Must precede the router, which creates the forwarder. */
+function observeRelaying(replica: Replica): () => boolean {
+  let isRelaying = false;
+  const forwardWith = replica.forwardWith.bind(replica);
+  replica.forwardWith = (groups) => {
+    const forwarder = forwardWith(groups);
+    const onAnswer = forwarder.onAnswer.bind(forwarder);
+    forwarder.onAnswer = (message) => {
+      const before = isRelaying;
+      isRelaying = message.from !== replica.self;
+      onAnswer(message);
+      isRelaying = before;
+    };
+    return forwarder;
+  };
+  return () => isRelaying;
+}
+
 /** Assembles the router and the Redis port of a replica that has a system group. */
 export function placedKeyspaces(
   { machine, runId, self, topology }: ProcessRunOptions,
@@ -62,6 +82,7 @@ export function placedKeyspaces(
   let sessions = 0;
   const loadIds = createPrng(runId).fork(self);
   const timers = { clock: machine.clock, scheduler: machine.schedulerOf(runId) };
+  const isRelaying = observeRelaying(replica);
   const router = new NodeRouter({
     topology,
     replica,
@@ -99,6 +120,7 @@ export function placedKeyspaces(
     scrubber: storage.scrubber,
     router,
     redis,
+    isRelaying,
     unfinishedMoves: new UnfinishedMoves(router, { every: () => ignore }, silentLogger),
     keyspace: (name) => router.keyspace(name),
     createdAt: (name) => replica.system?.records.find(({ config }) => config.name === name)?.created ?? null,

@@ -211,6 +211,10 @@ export interface SimDisk {
   rot(prng: Prng): boolean;
   /** Damages a random file of a kind, so that a replica can notice it. Returns null if there is no such file. */
   damage(prng: Prng, target: DamageTarget): FileDamage | null;
+  /** The injected damage in the file and block that a `checkpoint_corrupt` message names. */
+  damageNamedBy(message: string): FileDamage | undefined;
+  /** Ends the run with a violation unless a fault of this disk explains a `checkpoint_corrupt` message. */
+  checkCorruption(message: string): void;
 }
 
 export interface DamageTarget {
@@ -221,6 +225,10 @@ export interface DamageTarget {
 }
 
 export interface FileDamage {
+  readonly group: GroupId;
+  readonly path: string;
+  /** Whether `offset` lies in a damaged block. Only tables have several blocks, and a deleted file has no intact one. */
+  covers(offset: number): boolean;
   /** Whether a flipped bit is still in the data directory, and not set aside, compacted away or overwritten. */
   remains(): boolean;
 }

@@ -36,7 +36,7 @@ export class ConvergenceChecks implements Observer {
     });
   }
 
-  onTurn({ id, leaderless }: SimProcess): void {
+  onTurn({ disk, id, leaderless }: SimProcess): void {
     if (leaderless === null) return;
     const { collectedTo, vector } = leaderless.kv;
     const last = this.#last.get(id);
@@ -44,7 +44,7 @@ export class ConvergenceChecks implements Observer {
     if (isSame) return;
     this.#last.set(id, { member: leaderless, vector: new Map(vector), collectedTo });
     const state = stateOf(leaderless);
-    const hash = unlessDamaged(() => leaderless.kv.root().hash);
+    const hash = unlessDamaged(disk, () => leaderless.kv.root().hash);
     if (hash === null) return;
     const known = this.#roots.get(state);
     if (known === undefined) this.#roots.set(state, { hash, by: id });

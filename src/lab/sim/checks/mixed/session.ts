@@ -81,10 +81,10 @@ export class SessionCheck {
     this.saw(history, key, revision);
   }
 
-  /** Checks a `causal_history_lost` response. `missing` are the leaderless writes that it names. */
+  /** Checks a `causal_history_lost` response. `missing` are the leaderless writes that the replica lacks; one must be lost. */
   refused({ history }: Pick<Past, 'history'>, detail: string, missing: readonly MissingWrite[] = []): void {
     if (history !== null && this.#options.isDropped(history)) return;
-    if (history !== null && missing.length > 0 && missing.every((write) => this.#options.isLost(write))) return;
+    if (history !== null && missing.some((write) => this.#options.isLost(write))) return;
     throw new Violation('true-refusal', `${this.#options.client} is told that its history is lost: ${detail}`);
   }
 

@@ -43,7 +43,7 @@ export class RecordChecks implements Observer {
     const { id, member } = process;
     if (member === null || member.revision === this.#last.get(id)?.revision) return;
     const { revision } = member;
-    const records = unlessDamaged(() => readRecords(member.reader));
+    const records = unlessDamaged(process.disk, () => readRecords(member.reader));
     if (records === null) return;
     this.#last.set(id, { revision, records, before: this.#last.get(id)?.records ?? [] });
     const text = JSON.stringify(records);

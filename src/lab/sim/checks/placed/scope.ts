@@ -7,7 +7,7 @@ import type { Observer, SimProcess, World } from '../../world/types.js';
 /** The properties of a process that checkers read, with its member of one group. */
 class Scoped implements Pick<
   SimProcess,
-  'failure' | 'folder' | 'id' | 'leaderless' | 'member' | 'memberOf' | 'repair' | 'semisync' | 'state'
+  'disk' | 'failure' | 'folder' | 'id' | 'leaderless' | 'member' | 'memberOf' | 'repair' | 'semisync' | 'state'
 > {
   readonly id: ReplicaId;
   readonly #process: SimProcess;
@@ -21,6 +21,10 @@ class Scoped implements Pick<
 
   get state() {
     return this.#process.state;
+  }
+
+  get disk() {
+    return this.#process.disk;
   }
 
   get failure() {

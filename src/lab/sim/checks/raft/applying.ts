@@ -52,7 +52,7 @@ export class ApplyChecks implements Observer {
     const known = this.#applied[entry.index];
     if (known === undefined) this.#first(id, entry, member);
     else this.#again(id, entry, known, revision);
-    if (entry.index % DIGEST_STRIDE === 0) this.#checkDigest(id, member, entry.index);
+    if (entry.index % DIGEST_STRIDE === 0) this.#checkDigest(process, member, entry.index);
   }
 
   onCheckpoint(
@@ -89,7 +89,7 @@ export class ApplyChecks implements Observer {
     const known = this.#applied[appliedIndex];
     if (known === undefined) return;
     if (known.revision !== revision) throw this.#differs(process.id, appliedIndex, known, revision);
-    if (known.digest !== null) this.#checkDigest(process.id, process.member, appliedIndex);
+    if (known.digest !== null) this.#checkDigest(process, process.member, appliedIndex);
   }
 
   #checkOrder(id: ReplicaId, member: RaftMember, { index }: Entry): void {
@@ -169,10 +169,10 @@ export class ApplyChecks implements Observer {
     );
   }
 
-  #checkDigest(id: ReplicaId, member: RaftMember, index: LogIndex): void {
+  #checkDigest({ disk, id }: SimProcess, member: RaftMember, index: LogIndex): void {
     const known = this.#applied[index];
     if (known === undefined) return;
-    const digest = unlessDamaged(() => member.digest());
+    const digest = unlessDamaged(disk, () => member.digest());
     if (digest === null) return;
     this.#facts.stats.digests++;
     if (known.digest === null) known.digest = digest;

@@ -54,7 +54,7 @@ export class ApplyChecks implements Observer {
       node.revision = revision;
       if (entry.kind === 'commands') this.#checkEffect(id, member, node, entry);
     } else if (node.revision !== revision) throw differs(id, node, revision);
-    if (entry.index % DIGEST_STRIDE === 0) this.#checkDigest(id, member, node);
+    if (entry.index % DIGEST_STRIDE === 0) this.#checkDigest(process, member, node);
   }
 
   onCheckpoint(process: SimProcess, _group: GroupId, mark: CheckpointMark, installed: boolean, digest?: number): void {
@@ -70,12 +70,13 @@ export class ApplyChecks implements Observer {
   }
 
   /** Compares the state after a full sync with the state that another member had at the same position. */
-  onTurn({ id, semisync: member }: SimProcess): void {
+  onTurn(process: SimProcess): void {
+    const { id, semisync: member } = process;
     if (this.#digestDue.size === 0 || member === null || !this.#digestDue.delete(id)) return;
     const node = this.#facts.histories.of(member.appliedIndex, member.appliedTerm);
     if (node === null || node.revision === null) return;
     if (node.revision !== member.revision) throw differs(id, node, member.revision);
-    this.#checkDigest(id, member, node);
+    this.#checkDigest(process, member, node);
   }
 
   #checkCheckpoint(id: ReplicaId, mark: CheckpointMark, digest: number): void {
@@ -135,8 +136,8 @@ export class ApplyChecks implements Observer {
     return false;
   }
 
-  #checkDigest(id: ReplicaId, member: SemisyncMember, node: Node): void {
-    const digest = unlessDamaged(() => member.digest());
+  #checkDigest({ disk, id }: SimProcess, member: SemisyncMember, node: Node): void {
+    const digest = unlessDamaged(disk, () => member.digest());
     if (digest === null) return;
     this.#facts.stats.digests++;
     if (node.digest === null) node.digest = digest;

@@ -1,3 +1,4 @@
+import type { GroupId } from '../../../../base/brand.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
 import { SUPPORTED_LEVEL } from '../../../../state-machine/supported-level.js';
@@ -32,8 +33,8 @@ export interface ClusterOptions {
   readonly isDropped: (history: HistoryId) => boolean;
   /** Whether a split is in progress, so that clients can aim requests at it. */
   readonly isSplitting: () => boolean;
-  /** Whether every copy of a group was damaged, so that a request may fail with the damage. */
-  readonly isBeyondRepair: () => boolean;
+  /** The group of which every copy was damaged, so that a request may fail with the damage; null if none. */
+  readonly beyondRepair: () => GroupId | null;
   /** Called when a request reaches a replica. The returned function sees the response as the replica sends it. */
   readonly onRequest?: (at: SimProcess, request: Request) => (answer: Done | Failed) => void;
   readonly trace: ((client: string, line: string) => void) | undefined;
@@ -53,7 +54,6 @@ export class Cluster {
   readonly statistics: Statistics;
   readonly isDropped: ClusterOptions['isDropped'];
   readonly isSplitting: ClusterOptions['isSplitting'];
-  readonly isBeyondRepair: ClusterOptions['isBeyondRepair'];
   readonly trace: ClusterOptions['trace'];
   /** True once faults have ended. Clients then start no long operations. */
   isDraining = false;
@@ -74,7 +74,6 @@ export class Cluster {
     this.statistics = options.statistics;
     this.isDropped = options.isDropped;
     this.isSplitting = options.isSplitting;
-    this.isBeyondRepair = options.isBeyondRepair;
     this.trace = options.trace;
   }
 
@@ -90,6 +89,12 @@ export class Cluster {
   /** Whether a replica may have lacked a feature at `calledMs`: the level had not yet risen on all of them. */
   mayBeOldAt(calledMs: number): boolean {
     return calledMs <= this.#upgradedAtMs;
+  }
+
+  /** Whether an error message names a damaged block of the group that is beyond repair. */
+  isLastingDamage(message: string): boolean {
+    const group = this.#options.beyondRepair();
+    return this.replicas.some(({ disk }) => disk.damageNamedBy(message)?.group === group);
   }
 
   /** The keyspace's history on a replica; null if the replica does not know the keyspace. */

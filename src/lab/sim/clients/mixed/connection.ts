@@ -41,6 +41,8 @@ export class Connection {
   readonly name: string;
   /** True while the client is partitioned from all replicas. */
   isCutOff = false;
+  /** The number of tokens that were discarded because their history was lost. */
+  lostSessions = 0;
   readonly #cluster: Cluster;
   readonly #prng: Prng;
   readonly #check: SessionCheck;
@@ -108,7 +110,7 @@ export class Connection {
   /** Throws Violation unless a valid request may get this error. */
   checkRefusal({ code, message, spec }: KvorumError): void {
     if (code === 'unsupported_operation' && this.#cluster.mayBeOldAt(this.#cluster.nowMs - CALL_MS)) return;
-    if (code === 'checkpoint_corrupt' && this.#cluster.isBeyondRepair()) return;
+    if (code === 'checkpoint_corrupt' && this.#cluster.isLastingDamage(message)) return;
     if (code !== 'internal' && (spec.retry !== 'never' || EXPECTED.has(code))) return;
     throw new Violation('true-refusal', `${this.name} is answered ${code}: ${message}`);
   }
@@ -203,6 +205,7 @@ export class Connection {
     const missing = (error.extra?.['missing'] ?? []) as readonly MissingWrite[];
     this.#check.refused(past, error.message, this.#cluster.isOrdered ? [] : missing);
     this.#cluster.statistics.mixed.historiesRefused++;
+    this.lostSessions++;
     this.#tokens = [];
     this.#check.forget();
   }

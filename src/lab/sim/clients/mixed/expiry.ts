@@ -22,6 +22,8 @@ const RENEWED_EVERY = 3;
 interface Life {
   readonly history: HistoryId;
   readonly check: ExpiryCheck;
+  /** The connection's count of lost sessions at the write. A later session's token does not cover the write. */
+  readonly session: number;
 }
 
 /** The command of `POST /kv/{key}/expire`. */
@@ -76,12 +78,13 @@ export class ExpiryClient implements MixedClient {
     const { history, result } = await connection.write(isRenewed ? renewal(key, ttlMs) : put(ttlMs));
     if (result.held === false) return;
     const check = new ExpiryCheck(key, ttlMs, calledMs, cluster.nowMs, cluster.expiryRules);
-    this.#lives.push({ history, check });
+    this.#lives.push({ history, check, session: connection.lostSessions });
   }
 
-  async #read({ check, history }: Life, level: ReadLevel): Promise<void> {
+  async #read({ check, history, session }: Life, wanted: ReadLevel): Promise<void> {
     const { cluster, connection } = this.#parts;
     const calledMs = cluster.nowMs;
+    const level = session === connection.lostSessions ? wanted : 'strong';
     const done = await connection.read(level, [check.key]);
     if (cluster.isDropped(history)) this.#lives = this.#lives.filter((life) => life.history !== history);
     if (done.history !== history || cluster.isDropped(history)) return;

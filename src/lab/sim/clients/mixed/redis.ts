@@ -18,6 +18,8 @@ const MOVE_CHANCE = 0.05;
 export const LOST: Reply = { error: 'UNKNOWN The connection is closed' };
 /** The errors that promise that nothing happened (docs/redis.md#errors). */
 const REFUSAL = /^(BUSY|CLUSTERDOWN|TRYAGAIN|OOM|MISCONF|LOADING|NOREPLICAS|READONLY|NOTLEADER|EXECABORT) /;
+/** The error of a connection that has read a lost write. Unlike an HTTP response, it does not name the write. */
+const HISTORY_LOST: string = new KvorumError('causal_history_lost').message;
 
 export function isUnknown(reply: Reply | undefined): boolean {
   return isError(reply) && reply.error.startsWith('UNKNOWN ');
@@ -109,7 +111,8 @@ export class RedisConnection {
       cluster.statistics.clients[outcome]++;
       if (!isError(reply) || outcome === 'unknown' || REFUSAL.test(reply.error)) continue;
       if (LACKS_COMMAND.test(reply.error) && cluster.mayBeOldAt(calledMs)) continue;
-      if (/\/checkpoint\/.* at offset /.test(reply.error) && cluster.isBeyondRepair()) continue;
+      if (cluster.isLastingDamage(reply.error)) continue;
+      if (reply.error.includes(HISTORY_LOST) && cluster.lostWrites.ranges.length > 0) continue;
       if (/^ERR .*keyspace/i.test(reply.error) && cluster.isDropped(this.history)) continue;
       throw new Violation('true-refusal', `${commands[at]?.[0]} of ${connection.name} is answered ${reply.error}`);
     }

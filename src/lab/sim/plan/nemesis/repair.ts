@@ -360,7 +360,7 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
     // Several bits flip, because one in an index block goes unnoticed while that is in memory.
     const victims = losses.holders(group).flatMap((each) => [each, each, each, each]);
     if (victims.filter((each) => losses.damage(each, { file: 'table', how: 'flip', group }, prng)).length === 0) return;
-    losses.giveUp();
+    losses.giveUp(group);
     // A checkpoint makes the simulator read every table.
     for (let round = 0; round < 20; round++) yield* checkpointed(cast, losses.holders(group));
   }),

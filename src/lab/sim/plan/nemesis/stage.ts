@@ -99,7 +99,7 @@ export interface Losses {
   /** Wipes all replicas but `survivor`. The first of them gets its disk back after `durationMs`, or when faults end. */
   wipeMajority(survivor: SimProcess, durationMs: number): void;
   /** Declares that every copy of a group is damaged, so that the run has no liveness phase. */
-  giveUp(): void;
+  giveUp(group: GroupId): void;
 }
 
 /** A simulated operator, who retries each request in the background until it succeeds or times out. */

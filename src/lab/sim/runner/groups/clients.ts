@@ -1,3 +1,4 @@
+import type { GroupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { ClusterChecks } from '../../checks/placed/cluster-checks.js';
 import type { RecordChecks } from '../../checks/placed/records.js';
@@ -16,6 +17,8 @@ export interface Clients {
   heal(): void;
   /** Checks that the healed cluster serves, and that it has kept the clients' guarantees. Throws Violation. */
   finish(): Promise<void>;
+  /** Checks the history of a cluster that need not serve, with the final reads that succeed. Throws Violation. */
+  finishBeyondRepair(): Promise<void>;
 }
 
 export interface ClientsOptions extends LivenessWait {
@@ -26,8 +29,8 @@ export interface ClientsOptions extends LivenessWait {
   readonly statistics: Statistics;
   readonly options: RunOptions;
   readonly prng: Prng;
-  /** Whether every copy of a group was damaged. */
-  readonly isBeyondRepair: () => boolean;
+  /** The group of which every copy was damaged; null if none. */
+  readonly beyondRepair: () => GroupId | null;
   /** Waits until moves and splits have finished and each group's replicas agree. Throws Violation. */
   readonly converge: () => Promise<void>;
 }

@@ -1,5 +1,4 @@
-import type { GroupId, OriginId } from '../../../../base/brand.js';
-import { covers } from '../../../../base/dot.js';
+import type { GroupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { Topology } from '../../../../config/topology.js';
 import { REPAIR_LEVEL } from '../../../../kv/feature-level.js';
@@ -49,8 +48,8 @@ interface Outage {
 /** The disks of a world with self-repair. It allows one unrepaired loss per group, unless a nemesis names more victims. */
 export class DiskLosses implements Losses {
   scripts = 0;
-  /** True if every copy of a group was damaged. */
-  isBeyondRepair = false;
+  /** The group of which every copy was damaged; null if none. */
+  beyondRepair: GroupId | null = null;
   readonly #options: DiskLossesOptions;
   #losses: readonly Loss[] = [];
   /** The directories that each replica may have lost, of which the cluster replaces only a few per hour. */
@@ -125,18 +124,15 @@ export class DiskLosses implements Losses {
   readonly isDamaged = (process: SimProcess): boolean => this.#losses.some((loss) => loss.process === process);
 
   mayLose(victims: readonly SimProcess[], group: GroupId | null): boolean {
-    const { plan, stage, view } = this.#options;
+    const { stage, view } = this.#options;
     this.#hasRepairLevel ||= stage.members().every((each) => this.#atRepairLevel.has(each));
-    if (!this.#hasRepairLevel || this.#outage !== null || this.isBeyondRepair) return false;
+    if (!this.#hasRepairLevel || this.#outage !== null || this.beyondRepair !== null) return false;
     if (group === null && victims.some((each) => (this.#replacements.get(each) ?? 0) >= REPLACEMENTS_MAX - 1))
       return false;
     // An empty directory learns the feature level from its peers, and repairs nothing before that.
     const lacksLevel = ({ served }: SimProcess): boolean => served !== null && served.level.current < REPAIR_LEVEL;
     if (group !== null && victims.some(lacksLevel)) return false;
     if (victims.some((each) => this.#unmounted.has(each))) return false;
-    // The mixed clients expect to keep even the unacknowledged writes that they have read.
-    const keepsAll = plan.mixed !== undefined && plan.leaderless !== undefined;
-    if (keepsAll && !victims.every((each) => this.#isCopied(each))) return false;
     const isApart = (other: GroupId | null): boolean =>
       group !== null &&
       other !== null &&
@@ -166,21 +162,6 @@ export class DiskLosses implements Losses {
     if (isEmpty && others.every(({ served }) => served === null)) stage.crash(first, 'nothing', FOUNDER_DELAY_MS);
   }
 
-  /** Whether other replicas have applied all leaderless writes that this one has. */
-  #isCopied(process: SimProcess): boolean {
-    const { stage, view } = this.#options;
-    const others = stage.members().filter((each) => each !== process);
-    return (
-      process.state === 'running' &&
-      !view.splitting &&
-      view.groups.every((group) =>
-        [...vectorOf(process, group)].every(([origin, seq]) =>
-          others.some((each) => covers(vectorOf(each, group), { origin, seq })),
-        ),
-      )
-    );
-  }
-
   #add(process: SimProcess, group: GroupId | null, isLatent: () => boolean = () => false): void {
     this.#losses = [...this.#losses, { process, group, isLatent }];
     if (group === null) this.#replacements.set(process, (this.#replacements.get(process) ?? 0) + 1);
@@ -208,7 +189,8 @@ export class DiskLosses implements Losses {
     const { folder } = process;
     const retires = (each: SimProcess): boolean => {
       const system = each.memberOf(SYSTEM_GROUP);
-      const record = system === null || system.closed ? null : unlessDamaged(() => readReplacements(system.reader));
+      const record =
+        system === null || system.closed ? null : unlessDamaged(each.disk, () => readReplacements(system.reader));
       return record !== null && isRetired(record.table, process.id, folder);
     };
     // Its retirement may be in a log and not yet committed, or applied and not yet acted on.
@@ -264,8 +246,8 @@ export class DiskLosses implements Losses {
     if (first !== undefined) this.giveBack(first, 2);
   }
 
-  giveUp(): void {
-    this.isBeyondRepair = true;
+  giveUp(group: GroupId): void {
+    this.beyondRepair = group;
     this.#options.statistics.repair.beyondRepair++;
   }
 
@@ -278,11 +260,6 @@ export class DiskLosses implements Losses {
     const latent = loss?.isLatent() === true ? ', with latent damage' : '';
     return `${id} (${state}${latent}, ${JSON.stringify(served?.repair.status() ?? failure)}) does not become whole`;
   }
-}
-
-function vectorOf(process: SimProcess, group: GroupId): ReadonlyMap<OriginId, number> {
-  const member = process.memberOf(group);
-  return member !== null && isLeaderless(member) ? member.kv.vector : new Map();
 }
 
 /** Whether the replica would pass its readiness check, as far as lost data is concerned. */

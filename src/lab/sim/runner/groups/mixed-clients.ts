@@ -4,7 +4,7 @@ import { Cluster } from '../../clients/mixed/cluster.js';
 import { Connection } from '../../clients/mixed/connection.js';
 import { MixedWorkload } from '../../clients/mixed/index.js';
 import type { Done, Failed, Request } from '../../clients/mixed/messages.js';
-import { hasChanged, followServing } from '../../clients/wire.js';
+import { hasChanged, isServedHere } from '../../clients/wire.js';
 import { HEALED_CLIENT_LINKS } from '../../plan/healed.js';
 import type { MixedPlan } from '../../plan/plan.js';
 import { MIXED_KEYSPACE } from '../../world/options.js';
@@ -25,7 +25,7 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
     statistics,
     isDropped: (history) => mixed.isCreated && history !== view.record?.created,
     isSplitting: () => view.splitting,
-    isBeyondRepair: parts.isBeyondRepair,
+    beyondRepair: parts.beyondRepair,
     onRequest: (at, request) => acknowledging(parts, at, request),
     trace: options.onClient,
     prng: prng.fork('clients'),
@@ -57,6 +57,10 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
       workload.finish();
       await mustEnd('get their last answers');
     },
+    async finishBeyondRepair() {
+      workload.track('last', readIntact(cluster, prng.fork('last reads')));
+      await run(world.time.nowMs + plan.livenessMs, () => !workload.busy.includes('last'));
+    },
   };
 }
 
@@ -65,11 +69,10 @@ function acknowledging({ checks }: ClientsOptions, at: SimProcess, request: Requ
   const keyspace = at.served?.keyspace(MIXED_KEYSPACE);
   if (request.type !== 'write' || keyspace === undefined) return () => undefined;
   const [key = ''] = keysOfCommand(request.command);
-  const isHere = followServing(at, keyspace, key);
   return (answer) => {
     if (answer.type !== 'done' || answer.result === null || !hasChanged(answer.result)) return;
     const { dot, revision } = answer.result;
-    if (dot === undefined && !isHere()) return;
+    if (dot === undefined && !isServedHere(at, keyspace, key)) return;
     const { partitions } = keyspace;
     const { observer } = checks.ofPartition(answer.history, partitions?.groups.length ?? 1, partitions?.of(key) ?? 0);
     observer.onAcknowledged?.(at, revision, dot);
@@ -89,6 +92,13 @@ async function readBack(cluster: Cluster, history: number, prng: Prng): Promise<
       for (const key of some) check(history, key, items.get(key) ?? null);
     }
   }
+}
+
+/** Tries a strong read of each acknowledged key. The connection checks every response. */
+async function readIntact(cluster: Cluster, prng: Prng): Promise<void> {
+  await Promise.allSettled(
+    cluster.ledger.keys.map((key) => new Connection('last', cluster, prng).read('strong', [key])),
+  );
 }
 
 /** Sets the wall clock offsets, overriding the world's default skew. */

@@ -14,7 +14,14 @@ import {
 import { HEALED_CLIENT_LINKS } from '../../plan/healed.js';
 import { pick } from '../../plan/random.js';
 import type { SimProcess } from '../../world/types.js';
-import { CHECK_STEPS, checkWatches, probeOptionsOf, readLast, type OrderedProbeOptions } from '../ordered.js';
+import {
+  CHECK_STEPS,
+  checkWatches,
+  probeOptionsOf,
+  readLast,
+  type LastReads,
+  type OrderedProbeOptions,
+} from '../ordered.js';
 import { mustServe } from '../phases.js';
 import { Service, type ProbeRequests } from '../probe.js';
 import type { Clients, ClientsOptions } from './clients.js';
@@ -44,6 +51,10 @@ export function registerClients(parts: ClientsOptions): Clients {
     ...transactingClientsOf(plan, context, ['linearizable'], 'linearizable'),
     ...watchers,
   ]);
+  const checkHistory = (finals: ReadonlyMap<string, number>): void => {
+    if (isOrdered) statistics.undecidedKeys = history.check(finals, CHECK_STEPS).undecided;
+    world.time.fold(history.operations.length);
+  };
   return {
     observers: wire.observers,
     start: () => workload.start(),
@@ -60,8 +71,13 @@ export function registerClients(parts: ClientsOptions): Clients {
       const finals = await readBack(parts, probeOptions, history, () => pick(prng, all));
       await converge();
       await checkWatches(parts, watchers, history);
-      if (isOrdered) statistics.undecidedKeys = history.check(finals, CHECK_STEPS).undecided;
-      world.time.fold(history.operations.length);
+      checkHistory(finals);
+    },
+    async finishBeyondRepair() {
+      // An operation enters the history only when its client has an answer or has given up.
+      await mustServe({ ...parts, workload }, 'damaged replicas do', []);
+      const reads = { ...parts, optionalForMs: plan.knobs.requestTimeoutMs };
+      checkHistory(await readBack(reads, probeOptionsOf({ plan, wire, world }), history, () => pick(prng, all)));
     },
   };
 }
@@ -85,7 +101,7 @@ function probeRequestsOf(partition: number, partitions: number, isOrdered: boole
 
 /** Reads every key a last time, and returns the counters' values. */
 async function readBack(
-  parts: ClientsOptions,
+  parts: ClientsOptions & Pick<LastReads, 'optionalForMs'>,
   probeOptions: OrderedProbeOptions,
   history: History,
   choose: () => SimProcess,

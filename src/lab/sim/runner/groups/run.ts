@@ -75,8 +75,8 @@ export class GroupsRun implements EngineRun {
     }));
     this.#stage = new GroupsStage({ plan, world, view, keyspace, statistics, triggers, prng: prng.fork('stage') });
     const converge = (): Promise<void> => this.#converge();
-    const isBeyondRepair = (): boolean => this.#stage.losses?.isBeyondRepair === true;
-    const parts = { plan, world, view, checks, records, statistics, options, run, prng, converge, isBeyondRepair };
+    const beyondRepair = (): GroupId | null => this.#stage.losses?.beyondRepair ?? null;
+    const parts = { plan, world, view, checks, records, statistics, options, run, prng, converge, beyondRepair };
     this.#clients = plan.mixed === undefined ? registerClients(parts) : mixedClients(parts, plan.mixed);
     const processes = this.#stage.members();
     for (const [at, process] of processes.entries()) {
@@ -103,11 +103,11 @@ export class GroupsRun implements EngineRun {
     });
     if (stage.losses !== undefined) await run(world.time.nowMs + OVERTIME_MS, () => stage.losses?.scripts === 0);
     stage.end();
-    if (stage.losses?.isBeyondRepair === true) return;
     stage.losses?.endOutages();
     for (const process of stage.members()) stage.upgrade(process, 0);
     healOrdered({ plan, world, stage, core: stage.members() }, () => 'dead');
     workload.heal();
+    if (stage.losses !== undefined && stage.losses.beyondRepair !== null) return workload.finishBeyondRepair();
     await run(world.time.nowMs + plan.livenessMs, () => stage.pending === null);
     if (stage.pending !== null) throw new Violation('liveness', `${stage.pending} within ${plan.livenessMs} ms`);
     await workload.finish();

@@ -11,7 +11,14 @@ import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
 import { duration } from '../chance.js';
 import { EVENT } from '../event-kinds.js';
 import type { Machine } from '../machine.js';
-import type { CrashLoss, DamageTarget, DiskFaults, FileDamage, SimDisk } from '../types.js';
+import {
+  Violation,
+  type CrashLoss,
+  type DamageTarget,
+  type DiskFaults,
+  type FileDamage,
+  type SimDisk,
+} from '../types.js';
 import type { WorldTime } from '../virtual-time.js';
 import { damageFile } from './file-damage.js';
 import { LogWatcher, type Damage } from './log-watcher.js';
@@ -48,6 +55,8 @@ export class Disk implements SimDisk {
   #fault: Fault = 'EIO';
   /** If set, the next fsync is dropped and this callback is called. */
   #loseSync: (() => void) | null = null;
+  /** True once an fsync was dropped, after which any file of the disk or of its kept copy may be incomplete. */
+  #mayLackSync = false;
   /** A copy of what was durable when `keep` was called. */
   #kept: SimulatedFileSystem | null = null;
   /** True if the disk was rolled back and no process has opened it since. */
@@ -55,6 +64,7 @@ export class Disk implements SimDisk {
   /** True if synced data was lost, so that the result of the next recovery is unpredictable. */
   #broken = false;
   #flips = 0;
+  readonly #damagedFiles: FileDamage[] = [];
   /** Incremented by a power loss or wipe, which cancels the I/O in flight. */
   #epoch = 0;
   /** The I/O operations in flight, oldest first. */
@@ -141,7 +151,23 @@ export class Disk implements SimDisk {
 
   damage(prng: Prng, target: DamageTarget): FileDamage | null {
     const { dir } = this.#options;
-    return damageFile({ dir, fs: () => this.fs, provenBytes: (file) => this.#watcher.provenBytes(file) }, target, prng);
+    const damage = damageFile(
+      { dir, fs: () => this.fs, provenBytes: (file) => this.#watcher.provenBytes(file) },
+      target,
+      prng,
+    );
+    if (damage !== null) this.#damagedFiles.push(damage);
+    return damage;
+  }
+
+  damageNamedBy(message: string): FileDamage | undefined {
+    const [, path, offset] = /(\/\S+) at offset (\d+)/.exec(message) ?? [];
+    return this.#damagedFiles.find((damage) => damage.path === path && damage.covers(Number(offset)));
+  }
+
+  checkCorruption(message: string): void {
+    if (this.#mayLackSync || this.damageNamedBy(message) !== undefined) return;
+    this.#options.time.violate(new Violation('true-damage', `no fault of the disk explains: ${message}`));
   }
 
   /** Forgets the records of a log that the replica has set aside. */
@@ -229,6 +255,7 @@ export class Disk implements SimDisk {
       const onLost = this.#loseSync;
       this.#loseSync = null;
       this.faultsInjected++;
+      this.#mayLackSync = true;
       onLost();
       return 'lost';
     }

@@ -73,6 +73,12 @@ t.test('a session reads its writes, in its own history, or is refused with a tru
   breaks(t, 'true-refusal', refusedFor(1), 'a write that a peer holds');
   breaks(t, 'true-refusal', refusedFor(3), 'a write that was never made');
   t.doesNotThrow(refusedFor(2), 'a write whose only copy is gone');
+  const both = [1, 2].map((need) => ({ replica: 'n1', need }));
+  t.doesNotThrow(() => session.refused(past, '', both), 'a lost write beside one that has yet to arrive');
+  lost.onSetAside(n2, 'other' as GroupId);
+  breaks(t, 'true-refusal', refusedFor(1), 'its holder has set another group aside');
+  lost.onSetAside(n2, 'g' as GroupId);
+  t.doesNotThrow(refusedFor(1), 'its last copy was set aside');
   dropped.add(1);
   t.doesNotThrow(() => session.refused(past, ''), 'its keyspace was dropped');
   session.forget();
