@@ -146,7 +146,8 @@ export class DiskLosses implements Losses {
 
   /** Whether no other replica holds one of this replica's partitions. */
   #hasOnlyCopy(process: SimProcess): boolean {
-    const { view } = this.#options;
+    const { plan, view } = this.#options;
+    if (plan.placed?.perRegion === true && plan.placed.regions > 1) return false;
     return view.record?.config.placement?.copies === 1 && view.groups.some((it) => view.holders(it).includes(process));
   }
 
