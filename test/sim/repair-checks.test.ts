@@ -33,7 +33,7 @@ function losingReadWrites(engine: 'lww' | 'causal', seed: number): Plan {
   return { ...plan, nemeses: [...plan.nemeses, { atMs: 750, nemesis: 'lose-disk', seed, options }] };
 }
 
-for (const engine of ['lww', 'causal'] as const) {
+for (const engine of (['lww', 'causal'] as const).slice(0, effort(1, 2))) {
   t.test(`${engine}: a session that has read a write of a lost disk is refused, and never goes back`, async (t) => {
     let refused = 0;
     for (let seed = FIRST_SEED; seed < FIRST_SEED + 60 && refused < effort(1, 12); seed++) {
