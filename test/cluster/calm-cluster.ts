@@ -6,9 +6,9 @@ import { RawClient } from '../fixtures/resp-wire.js';
 import { addressesOf, directNetwork, replicaIds } from './network.js';
 import { CALM } from './test-cluster.js';
 
-/** The product's embedded cluster of three replicas, with a leader. Without `dataDir` it runs in memory. */
-export async function startCalmCluster(keyspaces: object, dataDir?: string): Promise<Cluster> {
-  const replicas = (await directNetwork(replicaIds(3).map((id) => ({ id })))).places.map(addressesOf);
+/** The product's embedded cluster of `size` replicas, with a leader. Without `dataDir` it runs in memory. */
+export async function startCalmCluster(keyspaces: object, dataDir?: string, size = 3): Promise<Cluster> {
+  const replicas = (await directNetwork(replicaIds(size).map((id) => ({ id })))).places.map(addressesOf);
   const place = dataDir === undefined ? { memory: true } : { dataDir };
   const timing = { ...CALM, requestTimeoutMs: 30_000 };
   const text = JSON.stringify({ cluster: 'c', ...place, replicas, keyspaces, timing });

@@ -24,6 +24,7 @@ import { testDirectory } from '../fixtures/test-directory.js';
 import { redisClientOf, startCalmCluster } from './calm-cluster.js';
 import { eventually, PATIENCE_MS } from './eventually.js';
 
+const REPLICAS = effort(1, 3);
 const DATABASES = ['0', '3', '15'];
 const LATER = '4102444800000';
 const LIBRARY = "#!lua name=moved\nredis.register_function('answer', function() return 42 end)";
@@ -102,7 +103,11 @@ async function fieldExpiries(client: RawClient): Promise<string[]> {
 const FIELD_EXPIRIES = [LATER, '-1', LATER, '-1', LATER];
 
 t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
-  const cluster = await startCalmCluster({ default: { engine: 'raft' }, likes: { engine: 'lww' } });
+  const cluster = await startCalmCluster(
+    { default: { engine: 'raft' }, likes: { engine: 'lww' } },
+    undefined,
+    REPLICAS,
+  );
   t.teardown(() => cluster.close());
   const leader = await cluster.leader();
   const admin = cluster.client(leader);
@@ -316,7 +321,7 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
 });
 
 t.test('a dry run lists what the import then leaves out', async (t) => {
-  const cluster = await startCalmCluster({ default: { engine: 'raft' } });
+  const cluster = await startCalmCluster({ default: { engine: 'raft' } }, undefined, REPLICAS);
   t.teardown(() => cluster.close());
   const leader = await cluster.leader();
   const admin = cluster.client(leader);
@@ -354,6 +359,8 @@ t.test('a dry run lists what the import then leaves out', async (t) => {
       /^the function library moved: Function answer already exists/,
     ],
   });
+  if (!IS_LONG) return; // Each run of the program costs a second of CPU time.
+
   t.match(await kvorum(['-', '--dry-run'], { input: Buffer.from('{"keyspace":"default.7","key":"a","value":"1"}') }), {
     stderr: /keyspace default.7, which does not exist/,
   });
