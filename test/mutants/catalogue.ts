@@ -15,6 +15,7 @@ import { RUN_STORE_MUTANTS } from './catalogue/runs.js';
 import { SEMISYNC_MUTANTS } from './catalogue/semisync.js';
 import { SPLIT_MUTANTS } from './catalogue/splits.js';
 import { STATE_MUTANTS } from './catalogue/state.js';
+import { TRANSFER_MUTANTS } from './catalogue/transfer.js';
 import { UPGRADE_MUTANTS } from './catalogue/upgrades.js';
 
 export type { Mutant } from './mutant.js';
@@ -35,6 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MIXED_MUTANTS,
   ...UPGRADE_MUTANTS,
   ...REDIS_MUTANTS,
+  ...TRANSFER_MUTANTS,
   ...DISK_MUTANTS,
   ...REPAIR_MUTANTS,
   ...REGRESSION_MUTANTS,

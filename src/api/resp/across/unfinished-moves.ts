@@ -8,7 +8,8 @@ import type { Keyspace, Router } from '../../../replica/router.js';
 import { groupsOf } from '../../../replica/routing/keyspace-admin.js';
 import { localConsistency } from '../../../replica/routing/supply.js';
 import { readOf } from '../keyspace-promises.js';
-import { RECORD_PREFIX, settle } from './move.js';
+import { RECORD_PREFIX } from './move-record.js';
+import { settle } from './move.js';
 
 /** A record that two consecutive sweeps find counts as abandoned. Settling one that is not costs its move an attempt. */
 const SWEEP_MS = 5000;
@@ -26,6 +27,7 @@ export class UnfinishedMoves {
   /** The revision at which each group was found to have no record. */
   readonly #cleanAt = new WeakMap<Keyspace, number>();
   #seen: ReadonlySet<KeyString> = new Set();
+  readonly #reported = new Set<KeyString>();
   #isSweeping = false;
 
   constructor(router: Router, scheduler: Pick<Scheduler, 'every'>, logger: Pick<Logger, 'warn'>) {
@@ -46,10 +48,13 @@ export class UnfinishedMoves {
           const warning = this.#seen.has(record)
             ? await settle(this.#router, keyspace, record, value).catch(() => null)
             : null;
-          if (warning !== null) this.#logger.warn('moved_key_stranded', { detail: warning });
+          if (warning === null || this.#reported.has(record)) continue;
+          this.#reported.add(record);
+          this.#logger.warn('moved_key_waits', { detail: warning });
         }
       }
     }
+    for (const record of this.#reported) if (!seen.has(record)) this.#reported.delete(record);
     this.#seen = seen;
     this.#isSweeping = false;
   }

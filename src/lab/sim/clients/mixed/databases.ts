@@ -137,8 +137,7 @@ export class DatabasesClient implements MixedClient {
       await this.#connected([database], async (all) => {
         for (const redis of all) listings.set(database, await this.#list(redis, database));
       });
-      if (listings.get(database)?.some((key) => key.startsWith(`${MOVE_PREFIX}record:`)) === true)
-        throw new KvorumError('busy');
+      if (listings.get(database)?.some((key) => key.startsWith(MOVE_PREFIX)) === true) throw new KvorumError('busy');
     }
     for (const move of check.moves.values()) {
       const [isInSource, isInDestination] = [move.from, move.to].map((each) => listings.get(each)?.includes(move.key));
