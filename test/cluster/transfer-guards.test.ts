@@ -106,11 +106,14 @@ t.test('Redis loads an export, which has the keys and libraries that it counts',
 t.test('MOVE leaves nothing behind, and a replica completes one that was interrupted', async (t) => {
   await talk('FLUSHDB', 'SELECT 3', 'FLUSHDB', 'SET string 1', 'RPUSH list a b');
   t.strictSame(await talk('MOVE string 0', 'MOVE list 0', 'DBSIZE'), [':1', ':1', ':0']);
-  const copy = 'kvorum:move:copy:1{left}';
-  await talk(
-    `SET kvorum:move:record:1{left} ["taken","default","${copy}","left",false]`,
-    'SELECT 0',
-    `RPUSH ${copy} job`,
-  );
+  const leave = (database: number, state: string, key: string, ...keyspaces: string[]): Promise<unknown> =>
+    talk(
+      `SELECT ${database}`,
+      `RPUSH kvorum:move:value:1{${key}} job`,
+      `SET kvorum:move:record:1{${key}} ${JSON.stringify([state, 1, key, ...keyspaces])}`,
+    );
+  await leave(0, 'taken', 'orphan', 'default', 'dropped', 'dropped');
+  await leave(3, 'taken', 'left', 'chosen', 'default');
+  await leave(0, 'open', 'left', 'chosen', 'default');
   t.strictSame(await talk('BLPOP left 0', 'KEYS *'), ['*2 left job', '*2 list string']);
 });

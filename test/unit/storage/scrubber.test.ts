@@ -9,6 +9,7 @@ import type { SimulatedFileSystem } from '../../../src/storage/memory/simulated-
 import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
 import { encodeManifest } from '../../../src/storage/runs/manifest.js';
 import type { Reclaimable, Scrubbing, Storage } from '../../../src/storage/storage.js';
+import { containing, exactly } from '../../fixtures/patterns.js';
 import { virtualTime, type TestTime } from '../../fixtures/replica/test-time.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import {
@@ -154,8 +155,8 @@ t.test('a damaged or missing table is reported once, although it is open and its
       const { fs, passes, scrubber, storage } = await scrubbed(t);
       t.equal([...storage.checkpoint(GROUP).range('', null)].length, 40);
       damage(fs);
-      const error = { code: 'checkpoint_corrupt', message: path };
-      t.has(await nextDamage(storage), { group: GROUP, foundBy: 'scrubber', error });
+      const error = { code: exactly('checkpoint_corrupt'), message: containing(path) };
+      t.match(await nextDamage(storage), { group: exactly(GROUP), foundBy: exactly('scrubber'), error });
       await passes(2);
       t.same(scrubber.stats.damaged, { ...NO_DAMAGE, table: 1 });
       await storage.close();
