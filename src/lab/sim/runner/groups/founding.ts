@@ -44,7 +44,13 @@ export async function found(options: FoundingOptions, how: NonNullable<Knobs['fo
   const holds = (id: ReplicaId): boolean => records.records.some(({ assignment }) => assignment?.flat().includes(id));
   const drain = (): unknown =>
     records.moving || first.system?.placement.rebalance({ drain: FORMER, undrain: [], dryRun: false });
-  if (former.length > 0) await operator.insist('the drain', drain, () => !records.moving && !FORMER.some(holds));
+  // A keyspace with many copies is placed only once the cluster has grown, and may then still choose a former member.
+  const placed = world.topology.keyspaces.filter(({ placement }) => placement !== undefined);
+  const isDrained = (): boolean =>
+    placed.every(({ name }) => records.records.some(({ config }) => config.name === name)) &&
+    !records.moving &&
+    !FORMER.some(holds);
+  if (former.length > 0) await operator.insist('the drain', drain, isDrained);
   for (const { id } of former) {
     await operator.change({ op: 'remove', replica: id }, (it) => it.removed.includes(id));
     world.removeProcess(id);
