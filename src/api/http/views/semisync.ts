@@ -90,8 +90,9 @@ export function shortageOf(router: Router, keyspace: Keyspace): QuorumShortage |
     ...router.links().flatMap(({ connected: isUp, peer }) => (isUp ? peer : [])),
   ]);
   for (const group of heldGroups(keyspace)) {
-    const writeQuorum = semisyncView(group)?.engine.writeQuorum ?? 0;
     const { voters } = membershipsOf(group).committed.membership;
+    // The entry that adds a first follower raises the write quorum before it is committed.
+    const writeQuorum = Math.min(semisyncView(group)?.engine.writeQuorum ?? 0, voters.length - 1);
     const reachable = voters.filter((id) => connected.has(id)).length - 1;
     if (voters.includes(router.self) && reachable < writeQuorum) return { reachable, writeQuorum };
   }
