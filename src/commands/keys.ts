@@ -2,6 +2,7 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
 import { createPrng } from '../base/prng.js';
+import { MOVE_PREFIX } from '../base/reserved-keys.js';
 import { parseInt64 } from '../kv/integer.js';
 import type { Item, KeyString, Operation } from '../kv/types.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
@@ -13,7 +14,7 @@ import { typeOf } from './matching.js';
 import { NO_SUCH_KEY, NOT_AN_INTEGER, OK, SYNTAX_ERROR } from './replies.js';
 import { integer, key, multiple, oneOf, optional, pattern, string, word } from './syntax.js';
 import type { Transaction, Reply } from './types.js';
-import { genericEvent, notifyReplaced, remove } from './values.js';
+import { genericEvent, notifyReplaced, remove, stringEvent } from './values.js';
 
 const del: Run = (tx, args) => {
   const removed = args.filter((name) => remove(tx, stringOf(name)));
@@ -33,6 +34,15 @@ const deleteOperations: ToOperations = (args, { keyBytes }) => ({
 /** EXISTS and TOUCH count a key as often as it is named. */
 const exists: Run = (tx, args) => args.filter((name) => tx.has(stringOf(name))).length;
 
+/** MOVE renames a key to and from private names. Its subscribers see a delete in one database and a write in the other. */
+function notifyRenamed(tx: Transaction, from: KeyString, to: KeyString): void {
+  if (to.startsWith(MOVE_PREFIX)) return tx.notify(genericEvent('del'), from);
+  if (from.startsWith(MOVE_PREFIX))
+    return tx.notify(tx.get(to)?.type === undefined ? stringEvent('set') : genericEvent('restore'), to);
+  tx.notify(genericEvent('rename_from'), from);
+  tx.notify(genericEvent('rename_to'), to);
+}
+
 function rename(replaces: boolean): Run {
   return (tx, args) => {
     const from = stringOf(args[0]);
@@ -42,8 +52,7 @@ function rename(replaces: boolean): Run {
     if (from !== to) {
       if (replaces) notifyReplaced(tx, to);
       tx.rename(from, to);
-      tx.notify(genericEvent('rename_from'), from);
-      tx.notify(genericEvent('rename_to'), to);
+      notifyRenamed(tx, from, to);
     }
     return replaces ? OK : 1;
   };
