@@ -104,7 +104,11 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
 
   await start(file(id, 'n4'), '--replica', 'n4');
   const added = await ask(id, 'member', 'add', 'n4', '--peer', peer('n4'), '--http', http('n4'), '--promote');
-  t.has(added, { exit: 0, stdout: 'n4 added and promoted (keyspace default)\n' }, added.stderr);
+  t.has(
+    added,
+    { exit: 0, stdout: 'n4 added and promoted (keyspace default)\nn4 added (keyspace feed)\n' },
+    added.stderr,
+  );
   t.has(await ask('n4', 'get', 'kept'), { exit: 0, stdout: 'yes\n' });
 
   await start(three, '--replica', old);

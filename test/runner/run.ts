@@ -10,6 +10,8 @@ import { resultOf, timesOf, type Result, type Time } from './result.js';
 
 /** Bounds what hangs, also on a machine several times slower than a developer's. */
 const TIMEOUT_S = { quick: 1200, long: 3600 };
+/** In the long tier, simulated tests get only the processor time that the others leave. */
+const LOW_PRIORITY_FACTOR = 4;
 /** The output of each process. */
 export const OUTPUT = '.out/tests';
 
@@ -57,7 +59,8 @@ export async function run(
   isLong: boolean,
   firstSeed = firstSeedOf(isLong),
 ): Promise<Finished> {
-  const timeoutS = isLong ? TIMEOUT_S.long : TIMEOUT_S.quick;
+  const isLowPriority = isLong && isSimulated(name);
+  const timeoutS = (isLong ? TIMEOUT_S.long : TIMEOUT_S.quick) * (isLowPriority ? LOW_PRIORITY_FACTOR : 1);
   const path = `${OUTPUT}/${name.replace(/\.test\.js$/, '')}.tap`;
   const kept = `${FAILURES}/${name}`;
   mkdirSync(dirname(path), { recursive: true });
@@ -86,7 +89,7 @@ export async function run(
   closeSync(output);
   const { pid } = child;
   if (pid !== undefined) running.add(pid);
-  if (pid !== undefined && isLong && isSimulated(name)) lowerPriority(pid);
+  if (pid !== undefined && isLowPriority) lowerPriority(pid);
   let isLate = false;
   const timer = setTimeout(
     () => {
