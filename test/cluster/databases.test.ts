@@ -153,7 +153,7 @@ t.test('a survivor recovers a semisync database that was created after a member 
   await cluster.stopAll('kill');
   const { exit, stdout } = await run(['recover', join(cluster.dataDir, 'n2'), '--yes']);
   t.equal(exit, 0);
-  t.match(stdout, /default\.1~0\/0 +semisync +n2 n3 /);
+  t.match(stdout, /default\.1\/0 +semisync +n2 n3 /);
   await cluster.start('n2');
   await cluster.ready(['n2']);
   t.same(await (await talkTo(t, cluster, 'n2', 'SELECT 1'))('INCR k'), [':2']);

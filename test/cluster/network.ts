@@ -90,6 +90,15 @@ export class ProxyNetwork implements FaultNetwork {
     return this.#places;
   }
 
+  /** Runs the first start of a cluster, which waits until each spare replica's address answers or refuses connections. */
+  async withoutSpares<T>(start: () => Promise<T>): Promise<T> {
+    const spares = this.#places.filter(({ joining }) => joining);
+    for (const from of this.#places) for (const to of spares) if (from !== to) await this.link(from.id, to.id).refuse();
+    const started = await start();
+    await this.heal();
+    return started;
+  }
+
   /** Adds places for replicas that join. */
   async extend(count: number): Promise<void> {
     await this.#add(count, true);

@@ -147,7 +147,7 @@ async function main(): Promise<number> {
   const ticker = setInterval(() => progress(run), PROGRESS_MS);
   let recovered = true;
   try {
-    await cluster.startAll();
+    await network.withoutSpares(() => cluster.startAll());
     await checkLinks(cluster);
     workload.start();
     await run.increments.next();

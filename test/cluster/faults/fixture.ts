@@ -18,7 +18,7 @@ export async function runningCluster(t: Test, replicas: number, spare = 0): Prom
   t.comment(`seed ${SEED}`);
   const prng = createPrng(SEED);
   const network = await ProxyNetwork.create(replicas, prng.fork('network'), spare);
-  const cluster = await TestCluster.start(t, { network, settings: FAULT_SETTINGS });
+  const cluster = await network.withoutSpares(() => TestCluster.start(t, { network, settings: FAULT_SETTINGS }));
   await checkLinks(cluster);
   return { cluster, network, prng };
 }
