@@ -98,9 +98,10 @@ export class Launcher {
     throw failed.error ?? new KvorumError('internal', `Replica ${failed.id} did not start`);
   }
 
-  /** Waits, with a timeout, until every group has a leader; returns whether all have one. */
+  /** Waits, with a timeout, until every group has a leader and every replica is ready; returns whether that is so. */
   async waitForLeaders(): Promise<boolean> {
     const led = (): boolean =>
+      this.waitingFor === null &&
       [...this.replicas.values()].every(
         ({ roles }) => [...roles.values()].filter(({ leader }) => leader !== null).length >= this.#led,
       );

@@ -112,7 +112,10 @@ function progressOf(
 function raftTrouble(member: RaftMember, sources: ReadinessSources): string | null {
   const { raft, membershipStatus: status } = member;
   if (status === 'removed') return 'removed from the cluster';
-  if (status === 'unknown') return sources.joining() ? 'waits to be added' : NOT_ADMITTED;
+  if (status === 'unknown') {
+    const isUnadded = sources.joining() && sources.replica.repair.status().waitsBecause === null;
+    return isUnadded ? 'waits to be added' : NOT_ADMITTED;
+  }
   return orderedTrouble(member, raft, sources);
 }
 

@@ -14,7 +14,7 @@ export function rebuildText({ isNewIncarnation, rebuilding, rebuilt }: RepairSta
   const short = rebuilding.filter(({ lackingBytes }) => lackingBytes > 0);
   if (short.length > 0) {
     const mib = Math.ceil(short.reduce((sum, { lackingBytes }) => sum + lackingBytes, 0) / MIB);
-    return `the rebuild of ${namesOf(short)} lacks room: add at least ${mib} MiB of space to the disk, unless files that were set aside give way. Keep the other replicas running until it ends`;
+    return `the rebuild of ${namesOf(short)} lacks room: add at least ${mib} MiB of space to the disk, plus the free space that writes need (docs/storage.md). Files in set-aside are deleted first, once a peer has verified its copy. Keep the other replicas running until it ends`;
   }
   const lost = rebuilding.filter(({ isOnlyCopy, waitsForPeers }) => isOnlyCopy && waitsForPeers);
   if (lost.length > 0)

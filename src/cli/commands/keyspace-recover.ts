@@ -1,10 +1,11 @@
 import type { Command } from 'commander';
-import { KvorumError } from '../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { listed } from '../../base/listed.js';
-import type { PartitionRecovery } from '../../client/placement.js';
+import type { KvorumClient } from '../../client/client.js';
+import type { PartitionRecovery, RecoverOptions } from '../../client/placement.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
-import { clientCommand, clientOf, wantsJson } from './client-command.js';
+import { clientCommand, clientOf, nodesIn, wantsJson } from './client-command.js';
 import { confirm, yesOption } from './confirm.js';
 
 /** The timeout for a recovery, which waits for the elections of the survivors. */
@@ -34,9 +35,8 @@ export function keyspaceRecoverCommand(): Command {
     .addOption(yesOption())
     .addHelpText('after', HELP)
     .action(async (keyspace: string | undefined, flags: Flags, command: Command) => {
-      const client = clientOf(command, RECOVER_MS);
       const request = { keyspace, lost: flags.lost?.split(',') };
-      const planned = await client.recoverPartitions({ ...request, dryRun: true });
+      const { client, planned } = await planAt(nodesIn(command), command, request);
       if (!wantsJson(command)) printPlan(planned);
       const due = planned.filter(isDue);
       for (const line of priceOf(due)) process.stderr.write(`${line}\n`);
@@ -54,6 +54,21 @@ export function keyspaceRecoverCommand(): Command {
       if (flags.plan !== true) throw new KvorumError('not_enough_replicas', detail);
       process.stderr.write(`${detail}\n`);
     });
+}
+
+/** Asks the nodes in turn for the plan. A replica that has lost its disk accepts the connection, but cannot answer. */
+async function planAt(
+  [node, ...others]: readonly string[],
+  command: Command,
+  request: RecoverOptions,
+): Promise<{ readonly client: KvorumClient; readonly planned: Partitions }> {
+  const client = clientOf(command, RECOVER_MS, node);
+  try {
+    return { client, planned: await client.recoverPartitions({ ...request, dryRun: true }) };
+  } catch (error) {
+    if (others.length === 0 || toKvorumError(error).spec.retry === 'never') throw error;
+    return await planAt(others, command, request);
+  }
 }
 
 function isDue({ waits_for: waitsFor }: PartitionRecovery): boolean {

@@ -130,8 +130,11 @@ async function promoteByForce(command: Command, { keyspace, to, writeQuorum }: T
     command,
     `${to} becomes leader with the members that answer: acknowledged writes may be lost for good.`,
   );
-  const { members } = await clientOf(command).members();
-  const node = members.find(({ id }) => id === to)?.http ?? null;
+  const client = clientOf(command);
+  const { members } = await client.members();
+  // A replica that has lost its disk knows no members, but has a topology.
+  const known = members.length > 0 ? members : (await client.status()).replicas;
+  const node = known.find(({ id }) => id === to)?.http ?? null;
   if (node === null) throw new KvorumError('unknown_replica', `${to} is no member with an HTTP address`);
   const promoted = await clientOf(command, PROMOTION_MS, node).promote({
     force: true,

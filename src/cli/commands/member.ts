@@ -91,10 +91,22 @@ Examples:
       const client = clientOf(command);
       const changed = await client.addMember(member, options).catch(withReasonOf(command, client, id, http));
       show(command, changed, promote === true ? 'is a voter already' : 'is a member already');
+      if (promote === true) await warnOfAsync(command, client);
       if (promote !== true && !wantsJson(command)) {
         process.stderr.write(`${id} is a learner and does not vote yet: kvorum member promote ${id}\n`);
       }
     });
+}
+
+/** Names the `semisync` keyspaces that keep the write quorum 0 with which a cluster of one replica begins. */
+async function warnOfAsync(command: Command, client: KvorumClient): Promise<void> {
+  const status = wantsJson(command) ? null : await client.status().catch(() => null);
+  for (const { keyspace, write_quorum: writeQuorum } of status?.keyspaces ?? []) {
+    if (writeQuorum !== 0) continue;
+    process.stderr.write(
+      `keyspace ${keyspace} acknowledges writes that only its leader has: kvorum quorum 1 --keyspace ${keyspace}\n`,
+    );
+  }
 }
 
 /** A replica's addresses according to kvorum.yaml in the working directory. */
@@ -119,6 +131,7 @@ function promoteCommand(): Command {
       const client = clientOf(command);
       const changed = await client.promoteMember(id, options).catch(withReasonOf(command, client, id));
       show(command, changed, 'is a voter already');
+      await warnOfAsync(command, client);
     });
 }
 

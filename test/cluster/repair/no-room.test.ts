@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, openSync, readdirSync, rmSync, statSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { Server } from '../../cli/program.js';
 import { SmallDisk } from '../../fixtures/small-disk.js';
 import { eventually, PATIENCE_MS } from '../eventually.js';
 import { TestCluster } from '../test-cluster.js';
@@ -92,3 +93,13 @@ for (const engine of ['raft', 'semisync', 'lww']) {
     },
   );
 }
+
+t.test('the banner does not call a replica ready during its rebuild', { skip }, async (t) => {
+  const { cluster, disk } = await start(t, 'raft');
+  await cluster.drain('n3');
+  for (const name of readdirSync(disk.path)) rmSync(join(disk.path, name), { recursive: true });
+  disk.fill(DISK_MIB - DATA_MIB);
+  const server = new Server([cluster.file('n3')]);
+  t.teardown(() => server.kill());
+  t.match((await server.ready()).stdout, /^not serving yet/m);
+});

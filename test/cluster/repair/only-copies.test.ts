@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import t from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
+import { run } from '../../cli/program.js';
 import { eventually, PATIENCE_MS } from '../eventually.js';
 import { logged, systemLeader } from './logged.js';
 import { RepairingCluster } from './repairing-cluster.js';
@@ -63,6 +64,21 @@ t.test(
     await cluster.ready();
   },
 );
+
+t.test('the advised commands work although the first node is the empty replica', async (t) => {
+  const single = { engine: 'semisync', leader: 'n1', writeQuorum: 0, allowAsync: true };
+  const repairing = await RepairingCluster.start(t, { default: { engine: 'raft' }, single });
+  const { cluster } = repairing;
+  const kvorum = (line: string) => run([...line.split(' '), '--node', `${cluster.url('n1')},${cluster.url('n2')}`]);
+  t.match(await kvorum('member promote n3'), { exit: 0, stderr: /kvorum quorum 1 --keyspace single/ });
+  await cluster.kill('n1');
+  cluster.wipe('n1');
+  await cluster.start('n1');
+  await repairing.readyzMatches('n1', /restart n1\. If .*kvorum leader transfer --keyspace single/);
+  t.has(await kvorum('keyspace recover --plan'), { exit: 0 });
+  t.has(await kvorum('leader transfer --keyspace single --to n2 --force --yes'), { exit: 0 });
+  await cluster.ready();
+});
 
 t.test('an unmounted disk is kept while the only other holder that runs may have missed writes', async (t) => {
   const placed = { engine: 'raft', replicationFactor: 3 };

@@ -50,7 +50,8 @@ export class LoneWrites {
     const answers = this.#inquiryOf(id)?.answers;
     const named =
       this.#heldHere(id) ?? witnesses.map((peer) => answers?.get(peer)).find((name) => typeof name === 'string');
-    if (named !== undefined) return loneWritesObstacle(id, named);
+    const down = this.#holdersWith(id).filter((peer) => !this.#options.links.isUp(peer));
+    if (named !== undefined) return loneWritesObstacle(id, named, down);
     const silent = witnesses.filter((peer) => answers?.has(peer) !== true);
     return silent.length === 0 ? null : `the members are waiting for an answer from ${silent.join(', ')}`;
   }
@@ -68,17 +69,21 @@ export class LoneWrites {
     return found === undefined ? undefined : this.#options.nameOf(found);
   }
 
-  /** The peers that can be asked, and share a placed partition or a `semisync` group with the peer `id`. */
-  #witnessesOf(id: ReplicaId): readonly ReplicaId[] {
-    const { links, self } = this.#options;
-    if (id === self) return [];
+  /** The other peers that share a placed partition or a `semisync` group with `id`. */
+  #holdersWith(id: ReplicaId): readonly ReplicaId[] {
     const holders = [
       ...this.#options.records().flatMap(({ assignment = [] }) => assignment),
       ...this.#semisyncMembers.map(({ memberships }) => memberships.latest.membership.voters),
     ].filter((each) => each.includes(id));
+    return [...new Set(holders.flat())].filter((peer) => peer !== id && peer !== this.#options.self);
+  }
+
+  /** The holders that can be asked about the peer `id`. */
+  #witnessesOf(id: ReplicaId): readonly ReplicaId[] {
+    const { links, self } = this.#options;
     const canAnswer = (peer: ReplicaId): boolean =>
       links.connected.has(peer) && peerSupports(links, peer, CAPABILITY.surveys);
-    return [...new Set(holders.flat())].filter((peer) => peer !== id && canAnswer(peer));
+    return id === self ? [] : this.#holdersWith(id).filter(canAnswer);
   }
 
   #inquiryOf(id: ReplicaId): Inquiry | undefined {

@@ -83,10 +83,11 @@ export function hasLoneWrites(member: SemisyncMember, id: ReplicaId, runs: (vote
   return running.length < voters.length - Math.max(1, writeQuorum);
 }
 
-/** As `onlyCopiesObstacle`, for `hasLoneWrites`. */
-export function loneWritesObstacle(id: ReplicaId, partition: string): string {
+/** As `onlyCopiesObstacle`, for `hasLoneWrites`. `down` are the absent replicas that share data with `id`. */
+export function loneWritesObstacle(id: ReplicaId, partition: string, down: readonly ReplicaId[]): string {
+  const start = down.length === 0 ? '' : `, or start ${down.join(' and ')}`;
   return (
-    `the old data directory of ${id} may hold the only copy of acknowledged writes to ${partition}. Mount that disk and restart ${id}, or start any other holder that is down. ` +
-    `If the disks are lost, give the writes up with \`kvorum leader transfer --keyspace ${partition} --to <replica> --force\``
+    `the old data directory of ${id} may hold the only copy of acknowledged writes to ${partition}. Mount that disk and restart ${id}${start}. ` +
+    `If the data is lost for good, give the writes up with \`kvorum leader transfer --keyspace ${partition} --to <replica> --force\``
   );
 }
