@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import type { Revision } from '../../base/brand.js';
+import { MOVE_PREFIX } from '../../base/reserved-keys.js';
 import { systemScheduler } from '../../base/scheduler.js';
 import { EVENT } from '../../commands/values.js';
 import { EXPIRED_EVENT, type Cause, type Change } from '../../kv/history.js';
@@ -161,7 +162,7 @@ export class Notifications {
 
   #publish({ name, type }: KeyEvent, key: string, database: number): void {
     const flags = this.#host.settings.notifyKeyspaceEvents;
-    if (!flags.includes(type)) return;
+    if (!flags.includes(type) || key.startsWith(MOVE_PREFIX)) return;
     const publish = (channel: string, text: string): void =>
       this.#host.pubsub.deliver({ kind: 'channel', channel, payload: Buffer.from(text, 'latin1') });
     if (flags.includes('K')) publish(`__keyspace@${database}__:${key}`, name);

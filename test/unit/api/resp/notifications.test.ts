@@ -28,7 +28,7 @@ const OF_CALLS: readonly (readonly [line: string, ...events: string[]])[] = [
   ['getex a ex 10', 'expire a'],
   ['getex a persist', 'persist a'],
   ['rename a c', 'new c', 'rename_from a', 'rename_to c'],
-  ['rename c kvorum:move:value:1', 'new kvorum:move:value:1', 'del c'],
+  ['rename c kvorum:move:value:1', 'del c'],
   ['rename kvorum:move:value:1 c', 'new c', 'set c'],
   ['copy c d', 'new d', 'copy_to d'],
   ['getdel d', 'del d'],
