@@ -67,6 +67,7 @@ t.test('two of five replicas lose their disks, and their common partitions go on
   t.notMatch(await repairing.readyzMatches(survivor, way), /~/, 'no internal name');
   const doctor = await kvorum(cluster, survivor, 'doctor');
   t.match(doctor, { exit: 9, stdout: /^replica .*\ncluster +partitions_unavailable .*`kvorum keyspace recover`/ });
+  t.notMatch(doctor.stdout, /--write-quorum 0/, 'no second remedy');
   const plan = await kvorum(cluster, survivor, 'keyspace', 'recover', 'default', '--plan');
   t.match(plan, {
     exit: 0,

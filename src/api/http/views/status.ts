@@ -60,6 +60,11 @@ export function statusDocument(router: Router): Record<string, unknown> {
 function withoutWriteQuorum(router: Router, keyspace: Keyspace): readonly Record<string, unknown>[] {
   const shortage = keyspace.can.writeQuorum ? shortageOf(router, keyspace) : null;
   if (shortage === null) return [];
-  const detail = `${router.self} reaches ${shortage.reachable} of ${shortage.writeQuorum} required followers. ${quorumRemedy(shortage, router.self, keyspace.name)}`;
+  // A placed partition gets new followers, so it need not give up its write quorum.
+  const remedy =
+    keyspace.partitions?.arePlaced === true && shortage.reachable === 0
+      ? `Bring the followers back, or, if they are gone for good: kvorum keyspace recover ${keyspace.name} --plan`
+      : quorumRemedy(shortage, router.self, keyspace.name);
+  const detail = `${router.self} reaches ${shortage.reachable} of ${shortage.writeQuorum} required followers. ${remedy}`;
   return [{ keyspace: keyspace.name, detail }];
 }
