@@ -122,7 +122,7 @@ export interface RebuildRequest {
   readonly lastIndex: LogIndex;
   /** Asks only for the size of the receiver's copy, and that it be verified. */
   readonly isSurvey?: boolean;
-  /** In the system group: asks only whether this replica may have acknowledged writes alone. */
+  /** In the system group: asks only whether this replica may have the only sound copy of an acknowledged write. */
   readonly about?: ReplicaId;
 }
 
@@ -146,7 +146,7 @@ export interface RebuildResponse {
   readonly founders: Uint8Array;
   /** For a survey: the size of the sender's checkpoint. */
   readonly bytes?: number;
-  /** For a request with `about`: a partition in which that replica may have acknowledged writes alone. */
+  /** For a request with `about`: why that replica's old directory must not be retired. */
   readonly loneWrites?: string;
   /** Leaderless groups: the sender's version vector. */
   readonly vector: readonly Dot[];

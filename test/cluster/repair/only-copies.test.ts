@@ -103,6 +103,29 @@ t.test('an unmounted disk is kept while the only other holder that runs may have
   t.same(await repairing.wrongAt(lost), []);
 });
 
+for (const engine of ['raft', 'semisync']) {
+  t.test(`an unmounted disk is kept beside a damaged and a lagging ${engine} copy`, async (t) => {
+    const kept = { engine, ...(engine === 'semisync' && { writeQuorum: 1, promotion: 'auto' }) };
+    const repairing = await RepairingCluster.start(t, { default: { engine: 'raft' }, kept });
+    const { cluster } = repairing;
+    const [dir, unmounted] = [join(cluster.dataDir, 'n1'), join(cluster.folder, 'unmounted')];
+    await cluster.kill('n3');
+    await repairing.write('n1');
+    await cluster.stopAll('kill');
+    renameSync(dir, unmounted);
+    const checkpoint = join(cluster.dataDir, 'n2', 'checkpoint', encodeURIComponent('kept/0'));
+    mkdirSync(checkpoint, { recursive: true });
+    writeFileSync(join(checkpoint, 'MANIFEST'), 'damaged');
+    for (const id of ['n2', 'n3', 'n1']) await cluster.start(id);
+    await repairing.readyzMatches('n1', /only sound copy of kept: that of n2 is damaged/);
+    await cluster.kill('n1');
+    cluster.wipe('n1');
+    renameSync(unmounted, dir);
+    await cluster.startAll();
+    t.same(await repairing.wrongAt('n3'), []);
+  });
+}
+
 t.test('a retired disk that returns gives back the leaderless writes that only it had', async (t) => {
   const names = ['likes', 'carts'];
   const keyspaces = {

@@ -1,6 +1,6 @@
 /**
- * Asks the other holders of a replica's partitions before its directory is retired. Only the members of a `semisync` group know
- * its leader and write quorum. For every engine, an answer proves that the holder runs: a link outlasts a power loss for a while.
+ * Asks the other voters before a directory is retired. Only a holder knows the damage of its copy, and the leader and write quorum
+ * of a `semisync` group. An answer also proves that the holder runs: a link outlasts a power loss for a while.
  */
 import type { GroupId, LogIndex, ReplicaId } from '../../../base/brand.js';
 import type { Prng } from '../../../base/prng.js';
@@ -8,12 +8,12 @@ import { CAPABILITY, peerSupports } from '../../../base/releases.js';
 import type { RebuildMessage, RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
-import type { AnyMember } from '../../groups/any-member.js';
-import type { SemisyncMember } from '../../groups/semisync/member.js';
-import type { KeyspaceRecord } from '../system/records.js';
+import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { coreOf } from '../system/move-driver.js';
+import { SYSTEM_GROUP } from '../system/records.js';
 import { NO_FLOOR } from './donor.js';
 import type { IncarnationLinks } from './incarnation-links.js';
-import { hasLoneWrites, loneWritesObstacle } from './only-copies.js';
+import { damagedHolderObstacle, hasLoneWrites, loneWritesObstacle } from './only-copies.js';
 import { requestId } from './rebuilds.js';
 
 export interface LoneWritesOptions {
@@ -21,7 +21,11 @@ export interface LoneWritesOptions {
   readonly prng: Prng;
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly links: IncarnationLinks;
-  records(): readonly KeyspaceRecord[];
+  /** The cluster's voters. */
+  voters(): readonly ReplicaId[];
+  isPlaced(group: GroupId): boolean;
+  /** Whether the local copy is damaged, or is being rebuilt after damage. */
+  isDamaged(group: GroupId): boolean;
   /** The name by which an operator addresses the member's group. */
   nameOf(member: AnyMember): string;
   /** Sends a message of the system group. */
@@ -32,7 +36,7 @@ export interface LoneWritesOptions {
 interface Inquiry {
   readonly id: number;
   readonly folder: string | null;
-  /** The partition that each peer has named; null if it knows of none. */
+  /** Each peer's objection; null if it has none. */
   readonly answers: Map<ReplicaId, string | null>;
 }
 
@@ -48,42 +52,39 @@ export class LoneWrites {
   obstacleTo(id: ReplicaId): string | null {
     const witnesses = this.#witnessesOf(id);
     const answers = this.#inquiryOf(id)?.answers;
-    const named =
-      this.#heldHere(id) ?? witnesses.map((peer) => answers?.get(peer)).find((name) => typeof name === 'string');
-    const down = this.#holdersWith(id).filter((peer) => !this.#options.links.isUp(peer));
-    if (named !== undefined) return loneWritesObstacle(id, named, down);
+    const objection =
+      this.#objectionTo(id) ?? witnesses.map((peer) => answers?.get(peer)).find((text) => typeof text === 'string');
+    if (objection !== undefined) return objection;
     const silent = witnesses.filter((peer) => answers?.has(peer) !== true);
     return silent.length === 0 ? null : `the members are waiting for an answer from ${silent.join(', ')}`;
   }
 
-  get #semisyncMembers(): readonly SemisyncMember[] {
-    return [...this.#options.members.values()].filter((member) => member.engine === 'semisync');
+  /** Describes a group of this replica in which `id` may have the only sound copy of an acknowledged write. */
+  #objectionTo(id: ReplicaId): string | undefined {
+    const { links, members, self } = this.#options;
+    for (const member of members.values()) {
+      if (isLeaderless(member) || member.group === SYSTEM_GROUP) continue;
+      const { voters } = member.memberships.latest.membership;
+      const isShared = id !== self && (voters.includes(id) || !this.#options.isPlaced(member.group));
+      // Another leader has every acknowledged write, and objects itself if it is damaged too.
+      const leader = coreOf(member)?.leader ?? self;
+      if (isShared && this.#options.isDamaged(member.group) && (leader === self || !links.isUp(leader)))
+        return damagedHolderObstacle(id, this.#options.nameOf(member), self);
+      if (member.engine !== 'semisync') continue;
+      const down = voters.filter((voter) => voter !== id && voter !== self && !links.isUp(voter));
+      const runs = (voter: ReplicaId): boolean =>
+        voter === self ? member.core?.isIntact === true : !down.includes(voter);
+      if (hasLoneWrites(member, id, runs)) return loneWritesObstacle(id, this.#options.nameOf(member), down);
+    }
+    return undefined;
   }
 
-  /** A partition of this replica in which `id` may have the only copy of an acknowledged write. */
-  #heldHere(id: ReplicaId): string | undefined {
-    const { links, self } = this.#options;
-    const found = this.#semisyncMembers.find((member) =>
-      hasLoneWrites(member, id, (voter) => (voter === self ? member.core?.isIntact === true : links.isUp(voter))),
-    );
-    return found === undefined ? undefined : this.#options.nameOf(found);
-  }
-
-  /** The other peers that share a placed partition or a `semisync` group with `id`. */
-  #holdersWith(id: ReplicaId): readonly ReplicaId[] {
-    const holders = [
-      ...this.#options.records().flatMap(({ assignment = [] }) => assignment),
-      ...this.#semisyncMembers.map(({ memberships }) => memberships.latest.membership.voters),
-    ].filter((each) => each.includes(id));
-    return [...new Set(holders.flat())].filter((peer) => peer !== id && peer !== this.#options.self);
-  }
-
-  /** The holders that can be asked about the peer `id`. */
+  /** The voters that can be asked about the peer `id`. */
   #witnessesOf(id: ReplicaId): readonly ReplicaId[] {
     const { links, self } = this.#options;
     const canAnswer = (peer: ReplicaId): boolean =>
-      links.connected.has(peer) && peerSupports(links, peer, CAPABILITY.surveys);
-    return id === self ? [] : this.#holdersWith(id).filter(canAnswer);
+      peer !== id && links.connected.has(peer) && peerSupports(links, peer, CAPABILITY.surveys);
+    return id === self ? [] : this.#options.voters().filter(canAnswer);
   }
 
   #inquiryOf(id: ReplicaId): Inquiry | undefined {
@@ -113,7 +114,7 @@ export class LoneWrites {
   /** Answers the request if it is an inquiry, and returns whether it is. */
   onRequest({ about, from, id }: RebuildRequest): boolean {
     if (typeof about !== 'string') return false;
-    const loneWrites = this.#heldHere(about);
+    const loneWrites = this.#objectionTo(about);
     this.#options.send({
       type: 'rebuildResponse',
       from: this.#options.self,

@@ -83,11 +83,19 @@ export function hasLoneWrites(member: SemisyncMember, id: ReplicaId, runs: (vote
   return running.length < voters.length - Math.max(1, writeQuorum);
 }
 
-/** As `onlyCopiesObstacle`, for `hasLoneWrites`. `down` are the absent replicas that share data with `id`. */
+/** As `onlyCopiesObstacle`, for `hasLoneWrites`. `down` are the group's absent members. */
 export function loneWritesObstacle(id: ReplicaId, partition: string, down: readonly ReplicaId[]): string {
   const start = down.length === 0 ? '' : `, or start ${down.join(' and ')}`;
   return (
     `the old data directory of ${id} may hold the only copy of acknowledged writes to ${partition}. Mount that disk and restart ${id}${start}. ` +
     `If the data is lost for good, give the writes up with \`kvorum leader transfer --keyspace ${partition} --to <replica> --force\``
+  );
+}
+
+/** As `onlyCopiesObstacle`, for a group whose copy at `damaged` has no sound leader to be repaired from. */
+export function damagedHolderObstacle(id: ReplicaId, partition: string, damaged: ReplicaId): string {
+  return (
+    `the old data directory of ${id} may hold the only sound copy of ${partition}: that of ${damaged} is damaged, and no other member leads. ` +
+    `Mount that disk and restart ${id}. If it is lost for good and this lasts, see docs/repair.md#damage`
   );
 }

@@ -225,7 +225,11 @@ export class Repair {
       prng,
       members: this.#host.members,
       links: this.links,
-      records: () => this.#host.system()?.records ?? [],
+      voters: () => this.#host.system()?.member.memberships.committed.membership.voters ?? [],
+      isPlaced: (group) => this.#host.system()?.isPlaced(group) === true,
+      isDamaged: (group) =>
+        this.isDamaged(group) ||
+        (this.isRebuilding(group) && this.#options.storage.repair.groups[group]?.isFromDamage === true),
       nameOf: (member) => {
         const config = this.#created.get(member)?.config;
         return config?.partitions === 1 ? config.name : groupLabel(member.group);
