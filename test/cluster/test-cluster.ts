@@ -79,7 +79,9 @@ export class TestCluster {
     const cluster = await TestCluster.create(testDirectory(t), options);
     t.teardown(async () => {
       await cluster.close();
-      if (!t.passing()) t.comment(cluster.stderr);
+      if (t.passing()) return;
+      t.comment(cluster.stderr);
+      for (const { id, process } of cluster.#all) writeFileSync(join(cluster.folder, `${id}.log`), process.stderr);
     });
     return cluster;
   }
