@@ -190,6 +190,16 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/replica/loop/replica.js', find: 'this.#checkLevel(); // Repair', replace: '// Repair' }],
   },
   {
+    name: 'rebuilt-member-looks-empty',
+    title: 'a rebuilt leaderless member that has not written since takes its directory for lost at the next start',
+    rule: 'M10',
+    engine: 'lww',
+    repair: true,
+    by: ['liveness'],
+    plan: 'test/regressions/restart-after-rebuilds.json',
+    edits: [{ file: 'src/replica/groups/leaderless/member.js', find: ' && !this.#startedWithWrites', replace: '' }],
+  },
+  {
     name: 'halted-state-answers',
     title: 'a halted member answers a write from a state that lacks earlier entries',
     rule: 'none',

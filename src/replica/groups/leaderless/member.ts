@@ -80,6 +80,8 @@ export class LeaderlessMember implements GroupMember {
   #hasConfirmedWrites: boolean;
   /** Whether the member started with an empty data directory and has not caught up, so that an absent key may exist. */
   #empty: boolean;
+  /** A rebuilt member starts as `#empty` until its new origin has written, although it has its data. */
+  readonly #startedWithWrites: boolean;
   /** The version vector in each peer's first digest. */
   readonly #met = new Map<ReplicaId, readonly Dot[]>();
   readonly #meetable = new MeetableLevels(
@@ -104,13 +106,14 @@ export class LeaderlessMember implements GroupMember {
     this.disks = options.disks === undefined ? null : new GroupDisks(options.disks, null);
     const kv = DottedKv.open(options.store, options.store.mark?.meta ?? null, options.state, options.cacheBudget);
     this.#kv = kv;
-    const { core, fresh } = openEngine(options, kv, {
+    const { core, fresh, hasWrites } = openEngine(options, kv, {
       mayQuiesce: (members) => this.#mayQuiesce(members),
       root: () => (this.#isHalted ? null : kv.root()),
     });
     this.#core = core;
     this.#hasConfirmedWrites = !fresh;
     this.#empty = fresh;
+    this.#startedWithWrites = hasWrites;
     this.#verifiedInterval = this.#verifyInterval;
     const step = (event: LeaderlessEvent): void => this.step(event);
     const wake = (): void => options.wake();
@@ -316,7 +319,7 @@ export class LeaderlessMember implements GroupMember {
 
   /** Whether the member has applied no write, or started without one and has not caught up. */
   get isEmpty(): boolean {
-    return this.#empty || [...this.#kv.vector.values()].every((seq) => seq === 0);
+    return (this.#empty && !this.#startedWithWrites) || [...this.#kv.vector.values()].every((seq) => seq === 0);
   }
 
   onPeerUp(peer: ReplicaId): void {

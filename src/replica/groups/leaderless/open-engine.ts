@@ -11,6 +11,7 @@ export interface OpenedEngine {
   readonly core: Leaderless;
   /** Whether none of this replica's earlier writes is stored here, although other members may have some. */
   readonly fresh: boolean;
+  readonly hasWrites: boolean;
 }
 
 /** Creates the engine of one group from its checkpoint and the recovered logs of its origins. */
@@ -43,5 +44,6 @@ export function openEngine(
     root,
     recovered: { origins, applied, appliedBoots, counter, collectedTo, retired: [...kv.retired], salvaged },
   };
-  return { core: engine === 'lww' ? createLww(options) : createCausal(options), fresh };
+  const hasWrites = origins.some(({ baseSeq, batches }) => baseSeq + batches.length > 0);
+  return { core: engine === 'lww' ? createLww(options) : createCausal(options), fresh, hasWrites };
 }
