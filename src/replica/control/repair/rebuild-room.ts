@@ -10,7 +10,9 @@ const SURVEY_MS = 250;
 /** The age beyond which a peer's word for its copy no longer counts. */
 const VERIFIED_MS_MAX = 2000;
 /** The pause before a snapshot is tried although no room was seen to appear, which doubles with each failure. */
-const PAUSE_MS = { min: 60_000, max: 3_600_000 };
+const PAUSE_MS = { small: 1000, large: 60_000, max: 3_600_000 };
+/** An attempt that has failed within this many bytes is cheap to repeat, and the disk may have been full only for a moment. */
+const SMALL_BYTES = 64 * 1024;
 
 export interface RebuildRoomOptions {
   readonly prng: Prng;
@@ -104,7 +106,8 @@ export class RebuildRoom {
     if (room.shortAtBytes !== null) {
       const failures = this.#failures.get(member) ?? 0;
       this.#failures.set(member, failures + 1);
-      const retryAtMs = nowMs + Math.min(PAUSE_MS.max, PAUSE_MS.min * 2 ** failures);
+      const firstMs = room.shortAtBytes <= SMALL_BYTES ? PAUSE_MS.small : PAUSE_MS.large;
+      const retryAtMs = nowMs + Math.min(PAUSE_MS.max, firstMs * 2 ** failures);
       const before = { receivedBytes: room.shortAtBytes, freeBytes: this.#freeBytesMax };
       this.#shortages.set(member, { ...before, copyBytes: null, retryAtMs });
       this.#held.add(member);

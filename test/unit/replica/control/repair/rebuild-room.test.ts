@@ -68,3 +68,12 @@ t.test('no snapshot is taken again until there is more room, or the copy has shr
   pass();
   t.notOk(member.transferRoom.isHeld);
 });
+
+t.test('a snapshot that has failed at its very start is tried again within seconds', async (t) => {
+  const { member, other, pass } = short();
+  other.transferRoom.shortAtBytes = 2000;
+  pass();
+  t.equal(other.transferRoom.isHeld, true);
+  pass(1000);
+  t.same([other.transferRoom.isHeld, member.transferRoom.isHeld], [false, true]);
+});
