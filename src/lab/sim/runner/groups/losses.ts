@@ -185,6 +185,7 @@ export class DiskLosses implements Losses {
     const { stage, statistics, view } = this.#options;
     stage.crash(process, 'nothing', restartMs);
     this.#unmounted.delete(process);
+    if (this.#outage?.wiped.includes(process) === true) this.#outage = null; // Its disk restores the majority.
     if (!process.giveBack()) return;
     statistics.repair.returns++;
     const { folder } = process;
@@ -226,7 +227,9 @@ export class DiskLosses implements Losses {
           .members()
           .map((each) => (each.served === null ? Infinity : (coreOf(each.memberOf(group))?.lastIndex ?? 0))),
       );
-    const ends = new Map([SYSTEM_GROUP, ...view.groups].map((group) => [group, endOf(group)]));
+    // A partition that only the survivor holds keeps its quorum.
+    const shared = view.groups.filter((group) => view.holders(group).some((each) => each !== survivor));
+    const ends = new Map([SYSTEM_GROUP, ...shared].map((group) => [group, endOf(group)]));
     const wiped = stage.members().filter((each) => each !== survivor);
     for (const process of wiped) this.wipe(process, 'nothing', 2);
     statistics.repair.outages++;
