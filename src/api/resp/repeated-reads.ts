@@ -1,4 +1,4 @@
-import type { KvorumError } from '../../base/errors/error.js';
+import { KvorumError } from '../../base/errors/error.js';
 import type { Reply } from '../../commands/types.js';
 import type { KeyString, KvReader } from '../../kv/types.js';
 import type { Keyspace, ReadWaiter } from '../../replica/router.js';
@@ -89,15 +89,23 @@ export class RepeatedReads {
     const keyspace = this.keyspaceOf(token);
     // A read must not see a later write. Only the revision of a value can prove that it does not.
     const isProvable = command === GET && keyspace.can.order && revision !== null;
-    if (precedesWrite && !isProvable) return connection.fail(token, error);
+    if (precedesWrite && !isProvable) return connection.fail(token, notRepeated(error));
     const isOldEnough = (reader: KvReader): boolean =>
       (reader.get(slots.state(token) as KeyString)?.modRevision ?? Infinity) <= (revision ?? 0);
     this.#start(keyspace, command, token, {
       onReadable: (_token, reader, reply) => {
-        if (precedesWrite && !connection.closed && !isOldEnough(reader)) connection.fail(token, error);
+        if (precedesWrite && !connection.closed && !isOldEnough(reader)) connection.fail(token, notRepeated(error));
         else connection.serve(token, reader, reply);
       },
       onError: (_token, last) => connection.fail(token, last),
     });
   }
+}
+
+/** The refusal of a read that the client can retry, although the error of the local copy is permanent. */
+function notRepeated({ message }: KvorumError): KvorumError {
+  return new KvorumError(
+    'unconfirmed',
+    `At another replica this read could see a later write of its pipeline. Here: ${message}`,
+  );
 }
