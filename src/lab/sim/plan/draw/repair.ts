@@ -1,4 +1,5 @@
 import { createPrng } from '../../../../base/prng.js';
+import { AGREE_MS } from '../../../../replica/groups/common/agreed-time.js';
 import type { PlacedKnobs } from '../../world/options.js';
 import { FAULT_CLASSES, type FaultClass } from '../faults.js';
 import type { Plan } from '../plan.js';
@@ -132,9 +133,12 @@ export function withFounding(plan: Plan, seed: number): Plan {
   if (plan.knobs.repairs !== true || !mayGrow(plan) || !chance(prng, FOUNDING_SHARE)) return plan;
   const script = new Script(plan.faults, plan);
   script.add(prng, 'lose-first-replica', prng.between(0, plan.safetyMs));
+  const drawn = pick(prng, ['grown', 'grown', 'replaced'] as const);
+  // Expiry and locks need most clocks to be right, and the clock of a sole founder is all of them.
+  const isFirstWrong = Math.abs(plan.mixed?.clocksAheadMs[0] ?? 0) > AGREE_MS;
   return {
     ...plan,
-    knobs: { ...plan.knobs, founding: pick(prng, ['grown', 'grown', 'replaced'] as const) },
+    knobs: { ...plan.knobs, founding: isFirstWrong ? 'replaced' : drawn },
     nemeses: script.actions.toSorted((one, other) => one.atMs - other.atMs),
   };
 }
