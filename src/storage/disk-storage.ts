@@ -486,8 +486,13 @@ class DiskStorage implements Storage {
     // Drop the log first: a compacted log without its checkpoint would look like corruption.
     this.log.forget(group);
     await new Promise<void>((resolve) => this.log.append([], true, resolve));
-    this.#opened.checkpoints.remove(group);
-    this.salvage.write(group, []);
+    const { checkpoints } = this.#opened;
+    try {
+      checkpoints.remove(group);
+      this.salvage.write(group, []);
+    } catch (error) {
+      throw storageError(`${checkpoints.pathOf(group)} cannot be deleted`, error);
+    }
   }
 
   async closeCheckpoint(group: GroupId): Promise<void> {
