@@ -270,6 +270,8 @@ export class DiskLosses implements Losses {
 function reportsWhole(process: SimProcess): boolean {
   const { served } = process;
   if (served === null || !served.admission.open) return false;
+  // A joining replica opens its admission before a peer can tell it that its directory is not the known one.
+  if (process.member?.membershipStatus === 'unknown') return false;
   const { awaitedPeers, damaged, rebuilding, waitsBecause } = served.repair.status();
   return (
     waitsBecause === null &&
