@@ -226,9 +226,13 @@ export class PartitionRecovery {
   }
 }
 
-/** Whether the member has no leader, or leads a semisync group without a write quorum. */
+/** Whether the member needs peers to elect a leader, or leads a semisync group without a write quorum. */
 function isStalled(member: Ordered): boolean {
-  if (member.engine === 'raft') return member.raft.leader === null;
+  if (member.engine === 'raft') {
+    const { outgoing, voters } = member.memberships.latest.membership;
+    const electsItself = member.membershipStatus === 'voter' && voters.length === 1 && outgoing.length === 0;
+    return member.raft.leader === null && !electsItself;
+  }
   const { core } = member;
   if (core?.role !== 'leader') return (core?.leader ?? null) === null;
   const { available, writeQuorum } = core.status();
