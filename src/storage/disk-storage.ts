@@ -475,7 +475,11 @@ class DiskStorage implements Storage {
 
   groups(): readonly GroupId[] {
     const { dir, fs } = this.#opened;
-    return [...new Set([...keptGroups(fs, dir, this.log), ...this.#checkpoints.keys()])];
+    try {
+      return [...new Set([...keptGroups(fs, dir, this.log), ...this.#checkpoints.keys()])];
+    } catch (error) {
+      throw storageError(`${join(dir, DATA_DIR.checkpoint)} cannot be listed`, error);
+    }
   }
 
   async forget(group: GroupId): Promise<void> {

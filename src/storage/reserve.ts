@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import { syncDir, type File, type FileSystem } from './file-system.js';
+import { errorCode, syncDir, type File, type FileSystem } from './file-system.js';
 import { isDiskFull, isOutOfSpace } from './machine-failure.js';
 
 export const RESERVE_FILE = 'RESERVE';
@@ -48,13 +48,18 @@ export class ReserveFile {
     if (bytes <= keptBytes) return false;
     const half = bytes / 2;
     const left = Math.max(keptBytes, half < BLOCK_BYTES ? 0 : Math.floor(half));
-    const file = this.#fs.openSync(this.#path, 'write');
     try {
-      file.truncateSync(left);
-    } finally {
-      file.closeSync();
+      const file = this.#fs.openSync(this.#path, 'write');
+      try {
+        file.truncateSync(left);
+      } finally {
+        file.closeSync();
+      }
+      return true;
+    } catch (error) {
+      if (errorCode(error) === '') throw error;
+      return false; // The caller goes on to handle the full disk.
     }
-    return true;
   }
 
   /** Runs `write`, and retries it on a full disk after freeing more of the reserve each time. */

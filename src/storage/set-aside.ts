@@ -2,7 +2,14 @@ import { basename, join } from 'node:path';
 import { systemClock, type Clock } from '../base/clock.js';
 import { DATA_DIR } from './data-directory.js';
 import type { SpaceLeft } from './disk-limits.js';
-import { errorCode, namesIn, readFileSync, replaceFileSync, type FileSystem } from './file-system.js';
+import {
+  errorCode,
+  namesIn,
+  readFileSync,
+  replaceFileSync,
+  type DirectoryLock,
+  type FileSystem,
+} from './file-system.js';
 import { IDENTITY_FILE } from './identity.js';
 import { nodeFileSystem } from './node-file-system.js';
 import { ReserveFile } from './reserve.js';
@@ -156,6 +163,7 @@ export interface SetAsideOptions {
  * finds a new directory, or first completes the move after a crash. Throws data_dir_locked or storage_failed.
  */
 export function setAsideDirectory({ clock, dir, fs = nodeFileSystem, reason }: SetAsideOptions): string {
+  const failure = (error: unknown): Error => storageError(`${dir} cannot be set aside`, error);
   const step = (): string => {
     try {
       if (!fs.existsSync(join(dir, SETTING_ASIDE))) {
@@ -164,14 +172,17 @@ export function setAsideDirectory({ clock, dir, fs = nodeFileSystem, reason }: S
       }
       return completeSetAside(fs, dir, clock);
     } catch (error) {
-      throw storageError(`${dir} cannot be set aside`, error);
+      throw failure(error);
     }
   };
-  const lock = fs.lockSync(join(dir, DATA_DIR.lock));
+  let lock: DirectoryLock | null = null;
   try {
+    lock = fs.lockSync(join(dir, DATA_DIR.lock));
     return new ReserveFile(fs, dir).lend(step);
+  } catch (error) {
+    throw failure(error);
   } finally {
-    lock.release();
+    lock?.release();
   }
 }
 

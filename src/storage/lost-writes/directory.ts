@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { KvorumError } from '../../base/errors/error.js';
 import type { GroupId } from '../../base/brand.js';
 import type { Entry } from '../../engines/entry.js';
 import type { File, FileSystem } from '../file-system.js';
+import { storageError } from '../runs/errors.js';
 import type { LostWritesContent, LostWritesFile, LostWritesHead, LostWritesStore } from '../storage.js';
 import { encodeLostWrites, LostWritesReader } from './codec.js';
 
@@ -28,10 +28,7 @@ export class LostWritesDirectory implements LostWritesStore {
     try {
       return this.#save(head, entries);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      throw new KvorumError('storage_failed', `${this.#dir}: lost writes cannot be recorded: ${reason}`, {
-        cause: error,
-      });
+      throw storageError(`${this.#dir}: lost writes cannot be recorded`, error);
     }
   }
 
@@ -72,6 +69,14 @@ export class LostWritesDirectory implements LostWritesStore {
   }
 
   list(group: GroupId): readonly LostWritesFile[] {
+    try {
+      return this.#list(group);
+    } catch (error) {
+      throw storageError(`${this.#dir} cannot be listed`, error);
+    }
+  }
+
+  #list(group: GroupId): readonly LostWritesFile[] {
     const files: LostWritesFile[] = [];
     for (const name of this.#names().slice(0, LISTED_MAX)) {
       const head = this.#open(name, (reader) => reader.head() ?? reader.damage);
