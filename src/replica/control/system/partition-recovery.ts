@@ -228,13 +228,13 @@ export class PartitionRecovery {
 
 /** Whether the member needs peers to elect a leader, or leads a semisync group without a write quorum. */
 function isStalled(member: Ordered): boolean {
-  if (member.engine === 'raft') {
-    const { outgoing, voters } = member.memberships.latest.membership;
-    const electsItself = member.membershipStatus === 'voter' && voters.length === 1 && outgoing.length === 0;
-    return member.raft.leader === null && !electsItself;
-  }
+  const { outgoing, voters } = member.memberships.latest.membership;
+  const isSoleVoter = member.membershipStatus === 'voter' && voters.length === 1 && outgoing.length === 0;
+  if (member.engine === 'raft') return member.raft.leader === null && !isSoleVoter;
   const { core } = member;
-  if (core?.role !== 'leader') return (core?.leader ?? null) === null;
+  // Under manual promotion even a sole voter may wait for an operator.
+  if (core === null || core.role === 'follower') return (core?.leader ?? null) === null;
+  if (core.role !== 'leader') return core.leader === null && !isSoleVoter;
   const { available, writeQuorum } = core.status();
   return available < writeQuorum;
 }

@@ -1,0 +1,44 @@
+/** Which members without a leader are reported as stalled while the other holder of their partition is absent. */
+import t from 'tap';
+import { replicaId } from '../../../../../src/base/brand.js';
+import { PartitionRecovery } from '../../../../../src/replica/control/system/partition-recovery.js';
+import { groupBetween, type PlacedRecord } from '../../../../../src/replica/control/system/records.js';
+
+const SELF = replicaId('n1');
+
+function isReported(engine: string, role: string, voters: string[], outgoing: string[] = []): boolean {
+  const config = { name: 'k', engine, partitions: 1 };
+  const record = { config, created: 1, assignment: [['n1', 'n2']] } as unknown as PlacedRecord;
+  const member = {
+    engine,
+    [engine === 'raft' ? 'raft' : 'core']: { leader: null, role },
+    logEnd: { index: 5, term: 2 },
+    membershipStatus: voters.includes(SELF) ? 'voter' : 'unknown',
+    memberships: { latest: { membership: { voters, outgoing } } },
+  };
+  let reports = 0;
+  const recovery = new PartitionRecovery({
+    self: SELF,
+    system: { caughtUp: true, reader: new Map(), writes: { submit: () => reports++ } },
+    members: new Map([[groupBetween(record, 0, SELF), member]]),
+    topology: { timing: { electionTimeoutMs: [500, 1000] } },
+    cluster: () => ({ voters: [SELF] }),
+    isUp: (id: string) => id === SELF,
+  } as never);
+  for (const nowMs of [1000, 2000]) recovery.check([record], nowMs);
+  return reports > 0;
+}
+
+for (const engine of ['raft', 'semisync']) {
+  t.test(`${engine}: a slow election is reported only if it needs a peer`, async (t) => {
+    t.equal(isReported(engine, 'candidate', ['n1']), false, 'a sole voter, as after kvorum recover');
+    t.equal(isReported(engine, 'candidate', ['n1', 'n2']), true);
+    t.equal(isReported(engine, 'candidate', ['n1'], ['n1', 'n2']), true, 'a joint membership');
+    t.equal(isReported(engine, 'follower', ['n2']), true, 'the sole voter is the absent holder');
+  });
+}
+
+t.test('a sole voter that does not campaign', async (t) => {
+  t.equal(isReported('raft', 'follower', ['n1']), false, 'raft waits for its election timeout');
+  t.equal(isReported('semisync', 'follower', ['n1']), true, 'semisync may wait for an operator');
+});
