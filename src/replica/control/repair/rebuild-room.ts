@@ -54,7 +54,8 @@ export class RebuildRoom {
   readonly #options: RebuildRoomOptions;
   readonly #surveys = new WeakMap<AnyMember, Survey>();
   readonly #shortages = new WeakMap<AnyMember, Shortage>();
-  readonly #failures = new WeakMap<AnyMember, number>();
+  /** The last pause of each member. */
+  readonly #pausesMs = new WeakMap<AnyMember, number>();
   /** The members that are held, which must be released when their rebuild ends. */
   readonly #held = new Set<AnyMember>();
   /** The most free bytes since a rebuild began or was released, and so before its snapshot took any. */
@@ -104,12 +105,11 @@ export class RebuildRoom {
   #follow(member: AnyMember, nowMs: number): void {
     const room = member.transferRoom;
     if (room.shortAtBytes !== null) {
-      const failures = this.#failures.get(member) ?? 0;
-      this.#failures.set(member, failures + 1);
-      const firstMs = room.shortAtBytes <= SMALL_BYTES ? PAUSE_MS.small : PAUSE_MS.large;
-      const retryAtMs = nowMs + Math.min(PAUSE_MS.max, firstMs * 2 ** failures);
+      const leastMs = room.shortAtBytes <= SMALL_BYTES ? PAUSE_MS.small : PAUSE_MS.large;
+      const pauseMs = Math.min(PAUSE_MS.max, Math.max(leastMs, 2 * (this.#pausesMs.get(member) ?? 0)));
+      this.#pausesMs.set(member, pauseMs);
       const before = { receivedBytes: room.shortAtBytes, freeBytes: this.#freeBytesMax };
-      this.#shortages.set(member, { ...before, copyBytes: null, retryAtMs });
+      this.#shortages.set(member, { ...before, copyBytes: null, retryAtMs: nowMs + pauseMs });
       this.#held.add(member);
       room.shortAtBytes = null;
       room.isHeld = true;

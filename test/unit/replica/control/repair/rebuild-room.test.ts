@@ -77,3 +77,13 @@ t.test('a snapshot that has failed at its very start is tried again within secon
   pass(1000);
   t.same([other.transferRoom.isHeld, member.transferRoom.isHeld], [false, true]);
 });
+
+t.test('failures at the very start do not multiply the pause after a late one', async (t) => {
+  const { other, pass } = short();
+  for (const bytes of [0, 0, 0, 0, 0, 20 * MIB]) {
+    other.transferRoom.shortAtBytes = bytes;
+    pass();
+    pass(60_000);
+  }
+  t.equal(other.transferRoom.isHeld, false);
+});
