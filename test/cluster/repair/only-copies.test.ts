@@ -126,6 +126,36 @@ for (const engine of ['raft', 'semisync']) {
   });
 }
 
+t.test('an unmounted disk is kept beside a damaged and a lagging copy of a partition that has moved', async (t) => {
+  const keyspaces = { default: { engine: 'raft' }, kept: { engine: 'raft', replicationFactor: 3 } };
+  const repairing = await RepairingCluster.start(t, keyspaces, {}, 4, 'this thread');
+  const { cluster } = repairing;
+  const holds = (id: string): boolean =>
+    [...cluster.node(id).replica.members.keys()].some((group) => group.startsWith('kept'));
+  await repairing.write('n1');
+  const drained = assertDefined(cluster.ids.find(holds), 'the partition has a holder');
+  await cluster.client('n1').rebalance({ drain: [drained] });
+  await eventually('the end of the move', PATIENCE_MS, async () => !holds(drained) || undefined);
+  const [damaged = '', behind = '', id = ''] = cluster.ids.filter(holds);
+  const group = [...cluster.node(damaged).replica.members.keys()].find((each) => each.startsWith('kept')) ?? '';
+  const [dir, unmounted] = [join(cluster.dataDir, id), join(cluster.folder, 'unmounted')];
+  await cluster.kill(behind);
+  await repairing.write(id);
+  await cluster.stopAll('kill');
+  renameSync(dir, unmounted);
+  const checkpoint = join(cluster.dataDir, damaged, 'checkpoint', encodeURIComponent(group));
+  mkdirSync(checkpoint, { recursive: true });
+  writeFileSync(join(checkpoint, 'MANIFEST'), 'damaged');
+  // The damaged holder completes the majority, so the claim is judged before that holder reports its stall.
+  for (const each of [drained, behind, id, damaged]) await cluster.start(each);
+  await repairing.readyzMatches(id, /only copy of acknowledged writes to partition 0 of kept/);
+  await cluster.kill(id);
+  cluster.wipe(id);
+  renameSync(unmounted, dir);
+  await cluster.startAll();
+  t.same(await repairing.wrongAt(behind), []);
+});
+
 t.test('a retired disk that returns gives back the leaderless writes that only it had', async (t) => {
   const names = ['likes', 'carts'];
   const keyspaces = {

@@ -23,7 +23,8 @@ export interface LoneWritesOptions {
   readonly links: IncarnationLinks;
   /** The cluster's voters. */
   voters(): readonly ReplicaId[];
-  isPlaced(group: GroupId): boolean;
+  /** Whether the metadata gives `peer` a copy. A member whose data was set aside has lost the group's membership. */
+  isSharedWith(group: GroupId, peer: ReplicaId): boolean;
   /** Whether the local copy is damaged, or is being rebuilt after damage. */
   isDamaged(group: GroupId): boolean;
   /** The name by which an operator addresses the member's group. */
@@ -65,7 +66,7 @@ export class LoneWrites {
     for (const member of members.values()) {
       if (isLeaderless(member) || member.group === SYSTEM_GROUP) continue;
       const { voters } = member.memberships.latest.membership;
-      const isShared = id !== self && (voters.includes(id) || !this.#options.isPlaced(member.group));
+      const isShared = id !== self && (voters.includes(id) || this.#options.isSharedWith(member.group, id));
       // Another leader has every acknowledged write, and objects itself if it is damaged too.
       const leader = coreOf(member)?.leader ?? self;
       if (isShared && this.#options.isDamaged(member.group) && (leader === self || !links.isUp(leader)))

@@ -226,7 +226,7 @@ export class Repair {
       members: this.#host.members,
       links: this.links,
       voters: () => this.#host.system()?.member.memberships.committed.membership.voters ?? [],
-      isPlaced: (group) => this.#host.system()?.isPlaced(group) === true,
+      isSharedWith: (group, peer) => this.#host.system()?.isSharedWith(group, peer) ?? true,
       isDamaged: (group) =>
         this.isDamaged(group) ||
         (this.isRebuilding(group) && this.#options.storage.repair.groups[group]?.isFromDamage === true),

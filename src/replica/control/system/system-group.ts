@@ -116,7 +116,8 @@ export class SystemGroup {
   /** Whether the data of groups that were dropped while this replica was down has been handed over for deletion. */
   #isClean = false;
   #records: readonly PlacedRecord[] = [];
-  readonly #placed = new Set<GroupId>();
+  /** The participants of each local group that is a placed partition. */
+  readonly #placed = new Map<GroupId, readonly ReplicaId[]>();
   /** Groups that this replica takes part in without holding the partition, as the destination or source of a move. */
   readonly #inTransit = new Set<GroupId>();
 
@@ -231,6 +232,11 @@ export class SystemGroup {
     return this.#placed.has(group);
   }
 
+  /** Whether the metadata gives `peer` a copy of the local group. */
+  isSharedWith(group: GroupId, peer: ReplicaId): boolean {
+    return this.#placed.get(group)?.includes(peer) ?? true;
+  }
+
   /** Whether this replica holds the group's partition; false while it moves to or from here, and others serve it. */
   holds(group: GroupId): boolean {
     return !this.#inTransit.has(group);
@@ -337,7 +343,7 @@ export class SystemGroup {
   #take(record: PlacedRecord, partition: number): GroupId {
     const { members, self } = this.#options;
     const group = groupBetween(record, partition, self);
-    if (record.assignment !== undefined) this.#placed.add(group);
+    if (record.assignment !== undefined) this.#placed.set(group, participantsOf(record, partition));
     if (record.assignment?.[partition]?.includes(self) === false) this.#inTransit.add(group);
     if (!members.has(group)) this.#open(group, record, partition);
     const member = members.get(group);
