@@ -1,6 +1,6 @@
 import type { Plan } from '../../../src/lab/sim/plan/plan.js';
 import { DAMAGED_PAIR, LEADERLESS, PAIR, repairing, SINGLE } from '../directed.js';
-import type { Mutant } from '../mutant.js';
+import type { Edit, Mutant } from '../mutant.js';
 
 const PUTS = { put: 1, get: 0, append: 0, cas: 0, delete: 0, increment: 0 };
 const REPAIR = 'src/replica/control/repair';
@@ -9,6 +9,20 @@ const REPLAY_TEST = 'test/unit/replica/groups/ordered/replays.test.ts';
 const SEMISYNC_REJOIN = 'src/engines/semisync/rejoin.js';
 const RAFT_TEST = 'test/unit/engines/raft/lost-state.test.ts';
 const SEMISYNC_TEST = 'test/unit/engines/semisync/lost-state.test.ts';
+const LATE_JOIN_TEST = 'test/unit/replica/control/repair/late-join.test.ts';
+
+const NO_REBUILD: Edit = {
+  file: `${REPAIR}/repair.js`,
+  find: 'storage.recordRepair({ ...storage.repair, rebuildsAll: true });',
+  replace: '',
+};
+const EMPTY_ONLY_AT_FIRST_START: Edit = {
+  file: 'src/replica/groups/leaderless/member.js',
+  find: ' || [...this.#kv.vector.values()].every((seq) => seq === 0)',
+  replace: '',
+};
+/** Creates data directories as 0.4 does. With `mayReplace`, a skipped rebuild loses no write. */
+const UNMARKED: Edit = { file: `${REPAIR}/directory.js`, find: ', mayReplace: true', replace: '' };
 
 function besideLaggard(restarts: boolean): Plan {
   const client = { ...LEADERLESS.client, timeoutMs: 50 };
@@ -155,38 +169,37 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     repair: true,
     by: ['acknowledged-present'],
     plan: besideLaggard(false),
-    edits: [
-      {
-        file: `${REPAIR}/repair.js`,
-        find: 'storage.recordRepair({ ...storage.repair, rebuildsAll: true });',
-        replace: '',
-      },
-    ],
+    edits: [NO_REBUILD, UNMARKED],
   },
   {
     name: 'whole-after-restart',
-    title: 'without a system group, an empty leaderless replica needs no rebuild once it has restarted',
+    title: 'without a system group, an empty leaderless replica is whole once it has restarted',
     rule: 'M10',
     engine: 'lww',
     repair: true,
     by: ['acknowledged-present'],
     plan: besideLaggard(true),
-    edits: [
-      {
-        file: 'src/replica/groups/leaderless/member.js',
-        find: ' || [...this.#kv.vector.values()].every((seq) => seq === 0)',
-        replace: '',
-      },
-    ],
+    edits: [EMPTY_ONLY_AT_FIRST_START, UNMARKED],
+  },
+  {
+    name: 'late-join-not-rebuilt',
+    title: 'an empty leaderless replica that meets a peer with data needs no rebuild',
+    rule: 'M10',
+    test: LATE_JOIN_TEST,
+    edits: [NO_REBUILD],
+  },
+  {
+    name: 'restart-skips-rebuild',
+    title: 'an empty leaderless replica needs no rebuild once it has restarted',
+    rule: 'M10',
+    test: LATE_JOIN_TEST,
+    edits: [EMPTY_ONLY_AT_FIRST_START],
   },
   {
     name: 'digest-before-level',
     title: 'an empty leaderless replica needs no rebuild if the first digest precedes its rise to the feature level',
     rule: 'M10',
-    engine: 'causal',
-    repair: true,
-    by: ['acknowledged-present'],
-    plan: 'test/regressions/digest-before-level.json',
+    test: LATE_JOIN_TEST,
     edits: [{ file: 'src/replica/loop/replica.js', find: 'this.#checkLevel(); // Repair', replace: '// Repair' }],
   },
   {
