@@ -1,5 +1,6 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { cpuMsOf, hangProbe } from './hang.js';
 import type { Mutant } from './mutant.js';
 import type { ChildMessage, Outcome, Task } from './task.js';
 import { noticedByTest } from './unit-test.js';
@@ -48,7 +49,10 @@ function runInChild(child: ChildProcess, task: Task): Promise<Outcome> {
     let where = 'its start';
     let runs = 0;
     const fail = (detail: string): void => reject(new Error(`${task.name ?? 'the unchanged program'}: ${detail}`));
-    timer = setTimeout(() => {
+    const probe = (): (() => boolean) => hangProbe(() => cpuMsOf(child.pid), RUN_TIMEOUT_MS);
+    let hangs = probe();
+    timer = setInterval(() => {
+      if (!hangs()) return;
       child.kill('SIGKILL');
       const finding = { where, invariant: 'progress', detail: `the run did not end within ${RUN_TIMEOUT_MS} ms` };
       resolve({ finding, runs, hits: 1, cpuMs: 0 });
@@ -59,11 +63,12 @@ function runInChild(child: ChildProcess, task: Task): Promise<Outcome> {
       if (message.type === 'done') return resolve(message.outcome);
       where = message.where;
       runs++;
+      hangs = probe();
       timer.refresh();
     });
     child.send(task);
   }).finally(() => {
-    clearTimeout(timer);
+    clearInterval(timer);
     child.removeAllListeners();
   });
 }
