@@ -19,7 +19,7 @@ export interface KeyspaceSettings {
   readonly engine: EngineName;
   readonly partitions: number;
   readonly hash_seed?: number;
-  readonly conflicts?: 'lww' | 'siblings';
+  readonly conflicts?: 'lww' | 'siblings' | 'merge';
 }
 
 export interface BackupHead {

@@ -116,7 +116,7 @@ export const MAX_LAG_MS_DEFAULT = 1000;
 export const WRITE_LEVELS = ['one', 'quorum', 'local_quorum', 'each_quorum', 'all'] as const;
 export const READ_LEVELS = ['session', ...WRITE_LEVELS] as const;
 export const READS = [...ORDERED_READS, ...SEMISYNC_READS, ...READ_LEVELS] as const;
-export const CONFLICTS = ['lww', 'siblings'] as const;
+export const CONFLICTS = ['lww', 'siblings', 'merge'] as const;
 
 interface KeyspaceBase {
   readonly name: string;

@@ -56,7 +56,7 @@ export interface MembershipResult extends PlacedMembership {
 /** The settings and the clock that writes to a leaderless keyspace depend on. */
 export interface LeaderlessWrites {
   /** How concurrent values are resolved: the last writer wins, or they stay as siblings until a write merges them. */
-  readonly conflicts: 'lww' | 'siblings';
+  readonly conflicts: 'lww' | 'siblings' | 'merge';
   /** The expiry time of a value written now with `ttlMs`, in cluster time rather than by the local clock. */
   expiryMs(ttlMs: number): number;
   /** The replica, possibly this one, to which /kvs requests are forwarded (option forwardTo). */

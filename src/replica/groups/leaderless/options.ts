@@ -82,5 +82,5 @@ export function regionsOf({ replicas }: Topology): (member: ReplicaId) => string
 }
 
 export function stateOptions({ conflicts, conflictLog }: LeaderlessKeyspaceConfig): DottedOptions {
-  return { conflicts, conflictLog };
+  return { conflicts: conflicts === 'merge' ? 'lww' : conflicts, conflictLog };
 }

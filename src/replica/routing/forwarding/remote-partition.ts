@@ -37,7 +37,7 @@ export interface RemotePartitionOptions {
   readonly consistency: Consistency;
   readonly forwarder: Forwarder;
   /** The conflict mode of a leaderless keyspace; `lww` by default. */
-  readonly conflicts?: 'lww' | 'siblings';
+  readonly conflicts?: 'lww' | 'siblings' | 'merge';
   /** Converts a TTL to an expiry time in a leaderless keyspace; uses the local clock by default. */
   expiryMs?(ttlMs: number): number;
   /** The error with which this replica currently refuses requests, or null. */
