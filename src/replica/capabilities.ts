@@ -1,5 +1,5 @@
 import type { EngineName } from '../config/topology.js';
-import { LEVELS, type Capabilities, type Consistency } from './keyspace.js';
+import { LEVELS, type Capabilities, type Consistency, type Keyspace } from './keyspace.js';
 
 /**
  * Consistency levels that read the local replica's state. Every engine also accepts `bounded:<ms>`, a local read with a
@@ -65,3 +65,16 @@ export const CAPABILITIES: Readonly<Record<EngineName, Capabilities>> = {
   lww: LEADERLESS,
   causal: LEADERLESS,
 };
+
+/** Whether a keyspace has `conflicts: merge`. A keyspace can be switched to it, so the result must not be cached. */
+export function merges({ leaderless }: Pick<Keyspace, 'leaderless'>): boolean {
+  return leaderless?.conflicts === 'merge';
+}
+
+/**
+ * Whether a keyspace runs writes that read the state: calls, increments and atomic batches. A merging keyspace does,
+ * except for those that need `can.order` (commands/merging/rules.ts).
+ */
+export function runsCalls(keyspace: Pick<Keyspace, 'can' | 'leaderless'>): boolean {
+  return keyspace.can.order || merges(keyspace);
+}
