@@ -33,6 +33,7 @@ export interface ClusterSettings {
 export function optionsOf({ database: _database, name: _name, placement, ...config }: KeyspaceConfig): KeyspaceOptions {
   const options = {
     ...config,
+    switchedFrom: null, // A restore writes the keys anew.
     ...(placement !== undefined && {
       [placement.perRegion ? 'replicasPerRegion' : 'replicationFactor']: placement.copies,
       leaderRegion: placement.leaderRegion,

@@ -249,6 +249,18 @@ export class AdminClient {
     return (await this.#change('DELETE', path, {}, { timeoutMs: CREATE_MS, ...options })) as unknown as KeyspaceView;
   }
 
+  /** Switches a `lww` or `causal` keyspace that was created at run time to `merge`, with its data. There is no way back. */
+  async setConflicts(name: string, conflicts: string, options: CallOptions = {}): Promise<KeyspaceView> {
+    checkOptions('setConflicts', options, CALL);
+    const path = `/admin/keyspaces/${percentEncode(toBytes(name))}/conflicts`;
+    return (await this.#change(
+      'PUT',
+      path,
+      { conflicts },
+      { timeoutMs: CREATE_MS, ...options },
+    )) as unknown as KeyspaceView;
+  }
+
   /** Lets the placed partitions that have lost their majority go on from a survivor, which may lack the latest writes. */
   async recoverPartitions(options: RecoverOptions = {}): Promise<readonly PartitionRecovery[]> {
     checkOptions('recoverPartitions', options, [...CALL, 'dryRun', 'keyspace', 'lost']);

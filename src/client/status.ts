@@ -131,6 +131,8 @@ export interface KeyspaceView {
   readonly limits?: { readonly key_bytes: number; readonly value_bytes: number };
   /** The keyspace keeps concurrent values of a key side by side; absent in answers of older replicas. */
   readonly siblings?: boolean;
+  /** The policy in effect in a `lww` or `causal` keyspace. Older replicas omit the field. */
+  readonly conflicts?: 'lww' | 'siblings' | 'merge';
   /**
    * The id of this creation of the keyspace, unique across clusters. Null or absent if the replica does not know it.
    */

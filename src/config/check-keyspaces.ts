@@ -11,6 +11,7 @@ import { show } from './validate.js';
 const LEADERLESS_ONLY = {
   writes: 'a write always needs a majority',
   conflicts: 'all writes have one order, nothing conflicts',
+  switchedFrom: 'all writes have one order, nothing conflicts',
   conflictLog: 'all writes have one order, nothing conflicts',
   forwardTo: 'the leader serves all requests',
 } as const;
@@ -94,6 +95,11 @@ function checkLeaderless(context: CheckContext, name: string, engine: 'lww' | 'c
     const remedy = "use the engine causal, or conflicts: lww (Basho's advisory of July 2015 on Riak: never both)";
     report(context, 'error', conflicts, `${conflicts.path} is "siblings", but with the engine lww ${why}: ${remedy}`);
   }
+  const former = givenOf(context, name, 'switchedFrom');
+  if (former !== null && conflicts?.value !== 'merge')
+    report(context, 'error', former, `${former.path} has a meaning only with conflicts: merge`);
+  else if (former?.value === 'siblings' && engine === 'lww')
+    report(context, 'error', former, `${former.path} is "siblings", which only the engine causal keeps`);
   for (const option of ['reads', 'writes']) checkRegions(context, givenOf(context, name, option));
   checkForward(context, name, engine);
   refuseOptions(context, name, engine, semisyncOnly(engine));

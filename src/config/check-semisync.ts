@@ -10,6 +10,7 @@ import { show } from './validate.js';
 const OF_OTHERS = {
   writes: 'writeQuorum sets how many followers must acknowledge a write',
   conflicts: 'all writes have one order, nothing conflicts',
+  switchedFrom: 'all writes have one order, nothing conflicts',
   conflictLog: 'all writes have one order, nothing conflicts',
   forwardTo: 'the leader serves all requests',
 } as const;

@@ -3,7 +3,7 @@ import type { OptionScope, OptionSpec } from './option.js';
 import { REDIS_OPTIONS } from './redis-options.js';
 import { SERVER_OPTIONS } from './server-options.js';
 import { TLS_OPTIONS } from './tls-options.js';
-import { CONFLICTS, ENGINES_AVAILABLE, PROMOTIONS, READS, WRITE_LEVELS } from './topology.js';
+import { CONFLICTS, PLAIN_RULES, ENGINES_AVAILABLE, PROMOTIONS, READS, WRITE_LEVELS } from './topology.js';
 
 const HOUR_MS = 3_600_000;
 
@@ -209,7 +209,19 @@ export const OPTIONS: readonly OptionSpec[] = [
     doc:
       'The resolution of concurrent writes to a key. `lww`: the last write wins, and the others are recorded in ' +
       'the conflict log. `siblings` (engine causal only): all values are kept and returned to readers until a ' +
-      'write that has seen them replaces them.',
+      'write that has seen them replaces them. `merge`: counters add up, and hashes, sets and sorted sets merge by ' +
+      'element; it takes effect at feature level 4. A keyspace with data can be switched to `merge`, one replica at a ' +
+      'time, but not back.',
+  },
+  {
+    path: 'keyspaces.*.switchedFrom',
+    scope: 'keyspace',
+    type: 'choice',
+    choices: PLAIN_RULES,
+    defaultDoc: '`"lww"` with `conflicts: merge`',
+    doc:
+      'The value that `conflicts` had before the keyspace was switched to `merge`. Every replica applies the earlier ' +
+      'writes by that rule, also after the loss of its disk, so the option stays in the file.',
   },
   {
     path: 'keyspaces.*.conflictLog',

@@ -11,6 +11,7 @@ import {
   type KeyspaceConfig,
   type LeaderlessKeyspaceConfig,
   type OrderedKeyspaceConfig,
+  type PlainRule,
   type ReplicaConfig,
   type SemisyncKeyspaceConfig,
   type Topology,
@@ -83,6 +84,7 @@ function buildKeyspace(values: ResolvedValues, name: string): KeyspaceConfig {
     return { ...base, engine, reads: (given('reads') ?? 'linearizable') as OrderedKeyspaceConfig['reads'] };
   }
   if (engine === 'semisync') return buildSemisync(values, base, given);
+  const switchedFrom = given('switchedFrom') as PlainRule | null;
   const forwardTo = given('forwardTo') as string | null;
   return {
     ...base,
@@ -90,6 +92,7 @@ function buildKeyspace(values: ResolvedValues, name: string): KeyspaceConfig {
     reads: (given('reads') ?? 'session') as LeaderlessKeyspaceConfig['reads'],
     writes: (given('writes') ?? 'one') as LeaderlessKeyspaceConfig['writes'],
     conflicts: (given('conflicts') ?? 'lww') as LeaderlessKeyspaceConfig['conflicts'],
+    ...(switchedFrom !== null && { switchedFrom }),
     conflictLog: (given('conflictLog') ?? CONFLICT_LOG) as number,
     forwardTo: forwardTo === null ? null : replicaId(forwardTo),
   };

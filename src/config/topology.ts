@@ -117,6 +117,9 @@ export const WRITE_LEVELS = ['one', 'quorum', 'local_quorum', 'each_quorum', 'al
 export const READ_LEVELS = ['session', ...WRITE_LEVELS] as const;
 export const READS = [...ORDERED_READS, ...SEMISYNC_READS, ...READ_LEVELS] as const;
 export const CONFLICTS = ['lww', 'siblings', 'merge'] as const;
+/** The rules for concurrent puts and deletes of whole values. */
+export const PLAIN_RULES = ['lww', 'siblings'] as const;
+export type PlainRule = (typeof PLAIN_RULES)[number];
 
 interface KeyspaceBase {
   readonly name: string;
@@ -168,6 +171,8 @@ export interface LeaderlessKeyspaceConfig extends KeyspaceBase {
   readonly writes: (typeof WRITE_LEVELS)[number];
   /** The resolution policy for concurrent writes to a key. */
   readonly conflicts: (typeof CONFLICTS)[number];
+  /** The policy before the switch to `merge`. Read it with `plainRuleOf`. */
+  readonly switchedFrom?: PlainRule;
   /** How many overwritten concurrent values are remembered. */
   readonly conflictLog: number;
   /** The replica that serves the causal API (`/kvs`) for all; null if each serves it itself. */

@@ -26,6 +26,7 @@ interface EmbeddedSystem extends SystemControl {
   readonly group: EmbeddedKeyspace;
   create(...args: Parameters<SystemControl['create']>): Promise<EmbeddedKeyspace>;
   split(name: string): Promise<EmbeddedKeyspace>;
+  setConflicts(name: string, conflicts: string): Promise<EmbeddedKeyspace>;
   cancelSplit(name: string): Promise<EmbeddedKeyspace>;
 }
 

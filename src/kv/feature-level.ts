@@ -8,7 +8,7 @@
  * - 2: collections.
  * - 3: the leader executes all calls under its own policy, and replicas apply their effects without a budget,
  *   or store them as records.
- * - 4: commands behave as in Redis 7.4, and keys may be longer than 1,900 bytes.
+ * - 4: commands behave as in Redis 7.4, keys may be longer than 1,900 bytes, and leaderless keyspaces may merge.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -30,6 +30,9 @@ export const REDIS_7_4_LEVEL = 4;
 
 /** The feature level from which keys may be longer than `LIMITS.shortKeyBytes`. */
 export const LONG_KEYS_LEVEL = 4;
+
+/** The feature level from which members of a keyspace with `conflicts: merge` write merge batches. */
+export const MERGE_LEVEL = 4;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = REDIS_7_4_LEVEL;

@@ -33,6 +33,8 @@ export interface SystemControl {
    * split_not_cancelled or outcome_unknown.
    */
   cancelSplit(name: string): Promise<Keyspace>;
+  /** Switches a keyspace that was created at run time to `merge`. Any other change is an unsupported_operation. */
+  setConflicts(name: string, conflicts: string): Promise<Keyspace>;
   /** Splits that are under way, as far as this replica knows. */
   readonly splits: readonly SplitProgress[];
   /** The system group as a keyspace. It decides the cluster's membership if no keyspace is on all replicas. */

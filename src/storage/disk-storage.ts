@@ -48,6 +48,7 @@ import { checkLogOwner, segmentNames } from './wal/replay.js';
 import type { StorageLogger } from './wal/recovery.js';
 import { identityOf, mintedBy, nextBoot, renewed, type WritingRecord } from './writer-identity.js';
 import { NO_REPAIR, type RepairRecord } from './repair-record.js';
+import { RELEASE_0_5 } from '../base/releases.js';
 
 export interface StorageOptions {
   /** The replica's own data directory. Created, with its parents, if it is missing. */
@@ -238,7 +239,8 @@ function settleIdentity(
     );
   }
   const named = completeIdentity(found, identity, used, mintDirectoryId ?? randomDirectoryId);
-  const layouts = wanted && layoutsAfter(dir, named.layouts ?? [], keptGroups(fs, dir, log), wanted);
+  const mayHaveMerged = (named.featureLevel ?? 0) >= RELEASE_0_5.level;
+  const layouts = wanted && layoutsAfter(dir, named.layouts ?? [], keptGroups(fs, dir, log), wanted, mayHaveMerged);
   const file =
     layouts === undefined || JSON.stringify(layouts) === JSON.stringify(named.layouts) ? named : { ...named, layouts };
   if (file !== found || !hasChecksum(fs, dir)) writeIdentity(fs, dir, file);

@@ -15,6 +15,7 @@ const CREATE_MS = 20_000;
 const SPLIT_MS = 600_000;
 
 interface CreateFlags {
+  readonly conflicts?: string;
   readonly database?: number;
   readonly engine?: string;
   readonly partitions?: number;
@@ -23,9 +24,10 @@ interface CreateFlags {
 
 export function keyspaceCommand(): Command {
   return new Command('keyspace')
-    .description('Create, list, split, recover and drop keyspaces while the cluster runs')
+    .description('Create, list, alter, split, recover and drop keyspaces while the cluster runs')
     .addCommand(listCommand())
     .addCommand(createCommand())
+    .addCommand(alterCommand())
     .addCommand(splitCommand())
     .addCommand(keyspaceRecoverCommand())
     .addCommand(dropCommand())
@@ -58,6 +60,7 @@ function createCommand(): Command {
   return clientCommand('create', 'Create a keyspace on every replica', CREATE_MS)
     .argument('<name>')
     .option('--engine <name>', 'raft, semisync, causal or lww', 'raft')
+    .option('--conflicts <policy>', 'for causal and lww: lww, siblings or merge')
     .option('--partitions <n>', 'number of partitions, a power of two', wholeNumber)
     .option('--database <n>', 'Redis database number; by default the next free one from 64', wholeNumber)
     .option('--set <option=value>', 'any other option of keyspaces in docs/configuration.md', collect)
@@ -66,18 +69,21 @@ function createCommand(): Command {
       '\nExamples:\n  $ kvorum keyspace create carts --engine causal\n  $ kvorum keyspace create orders --partitions 16\n' +
         '  $ kvorum keyspace create feed --engine semisync --set writeQuorum=2',
     )
-    .action(async (name: string, { database, engine, partitions, set = [] }: CreateFlags, command: Command) => {
-      const settings = {
-        engine,
-        ...(database !== undefined && { database }),
-        ...(partitions !== undefined && { partitions }),
-        ...settingsOf(set),
-      };
-      const created = await clientOf(command, CREATE_MS).createKeyspace(name, settings);
-      if (wantsJson(command)) printJson(created);
-      else process.stdout.write(`keyspace ${created.keyspace} created (engine ${created.engine})\n`);
-      for (const warning of created.warnings ?? []) process.stderr.write(`warning: ${warning}\n`);
-    });
+    .action(
+      async (name: string, { conflicts, database, engine, partitions, set = [] }: CreateFlags, command: Command) => {
+        const settings = {
+          engine,
+          ...(conflicts !== undefined && { conflicts }),
+          ...(database !== undefined && { database }),
+          ...(partitions !== undefined && { partitions }),
+          ...settingsOf(set),
+        };
+        const created = await clientOf(command, CREATE_MS).createKeyspace(name, settings);
+        if (wantsJson(command)) printJson(created);
+        else process.stdout.write(`keyspace ${created.keyspace} created (engine ${created.engine})\n`);
+        for (const warning of created.warnings ?? []) process.stderr.write(`warning: ${warning}\n`);
+      },
+    );
 }
 
 function collect(text: string, before: readonly string[] = []): readonly string[] {
@@ -94,6 +100,24 @@ function settingsOf(set: readonly string[]): Record<string, unknown> {
       return [text.slice(0, at), /^(?:\d+|true|false)$/.test(value) ? (JSON.parse(value) as unknown) : value];
     }),
   );
+}
+
+function alterCommand(): Command {
+  return clientCommand('alter', 'Let a causal or lww keyspace merge concurrent writes, online', CREATE_MS)
+    .argument('<name>')
+    .requiredOption('--conflicts <policy>', 'merge; there is no way back')
+    .addOption(yesOption())
+    .addHelpText(
+      'after',
+      '\nExamples:\n  $ kvorum keyspace alter carts --conflicts merge\n  $ kvorum keyspace alter carts --conflicts merge --yes',
+    )
+    .action(async (name: string, { conflicts }: { readonly conflicts: string }, command: Command) => {
+      if (conflicts === 'merge')
+        await confirm(command, `Keyspace ${name} keeps its data, and cannot be switched back.`);
+      const view = await clientOf(command, CREATE_MS).setConflicts(name, conflicts);
+      if (wantsJson(command)) printJson(view);
+      else process.stdout.write(`keyspace ${name} has conflicts: ${conflicts}\n`);
+    });
 }
 
 function splitCommand(): Command {

@@ -37,7 +37,7 @@ export function savedOptions({ parts, settings }: BackupSummary, keyspace: strin
     ...keyspaceIn(settings, keyspace)?.options,
     engine,
     partitions,
-    ...(conflicts === 'siblings' && { conflicts }),
+    ...(conflicts !== undefined && conflicts !== 'lww' && { conflicts }),
     ...(hashSeed !== undefined && { hashSeed }),
     ...(quorums.length > 0 && { writeQuorum: Math.max(...quorums) }),
   };

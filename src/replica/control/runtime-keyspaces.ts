@@ -5,10 +5,12 @@ import { parseDatabaseName } from '../../base/databases.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { CAPABILITY, type Capability } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
+import { beforeSwitch, isMerging } from '../../config/conflicts.js';
 import { keyspaceFrom } from '../../config/keyspace.js';
 import type { Json } from '../../config/option.js';
 import { KEYSPACES_MAX, PARTITIONS_MAX } from '../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
+import { MERGE_LEVEL } from '../../kv/feature-level.js';
 import type { Command, CommandResult, Operation } from '../../kv/types.js';
 import { scriptCache } from '../../lua/index.js';
 import type { ClusterLevelView, Keyspace } from '../router.js';
@@ -16,6 +18,7 @@ import type { SplitProgress, SystemControl } from '../system-control.js';
 import type { ClusterMembers } from './cluster-members.js';
 import { Databases } from './databases.js';
 import { StoredSettings } from './stored-settings.js';
+import { conflictsChange } from './system/conflicts-change.js';
 import { claim, release } from './system/database-numbers.js';
 import { candidatesOf, firstPlacement } from './system/first-placement.js';
 import { admitGroups } from './system/heap-room.js';
@@ -142,6 +145,7 @@ export class RuntimeKeyspaces implements SystemControl {
     if (this.#options.keyspace(name) !== undefined) throw exists(name);
     const config = keyspaceFrom(this.#options.topology, name, options);
     if (config.hashSeed !== undefined) this.#requireAll(CAPABILITY.hashSeed); // Older replicas would ignore the seed.
+    if (isMerging(config)) await this.#requireMergeLevel();
     await this.#record(config, 'created');
     const created = await this.#ready(name);
     await this.#options.awaitPropagation();
@@ -167,7 +171,13 @@ export class RuntimeKeyspaces implements SystemControl {
       const placement = firstPlacement(config, candidates);
       const database = origin === 'topology' ? this.#positionOf(name) : this.databases.numberFor(config);
       const isCreated = origin === 'created' && database < KEYSPACES_MAX;
-      const record: KeyspaceRecord = { config, membership, database, ...placement, ...(isCreated && { isCreated }) };
+      const record: KeyspaceRecord = {
+        config: this.#readableByAll(config),
+        membership,
+        database,
+        ...placement,
+        ...(isCreated && { isCreated }),
+      };
       const claims = origin === 'topology' ? [] : [claim(group.claims, database, name)];
       const guard = origin === 'topology' ? [] : this.#admit(record);
       const { operations } = await this.#submit([...creation(record), ...claims, ...guard]);
@@ -176,6 +186,28 @@ export class RuntimeKeyspaces implements SystemControl {
         throw new KvorumError('busy', 'Other keyspaces are being created concurrently: try again');
       await this.#until(() => group.isFollowed);
     }
+  }
+
+  /** An older replica would misread `conflicts: merge` in a record. The topology switches such a keyspace later. */
+  #readableByAll(config: KeyspaceConfig): KeyspaceConfig {
+    return this.#options.replica.level.current >= MERGE_LEVEL ? config : beforeSwitch(config);
+  }
+
+  async #requireMergeLevel(): Promise<void> {
+    const { level } = this.#options.replica;
+    await this.#until(() => level.current >= Math.min(MERGE_LEVEL, level.supported) || level.waitsFor.length > 0);
+    if (level.current >= MERGE_LEVEL) return;
+    const detail = `conflicts: merge needs feature level ${MERGE_LEVEL}, and the cluster is at ${level.current}`;
+    throw new KvorumError('unsupported_operation', `${detail}. Down or older: ${level.waitsFor.join(', ')}`);
+  }
+
+  async setConflicts(name: string, conflicts: string): Promise<Keyspace> {
+    await this.#catchUp();
+    if (this.#options.keyspace(name) === undefined) throw unknown(name);
+    if (conflicts === 'merge') await this.#requireMergeLevel();
+    await this.#change(name, (record) => conflictsChange(name, record, conflicts));
+    await this.#options.awaitPropagation();
+    return await this.#ready(name);
   }
 
   #admit(record: KeyspaceRecord): readonly Operation[] {
@@ -371,7 +403,7 @@ export class RuntimeKeyspaces implements SystemControl {
     const membership = this.#options.replica.cluster.committed;
     if (!membership?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
     const database = this.#positionOf(config.name);
-    return { config, database, membership, isOfTopology: true };
+    return { config: this.#readableByAll(config), database, membership, isOfTopology: true };
   }
 
   #positionOf(name: string): number {

@@ -66,6 +66,9 @@ export interface MemberHost {
   /** Whether the leaderless member of `group` may lack writes that this replica has confirmed. */
   mayLackWrites(group: GroupId): boolean;
   onJoinsLate(group: GroupId): void;
+  /** See LeaderlessMemberOptions. */
+  merges(keyspace: string): boolean;
+  maySettle(group: GroupId): boolean;
 }
 
 /** Creates this replica's members, and owns the resources that they share. */
@@ -283,6 +286,8 @@ export class MemberFactory {
       regionOf: regionsOf(topology),
       mayLackWrites: () => this.#host.mayLackWrites(group),
       onJoinsLate: () => this.#host.onJoinsLate(group),
+      merges: () => this.#host.merges(config.name),
+      maySettle: () => this.#host.maySettle(group),
       renew: (above) => storage.renewIncarnation(above),
       ...(onDelivered === undefined ? {} : { onApplied: (batch: OriginBatch) => onDelivered(group, batch) }),
       ...this.#memberOptions(group, config),

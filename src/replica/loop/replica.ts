@@ -23,6 +23,8 @@ import type { ReplicaView } from '../routing/replica-view.js';
 import { DeadlineDelay } from './deadline-delay.js';
 import { FsyncMonitor } from './fsync-monitor.js';
 import { Forwarding, PeerLinkApi, type Forwarder, type HeldGroups } from '../routing/forwarding/index.js';
+import { mergingIn } from '../../config/conflicts.js';
+import { MERGE_LEVEL } from '../../kv/feature-level.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
 import { ClusterLevel } from '../control/cluster-level.js';
 import { ClusterMembers } from '../control/cluster-members.js';
@@ -67,6 +69,7 @@ export class Replica implements ReplicaView {
   readonly level: ClusterLevel;
   /** The system group; null if this replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null = null;
+  readonly #merging: ReadonlySet<string>;
   readonly stats = createReplicaStats();
   /** The admission control, which decides whether this replica takes part and which peers may connect. */
   readonly admission: ClusterAdmission;
@@ -124,6 +127,7 @@ export class Replica implements ReplicaView {
     this.#timer = this.#createTimer(options);
     this.#idleTicks = new IdleTickScheduler(options, this.#timer, members);
     this.cluster = new ClusterMembers(members, options.topology, (group) => this.repair.isRebuilding(group));
+    this.#merging = mergingIn(options.topology);
     this.level = this.#createLevel(options);
     const { logger, self, storage, topology, transport } = options;
     this.#turns = this.#createTurns(options);
@@ -217,6 +221,8 @@ export class Replica implements ReplicaView {
       dueMs: (nowMs) => this.#deadlines.dueMs(nowMs),
       send: (group, message) => this.#send(group, message),
       mayLackWrites: (group) => this.repair.isRebuilding(group) || this.repair.awaitsPeers,
+      merges: (keyspace) => this.merges(keyspace),
+      maySettle: (group) => this.repair.serves(group) && this.system?.isSteady(group) !== false,
       onJoinsLate: (group) =>
         this.#guarded(() => {
           this.#checkLevel(); // Repair needs the peer's feature level, and its digest may precede the next tick.
@@ -254,6 +260,11 @@ export class Replica implements ReplicaView {
     }
     // Leaderless groups may have no other way to learn their members; Raft groups know theirs from the log.
     if (this.members.size > this.#raft.length) this.#checkPeers();
+  }
+
+  merges(keyspace: string): boolean {
+    const isWanted = this.#merging.has(keyspace) || this.system?.merging.has(keyspace) === true;
+    return isWanted && this.level.current >= MERGE_LEVEL;
   }
 
   #createLevel(options: ReplicaOptions): ClusterLevel {

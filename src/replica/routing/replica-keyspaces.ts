@@ -5,6 +5,7 @@ import { KvorumError } from '../../base/errors/error.js';
 import { CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { NO_LIBRARIES } from '../../commands/libraries.js';
+import { plainRuleOf } from '../../config/conflicts.js';
 import type { Topology } from '../../config/topology.js';
 import type { Storage } from '../../storage/storage.js';
 import type { Transport } from '../../transport/transport.js';
@@ -98,7 +99,9 @@ export class ReplicaKeyspaces {
           forwarder,
           level: () => replica.level.current,
           expiryMs: (ttlMs) => replica.time.expiryMs(ttlMs),
-          ...('conflicts' in config && { conflicts: config.conflicts }),
+          ...('conflicts' in config && {
+            conflicts: () => (replica.merges(config.name) ? 'merge' : plainRuleOf(config)),
+          }),
           refusal: () => {
             if (replica.failure !== null) return refusalAfter(replica.failure);
             return options.draining() ? new KvorumError('draining') : this.admissionError();

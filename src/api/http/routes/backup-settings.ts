@@ -28,10 +28,13 @@ function catchUp({ system }: Router): Promise<boolean> {
 
 function settingsOf(router: Router, current: boolean): ClusterSettings {
   const { secret = null, tokens = [], users = [] } = router.system?.users.known ?? {};
-  const keyspaces = router.keyspaces.flatMap(({ lineage, name, partitions }): [string, SavedKeyspace][] => {
+  const keyspaces = router.keyspaces.flatMap(({ leaderless, lineage, name, partitions }): [string, SavedKeyspace][] => {
     const config = router.configOf(name);
     if (config === undefined) return [];
-    const options = optionsOf({ ...config, partitions: partitions?.groups.length ?? 1 });
+    const options = {
+      ...optionsOf({ ...config, partitions: partitions?.groups.length ?? 1 }),
+      ...(leaderless && { conflicts: leaderless.conflicts }),
+    };
     const isKnown = lineage !== undefined && lineage.history.cluster !== null;
     const database = router.databases?.findIndex((keyspace) => keyspace?.name === name) ?? -1;
     const saved = { options, ...(database !== -1 && { database }) };

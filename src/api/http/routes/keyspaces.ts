@@ -1,5 +1,6 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Json } from '../../../config/option.js';
+import { CONFLICTS } from '../../../config/topology.js';
 import { membershipsOf } from '../../../replica/routing/keyspace-admin.js';
 import { historyText } from '../../../replica/routing/position/text.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
@@ -37,6 +38,7 @@ function view(router: Router, keyspace: Keyspace): Record<string, unknown> {
     default: router.defaultKeyspace.name === name,
     limits: { key_bytes: limits.keyBytes, value_bytes: limits.valueBytes },
     siblings: leaderless?.conflicts === 'siblings',
+    ...(leaderless !== null && { conflicts: leaderless.conflicts }),
     history: lineage === undefined ? null : historyText(lineage.history),
   };
 }
@@ -78,6 +80,16 @@ const OPTIONS: Field<Readonly<Record<string, Json>>> = {
   },
 };
 
+const CONFLICTS_FIELD: Field<string> = {
+  body: { conflicts: { type: 'string', enum: CONFLICTS } },
+  isNeeded: true,
+  read: (_exchange, body) => {
+    const conflicts = CONFLICTS.find((each) => body !== null && each === member(body, 'conflicts'));
+    if (conflicts !== undefined) return conflicts;
+    throw new KvorumError('bad_request', `"conflicts" must be one of ${CONFLICTS.join(', ')}`);
+  },
+};
+
 const KEYSPACE = {
   keyspace: part.TEXT,
   database: part.maybe({ ...part.COUNT, description: 'The Redis database number' }),
@@ -88,6 +100,7 @@ const KEYSPACE = {
   default: { ...part.FLAG, description: 'Whether requests that name no keyspace use this one' },
   limits: part.record({ key_bytes: part.COUNT, value_bytes: part.COUNT }),
   siblings: { ...part.FLAG, description: 'Whether concurrent values of a key are kept as siblings' },
+  conflicts: part.maybe({ enum: CONFLICTS, description: 'The policy in effect in a lww or causal keyspace' }),
   history: { type: ['string', 'null'], description: 'Differs between two creations of the name, and between clusters' },
 } as const;
 
@@ -151,6 +164,23 @@ export const KEYSPACE_ROUTES: readonly RouteSpec[] = [
       exchange.extendTimeout(CREATE_MS);
       exchange.later(exchange.router.system?.databases.settle() ?? Promise.resolve(), () =>
         openDatabase(exchange, database),
+      );
+    },
+  }),
+  route('PUT', '/admin/keyspaces/:keyspace/conflicts', {
+    id: 'setConflicts',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Switch a keyspace to conflicts: merge',
+    description:
+      'For a lww or causal keyspace that was created at run time. It keeps its data, and cannot be switched back.',
+    fields: { name: { path: { keyspace: part.TEXT } }, conflicts: CONFLICTS_FIELD },
+    response: part.responses([400, 404, 409, 415, 503, 504], { 200: part.json('Switched', KEYSPACE) }),
+    handle: (exchange, { conflicts }, { name }) => {
+      exchange.extendTimeout(CREATE_MS);
+      const { router } = exchange;
+      exchange.later(controlOf(router).setConflicts(name, conflicts), (keyspace) =>
+        exchange.json(200, view(router, keyspace)),
       );
     },
   }),

@@ -37,6 +37,7 @@ import { Replacer } from './replacer.js';
 import { ReturnedWrites } from './returned-writes.js';
 import { SalvagedBatches } from './salvaged-batches.js';
 import { isDamage } from '../../damage-errors.js';
+import { plainRuleOf } from '../../../config/conflicts.js';
 
 /** The interval at which requests are repeated and progress is recorded. */
 const CHECK_MS = 50;
@@ -174,7 +175,7 @@ export class Repair {
       },
       keepsSiblings: (member) => {
         const config = this.#created.get(member)?.config;
-        return config !== undefined && 'conflicts' in config && config.conflicts === 'siblings';
+        return config !== undefined && 'conflicts' in config && plainRuleOf(config) === 'siblings';
       },
     });
   }

@@ -3,6 +3,7 @@ import type { Clock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Scheduler } from '../../../base/scheduler.js';
+import { isMerging } from '../../../config/conflicts.js';
 import type { KeyspaceConfig, OrderedKeyspaceConfig, Topology } from '../../../config/topology.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../engines/raft/membership.js';
 import type { Storage } from '../../../storage/storage.js';
@@ -29,6 +30,7 @@ import { RecordStore, submitTo } from './record-store.js';
 import {
   groupBetween,
   groupsOfRecord,
+  isGroupOf,
   participantsOf,
   preparedGroups,
   readDrained,
@@ -94,6 +96,8 @@ export class SystemGroup {
   onCaughtUp: () => void = () => undefined;
   /** The claimed database numbers, as of `records`. */
   claims: Claims = NO_CLAIMS;
+  /** The names of the keyspaces whose record has `conflicts: merge`. */
+  merging: ReadonlySet<string> = new Set();
   readonly #options: SystemGroupOptions;
   readonly store: RecordStore;
   readonly dead: DeadReplicas;
@@ -242,6 +246,14 @@ export class SystemGroup {
     return !this.#inTransit.has(group);
   }
 
+  /** Whether a write of the local member is sure to stay in the group: no split holds writes, and the partition is held here. */
+  isSteady(group: GroupId): boolean {
+    return (
+      this.holds(group) &&
+      !this.#records.some((record) => record.splitting?.isHeld === true && isGroupOf(record, group))
+    );
+  }
+
   /** Runs the periodic work. It may add and remove members, so it must be called between turns. */
   tick(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -318,6 +330,7 @@ export class SystemGroup {
     this.#revision = this.member.revision;
     const before = this.#records;
     this.#records = readRecords(this.member.reader);
+    this.merging = new Set(this.#records.flatMap(({ config }) => (isMerging(config) ? config.name : [])));
     this.claims = readClaims(this.member.reader);
     this.#databaseLeaders.follow(this.#records);
     this.#childElections.follow(before, this.#records, self, clock.monotonicMs());

@@ -1,6 +1,7 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Prng } from '../../../base/prng.js';
+import { plainRuleOf } from '../../../config/conflicts.js';
 import type { LeaderlessKeyspaceConfig, Topology } from '../../../config/topology.js';
 import type {
   LeaderlessEffects,
@@ -37,6 +38,10 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   readonly salvaged?: readonly OriginBatch[] | undefined;
   /** Whether the member has lost its state, or may have, and so may lack writes that it once confirmed. */
   mayLackWrites?(): boolean;
+  /** Whether the keyspace has `conflicts: merge`, and the feature level allows merge batches. */
+  merges?(): boolean;
+  /** Whether the member may write without a request: not during a split, nor while its partition leaves this replica. */
+  maySettle?(): boolean;
   /** Called when an empty member meets a peer that had writes before they were connected. */
   onJoinsLate?(): void;
   /** Takes a new incarnation, which is durable when the call returns. */
@@ -81,6 +86,6 @@ export function regionsOf({ replicas }: Topology): (member: ReplicaId) => string
   return (member) => regions.get(member) ?? null;
 }
 
-export function stateOptions({ conflicts, conflictLog }: LeaderlessKeyspaceConfig): DottedOptions {
-  return { conflicts: conflicts === 'merge' ? 'lww' : conflicts, conflictLog };
+export function stateOptions(config: LeaderlessKeyspaceConfig): DottedOptions {
+  return { conflicts: plainRuleOf(config), conflictLog: config.conflictLog };
 }

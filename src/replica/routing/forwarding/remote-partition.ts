@@ -37,7 +37,7 @@ export interface RemotePartitionOptions {
   readonly consistency: Consistency;
   readonly forwarder: Forwarder;
   /** The conflict mode of a leaderless keyspace; `lww` by default. */
-  readonly conflicts?: 'lww' | 'siblings' | 'merge';
+  conflicts?(): LeaderlessWrites['conflicts'];
   /** Converts a TTL to an expiry time in a leaderless keyspace; uses the local clock by default. */
   expiryMs?(ttlMs: number): number;
   /** The error with which this replica currently refuses requests, or null. */
@@ -78,7 +78,14 @@ export class RemotePartition implements Keyspace {
     this.#forwarder = forwarder;
     this.group = group;
     const expiryMs = (ttlMs: number): number => options.expiryMs?.(ttlMs) ?? systemClock.wallMs() + ttlMs;
-    this.leaderless = this.can.order ? null : { conflicts: options.conflicts ?? 'lww', expiryMs };
+    this.leaderless = this.can.order
+      ? null
+      : {
+          get conflicts() {
+            return options.conflicts?.() ?? 'lww';
+          },
+          expiryMs,
+        };
     this.epoch = this.can.writeQuorum ? (0 as Term) : undefined;
   }
 

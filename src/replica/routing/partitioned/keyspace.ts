@@ -74,11 +74,15 @@ export class PartitionedKeyspace implements Keyspace {
       isHere: (partition) => this.#group(partition).reader !== null,
       epochOf: (partition) => this.#epochs.epochOf(this.#group(partition)),
     };
-    const { leaderless } = this.#first;
     // All partitions have the same settings and clock, but the first one may move.
-    const expiryMs = (ttlMs: number): number =>
-      assertDefined(this.#first.leaderless, 'the engine of a keyspace never changes').expiryMs(ttlMs);
-    this.leaderless = leaderless && { conflicts: leaderless.conflicts, expiryMs };
+    const first = (): NonNullable<Keyspace['leaderless']> =>
+      assertDefined(this.#first.leaderless, 'the engine of a keyspace never changes');
+    this.leaderless = this.#first.leaderless && {
+      get conflicts() {
+        return first().conflicts;
+      },
+      expiryMs: (ttlMs) => first().expiryMs(ttlMs),
+    };
     this.defaultConsistency = this.#first.defaultConsistency;
   }
 
