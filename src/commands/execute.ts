@@ -21,7 +21,7 @@ import {
   type ScriptHost,
 } from './scripts.js';
 import { ALL_CALLS, COMMANDS_LEVEL, findCall, keyArguments, refusalOfUnknown, runCall, sizeError } from './table.js';
-import { StagedTransaction, type KeysBelow, type Transaction } from './transaction.js';
+import { StagedTransaction, type KeysBelow, type StagingOptions, type Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
 
 type Limits = Omit<Calls, 'list'>;
@@ -47,6 +47,8 @@ export interface CallOptions {
   readonly onProgress?: (() => void) | undefined;
   /** The limits of the leader's run, which precedes the entry. Absent for logged calls, whose level decides. */
   readonly limits?: BudgetLimits | undefined;
+  /** Creates the transaction, if it is to be of a subclass. */
+  readonly open?: (below: KeysBelow, options: StagingOptions) => StagedTransaction;
 }
 
 type Replies = Pick<ReplyLimit, 'bytes' | 'take'>;
@@ -64,7 +66,8 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
   const { isPartition = false, keyBytes, level = 0, list, valueBytes } = calls;
   const budget = new Budget(options.limits ?? loggedLimitsOf(calls), options.onProgress);
   const keepsEvents = options.keepsEvents === true;
-  const tx = new StagedTransaction(below, { level, isPartition, keyBytes, valueBytes, budget, keepsEvents });
+  const staging = { level, isPartition, keyBytes, valueBytes, budget, keepsEvents };
+  const tx = options.open?.(below, staging) ?? new StagedTransaction(below, staging);
   const replyLimit = budget.isLocal
     ? new AdmittedReplies(budget, calls.isForwarded === true, options.onProgress)
     : new ReplyLimit(options.wantsReplies, options.onProgress);
@@ -204,6 +207,7 @@ function run(tx: StagedTransaction, spec: CallSpec, call: CallRequest, { keyByte
   }
   const { writeCount } = tx;
   tx.loggedArguments = null;
+  tx.beginCall?.(spec, args);
   const reply = runCall(tx, spec, args);
   tx.share(reply);
   if (tx.budget.isLocal && tx.writeCount !== writeCount) addEffect(tx, call, reply);

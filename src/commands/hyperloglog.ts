@@ -1,7 +1,7 @@
-/** The commands on HyperLogLogs, which are strings in the format of algorithms/hyperloglog.ts. */
+/** The commands on HyperLogLogs, which are strings in the format of kv/hyperloglog.ts. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import type { Reply } from '../lua/reply.js';
-import { estimate, InvalidSketch, REGISTERS, Sketch } from './algorithms/hyperloglog.js';
+import { estimate, InvalidSketch, REGISTERS, Sketch } from '../kv/hyperloglog.js';
 import { cStringOf, stringOf, valueOf, wordOf } from './arguments.js';
 import { defineCommands, type Run } from './definition.js';
 import { isError, OK, TOO_LONG, type ErrorReply } from './replies.js';
@@ -34,8 +34,10 @@ function open(tx: Transaction, name: Uint8Array | undefined): Sketch | null {
 }
 
 /** Stores the sketch with the key's expiry, and returns `reply`; or an error if the sketch is too long for a value. */
-function store(tx: Transaction, name: Uint8Array | undefined, { bytes }: Sketch, reply: Reply): Reply {
+function store(tx: Transaction, name: Uint8Array | undefined, sketch: Sketch, reply: Reply): Reply {
+  const { bytes } = sketch;
   if (bytes.length > tx.valueBytes) return TOO_LONG;
+  tx.beforeSketch?.(stringOf(name), sketch);
   tx.put(stringOf(name), bytes, tx.get(stringOf(name))?.expiresAtMs ?? null, true);
   return reply;
 }

@@ -26,6 +26,7 @@ import { STAGED_CHANGE_HEAP_BYTES, SURCHARGE, WORK, type Budget } from './budget
 import { StagedElements } from './metered-elements.js';
 import { WrongType } from './replies.js';
 import { EVENT } from './values.js';
+import type { Sketch } from '../kv/hyperloglog.js';
 
 /**
  * The keys that a command works on, as of its position in the log. A transaction has no clock, randomness or I/O, so
@@ -92,6 +93,8 @@ export interface Transaction {
   notify(event: KeyEvent, key: KeyString): void;
   /** Has the log carry the running call with these arguments, which have the effect that this run has had. */
   logAs?(args: readonly Uint8Array[]): void;
+  /** Precedes the `put` of a HyperLogLog, whose registers a merging keyspace replicates. */
+  beforeSketch?(key: KeyString, sketch: Sketch): void;
   /** Returns a key's idle time. Absent for logged calls, whose replies must not depend on replica-local state. */
   idleSeconds?(key: KeyString): number;
 }
@@ -524,6 +527,9 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   logAs(args: readonly Uint8Array[]): void {
     this.loggedArguments = args;
   }
+
+  /** Precedes each call, also those of scripts. It may throw CommandAborted. */
+  beginCall?(spec: { readonly name: string; readonly writes: boolean }, args: readonly Uint8Array[]): void;
 
   /** Sets the savepoint for `rollBack`, before each call. A script may fail after an edit, so it edits copies. */
   save(isScript: boolean): void {

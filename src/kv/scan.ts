@@ -1,7 +1,8 @@
 import { assert } from '../base/assert.js';
 import type { LayerCursor } from './layer-cursor.js';
 import type { Layers } from './layers.js';
-import type { Item, KeyString, ScanOptions, ScanPage } from './types.js';
+import type { Item, KeyString, KvReader, ScanOptions, ScanPage } from './types.js';
+import type { Overlay } from './overlay.js';
 
 /** The options for the page after one that ended at `next`. */
 export function restOf(options: ScanOptions, next: KeyString): ScanOptions {
@@ -51,4 +52,52 @@ function readPage<T>(
     bytes += itemBytes;
   }
   return { items, next: null };
+}
+
+/** Changes on top of a page; a null item is a deletion. */
+interface ChangePage {
+  readonly items: Iterable<readonly [KeyString, Item | null]>;
+  readonly next: KeyString | null;
+}
+
+/** Merges two pages of one scan, up to where the first of them ends. `choose` decides about each key of `other`. */
+export function mergePages(
+  page: ScanPage,
+  other: ChangePage,
+  { end, limit, maxBytes, reverse = false, start }: ScanOptions,
+  choose: (item: Item | null, otherItem: Item | null) => Item | null,
+): ScanPage {
+  const isBefore = (a: KeyString, b: KeyString | null): boolean => b === null || (reverse ? a > b : a < b);
+  const next = page.next !== null && isBefore(page.next, other.next) ? page.next : other.next;
+  const merged = new Map<KeyString, Item | null>(page.items);
+  for (const [key, item] of other.items) {
+    if (key >= start && (end === null || key < end) && isBefore(key, next))
+      merged.set(key, choose(merged.get(key) ?? null, item));
+  }
+  const items: [KeyString, Item][] = [];
+  let bytes = 0;
+  for (const [key, item] of [...merged].sort(([a], [b]) => (isBefore(a, b) ? -1 : 1))) {
+    if (item === null || !isBefore(key, next)) continue;
+    bytes += key.length + item.end - item.start;
+    if (items.length >= limit || (bytes > maxBytes && items.length > 0)) return { items, next: key };
+    items.push([key, item]);
+  }
+  return { items, next };
+}
+
+/** Scans a state that has no cursor, with the changes of `above` (topmost first) applied. */
+export function scanAbove(
+  state: Pick<KvReader, 'scan'>,
+  options: ScanOptions,
+  above: readonly Overlay<Item>[],
+): ScanPage {
+  const [top, ...rest] = above;
+  if (top === undefined) return state.scan(options);
+  for (let range = options; ;) {
+    const below = top.hidesBelow ? { items: [], next: null } : scanAbove(state, range, rest);
+    options.onSkipped?.(top.items.size >>> 4);
+    const page = mergePages(below, { items: top.items, next: null }, range, (_, changed) => changed);
+    if (page.items.length > 0 || page.next === null || below.items.length === 0) return page;
+    range = restOf(range, page.next);
+  }
 }

@@ -21,6 +21,7 @@ export function stageOperations(
   operations: readonly Operation[],
   readBytesMax: number,
   onProgress?: () => void,
+  onChange?: (operation: Operation, before: Item | null, after: Item | null) => void,
 ): StagedOperations {
   const budget = new Budget(UNLIMITED, onProgress);
   const tx = new StagedTransaction(below, { valueBytes: LIMITS.valueBytesCeiling, budget });
@@ -40,7 +41,10 @@ export function stageOperations(
       tx.discard();
       return { tx, results: failedBatch(operations.length, results.length, status, current) };
     }
-    if (outcome.next !== undefined) tx.stage(operation.key, current, outcome.next);
+    if (outcome.next !== undefined) {
+      onChange?.(operation, current, outcome.next);
+      tx.stage(operation.key, current, outcome.next);
+    }
     // Values from the checkpoint are copies: keeping them all could exhaust the memory of every replica.
     results.push(succeeded(operation, outcome, readBytes > LIMITS.replyBytes ? null : current, revision));
   }

@@ -119,6 +119,8 @@ export type LeaderlessEvent =
       readonly wallMs: number;
       /** The highest counter that the sessions of this batch's clients have seen; the batch's counter exceeds it. */
       readonly seenCounter: number;
+      /** Lists all dependencies, not only the new ones, because members have not waited for those of the previous batch. */
+      readonly restates?: boolean;
     }
   /** All writes up to and including number `batch` are durable. */
   | { readonly type: 'persisted'; readonly batch: number }

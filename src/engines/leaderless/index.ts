@@ -100,6 +100,12 @@ class Member implements Leaderless {
     return isWritable(this.#state);
   }
 
+  get hasUndelivered(): boolean {
+    const { origin, origins, outbox, parked } = this.#state;
+    const log = origins.get(origin)?.log;
+    return outbox.deliver.length > 0 || parked.length > 0 || log?.accepted !== log?.durable;
+  }
+
   get ready(): boolean {
     return phaseOf(this.#state) === 'ready';
   }

@@ -15,6 +15,8 @@ export interface Leaderless extends Engine<LeaderlessEvent, LeaderlessEffects, L
   readonly state: LeaderlessStatus['state'];
   /** True if writes are accepted at once instead of being parked. */
   readonly writable: boolean;
+  /** True while a local batch is not durable, or a durable batch is not drained. */
+  readonly hasUndelivered: boolean;
   /** True once the member has all that its peers' first digests reported, and is not in a full sync. */
   readonly ready: boolean;
   /** True during a full sync, and after a start until the member may write. */

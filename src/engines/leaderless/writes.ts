@@ -46,6 +46,7 @@ function append(state: LeaderlessState, event: WriteEvent): void {
   if (counter === null) return refuse(state, event.id, 'clock_exhausted');
   assert(counter > state.announced, 'rule G6: no local write is at or below the announced watermark');
   const seq = log.accepted + 1;
+  if (event.restates === true) state.stated.clear();
   // The durable vector suffices as dependencies, since clients see only applied, and thus durable, batches.
   const dependencies = risenSince(state.vector, state.stated).filter((dot) => dot.origin !== origin);
   for (const dot of dependencies) raise(state.stated, dot.origin, dot.seq);

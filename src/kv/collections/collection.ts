@@ -20,6 +20,14 @@ export interface RecordRange {
   readonly limit: number;
 }
 
+/** Observes the writes to the elements of a hash, set or sorted set, for a merging keyspace. */
+export interface ElementJournal {
+  /** Precedes the write of a value or a score, also one that changes nothing. */
+  beforeSet(member: Uint8Array, value: Uint8Array | number): void;
+  /** Reports a removed element. A removal of all elements, which deletes the key, may report none. */
+  onRemoved(member: Uint8Array): void;
+}
+
 /**
  * The storage of one hash, list, set, sorted set or stream: a few numbers, and an ordered map of records that each type
  * lays out in its own way (DESIGN.md). The map is packed into the key's value while it is small.
@@ -33,6 +41,7 @@ export interface Collection extends Meter {
   readonly type: CollectionType;
   /** The number of elements, which the type maintains. Storing an empty collection other than a stream deletes it. */
   length: number;
+  journal?: ElementJournal;
   /** The time by which fields expire, in milliseconds since 1970. Reading it in a write makes the group log timestamps. */
   readonly nowMs: number;
   /** The feature level of the call that has opened the collection. */

@@ -86,17 +86,22 @@ export class ElementStore implements ElementReader {
     const layers = this.#layers;
     let count = 0;
     changes.forEach((value, key) => {
-      const { active, probe } = layers;
-      const found = active.find(probe.setText(key));
-      const growth = Math.max(0, (value?.length ?? 0) - (found < 0 ? 0 : active.freedBytesAt(found)));
-      const entry = found < 0 ? active.add(probe) : found;
-      active.store(entry, value);
-      if (value === null) this.hasDeletes = true;
-      active.writtenBytes += growth;
-      this.valueBytes += found < 0 ? key.length + growth : growth;
+      this.set(key, value);
       if (++count % PROGRESS_CHANGES === 0) layers.onProgress?.();
     });
     if (changes.has(NEXT_ID_KEY)) this.#nextId = nextIdOf(this);
+  }
+
+  /** Writes a record other than the next id; null deletes it. */
+  set(key: string, value: Uint8Array | null): void {
+    const { active, probe } = this.#layers;
+    const found = active.find(probe.setText(key));
+    const growth = Math.max(0, (value?.length ?? 0) - (found < 0 ? 0 : active.freedBytesAt(found)));
+    const entry = found < 0 ? active.add(probe) : found;
+    active.store(entry, value);
+    if (value === null) this.hasDeletes = true;
+    active.writtenBytes += growth;
+    this.valueBytes += found < 0 ? key.length + growth : growth;
   }
 
   /** Copies the values that were committed since the last call out of their slabs (record-slabs.ts). */

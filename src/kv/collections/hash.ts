@@ -95,6 +95,7 @@ export class Hash {
   /** Sets a field and its expiry; without `expiresAtMs` it is persistent. Returns true if the field is new. */
   set(field: Uint8Array, value: Uint8Array, expiresAtMs?: number): boolean {
     const { collection } = this;
+    collection.journal?.beforeSet(field, value);
     if (expiresAtMs !== undefined) this.#expiring ??= new ExpiringFields(collection, 0);
     const expiring = this.#expiring;
     const persistentTag = this.#table.tagOf(field);
@@ -125,6 +126,7 @@ export class Hash {
       this.#expiring?.delete(entry);
     }
     this.collection.length--;
+    this.collection.journal?.onRemoved(field);
     this.#onChange();
     return true;
   }

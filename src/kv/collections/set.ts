@@ -151,6 +151,7 @@ export class MemberSet {
     const before = collection.length;
     const slots = new Slots(collection);
     for (const member of members) {
+      collection.journal?.beforeSet(member, EMPTY);
       if (this.#table.has(member)) continue;
       const isInteger = integerOf(member) !== null;
       if (!isInteger && this.#isIntset && collection.level >= REDIS_7_4_LEVEL) this.#leaveIntset(slots);
@@ -217,6 +218,7 @@ export class MemberSet {
 
   #remove(slots: Slots, slot: number, member: Uint8Array): void {
     this.#table.delete(member);
+    this.collection.journal?.onRemoved(member);
     const last = --this.collection.length;
     const moved = slots.pop(last);
     if (slot === last) return;

@@ -154,6 +154,7 @@ export class SortedSet {
     for (const { member, score: given } of entries) {
       const current = this.scoreOf(member);
       const score = scoring(given, current);
+      if (score !== null) this.collection.journal?.beforeSet(member, score);
       if (score === null || score === current) continue;
       if (current === null) {
         this.collection.length++;
@@ -173,7 +174,8 @@ export class SortedSet {
     const { collection } = this;
     SortedSet.expectLoad(collection, entries.length);
     collection.length = entries.length;
-    for (const { member } of entries) {
+    for (const { member, score } of entries) {
+      collection.journal?.beforeSet(member, score);
       collection.chargeLocal(WORK.element);
       raiseHighWaterMarks(collection, member.length);
     }
@@ -195,7 +197,7 @@ export class SortedSet {
     for (const member of members) {
       const score = this.scoreOf(member);
       if (score === null) continue;
-      this.#table.delete(member);
+      this.#delete(member);
       moves.push({ member, score, delta: -1 });
       this.collection.hold(HEAP.object);
     }
@@ -213,8 +215,13 @@ export class SortedSet {
     if (this.length === 0) return;
     this.collection.charge(WORK.element * count);
     const tree = this.#tree;
-    for (let rank = first; rank < first + count; rank++) this.#table.delete(tree.at(rank).subarray(SCORE_BYTES));
+    for (let rank = first; rank < first + count; rank++) this.#delete(tree.at(rank).subarray(SCORE_BYTES));
     tree.remove(first, count);
+  }
+
+  #delete(member: Uint8Array): void {
+    this.#table.delete(member);
+    this.collection.journal?.onRemoved(member);
   }
 
   #setScore(member: Uint8Array, given: number): void {

@@ -2,13 +2,21 @@ import type { Vector } from '../../base/dot.js';
 import { Hasher } from '../hasher.js';
 import { isTombstone, versionsOf, type Version } from './item.js';
 import type { DottedState } from './state.js';
+import { hashMergedState } from '../merged/digest.js';
+import type { MergedState } from '../merged/state.js';
 
 /**
  * Hashes all state that affects later results. Members with equal vectors and `collectedTo` get equal digests, whatever
  * the order of their batches and checkpoints. Expiring values up to `collectedTo` are left out, because each member
  * collects them by its own clock.
  */
-export function digestOf(state: DottedState, vector: Vector, counter: number, collectedTo: number): string {
+export function digestOf(
+  state: DottedState,
+  merged: MergedState,
+  vector: Vector,
+  counter: number,
+  collectedTo: number,
+): string {
   const hasher = new Hasher();
   for (const [origin, seq] of [...vector].sort(([a], [b]) => (a < b ? -1 : 1))) {
     hasher.text(origin);
@@ -32,6 +40,7 @@ export function digestOf(state: DottedState, vector: Vector, counter: number, co
   } finally {
     cursor.close();
   }
+  if (merged.isUsed) hashMergedState(hasher, merged);
   return hasher.hex();
 }
 

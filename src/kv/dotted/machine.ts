@@ -21,19 +21,15 @@ import { decodeDottedMeta, encodeDottedMeta, NO_META, type StoredMeta } from './
 import { Origins } from './origins.js';
 import { digestPage } from './page-digest.js';
 import { PinnedItems } from './pinned-items.js';
-import { StateReader } from './reader.js';
 import { SeenMatrix, type SeenRows } from './seen-rows.js';
 import { StagedItems, type ShadowTarget, type SyncEnd } from './shadow.js';
 import { DottedState } from './state.js';
-import type {
-  AppliedBatch,
-  DottedOptions,
-  DottedReader,
-  DottedStateMachine,
-  ItemShadow,
-  ItemSource,
-  Overwritten,
-} from './types.js';
+import type { AppliedBatch, DottedOptions, DottedStateMachine, ItemShadow, ItemSource, Overwritten } from './types.js';
+import { allOf } from '../layers.js';
+import { applyMergeBatch, type ApplyHost } from '../merged/apply.js';
+import { isMergeBatch } from '../merged/effects.js';
+import { GroupReader } from '../merged/reader.js';
+import { MergedState } from '../merged/state.js';
 
 /** State shared by the commands of one batch. */
 interface BatchContext {
@@ -52,6 +48,7 @@ export type DottedView = Pick<
   | 'counter'
   | 'digest'
   | 'leaves'
+  | 'merged'
   | 'overwritten'
   | 'quarantined'
   | 'retired'
@@ -65,7 +62,9 @@ export type DottedView = Pick<
  * different origins were interleaved.
  */
 export class DottedKv implements DottedStateMachine {
-  readonly reader: DottedReader;
+  readonly reader: GroupReader;
+  /** The keys that merge batches have written (../merged/DESIGN.md). */
+  readonly merged: MergedState;
   /**
    * Decides whether a write is skipped whose key lookup has met damage; otherwise `apply` throws. The vector then covers
    * a write that the items lack, so the state must be discarded, and serves only reads of its other keys meanwhile.
@@ -97,7 +96,15 @@ export class DottedKv implements DottedStateMachine {
       options.conflicts === 'lww'
         ? new LastWriter(this.#state, this.#conflicts)
         : new Siblings(this.#state, this.#conflicts, this.#vector, this.#seen);
-    this.reader = new StateReader(this.#state, this);
+    const shared = {
+      base,
+      origins: this.#origins,
+      leaves: this.#state.leaves,
+      conflicts: this.#conflicts,
+      cacheBudget,
+    };
+    this.merged = new MergedState(shared, meta.merged ?? null);
+    this.reader = new GroupReader(this.#state, this.merged, this);
   }
 
   /**
@@ -139,7 +146,8 @@ export class DottedKv implements DottedStateMachine {
   }
 
   get tombstones(): { readonly count: number; readonly bytes: number } {
-    return { count: this.#state.tombstones, bytes: this.#state.tombstoneBytes };
+    const { tombstoneBytes, tombstones } = this.merged.counts;
+    return { count: this.#state.tombstones + tombstones, bytes: this.#state.tombstoneBytes + tombstoneBytes };
   }
 
   apply(batch: AppliedBatch, sink: ResultSink | null): void {
@@ -155,8 +163,20 @@ export class DottedKv implements DottedStateMachine {
     this.#boots.set(origin, boot);
     this.#counter = Math.max(this.#counter, counter + commands - 1);
     const context = { write: this.#origins.write(number, seq, batch.wallMs), dot: { origin, seq }, counter, sink };
-    const applied = this.#applyCommands(payload, context);
+    const applied = isMergeBatch(payload)
+      ? applyMergeBatch(this.merged, { ...batch, origin }, this.#hostOf(context.write), sink)
+      : this.#applyCommands(payload, context);
     assert(applied === commands, 'a batch has as many commands as its header counts');
+  }
+
+  #hostOf(write: Write): ApplyHost {
+    return {
+      hasSeen: (dot) => this.#seen.had(write.origin, dot),
+      unreadable: this.#state.unreadable,
+      dropItem: (key, counter) =>
+        this.#take(key, { source: DELETED, start: 0, end: 0, write, counter, expiresAtMs: 0 }, undefined),
+      skip: (key, error) => this.#skip(key, error, false),
+    };
   }
 
   #applyCommands(payload: Uint8Array, context: BatchContext): number {
@@ -188,12 +208,16 @@ export class DottedKv implements DottedStateMachine {
     try {
       return this.#merge.take(key, version, context);
     } catch (error) {
-      if (!(error instanceof KvorumError) || error.code !== 'checkpoint_corrupt' || !this.skips(error)) throw error;
-      const { unreadable } = this.#state;
-      const existed = unreadable.get(key)?.isDeleted !== true;
-      unreadable.set(key, { damage: error, isDeleted: version.source === DELETED });
-      return existed;
+      return this.#skip(key, error, version.source === DELETED);
     }
+  }
+
+  #skip(key: KeyString, error: unknown, isDeleted: boolean): boolean {
+    if (!(error instanceof KvorumError) || error.code !== 'checkpoint_corrupt' || !this.skips(error)) throw error;
+    const { unreadable } = this.#state;
+    const existed = unreadable.get(key)?.isDeleted !== true;
+    unreadable.set(key, { damage: error, isDeleted });
+    return existed;
   }
 
   #applyCommand({ operations, session }: DecodedCommand, position: number, context: BatchContext): void {
@@ -237,10 +261,11 @@ export class DottedKv implements DottedStateMachine {
   }
 
   collect(counter: number, nowMs: number, limit: number, fromMs = 0): boolean {
-    return collect(this.#state, counter, nowMs, limit, fromMs);
+    return collect(this.#state, counter, nowMs, limit, fromMs) && this.merged.collect(this.collectedTo, limit);
   }
 
   get hasGarbage(): boolean {
+    if (this.merged.isUsed && this.merged.hasGarbage) return true;
     return [this.#state.garbage, this.#state.expiring].some((index) => {
       const cursor = index.cursor('', null);
       const hasMark = cursor.key !== null;
@@ -263,6 +288,7 @@ export class DottedKv implements DottedStateMachine {
   openShadow(): ItemShadow {
     const target: ShadowTarget = {
       state: this.#state,
+      merged: this.merged,
       conflicts: this.#options.conflicts,
       conflictLog: this.#conflicts,
       vector: this.#vector,
@@ -318,24 +344,29 @@ export class DottedKv implements DottedStateMachine {
   }
 
   get heapBytes(): number {
-    return this.#state.heapBytes;
+    return this.#state.heapBytes + this.merged.heapBytes;
   }
 
   get changes(): number {
-    return this.#state.changes;
+    return this.#state.changes + this.merged.changes;
   }
 
   get flushBytes(): number {
-    return this.#state.flushBytes;
+    return this.#state.flushBytes + this.merged.flushBytes;
   }
 
   get hasDeletes(): boolean {
-    return this.#state.hasDeletes;
+    return this.#state.hasDeletes || this.merged.hasDeletes;
+  }
+
+  get valueBytes(): number {
+    return this.merged.valueBytes;
   }
 
   freeze(): FrozenState {
     this.#state.checkComplete();
-    const records = this.#state.freeze();
+    const { merged } = this;
+    const records = allOf([this.#state.freeze(), merged.freeze()]);
     const { size, tombstones, tombstoneBytes, collectedTo } = this.#state;
     const meta = encodeDottedMeta({
       conflicts: this.#options.conflicts,
@@ -350,16 +381,19 @@ export class DottedKv implements DottedStateMachine {
       origins: this.#origins.ids,
       seen: this.#seen.rows,
       leaves: this.#state.leaves.encode(),
+      ...(merged.isUsed && { merged: { ...merged.counts, settled: merged.settled } }),
     });
     return { ...records, meta, revision: this.#counter as Revision };
   }
 
   thaw(): void {
     this.#state.thaw();
+    this.merged.thaw();
   }
 
   abandonFreeze(): void {
     this.#state.abandonFreeze();
+    this.merged.abandonFreeze();
   }
 
   /** Hashes the values of a bounded range of keys (page-digest.ts). Throws `checkpoint_corrupt`. */
@@ -370,7 +404,7 @@ export class DottedKv implements DottedStateMachine {
   digest(collectedTo = this.collectedTo): string {
     assert(collectedTo >= this.collectedTo, 'a digest cannot cover tombstones that were collected');
     this.#state.checkComplete();
-    return digestOf(this.#state, this.#vector, this.#counter, collectedTo);
+    return digestOf(this.#state, this.merged, this.#vector, this.#counter, collectedTo);
   }
 }
 

@@ -7,6 +7,8 @@ import { LEAF_BYTES, LEAVES } from './leaf-sums.js';
 import { Origins, readOrigin } from './origins.js';
 import { NO_ROWS, readRows, writeRows, type SeenRows } from './seen-rows.js';
 import type { DottedMeta, DottedOptions } from './types.js';
+import { readSettled, writeSettled } from '../merged/effects.js';
+import type { MergedMeta } from '../merged/records.js';
 
 /**
  * The meta of a checkpoint of a leaderless state:
@@ -15,9 +17,11 @@ import type { DottedMeta, DottedOptions } from './types.js';
  *   varint tombstones | varint tombstone bytes |
  *   varint count of origins | origins by number: varint length, name, varint seq, varint boot, byte retired |
  *   seen matrix (seen-rows.ts) |
- *   1024 leaves of 8 bytes
+ *   1024 leaves of 8 bytes |
+ *   in format 2, the merged state: varint size | varint tombstones | varint tombstone bytes | settled (merged/effects.ts)
  */
 const FORMAT = 1;
+const MERGED_FORMAT = 2;
 const CONFLICTS = ['lww', 'siblings'] as const;
 
 export interface StoredMeta extends DottedMeta {
@@ -27,6 +31,7 @@ export interface StoredMeta extends DottedMeta {
   readonly seen: SeenRows;
   /** The leaves of the range hash, as `LeafSums.encode` returns them. */
   readonly leaves: Uint8Array;
+  readonly merged?: MergedMeta;
 }
 
 export const NO_META: StoredMeta = {
@@ -48,7 +53,8 @@ const writer = new ByteWriter();
 
 export function encodeDottedMeta(meta: StoredMeta): Uint8Array {
   const numbers = new Origins(meta.origins);
-  writer.varint(FORMAT);
+  const { merged } = meta;
+  writer.varint(merged === undefined ? FORMAT : MERGED_FORMAT);
   writer.byte(CONFLICTS.indexOf(meta.conflicts));
   for (const value of [meta.counter, meta.collectedTo, meta.size, meta.tombstones]) writer.varint(value);
   writer.varint(meta.tombstoneBytes);
@@ -62,6 +68,10 @@ export function encodeDottedMeta(meta: StoredMeta): Uint8Array {
   }
   writeRows(writer, meta.seen, numbers);
   writer.bytes(meta.leaves, 0, meta.leaves.length);
+  if (merged !== undefined) {
+    for (const value of [merged.size, merged.tombstones, merged.tombstoneBytes]) writer.varint(value);
+    writeSettled(writer, merged.settled);
+  }
   return writer.take();
 }
 
@@ -69,7 +79,8 @@ export function encodeDottedMeta(meta: StoredMeta): Uint8Array {
 export function decodeDottedMeta(bytes: Uint8Array): StoredMeta {
   return decodeRecord('meta', bytes, (reader) => {
     const format = reader.varint();
-    if (format !== FORMAT) throw new DecodeError(`format ${format}, this version reads ${FORMAT}`);
+    if (format !== FORMAT && format !== MERGED_FORMAT)
+      throw new DecodeError(`format ${format}, this version reads ${FORMAT} and ${MERGED_FORMAT}`);
     const conflicts = CONFLICTS[reader.byte()];
     if (conflicts === undefined) throw new DecodeError('an unknown conflict resolution');
     const counter = reader.varint();
@@ -80,10 +91,20 @@ export function decodeDottedMeta(bytes: Uint8Array): StoredMeta {
     const table = readOrigins(reader);
     const seen = readRows(reader, new Origins(table.origins));
     const start = reader.take(LEAVES * LEAF_BYTES);
+    const merged = format === MERGED_FORMAT && { merged: readMerged(reader) };
     if (!reader.done) throw new DecodeError('trailing bytes after the meta');
     const leaves = bytes.slice(start, start + LEAVES * LEAF_BYTES);
-    return { conflicts, counter, collectedTo, size, tombstones, tombstoneBytes, ...table, seen, leaves };
+    return { conflicts, counter, collectedTo, size, tombstones, tombstoneBytes, ...table, seen, leaves, ...merged };
   });
+}
+
+function readMerged(reader: ByteReader): MergedMeta {
+  return {
+    size: reader.varint(),
+    tombstones: reader.varint(),
+    tombstoneBytes: reader.varint(),
+    settled: readSettled(reader),
+  };
 }
 
 function readOrigins(reader: ByteReader): Pick<StoredMeta, 'origins' | 'vector' | 'boots' | 'retired'> {

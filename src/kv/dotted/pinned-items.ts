@@ -7,6 +7,8 @@ import { PieceWriter } from './pieces.js';
 import type { SeenRows } from './seen-rows.js';
 import type { ChangeListener, DottedState } from './state.js';
 import type { ItemSource } from './types.js';
+import { PinnedKeys } from '../merged/pinned-keys.js';
+import type { MergedState } from '../merged/state.js';
 
 /** The most items visited for one piece of a full sync, sent or not, which bounds how long it blocks the event loop. */
 const VISITS_MAX = 8192;
@@ -16,6 +18,7 @@ export interface Position {
   readonly boots: Vector;
   readonly counter: number;
   readonly collectedTo: number;
+  readonly merged: MergedState;
 }
 
 /**
@@ -31,6 +34,7 @@ export class PinnedItems implements ItemSource, ChangeListener {
   readonly #have: Vector;
   readonly #seen: SeenRows;
   readonly #before = new Overlay<DottedItem>();
+  readonly #merged: PinnedKeys | null;
   readonly #writer = new PieceWriter();
   /** The first unread key; null at the end. */
   #next: KeyString | null = '';
@@ -43,6 +47,7 @@ export class PinnedItems implements ItemSource, ChangeListener {
     this.#state = state;
     this.#have = new Map(have);
     this.#seen = seen;
+    this.#merged = position.merged.isUsed ? new PinnedKeys(position.merged, this.vector, this.#have) : null;
     state.listeners.add(this);
   }
 
@@ -58,6 +63,8 @@ export class PinnedItems implements ItemSource, ChangeListener {
   next(maxBytes: number): Uint8Array | null {
     assert(maxBytes >= 1, 'a piece has a positive size limit');
     if (this.#next === null) return null;
+    const piece = this.#merged?.next(maxBytes) ?? null;
+    if (piece !== null) return piece;
     const cursor = this.#state.items.cursor(this.#next, null, false, [this.#before]);
     const writer = this.#writer;
     try {
@@ -77,6 +84,7 @@ export class PinnedItems implements ItemSource, ChangeListener {
 
   close(): void {
     this.#next = null;
+    this.#merged?.close();
     this.#state.listeners.delete(this);
     this.#before.items.clear();
   }

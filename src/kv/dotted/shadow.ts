@@ -16,12 +16,16 @@ import { decodePiece } from './pieces.js';
 import type { SeenRows } from './seen-rows.js';
 import type { DottedState } from './state.js';
 import type { DottedOptions, ItemShadow } from './types.js';
+import { joinPieces } from '../merged/join.js';
+import { isMergedPiece, PieceChecker, readPiece } from '../merged/pieces.js';
+import type { MergedState } from '../merged/state.js';
 
 export type SyncEnd = Parameters<ItemShadow['finish']>[0];
 
 /** The state machine that a full sync merges into. */
 export interface ShadowTarget {
   readonly state: DottedState;
+  readonly merged: MergedState;
   readonly conflicts: DottedOptions['conflicts'];
   readonly conflictLog: ConflictLog;
   readonly vector: Vector;
@@ -36,6 +40,9 @@ export class StagedItems implements ItemShadow {
   readonly #target: ShadowTarget;
   readonly #staged = new Map<KeyString, DottedItem>();
   readonly #seen: SeenRows[] = [];
+  /** The pieces of the merged state stay encoded, since their objects would take many times the memory. */
+  readonly #mergedPieces: Uint8Array[] = [];
+  readonly #checker = new PieceChecker();
   #bytes = 0;
 
   constructor(target: ShadowTarget) {
@@ -47,9 +54,14 @@ export class StagedItems implements ItemShadow {
   }
 
   add(items: Uint8Array): void {
-    const piece = decodePiece(items);
-    for (const [key, item] of piece.items) this.#staged.set(key, item);
-    this.#seen.push(piece.seen);
+    if (isMergedPiece(items)) {
+      readPiece(items, this.#checker);
+      this.#mergedPieces.push(items);
+    } else {
+      const piece = decodePiece(items);
+      for (const [key, item] of piece.items) this.#staged.set(key, item);
+      this.#seen.push(piece.seen);
+    }
     this.#bytes += items.length;
   }
 
@@ -64,7 +76,15 @@ export class StagedItems implements ItemShadow {
       state.replace(key, mine, merged);
     }
     this.#staged.clear();
+    const keys = this.#joinMerged(end);
     this.#target.advance(end, this.#seen);
+    if (keys !== null) this.#target.merged.onCommand?.(keys, null);
+  }
+
+  #joinMerged({ vector: theirs, whole = false }: SyncEnd): ReadonlySet<KeyString> | null {
+    const { merged, vector: mine } = this.#target;
+    const pieces = this.#mergedPieces.splice(0);
+    return pieces.length === 0 ? null : joinPieces(merged, pieces, { mine, theirs }, whole);
   }
 
   /** Drops local versions that the sender has seen but no longer holds: it has deleted them. */

@@ -98,14 +98,14 @@ export abstract class GroupKeyspace implements Keyspace, GroupAdmin {
   }
 
   /** Admits a command, or returns its error. A disk that refuses other writes still accepts those that remove. */
-  protected admit(command: Command): KvorumError | null {
+  protected admit(command: Command, level = command.calls?.level ?? 0): KvorumError | null {
     const refusal = this.#options.full?.() ?? null;
     if (refusal !== null && !acceptsDeletes(refusal)) return refusal;
     const { disks } = this;
     if (refusal === null && (disks === null || disks.rooms.areAmple)) return null;
     if (onlyRemoves(command)) return disks?.laggingRefusal ?? disks?.refusal('deleteBytes', 0) ?? null;
     const { calls } = command;
-    if (calls === undefined || (calls.level ?? 0) < ADMISSION_LEVEL || disks === null) {
+    if (calls === undefined || level < ADMISSION_LEVEL || disks === null) {
       return refusal ?? this.#admitBytes(loggedBytesOf(command));
     }
     // The leader judges calls by what they stage (execution/disk-admission.ts). Those that cannot pass are spared the trip.

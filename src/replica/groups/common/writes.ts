@@ -219,6 +219,11 @@ export abstract class Writes implements ResultSink {
     else this.propose(batch);
   }
 
+  /** An id for a batch that a subclass builds. */
+  protected takeId(): number {
+    return this.#nextId++;
+  }
+
   #takeReads(): InterleavedReads | null {
     const reads = this.#reads;
     this.#reads = null;

@@ -53,6 +53,7 @@ export class TombstoneCollector {
     const done = kv.collect(counter, toMs, COLLECT_AT_ONCE, fromMs);
     stats.tombstonesCollected += Math.max(0, before - kv.tombstones.count);
     this.#hasGarbage = kv.hasGarbage;
+    if (!done) this.#nextMs = nowMs;
     if (!done || this.#counter === null) return;
     this.#counter = null;
     onCollected(counter);

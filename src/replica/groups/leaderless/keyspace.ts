@@ -31,6 +31,7 @@ import type { GroupDisks } from '../../disks/group-disks.js';
 import { asDamage } from '../../damage-errors.js';
 import { storableKeys } from '../../../commands/table.js';
 import { bytesOfKeys } from './quorum-reads.js';
+import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
 
 /** Passes a write that has met a damaged block to another replica; returns false if the write is to fail. */
 export type DivertWrite = (command: Command, waiter: WriteWaiter, token: number, options: WriteOptions) => boolean;
@@ -66,7 +67,9 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     this.#member = options.member;
     const { conflicts, member } = options;
     this.leaderless = {
-      conflicts,
+      get conflicts() {
+        return member.merges ? 'merge' : conflicts;
+      },
       forwardTo: options.forwardTo ?? null,
       overwritten: (limit) => member.kv.overwritten(limit),
       gossipNow: () => member.gossipNow(),
@@ -110,11 +113,11 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     level: Level,
     options: WriteOptions | undefined,
   ): void {
-    const keepsSiblings = this.leaderless.conflicts === 'siblings';
-    if (options === undefined && !keepsSiblings) {
+    const isBlind = this.leaderless.conflicts === 'lww';
+    if (options === undefined && isBlind) {
       return this.#member.writes.put(key, value, waiter, token, level, 0);
     }
-    const plain = options?.context === undefined && options?.expiresAtMs === undefined && !keepsSiblings;
+    const plain = options?.context === undefined && options?.expiresAtMs === undefined && isBlind;
     if (plain && this.#member.sessions.awaited(options).length === 0) {
       return this.#member.writes.put(key, value, waiter, token, level, options?.seen?.counter ?? 0);
     }
@@ -123,11 +126,11 @@ export class LeaderlessKeyspace extends GroupKeyspace {
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const level = options?.level ?? this.#options.writes;
-    const deletes = command.session === undefined ? SplitDeletes.of(command) : null;
+    const deletes = command.session === undefined && !this.#member.merges ? SplitDeletes.of(command) : null;
     const refusal =
       this.refusal() ??
       (deletes === null ? this.#unsupported(command) : null) ??
-      this.admit(command) ??
+      this.admit(command, FORMAT_LEVEL) ??
       this.#shortage(level);
     if (refusal !== null) return waiter.onError(token, refusal);
     const damage = this.#damageAt(command.operations.flatMap((each) => ('key' in each ? each.key : [])));
@@ -209,6 +212,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
   /** A key that is unknown here and in no pending write needs no tombstone, so nothing is written (rule G9). */
   #isVoid({ operations: [operation] }: Command): boolean {
     const member = this.#member;
+    if (member.merges) return false;
     return operation?.op === 'delete' && member.writes.pendingWrites === 0 && !member.reader.has(operation.key);
   }
 
@@ -287,7 +291,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
   }
 
   #unsupported(command: Command): KvorumError | null {
-    const what = orderedFeatureOf(command);
+    const what = this.#member.merges ? unmergedFeatureOf(command) : orderedFeatureOf(command);
     if (what === null) return null;
     const { ordered } = this.#options;
     const where = ordered.length === 0 ? 'No keyspace here has one' : `Keyspaces that have one: ${ordered.join(', ')}`;
@@ -390,4 +394,16 @@ function orderedFeatureOf({ calls, guards, operations, session }: Command): stri
   if (first.op === 'get') return 'A read inside a write command';
   if (first.condition !== undefined) return 'A condition';
   return first.returnPrevious === true ? 'Returning the previous value' : null;
+}
+
+/** As `orderedFeatureOf`, for a merging keyspace. Calls are judged when they run. */
+function unmergedFeatureOf({ guards, operations, session }: Command): string | null {
+  if (guards !== undefined) return 'A transaction with conditions';
+  if (session !== undefined) return 'A client id with a sequence number';
+  for (const operation of operations) {
+    const what =
+      operation.op === 'increment' || operation.op === 'get' ? null : orderedFeatureOf({ operations: [operation] });
+    if (what !== null) return what;
+  }
+  return null;
 }

@@ -13,7 +13,7 @@ import type { GossipDelta, GossipDigest, LeaderlessMessage } from '../../../engi
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { ClockMessage, EngineMessage } from '../../../engines/messages.js';
 import { DottedKv, type DottedView } from '../../../kv/dotted/index.js';
-import type { DottedReader } from '../../../kv/dotted/types.js';
+import type { GroupReader } from '../../../kv/merged/reader.js';
 import type { PageDigest } from '../../../kv/page-digest.js';
 import type { GroupMember, MemberOutput } from '../group-member.js';
 import type { Level } from '../../router.js';
@@ -25,7 +25,7 @@ import { ReplicationWaits } from './replication-waits.js';
 import { MeetableLevels, requirementOf, type GroupScope } from '../common/levels.js';
 import type { TransferRoom } from '../common/transfer-room.js';
 import { QuorumReads } from './quorum-reads.js';
-import type { LeaderlessMemberOptions, LeaderlessRenewal } from './options.js';
+import { mergeQueueOptions, type LeaderlessMemberOptions, type LeaderlessRenewal } from './options.js';
 import { openEngine } from './open-engine.js';
 import { withoutInvalidBatches } from './received.js';
 import { entryRecord } from './recover.js';
@@ -33,7 +33,8 @@ import { Scrub } from './scrub.js';
 import { Sessions } from './sessions.js';
 import { createLeaderlessStats } from './stats.js';
 import { Transfers } from './transfers.js';
-import { WritePath } from './write-path.js';
+import { Settler } from './settler.js';
+import { WritePath, type WritePathOptions } from './write-path.js';
 import { GroupDisks } from '../../disks/group-disks.js';
 import type { ReclaimOrder } from '../common/log-retention.js';
 
@@ -68,6 +69,7 @@ export class LeaderlessMember implements GroupMember {
   readonly #replicationWaits: ReplicationWaits;
   readonly #transfers: Transfers;
   readonly #collector: TombstoneCollector;
+  readonly #settler: Settler;
   readonly #digests: Digests;
   readonly #kv: DottedKv;
   readonly #core: Leaderless;
@@ -94,6 +96,8 @@ export class LeaderlessMember implements GroupMember {
   #verifiedInterval: number;
   /** The members that count in no quorum (`KeyspaceRecord.stranded`). */
   #stranded: readonly ReplicaId[] = [];
+  /** Whether the member has caught up under its current origin in this run, and so has all that is settled. */
+  #wasReady = false;
   #removed = false;
   #isHalted = false;
   closed = false;
@@ -134,18 +138,7 @@ export class LeaderlessMember implements GroupMember {
     const requirement = (level: Level): Requirement => requirementOf(level, this.scope);
     const send = (message: LeaderlessMessage | ClockMessage): void => options.send(message);
     const vector = (): DottedKv['vector'] => kv.vector;
-    this.writes = new WritePath({
-      requirement,
-      compresses: () => options.compresses?.(core.members) === true,
-      reader: () => this.reader,
-      read: (waiter, token) => {
-        stats.readsServed++;
-        waiter.onReadable(token, this.reader);
-      },
-      isStalled: () => this.#transfers.isStalled,
-      holders: (dot) => this.#core.coverage([dot]),
-      ...shared,
-    });
+    this.writes = this.#createWritePath({ requirement, ...shared });
     const counts = (): boolean => this.#hasConfirmedWrites && !this.#core.syncing && options.mayLackWrites?.() !== true;
     this.reads = new QuorumReads({ requirement, core, send, vector, counts, reader: () => this.reader, ...shared });
     this.bounded = new BoundedReads({ core, vector, reader: () => this.reader, ...shared });
@@ -162,9 +155,54 @@ export class LeaderlessMember implements GroupMember {
       closed: () => this.closed || this.#isHalted,
       step,
     });
+    const mayWrite = (): boolean => !this.#removed && options.maySettle?.() !== false;
+    this.#settler = new Settler({ self, core, kv, time: options.time, writes: this.writes, mayWrite });
     this.#applyRecovered();
+    kv.merged.onProgress = () => options.keepAlive?.();
     // A merged full sync needs its checkpoint before any further write, and a halted member writes none.
     kv.skips = (error) => !this.#transfers.finishing && options.halts?.(error) === true;
+  }
+
+  #createWritePath(
+    shared: Pick<
+      WritePathOptions,
+      'clock' | 'regionOf' | 'replicationWaits' | 'requestTimeoutMs' | 'requirement' | 'stats' | 'step' | 'wake'
+    >,
+  ): WritePath {
+    const options = this.#options;
+    const core = this.#core;
+    const reader = (): GroupReader => this.reader;
+    const read: WritePathOptions['read'] = (waiter, token) => {
+      this.stats.readsServed++;
+      waiter.onReadable(token, this.reader);
+    };
+    const nextDot = (): Dot => ({ origin: core.origin, seq: (core.vector.get(core.origin) ?? 0) + 1 });
+    return new WritePath({
+      compresses: () => options.compresses?.(core.members) === true,
+      reader,
+      read,
+      isStalled: () => this.#transfers.isStalled,
+      holders: (dot) => core.coverage([dot]),
+      merges: () => this.merges,
+      merging: mergeQueueOptions(options, {
+        state: this.#kv.merged,
+        disks: this.disks,
+        origin: () => core.origin,
+        reader,
+        read,
+      }),
+      queuedTooLong: () =>
+        this.#wasReady
+          ? new KvorumError('busy', 'The write has waited too long for the disk, or behind other writes')
+          : new KvorumError('starting', 'The replica is catching up with the other members of the keyspace'),
+      ...(options.onExecuted && { onExecuted: (commands, nowMs) => options.onExecuted?.(nextDot(), commands, nowMs) }),
+      ...shared,
+    });
+  }
+
+  /** Whether the member writes merge batches (kv/merged/DESIGN.md). */
+  get merges(): boolean {
+    return this.#kv.merged.isUsed || this.#options.merges?.() === true;
   }
 
   /** Replays the log after the checkpoint, before any client reads and before any message is sent. */
@@ -197,7 +235,7 @@ export class LeaderlessMember implements GroupMember {
   }
 
   /** A reader of the applied state at the current cluster time, in which expired values are absent. */
-  get reader(): DottedReader {
+  get reader(): GroupReader {
     const { reader } = this.#kv;
     reader.nowMs = this.#options.time.nowMs();
     return reader;
@@ -277,6 +315,7 @@ export class LeaderlessMember implements GroupMember {
         return;
       case 'gossipDigest':
         this.#digests.received(message);
+        this.#settler.onDigest(message);
         this.step({ type: 'message', message });
         return;
       case 'gossipAck':
@@ -397,7 +436,7 @@ export class LeaderlessMember implements GroupMember {
     if (this.#core.hasEffects || this.#first !== null) this.#options.wake(); // Most ticks need no turn.
     const dueMs = this.#options.dueMs?.(nowMs) ?? nowMs;
     if (this.writes.pendingWrites > 0) this.writes.expire(dueMs);
-    if (this.writes.hasReadsToHandOver) this.#options.wake();
+    if (this.writes.hasReadsToHandOver || this.writes.hasQueued) this.#options.wake();
     this.reads.expire(dueMs);
     this.bounded.expire(nowMs);
     this.#replicationWaits.expire(dueMs);
@@ -409,6 +448,7 @@ export class LeaderlessMember implements GroupMember {
   #collect(nowMs: number): void {
     try {
       this.#collector.run(nowMs);
+      if (this.#kv.merged.isUsed) this.#settler.check(nowMs);
     } catch (error) {
       if (this.#options.halts?.(error) !== true) throw error;
     }
@@ -454,17 +494,26 @@ export class LeaderlessMember implements GroupMember {
   drain(): MemberOutput | null {
     if (this.closed) return null;
     this.writes.seal(this.#holdsWrites);
+    this.#execute();
     this.reads.seal();
     const effects = this.#first ?? (this.#core.hasEffects ? this.#core.drain() : null);
     if (effects === null) return null;
     this.#first = null;
     this.#take(effects);
+    this.#execute();
     this.bounded.check();
     const { afterPersist, persist } = effects;
     const messages = this.#digests.leaving(effects.messages);
     if (persist === null) return { messages, afterPersist, persist: null };
     const records = persist.batches.map((batch) => entryRecord(this.group, batch));
     return { messages, afterPersist, persist: { batch: persist.batch, records, mustSync: true } };
+  }
+
+  /** Executes queued writes if the applied state is exactly what the engine will state as their dependencies. */
+  #execute(): void {
+    const core = this.#core;
+    if (!(this.#wasReady ||= core.ready) || !this.writes.hasQueued || this.closed) return;
+    if (core.writable && !core.hasUndelivered && !this.#holdsWrites) this.writes.execute();
   }
 
   #take(effects: LeaderlessEffects): void {
@@ -507,6 +556,7 @@ export class LeaderlessMember implements GroupMember {
     const origin = originOf(this.#options.self, incarnation);
     this.#options.logger.warn('incarnation_renewed', { group: this.group, origin, reason });
     this.writes.onRenewed();
+    this.#wasReady = false;
     this.#hasConfirmedWrites = false;
     this.step({ type: 'renewed', origin });
   }

@@ -6,6 +6,7 @@ import { createLww } from '../../../engines/lww/index.js';
 import type { DottedKv } from '../../../kv/dotted/index.js';
 import type { LeaderlessMemberOptions } from './options.js';
 import { recoverLogs } from './recover.js';
+import { isMergeBatch } from '../../../kv/merged/effects.js';
 
 export interface OpenedEngine {
   readonly core: Leaderless;
@@ -45,5 +46,5 @@ export function openEngine(
     recovered: { origins, applied, appliedBoots, counter, collectedTo, retired: [...kv.retired], salvaged },
   };
   const hasWrites = origins.some(({ baseSeq, batches }) => baseSeq + batches.length > 0);
-  return { core: engine === 'lww' ? createLww(options) : createCausal(options), fresh, hasWrites };
+  return { core: engine === 'lww' ? createLww(options, isMergeBatch) : createCausal(options), fresh, hasWrites };
 }

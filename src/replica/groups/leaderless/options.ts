@@ -15,6 +15,11 @@ import type { WritingIdentity } from '../../../storage/storage.js';
 import type { MemberOptions } from '../common/options.js';
 import type { ClusterTime } from './cluster-time.js';
 import type { GossipRounds } from './gossip-rounds.js';
+import type { Dot } from '../../../base/dot.js';
+import type { MergeCommand } from './merge-executor.js';
+import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
+import { NO_LIBRARIES } from '../../../commands/libraries.js';
+import type { MergeQueueOptions } from './merge-queue.js';
 
 export type LeaderlessRenewal = NonNullable<LeaderlessEffects['renew']>;
 
@@ -49,6 +54,8 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   onChanged(status: LeaderlessStatus): void;
   /** A hook for invariant checks: a batch was applied. */
   onApplied?(batch: OriginBatch): void;
+  /** A hook for invariant checks: a merge batch was executed. If the engine refuses it, the next one gets the same dot. */
+  onExecuted?(dot: Dot, commands: readonly MergeCommand[], nowMs: number): void;
 }
 
 /** Derives the engine's options from the topology. */
@@ -88,4 +95,31 @@ export function regionsOf({ replicas }: Topology): (member: ReplicaId) => string
 
 export function stateOptions(config: LeaderlessKeyspaceConfig): DottedOptions {
   return { conflicts: plainRuleOf(config), conflictLog: config.conflictLog };
+}
+
+/** Completes the options of a member's merge queue. */
+export function mergeQueueOptions(
+  options: LeaderlessMemberOptions,
+  own: Pick<MergeQueueOptions, 'disks' | 'origin' | 'read' | 'reader' | 'state'>,
+): MergeQueueOptions {
+  const {
+    clock,
+    commandTimeMs = DEFAULT_POLICY.timeMs,
+    libraries = () => NO_LIBRARIES,
+    requestTimeoutMs,
+    self,
+    share,
+  } = options;
+  return {
+    self,
+    clock,
+    requestTimeoutMs,
+    share,
+    libraries,
+    limits: () =>
+      limitsOf({ timeMs: commandTimeMs, heapBytes: options.smallestHeapBytes?.() ?? DEFAULT_POLICY.heapBytes, clock }),
+    keepAlive: () => options.keepAlive?.(),
+    wake: () => options.wake(),
+    ...own,
+  };
 }

@@ -33,6 +33,7 @@ import { FullSyncReceiver } from './full-sync-receiver.js';
 import { FullSyncSender } from './full-sync-sender.js';
 import { originIn, positionOf } from './recover.js';
 import type { LeaderlessStats } from './stats.js';
+import { bodyOf } from '../../../kv/merged/effects.js';
 
 /** Minimum distance between log compaction points, which applies when retainBytes is small. */
 const MILESTONE_BYTES_MIN = 1024;
@@ -218,5 +219,5 @@ function vectorOf(ends: readonly Dot[]): Vector {
 
 /** The memory that a batch takes once it is applied. */
 function batchBytes({ encoded, payload }: OriginBatch): number {
-  return encoded.length - payload.length + appliedBytes({ kind: 'commands', payload });
+  return encoded.length - payload.length + appliedBytes({ kind: 'commands', payload: bodyOf(payload) });
 }

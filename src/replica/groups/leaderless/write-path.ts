@@ -6,10 +6,12 @@ import { BatchCompressor } from '../../../kv/compressed-batch.js';
 import type { CommandResult, KvReader, ResultSink } from '../../../kv/types.js';
 import type { WriteBatch } from '../common/pending.js';
 import { Writes, type WritesOptions } from '../common/writes.js';
-import type { Level, WriteWaiter } from '../../router.js';
+import type { Level, ReadWaiter, WriteWaiter } from '../../router.js';
 import type { WaitOutcome, ReplicationWaits } from './replication-waits.js';
 import { isLocal, tooFewHave, type GroupScope } from '../common/levels.js';
 import type { LeaderlessStats } from './stats.js';
+import type { MergeCommand } from './merge-executor.js';
+import { MergeQueue, MergeRequest, type MergeQueueOptions } from './merge-queue.js';
 
 export interface WritePathOptions extends WritesOptions {
   readonly stats: LeaderlessStats;
@@ -25,6 +27,11 @@ export interface WritePathOptions extends WritesOptions {
   compresses(): boolean;
   /** Whether writes wait for a memtable flush. */
   isStalled(): boolean;
+  /** Whether new writes go into merge batches. */
+  merges(): boolean;
+  queuedTooLong(): KvorumError;
+  readonly merging: MergeQueueOptions;
+  onExecuted?(commands: readonly MergeCommand[], nowMs: number): void;
 }
 
 /** The result of an applied write, held until enough members have the write. */
@@ -46,10 +53,62 @@ export class WritePath extends Writes {
   #renewals = 0;
   #applied: Dot | null = null;
   readonly #held = new Map<Level, Held[]>();
+  readonly #queue: MergeQueue;
+  /** The id of the last merge batch, and whether the last appended batch was one. */
+  #mergeId = 0;
+  #followsMerge = false;
 
   constructor(options: WritePathOptions) {
-    super({ ...options, compressor: new BatchCompressor(options.stats, () => options.compresses()) });
+    const compressor = new BatchCompressor(options.stats, () => options.compresses());
+    super({ ...options, compressor });
     this.#options = options;
+    this.#queue = new MergeQueue(options.merging, compressor);
+  }
+
+  override get pendingBatches(): number {
+    return super.pendingBatches + Number(this.hasQueued);
+  }
+
+  override get pendingWrites(): number {
+    return super.pendingWrites + Number(this.hasQueued);
+  }
+
+  override get hasReadsToHandOver(): boolean {
+    return super.pendingWrites === 0 && super.pendingBatches > 0;
+  }
+
+  /** True while writes of a merging group wait for `execute`. */
+  get hasQueued(): boolean {
+    return !this.#queue.isEmpty;
+  }
+
+  override submit(
+    command: MergeCommand,
+    waiter: WriteWaiter,
+    token: number,
+    level: Level = 'one',
+    seenCounter = 0,
+  ): void {
+    if (this.stopped !== null || !this.#options.merges()) super.submit(command, waiter, token, level, seenCounter);
+    else this.#queue.add(new MergeRequest(command, waiter, token, level, seenCounter));
+  }
+
+  override read(waiter: ReadWaiter, token: number): boolean {
+    return this.hasQueued ? this.#queue.read(waiter, token) : super.read(waiter, token);
+  }
+
+  /** Executes and appends the next merge batch. The engine must be writable, and have no undelivered batch. */
+  execute(): void {
+    this.seal(false); // Serves the reads that precede the queued writes.
+    if (super.pendingBatches > 0) return;
+    this.#queue.execute((batch, requests, nowMs) => {
+      this.#mergeId = this.takeId();
+      this.#options.onExecuted?.(
+        requests.map(({ command }) => command),
+        nowMs,
+      );
+      this.propose({ ...batch, id: this.#mergeId });
+    });
   }
 
   /** Closes the open batch, and hands it to the engine unless `hold` is set. */
@@ -68,7 +127,8 @@ export class WritePath extends Writes {
     const { id, payload, seenCounter, tokens } = batch;
     this.table.propose(batch, null, term(0));
     const wallMs = this.#options.clock.wallMs();
-    this.#options.step({ type: 'write', id, payload, commands: tokens.length, wallMs, seenCounter });
+    const restates = id === this.#mergeId && !this.#followsMerge;
+    this.#options.step({ type: 'write', id, payload, commands: tokens.length, wallMs, seenCounter, restates });
   }
 
   protected parkedTooLong(): KvorumError {
@@ -81,6 +141,7 @@ export class WritePath extends Writes {
 
   onWritten(outcomes: readonly WriteOutcome[]): void {
     for (const { id, dot, refused } of outcomes) {
+      if (dot !== null) this.#followsMerge = id === this.#mergeId;
       const batch = this.table.takeProposed(id);
       if (batch === undefined) continue; // The batch timed out, and was answered as unknown.
       if (dot !== null) this.table.appended(batch, logIndex(dot.seq), term(this.#renewals));
@@ -150,6 +211,7 @@ export class WritePath extends Writes {
     for (const { token, waiter } of [...this.#held.values()].flat()) waiter.onError(token, unknown);
     this.#held.clear();
     super.failAll(unknown, certain);
+    this.#queue.refuse(Infinity, () => certain);
   }
 
   /**
@@ -196,6 +258,8 @@ export class WritePath extends Writes {
   expire(nowMs: number): void {
     for (const batch of this.table.takeExpired(nowMs)) this.unknown(batch, 'The write did not become durable in time');
     this.expireParked(nowMs);
+    if (this.hasQueued)
+      this.#options.stats.writesRefused += this.#queue.refuse(nowMs, () => this.#options.queuedTooLong());
   }
 
   protected countRefused({ tokens }: WriteBatch): void {

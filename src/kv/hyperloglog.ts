@@ -9,8 +9,8 @@
  * Any string can be stored under a key, so no run is trusted. The estimator is that of Otmar Ertl, "New cardinality
  * estimation algorithms for HyperLogLog sketches" (2017).
  */
-import { U64 } from '../../base/u64.js';
-import { HEAP, type Meter } from '../../kv/collections/meter.js';
+import { U64 } from '../base/u64.js';
+import { HEAP, type Meter } from './collections/meter.js';
 
 const INDEX_BITS = 14;
 export const REGISTERS = 1 << INDEX_BITS;
@@ -124,8 +124,12 @@ const EMPTY_SKETCH = new Uint8Array(HEADER_BYTES + 2);
 EMPTY_SKETCH.set([...MAGIC, SPARSE]);
 EMPTY_SKETCH.set(encodeRun(0, REGISTERS), HEADER_BYTES);
 
+export type RegisterRaise = readonly [index: number, value: number];
+
 /** A HyperLogLog. It copies the string that it was opened on before the first change. */
 export class Sketch {
+  /** The changes since the sketch was opened, in order. */
+  readonly raises: RegisterRaise[] = [];
   readonly #meter: Meter;
   #bytes: Uint8Array;
   #isCopy = false;
@@ -171,6 +175,12 @@ export class Sketch {
 
   /** Raises a register to `value`. Returns false if it was at least that already. */
   raise(index: number, value: number): boolean {
+    const hasChanged = this.#raise(index, value);
+    if (hasChanged) this.raises.push([index, value]);
+    return hasChanged;
+  }
+
+  #raise(index: number, value: number): boolean {
     if (!this.isDense) {
       const outcome = value > SPARSE_VALUE_MAX ? 'full' : this.#raiseSparse(index, value);
       if (outcome !== 'full') return outcome;

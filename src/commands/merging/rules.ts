@@ -1,0 +1,69 @@
+/** How each write command behaves in a merging keyspace. A command that is not listed is refused. */
+import { wordOf } from '../arguments.js';
+import type { Arguments } from '../definition.js';
+import { parseSetOptions } from '../strings.js';
+import { ALL_CALLS } from '../table.js';
+
+/** What a command means by the values that it writes. */
+export type Intent =
+  | 'assign'
+  /** An assignment with KEEPTTL. */
+  | 'update'
+  | 'increment'
+  /** Only the deadline is new. */
+  | 'expire'
+  | 'sketch';
+
+const NAMES: Readonly<Partial<Record<Intent, string>>> = {
+  assign: `set setex psetex mset msetex del unlink delex rename copy restore sort flushdb flushall chunk.load
+    hset hmset hdel sadd srem smove sinterstore sunionstore sdiffstore
+    zadd zrem zremrangebyrank zremrangebyscore zremrangebylex zrangestore zunionstore zinterstore zdiffstore
+    geoadd georadius georadiusbymember geosearchstore`,
+  increment: 'incr decr incrby decrby incrbyfloat hincrby hincrbyfloat zincrby',
+  expire: 'expire pexpire expireat pexpireat persist getex',
+  sketch: 'pfadd pfmerge pfdebug',
+};
+
+const INTENTS: ReadonlyMap<string, Intent> = new Map(
+  Object.entries(NAMES).flatMap(([intent, names]) =>
+    names.split(/\s+/).map((name) => [name, intent as Intent] as const),
+  ),
+);
+
+const ZADD_OPTIONS: ReadonlySet<string> = new Set(['nx', 'xx', 'gt', 'lt', 'ch']);
+
+function setOptionsOf(name: string, args: Arguments): ReturnType<typeof parseSetOptions> {
+  if (name === 'set') return args.length > 2 ? parseSetOptions(args, 'set') : null;
+  // The last pair stands in for the key and the value of SET.
+  return name === 'msetex' ? parseSetOptions(args.slice(2 * Number(wordOf(args[0])) - 1), 'set') : null;
+}
+
+export function intentOf(name: string, args: Arguments): Intent {
+  if (name === 'zadd') {
+    let at = 1;
+    while (ZADD_OPTIONS.has(wordOf(args[at]))) at++;
+    if (wordOf(args[at]) === 'incr') return 'increment';
+  }
+  return setOptionsOf(name, args)?.ttl === 'keepttl' ? 'update' : (INTENTS.get(name) ?? 'assign');
+}
+
+/** The reason for `what`, which a merging keyspace cannot offer. */
+export function needsOrder(what: string): string {
+  return `${what} needs one order of all writes, which a keyspace with conflicts: merge does not have. Use a keyspace with the engine raft`;
+}
+
+/** Why a merging keyspace refuses a call; null if it does not, and for a call that is no data command. */
+export function mergeRefusal(name: string, args: Arguments): string | null {
+  if (!INTENTS.has(name)) return ALL_CALLS.get(name)?.writes === true ? needsOrder(name.toUpperCase()) : null;
+  const option = refusedOption(name, args);
+  return option === null ? null : needsOrder(`${name.toUpperCase()} with ${option}`);
+}
+
+function refusedOption(name: string, args: Arguments): string | null {
+  if (name === 'delex') return args.length > 1 ? 'a condition' : null;
+  if (name === 'sort') return args.slice(1, -1).some((each) => wordOf(each) === 'store') ? 'STORE' : null;
+  const options = setOptionsOf(name, args);
+  if (options === null) return null;
+  if (options.comparison !== null) return 'a condition';
+  return options.condition?.toUpperCase() ?? (options.get ? 'GET' : null);
+}

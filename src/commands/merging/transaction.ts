@@ -1,0 +1,184 @@
+import { assertDefined } from '../../base/assert.js';
+import { LIMITS } from '../../base/limits.js';
+import type { Collection, ElementJournal } from '../../kv/collections/collection.js';
+import { storesExpiringFields } from '../../kv/collections/field-expiry.js';
+import { Hash } from '../../kv/collections/hash.js';
+import { MemberSet } from '../../kv/collections/set.js';
+import { SortedSet } from '../../kv/collections/sorted-set.js';
+import { CommandAborted } from '../../kv/containment.js';
+import type { Sketch } from '../../kv/hyperloglog.js';
+import { elementValue } from '../../kv/merged/collection.js';
+import { NO_BYTES, valueOfScore } from '../../kv/merged/fields.js';
+import type { ElementType } from '../../kv/merged/key.js';
+import type { CollectionType, Item, KeyEvent, KeyString } from '../../kv/types.js';
+import type { Arguments, CallSpec } from '../definition.js';
+import { StagedTransaction, type KeysBelow, type StagingOptions } from '../transaction.js';
+import type { EffectRecorder, Target } from './recorder.js';
+import { intentOf, mergeRefusal, needsOrder, type Intent } from './rules.js';
+
+const FLUSHED_PAGE = { end: null, limit: 1000, maxBytes: LIMITS.scanBytes } as const;
+
+function refuse(reason: string): never {
+  throw new CommandAborted(`ERR ${reason}`);
+}
+
+/** A transaction that also records its writes as the effects of a merging keyspace. */
+export class RecordingTransaction extends StagedTransaction {
+  readonly #recorder: EffectRecorder;
+  #intent: Intent = 'assign';
+  #savepoint: number;
+
+  constructor(below: KeysBelow, options: StagingOptions, recorder: EffectRecorder) {
+    super(below, options);
+    this.#recorder = recorder;
+    this.#savepoint = recorder.savepoint;
+    recorder.budget = this.budget;
+  }
+
+  /** A refusal ends a script and undoes its writes: Redis would have run the call, so no script is prepared for it. */
+  override beginCall({ name, writes }: CallSpec, args: Arguments): void {
+    if (!writes) return;
+    const refusal = mergeRefusal(name, args);
+    if (refusal !== null) refuse(refusal);
+    this.#intent = intentOf(name, args);
+  }
+
+  override notify(event: KeyEvent, key: KeyString): void {
+    this.#recorder.notify(event, key);
+  }
+
+  override put(key: KeyString, value: Uint8Array, expiresAtMs: number | null, isRaw?: boolean): void {
+    const recorder = this.#recorder;
+    if (this.#intent === 'assign') recorder.set(key, value, expiresAtMs ?? 0);
+    else if (this.#intent === 'increment') recorder.incrementString(key, this.get(key), value);
+    else if (this.#intent === 'update') recorder.update(key, this.get(key), value);
+    else if (this.#intent === 'expire') recorder.expire(key, this.get(key), expiresAtMs ?? 0);
+    super.put(key, value, expiresAtMs, isRaw);
+  }
+
+  beforeSketch(key: KeyString, sketch: Sketch): void {
+    this.#recorder.sketch(key, this.get(key), sketch);
+  }
+
+  /** A string takes the way through `put`. */
+  override setExpiry(key: KeyString, expiresAtMs: number | null): void {
+    const before = this.get(key);
+    if (before?.type !== undefined) this.#recorder.expire(key, before, expiresAtMs ?? 0);
+    super.setExpiry(key, expiresAtMs);
+  }
+
+  override delete(key: KeyString): boolean {
+    const before = this.get(key);
+    if (before !== null) this.#recorder.delete(key, before);
+    return super.delete(key);
+  }
+
+  override clear(): void {
+    for (let start: KeyString | null = ''; start !== null;) {
+      const { items, next } = this.scan({ ...FLUSHED_PAGE, start });
+      for (const [key, item] of items) this.#recorder.delete(key, item);
+      start = next;
+    }
+    super.clear();
+  }
+
+  override collection(key: KeyString, type: CollectionType): Collection | null {
+    const collection = super.collection(key, type);
+    if (collection !== null) collection.journal = new Journal(this.#recorder, collection, this.get(key), this.#intent);
+    return collection;
+  }
+
+  override create(key: KeyString, type: CollectionType): Collection {
+    if (type === 'list' || type === 'stream') refuse(needsOrder(`A ${type}`));
+    const collection = super.create(key, type);
+    collection.journal = new Journal(this.#recorder, collection, null, this.#intent);
+    return collection;
+  }
+
+  override store(collection: Collection, event?: string, expiredFields?: number): void {
+    super.store(collection, event, expiredFields);
+    const item = collection.type === 'hash' ? this.get(collection.key) : null;
+    if (item !== null && storesExpiringFields(item)) refuse(needsOrder('The expiry of a hash field'));
+  }
+
+  override rename(from: KeyString, to: KeyString): void {
+    this.#recordCopy(from, to);
+    super.rename(from, to);
+  }
+
+  override copy(from: KeyString, to: KeyString): void {
+    this.#recordCopy(from, to);
+    super.copy(from, to);
+  }
+
+  /** The other members may hold other elements under `from`, so each is written anew. A string takes the way through `put`. */
+  #recordCopy(from: KeyString, to: KeyString): void {
+    const item = assertDefined(this.get(from), 'the command has checked that the key exists');
+    if (item.type === undefined) return;
+    const target: Target = { key: to, part: item.type as ElementType, deadlineMs: item.expiresAtMs ?? 0 };
+    this.#recorder.clear(to);
+    for (const [member, value] of elementsOf(super.collection(from, item.type) as Collection))
+      this.#recorder.assign(target, member, value);
+    if (item.expiresAtMs !== undefined) this.#recorder.expirePrepared(to, item.expiresAtMs);
+  }
+
+  override save(isScript: boolean): void {
+    this.#savepoint = this.#recorder.savepoint;
+    super.save(isScript);
+  }
+
+  override rollBack(): void {
+    this.#recorder.rollBack(this.#savepoint);
+    super.rollBack();
+  }
+
+  override discard(): void {
+    this.#recorder.rollBack();
+    super.discard();
+  }
+}
+
+function* elementsOf(collection: Collection): Generator<readonly [member: Uint8Array, value: Uint8Array]> {
+  if (collection.type === 'zset') {
+    for (const { member, score } of new SortedSet(collection).entries()) yield [member, valueOfScore(score)];
+  } else if (collection.type === 'hash') {
+    for (const page of new Hash(collection).pages()) for (const { member, value } of page) yield [member, value];
+  } else for (const page of new MemberSet(collection).pages()) for (const member of page) yield [member, NO_BYTES];
+}
+
+/** Records the writes of one call to one collection. */
+class Journal implements ElementJournal {
+  readonly #recorder: EffectRecorder;
+  readonly #collection: Collection;
+  /** Null for a new collection, which replaces what the key holds. */
+  readonly #before: Item | null;
+  readonly #intent: Intent;
+  #target: Target | null = null;
+
+  constructor(recorder: EffectRecorder, collection: Collection, before: Item | null, intent: Intent) {
+    this.#recorder = recorder;
+    this.#collection = collection;
+    this.#before = before;
+    this.#intent = intent;
+  }
+
+  #prepared(): Target {
+    if (this.#target !== null) return this.#target;
+    const { key, type } = this.#collection;
+    this.#recorder.prepare(key, this.#before);
+    return (this.#target = { key, part: type as ElementType, deadlineMs: this.#before?.expiresAtMs ?? 0 });
+  }
+
+  beforeSet(member: Uint8Array, given: Uint8Array | number): void {
+    const target = this.#prepared();
+    const value = typeof given === 'number' ? valueOfScore(given) : given;
+    const isAdded =
+      this.#intent === 'increment' &&
+      this.#recorder.increment(target, member, elementValue(this.#collection, member), value);
+    if (!isAdded) this.#recorder.assign(target, member, value);
+  }
+
+  onRemoved(member: Uint8Array): void {
+    this.#recorder.assign(this.#prepared(), member, null);
+  }
+}

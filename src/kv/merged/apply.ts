@@ -1,0 +1,62 @@
+import type { Revision } from '../../base/brand.js';
+import type { AppliedBatch } from '../dotted/types.js';
+import type { KeyNotice, KeyString, ResultSink } from '../types.js';
+import { EffectReader, type KeyEffect } from './effects.js';
+import type { HasSeen, Stamp } from './stamp.js';
+import type { MergedState } from './state.js';
+
+/** The dotted state of the group, for one batch. */
+export interface ApplyHost {
+  readonly hasSeen: HasSeen;
+  /** The keys whose effects are skipped. */
+  readonly unreadable: ReadonlyMap<KeyString, unknown>;
+  dropItem(key: KeyString, counter: number): void;
+  /** Adds the key to `unreadable` if the error is damage and the member may go on; otherwise throws it. */
+  skip(key: KeyString, error: unknown): void;
+}
+
+/** Applies a merge batch, and returns the number of its commands. `sink.onPut` reports each, since the origin has their results. */
+export function applyMergeBatch(
+  state: MergedState,
+  batch: AppliedBatch,
+  host: ApplyHost,
+  sink: ResultSink | null,
+): number {
+  const { counter, origin, seq, wallMs } = batch;
+  const dot = { origin, seq };
+  let position = 0;
+  state.isUsed = true;
+  for (const reader = new EffectReader(batch.payload); !reader.done; position++) {
+    applyCommand(state, reader, { origin, seq, counter: counter + position, wallMs }, host);
+    sink?.onPut(position, false, (counter + position) as Revision, dot);
+  }
+  state.commit();
+  return position;
+}
+
+function applyCommand(state: MergedState, reader: EffectReader, stamp: Stamp, host: ApplyHost): void {
+  const notice = state.onCommand && { keys: new Set<KeyString>(), events: [] as KeyNotice[] };
+  for (let index = 0, effect = reader.next(); effect !== null; index++, effect = reader.next()) {
+    state.elements.onStep();
+    if (effect.kind === 'event') notice?.events.push([effect.event, effect.key]);
+    else if (effect.kind === 'settle') state.settle(effect);
+    else if (effect.kind === 'dropItem') host.dropItem(effect.key, stamp.counter);
+    else {
+      if (effect.kind === 'cut') state.logCuts(effect.key, { ...stamp, index, cuts: effect.cuts });
+      applyToKey(state, effect, stamp, host);
+      notice?.keys.add(effect.key);
+    }
+  }
+  if (notice !== null && notice.keys.size > 0) state.onCommand?.(notice.keys, notice.events);
+}
+
+function applyToKey(state: MergedState, effect: KeyEffect, stamp: Stamp, host: ApplyHost): void {
+  const { key } = effect;
+  if (host.unreadable.size > 0 && host.unreadable.has(key)) return;
+  try {
+    state.draft(key).apply(effect, stamp, host.hasSeen);
+  } catch (error) {
+    state.discard(key);
+    host.skip(key, error);
+  }
+}

@@ -1,0 +1,261 @@
+/**
+ * The payload of a merge batch:
+ *
+ *   byte 0x07 | body, which may be compressed (compressed-batch.ts)
+ *   body      byte format | commands: effects, byte END
+ *   effect    [byte KEY, key: if it differs from the previous one] | byte code | its fields, in the order of `Effect`
+ *
+ * No protobuf message begins with 0x07, so older versions refuse the batch.
+ */
+import { unreachable } from '../../base/assert.js';
+import type { OriginId } from '../../base/brand.js';
+import { ByteReader } from '../byte-reader.js';
+import { ByteWriter } from '../byte-writer.js';
+import { uncompressBatch } from '../compressed-batch.js';
+import { DecodeError } from '../decode-error.js';
+import { readOrigin } from '../dotted/origins.js';
+import { REGISTERS, type RegisterRaise } from '../hyperloglog.js';
+import type { KeyEvent, KeyString } from '../types.js';
+import { readAmount, writeAmount } from './amount.js';
+import { checkCuts } from './cuts.js';
+import { checkValue, readBytes, readElementType, readList, readName, readPart, writeBytes, writePart, writeText } from './fields.js'; // prettier-ignore
+import { PARTS, type ElementType, type Part, type RegisterPart } from './key.js';
+import type { Increment } from './register.js';
+import { checkSketch } from './sketches.js';
+
+/** The bit of a type in the `scope` of a clear. */
+export function scopeOf(part: Part): number {
+  return 1 << PARTS.indexOf(part);
+}
+
+export const DEADLINES = 1 << PARTS.length;
+export const ALL_VALUES = DEADLINES - 1;
+export const EVERYTHING = ALL_VALUES | DEADLINES;
+
+/** An effect on one key. The `deadlineMs` of an addition is the one that it has seen; 0 is none. */
+export type KeyEffect = Readonly<
+  { key: KeyString } & (
+    | { kind: 'clear'; scope: number }
+    /** Follows the effect that has removed the shares. */
+    | { kind: 'cut'; cuts: Uint8Array }
+    | { kind: 'set'; deadlineMs: number; keepsDeadline: boolean; value: Uint8Array }
+    /** The DEL of a string, which also beats earlier concurrent SETs. */
+    | { kind: 'unset' }
+    | { kind: 'expire'; deadlineMs: number }
+    | { kind: 'assign'; deadlineMs: number; part: ElementType; member: Uint8Array; value: Uint8Array }
+    | { kind: 'remove'; part: ElementType; member: Uint8Array }
+    | ({ kind: 'increment'; deadlineMs: number; part: RegisterPart; member: Uint8Array } & Increment)
+    | { kind: 'sketch'; deadlineMs: number; value: Uint8Array }
+    | { kind: 'raise'; deadlineMs: number; isDense: boolean; raises: readonly RegisterRaise[] }
+  )
+>;
+
+export interface Settled {
+  /** All writes that are concurrent with one up to this Lamport counter have been applied. */
+  readonly counter: number;
+  /** Retired origins whose writes every later write has seen. */
+  readonly origins: readonly OriginId[];
+}
+
+export type Effect =
+  | KeyEffect
+  /** Deletes the item that the key has from before the keyspace was switched. */
+  | { readonly kind: 'dropItem'; readonly key: KeyString }
+  | { readonly kind: 'event'; readonly key: KeyString; readonly event: KeyEvent }
+  | ({ readonly kind: 'settle' } & Settled);
+
+const MARKER = 0x07;
+const FORMAT = 1;
+const END = 0;
+const KEY = 1;
+const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14 } as const; // prettier-ignore
+/** A register of a HyperLogLog has six bits. */
+const RANKS = 64;
+
+export function isMergeBatch(payload: Uint8Array): boolean {
+  return payload[0] === MARKER;
+}
+
+/** The part of a batch of either kind that may be compressed. */
+export function bodyOf(payload: Uint8Array): Uint8Array {
+  return isMergeBatch(payload) ? payload.subarray(1) : payload;
+}
+
+export class EffectWriter {
+  readonly #writer = new ByteWriter();
+  #key = '';
+
+  get bytes(): number {
+    return this.#writer.at;
+  }
+
+  addCommand(effects: readonly Effect[]): void {
+    const writer = this.#writer;
+    if (writer.at === 0) writer.byte(FORMAT);
+    for (const effect of effects) {
+      if (effect.kind !== 'settle' && effect.key !== this.#key) {
+        writer.byte(KEY);
+        writeText(writer, (this.#key = effect.key));
+      }
+      writeEffect(writer, effect);
+    }
+    writer.byte(END);
+  }
+
+  /** Returns the payload, and empties the writer. `pack` may compress the body. */
+  take(pack: (body: Uint8Array) => Uint8Array = (body) => body): Uint8Array {
+    this.#key = '';
+    let payload = this.#writer.take(1);
+    const packed = pack(payload.subarray(1));
+    if (packed.buffer !== payload.buffer) (payload = new Uint8Array(1 + packed.length)).set(packed, 1);
+    payload[0] = MARKER;
+    return payload;
+  }
+}
+
+function writeEffect(writer: ByteWriter, effect: Effect): void {
+  writer.byte(CODE[effect.kind]);
+  if ('deadlineMs' in effect) writer.varint(effect.deadlineMs);
+  if ('member' in effect) {
+    writePart(writer, effect.part);
+    writeBytes(writer, effect.member);
+  }
+  switch (effect.kind) {
+    case 'clear':
+      return writer.byte(effect.scope);
+    case 'cut':
+      return writeBytes(writer, effect.cuts);
+    case 'set':
+      writer.byte(Number(effect.keepsDeadline));
+      return writeBytes(writer, effect.value);
+    case 'assign':
+    case 'sketch':
+      return writeBytes(writer, effect.value);
+    case 'increment':
+      writeAmount(writer, effect.amount);
+      writer.varint(effect.previous?.seq ?? 0);
+      return effect.previous === null ? undefined : writeAmount(writer, effect.previous.amount);
+    case 'raise':
+      writer.head(Number(effect.isDense), effect.raises.length);
+      return effect.raises.forEach(([index, rank]) => writer.varint(index * RANKS + rank));
+    case 'event':
+      writer.byte(effect.event.type.charCodeAt(0));
+      return writeText(writer, effect.event.name);
+    case 'settle':
+      return writeSettled(writer, effect);
+    case 'unset':
+    case 'expire':
+    case 'remove':
+    case 'dropItem':
+      return undefined;
+    default:
+      return unreachable(effect);
+  }
+}
+
+export function writeSettled(writer: ByteWriter, { counter, origins }: Settled): void {
+  writer.varint(counter);
+  writer.varint(origins.length);
+  for (const origin of origins) writeText(writer, origin);
+}
+
+export function readSettled(reader: ByteReader): Settled {
+  return { counter: reader.varint(), origins: readList(reader, () => readOrigin(reader)) };
+}
+
+/** Reads a merge batch. Values are views of it. Throws DecodeError. */
+export class EffectReader {
+  readonly #reader: ByteReader;
+  #key = '';
+
+  constructor(payload: Uint8Array) {
+    this.#reader = new ByteReader(uncompressBatch(bodyOf(payload)));
+    if (this.#reader.byte() !== FORMAT) throw new DecodeError('an unknown format of a merge batch');
+  }
+
+  /** True after the last command. */
+  get done(): boolean {
+    return this.#reader.done;
+  }
+
+  /** The next effect; null at the end of each command. */
+  next(): Effect | null {
+    const reader = this.#reader;
+    let code = reader.byte();
+    if (code === END) return null;
+    if (code === CODE.settle) return { kind: 'settle', ...readSettled(reader) };
+    if (code === KEY) {
+      this.#key = readName(reader);
+      code = reader.byte();
+    }
+    if (this.#key === '') throw new DecodeError('an effect without a key');
+    return readEffect(reader, code, this.#key);
+  }
+}
+
+function readEffect(reader: ByteReader, code: number, key: KeyString): Effect {
+  switch (code) {
+    case CODE.clear:
+      return { kind: 'clear', key, scope: reader.byte() };
+    case CODE.cut:
+      return { kind: 'cut', key, cuts: readBytes(reader) };
+    case CODE.unset:
+      return { kind: 'unset', key };
+    case CODE.remove:
+      return { kind: 'remove', key, part: readElementType(reader), member: readBytes(reader) };
+    case CODE.dropItem:
+      return { kind: 'dropItem', key };
+    case CODE.event:
+      return { kind: 'event', key, event: { type: String.fromCharCode(reader.byte()), name: readName(reader) } };
+    default:
+      return readWithDeadline(reader, code, key, reader.varint());
+  }
+}
+
+function readWithDeadline(reader: ByteReader, code: number, key: KeyString, deadlineMs: number): Effect {
+  switch (code) {
+    case CODE.set:
+      return { kind: 'set', key, deadlineMs, keepsDeadline: reader.byte() === 1, value: readBytes(reader) };
+    case CODE.expire:
+      return { kind: 'expire', key, deadlineMs };
+    case CODE.assign: {
+      const part = readElementType(reader);
+      return { kind: 'assign', key, deadlineMs, part, member: readBytes(reader), value: readBytes(reader) };
+    }
+    case CODE.increment: {
+      const part = readPart(reader);
+      const member = readBytes(reader);
+      const amount = readAmount(reader);
+      const seq = reader.varint();
+      const previous = seq === 0 ? null : { seq, amount: readAmount(reader) };
+      return { kind: 'increment', key, deadlineMs, part, member, amount, previous };
+    }
+    case CODE.sketch:
+      return { kind: 'sketch', key, deadlineMs, value: readBytes(reader) };
+    case CODE.raise: {
+      const isDense = reader.byte() === 1;
+      return { kind: 'raise', key, deadlineMs, isDense, raises: readList(reader, () => readRaise(reader)) };
+    }
+    default:
+      throw new DecodeError('an unknown effect');
+  }
+}
+
+function readRaise(reader: ByteReader): RegisterRaise {
+  const raise = reader.varint();
+  if (raise >= REGISTERS * RANKS) throw new DecodeError('a register beyond a HyperLogLog');
+  return [Math.floor(raise / RANKS), raise % RANKS];
+}
+
+/** The number of commands in a merge batch. Throws DecodeError unless every member can apply it. */
+export function checkMergeBatch(payload: Uint8Array): number {
+  let commands = 0;
+  for (const reader = new EffectReader(payload); !reader.done; commands++) {
+    for (let effect = reader.next(); effect !== null; effect = reader.next()) {
+      if (effect.kind === 'assign') checkValue(effect.part, effect.value);
+      else if (effect.kind === 'sketch') checkSketch(effect.value);
+      else if (effect.kind === 'cut') checkCuts(effect.cuts);
+    }
+  }
+  return commands;
+}

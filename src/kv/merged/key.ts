@@ -1,0 +1,137 @@
+/** The replicated state of one key, and the item that it shows (DESIGN.md). */
+import type { Revision } from '../../base/brand.js';
+import { compareTimestamps } from '../../base/dot.js';
+import type { Item } from '../types.js';
+import { sumOf, type Assignment, type Share } from './register.js';
+import { unionOf } from './sketches.js';
+import { NONE, type Stamp, type Stamped } from './stamp.js';
+
+/** The types under a key, the winner of a conflict first. Their positions are stored. */
+export const PARTS = ['string', 'hyperloglog', 'hash', 'set', 'zset'] as const;
+export type Part = (typeof PARTS)[number];
+export type ElementType = 'hash' | 'set' | 'zset';
+/** The parts that have registers. A string has one, whose member is empty. */
+export type RegisterPart = 'string' | ElementType;
+
+/** The latest SET or DEL of a string. */
+export interface StringVersion {
+  readonly stamp: Stamp;
+  /** Null for a DEL, and once the value is cleared. */
+  readonly value: Uint8Array | null;
+  /** The deadline that the SET has stated, with 0 for none; null after KEEPTTL, and once it is replaced. */
+  readonly deadlineMs: number | null;
+}
+
+export interface Deadline {
+  readonly stamp: Stamp;
+  /** Milliseconds since 1970; 0 for none. */
+  readonly atMs: number;
+}
+
+export interface StoredCollection {
+  readonly type: ElementType;
+  readonly header: Uint8Array;
+  /** True once an element was incremented, so that a clear must look for cuts. */
+  readonly hasCounters: boolean;
+}
+
+export interface MergedKey {
+  /** The writes that no other write of the key has seen. Delivery is causal, so they stand for its whole history. */
+  readonly writes: readonly Stamped[];
+  /** The last additions, each with the deadline that it has seen. */
+  readonly additions: readonly Deadline[];
+  /** The deadlines that EXPIRE, PERSIST and GETEX have stated. */
+  readonly deadlines: readonly Deadline[];
+  readonly string: StringVersion | null;
+  readonly shares: readonly Share[];
+  readonly sketches: readonly Assignment[];
+  /** The collections that have elements, in the order of PARTS. */
+  readonly collections: readonly StoredCollection[];
+}
+
+export const NO_KEY: MergedKey = {
+  writes: NONE,
+  additions: NONE,
+  deadlines: NONE,
+  string: null,
+  shares: NONE,
+  sketches: NONE,
+  collections: NONE,
+};
+
+function hasString({ shares, string }: MergedKey): boolean {
+  return shares.length > 0 || (string !== null && string.value !== null);
+}
+
+/** The number of types under the key: 0 for a tombstone, and above 1 in a conflict. */
+export function partCount(key: MergedKey): number {
+  return Number(hasString(key)) + Number(key.sketches.length > 0) + key.collections.length;
+}
+
+/** The types under the key, the shown one first. */
+export function partsOf(key: MergedKey): Part[] {
+  const parts: Part[] = hasString(key) ? ['string'] : [];
+  if (key.sketches.length > 0) parts.push('hyperloglog');
+  return [...parts, ...key.collections.map(({ type }) => type)];
+}
+
+export function latestWrite({ writes }: MergedKey): Stamp {
+  let latest = (writes[0] as Stamped).stamp;
+  for (const { stamp } of writes) if (compareTimestamps(stamp, latest) > 0) latest = stamp;
+  return latest;
+}
+
+/** The time at which the key expires; 0 for never. */
+export function deadlineOf({ additions, deadlines, string }: MergedKey): number {
+  let latestMs = string?.deadlineMs ?? null;
+  for (const { atMs } of latestMs === null && deadlines.length === 0 ? additions : deadlines) {
+    latestMs = atMs === 0 || latestMs === 0 ? 0 : Math.max(atMs, latestMs ?? 0);
+  }
+  return latestMs ?? 0;
+}
+
+/** A union reads all registers of all sketches, which is too slow for each lookup. */
+const unions = new WeakMap<MergedKey['sketches'], Uint8Array>();
+
+export function sketchOf({ sketches }: MergedKey): Uint8Array | undefined {
+  if (sketches.length < 2) return sketches[0]?.value;
+  const ordered = sketches.toSorted((a, b) => compareTimestamps(a.stamp, b.stamp));
+  const union = unions.get(sketches) ?? ordered.map(({ value }) => value).reduce((a, b) => unionOf(a, b));
+  unions.set(sketches, union);
+  return union;
+}
+
+export function stringOf(key: MergedKey): Uint8Array | undefined {
+  return hasString(key) ? sumOf(key.string?.value ?? null, key.shares) : undefined;
+}
+
+/** The item that a reader sees at `nowMs`; null if the key is empty or has expired. */
+export function shownItem(key: MergedKey, nowMs: number): Item | null {
+  const expiresAtMs = deadlineOf(key);
+  if (expiresAtMs > 0 && expiresAtMs <= nowMs) return null;
+  const value = stringOf(key) ?? sketchOf(key);
+  const collection = value === undefined ? key.collections[0] : undefined;
+  const source = value ?? collection?.header;
+  if (source === undefined) return null;
+  const { counter, origin, seq } = latestWrite(key);
+  const item: { -readonly [Field in keyof Item]: Item[Field] } = {
+    source,
+    start: 0,
+    end: source.length,
+    createRevision: counter as Revision,
+    modRevision: counter as Revision,
+    version: 1,
+    dot: { origin, seq },
+  };
+  if (expiresAtMs > 0) item.expiresAtMs = expiresAtMs;
+  if (collection !== undefined) item.type = collection.type;
+  else if (!hasString(key)) item.isRaw = true;
+  return item;
+}
+
+export function valueBytesOf({ collections, sketches, string }: MergedKey): number {
+  let bytes = string?.value?.length ?? 0;
+  for (const { value } of sketches) bytes += value.length;
+  for (const { header } of collections) bytes += header.length;
+  return bytes;
+}

@@ -1,0 +1,49 @@
+/**
+ * The checkpoint records of a merged state, beside those of the dotted state (../dotted/records.ts):
+ *
+ *   'c' counter id key    the cuts of a removal (cut-log.ts)
+ *   'e' time key          0: the key has a value, and expires at `time`
+ *   'k' key               a key (key-codec.ts)
+ *   'm' id ...            the records of unpacked collections (../collections/elements.ts)
+ *   't' counter key       0: the key is empty, and its latest write has `counter`
+ */
+import { DecodeError } from '../decode-error.js';
+import type { Origins } from '../dotted/origins.js';
+import type { LayerCodec } from '../layers.js';
+import { marks } from '../marks.js';
+import { decodeRecord } from '../records.js';
+import type { Settled } from './effects.js';
+import { numberedOrigins } from './fields.js';
+import { KeyCodec } from './key-codec.js';
+import type { MergedKey } from './key.js';
+
+/** The part of a checkpoint's meta that a group has once it has applied a merge batch. */
+export interface MergedMeta {
+  /** The number of keys with a value, expired ones included. */
+  readonly size: number;
+  /** The number and the approximate size of the empty keys and the logged cuts. */
+  readonly tombstones: number;
+  readonly tombstoneBytes: number;
+  readonly settled: Settled;
+}
+
+export const EXPIRING_KEYS = marks('e', 'f');
+export const EMPTY_KEYS = marks('t', 'u');
+
+export function keyRecords(origins: Origins): LayerCodec<MergedKey> {
+  const codec = new KeyCodec(numberedOrigins(origins));
+  return {
+    prefix: 'k',
+    prefixEnd: 'l',
+    encode(key, writer) {
+      codec.writeKey(writer, key);
+      return writer.lend();
+    },
+    decode: (key, record) =>
+      decodeRecord({ key }, record, (reader) => {
+        const decoded = codec.readKey(reader);
+        if (!reader.done) throw new DecodeError('trailing bytes after a key');
+        return decoded;
+      }),
+  };
+}

@@ -1,0 +1,353 @@
+import type { OriginId } from '../../base/brand.js';
+import { LIMITS } from '../../base/limits.js';
+import { Cache, type CacheBudget } from '../cache.js';
+import { ElementStore } from '../collections/element-store.js';
+import { encodeNextId, NEXT_ID_KEY } from '../collections/elements.js';
+import { UNMETERED } from '../collections/meter.js';
+import { renewSlabs } from '../collections/record-slabs.js';
+import type { ConflictLog } from '../dotted/conflict-log.js';
+import type { Version } from '../dotted/item.js';
+import type { LeafSums } from '../dotted/leaf-sums.js';
+import type { Origins } from '../dotted/origins.js';
+import { REDIS_7_4_LEVEL } from '../feature-level.js';
+import { allOf, Layers } from '../layers.js';
+import { markKey, parseMark } from '../marks.js';
+import { ObjectMemtable } from '../memtable.js';
+import { PROGRESS_CHANGES } from '../overlay.js';
+import type { FrozenRecords, KvBase } from '../records.js';
+import type { KeyNotice, KeyString } from '../types.js';
+import { MergedCollection, type MergedElements } from './collection.js';
+import { recordHiddenTypes, versionOf } from './conflicts.js';
+import { cutLogKey, cutRecords, type LoggedCuts } from './cut-log.js';
+import { KeyDraft, type DraftHost } from './draft.js';
+import type { Settled } from './effects.js';
+import { NO_BYTES, numberedOrigins } from './fields.js';
+import { KeyCodec } from './key-codec.js';
+import { deadlineOf, latestWrite, partCount, valueBytesOf, type MergedKey, type StoredCollection, type StringVersion } from './key.js'; // prettier-ignore
+import { EMPTY_KEYS, EXPIRING_KEYS, keyRecords, type MergedMeta } from './records.js';
+
+/** The bytes of a key's record besides its values, and the heap of its objects beyond those of a plain item. */
+const KEY_OVERHEAD = { bytes: 48, heapBytes: 400 } as const;
+/** The most open drafts. */
+const DRAFTS_MAX = 1024;
+
+/** A point-in-time view, which saves what is about to change. */
+export interface Pin {
+  beforeKey(key: KeyString, before: MergedKey | null): void;
+  beforeElement(record: string): void;
+  beforeRelease(id: number): void;
+}
+
+/** The parts that a merged state shares with the dotted state of its group. */
+export interface SharedParts {
+  readonly base: KvBase;
+  readonly origins: Origins;
+  readonly leaves: LeafSums;
+  readonly conflicts: ConflictLog;
+  readonly cacheBudget?: CacheBudget | undefined;
+}
+
+function recordBytesOf(key: MergedKey | null): number {
+  return key === null ? 0 : KEY_OVERHEAD.bytes + valueBytesOf(key);
+}
+
+function cachedBytesOf(key: MergedKey): number {
+  return KEY_OVERHEAD.heapBytes + valueBytesOf(key);
+}
+
+/** The keys of a merging group, with their counts, indexes and share of the range hash. */
+export class MergedState implements DraftHost {
+  /** True once the group has applied a merge batch, or a full sync of a state that has. */
+  isUsed: boolean;
+  /** Called after each command with its keys and keyspace events, and after a full sync with the keys that it may have changed, and null. */
+  onCommand: ((keys: ReadonlySet<KeyString>, events: readonly KeyNotice[] | null) => void) | null = null;
+  /** Callback for every few milliseconds of long work, so that the replica keeps sending heartbeats. */
+  onProgress: (() => void) | undefined;
+  readonly pins = new Set<Pin>();
+  readonly settledOrigins: Set<OriginId>;
+  readonly cutLog: Layers<LoggedCuts>;
+  readonly elements: MergedElements;
+  readonly #shared: SharedParts;
+  readonly #keys: Layers<MergedKey>;
+  readonly #expiring: Layers<true>;
+  readonly #empty: Layers<true>;
+  /** Opened on demand, since that reads the checkpoint. */
+  #store: ElementStore | null = null;
+  #isStoreFrozen = false;
+  /** The keys that the running batch has changed. A key that it writes repeatedly is encoded and indexed once. */
+  readonly #drafts = new Map<KeyString, KeyDraft>();
+  readonly #counts: { size: number; tombstones: number; tombstoneBytes: number };
+  #settledTo: number;
+  #active = { hasDeletes: false, valueBytes: 0 };
+  #frozen = this.#active;
+  #steps = 0;
+
+  constructor(shared: SharedParts, meta: MergedMeta | null) {
+    const { base, cacheBudget, origins } = shared;
+    const { settled, size = 0, tombstoneBytes = 0, tombstones = 0 } = meta ?? {};
+    this.isUsed = meta !== null;
+    this.settledOrigins = new Set(settled?.origins);
+    this.cutLog = new Layers(base, cutRecords(origins), ObjectMemtable<LoggedCuts>);
+    this.#shared = shared;
+    this.#keys = new Layers(
+      base,
+      keyRecords(origins),
+      ObjectMemtable<MergedKey>,
+      cacheBudget && new Cache(cacheBudget, cachedBytesOf),
+    );
+    this.#expiring = new Layers(base, EXPIRING_KEYS, ObjectMemtable<true>);
+    this.#empty = new Layers(base, EMPTY_KEYS, ObjectMemtable<true>);
+    this.#counts = { size, tombstones, tombstoneBytes };
+    this.#settledTo = settled?.counter ?? 0;
+    this.elements = this.#createAccess();
+  }
+
+  #createAccess(): MergedElements {
+    return {
+      codec: new KeyCodec(numberedOrigins(this.#shared.origins)),
+      budget: UNMETERED,
+      level: REDIS_7_4_LEVEL,
+      nowMs: () => 0,
+      chargeRead: () => undefined,
+      get: (record) => this.store.get(record),
+      scan: (range) => this.store.scan(range),
+      set: (record, value) => {
+        if (this.pins.size > 0) for (const pin of this.pins) pin.beforeElement(record);
+        this.store.set(record, value);
+      },
+      allocate: () => {
+        const id = this.store.nextId;
+        this.store.commit(new Map([[NEXT_ID_KEY, encodeNextId(id + 1)]]));
+        return id;
+      },
+      release: (id) => {
+        for (const pin of this.pins) pin.beforeRelease(id);
+        this.store.release(id);
+      },
+      onStep: () => {
+        if (++this.#steps % PROGRESS_CHANGES === 0) this.onProgress?.();
+      },
+    };
+  }
+
+  get store(): ElementStore {
+    return (this.#store ??= new ElementStore(this.#shared.base, () => this.onProgress?.(), this.#shared.cacheBudget));
+  }
+
+  /** The stored keys, with all drafts written. */
+  get keys(): Layers<MergedKey> {
+    this.#writeDrafts();
+    return this.#keys;
+  }
+
+  get counts(): Omit<MergedMeta, 'settled'> {
+    this.#writeDrafts();
+    return this.#counts;
+  }
+
+  get settled(): Settled {
+    return { counter: this.#settledTo, origins: [...this.settledOrigins] };
+  }
+
+  /** Opens a collection for reading. */
+  open(key: KeyString, stored: StoredCollection): MergedCollection {
+    return new MergedCollection(this.elements, key, stored.type, stored);
+  }
+
+  /** The draft of a key, valid until the next call of a method. */
+  draft(key: KeyString): KeyDraft {
+    const known = this.#drafts.get(key);
+    if (known !== undefined) return known;
+    if (this.#drafts.size >= DRAFTS_MAX || key.length > LIMITS.hashedChars) this.#writeDrafts();
+    const draft = new KeyDraft(this, key, this.#keys.peek(key));
+    for (const pin of this.pins) pin.beforeKey(key, draft.before);
+    this.#drafts.set(key, draft);
+    return draft;
+  }
+
+  /** Forgets a draft that a damaged block has left half-written. */
+  discard(key: KeyString): void {
+    this.#drafts.delete(key);
+  }
+
+  /** Ends a batch or a full sync. */
+  commit(): void {
+    this.isUsed = true;
+    this.#writeDrafts();
+    this.#store?.detach();
+    renewSlabs();
+  }
+
+  #writeDrafts(): void {
+    if (this.#drafts.size === 0) return;
+    const drafts = [...this.#drafts.values()];
+    this.#drafts.clear();
+    for (const draft of drafts) this.replace(draft.key, draft.before, draft.finish());
+  }
+
+  /** Replaces the key's current state `before`. */
+  replace(key: KeyString, before: MergedKey | null, after: MergedKey | null): void {
+    if (before === null && after === null) return;
+    this.#set(key, after);
+    const beforeMs = before === null ? 0 : this.#account(key, before, -1);
+    const afterMs = after === null ? 0 : this.#account(key, after, 1);
+    if (beforeMs !== afterMs && beforeMs > 0) this.#expiring.set(markKey(beforeMs, key), null);
+    if (beforeMs !== afterMs && afterMs > 0) this.#expiring.set(markKey(afterMs, key), true);
+    if (after !== null && partCount(after) > 1) recordHiddenTypes(this.#shared.conflicts, key, before, after);
+  }
+
+  /** Counts the memtable's growth, which the log does not bound: a short effect copies a sketch or a packed collection. */
+  #set(key: KeyString, state: MergedKey | null): void {
+    const { active, probe } = this.#keys;
+    const found = active.find(probe.setText(key));
+    const replaced = found < 0 ? null : active.valueAt(found);
+    const growth = Math.max(0, recordBytesOf(state) - recordBytesOf(replaced));
+    active.store(found < 0 ? active.add(probe) : found, state);
+    active.writtenBytes += growth;
+    this.#active.valueBytes += growth;
+  }
+
+  /** Adds or subtracts a key's part of the counts and the range hash. Returns the deadline under which it is indexed. */
+  #account(key: KeyString, state: MergedKey, sign: 1 | -1): number {
+    if (partCount(state) === 0) {
+      // Members drop empty keys at different times, so the range hash does not include them.
+      this.#countTombstone(2 * key.length, sign);
+      this.#empty.set(markKey(latestWrite(state).counter, key), sign > 0 ? true : null);
+      return 0;
+    }
+    const version = this.hashedVersion(state);
+    if (sign > 0) this.#shared.leaves.add(version);
+    else this.#shared.leaves.subtract(version);
+    this.#counts.size += sign;
+    return version.expiresAtMs;
+  }
+
+  /** What the range hash covers of a key with a value: its latest write and its deadline. */
+  hashedVersion(state: MergedKey): Version {
+    const { origins } = this.#shared;
+    const { counter, origin, seq } = latestWrite(state);
+    const write = origins.write(origins.number(origin), seq, 0);
+    return { source: NO_BYTES, start: 0, end: 0, write, counter, expiresAtMs: deadlineOf(state) };
+  }
+
+  #countTombstone(bytes: number, sign: 1 | -1): void {
+    this.#counts.tombstones += sign;
+    this.#counts.tombstoneBytes += sign * (KEY_OVERHEAD.bytes + bytes);
+    this.#active.hasDeletes = true;
+  }
+
+  onOverwritten(key: KeyString, winner: StringVersion, loser: StringVersion): void {
+    this.#shared.conflicts.record(key, versionOf(winner.stamp, winner.value), versionOf(loser.stamp, loser.value));
+  }
+
+  logCuts(key: KeyString, logged: LoggedCuts): void {
+    const record = cutLogKey(key, logged, this.#shared.origins);
+    this.cutLog.set(record, logged);
+    this.cutLog.active.writtenBytes += logged.cuts.length;
+    this.#countTombstone(record.length + logged.cuts.length, 1);
+  }
+
+  settle({ counter, origins }: Settled): void {
+    this.#settledTo = Math.max(this.#settledTo, counter);
+    for (const origin of origins) this.settledOrigins.add(origin);
+  }
+
+  /** Drops about `limit` settled empty keys and cuts with counters up to `counter`. Returns true when no work is left. */
+  collect(counter: number, limit: number): boolean {
+    if (this.#counts.tombstones === 0 || this.pins.size > 0) return true;
+    const to = Math.min(counter, this.#settledTo);
+    const marks = marksIn(this.#empty, 0, to, limit);
+    for (const { key } of marks.map(parseMark)) this.replace(key, this.#keys.peek(key), null);
+    const records = marksIn(this.cutLog, 0, to, limit);
+    for (const record of records) {
+      this.#countTombstone(record.length + (this.cutLog.peek(record)?.cuts.length ?? 0), -1);
+      this.cutLog.set(record, null);
+    }
+    return !this.#hasTombstonesIn(0, to);
+  }
+
+  #hasTombstonesIn(after: number, to: number): boolean {
+    if (this.#counts.tombstones === 0) return false;
+    return marksIn(this.#empty, after, to, 1).length + marksIn(this.cutLog, after, to, 1).length > 0;
+  }
+
+  /** Whether settling `counter` would let members drop something. */
+  hasUnsettled(counter: number): boolean {
+    return this.#hasTombstonesIn(this.#settledTo, counter);
+  }
+
+  /** About `limit` keys with a deadline in (`afterMs`, `toMs`], earliest first. */
+  expiredKeys(afterMs: number, toMs: number, limit: number): KeyString[] {
+    this.#writeDrafts();
+    return marksIn(this.#expiring, afterMs, toMs, limit).map((mark) => parseMark(mark).key);
+  }
+
+  get hasGarbage(): boolean {
+    return this.#counts.tombstones > 0 || this.expiredKeys(0, Number.MAX_SAFE_INTEGER - 1, 1).length > 0;
+  }
+
+  #sum(field: 'changes' | 'flushBytes' | 'heapBytes'): number {
+    if (!this.isUsed) return 0;
+    return (
+      this.#keys[field] + this.#expiring[field] + this.#empty[field] + this.cutLog[field] + (this.#store?.[field] ?? 0)
+    );
+  }
+
+  get changes(): number {
+    return this.#sum('changes');
+  }
+
+  get heapBytes(): number {
+    return this.#sum('heapBytes') + this.#keys.changes * KEY_OVERHEAD.heapBytes;
+  }
+
+  get flushBytes(): number {
+    return this.#sum('flushBytes');
+  }
+
+  /** The bytes of the keys' records and of the elements in the active memtables. */
+  get valueBytes(): number {
+    return this.#active.valueBytes + (this.#store?.valueBytes ?? 0);
+  }
+
+  get hasDeletes(): boolean {
+    return this.#active.hasDeletes || this.#store?.hasDeletes === true;
+  }
+
+  get #frozenParts(): readonly Pick<ElementStore, 'abandonFreeze' | 'freeze' | 'thaw'>[] {
+    return [this.#keys, this.#expiring, this.#empty, this.cutLog, ...(this.#isStoreFrozen ? [this.store] : [])];
+  }
+
+  freeze(): FrozenRecords {
+    this.#frozen = this.#active;
+    this.#active = { hasDeletes: false, valueBytes: 0 };
+    this.#isStoreFrozen = this.#store !== null;
+    return allOf(this.#frozenParts.map((part) => part.freeze()));
+  }
+
+  thaw(): void {
+    for (const part of this.#frozenParts) part.thaw();
+  }
+
+  abandonFreeze(): void {
+    this.#active.hasDeletes ||= this.#frozen.hasDeletes;
+    this.#active.valueBytes += this.#frozen.valueBytes;
+    for (const part of this.#frozenParts) part.abandonFreeze();
+  }
+}
+
+/** The first marks whose numbers are in (`after`, `to`]. A long key counts as several, so that `limit` bounds their bytes. */
+function marksIn<T>(index: Layers<T>, after: number, to: number, limit: number): KeyString[] {
+  const marks: KeyString[] = [];
+  if (to <= after) return marks;
+  const cursor = index.cursor(markKey(after + 1, ''), markKey(to + 1, ''));
+  try {
+    for (let left = limit; cursor.key !== null; cursor.advance()) {
+      marks.push(cursor.key);
+      if ((left -= Math.ceil(cursor.key.length / LIMITS.shortKeyBytes)) <= 0) break;
+    }
+    return marks;
+  } finally {
+    cursor.close();
+  }
+}

@@ -1,0 +1,215 @@
+import type { OriginId, ReplicaId, Revision } from '../../../base/brand.js';
+import { KvorumError } from '../../../base/errors/error.js';
+import { LIMITS } from '../../../base/limits.js';
+import { valueOf } from '../../../commands/arguments.js';
+import { Budget, BudgetExceeded, UNLIMITED, type BudgetLimits } from '../../../commands/budget.js';
+import { stageCalls, type CallOptions } from '../../../commands/execute.js';
+import { withCurrentCode } from '../../../commands/function-calls.js';
+import type { Libraries } from '../../../commands/libraries.js';
+import { EffectRecorder } from '../../../commands/merging/recorder.js';
+import { RecordingTransaction } from '../../../commands/merging/transaction.js';
+import { sizeOfReply } from '../../../commands/reply-limit.js';
+import { EVENT } from '../../../commands/values.js';
+import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
+import type { EffectWriter, Settled } from '../../../kv/merged/effects.js';
+import type { GroupReader } from '../../../kv/merged/reader.js';
+import type { MergedState } from '../../../kv/merged/state.js';
+import { scanAbove } from '../../../kv/scan.js';
+import type {
+  Calls,
+  Command,
+  CommandResult,
+  Item,
+  KeyString,
+  Operation,
+  ScanOptions,
+  ScanPage,
+} from '../../../kv/types.js';
+import { scriptsFailure } from '../../../lua/index.js';
+import { stageOperations } from '../../../state-machine/operations.js';
+import { asDamage } from '../../damage-errors.js';
+import type { GroupDisks } from '../../disks/group-disks.js';
+import { admitStaged } from '../execution/disk-admission.js';
+import { Projection } from '../execution/projection.js';
+import { isScriptRequest } from '../execution/request.js';
+import type { Overlay } from '../../../kv/overlay.js';
+import type { ProjectionBase } from '../../../state-machine/state-machine.js';
+
+/** The expired keys that one command clears. */
+const EXPIRED_KEYS = 1000;
+
+/** A command of the settler. */
+export interface Upkeep {
+  readonly settled?: Settled;
+  /** The range (`fromMs`, `toMs`] of the deadlines whose keys may be cleared. */
+  readonly expiring?: { readonly fromMs: number; readonly toMs: number };
+  /** Filled with the keys that the command clears. */
+  readonly expired: KeyString[];
+}
+
+export interface MergeCommand extends Command {
+  readonly upkeep?: Upkeep;
+}
+
+/** A command's result before the command has a position. */
+export type Outcome = Pick<CommandResult, 'operations' | 'published' | 'replies'>;
+
+export interface MergeExecutorOptions {
+  readonly self: ReplicaId;
+  readonly state: MergedState;
+  readonly disks: GroupDisks | null;
+  origin(): OriginId;
+  /** The applied state at the current cluster time. */
+  reader(): GroupReader;
+  limits(): BudgetLimits;
+  readonly libraries: () => Libraries;
+  readonly keepAlive: () => void;
+}
+
+const NOTHING: Outcome = { operations: [] };
+
+/** Runs the commands of one merge batch at one time. Each sees the applied state, and the commands before it. */
+export class MergeExecutor {
+  readonly nowMs: number;
+  readonly #options: MergeExecutorOptions;
+  readonly #writer: EffectWriter;
+  readonly #recorder: EffectRecorder;
+  readonly #projection: Projection;
+  readonly #callOptions: CallOptions;
+
+  constructor(options: MergeExecutorOptions, writer: EffectWriter) {
+    const { keepAlive, state } = options;
+    const reader = options.reader();
+    const recorder = new EffectRecorder(state, reader, options.origin());
+    this.nowMs = reader.nowMs;
+    this.#options = options;
+    this.#writer = writer;
+    this.#recorder = recorder;
+    this.#projection = new Projection(new AppliedKeys(reader), keepAlive);
+    this.#projection.begin(this.nowMs);
+    this.#callOptions = {
+      wantsReplies: true,
+      keepsEvents: true,
+      onProgress: keepAlive,
+      limits: options.limits(),
+      open: (below, staging) => new RecordingTransaction(below, staging, recorder),
+    };
+  }
+
+  /** The memory of the staged changes and the replies. */
+  get heldBytes(): number {
+    return this.#projection.bytes;
+  }
+
+  /** Runs a command and adds its effects to the batch, or returns its error and adds nothing. */
+  run(command: MergeCommand): Outcome | KvorumError {
+    const outcome = this.#stage(command);
+    if (outcome instanceof KvorumError) this.#recorder.rollBack();
+    const effects = this.#recorder.take();
+    const settled = command.upkeep?.settled;
+    if (!(outcome instanceof KvorumError))
+      this.#writer.addCommand(settled === undefined ? effects : [...effects, { kind: 'settle', ...settled }]);
+    return outcome;
+  }
+
+  #stage({ calls, operations, upkeep }: MergeCommand): Outcome | KvorumError {
+    try {
+      if (calls !== undefined) return this.#call(calls);
+      this.#recorder.budget = new Budget(UNLIMITED);
+      return upkeep === undefined ? this.#operate(operations) : this.#reclaim(upkeep);
+    } catch (error) {
+      if (!(error instanceof BudgetExceeded)) return asDamage(error);
+      return new KvorumError('request_too_large', error.message.slice('ERR '.length));
+    }
+  }
+
+  #call(given: Calls): Outcome | KvorumError {
+    const { disks, keepAlive, libraries, self } = this.#options;
+    const projection = this.#projection;
+    const hasScripts = given.list.some(isScriptRequest);
+    const calls = hasScripts ? (scriptsFailure() ?? withCurrentCode(given, libraries)) : given;
+    if (calls instanceof KvorumError) return calls;
+    const { replies, tx } = stageCalls(projection, calls, this.#callOptions);
+    if (disks !== null && !disks.rooms.areAmple) {
+      const refusal = admitStaged(disks, projection, { tx, hasScripts, askedAt: self, receiptBytes: 0 });
+      if (refusal !== null) return refusal;
+    }
+    const { published } = tx;
+    const { operations } = NOTHING;
+    projection.commit(tx);
+    projection.hold(published.reduce((sum, { payload }) => sum + payload.length, sizeOfReply(replies, keepAlive)));
+    return published.length === 0 ? { operations, replies } : { operations, replies, published };
+  }
+
+  #operate(operations: readonly Operation[]): Outcome {
+    const projection = this.#projection;
+    const { results, tx } = stageOperations(projection, operations, Infinity, projection.onProgress, this.#record);
+    if (tx.hasChanges) projection.commit(tx);
+    else this.#recorder.rollBack();
+    for (const { previous } of results) if (previous !== null) projection.hold(previous.end - previous.start);
+    return { operations: results };
+  }
+
+  readonly #record = (operation: Operation, before: Item | null, after: Item | null): void => {
+    const recorder = this.#recorder;
+    const { key } = operation;
+    if (after === null) {
+      if (before === null) return;
+      recorder.delete(key, before);
+      return recorder.notify(EVENT.del, key);
+    }
+    const isPut = operation.op === 'put';
+    const statesDeadline = isPut && operation.keepsExpiry !== true;
+    if (statesDeadline) recorder.set(key, valueOf(after), after.expiresAtMs ?? 0);
+    else if (isPut) recorder.update(key, before, valueOf(after));
+    else recorder.incrementString(key, before, valueOf(after));
+    if (before === null) recorder.notify(EVENT.created, key);
+    recorder.notify(isPut ? EVENT.set : EVENT.incrby, key);
+    if (statesDeadline && after.expiresAtMs !== undefined) recorder.notify(EVENT.expire, key);
+  };
+
+  #reclaim({ expired, expiring }: Upkeep): Outcome {
+    if (expiring === undefined) return NOTHING;
+    for (const key of this.#options.state.expiredKeys(
+      expiring.fromMs,
+      Math.min(expiring.toMs, this.nowMs),
+      EXPIRED_KEYS,
+    )) {
+      const item = this.#projection.find(key);
+      if (item !== null && item.dot === undefined) continue; // This batch has written the key anew.
+      expired.push(key);
+      if (this.#recorder.reclaim(key) >= LIMITS.entryPayloadBytes) break;
+    }
+    return NOTHING;
+  }
+}
+
+/** The applied state beneath the projection. Expired keys are absent from it. */
+class AppliedKeys implements ProjectionBase {
+  readonly closed = 0;
+  readonly level = FORMAT_LEVEL;
+  readonly revision = 0 as Revision;
+  readonly timeMs: number;
+  readonly #reader: GroupReader;
+
+  constructor(reader: GroupReader) {
+    this.timeMs = reader.nowMs;
+    this.#reader = reader;
+  }
+
+  get elements(): ProjectionBase['elements'] {
+    return this.#reader.elementsOf();
+  }
+
+  get size(): number {
+    return this.#reader.size;
+  }
+
+  findAt(key: KeyString): Item | null {
+    return this.#reader.get(key) ?? null;
+  }
+
+  scanAt(options: ScanOptions, above: readonly Overlay<Item>[]): ScanPage {
+    return scanAbove(this.#reader, options, above);
+  }
+}

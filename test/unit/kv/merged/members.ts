@@ -1,0 +1,148 @@
+/** Merged states that run commands, and exchange batches and full syncs when a test says so. */
+import assert from 'node:assert';
+import { originOf, replicaId } from '../../../../src/base/brand.js';
+import { covers } from '../../../../src/base/dot.js';
+import { DEFAULT_LIMITS } from '../../../../src/commands/budget.js';
+import { NO_LIBRARIES } from '../../../../src/commands/libraries.js';
+import { readCall } from '../../../../src/commands/read.js';
+import { callNamed } from '../../../../src/commands/table.js';
+import { DottedKv, validateDottedBatch } from '../../../../src/kv/dotted/index.js';
+import type { AppliedBatch } from '../../../../src/kv/dotted/types.js';
+import { FORMAT_LEVEL } from '../../../../src/kv/feature-level.js';
+import { EffectWriter } from '../../../../src/kv/merged/effects.js';
+import type { KvBase } from '../../../../src/kv/records.js';
+import { MergeExecutor, type MergeCommand } from '../../../../src/replica/groups/leaderless/merge-executor.js';
+
+const OPTIONS = { conflicts: 'lww', conflictLog: 10 } as const;
+
+function callOf(line: string) {
+  const [name = '', ...words] = line.split(' ');
+  return { name, args: words.map((word) => new Uint8Array(Buffer.from(word, 'latin1'))) };
+}
+
+/** A reply as text, with the elements of a set or a map in order. */
+function textOf(reply: unknown): string {
+  if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
+  if (Array.isArray(reply)) return reply.map(textOf).join(' ');
+  if (reply === null || typeof reply !== 'object') return String(reply);
+  const [inner] = Object.values(reply);
+  return 'set' in reply || 'map' in reply ? (inner as unknown[]).map(textOf).sort().join(' ') : textOf(inner);
+}
+
+export class Member {
+  readonly origin;
+  readonly records = new Map<string, Uint8Array>();
+  kv: DottedKv;
+  readonly #group: Group;
+  #sorted: string[] = [];
+  readonly #base: KvBase = {
+    get: (key) => this.records.get(key),
+    has: (key) => this.records.has(key),
+    range: (start, end, isReverse) => {
+      const keys = this.#sorted.filter((key) => key >= start && (end === null || key < end));
+      return (isReverse === true ? keys.reverse() : keys).map((key) => [key, this.records.get(key) as Uint8Array]);
+    },
+  };
+
+  constructor(group: Group, name: string) {
+    this.#group = group;
+    this.origin = originOf(replicaId(name), '0'.repeat(16));
+    this.kv = DottedKv.open(this.#base, null, OPTIONS);
+  }
+
+  get reader() {
+    this.kv.reader.nowMs = this.#group.nowMs;
+    return this.kv.reader;
+  }
+
+  /** Runs commands in one batch, and returns their replies. A line may have several calls, separated by `; `. */
+  run(...commands: (string | MergeCommand)[]): string {
+    const { kv, origin } = this;
+    const writer = new EffectWriter();
+    const fixed = { self: replicaId('n1'), disks: null, limits: () => DEFAULT_LIMITS, libraries: () => NO_LIBRARIES };
+    const own = { state: kv.merged, origin: () => origin, reader: () => this.reader, keepAlive: () => undefined };
+    const executor = new MergeExecutor({ ...fixed, ...own }, writer);
+    const limits = { keyBytes: 1024, valueBytes: 1024 * 1024, level: FORMAT_LEVEL };
+    const replies = commands.map((each) => {
+      const outcome = executor.run(
+        typeof each === 'string' ? { operations: [], calls: { list: each.split('; ').map(callOf), ...limits } } : each,
+      );
+      if (outcome instanceof Error) throw outcome;
+      return textOf(outcome.replies ?? []);
+    });
+    this.append(writer.take(), commands.length);
+    return replies.join(', ');
+  }
+
+  append(payload: Uint8Array, commands: number): void {
+    const { kv, origin } = this;
+    assert(validateDottedBatch(payload, commands));
+    const dependencies = [...kv.vector].map(([other, seq]) => ({ origin: other, seq }));
+    const seq = (kv.vector.get(origin) ?? 0) + 1;
+    const batch = { origin, seq, boot: 1, counter: kv.counter + 1, commands, wallMs: 1, dependencies, payload };
+    this.#group.batches.push(batch);
+    kv.apply(batch, null);
+  }
+
+  read(line: string): string {
+    const { args, name } = callOf(line);
+    return textOf(readCall(this.reader, callNamed(name), args));
+  }
+
+  /** Applies the batches that `selects` picks and whose dependencies are here. */
+  receive(selects: (batch: AppliedBatch) => boolean = () => true): void {
+    const { vector } = this.kv;
+    for (const batch of this.#group.batches) {
+      const isNext = !covers(vector, batch) && batch.dependencies.every((dot) => covers(vector, dot));
+      if (isNext && selects(batch)) this.kv.apply(batch, null);
+    }
+  }
+
+  /** Runs a full sync, and calls `between` before each piece. */
+  syncFrom(other: Member, whole = false, between: () => void = () => undefined): void {
+    const source = other.kv.openItems(whole ? new Map() : this.kv.vector);
+    const shadow = this.kv.openShadow();
+    between();
+    for (let piece = source.next(1000); piece !== null; piece = source.next(1000)) {
+      shadow.add(piece);
+      between();
+    }
+    const { boots, collectedTo, counter, vector } = source;
+    shadow.finish({ whole, vector, boots, counter, collectedTo });
+  }
+
+  /** Writes a checkpoint and opens it. Returns the bytes of its records. */
+  restart(): number {
+    const { records } = this;
+    const frozen = this.kv.freeze();
+    for (const [start, end] of frozen.dropped)
+      for (const key of this.#sorted) if (key >= start && (end === null || key < end)) records.delete(key);
+    for (const [key, value] of frozen.changes()) {
+      if (value === null) records.delete(key);
+      else records.set(key, value.slice());
+    }
+    this.#sorted = [...records.keys()].sort();
+    this.kv = DottedKv.open(this.#base, frozen.meta, OPTIONS);
+    return [...records].reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+  }
+}
+
+export class Group {
+  nowMs = 1_000_000;
+  readonly batches: AppliedBatch[] = [];
+  readonly members = [new Member(this, 'a'), new Member(this, 'b'), new Member(this, 'c')] as const;
+
+  heal(): void {
+    for (const member of this.members) member.receive();
+  }
+
+  /** Does the work of the settler and of the collectors. */
+  settle(retired: readonly Member[] = []): void {
+    const [first] = this.members;
+    this.heal();
+    const settled = { counter: first.kv.counter, origins: retired.map(({ origin }) => origin) };
+    first.run({ operations: [], upkeep: { settled, expiring: { fromMs: 0, toMs: this.nowMs }, expired: [] } });
+    this.heal();
+    for (const { kv } of this.members) kv.collect(settled.counter, this.nowMs, Infinity);
+  }
+}
