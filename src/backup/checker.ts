@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { toKvorumError } from '../base/errors/error.js';
+import { needsOrder } from '../kv/collections/chunk.js';
 import { DecodeError } from '../kv/decode-error.js';
 import { checkedUsers } from './access.js';
 import { ChunkSequence } from './chunks.js';
@@ -25,6 +26,8 @@ export interface PartSummary extends PartHead {
   readonly unchanged?: number;
   /** How many of the keys are collections; absent if none is. */
   readonly collections?: number;
+  /** How many of the collections are lists or streams; absent if none is. */
+  readonly lists_and_streams?: number;
   /** How many hash fields have an expiry; absent if none has. */
   readonly expiring_fields?: number;
 }
@@ -34,6 +37,7 @@ export class PartChecker {
   #head: PartHead | null = null;
   #keys = 0;
   #collections = 0;
+  #listsAndStreams = 0;
   readonly #chunks = new ChunkSequence();
 
   /** Header of the part being read; null between parts. */
@@ -47,7 +51,7 @@ export class PartChecker {
     if ((kind === FRAME.part) !== (this.#head === null)) throw damaged('has a frame out of place', offset);
     if (kind === FRAME.part) {
       this.#head = readDocument<PartHead>(frame, ['keyspace', 'engine', 'partition', 'partitions', 'revision']);
-      this.#keys = this.#collections = this.#chunks.expiringFields = 0;
+      this.#keys = this.#collections = this.#listsAndStreams = this.#chunks.expiringFields = 0;
     } else if (kind === FRAME.items) this.#count(frame);
     else if (kind === FRAME.partEnd) return this.#end(frame);
     else if (kind < FRAME.unchanged || this.#head?.since === undefined)
@@ -66,6 +70,7 @@ export class PartChecker {
       keys,
       ...(unchanged !== undefined && { unchanged }),
       ...(this.#collections > 0 && { collections: this.#collections }),
+      ...(this.#listsAndStreams > 0 && { lists_and_streams: this.#listsAndStreams }),
       ...(this.#chunks.expiringFields > 0 && { expiring_fields: this.#chunks.expiringFields }),
     };
     this.#head = null;
@@ -79,6 +84,7 @@ export class PartChecker {
         if (problem !== null) throw damaged(`has ${problem} in the frame`, offset);
         if (beginsKey(item)) this.#keys++;
         if (item.chunk?.index === 0) this.#collections++;
+        if (item.chunk?.index === 0 && needsOrder(item.chunk.type)) this.#listsAndStreams++;
       }
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;

@@ -1,5 +1,5 @@
 /**
- * The two internal calls that copy a collection in chunks (kv/collections/chunk.ts), for restore, import, MOVE and
+ * The internal calls that copy a collection in chunks (kv/collections/chunk.ts), for restore, import, MOVE and
  * COPY. Neither clients nor scripts can name them.
  *
  * A collection of several chunks is built under a staging key in its destination's hash slot, and the last chunk
@@ -7,10 +7,14 @@
  *
  * Invariant: a chunk takes effect once, however often it is delivered. A header field holds the index of the next
  * chunk while the collection is staged, and afterwards the id of the load that wrote it.
+ *
+ * In a merging keyspace a rename costs as much as its elements, and header fields are not replicated. `chunk.merge` therefore
+ * adds to the destination itself, and the staging key holds only the index of the next chunk. Readers see the collection grow,
+ * an abandoned load deletes it, and an interrupted one leaves a part of it.
  */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { assertDefined } from '../base/assert.js';
-import { addElements, readChunk, type ChunkCursor } from '../kv/collections/chunk-copy.js';
+import { addElements, holdsAll, readChunk, type ChunkCursor } from '../kv/collections/chunk-copy.js';
 import {
   elementsOf,
   isExpiringField,
@@ -24,7 +28,7 @@ import { hasOnlyExpiredFields, suspendFieldExpiry } from '../kv/collections/fiel
 import { uint64 } from '../kv/collections/stream-id.js';
 import { CommandAborted } from '../kv/containment.js';
 import { DecodeError } from '../kv/decode-error.js';
-import { FIELD_EXPIRY_LEVEL, REDIS_7_4_LEVEL } from '../kv/feature-level.js';
+import { FIELD_EXPIRY_LEVEL, MERGE_LEVEL, REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import { COLLECTION_TYPES, type CallRequest, type CollectionType, type KeyString } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import { defineCommands, type Arguments } from './definition.js';
@@ -54,10 +58,17 @@ export interface LoadTarget {
   readonly replaces: boolean;
 }
 
-export function loadCall({ id, key, replaces, staging }: LoadTarget, chunk: CollectionChunk): CallRequest {
+export function loadCall(
+  { id, key, replaces, staging }: LoadTarget,
+  chunk: CollectionChunk,
+  merges = false,
+): CallRequest {
   const { elements, expiresAtMs, index, isLast, type } = chunk;
   const numbers = [id, Number(replaces), index, Number(isLast), expiresAtMs ?? 0].map(String);
-  return { name: 'chunk.load', args: [...[key, staging, type, ...numbers].map(latin1ToBytes), elements] };
+  return {
+    name: merges ? 'chunk.merge' : 'chunk.load',
+    args: [...[key, staging, type, ...numbers].map(latin1ToBytes), elements],
+  };
 }
 
 /** A chunk that ends a load without effect, because it has expired. */
@@ -108,6 +119,34 @@ function load(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): Load
   }
   if (isStaged) tx.rename(staging, key);
   if (isStaged || expiresAtMs !== null) tx.setExpiry(key, expiresAtMs);
+  tx.notify(RESTORED, key);
+  return 'loaded';
+}
+
+function loadInPlace(tx: Transaction, { key, replaces, staging }: LoadTarget, chunk: CollectionChunk): LoadOutcome {
+  const { expiresAtMs, index, isLast, type } = chunk;
+  const progress = isWhole(chunk) ? null : tx.get(staging);
+  const next = progress === null ? 0 : Number(stringOf(progress.source.subarray(progress.start, progress.end)));
+  if (expiresAtMs !== null && expiresAtMs <= tx.nowMs) {
+    if (next > 0) for (const each of [key, staging]) remove(tx, each);
+    return 'expired';
+  }
+  if (index < next) return 'staged';
+  const present = tx.get(key);
+  if (index === 0 && present !== null && !replaces) return 'exists';
+  if (index > 0 && present?.type !== type) return 'lost';
+  const collection = index === 0 ? tx.create(key, type) : assertDefined(tx.collection(key, type), 'the key exists');
+  // After the last chunk, only the contents tell a repetition from a gap. They are written again, since they may be the
+  // former contents, which the first chunk has cleared at another replica.
+  if (index > next && (next > 0 || !holdsAll(collection, decoded(chunk)))) return 'lost';
+  add(tx, collection, chunk);
+  tx.store(collection);
+  if (!isLast) {
+    if (index === next) tx.put(staging, latin1ToBytes(String(index + 1)), tx.nowMs + STAGING_MS);
+    return 'staged';
+  }
+  if (next > 0) remove(tx, staging);
+  if (expiresAtMs !== null) tx.setExpiry(key, expiresAtMs);
   tx.notify(RESTORED, key);
   return 'loaded';
 }
@@ -186,6 +225,16 @@ export const CHUNK_COMMANDS = defineCommands('generic', [
     arity: 10,
     keys: [1, 2, 1],
     run: (tx, args) => ({ status: load(tx, ...loadOf(args)) }),
+  },
+  {
+    ...INTERNAL,
+    level: MERGE_LEVEL,
+    name: 'chunk.merge',
+    summary: 'Add a chunk to a collection that is being copied into a merging keyspace',
+    flags: ['write'],
+    arity: 10,
+    keys: [1, 2, 1],
+    run: (tx, args) => ({ status: loadInPlace(tx, ...loadOf(args)) }),
   },
   {
     ...INTERNAL,

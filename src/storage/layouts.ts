@@ -64,7 +64,7 @@ function differenceOf(stored: StoredKeyspace, wanted: StoredKeyspace): string | 
 }
 
 /** The rule under which the directory has applied plain batches; undefined if it is not recorded. */
-function ruleOf(stored: StoredKeyspace | undefined): string | undefined {
+export function ruleOf(stored: StoredKeyspace | undefined): string | undefined {
   return stored?.conflicts === 'merge' ? stored.switchedFrom : stored?.conflicts;
 }
 

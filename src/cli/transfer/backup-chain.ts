@@ -12,7 +12,7 @@ import {
   type KeptKeys,
   type KeyHash,
 } from '../../backup/key-digest.js';
-import { elementsOf, isExpiringField } from '../../kv/collections/chunk.js';
+import { elementsOf, isExpiringField, needsOrder } from '../../kv/collections/chunk.js';
 import { chunksOf } from './input-file.js';
 
 /** An input file and its name in errors, which differ for a temporary copy. */
@@ -121,13 +121,20 @@ export async function readChain(
 
 /** The summary of a partition's last part, with the numbers of keys that all its parts give together. */
 async function withMergedCounts(part: PartSummary, links: readonly Link[]): Promise<PartSummary> {
-  let [keys, collections, expiring] = [0, 0, 0];
+  let [keys, collections, ordered, expiring] = [0, 0, 0, 0];
   for await (const item of itemsOf(links)) {
     if (beginsKey(item)) keys++;
     if (item.chunk?.index === 0) collections++;
+    if (item.chunk?.index === 0 && needsOrder(item.chunk.type)) ordered++;
     if (item.chunk?.type === 'hash') expiring += elementsOf(item.chunk).filter(isExpiringField).length;
   }
-  return { ...part, keys, ...(collections > 0 && { collections }), ...(expiring > 0 && { expiring_fields: expiring }) };
+  return {
+    ...part,
+    keys,
+    ...(collections > 0 && { collections }),
+    ...(ordered > 0 && { lists_and_streams: ordered }),
+    ...(expiring > 0 && { expiring_fields: expiring }),
+  };
 }
 
 /** The items of one part of a file, in key order. */

@@ -42,14 +42,17 @@ export class CollectionSupport {
 
   /**
    * Says why a keyspace cannot hold collections; null if it can. An unwritten database is judged by the default
-   * keyspace, and any other missing one is taken to have a leader.
+   * keyspace, and any other missing one is taken to have a leader. `needsOrder`: there are lists or streams.
    */
-  refusal(name: string, hasExpiringFields = false): CollectionRefusal | null {
+  refusal(name: string, hasExpiringFields = false, needsOrder = false): CollectionRefusal | null {
     const view = this.#viewOf(name) ?? this.#viewOf(parseDatabaseName(name)?.like);
     if (view !== undefined && !hasLeader(view)) {
+      const isMergeable = !hasExpiringFields && !needsOrder;
+      if (view.conflicts === 'merge' && isMergeable) return null;
       const able = this.#keyspaces.filter(hasLeader).map(({ keyspace }) => keyspace);
       const remedy = `a raft or semisync keyspace can${able.length === 0 ? '' : `: ${able.join(', ')}`}`;
-      const reason = `the engine ${view.engine} of keyspace ${name} holds only strings (${remedy})`;
+      const held = view.conflicts === 'merge' ? 'no lists, streams or expiring hash fields' : 'only strings';
+      const reason = `the engine ${view.engine} of keyspace ${name} holds ${held} (${remedy})${isMergeable ? ', unless it has conflicts: merge' : ''}`;
       return { code: 'unsupported_by_engine', reason };
     }
     if (this.#level >= (hasExpiringFields ? FIELD_EXPIRY_LEVEL : COLLECTIONS_LEVEL)) return null;

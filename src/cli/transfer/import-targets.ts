@@ -5,7 +5,7 @@ import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
-import { isExpiringField, sizeProblemOf, type Element } from '../../kv/collections/chunk.js';
+import { isExpiringField, needsOrder, sizeProblemOf, type Element } from '../../kv/collections/chunk.js';
 import { FUNCTIONS_LEVEL } from '../../kv/feature-level.js';
 import { COLLECTION_TYPES, type KeyString } from '../../kv/types.js';
 import { CollectionSupport, hasLeader, type CollectionRefusal } from './collection-support.js';
@@ -33,8 +33,9 @@ export class Target {
   readonly database: number | null;
   /** Names the database in a finding, unless it is 0. */
   readonly where: string;
-  readonly collectionRefusal: CollectionRefusal | null;
   readonly fieldExpiryRefusal: CollectionRefusal | null;
+  readonly #collectionRefusal: CollectionRefusal | null;
+  readonly #orderRefusal: CollectionRefusal | null;
   readonly #isTolerated: boolean;
   readonly #valueBytes: number;
   readonly #findings: Findings;
@@ -42,9 +43,10 @@ export class Target {
   constructor(facts: TargetFacts, support: CollectionSupport, findings: Findings) {
     ({ database: this.database, exists: this.exists, view: this.view } = facts);
     this.where = (this.database ?? 0) === 0 ? '' : ` in database ${this.database}`;
-    this.collectionRefusal = support.refusal(this.view.keyspace);
+    this.#orderRefusal = support.refusal(this.view.keyspace, false, true);
+    this.#collectionRefusal = support.refusal(this.view.keyspace);
     this.fieldExpiryRefusal = support.refusal(this.view.keyspace, true);
-    this.#isTolerated = facts.toleratesStringsOnly === true;
+    this.#isTolerated = facts.toleratesStringsOnly === true && this.view.conflicts !== 'merge';
     this.#valueBytes = limitsOf(this.view).value_bytes;
     this.#findings = findings;
   }
@@ -84,10 +86,15 @@ export class Target {
       : [`${what} of more than ${limit} bytes`, `: raise ${option} in the topology, up to ${ceiling}${upgrade}`];
   }
 
+  /** Says why the keyspace cannot hold a collection of this type; null if it can. */
+  refusalOf(type: string): CollectionRefusal | null {
+    return needsOrder(type) ? this.#orderRefusal : this.#collectionRefusal;
+  }
+
   /** `type` is that of a collection or of a module. */
   takesType(key: KeyString, type: string): boolean {
     const isKnown = (COLLECTION_TYPES as readonly string[]).includes(type);
-    const reason = isKnown ? this.collectionRefusal?.reason : 'Kvorum has no such type';
+    const reason = isKnown ? this.refusalOf(type)?.reason : 'Kvorum has no such type';
     if (reason === undefined) return true;
     const [subject, because] = [`of type ${type}`, `${this.where}, as ${reason}`];
     this.#findings.leaveOut(key, {

@@ -69,7 +69,9 @@ function checkLine({ collection, item }: ExportedItem, target: Target, place: st
   if (collection === undefined) return;
   checkSize(view, item.key, 0, place);
   const subject = `${place} (${shownKey(item.key)})`;
-  const refusal = collection.elements.some(isExpiringField) ? target.fieldExpiryRefusal : target.collectionRefusal;
+  const refusal = collection.elements.some(isExpiringField)
+    ? target.fieldExpiryRefusal
+    : target.refusalOf(collection.type);
   if (refusal !== null) {
     throw new KvorumError(
       refusal.code,

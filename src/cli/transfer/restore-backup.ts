@@ -148,8 +148,8 @@ async function checkCollections(
   const saved = parts.filter(({ collections = 0, keyspace }) => collections > 0 && names.has(keyspace));
   if (saved.length === 0) return;
   const support = await CollectionSupport.of(client);
-  for (const { expiring_fields: expiring = 0, keyspace } of saved) {
-    const refusal = support.refusal(names.get(keyspace) ?? keyspace, expiring > 0);
+  for (const { expiring_fields: expiring = 0, keyspace, lists_and_streams: ordered = 0 } of saved) {
+    const refusal = support.refusal(names.get(keyspace) ?? keyspace, expiring > 0, ordered > 0);
     if (refusal === null) continue;
     const detail = `The backup has hashes, lists, sets, sorted sets or streams in keyspace ${keyspace}, and ${refusal.reason}. Nothing was restored`;
     throw new KvorumError(refusal.code, detail);

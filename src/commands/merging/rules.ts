@@ -15,7 +15,7 @@ export type Intent =
   | 'sketch';
 
 const NAMES: Readonly<Partial<Record<Intent, string>>> = {
-  assign: `set setex psetex mset msetex del unlink delex rename copy restore sort flushdb flushall chunk.load
+  assign: `set setex psetex mset msetex del unlink delex rename copy restore sort flushdb flushall chunk.merge
     hset hmset hdel sadd srem smove sinterstore sunionstore sdiffstore
     zadd zrem zremrangebyrank zremrangebyscore zremrangebylex zrangestore zunionstore zinterstore zdiffstore
     geoadd georadius georadiusbymember geosearchstore`,

@@ -307,3 +307,8 @@ export class StreamOrder {
     return this.#groups.has(name) ? null : WITHOUT_GROUP;
   }
 }
+
+/** Whether a type depends on one order of all writes, so that a merging keyspace cannot hold it. */
+export function needsOrder(type: string): boolean {
+  return type === 'list' || type === 'stream';
+}

@@ -1,5 +1,10 @@
+import type { LayerCodec } from '../layers.js';
 import { parseMark } from '../marks.js';
-import type { KvBase } from '../records.js';
+import { cutRecords, keyOfCuts } from '../merged/cut-log.js';
+import { keyRecords } from '../merged/records.js';
+import { NO_RECORDS, scratchState } from '../merged/scratch.js';
+import { PREFIX, type KvBase } from '../records.js';
+import { keysOfRecords, type KeyOfRecord } from '../split.js';
 import type { KeyString } from '../types.js';
 import { decodeDottedMeta, encodeDottedMeta } from './meta.js';
 import { Origins } from './origins.js';
@@ -7,7 +12,6 @@ import { itemRecords } from './records.js';
 import { DottedState } from './state.js';
 
 const ITEMS_PER_STEP = 1000;
-const EMPTY: KvBase = { get: () => undefined, has: () => false, range: () => [] };
 
 /** Computes, in steps, the checkpoint meta of each child partition of a leaderless group. Compare ../split.ts. */
 export function* dottedMetas(
@@ -18,27 +22,49 @@ export function* dottedMetas(
 ): Generator<undefined, readonly Uint8Array[]> {
   const whole = decodeDottedMeta(meta);
   const origins = new Origins(whole.origins);
-  const codec = itemRecords(origins);
   const nothing = { size: 0, tombstones: 0, tombstoneBytes: 0, collectedTo: whole.collectedTo };
   // These states serve only as counters; their items are dropped after each step.
-  const counted = Array.from({ length: parts }, () => new DottedState(EMPTY, origins, nothing));
+  const counted = Array.from({ length: parts }, () => {
+    const plain = new DottedState(NO_RECORDS, origins, nothing);
+    return { plain, merged: scratchState(origins, plain.leaves) };
+  });
   let seen = 0;
-  for (const [record, value] of base.range(codec.prefix, codec.prefixEnd)) {
-    const key = record.slice(codec.prefix.length);
-    counted[partOf(key)]?.replace(key, null, codec.decode(key, value));
-    if (++seen % ITEMS_PER_STEP !== 0) continue;
-    for (const state of counted) {
-      state.freeze();
-      state.thaw();
+  function* count<T>(codec: LayerCodec<T>, add: (key: KeyString, value: T) => void): Generator<undefined> {
+    for (const [record, value] of base.range(codec.prefix, codec.prefixEnd)) {
+      const key = record.slice(codec.prefix.length);
+      add(key, codec.decode(key, value));
+      if (++seen % ITEMS_PER_STEP !== 0) continue;
+      for (const state of counted.flatMap(({ merged, plain }) => [merged, plain])) {
+        state.freeze();
+        state.thaw();
+      }
+      yield;
     }
-    yield;
   }
-  return counted.map(({ leaves, size, tombstoneBytes, tombstones }) =>
-    encodeDottedMeta({ ...whole, size, tombstones, tombstoneBytes, leaves: leaves.encode() }),
+  yield* count(itemRecords(origins), (key, item) => counted[partOf(key)]?.plain.replace(key, null, item));
+  yield* count(keyRecords(origins), (key, state) => counted[partOf(key)]?.merged.replace(key, null, state));
+  yield* count(cutRecords(origins), (record, cuts) =>
+    counted[partOf(keyOfCuts(record))]?.merged.logCuts(keyOfCuts(record), cuts),
+  );
+  return counted.map(({ merged, plain: { leaves, size, tombstoneBytes, tombstones } }) =>
+    encodeDottedMeta({
+      ...whole,
+      size,
+      tombstones,
+      tombstoneBytes,
+      leaves: leaves.encode(),
+      ...(whole.merged && { merged: { ...whole.merged, ...merged.counts } }),
+    }),
   );
 }
 
-/** The key that a checkpoint record belongs to. */
-export function keyOfDotted(record: string): KeyString {
-  return record.startsWith('i') ? record.slice(1) : parseMark(record.slice(1)).key;
+/** Finds the keys of the records in records.ts and ../merged/records.ts. `base` must not change while the result is in use. */
+export function keysOfDotted(base: KvBase): KeyOfRecord {
+  const ownerOf = keysOfRecords(base);
+  return (record) => {
+    const [prefix, rest] = [record[0], record.slice(1)];
+    if (prefix === 'i' || prefix === 'k') return rest;
+    if (prefix === PREFIX.element) return ownerOf(record);
+    return prefix === 'c' ? keyOfCuts(rest) : parseMark(rest).key;
+  };
 }

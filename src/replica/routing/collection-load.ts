@@ -4,9 +4,10 @@ import { HASH_SLOTS, hashTag, partitionOf } from '../../base/hash-slot.js';
 import { loadCall, STAGING_PREFIX, type LoadOutcome, type LoadTarget } from '../../commands/chunks.js';
 import { isError } from '../../commands/replies.js';
 import { COLLECTIONS_LEVEL } from '../../commands/table.js';
-import { hasExpiringFields, isWhole, type CollectionChunk } from '../../kv/collections/chunk.js';
+import { hasExpiringFields, isWhole, needsOrder, type CollectionChunk } from '../../kv/collections/chunk.js';
 import { FIELD_EXPIRY_LEVEL } from '../../kv/feature-level.js';
 import type { Command, CommandResult, KeyString } from '../../kv/types.js';
+import { merges } from '../capabilities.js';
 import type { Keyspace, Router } from '../router.js';
 
 /** The longest hash tag that a staging key takes over from its destination. */
@@ -34,11 +35,13 @@ export class CollectionLoad {
   readonly #limits: Keyspace['limits'];
   readonly #hashSeed: number | undefined;
   readonly #target: Omit<LoadTarget, 'staging'>;
+  readonly #merges: boolean;
   #staging: KeyString | null = null;
 
-  constructor(router: Pick<Router, 'configOf'>, { limits, name }: Keyspace, target: Omit<LoadTarget, 'staging'>) {
-    this.#limits = limits;
-    this.#hashSeed = router.configOf(name)?.hashSeed;
+  constructor(router: Pick<Router, 'configOf'>, keyspace: Keyspace, target: Omit<LoadTarget, 'staging'>) {
+    this.#limits = keyspace.limits;
+    this.#merges = merges(keyspace);
+    this.#hashSeed = router.configOf(keyspace.name)?.hashSeed;
     this.#target = target;
   }
 
@@ -46,7 +49,10 @@ export class CollectionLoad {
     const { id, key } = this.#target;
     const staging = isWhole(chunk) ? key : (this.#staging ??= stagingKey(key, id, this.#hashSeed));
     const { keyBytes, valueBytes } = this.#limits;
-    return { operations: [], calls: { list: [loadCall({ ...this.#target, staging }, chunk)], keyBytes, valueBytes } };
+    return {
+      operations: [],
+      calls: { list: [loadCall({ ...this.#target, staging }, chunk, this.#merges)], keyBytes, valueBytes },
+    };
   }
 }
 
@@ -70,7 +76,12 @@ export function collectionsRefusal(
   const type = chunks[0]?.type;
   if (type === undefined) return null;
   if (!keyspace.can.order) {
-    const detail = `The engine ${keyspace.engine} of keyspace ${keyspace.name} cannot hold a ${type}: use a raft or semisync keyspace`;
+    const ordered =
+      chunks.find((chunk) => needsOrder(chunk.type))?.type ??
+      (chunks.some(hasExpiringFields) ? 'hash with expiring fields' : null);
+    if (ordered === null && merges(keyspace)) return null;
+    const remedy = `use a raft or semisync keyspace${ordered === null ? ', or conflicts: merge' : ''}`;
+    const detail = `The engine ${keyspace.engine} of keyspace ${keyspace.name} cannot hold a ${ordered ?? type}: ${remedy}`;
     return new KvorumError('unsupported_by_engine', detail);
   }
   const { current = Infinity, waitsFor = [] } = router.featureLevel ?? {};

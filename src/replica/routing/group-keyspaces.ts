@@ -1,6 +1,7 @@
 import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
+import { plainRuleOf } from '../../config/conflicts.js';
 import type {
   KeyspaceConfig,
   LeaderlessKeyspaceConfig,
@@ -107,7 +108,7 @@ export class GroupKeyspaces {
       limits: this.limits,
       consistency: config.reads,
       writes: config.writes,
-      conflicts: config.conflicts,
+      conflicts: plainRuleOf(config),
       ordered: topology.keyspaces
         .filter(({ engine }) => engine === 'raft' || engine === 'semisync')
         .map(({ name }) => name),

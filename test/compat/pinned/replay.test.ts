@@ -37,8 +37,10 @@ t.test('each entry has its recorded outcome; a change needs a new feature level'
 
 t.test('each command has a record', async (t) => {
   const levels = [...new Set(LOGS.map(({ level }) => level))];
-  // PFSELFTEST reads no key, and is slow.
-  const specs = [...CALLS.values(), ...CHUNK_COMMANDS].filter(({ name }) => name !== 'pfselftest');
+  // PFSELFTEST reads no key, and is slow. No log holds `chunk.merge`: a merge batch carries its effects.
+  const specs = [...CALLS.values(), ...CHUNK_COMMANDS].filter(
+    ({ name }) => name !== 'pfselftest' && name !== 'chunk.merge',
+  );
   const missing = specs.flatMap(({ level: first, name, writes }) => {
     const recorded = levels.filter((level) => level >= first);
     return (writes && recorded.length === 0 ? [first] : recorded)

@@ -5,6 +5,7 @@ import type { BackupItem, BackupValue } from '../../../backup/items.js';
 import { CAPABILITY } from '../../../base/releases.js';
 import { elementsOf, isWhole, sizeProblemOf } from '../../../kv/collections/chunk.js';
 import type { KeyString } from '../../../kv/types.js';
+import { merges } from '../../../replica/capabilities.js';
 import { CollectionLoad, collectionsRefusal, loadOutcomeOf } from '../../../replica/routing/collection-load.js';
 import type { Keyspace, WriteOptions, WriteWaiter } from '../../../replica/router.js';
 import { textOfBytes } from '../format/bytes.js';
@@ -61,7 +62,9 @@ export function restoreItems(
       const outcome = loadOutcomeOf(result, shownKey(key));
       if (outcome instanceof KvorumError) {
         // A failover may drop or delay the preceding chunk of this request. A retry of the request fills that gap.
-        if (outcome.code === 'collection_incomplete' && items[at - 1]?.key === key) isOvertaken = true;
+        // In a merging keyspace, the earlier chunks may still be on their way from another replica.
+        if (outcome.code === 'collection_incomplete' && (items[at - 1]?.key === key || merges(keyspace)))
+          isOvertaken = true;
         else failure ??= outcome;
       } else if (chunk?.isLast === true && outcome === 'expired') expired++;
       else if (chunk?.isLast === true) keys++;

@@ -1,5 +1,7 @@
 import { parseOriginLog, type GroupId, type LogIndex } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
+import { plainRuleOf } from '../../../config/conflicts.js';
+import { PLAIN_RULES, type PlainRule } from '../../../config/topology.js';
 import { decodeBatch as decodeOriginBatch } from '../../../engines/leaderless/batch-codec.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import { decodeBatch } from '../../../kv/batch-reader.js';
@@ -8,6 +10,7 @@ import { decodeDottedMeta } from '../../../kv/dotted/meta.js';
 import { KvStateMachine } from '../../../state-machine/index.js';
 import type { KvBase } from '../../../kv/records.js';
 import type { Item, KeyString, KvReader } from '../../../kv/types.js';
+import { ruleOf } from '../../../storage/layouts.js';
 import type { Replay } from '../../../storage/wal/replay.js';
 import { recoverLogs } from '../../groups/leaderless/recover.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
@@ -56,12 +59,14 @@ function orderedState({ group, log, mark, store }: StoppedGroup, { committedOnly
 }
 
 function leaderlessState(
-  { replay }: StoppedDirectory,
-  { group, mark, store }: StoppedGroup,
+  stopped: StoppedDirectory,
+  { group, keyspace, mark, store }: StoppedGroup,
   { nowMs }: StateOptions,
 ): StoppedState {
+  const { replay } = stopped;
   const meta = mark?.meta ?? null;
-  const conflicts = meta === null ? conflictsIn(replay, group) : decodeDottedMeta(meta).conflicts;
+  const conflicts =
+    meta === null ? (recordedRule(stopped, keyspace) ?? conflictsIn(replay, group)) : decodeDottedMeta(meta).conflicts;
   const kv = DottedKv.open(store ?? EMPTY, meta, { conflicts, conflictLog: 0 });
   const { origins } = recoverLogs(group, replay.groups, { vector: new Map(kv.vector), boots: new Map(kv.boots) });
   let waiting = origins
@@ -74,6 +79,14 @@ function leaderlessState(
   }
   kv.reader.nowMs = nowMs;
   return { reader: kv.reader, unsure: waiting.length };
+}
+
+/** The rule for plain batches that the keyspace's record or IDENTITY states; undefined if neither does. */
+function recordedRule(stopped: StoppedDirectory, keyspace: string): PlainRule | undefined {
+  const config = recordsIn(stopped).find((record) => record.config.name === keyspace)?.config;
+  if (config !== undefined && 'conflicts' in config) return plainRuleOf(config);
+  const rule = ruleOf(stopped.identity.layouts?.find(({ name }) => name === keyspace));
+  return PLAIN_RULES.find((each) => each === rule);
 }
 
 /**

@@ -4,7 +4,7 @@ import type { Scheduler } from '../../../base/scheduler.js';
 import { partitionOf } from '../../../base/hash-slot.js';
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { nextBallot } from '../../../engines/semisync/ballot.js';
-import { dottedMetas, keyOfDotted } from '../../../kv/dotted/split.js';
+import { dottedMetas, keysOfDotted } from '../../../kv/dotted/split.js';
 import { keysOfRecords, metasAfter, metasOfParts, recordsOfPart, updateOfPart } from '../../../kv/split.js';
 import type { KeyString } from '../../../kv/types.js';
 import type { CheckpointMark, CheckpointStore, KeyRange, Storage } from '../../../storage/storage.js';
@@ -90,7 +90,7 @@ async function writeAll(
       (await finish((ordered ? metasOfParts : dottedMetas)(store, meta, groups.length, partOf), scheduler));
     const write = async (child: CheckpointStore, part: number): Promise<void> => {
       if (isComplete(child)) return; // The child was completed before a restart.
-      const keyOf = ordered ? keysOfRecords(store) : keyOfDotted;
+      const keyOf = ordered ? keysOfRecords(store) : keysOfDotted(store);
       const own = { keyOf, belongs: (key: KeyString): boolean => partOf(key) === part };
       const { changes, dropped } =
         written === null

@@ -16,6 +16,7 @@ import type { KeyString } from '../../../kv/types.js';
 import type { BackupItem } from '../../../backup/items.js';
 import { SnapshotChunkReader } from '../../../storage/checkpoint/snapshot-chunks.js';
 import type { SnapshotSource } from '../../../storage/storage.js';
+import { copyOfMerged } from './merged-copy.js';
 import type { CopiedCollection, KeyKind, StateCopy } from '../../group-admin.js';
 
 type Contents = Pick<StateCopy, 'hasExpiringFields' | 'search'>;
@@ -114,9 +115,10 @@ function* searchRange(
  * Copies a leaderless group for a backup. Tombstones are omitted, because restored keys are new writes and so win over
  * every delete.
  */
-export function copyOfLeaderless(source: SnapshotSource | null): StateCopy {
+export function copyOfLeaderless(source: SnapshotSource | null, nowMs = 0): StateCopy {
   if (source === null) return { ...EMPTY, history: '' };
-  const { counter, origins, size } = decodeDottedMeta(source.mark.meta);
+  const { conflicts, counter, merged, origins, size } = decodeDottedMeta(source.mark.meta);
+  if (merged !== undefined) return copyOfMerged(source, conflicts, nowMs);
   const records = itemRecords(new Origins(origins));
   const { prefix, prefixEnd } = records;
   const decode: Decode = (key, record) => itemOf(key, records.decode(key, record));

@@ -63,7 +63,7 @@ export class LeaderlessMember implements GroupMember {
   readonly scrubber: Scrub;
   /** The room on this replica's disk; null if it is not monitored. */
   readonly disks: GroupDisks | null;
-  readonly copy = (): ReturnType<Transfers['copyItems']> => this.#transfers.copyItems();
+  readonly copy = (): ReturnType<Transfers['copyItems']> => this.#transfers.copyItems(this.#options.time.nowMs());
   withholdsState = false;
   readonly #options: LeaderlessMemberOptions;
   readonly #replicationWaits: ReplicationWaits;

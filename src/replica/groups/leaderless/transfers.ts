@@ -117,8 +117,8 @@ export class Transfers extends StateTransfers {
     return pinned && new Map([...pinned].map(([origin, seq]) => [originLog(group, origin), { index: logIndex(seq) }]));
   }
 
-  async copyItems(): Promise<StateCopy> {
-    return copyOfLeaderless(await this.copy(this.#options.member.store));
+  async copyItems(nowMs: number): Promise<StateCopy> {
+    return copyOfLeaderless(await this.copy(this.#options.member.store), nowMs);
   }
 
   get checkpointCount(): LogIndex {

@@ -35,7 +35,8 @@ export class Member {
   kv: DottedKv;
   readonly #group: Group;
   #sorted: string[] = [];
-  readonly #base: KvBase = {
+  meta: Uint8Array = new Uint8Array(0);
+  readonly base: KvBase = {
     get: (key) => this.records.get(key),
     has: (key) => this.records.has(key),
     range: (start, end, isReverse) => {
@@ -47,7 +48,7 @@ export class Member {
   constructor(group: Group, name: string) {
     this.#group = group;
     this.origin = originOf(replicaId(name), '0'.repeat(16));
-    this.kv = DottedKv.open(this.#base, null, OPTIONS);
+    this.kv = DottedKv.open(this.base, null, OPTIONS);
   }
 
   get reader() {
@@ -111,6 +112,13 @@ export class Member {
     shadow.finish({ whole, vector, boots, counter, collectedTo });
   }
 
+  /** Opens the checkpoint that consists of `records` and `meta`. */
+  open(meta = this.meta): void {
+    this.meta = meta;
+    this.#sorted = [...this.records.keys()].sort();
+    this.kv = DottedKv.open(this.base, meta, OPTIONS);
+  }
+
   /** Writes a checkpoint and opens it. Returns the bytes of its records. */
   restart(): number {
     const { records } = this;
@@ -121,8 +129,7 @@ export class Member {
       if (value === null) records.delete(key);
       else records.set(key, value.slice());
     }
-    this.#sorted = [...records.keys()].sort();
-    this.kv = DottedKv.open(this.#base, frozen.meta, OPTIONS);
+    this.open(frozen.meta);
     return [...records].reduce((sum, [key, value]) => sum + key.length + value.length, 0);
   }
 }

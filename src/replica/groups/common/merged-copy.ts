@@ -1,0 +1,53 @@
+import type { BackupItem } from '../../../backup/items.js';
+import { assertDefined } from '../../../base/assert.js';
+import { LIMITS } from '../../../base/limits.js';
+import type { PlainRule } from '../../../config/topology.js';
+import { chunksOf } from '../../../kv/collections/chunk-copy.js';
+import { collectionIn } from '../../../kv/collections/open-collection.js';
+import { DottedKv } from '../../../kv/dotted/index.js';
+import type { KvBase } from '../../../kv/records.js';
+import type { Item, KeyString, KvReader } from '../../../kv/types.js';
+import type { SnapshotSource } from '../../../storage/storage.js';
+import type { CopiedCollection, KeyKind, StateCopy } from '../../group-admin.js';
+
+const PAGE = { end: null, limit: 1024, maxBytes: 4 * 1024 * 1024 } as const;
+
+/** Copies the keys that a merging group shows at `nowMs`. A restore makes new writes of them, so no metadata is needed. */
+export function copyOfMerged(source: SnapshotSource, conflicts: PlainRule, nowMs: number): StateCopy {
+  const base = assertDefined(source.reader, 'a snapshot of pairs has a reader');
+  const { reader } = DottedKv.open(base, source.mark.meta, { conflicts, conflictLog: 0 });
+  reader.nowMs = nowMs;
+  let start: KeyString | null = '';
+  return {
+    revision: reader.revision,
+    keys: reader.size,
+    history: '',
+    next(maxBytes) {
+      if (start === null) return null;
+      const page = reader.scan({ ...PAGE, start, maxBytes });
+      start = page.next;
+      return page.items.map(([key, item]) => copyOfItem(base, key, item));
+    },
+    search: (wanted) => search(reader, wanted),
+    hasExpiringFields: () => false,
+    close: () => source.close(),
+  };
+}
+
+function copyOfItem(base: KvBase, key: KeyString, item: Item): BackupItem | CopiedCollection {
+  const { expiresAtMs = null, modRevision: revision, siblings = [item], type } = item;
+  if (type === undefined)
+    return { key, revision, values: siblings.map(({ end, source, start }) => ({ source, start, end, expiresAtMs })) };
+  return { key, revision, type, expiresAtMs, chunks: () => chunksOf(() => collectionIn(base, key, item), expiresAtMs) };
+}
+
+function* search(reader: KvReader, wanted: readonly KeyKind[]): Generator<void, readonly KeyKind[], undefined> {
+  const missing = new Set(wanted);
+  for (let start: KeyString | null = ''; start !== null && missing.size > 0; yield) {
+    const { items, next } = reader.scan({ ...PAGE, start });
+    if (items.some(([key]) => key.length > LIMITS.shortKeyBytes)) missing.delete('long');
+    if (items.some(([, { type }]) => type !== undefined)) missing.delete('collection');
+    start = next;
+  }
+  return wanted.filter((kind) => !missing.has(kind));
+}
