@@ -230,7 +230,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     return toWriteResult(await this.requests.call({ ...request, headers: conditions(options) }, options));
   }
 
-  /** Writes several keys atomically. Not available in leaderless keyspaces. */
+  /** Writes several keys atomically. A leaderless keyspace needs `conflicts: merge`. */
   async mput(
     entries: Iterable<
       readonly [Bytes, Value] | { readonly key: Bytes; readonly value: Value; readonly ttlMs?: number }
@@ -271,7 +271,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     return body === null ? null : toWriteResult(body);
   }
 
-  /** Deletes several keys atomically. Not available in leaderless keyspaces. */
+  /** Deletes several keys atomically. A leaderless keyspace needs `conflicts: merge`. */
   async mdelete(keys: readonly Bytes[], options: BatchOptions = {}): Promise<BatchResult> {
     checkOptions('mdelete', options, BATCH);
     return await this.#deleteStored(this.#storedKeys('mdelete', keys), options);
@@ -304,7 +304,8 @@ export class KvorumClient extends AdminClient implements Disposable {
 
   /**
    * Adds to a signed 64-bit counter atomically, and resolves to the sum. An absent key counts as 0. Counters beyond
-   * 2^53 need a bigint as `by`. Not available in leaderless keyspaces.
+   * 2^53 need a bigint as `by`. A leaderless keyspace needs `conflicts: merge`. It does not deduplicate, so
+   * there an increment is not sent again after `outcome_unknown`.
    */
   incr(key: Bytes, by?: number, options?: IncrOptions): Promise<number>;
   incr(key: Bytes, by: bigint, options?: IncrOptions): Promise<bigint>;
@@ -316,7 +317,8 @@ export class KvorumClient extends AdminClient implements Disposable {
     const stored = this.#keyPrefix.key(key);
     const body = { by: String(by), ...writeBody(options) };
     const request = write('POST', `${this.#path(stored)}/incr${levelOf(options)}`, body, options);
-    const sum = String((await this.#callSince03('incr', { ...request, keys: [stored] }, options))['value']);
+    const answer = await this.#callSince03('incr', { ...request, keys: [stored], isOnce: true }, options);
+    const sum = String(answer['value']);
     if (typeof by === 'bigint') return BigInt(sum);
     if (Number.isSafeInteger(Number(sum))) return Number(sum);
     const detail = `The increment has taken effect, but a number cannot hold the sum ${sum}: call incr with a bigint`;
@@ -325,7 +327,7 @@ export class KvorumClient extends AdminClient implements Disposable {
 
   /**
    * Sets or renews the time to live of a key, without sending its value. Resolves to false if the key does not exist.
-   * Not available in leaderless keyspaces.
+   * A leaderless keyspace needs `conflicts: merge`.
    */
   async expire(key: Bytes, ttlMs: number, options: ExpireOptions = {}): Promise<boolean> {
     checkOptions('expire', { ttlMs: ttlMs ?? null }, ['ttlMs']);
@@ -385,7 +387,7 @@ export class KvorumClient extends AdminClient implements Disposable {
 
   /**
    * Runs a Redis data command: `await client.command(['HSET', key, field, value])`. It is not deduplicated, so a write
-   * is not sent again after `outcome_unknown`. Not available in leaderless keyspaces.
+   * is not sent again after `outcome_unknown`. A leaderless keyspace needs `conflicts: merge`.
    */
   async command(command: Command, options: CommandOptions = {}): Promise<Reply> {
     return toReply((await this.#runCommands('command', commandJson(command), options))['reply']);

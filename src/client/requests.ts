@@ -43,7 +43,7 @@ export interface Request {
   readonly isNamed?: boolean;
   /** Set for a write that the server cannot deduplicate, which is retried like those of leaderless keyspaces. */
   readonly isUnnamed?: boolean;
-  /** Set with `isUnnamed` for a write that must not take effect twice, and so is never sent again. */
+  /** Set for a write that must not take effect twice, and so is sent again only if the server deduplicates it. */
   readonly isOnce?: boolean;
 }
 
@@ -235,8 +235,9 @@ export class Requests {
     if (kind === 'read') return { failover, isRead: true, repeats: 'always' };
     if (kind !== 'write')
       return { failover: failover && kind === 'change' && 'to-connect', isRead: false, repeats: 'never' };
-    if (isOnce || (!retryWrites && !isNamed)) return { failover, isRead: false, repeats: 'never' };
-    return { failover, isRead: false, repeats: isUnnamed || this.#isLeaderless ? 'when-broken' : 'always' };
+    if (!retryWrites && !isNamed) return { failover, isRead: false, repeats: 'never' };
+    if (!isUnnamed && !this.#isLeaderless) return { failover, isRead: false, repeats: 'always' };
+    return { failover, isRead: false, repeats: isOnce ? 'never' : 'when-broken' };
   }
 
   get #isLeaderless(): boolean {

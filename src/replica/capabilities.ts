@@ -1,4 +1,5 @@
 import type { EngineName } from '../config/topology.js';
+import { MERGE_LEVEL } from '../kv/feature-level.js';
 import { LEVELS, type Capabilities, type Consistency, type Keyspace } from './keyspace.js';
 
 /**
@@ -78,3 +79,9 @@ export function merges({ leaderless }: Pick<Keyspace, 'leaderless'>): boolean {
 export function runsCalls(keyspace: Pick<Keyspace, 'can' | 'leaderless'>): boolean {
   return keyspace.can.order || merges(keyspace);
 }
+
+/** The remedy in the refusal of a request that needs `runsCalls`, or `can.order`. */
+export const ADVICE = {
+  calls: `Set conflicts: merge (feature level ${MERGE_LEVEL}), or use a raft keyspace`,
+  order: 'Use a raft keyspace',
+} as const;

@@ -201,7 +201,7 @@ export interface Keyspace {
   /**
    * Submits any command, which is encoded before the call returns. A leaderless keyspace accepts only single
    * unconditional puts and deletes, and refuses conditions, increments, appends, atomic batches and client sequence
-   * numbers with `unsupported_by_engine`.
+   * numbers with `unsupported_by_engine`. A merging one also accepts calls, increments and batches (`runsCalls`).
    */
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void;
   /**

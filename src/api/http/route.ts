@@ -6,7 +6,7 @@
 
 import type { Keyspace, Unwritten } from '../../replica/router.js';
 import { prepareUnwritten } from '../databases.js';
-import { refusedWithoutOrder } from '../leaderless.js';
+import { checkEngine, needsCalls, needsOrder, type EngineNeed } from '../leaderless.js';
 import { checkNeed, checkUse, type Need, type Used } from './middleware/authorize.js';
 import { detailsOf } from './middleware/audit.js';
 import type { Exchange } from './exchange.js';
@@ -87,6 +87,8 @@ interface Declaration<F> extends Shared {
    * Makes leaderless keyspaces refuse the route. The text begins the error message, and says why a leader is needed.
    */
   readonly needsOrder?: string;
+  /** Like `needsOrder`, but merging keyspaces serve the route. */
+  readonly needsCalls?: string;
   /** Whether a write may add a key, and so creates an unwritten database. By default all but a DELETE may. */
   readonly addsKeys?: (values: ValuesOf<F>, unwritten: Unwritten) => boolean;
   /** The write honours If-Match and If-None-Match; other writes refuse them. */
@@ -105,13 +107,19 @@ interface Declaration<F> extends Shared {
 
 type Reader = readonly [string, Field<unknown>['read']];
 
+function engineNeedOf(declared: Pick<Declaration<Fields>, 'needsCalls' | 'needsOrder'>): EngineNeed | undefined {
+  if (declared.needsOrder !== undefined) return needsOrder(declared.needsOrder);
+  return declared.needsCalls === undefined ? undefined : needsCalls(declared.needsCalls);
+}
+
 /** Compiles a declaration into a route, whose handler parses the fields, checks rights and then calls `handle`. */
 export function route<const F extends Fields = Fields>(
   method: Method,
   path: string,
   { operation, perKeyspace, bodyBytes = 'small', ...declared }: Declaration<F>,
 ): RouteSpec {
-  const { bodyIs, conditional, description, handle, id, needs, needsOrder, open, response, summary, tag } = declared;
+  const { bodyIs, conditional, description, handle, id, needs, open, response, summary, tag } = declared;
+  const engineNeed = engineNeedOf(declared);
   const { isAudited = needs === 'admin' && method !== 'GET' } = declared;
   const fields: readonly (readonly [string, Described | Field<unknown>])[] = Object.entries(declared.fields ?? {});
   const isFirst = (field: Described): boolean => field.path !== undefined && open === undefined;
@@ -155,15 +163,13 @@ export function route<const F extends Fields = Fields>(
       const opened = open?.(exchange);
       if (opened === null) return;
       const keyspace = opened?.keyspace ?? exchange.keyspace();
-      if (needsOrder !== undefined && !keyspace.can.order) {
-        throw refusedWithoutOrder(exchange.router, keyspace, needsOrder);
-      }
+      checkEngine(exchange.router, keyspace, engineNeed);
       const values: Record<string, unknown> = {};
       for (const [name, read] of first) values[name] = read(exchange, null, keyspace);
       const body = opened?.body ?? readBody(exchange);
       if (body !== null) names?.checkBody(body, impliedKeyspace(exchange));
       if (exchange.audited !== null) exchange.audited.details = detailsOf(exchange.query, body, described);
-      if (needsOrder !== undefined) refuseItemFields(exchange, body, keyspace, expires);
+      if (engineNeed !== undefined) refuseItemFields(exchange, body, keyspace, expires);
       for (const [name, read] of others) values[name] = read(exchange, body, keyspace);
       if (needs === 'read' || needs === 'write') {
         const { uses } = declared;

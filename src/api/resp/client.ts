@@ -7,7 +7,7 @@ import type { KvorumError } from '../../base/errors/error.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { Semaphore } from '../../base/semaphore.js';
 import type { Shares } from '../../base/shares.js';
-import type { Keyspace, Router, RequestOptions } from '../../replica/router.js';
+import type { Keyspace, Router } from '../../replica/router.js';
 import type { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import type { FailedLogin } from '../logins.js';
@@ -22,6 +22,7 @@ import type { MemoryCap } from './memory.js';
 import type { Monitors } from './monitors.js';
 import type { Notifications } from './notifications.js';
 import type { Pause } from './pause.js';
+import type { PlacedSession } from './placed-session.js';
 import type { Rate } from './rate.js';
 import type { RespVersion } from './reply-writer.js';
 import type { ScanCursors } from './scan-cursors.js';
@@ -192,8 +193,8 @@ export interface Client extends PushTarget {
   readonly blocked: boolean;
   /** Ends a blocked command, with an error or as on timeout. Returns false if there is none. */
   unblock(withError: boolean): boolean;
-  /** The options with which a listing reflects all that the connection has seen in the keyspace. */
-  positionIn(keyspace: Keyspace): RequestOptions | undefined;
+  /** The connection's session in a keyspace; null if it needs none there. */
+  sessionIn(keyspace: Keyspace): PlacedSession | null;
   buffers(): ClientBuffers;
   /** CLIENT KILL: closes the connection immediately, or after the reply to a pop that is in flight. */
   kill(): void;

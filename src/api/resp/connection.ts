@@ -10,7 +10,7 @@ import { KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Reply } from '../../commands/types.js';
 import type { CommandResult, KvReader } from '../../kv/types.js';
-import type { Keyspace, ReadWaiter, WriteWaiter, RequestOptions } from '../../replica/router.js';
+import type { Keyspace, ReadWaiter, WriteWaiter } from '../../replica/router.js';
 import type { BufferHolder, BufferPool } from './buffer-pool.js';
 import { addressText, type Client, type ClientBuffers, type ServerView } from './client.js';
 import { lingeringClose } from './lingering-close.js';
@@ -21,6 +21,7 @@ import { DatabaseGate } from './database-gate.js';
 import { Dispatcher } from './dispatcher.js';
 import { LOGIN_PAUSE_BYTES } from './limits.js';
 import type { Lookups } from './lookups.js';
+import type { PlacedSession } from './placed-session.js';
 import { QueryBuffer } from './query-buffer.js';
 import { Refusal } from './replies.js';
 import { ReplyQueue } from './reply-queue.js';
@@ -213,8 +214,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     return this.#dispatcher.waits || this.#data.blocking?.isBlocked === true || this.server.pause.has(this);
   }
 
-  positionIn(keyspace: Keyspace): RequestOptions | undefined {
-    return this.#data.sessionIn(keyspace)?.request().options;
+  sessionIn(keyspace: Keyspace): PlacedSession | null {
+    return this.#data.sessionIn(keyspace);
   }
 
   unblock(withError: boolean): boolean {

@@ -321,7 +321,7 @@ export class DataCommands {
       if (++used % PROGRESS_ARGUMENTS === 0) keepAlive();
     }
     const refused =
-      leaderlessRefusal(keyspace, connection.server.router, plan.needsLeader) ??
+      leaderlessRefusal(keyspace, connection.server.router, plan.need) ??
       redirection(connection, keys) ??
       writeRefusal(connection);
     if (refused !== null) {

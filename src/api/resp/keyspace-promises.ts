@@ -1,3 +1,4 @@
+import { keysOfCommand } from '../../commands/command-keys.js';
 import type { CommandResult, Command, KvReader } from '../../kv/types.js';
 import type {
   Consistency,
@@ -7,6 +8,8 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../../replica/router.js';
+import type { Client } from './client.js';
+import { inSession } from './placed-session.js';
 
 /** Keyspace.submit as a promise, for commands that make several requests in sequence. */
 export function submitted(keyspace: Keyspace, command: Command, options?: WriteOptions): Promise<CommandResult> {
@@ -24,6 +27,20 @@ export function submitted(keyspace: Keyspace, command: Command, options?: WriteO
     };
     keyspace.submit(command, waiter, 0, options);
   });
+}
+
+/** Like `submitted`, within the session of a connection. */
+export async function submittedBy(
+  client: Client,
+  keyspace: Keyspace,
+  command: Command,
+  options?: WriteOptions,
+): Promise<CommandResult> {
+  const session = client.sessionIn(keyspace);
+  const keys = keysOfCommand(command);
+  const result = await submitted(keyspace, command, inSession(options, session?.request(keys)));
+  session?.observeWrite(keys, result);
+  return result;
 }
 
 /** Keyspace.read as a promise. The reader is valid only during the call of `look`. */

@@ -1,7 +1,5 @@
-import type { Revision } from '../../base/brand.js';
-import type { Dot } from '../../base/dot.js';
 import type { KvorumError } from '../../base/errors/error.js';
-import type { KeyString } from '../../kv/types.js';
+import type { CommandResult, KeyString } from '../../kv/types.js';
 import type { Keyspace, Partitions, ReadWaiter, RequestOptions, Seen, WriteWaiter } from '../../replica/router.js';
 import { mergeSeen, splitMarks } from '../../replica/routing/position/position.js';
 
@@ -58,17 +56,13 @@ export class PlacedSession {
 
   #waiter(keys: readonly KeyString[]): SessionRequest['waiter'] {
     const connection = this.#connection;
-    const wrote = (partition: number, counter: Revision, dot: Dot | undefined): void => {
-      if (dot !== undefined) this.#observe(partition, { dots: [dot], counter });
-    };
     return {
       onPut: (token, created, revision, dot) => {
-        wrote(this.#follow().of(keys[0] ?? ''), revision, dot);
+        if (dot !== undefined) this.observeWrite(keys, { revision, dot });
         connection.onPut(token, created, revision, dot);
       },
       onResult: (token, result) => {
-        const partition = this.#follow().of(keys[0] ?? '');
-        for (const part of result.parts ?? [{ ...result, partition }]) wrote(part.partition, part.revision, part.dot);
+        this.observeWrite(keys, result);
         connection.onResult(token, result);
       },
       onReadable: (token, reader, reply) => {
@@ -85,6 +79,14 @@ export class PlacedSession {
         if (isBehind(error)) connection.dismiss();
       },
     };
+  }
+
+  /** Advances the session past a write of `keys`. */
+  observeWrite(keys: readonly KeyString[], result: Pick<CommandResult, 'dot' | 'parts' | 'revision'>): void {
+    const first = this.#follow().of(keys[0] ?? '');
+    for (const { dot, partition, revision } of result.parts ?? [{ ...result, partition: first }]) {
+      if (dot !== undefined) this.#observe(partition, { dots: [dot], counter: revision });
+    }
   }
 
   #observe(partition: number, mark: Seen): void {

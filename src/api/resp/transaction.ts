@@ -49,6 +49,7 @@ const LIMIT_CODES: ReadonlySet<string> = new Set([
   'empty_key',
   'key_too_large',
   'request_too_large',
+  'unsupported_by_engine',
   'value_too_large',
 ]);
 

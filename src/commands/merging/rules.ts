@@ -52,11 +52,11 @@ export function needsOrder(what: string): string {
   return `${what} needs one order of all writes, which a keyspace with conflicts: merge does not have. Use a keyspace with the engine raft`;
 }
 
-/** Why a merging keyspace refuses a call; null if it does not, and for a call that is no data command. */
-export function mergeRefusal(name: string, args: Arguments): string | null {
-  if (!INTENTS.has(name)) return ALL_CALLS.get(name)?.writes === true ? needsOrder(name.toUpperCase()) : null;
+/** Names the command, or its option, for which a merging keyspace refuses a call; null if it does not, and for a script. */
+export function orderedPartOf(name: string, args: Arguments): string | null {
+  if (!INTENTS.has(name)) return ALL_CALLS.get(name)?.writes === true ? name.toUpperCase() : null;
   const option = refusedOption(name, args);
-  return option === null ? null : needsOrder(`${name.toUpperCase()} with ${option}`);
+  return option === null ? null : `${name.toUpperCase()} with ${option}`;
 }
 
 function refusedOption(name: string, args: Arguments): string | null {

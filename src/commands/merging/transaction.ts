@@ -14,16 +14,14 @@ import type { CollectionType, Item, KeyEvent, KeyString } from '../../kv/types.j
 import type { Arguments, CallSpec } from '../definition.js';
 import { StagedTransaction, type KeysBelow, type StagingOptions } from '../transaction.js';
 import type { EffectRecorder, Target } from './recorder.js';
-import { intentOf, mergeRefusal, needsOrder, type Intent } from './rules.js';
+import { intentOf, needsOrder, orderedPartOf, type Intent } from './rules.js';
 
 const FLUSHED_PAGE = { end: null, limit: 1000, maxBytes: LIMITS.scanBytes } as const;
 
-function refuse(reason: string): never {
-  throw new CommandAborted(`ERR ${reason}`);
-}
-
 /** A transaction that also records its writes as the effects of a merging keyspace. */
 export class RecordingTransaction extends StagedTransaction {
+  /** Set if a call needs one order. The whole request then fails: Redis would have run the call, so no script expects it. */
+  refusal: string | null = null;
   readonly #recorder: EffectRecorder;
   #intent: Intent = 'assign';
   #savepoint: number;
@@ -35,11 +33,15 @@ export class RecordingTransaction extends StagedTransaction {
     recorder.budget = this.budget;
   }
 
-  /** A refusal ends a script and undoes its writes: Redis would have run the call, so no script is prepared for it. */
+  #refuse(what: string): never {
+    this.refusal ??= needsOrder(what);
+    throw new CommandAborted(`ERR ${this.refusal}`);
+  }
+
   override beginCall({ name, writes }: CallSpec, args: Arguments): void {
     if (!writes) return;
-    const refusal = mergeRefusal(name, args);
-    if (refusal !== null) refuse(refusal);
+    const what = orderedPartOf(name, args);
+    if (what !== null) this.#refuse(what);
     this.#intent = intentOf(name, args);
   }
 
@@ -89,7 +91,7 @@ export class RecordingTransaction extends StagedTransaction {
   }
 
   override create(key: KeyString, type: CollectionType): Collection {
-    if (type === 'list' || type === 'stream') refuse(needsOrder(`A ${type}`));
+    if (type === 'list' || type === 'stream') this.#refuse(`A ${type}`);
     const collection = super.create(key, type);
     collection.journal = new Journal(this.#recorder, collection, null, this.#intent);
     return collection;
@@ -98,7 +100,7 @@ export class RecordingTransaction extends StagedTransaction {
   override store(collection: Collection, event?: string, expiredFields?: number): void {
     super.store(collection, event, expiredFields);
     const item = collection.type === 'hash' ? this.get(collection.key) : null;
-    if (item !== null && storesExpiringFields(item)) refuse(needsOrder('The expiry of a hash field'));
+    if (item !== null && storesExpiringFields(item)) this.#refuse('The expiry of a hash field');
   }
 
   override rename(from: KeyString, to: KeyString): void {

@@ -180,6 +180,19 @@ t.test('keyspaces without an order: no names; only what broke off is written aga
   t.equal(replicas[1]?.seen.length, 2);
 });
 
+t.test('an increment that broke off is sent again only under its name', async (t) => {
+  const sum = answer(200, { value: '1' });
+  const ordered = await cluster(t, [breakOff, sum]);
+  t.equal(await ordered.client.incr('k'), 1);
+  const refusal = refuse(409, 'unsupported_by_engine', { ordered_keyspaces: [] });
+  const merging: Answering = (seen, ...rest) => (seen.headers['x-kvorum-seq'] ? refusal : breakOff)(seen, ...rest);
+  const { client, replicas } = await cluster(t, [merging, merging], { timeoutMs: 2000 });
+  for (const sent of [1, 2]) {
+    await t.rejects(client.incr('k'), { code: exactly('outcome_unknown') });
+    t.equal(replicas.flatMap(({ seen }) => seen).filter(({ headers }) => !headers['x-kvorum-seq']).length, sent);
+  }
+});
+
 t.test('retryWrites: false', async (t) => {
   const { client, replicas } = await cluster(t, [breakOff, WRITTEN], { retryWrites: false });
   await t.rejects(client.put('k', 'v'), { code: exactly('outcome_unknown') });

@@ -15,7 +15,7 @@ import * as part from '../schema/json-schema.js';
 import { observeReading } from '../operations/session.js';
 import { revisionHeader, submit } from '../operations/write.js';
 
-const NEEDS_ORDER = 'A batch changes all of its keys at once or none';
+const IS_ATOMIC = 'A batch changes all of its keys at once or none';
 
 /** Declares a required list of 1 to LIMITS.batchOperations elements. */
 function listOf<Element>(
@@ -118,7 +118,7 @@ export const BATCH_ROUTES: readonly RouteSpec[] = [
     summary: 'Set many keys at once',
     description: 'One atomic batch with one revision; one for each partition where the keys are in several.',
     perKeyspace: true,
-    needsOrder: NEEDS_ORDER,
+    needsCalls: IS_ATOMIC,
     fields: { shared: WRITE, entries: ENTRIES, session: SESSION },
     bodyBytes: 'batch',
     response: part.writeResponses([], {
@@ -166,7 +166,7 @@ export const BATCH_ROUTES: readonly RouteSpec[] = [
     summary: 'Delete many keys at once',
     description: 'One atomic batch, or one for each partition. Absent keys are reported, and are no error.',
     perKeyspace: true,
-    needsOrder: NEEDS_ORDER,
+    needsCalls: IS_ATOMIC,
     fields: { shared: WRITE, keys: KEYS, session: SESSION },
     bodyBytes: 'batch',
     response: part.writeResponses([], {

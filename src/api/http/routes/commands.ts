@@ -15,18 +15,21 @@ import { encodedSizeOf } from '../../../commands/reply-limit.js';
 import { CALLS, hasArity, keysOf, sizeError } from '../../../commands/table.js';
 import type { CallRequest, KeyString, KvReader } from '../../../kv/types.js';
 import type { Reply } from '../../../lua/reply.js';
-import type { Keyspace } from '../../../replica/router.js';
+import { merges } from '../../../replica/capabilities.js';
+import type { Keyspace, WriteOptions } from '../../../replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { admitCall, collectionPartitions } from '../../call-checks.js';
 import { callsAddKeys } from '../../databases.js';
+import { checkEngine, orderNeededBy } from '../../leaderless.js';
 import type { Exchange } from '../exchange.js';
 import { decodeBase64 } from '../format/bytes.js';
 import { isJsonObject, member, type JsonObject } from '../format/json.js';
 import { printable } from '../format/query.js';
 import type { Used } from '../middleware/authorize.js';
 import { acknowledgedMembers } from '../operations/acknowledged.js';
-import { readByCall } from '../operations/read.js';
-import { revisionHeader, submitCommand } from '../operations/write.js';
+import { read, readByCall } from '../operations/read.js';
+import { observeReading, requestOptions } from '../operations/session.js';
+import { revisionHeader, submitCommand, type AnswerWrite } from '../operations/write.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
 import { bytesMember } from '../schema/body.js';
 import { flag } from '../schema/fields.js';
@@ -172,11 +175,16 @@ function runRead(exchange: Exchange, keyspace: Keyspace, { args, keys, name, spe
   });
 }
 
-function runLogged(exchange: Exchange, keyspace: Keyspace, { isSingle, list }: ParsedCalls): void {
+function runLogged(
+  exchange: Exchange,
+  keyspace: Keyspace,
+  { isSingle, list }: ParsedCalls,
+  options?: WriteOptions,
+): void {
   const { keyBytes, valueBytes } = keyspace.limits;
   const isPartition = keyspace.partitions !== undefined;
   const calls = { list: list.map(({ args, name }) => ({ name, args })), keyBytes, valueBytes, isPartition };
-  submitCommand(exchange, keyspace, { operations: [], calls }, (result, headers) => {
+  const answer: AnswerWrite = (result, headers) => {
     const replies = assertDefined(result.replies, 'a command with calls has replies');
     const [first = null] = replies;
     if (isError(first) && (isSingle || budgetRefusal(replies) !== null)) throw problemOf(first);
@@ -185,6 +193,16 @@ function runLogged(exchange: Exchange, keyspace: Keyspace, { isSingle, list }: P
       ? replyDocument('{"reply":', first, tail, keepAliveOf(exchange))
       : replyDocument('{"replies":', replies, tail, keepAliveOf(exchange));
     exchange.json(200, body, headers);
+  };
+  submitCommand(exchange, keyspace, { operations: [], calls }, answer, options);
+}
+
+/** A transaction of a merging keyspace sees the local state, so a read of its keys first establishes the consistency. */
+function runAfterRead(exchange: Exchange, keyspace: Keyspace, calls: ParsedCalls): void {
+  const keys = calls.list.flatMap((call) => call.keys);
+  read(exchange, keyspace, keys, (reader) => {
+    observeReading(exchange, keyspace, reader, keys);
+    runLogged(exchange, keyspace, calls, { ...requestOptions(exchange, keyspace), level: 'one' });
   });
 }
 
@@ -193,9 +211,13 @@ function run(exchange: Exchange, { calls, readOnly }: ValuesOf<typeof FIELDS>, k
   const writer = list.find(({ spec }) => spec.writes);
   if (readOnly && writer !== undefined)
     throw new KvorumError('bad_request', `${writer.name} writes, despite read_only`);
+  if (merges(keyspace)) {
+    for (const { args, spec } of list) checkEngine(exchange.router, keyspace, orderNeededBy(spec, args));
+  }
   const start = (): void => {
     checkLevel(exchange, list);
     if (isSingle && writer === undefined) runRead(exchange, keyspace, list[0] as ParsedCall);
+    else if (writer === undefined && merges(keyspace)) runAfterRead(exchange, keyspace, calls);
     else runLogged(exchange, keyspace, calls);
   };
   const settling = exchange.router.featureLevel?.settling ?? null;
@@ -220,9 +242,10 @@ export const COMMAND_ROUTES: readonly RouteSpec[] = [
     summary: 'Run Redis data commands',
     description:
       'One command, or a list that runs atomically like MULTI: a command that fails does not undo the others. ' +
-      'Commands that only read need the role read. Blocking commands do not wait.',
+      'Commands that only read need the role read. Blocking commands do not wait. ' +
+      'A merging keyspace refuses the whole request if a command needs one order of all writes.',
     perKeyspace: true,
-    needsOrder: 'A data command may read and write',
+    needsCalls: 'A data command may read and write',
     fields: FIELDS,
     bodyBytes: 'batch',
     response: part.writeResponses([], {

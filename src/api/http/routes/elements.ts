@@ -115,7 +115,7 @@ export const ELEMENT_ROUTES: readonly RouteSpec[] = [
       'Each page is one consistent state, and the revision of the key shows a change between pages. ' +
       'For a hash or set, limit is a hint, as COUNT of HSCAN is.',
     perKeyspace: true,
-    needsOrder: 'A write to a collection reads the stored value',
+    needsCalls: 'A write to a collection reads the stored value',
     fields: FIELDS,
     response: part.readResponses([409, 413], {
       200: part.json('A page', {

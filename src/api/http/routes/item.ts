@@ -3,6 +3,7 @@ import type { Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Revision } from '../../../base/brand.js';
 import type { Item, KeyString, PutValue, KvReader } from '../../../kv/types.js';
+import { merges } from '../../../replica/capabilities.js';
 import type { Keyspace, WriteOptions, WriteWaiter } from '../../../replica/router.js';
 import { acknowledgedMembers } from '../operations/acknowledged.js';
 import { mediaType } from '../schema/body.js';
@@ -25,7 +26,7 @@ function answerGet(exchange: Exchange, keyspace: Keyspace, reader: KvReader, key
   const headers = revisionHeader(reader.revision);
   const item = reader.get(key);
   if (item === undefined) exchange.fail(new KvorumError('key_not_found'), headers);
-  else answerItem(exchange, keyspace.name, key, item, headers);
+  else answerItem(exchange, keyspace, key, item, headers);
 }
 
 /** The value of a PUT: a member of a JSON body, or the raw body of any other content type. */
@@ -78,11 +79,11 @@ function put(exchange: Exchange, values: ValuesOf<typeof PUT_FIELDS>, keyspace: 
 }
 
 /**
- * Returns the ETag header for a value stored verbatim from the body (RFC 9110 §9.3.4). Keyspaces with siblings get
- * none, as other values may stand beside it.
+ * Returns the ETag header for a value stored verbatim from the body (RFC 9110 §9.3.4). Keyspaces with siblings and
+ * merging ones get none, as concurrent writes may be part of the key's state.
  */
 function writtenTag(keyspace: Keyspace, revision: Revision, dot: Dot | undefined): readonly string[] {
-  if (keyspace.leaderless?.conflicts === 'siblings') return [];
+  if (keyspace.leaderless?.conflicts === 'siblings' || merges(keyspace)) return [];
   const state = dot === undefined ? String(revision) : versionName(revision, dot.origin);
   return ['etag', tagOfForm(state, 'bytes')];
 }

@@ -1,4 +1,5 @@
 import { KvorumError } from '../../../base/errors/error.js';
+import { CONFLICTS } from '../../../config/topology.js';
 import type { Keyspace } from '../../../replica/router.js';
 import type { Exchange } from '../exchange.js';
 import { converted, limit, queryText, text } from '../schema/fields.js';
@@ -103,7 +104,7 @@ export const LEADERLESS_ROUTES: readonly RouteSpec[] = [
         keyspaces: part.list(
           part.record({
             keyspace: part.TEXT,
-            policy: { type: 'string', enum: ['lww', 'siblings'] },
+            policy: { type: 'string', enum: CONFLICTS },
             total: part.COUNT,
             conflicts: part.list(
               part.record({

@@ -5,14 +5,17 @@ import { assertDefined } from '../../../base/assert.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { integerBytes, parseInt64 } from '../../../kv/integer.js';
 import type { CallRequest, Command, KeyString, Operation } from '../../../kv/types.js';
+import { merges } from '../../../replica/capabilities.js';
 import type { Keyspace } from '../../../replica/router.js';
+import { checkEngine, needsOrder } from '../../leaderless.js';
 import type { Exchange } from '../exchange.js';
 import { keyMembers } from '../format/bytes.js';
 import { acknowledgedMembers } from '../operations/acknowledged.js';
+import { expiringIncrement, incrementOf } from '../operations/expiring-increment.js';
 import { onlyOperation, submitCommand } from '../operations/write.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
-import { converted, given, inQueryToo, needed, type Field } from '../schema/fields.js';
-import { EXPIRY, KEY_IN_PATH, NO_SESSION, SESSION, WRITE } from '../schema/item-fields.js';
+import { given, inQueryToo, needed, type Field } from '../schema/fields.js';
+import { KEY_IN_PATH, NO_SESSION, SESSION, TTL, WRITE } from '../schema/item-fields.js';
 import * as part from '../schema/json-schema.js';
 
 /** The increment. JSON numbers are exact only up to 2^53, so a larger one comes as a string. */
@@ -45,22 +48,24 @@ const INCREMENT_FIELDS = {
     },
   } satisfies Field<bigint>,
   session: SESSION,
-  expiry: EXPIRY,
+  expiry: TTL,
 } as const;
 
 /** Builds the command of an increment. A time to live applies only if the increment creates the key. */
-function incrementCommand({ by, expiry, key }: ValuesOf<typeof INCREMENT_FIELDS>): Command {
+function incrementCommand({ by, expiry: ttlMs, key }: ValuesOf<typeof INCREMENT_FIELDS>, keyspace: Keyspace): Command {
   const add: Operation = { op: 'increment', key, delta: by };
-  if (expiry.ttlMs === undefined) return { operations: [add] };
-  const create: Operation = { op: 'put', key, value: integerBytes(by), ...expiry };
+  if (ttlMs === undefined) return { operations: [add] };
+  if (merges(keyspace)) return expiringIncrement(keyspace, key, by, ttlMs);
+  const create: Operation = { op: 'put', key, value: integerBytes(by), ttlMs };
   return { guards: [{ key, condition: { kind: 'absent' } }], operations: [create], otherwise: [add] };
 }
 
 function increment(exchange: Exchange, values: ValuesOf<typeof INCREMENT_FIELDS>, keyspace: Keyspace): void {
   const { by, key, session } = values;
-  const command = { ...incrementCommand(values), ...(session !== null && { session }) };
+  if (session !== null) checkEngine(exchange.router, keyspace, needsOrder('A client id makes a write compare its seq'));
+  const command = { ...incrementCommand(values, keyspace), ...(session !== null && { session }) };
   submitCommand(exchange, keyspace, command, (result, headers) => {
-    const { integer, revision, status } = onlyOperation(result);
+    const { integer, revision, status } = command.calls === undefined ? onlyOperation(result) : incrementOf(result);
     if (status === 'not_an_integer' || status === 'integer_overflow') throw new KvorumError(status);
     const members = `${keyMembers(key)},"value":"${integer ?? by}","revision":${revision}`;
     const body = `{"result":"${status}",${members}${acknowledgedMembers(exchange)}}`;
@@ -74,14 +79,17 @@ function changeExpiry(exchange: Exchange, keyspace: Keyspace, key: KeyString, tt
   const call: CallRequest =
     ttlMs === null ? { name: 'persist', args: [name] } : { name: 'pexpire', args: [name, Buffer.from(String(ttlMs))] };
   const { keyBytes, valueBytes } = keyspace.limits;
-  const command: Command = {
-    operations: [],
-    guards: [{ key, condition: { kind: 'present' } }],
-    calls: { list: [call], keyBytes, valueBytes },
-  };
+  // A merging keyspace has no guards.
+  const command: Command = merges(keyspace)
+    ? { operations: [], calls: { list: [{ name: 'exists', args: [name] }, call], keyBytes, valueBytes } }
+    : {
+        operations: [],
+        guards: [{ key, condition: { kind: 'present' } }],
+        calls: { list: [call], keyBytes, valueBytes },
+      };
   submitCommand(exchange, keyspace, command, ({ held, replies, revision }, headers) => {
-    if (held === false) throw new KvorumError('key_not_found');
-    const reply = assertDefined(replies, 'a command whose guards held has replies')[0];
+    if (!(held ?? replies?.[0] !== 0)) throw new KvorumError('key_not_found');
+    const reply = assertDefined(replies, 'a command whose guards held has replies').at(-1);
     if (typeof reply !== 'number') throw new KvorumError('internal', `${call.name} failed: ${JSON.stringify(reply)}`);
     const result = reply === 1 ? 'updated' : 'unchanged';
     const body = `{"result":"${result}",${keyMembers(key)},"revision":${revision}${acknowledgedMembers(exchange)}}`;
@@ -89,10 +97,7 @@ function changeExpiry(exchange: Exchange, keyspace: Keyspace, key: KeyString, tt
   });
 }
 
-const TTL = needed(
-  converted(EXPIRY, ({ ttlMs }) => ttlMs),
-  '"ttl_ms" is missing; POST /kv/{key}/persist removes a time to live',
-);
+const NEW_TTL = needed(TTL, '"ttl_ms" is missing; POST /kv/{key}/persist removes a time to live');
 
 const COUNTER = {
   result: part.oneOf('created', 'replaced'),
@@ -121,8 +126,9 @@ export const UPDATE_ROUTES: readonly RouteSpec[] = [
     operation: 'incr',
     summary: 'Add to a counter',
     description:
-      'Atomic. An absent key counts as 0, and only then does ttl_ms apply; an existing key keeps its expiry.',
-    needsOrder: 'An increment reads and writes',
+      'Atomic. An absent key counts as 0, and only then does ttl_ms apply; an existing key keeps its expiry. ' +
+      'In a merging keyspace the sum is that of the increments which this replica has, and a retry may count twice.',
+    needsCalls: 'An increment reads and writes',
     fields: INCREMENT_FIELDS,
     response: part.writeResponses([], { 200: part.json('The sum', COUNTER), 201: part.json('Created', COUNTER) }),
     handle: increment,
@@ -135,8 +141,8 @@ export const UPDATE_ROUTES: readonly RouteSpec[] = [
     operation: 'expire',
     summary: 'Set or renew the time to live of a key',
     description: 'Atomic. The value stays; the key gets a new revision, and watches see a put.',
-    needsOrder: 'A new time to live keeps the value, so it reads and writes',
-    fields: { shared: WRITE, key: KEY_IN_PATH, session: NO_SESSION, expiry: TTL },
+    needsCalls: 'A new time to live keeps the value, so it reads and writes',
+    fields: { shared: WRITE, key: KEY_IN_PATH, session: NO_SESSION, expiry: NEW_TTL },
     response: EXPIRY_CHANGED,
     handle: (exchange, { expiry, key }, keyspace) => changeExpiry(exchange, keyspace, key, expiry),
   }),
@@ -147,7 +153,7 @@ export const UPDATE_ROUTES: readonly RouteSpec[] = [
     uses: ({ key }) => ({ keys: [key] }),
     operation: 'expire',
     summary: 'Remove the time to live of a key',
-    needsOrder: 'Removing a time to live keeps the value, so it reads and writes',
+    needsCalls: 'Removing a time to live keeps the value, so it reads and writes',
     fields: { shared: WRITE, key: KEY_IN_PATH, session: NO_SESSION },
     response: EXPIRY_CHANGED,
     handle: (exchange, { key }, keyspace) => changeExpiry(exchange, keyspace, key, null),

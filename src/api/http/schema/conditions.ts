@@ -2,7 +2,7 @@ import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Condition } from '../../../kv/types.js';
 import type { Keyspace } from '../../../replica/router.js';
-import { refusedWithoutOrder } from '../../leaderless.js';
+import { checkEngine, needsOrder } from '../../leaderless.js';
 import type { Exchange } from '../exchange.js';
 import type { Field } from './fields.js';
 import * as part from './json-schema.js';
@@ -68,9 +68,7 @@ function writeCondition(exchange: Exchange, keyspace: Keyspace): WriteCondition 
   const match = tagsOf(exchange, 'if-match');
   const noneMatch = tagsOf(exchange, 'if-none-match');
   if (match === null && noneMatch === null) return null;
-  if (!keyspace.can.order) {
-    throw refusedWithoutOrder(exchange.router, keyspace, 'If-Match and If-None-Match compare and write');
-  }
+  checkEngine(exchange.router, keyspace, needsOrder('If-Match and If-None-Match compare and write'));
   // If-Match uses the strong comparison (§13.1.1), and If-None-Match the weak one.
   const wanted = match === null ? null : revisionsIn(match.strong);
   const unwanted = noneMatch === null ? null : revisionsIn([...noneMatch.strong, ...noneMatch.weak]);

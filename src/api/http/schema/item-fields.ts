@@ -58,7 +58,7 @@ export const VALUE: Field<Buffer> = {
 
 /** The longest time to live: a hundred years, so that the expiry time stays an exact number. */
 const TTL_MS_MAX = 100 * 366 * 86_400_000;
-const TTL = inQueryToo(
+export const TTL = inQueryToo(
   integer('ttl_ms', {
     minimum: 1,
     maximum: TTL_MS_MAX,

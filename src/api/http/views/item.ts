@@ -5,6 +5,8 @@ import type { Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { collectionLength } from '../../../kv/collections/header.js';
 import type { CollectionType, Item, KeyString } from '../../../kv/types.js';
+import { merges } from '../../../replica/capabilities.js';
+import type { Keyspace } from '../../../replica/router.js';
 import { latestDots } from '../../../replica/routing/position/position.js';
 import type { SessionTokens } from '../../../replica/session-tokens.js';
 import { keyMembers, valueMembers, viewOf } from '../format/bytes.js';
@@ -29,6 +31,12 @@ export function stateName(item: Item): string {
   const hash = createHash('sha256');
   for (const { dot: sibling } of siblings) hash.update(`${sibling.seq}@${sibling.origin} `);
   return `${version}:${hash.digest('base64url').slice(0, 16)}`;
+}
+
+/** A concurrent write with a lower timestamp changes a merged value but not its version, so a hash is appended. */
+function mergedStateName(item: Item): string {
+  const hash = createHash('sha256').update(`${item.expiresAtMs} `).update(viewOf(item));
+  return `${stateName(item)}:${hash.digest('base64url').slice(0, 16)}`;
 }
 
 /** Formats the revision of a write, and in a leaderless keyspace its version: `"revision":7,"version":"7@n1"`. */
@@ -85,7 +93,7 @@ export function contextOf(item: Item, keyspace: string, tokens: SessionTokens | 
 
 export function answerItem(
   exchange: Exchange,
-  keyspace: string,
+  keyspace: Keyspace,
   key: KeyString,
   item: Item,
   headers: readonly string[],
@@ -96,7 +104,7 @@ export function answerItem(
     return;
   }
   const form = preferredForm(exchange.header('accept'));
-  const state = stateName(item);
+  const state = merges(keyspace) ? mergedStateName(item) : stateName(item);
   const tagged = [...headers, 'etag', tagOfForm(state, form), 'vary', 'accept'];
   const outcome = readOutcome(exchange, state, form);
   if (outcome === 'not-modified') {
@@ -107,7 +115,7 @@ export function answerItem(
     const extra = { etag: tagOfForm(state, form) };
     throw new KvorumError('precondition_failed', 'If-Match names another state of the key', { extra });
   }
-  const context = item.siblings === undefined ? null : contextOf(item, keyspace, exchange.router.sessions);
+  const context = item.siblings === undefined ? null : contextOf(item, keyspace.name, exchange.router.sessions);
   if (form === 'json') {
     exchange.json(200, `{${keyMembers(key)},${itemMembers(item)}${siblingMembers(item, context)}}`, tagged);
     return;

@@ -1,10 +1,13 @@
-/** The conditions for the commands of collections: a keyspace with a leader, and a cluster at their feature level. */
+/** The conditions for data commands: a keyspace that can run them, and a cluster at their feature level. */
 import type { CallSpec } from '../../../commands/definition.js';
+import { merges } from '../../../replica/capabilities.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { admitCall, isBootstrapping } from '../../call-checks.js';
+import { needsCalls, orderNeededBy } from '../../leaderless.js';
 import { keyspaceOf, levelOf, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
 import { Refusal } from '../replies.js';
+import type { Request } from '../request.js';
 import type { CommandFacts } from './command.js';
 
 /** The longest wait for the level of a cluster that is being bootstrapped, and the interval of its checks. */
@@ -38,16 +41,23 @@ export function refusalBelowLevel({ server }: Client, spec: Pick<CallSpec, 'leve
   return new Refusal(`${refusal.code === 'no_leader' ? 'CLUSTERDOWN' : 'ERR'} ${refusal.detail}`, refusal.code);
 }
 
-/** The hooks of a command above level 0. The dispatcher lets `before` wait until the level has settled. */
+/** The hooks of a data command. The dispatcher lets `before` wait until the level has settled. */
 export function availabilityOf(spec: CallSpec): Pick<CommandFacts, 'before' | 'unavailable'> {
-  if (spec.level === 0) return {};
-  const needsLeader = `${spec.name.toUpperCase()} belongs to a type whose writes read the stored value`;
+  if (spec.level === 0 && !spec.writes) return {};
+  const typeNeed =
+    spec.level === 0 || spec.toOperations !== undefined
+      ? undefined
+      : needsCalls(`${spec.name.toUpperCase()} belongs to a type whose writes read the stored value`);
+  const refusalOfEngine = (client: Client, request: Request): Refusal | null => {
+    const keyspace = keyspaceOf(client);
+    // A plain keyspace refuses the other writes by their operations (calls.ts).
+    if (keyspace.can.order || (typeNeed === undefined && !merges(keyspace))) return null;
+    const need = orderNeededBy(spec, spec.writes ? request.shortLivedArguments() : []) ?? typeNeed;
+    return leaderlessRefusal(keyspace, client.server.router, need);
+  };
+  if (spec.level === 0) return { unavailable: refusalOfEngine };
   return {
     before: (client) => awaitLevel(client, spec.level),
-    unavailable(client) {
-      const { router } = client.server;
-      const leaderless = spec.toOperations ? null : leaderlessRefusal(keyspaceOf(client), router, needsLeader);
-      return leaderless ?? refusalBelowLevel(client, spec);
-    },
+    unavailable: (client, request) => refusalOfEngine(client, request) ?? refusalBelowLevel(client, spec),
   };
 }

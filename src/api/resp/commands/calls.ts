@@ -15,9 +15,11 @@ import { COMPARISON_LEVEL } from '../../../commands/strings.js';
 import { callNamed, COLLECTIONS_LEVEL, keysOf, sizeError, type SizeLimits } from '../../../commands/table.js';
 import type { Reply } from '../../../commands/types.js';
 import type { CallRequest, Calls, CommandResult, Item, KvReader } from '../../../kv/types.js';
+import { merges, runsCalls } from '../../../replica/capabilities.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { collectionPartitions, partitionCount } from '../../call-checks.js';
+import { orderNeededBy, type EngineNeed } from '../../leaderless.js';
 import { keyspaceOf, type Client } from '../client.js';
 import { Refusal } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
@@ -66,21 +68,20 @@ function operationFormOf(
   keyspace: Keyspace,
   level: number,
 ): OperationForm | ErrorReply | null {
-  // A leaderless keyspace refuses the fallback, with a message that names the operation.
-  const fallback = keyspace.can.order && level > 0 ? undefined : FALLBACKS.get(spec.name);
+  // A plain leaderless keyspace refuses the fallback, with a message that names the operation.
+  const fallback = (keyspace.can.order ? level > 0 : merges(keyspace)) ? undefined : FALLBACKS.get(spec.name);
   if (spec.toOperations === undefined && fallback === undefined) return null;
   const context = new KeyspaceContext(keyspace);
   return spec.toOperations?.(args, context) ?? fallback?.(args, context) ?? null;
 }
 
-function planWrite(
-  spec: CallSpec,
-  request: Request,
-  keyspace: Keyspace,
-  level: number,
-  needsLeader: string,
-): WritePlan | Refusal {
-  const { can, limits, partitions } = keyspace;
+function needOf(spec: CallSpec, args: Arguments, reason: string): EngineNeed {
+  return { of: orderNeededBy(spec, args)?.of ?? 'calls', reason };
+}
+
+function planWrite(spec: CallSpec, request: Request, keyspace: Keyspace, level: number): WritePlan | Refusal {
+  const { limits, partitions } = keyspace;
+  const hasCalls = runsCalls(keyspace);
   const args = request.shortLivedArguments();
   const oversized = sizeError(spec, args, limits, SUPPORTED_LEVEL);
   if (oversized !== null) return Refusal.of(oversized);
@@ -93,32 +94,33 @@ function planWrite(
   const oldValueKey = returnsOldValue ? request.byteString(1) : undefined;
   if (form !== null && form.operations.length <= LIMITS.batchOperations) {
     const answer: WritePlan['answer'] = (out, result) => writeReply(out, form.reply(result.operations));
-    return { operations: form.operations, needsLeader: form.needsLeader, oldValueKey, answer };
+    const need = form.needsLeader === undefined ? undefined : needOf(spec, args, form.needsLeader);
+    return { operations: form.operations, need, oldValueKey, answer };
   }
   // Only a call can change more keys than a command has operations, and a call cannot be split across partitions.
-  if ((form !== null || isTooWide) && (!can.order || partitions !== undefined)) {
+  if ((form !== null || isTooWide) && (!hasCalls || partitions !== undefined)) {
     const keys = keysOf(spec, args, request.onProgress);
-    if (!can.order || partitionCount(keyspace, keys, request.onProgress) > 1) {
-      const where = can.order ? 'across partitions' : 'without a leader';
+    if (!hasCalls || partitionCount(keyspace, keys, request.onProgress) > 1) {
+      const where = hasCalls ? 'across partitions' : 'without a leader';
       const detail = `The command changes ${keys.length} keys, the limit is ${LIMITS.batchOperations} ${where}`;
       return Refusal.of(new KvorumError('too_many_operations', detail));
     }
   }
   const isPartition = spec.readsUndeclaredKeys === true && partitions !== undefined;
   const command = { operations: NO_OPERATIONS, calls: callsOf([{ name: spec.name, args }], limits, isPartition) };
-  return { operations: NO_OPERATIONS, command, needsLeader, oldValueKey, answer: answerCall };
+  const need = hasCalls ? undefined : needOf(spec, args, `${spec.name.toUpperCase()} reads and writes`);
+  return { operations: NO_OPERATIONS, command, need, oldValueKey, answer: answerCall };
 }
 
 export function writeCommandOf(spec: CallSpec): WriteCommand {
-  const needsLeader = `${spec.name.toUpperCase()} reads and writes`;
   const availability = availabilityOf(spec);
   return {
     ...spec,
     ...availability,
     kind: 'write',
     plan: (request, _limits, keyspace, client) =>
-      availability.unavailable?.(client) ??
-      planWrite(spec, request, keyspace, client.server.router.featureLevel?.current ?? 0, needsLeader),
+      availability.unavailable?.(client, request) ??
+      planWrite(spec, request, keyspace, client.server.router.featureLevel?.current ?? 0),
   };
 }
 
@@ -142,7 +144,7 @@ function readCommandOf(spec: CallSpec): AnyReadCommand {
     kind: 'read',
     prepare(request, client) {
       const args = request.copyArguments();
-      return availability.unavailable?.(client) ?? crossingRefusal(spec, args, client) ?? args;
+      return availability.unavailable?.(client, request) ?? crossingRefusal(spec, args, client) ?? args;
     },
     ...(runsAtPartition && { call: (args: Arguments) => ({ name: spec.name, args }) }),
     keysIn: (args) => keysOf(spec, args),

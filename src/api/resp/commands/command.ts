@@ -13,6 +13,7 @@ import type {
   ScanOptions,
 } from '../../../kv/types.js';
 import type { Keyspace } from '../../../replica/router.js';
+import type { EngineNeed } from '../../leaderless.js';
 import type { Client } from '../client.js';
 import type { CommandMetadata } from '../metadata.js';
 import type { Refusal } from '../replies.js';
@@ -36,7 +37,7 @@ export interface CommandFacts extends CommandMetadata {
   /** Limits `before`, and the wait for the feature level, to the requests with certain options. */
   needsBefore?(request: Request): boolean;
   /** Returns the reason why the command is not available to the client, with which MULTI refuses to queue it. */
-  unavailable?(client: Client): Refusal | null;
+  unavailable?(client: Client, request: Request): Refusal | null;
 }
 
 /** A subcommand such as CLIENT ID. Its arity counts both words. */
@@ -82,8 +83,8 @@ export interface WritePlan {
   readonly operations: readonly Operation[];
   /** A command with calls or guards, which is submitted instead of `operations`. */
   readonly command?: Command;
-  /** The reason why a leaderless keyspace refuses the write, where the operations alone do not show it. */
-  readonly needsLeader?: string | undefined;
+  /** What the write needs of a leaderless keyspace, where the operations alone do not show it. */
+  readonly need?: EngineNeed | undefined;
   /** The key whose old value is the reply, which counts as a keyspace hit or miss. */
   readonly oldValueKey?: string | undefined;
   answer(out: ReplyWriter, result: CommandResult): void;

@@ -1,26 +1,29 @@
 // MOVE, COPY with DB, and FLUSHALL: the commands that span keyspaces. Each keyspace has its own log, so they run as a
-// sequence of requests (../across/).
+// sequence of requests (../across/). So does FLUSHDB in a merging keyspace.
 
+import { Buffer } from 'node:buffer';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { partlyDone } from '../../../base/errors/partial.js';
 import type { CallSpec } from '../../../commands/definition.js';
 import { integer, key } from '../../../commands/syntax.js';
 import { callNamed } from '../../../commands/table.js';
 import type { KeyString } from '../../../kv/types.js';
+import { merges, runsCalls } from '../../../replica/capabilities.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
+import { needsOrder } from '../../leaderless.js';
 import { checkKey } from '../checks.js';
 import { databaseNamed, keyspaceOf, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
 import { errorLine, NOT_AN_INTEGER, Refusal } from '../replies.js';
 import type { Request } from '../request.js';
-import { readOf, submitted } from '../keyspace-promises.js';
+import { readOf, submittedBy } from '../keyspace-promises.js';
 import { checkRightsKept, deny, keyDenial } from '../rights.js';
 import { readAs, writeRefusal } from '../semisync.js';
-import { ownPartitions } from '../shards.js';
-import { writeCommandOf } from './calls.js';
+import { answerCall, callsOf, writeCommandOf } from './calls.js';
 import type { Answer, CommandFacts, LaterCommand, RespCommand } from './command.js';
 import { copy, type Route } from '../across/copy.js';
+import { flush } from '../across/flush.js';
 import { move } from '../across/move.js';
 
 type Across = (client: Client, request: Request) => LaterCommand | null;
@@ -78,8 +81,8 @@ function across(
   const { router } = client.server;
   const why =
     checkKey(request, targetAt, to.limits) ??
-    leaderlessRefusal(from, router, needsLeader) ??
-    leaderlessRefusal(to, router, needsLeader) ??
+    leaderlessRefusal(from, router, needsOrder(needsLeader)) ??
+    leaderlessRefusal(to, router, needsOrder(needsLeader)) ??
     writeRefusal({ keyspace: from, readOnly: false, server: client.server });
   const consistency = readAs({ keyspace: from, readOnly: false, server: client.server });
   if (why !== null) return refused(why);
@@ -110,6 +113,15 @@ const MOVE: LaterCommand = {
     }),
 };
 
+/** COPY with the selected database as DB, which some libraries always send. */
+async function copyWithin(client: Client, request: Request, replaces: boolean): Promise<Answer> {
+  const keyspace = keyspaceOf(client);
+  const args = [request.copy(1), request.copy(2), ...(replaces ? [Buffer.from('replace')] : [])];
+  const calls = callsOf([{ name: 'copy', args }], keyspace.limits);
+  const result = await submittedBy(client, keyspace, { operations: [], calls });
+  return (out) => answerCall(out, result);
+}
+
 /** Handles COPY if it has the option DB. */
 function copyAcross(facts: CommandFacts): Across {
   return (client, request) => {
@@ -120,15 +132,19 @@ function copyAcross(facts: CommandFacts): Across {
       else if (request.is(word, 'replace')) replaces = true;
       else return null;
     }
+    if (at === 0) return null;
+    if (merges(keyspaceOf(client)) && databaseNamed(client.server.databases, request.text(at)) === client.database) {
+      return { ...facts, kind: 'later', run: () => copyWithin(client, request, replaces) };
+    }
     const run: LaterCommand['run'] = () =>
       across(client, request, {
         at,
         targetAt: 2,
         replaces,
-        needsLeader: 'COPY reads a key and writes another one',
+        needsLeader: 'COPY with DB reads a key and writes another one',
         run: copy,
       });
-    return at === 0 ? null : { ...facts, kind: 'later', run };
+    return { ...facts, kind: 'later', run };
   };
 }
 
@@ -143,7 +159,7 @@ function writableKeyspaces(client: Client): readonly Keyspace[] {
 /** Refuses to flush a keyspace that has keys and cannot be written through this replica. */
 function flushRefusal(keyspace: Keyspace, { server }: Client): Refusal | null {
   if (statusOf(keyspace).keys === 0) return null;
-  if (keyspace.can.order) return writeRefusal({ keyspace, readOnly: false, server });
+  if (runsCalls(keyspace)) return writeRefusal({ keyspace, readOnly: false, server });
   const why = `the keyspace ${keyspace.name} has keys and no leader. FLUSHDB empties the selected keyspace`;
   return new Refusal(`ERR FLUSHALL cannot empty all keyspaces: ${why}`, 'unsupported_by_engine');
 }
@@ -151,11 +167,7 @@ function flushRefusal(keyspace: Keyspace, { server }: Client): Refusal | null {
 async function emptyAll(client: Client, keyspaces: readonly Keyspace[]): Promise<Answer> {
   for (const [at, keyspace] of keyspaces.entries()) {
     checkRightsKept(client);
-    const { keyBytes, valueBytes } = keyspace.limits;
-    const calls = { list: [{ name: 'flushdb', args: [] }], keyBytes, valueBytes };
-    // A cluster client knows the masters of the selected keyspace only.
-    const shard = keyspace === keyspaceOf(client) ? ownPartitions(client.server, keyspace) : undefined;
-    await submitted(keyspace, { operations: [], calls }, shard).catch((error: unknown) => {
+    await flush(client, keyspace).catch((error: unknown) => {
       const effect = `FLUSHALL has emptied ${at} of ${keyspaces.length} keyspaces`;
       throw at === 0 ? error : partlyDone(effect, toKvorumError(error));
     });
@@ -163,15 +175,28 @@ async function emptyAll(client: Client, keyspaces: readonly Keyspace[]): Promise
   return (out) => out.ok();
 }
 
+function isWellFormedFlush(request: Request): boolean {
+  return request.count === 1 || (request.count === 2 && (request.is(1, 'async') || request.is(1, 'sync')));
+}
+
+/** Handles a flush of the selected keyspace, if that merges. */
+function flushMerging(facts: CommandFacts): Across {
+  return (client, request) => {
+    const keyspace = keyspaceOf(client);
+    if (!merges(keyspace) || !isWellFormedFlush(request)) return null;
+    return { ...facts, kind: 'later', run: () => emptyAll(client, [keyspace]) };
+  };
+}
+
 /** Handles FLUSHALL with several keyspaces: it empties all that the client can select, or none if one is refused. */
 function flushAcross(facts: CommandFacts): Across {
   return (client, request) => {
-    const isPlain = request.count === 1 || (request.count === 2 && (request.is(1, 'async') || request.is(1, 'sync')));
     const keyspaces = writableKeyspaces(client);
-    if (!isPlain || keyspaces.every((keyspace) => keyspace === keyspaceOf(client))) return null;
+    if (!isWellFormedFlush(request)) return null;
+    if (keyspaces.every((keyspace) => keyspace === keyspaceOf(client))) return flushMerging(facts)(client, request);
     const refusal = keyspaces.map((keyspace) => flushRefusal(keyspace, client)).find((why) => why !== null);
     const writable = keyspaces.filter(
-      (keyspace) => keyspace.can.order && writeRefusal({ keyspace, readOnly: false, server: client.server }) === null,
+      (keyspace) => runsCalls(keyspace) && writeRefusal({ keyspace, readOnly: false, server: client.server }) === null,
     );
     const run: LaterCommand['run'] = () => (refusal === undefined ? emptyAll(client, writable) : refused(refusal));
     return { ...facts, kind: 'later', run };
@@ -192,5 +217,6 @@ function withAcross(spec: CallSpec, acrossOf: (facts: CommandFacts) => Across): 
 export const CROSS_KEYSPACE_COMMANDS: readonly RespCommand[] = [
   MOVE,
   withAcross(callNamed('copy'), copyAcross),
+  withAcross(callNamed('flushdb'), flushMerging),
   { ...withAcross(callNamed('flushall'), flushAcross), before: beforeFlush },
 ];

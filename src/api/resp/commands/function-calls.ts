@@ -12,7 +12,9 @@ import type { ScriptCaller } from '../../../kv/script-caller.js';
 import type { CallRequest } from '../../../kv/types.js';
 import { FUNCTION_NOT_FOUND, NOT_READ_ONLY } from '../../../lua/function-runtime.js';
 import { scriptsFailure } from '../../../lua/index.js';
+import { merges } from '../../../replica/capabilities.js';
 import { currentConsistency } from '../../../replica/routing/supply.js';
+import { needsCalls } from '../../leaderless.js';
 import { keyspaceOf, levelOf, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
 import { OUT_OF_MEMORY } from '../memory.js';
@@ -48,22 +50,26 @@ function callerOf(client: Client): ScriptCaller {
 /** Catches up with the system group if the function is unknown here, or may have been changed. */
 function before(client: Client, request: Request): Promise<void> | null {
   if (levelOf(client) < FUNCTIONS_LEVEL) return awaitLevel(client, FUNCTIONS_LEVEL);
-  const control = client.server.router.system?.functions;
-  if (control === undefined || (control.isCaughtUp && find(control.known, request.bytes(1)) !== undefined)) return null;
-  return control.catchUp();
+  const { system } = client.server.router;
+  if (system === undefined) return null;
+  const control = system.functions;
+  // A merging keyspace takes writes while its replica is cut off, so it does not wait for an election.
+  const isCurrent = control.isCaughtUp || (merges(keyspaceOf(client)) && system.group.leader() === null);
+  return isCurrent && find(control.known, request.bytes(1)) !== undefined ? null : control.catchUp();
 }
 
 function unavailable(client: Client, name: string): Refusal | null {
-  const needsLeader = name === 'fcall' ? 'A function reads and writes' : undefined;
+  const need = name === 'fcall' ? needsCalls('A function reads and writes') : undefined;
   return (
-    leaderlessRefusal(keyspaceOf(client), client.server.router, needsLeader) ??
+    leaderlessRefusal(keyspaceOf(client), client.server.router, need) ??
     refusalBelowLevel(client, { name, level: FUNCTIONS_LEVEL })
   );
 }
 
-/** Binds a call to a function of this replica's libraries. A read always carries the code, as no leader supplies it. */
+/** Binds a call to a function of this replica's libraries. Only a leader supplies code that a call does not carry. */
 function bound(client: Client, call: CallRequest, found: FoundFunction | undefined, isRead = false): CallRequest {
-  const isLarge = !isRead && found !== undefined && found.library.source.length > CARRIED_BYTES_MAX;
+  const runsAtLeader = !isRead && keyspaceOf(client).can.order;
+  const isLarge = runsAtLeader && found !== undefined && found.library.source.length > CARRIED_BYTES_MAX;
   const carriesCode = !isLarge || client.server.router.system?.functions.isEverywhere() !== true;
   return boundCall(call, { found, revision: knownTo(client).revision, carriesCode, caller: callerOf(client) });
 }

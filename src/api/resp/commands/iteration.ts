@@ -151,7 +151,7 @@ async function* pagesOf(
     const { items, next }: ScanPage = await readOf(
       keyspace,
       level,
-      { ...shard, ...client.positionIn(keyspace), range: slice, keysOnly: true },
+      { ...shard, ...client.sessionIn(keyspace)?.request().options, range: slice, keysOnly: true },
       (reader) => reader.scan(slice),
     );
     checkRightsKept(client);

@@ -22,7 +22,9 @@ import { DEFAULT_CALLER } from '../../../kv/script-caller.js';
 import type { CallRequest } from '../../../kv/types.js';
 import { scriptCache, scriptsFailure, type Script } from '../../../lua/index.js';
 import { sha1 } from '../../../lua/redis-helpers.js';
+import { merges } from '../../../replica/capabilities.js';
 import type { ScriptControl } from '../../../replica/system-control.js';
+import { needsCalls } from '../../leaderless.js';
 import { keyspaceOf, type Client } from '../client.js';
 import { subcommandNamed } from '../metadata.js';
 import { Refusal, SYNTAX_ERROR } from '../replies.js';
@@ -124,12 +126,12 @@ function planOf(call: CallRequest, client: Client): WritePlan {
   return {
     operations: [],
     command: { operations: [], calls: callsOf([call], limits, partitions !== undefined) },
-    needsLeader: 'A script reads and writes',
+    need: needsCalls('A script reads and writes'),
     answer: answerCall,
   };
 }
 
-/** A command that runs Lua at the leader. `callOf` builds its call. */
+/** A command that runs Lua as a write. `callOf` builds its call. */
 export function running(name: string, since: string, summary: string, callOf = checkedCall): RespCommand {
   return {
     ...FACTS,
@@ -296,7 +298,7 @@ export async function replicateQueued(client: Client, calls: readonly CallReques
 /**
  * Answers a SCRIPT request without the selected keyspace, so that a follower of a semisync keyspace can do it too.
  * Null: a load or flush that the system group has not taken goes through the keyspace's log, and so reaches the
- * caches of its members.
+ * caches of its members. A merging keyspace logs no calls, so there it changes the local cache alone.
  */
 function withoutKeyspace(client: Client, request: Request): LaterCommand | null {
   const later = (run: LaterCommand['run']): LaterCommand => ({ ...SCRIPT, kind: 'later', run });
@@ -304,13 +306,21 @@ function withoutKeyspace(client: Client, request: Request): LaterCommand | null 
   if (call === null) return later(() => (out) => SCRIPT.run(client, request, out));
   if (isForeignFlush(client, call)) return later(() => (out) => out.ok());
   const loaded = loadedScripts(client);
-  if (loaded === null || scriptsFailure() !== null) return null;
+  const isLogged = !merges(keyspaceOf(client));
+  if ((loaded === null && isLogged) || scriptsFailure() !== null) return null;
   const [, source] = call.args;
-  if (source === undefined) return later(() => loaded.flush().then((): Answer => (out) => out.ok()));
+  if (source === undefined) return later(() => flushScripts(loaded));
   const sha = sha1(source);
-  if (loaded.has(sha)) return later(() => (out) => out.text(sha));
+  if (loaded?.has(sha) === true) return later(() => (out) => out.text(sha));
   const error = checkScript({ sha, source });
-  return error === null ? null : later(() => (out) => out.error(error));
+  if (error !== null) return later(() => (out) => out.error(error));
+  return isLogged ? null : later(() => (out) => out.text(sha));
+}
+
+async function flushScripts(loaded: ScriptControl | null): Promise<Answer> {
+  if (loaded === null) scriptCache.clear();
+  else await loaded.flush();
+  return (out) => out.ok();
 }
 
 function planScript(request: Request, client: Client): WritePlan | Refusal {

@@ -9,7 +9,9 @@ import { isFunctionCall, isScript } from '../../../commands/scripts.js';
 import { key, multiple } from '../../../commands/syntax.js';
 import { CALLS, sizeError, type SizeLimits } from '../../../commands/table.js';
 import type { CommandResult } from '../../../kv/types.js';
+import { runsCalls } from '../../../replica/capabilities.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
+import { needsCalls, needsOrder } from '../../leaderless.js';
 import { databaseNamed, keyspaceOf, levelOf, shareName, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
 import { OUT_OF_MEMORY } from '../memory.js';
@@ -105,7 +107,7 @@ export function enqueue(
   request: Request,
 ): Refusal | null {
   const { name } = command;
-  const refusal = command.unavailable?.(client) ?? transaction.reserve(command, request, levelOf(client));
+  const refusal = command.unavailable?.(client, request) ?? transaction.reserve(command, request, levelOf(client));
   if (refusal !== null) return refusal;
   if (command.kind === 'read' || command.kind === 'write') return enqueueCall(client, transaction, command, request);
   if (name === 'function') {
@@ -128,7 +130,7 @@ function multi(client: Client, _request: Request, out: ReplyWriter): void {
     return;
   }
   const { keepAlive, limits, router, transactionMemory } = client.server;
-  const why = leaderlessRefusal(keyspaceOf(client), router, 'MULTI runs commands with nothing in between');
+  const why = leaderlessRefusal(keyspaceOf(client), router, needsCalls('MULTI runs commands with nothing in between'));
   if (why === null) {
     client.transaction = new Transaction(transactionMemory.open(shareName(client)), limits, keepAlive);
     out.ok();
@@ -306,10 +308,11 @@ const WATCH: RespCommand = readCommand<Watched, Refusal | null>({
   summary: 'Watch the given keys to determine execution of the MULTI/EXEC block',
   prepare: (request, client) => {
     if (client.transaction !== null) return new Refusal('ERR WATCH inside MULTI is not allowed');
-    const why = leaderlessRefusal(keyspaceOf(client), client.server.router, 'WATCH compares and writes');
-    if (why !== null) return why;
-    client.watches.asked++;
-    return { client, keys: request.byteStrings() };
+    const keyspace = keyspaceOf(client);
+    // A refused WATCH counts as failed, so that the transaction behind it does not run unguarded.
+    if (runsCalls(keyspace)) client.watches.asked++;
+    const why = leaderlessRefusal(keyspace, client.server.router, needsOrder('WATCH compares and writes'));
+    return why ?? { client, keys: request.byteStrings() };
   },
   keysIn: ({ keys }) => keys,
   look: (reader, { client, keys }) => {

@@ -8,6 +8,7 @@ import { votersOnly } from '../../../engines/raft/membership.js';
 import { copyOfValue } from '../../../kv/byte-writer.js';
 import { unmet } from '../../../kv/dotted/merge.js';
 import type { Command, CommandResult, KeyString, KvReader, ValueRef } from '../../../kv/types.js';
+import { ADVICE } from '../../capabilities.js';
 import type { StateCopy } from '../../group-admin.js';
 import { GroupKeyspace, type GroupKeyspaceOptions } from '../common/keyspace.js';
 import type {
@@ -294,8 +295,9 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     const what = this.#member.merges ? unmergedFeatureOf(command) : orderedFeatureOf(command);
     if (what === null) return null;
     const { ordered } = this.#options;
+    const advice = unmergedFeatureOf(command) === null ? ADVICE.calls : ADVICE.order;
     const where = ordered.length === 0 ? 'No keyspace here has one' : `Keyspaces that have one: ${ordered.join(', ')}`;
-    const detail = `${what} needs one order of all writes, which the engine ${this.engine} of keyspace ${this.name} does not make. ${where}`;
+    const detail = `${what} needs one order of all writes, which the engine ${this.engine} of keyspace ${this.name} does not make. ${advice}. ${where}`;
     return new KvorumError('unsupported_by_engine', detail, {
       extra: { keyspace: this.name, engine: this.engine, ordered_keyspaces: ordered },
     });

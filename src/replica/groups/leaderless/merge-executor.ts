@@ -130,6 +130,8 @@ export class MergeExecutor {
     const calls = hasScripts ? (scriptsFailure() ?? withCurrentCode(given, libraries)) : given;
     if (calls instanceof KvorumError) return calls;
     const { replies, tx } = stageCalls(projection, calls, this.#callOptions);
+    if (tx instanceof RecordingTransaction && tx.refusal !== null)
+      return new KvorumError('unsupported_by_engine', tx.refusal);
     if (disks !== null && !disks.rooms.areAmple) {
       const refusal = admitStaged(disks, projection, { tx, hasScripts, askedAt: self, receiptBytes: 0 });
       if (refusal !== null) return refusal;

@@ -2,6 +2,7 @@ import type { Revision, Term } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { errorOfAll } from '../../../base/errors/partial.js';
+import { budgetRefusal } from '../../../commands/budget.js';
 import type { CommandPartResult, CommandResult, OperationResult } from '../../../kv/types.js';
 import type { WriteWaiter } from '../../router.js';
 import type { CommandPart } from './command-parts.js';
@@ -56,9 +57,17 @@ export class GatheredWrite implements WriteWaiter {
     if (this.#left > 0) return;
     const errors = this.#results.filter((each) => each instanceof KvorumError);
     const [first] = errors;
-    if (first === undefined) this.#waiter.onResult(this.#token, this.#whole(this.#results as CommandResult[]));
+    if (first === undefined) this.#answer(this.#results as CommandResult[]);
     else if (errors.length === this.#results.length) this.#waiter.onError(this.#token, errorOfAll(first, errors));
     else this.#waiter.onError(this.#token, this.#partly(first));
+  }
+
+  /** A call for all partitions, such as FLUSHDB in a transaction of a merging keyspace, may exceed the budget of only some. */
+  #answer(results: readonly CommandResult[]): void {
+    const refused = results.filter(({ replies = [] }) => budgetRefusal(replies) !== null).length;
+    if (refused === 0 || refused === results.length) return this.#waiter.onResult(this.#token, this.#whole(results));
+    const detail = `The request is too large for ${refused} of ${results.length} partitions, and has run in the others`;
+    this.#waiter.onError(this.#token, new KvorumError('outcome_unknown', detail));
   }
 
   #whole(results: readonly CommandResult[]): CommandResult {

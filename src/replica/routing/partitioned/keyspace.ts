@@ -7,6 +7,7 @@ import { byPartition } from '../../../cluster/placement.js';
 import { putOperation } from '../../../kv/batch-builder.js';
 import { PROGRESS_ARGUMENTS } from '../../../kv/command-fields.js';
 import type { Command, KeyString, ValueRef } from '../../../kv/types.js';
+import { runsCalls } from '../../capabilities.js';
 import type {
   Capabilities,
   Consistency,
@@ -145,8 +146,8 @@ export class PartitionedKeyspace implements Keyspace {
     const [first] = parts;
     const level = options?.level;
     assert(first !== undefined, 'a command has operations');
-    // A leaderless keyspace scatters only deletes; other commands go to one partition, which gives the refusal.
-    const whole = !this.can.order && command.operations.some(({ op }) => op !== 'delete');
+    // A plain leaderless keyspace scatters only deletes; other commands go to one partition, which gives the refusal.
+    const whole = !runsCalls(this) && command.operations.some(({ op }) => op !== 'delete');
     if (parts.length === 1 || whole) {
       this.#submitTo(first.partition, command, waiter, token, options);
     } else if (!maySplit(command, options?.onProgress)) {

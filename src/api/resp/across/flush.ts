@@ -1,0 +1,43 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { toKvorumError } from '../../../base/errors/error.js';
+import { partlyDone } from '../../../base/errors/partial.js';
+import { LIMITS } from '../../../base/limits.js';
+import type { KeyString, ScanOptions, ScanPage } from '../../../kv/types.js';
+import { merges } from '../../../replica/capabilities.js';
+import type { Keyspace, RequestOptions } from '../../../replica/router.js';
+import { keyspaceOf, type Client } from '../client.js';
+import { readOf, submittedBy } from '../keyspace-promises.js';
+import { checkRightsKept } from '../rights.js';
+import { ownPartitions } from '../shards.js';
+
+/** The keys of one delete command, which takes a few milliseconds. */
+const PAGE = { end: null, limit: 1000, maxBytes: LIMITS.scanBytes, expiredMax: LIMITS.scanKeys } as const;
+
+/** Empties a keyspace. */
+export async function flush(client: Client, keyspace: Keyspace): Promise<void> {
+  // A cluster client knows the masters of the selected keyspace only.
+  const shard = keyspace === keyspaceOf(client) ? ownPartitions(client.server, keyspace) : undefined;
+  if (merges(keyspace)) return await deleteInPages(client, keyspace, shard);
+  const { keyBytes, valueBytes } = keyspace.limits;
+  const calls = { list: [{ name: 'flushdb', args: [] }], keyBytes, valueBytes };
+  await submittedBy(client, keyspace, { operations: [], calls }, shard);
+}
+
+/** A merging keyspace logs the removal of each key, so one command could not empty a large one. */
+async function deleteInPages(client: Client, keyspace: Keyspace, shard: RequestOptions | undefined): Promise<void> {
+  let deleted = 0;
+  try {
+    for (let start: KeyString | null = ''; start !== null; await nextTurn()) {
+      const range: ScanOptions = { ...PAGE, start };
+      const scope = { ...shard, ...client.sessionIn(keyspace)?.request().options, range, keysOnly: true } as const;
+      const { items, next }: ScanPage = await readOf(keyspace, 'one', scope, (reader) => reader.scan(range));
+      checkRightsKept(client);
+      const operations = items.map(([key]) => ({ op: 'delete', key }) as const);
+      if (operations.length > 0) await submittedBy(client, keyspace, { operations });
+      deleted += operations.length;
+      start = next;
+    }
+  } catch (error) {
+    throw deleted === 0 ? error : partlyDone(`${deleted} keys of ${keyspace.name} are deleted`, toKvorumError(error));
+  }
+}
