@@ -30,6 +30,10 @@ export function numberedOrigins(origins: Origins): OriginCodec {
 export class InlineOrigins implements OriginCodec {
   readonly #origins = new Origins();
 
+  get ids(): readonly OriginId[] {
+    return this.#origins.ids;
+  }
+
   write(writer: ByteWriter, origin: OriginId): void {
     const known = this.#origins.ids.length;
     const number = this.#origins.number(origin);

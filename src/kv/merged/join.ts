@@ -21,7 +21,7 @@ export function joinPieces(
   isWhole: boolean,
 ): Set<KeyString> {
   const join = new Join(state, sides);
-  for (const piece of pieces) readPiece(piece, join);
+  for (const piece of pieces) state.adopt(readPiece(piece, join));
   join.endKey();
   for (const [key] of isWhole ? recordsOf(state.keys, valueBytesOf) : []) {
     if (join.received.has(key)) continue;

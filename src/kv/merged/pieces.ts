@@ -6,6 +6,7 @@
  *   2 | key | its state without collections (key-codec.ts)
  *   3 | byte type | member | register      of the last key, which may be in an earlier piece
  */
+import type { OriginId } from '../../base/brand.js';
 import { ByteWriter } from '../byte-writer.js';
 import { DecodeError } from '../decode-error.js';
 import { decodeRecord } from '../records.js';
@@ -78,9 +79,9 @@ export class MergedPieceWriter implements PieceSink {
   }
 }
 
-/** Throws `checkpoint_corrupt` if the piece is malformed. */
-export function readPiece(piece: Uint8Array, sink: PieceSink): void {
-  decodeRecord('keys of another member', piece, (reader) => {
+/** Returns the origins of the piece's stamps. Throws `checkpoint_corrupt` if the piece is malformed. */
+export function readPiece(piece: Uint8Array, sink: PieceSink): readonly OriginId[] {
+  return decodeRecord('keys of another member', piece, (reader) => {
     const origins = new InlineOrigins();
     const codec = new KeyCodec(origins);
     for (reader.byte(); !reader.done;) {
@@ -92,6 +93,7 @@ export function readPiece(piece: Uint8Array, sink: PieceSink): void {
       else if (record === RECORD.settled) sink.onSettled(readSettled(reader));
       else throw new DecodeError('an unknown record');
     }
+    return origins.ids;
   });
 }
 

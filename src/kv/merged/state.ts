@@ -165,6 +165,11 @@ export class MergedState implements DraftHost {
     return draft;
   }
 
+  /** Numbers received origins. A checkpoint encodes its table of origins before its keys. */
+  adopt(origins: readonly OriginId[]): void {
+    for (const origin of origins) this.#shared.origins.number(origin);
+  }
+
   /** Forgets a draft that a damaged block has left half-written. */
   discard(key: KeyString): void {
     this.#drafts.delete(key);

@@ -417,7 +417,7 @@ export class LeaderlessMember implements GroupMember {
   }
 
   get waitsForTime(): boolean {
-    return this.#collector.hasGarbage;
+    return this.#collector.hasGarbage || this.#settler.needsTicks;
   }
 
   #mayQuiesce(members: readonly ReplicaId[]): boolean {

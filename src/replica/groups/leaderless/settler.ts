@@ -14,7 +14,7 @@ const INTERVAL_MS = 500;
 
 export interface SettlerOptions {
   readonly self: ReplicaId;
-  readonly core: Pick<Leaderless, 'aliveMembers' | 'isRetired' | 'members' | 'origin' | 'ready'>;
+  readonly core: Pick<Leaderless, 'aliveMembers' | 'isRetired' | 'members' | 'origin' | 'ready' | 'retired'>;
   readonly kv: DottedView;
   readonly time: Pick<ClusterTime, 'deletable'>;
   readonly writes: Pick<WritePath, 'submit'>;
@@ -44,6 +44,16 @@ export class Settler {
     this.#options = options;
   }
 
+  /** True if the settler has work that no tombstone and no expiring key stands for. */
+  get needsTicks(): boolean {
+    return this.#options.kv.merged.isUsed && this.#unsettledOrigins.length > 0;
+  }
+
+  get #unsettledOrigins(): readonly OriginId[] {
+    const { core, kv } = this.#options;
+    return core.retired.filter((origin) => kv.vector.has(origin) && !kv.merged.settledOrigins.has(origin));
+  }
+
   onDigest({ from, origin, vector }: GossipDigest): void {
     if (this.#barrier === null) return;
     const { marker, reports } = this.#barrier;
@@ -68,9 +78,9 @@ export class Settler {
   }
 
   #begin(): void {
-    const { collectedTo: counter, merged, retired, vector } = this.#options.kv;
+    const { collectedTo: counter, merged } = this.#options.kv;
     const expiring = this.#options.time.deletable();
-    const origins = [...retired].filter((origin) => vector.has(origin) && !merged.settledOrigins.has(origin));
+    const origins = this.#unsettledOrigins;
     const hasExpired = merged.expiredKeys(expiring.fromMs, expiring.toMs, 1).length > 0;
     if (origins.length === 0 && !hasExpired && !merged.hasUnsettled(counter)) return;
     this.#write({ expired: [] }, ({ dot, revision }) => {

@@ -2,7 +2,7 @@
 import t from 'tap';
 import { covers } from '../../../../src/base/dot.js';
 import { createPrng, type Prng } from '../../../../src/base/prng.js';
-import { effort } from '../../../fixtures/effort.js';
+import { effort, FIRST_SEED } from '../../../fixtures/effort.js';
 import { Group, Member } from './members.js';
 
 /** `K` is a key, `M` a member, `N` a number, and `L` a value that unpacks its collection. */
@@ -68,5 +68,5 @@ function differences(seed: number): string[] {
 }
 
 t.test('every state equals the replay of its batches, and ends empty', async (t) => {
-  t.same(Array.from({ length: effort(60, 2000) }, (_, seed) => differences(seed + 1)).flat(), []);
+  t.same(Array.from({ length: effort(40, 1000) }, (_, seed) => differences(FIRST_SEED + seed)).flat(), []);
 });

@@ -1,0 +1,127 @@
+/** The outcome of concurrent commands, and the size of what they leave. */
+import t from 'tap';
+import { Group, Member } from './members.js';
+
+/** What all have seen, what `a` and then `b` run without seeing each other, a read, and its reply. `b` wins ties. */
+const TIMELINES = [
+  ['set k 10', 'incrby k 5', 'decr k', 'get k', '14'],
+  ['get k', 'incrbyfloat k 0.1', 'incrbyfloat k 0.2', 'get k', '0.3'],
+  ['incrby k 10', 'incrby k 5', 'del k', 'get k', '5'],
+  ['incrby k 10', 'incrby k 5', 'set k 100', 'get k', '105'],
+  ['incrby k 10', 'incrby k 5', 'set k text', 'get k', 'text'],
+  ['incrby k 10', 'del k; incr k', 'del k; incr k', 'get k', '2'],
+  ['set k 9223372036854775806', 'incr k', 'incr k', 'get k', '9223372036854775808'],
+  ['set k old', 'set k new', 'del k', 'get k', 'null'],
+  ['set k old', 'del k', 'set k new', 'get k', 'new'],
+  ['hset k f 0', 'hset k f a x 1', 'hset k f b y 2', 'hgetall k', 'f b x 1 y 2'],
+  ['hset k f 0 g 0', 'hset k f a', 'del k', 'hgetall k', 'f a'],
+  ['hincrby k f 7; hset k g 0', 'hincrby k f 1', 'hdel k f', 'hgetall k', 'f 1 g 0'],
+  ['sadd k x y', 'sadd k x', 'srem k x y', 'smembers k', 'x'],
+  ['sadd k x y', 'srem k x', 'srem k y', 'exists k', '0'],
+  ['zadd k 1 m', 'zadd k 5 m', 'zadd k 3 m', 'zscore k m', '3'],
+  ['zadd k 1 m 2 n', 'zincrby k 0.75 m', 'zadd k xx incr 0.75 m', 'zrange k 0 -1', 'n m'],
+  ['zincrby k 9 m', 'zincrby k 2 m', 'rename k j', 'zscore k m', '2'],
+  ['get k', 'pfadd k x y', 'pfadd k y z', 'pfcount k', '3'],
+  ['pfadd k w', 'pfadd k x; expire k 9; pfadd k y', 'pfadd k z', 'pfcount k', '4'],
+  ['set k v ex 5', 'expire k 90', 'getex k ex 60', 'ttl k', '90'],
+  ['set k v ex 5', 'persist k', 'expire k 60', 'ttl k', '-1'],
+  ['set k v ex 5', 'set k new keepttl', 'getex k ex 60', 'get k', 'new'],
+  ['set k v ex 5', 'del k', 'expire k 60', 'exists k', '0'],
+  ['incr k', 'expire k 60', 'incr k', 'ttl k', '60'],
+  ['incr k; expire k 60', 'incr k', 'del k', 'ttl k', '60'],
+  ['get k', 'hset k f v', 'sadd k m', 'type k', 'hash'],
+] as const;
+
+for (const [before, atA, atB, read, expected] of TIMELINES) {
+  t.test(`after ${before}: ${atA} beside ${atB}`, async (t) => {
+    for (const way of ['batches', 'full syncs']) {
+      const group = new Group();
+      const [a, b] = group.members;
+      a.run(before);
+      group.heal();
+      a.run(atA);
+      b.run(atB);
+      if (way === 'full syncs') {
+        a.syncFrom(b);
+        b.syncFrom(a);
+      }
+      group.heal();
+      t.same([...new Set(group.members.map((member) => member.read(read)))], [expected], way);
+    }
+  });
+}
+
+t.test('the hidden type is logged, and does not return once a write has seen it', async (t) => {
+  const group = new Group();
+  const [a, b] = group.members;
+  a.run('hset k f v');
+  b.run('sadd k x y');
+  group.heal();
+  for (const { kv } of group.members) {
+    const entries = kv
+      .overwritten(9)
+      .entries.map(({ loser, value }) => [loser.origin, String(Buffer.from(value ?? []))]);
+    t.same(entries, [[b.origin, 'a set of 2 elements, hidden by a hash']]);
+  }
+  t.equal(b.run('hdel k f', 'exists k'), '1, 0');
+  t.equal(b.read('exists k'), '0');
+});
+
+t.test('an expired counter starts anew, and a concurrent renewal brings an expired key back', async (t) => {
+  const group = new Group();
+  const [a, b] = group.members;
+  a.run('incrby hits 9; expire hits 1', 'set session v ex 1');
+  group.heal();
+  a.run('expire session 60');
+  group.nowMs += 1000;
+  t.same([a.run('incr hits'), b.run('incr hits'), b.read('get session')], ['1', '1', 'null']);
+  group.heal();
+  t.same([b.read('get hits'), b.read('ttl hits'), b.read('get session')], ['2', '-1', 'v']);
+});
+
+t.test('one member of a large set logs and writes about one member', async (t) => {
+  const group = new Group();
+  const [a] = group.members;
+  a.run(`sadd k ${Array.from({ length: 5000 }, (_, at) => `member${at}`).join(' ')}`);
+  a.restart();
+  a.run('sadd k another');
+  t.ok((group.batches.at(-1)?.payload.length ?? Infinity) < 40);
+  t.ok(a.kv.flushBytes < 2048, `${a.kv.flushBytes} bytes`);
+  a.run('del k');
+  t.ok((group.batches.at(-1)?.payload.length ?? Infinity) < 40);
+  group.settle();
+  t.ok(a.restart() < 10);
+});
+
+t.test('a counter grows neither with its increments nor with its retired origins', async (t) => {
+  const group = new Group();
+  const [a, b] = group.members;
+  const sizes = Array.from({ length: 20 }, (_, disk) => {
+    const replaced = new Member(group, `d${disk}`);
+    replaced.syncFrom(a);
+    for (let count = 0; count < 10; count++) replaced.run('incr k', 'hincrby h f 1');
+    group.settle([replaced]);
+    a.run('incr k', 'hincrby h f 1');
+    b.run('incr k');
+    b.syncFrom(a);
+    return a.restart();
+  });
+  t.same([b.read('get k'), b.read('hget h f')], ['240', '220']);
+  t.ok(Math.max(...sizes) < (sizes[1] ?? 0) + 20, sizes.join());
+  a.run('incr k');
+  b.run('del k');
+  group.heal();
+  t.same([a.read('get k'), b.read('get k')], ['1', '1']);
+});
+
+t.test('an expired collection of many counters is cleared in pages, and stays hidden meanwhile', async (t) => {
+  const group = new Group();
+  const [a, b] = group.members;
+  b.run(...Array.from({ length: 2500 }, (_, at) => `hincrby k f${at} 1`), 'expire k 1');
+  group.nowMs += 1000;
+  group.settle();
+  t.same([a.read('exists k'), a.kv.merged.counts.size], ['0', 1]);
+  group.settle();
+  group.settle();
+  t.ok(b.restart() < 10);
+});
