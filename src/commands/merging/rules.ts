@@ -2,7 +2,7 @@
 import { wordOf } from '../arguments.js';
 import type { Arguments } from '../definition.js';
 import { parseSetOptions } from '../strings.js';
-import { ALL_CALLS } from '../table.js';
+import { ALL_CALLS, callNamed, keysOf } from '../table.js';
 
 /** What a command means by the values that it writes. */
 export type Intent =
@@ -61,7 +61,7 @@ export function orderedPartOf(name: string, args: Arguments): string | null {
 
 function refusedOption(name: string, args: Arguments): string | null {
   if (name === 'delex') return args.length > 1 ? 'a condition' : null;
-  if (name === 'sort') return args.slice(1, -1).some((each) => wordOf(each) === 'store') ? 'STORE' : null;
+  if (name === 'sort') return keysOf(callNamed(name), args).length > 1 ? 'STORE' : null;
   const options = setOptionsOf(name, args);
   if (options === null) return null;
   if (options.comparison !== null) return 'a condition';

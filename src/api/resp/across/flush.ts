@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { toKvorumError } from '../../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { partlyDone } from '../../../base/errors/partial.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { KeyString, ScanOptions, ScanPage } from '../../../kv/types.js';
@@ -26,18 +26,32 @@ export async function flush(client: Client, keyspace: Keyspace): Promise<void> {
 /** A merging keyspace logs the removal of each key, so one command could not empty a large one. */
 async function deleteInPages(client: Client, keyspace: Keyspace, shard: RequestOptions | undefined): Promise<void> {
   let deleted = 0;
+  const remove = async (keys: readonly KeyString[]): Promise<void> => {
+    try {
+      await submittedBy(client, keyspace, { operations: keys.map((key) => ({ op: 'delete', key })) });
+      deleted += keys.length;
+    } catch (error) {
+      // The removal of a collection lists its incremented elements, so a page may not fit one log entry.
+      if (keys.length === 1 || !isTooLarge(error)) throw error;
+      await remove(keys.slice(0, keys.length >> 1));
+      await remove(keys.slice(keys.length >> 1));
+    }
+  };
   try {
     for (let start: KeyString | null = ''; start !== null; await nextTurn()) {
       const range: ScanOptions = { ...PAGE, start };
       const scope = { ...shard, ...client.sessionIn(keyspace)?.request().options, range, keysOnly: true } as const;
       const { items, next }: ScanPage = await readOf(keyspace, 'one', scope, (reader) => reader.scan(range));
       checkRightsKept(client);
-      const operations = items.map(([key]) => ({ op: 'delete', key }) as const);
-      if (operations.length > 0) await submittedBy(client, keyspace, { operations });
-      deleted += operations.length;
+      if (items.length > 0) await remove(items.map(([key]) => key));
       start = next;
     }
   } catch (error) {
     throw deleted === 0 ? error : partlyDone(`${deleted} keys of ${keyspace.name} are deleted`, toKvorumError(error));
   }
+}
+
+/** A write that only some partitions have refused has their error as its cause. */
+function isTooLarge(error: unknown): boolean {
+  return error instanceof KvorumError && (error.code === 'request_too_large' || isTooLarge(error.cause));
 }
