@@ -1,6 +1,7 @@
-import type { ScriptMessage } from '../kv/types.js';
+import type { Command, ScriptMessage } from '../kv/types.js';
 import type { GroupId, ReplicaId } from '../base/brand.js';
 import type { Clock, ClockMemory } from '../base/clock.js';
+import type { Dot } from '../base/dot.js';
 import type { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
 import type { Prng } from '../base/prng.js';
@@ -46,6 +47,8 @@ export interface ReplicaOptions {
   readonly onDiscarded?: (group: GroupId, discarded: Discarded) => void;
   /** A hook for invariant checks: a leaderless group has applied a batch. */
   readonly onDelivered?: (group: GroupId, batch: OriginBatch) => void;
+  /** A hook for invariant checks: a merging group has executed a batch. */
+  readonly onExecuted?: (group: GroupId, dot: Dot, commands: readonly Command[], nowMs: number) => void;
   /** Overrides of the Raft limits in LIMITS; tests use small ones to make rare paths common. */
   readonly engineLimits?: Partial<RaftOptions['limits']>;
   /**

@@ -6,7 +6,7 @@ import { amountOf, encodedBytesOf, subtract } from '../../kv/merged/amount.js';
 import { CutWriter } from '../../kv/merged/cuts.js';
 import { ALL_VALUES, EVERYTHING, scopeOf, type Effect } from '../../kv/merged/effects.js';
 import { NO_BYTES } from '../../kv/merged/fields.js';
-import { deadlineOf, partCount, partsOf, type ElementType, type MergedKey, type Part, type RegisterPart } from '../../kv/merged/key.js'; // prettier-ignore
+import { deadlineOf, partCount, partsOf, rankOf, type ElementType, type MergedKey, type Part, type RegisterPart } from '../../kv/merged/key.js'; // prettier-ignore
 import type { GroupReader } from '../../kv/merged/reader.js';
 import { shareOf, type Share } from '../../kv/merged/register.js';
 import { NONE } from '../../kv/merged/stamp.js';
@@ -94,10 +94,19 @@ export class EffectRecorder {
     if (before.dot === undefined) return; // The batch has staged the item, and so has prepared the key.
     const plain = this.#reader.plainItem(key);
     if (plain?.modRevision === before.modRevision && plain.dot?.origin === before.dot.origin)
-      return this.set(key, valueOf(before), before.expiresAtMs ?? 0);
+      return this.#adopt(key, before);
     if (plain !== null) this.#add({ kind: 'dropItem', key });
     const stored = this.#reader.stored(key);
     if (stored !== null && partCount(stored) > 1) this.#clear(key, ALL_VALUES & ~scopeOf(partsOf(stored)[0] as Part));
+  }
+
+  /** Moves an item into the merged state. That is no new SET: it must not beat a concurrent SET, DEL or EXPIRE. */
+  #adopt(key: KeyString, item: Item): void {
+    const string = this.#reader.stored(key)?.string ?? null;
+    const ranksAfter = Math.max(item.modRevision, string === null ? 0 : Math.floor(rankOf(string)));
+    const value = valueOf(item);
+    this.clear(key);
+    this.#add({ kind: 'adopt', key, deadlineMs: item.expiresAtMs ?? 0, ranksAfter, value }, value.length);
   }
 
   clear(key: KeyString, scope = EVERYTHING): void {

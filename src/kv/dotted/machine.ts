@@ -99,6 +99,7 @@ export class DottedKv implements DottedStateMachine {
     const shared = {
       base,
       origins: this.#origins,
+      plain: this.#state,
       leaves: this.#state.leaves,
       conflicts: this.#conflicts,
       cacheBudget,

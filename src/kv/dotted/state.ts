@@ -14,7 +14,7 @@ import { EXPIRING, GARBAGE, itemRecords } from './records.js';
 
 /** An observer that is called before every change of an item, so that a point-in-time view can save the old one. */
 export interface ChangeListener {
-  beforeChange(key: KeyString, before: DottedItem | null): void;
+  beforeChange(key: KeyString, before: DottedItem | null, after: DottedItem | null): void;
 }
 
 export interface Sizes {
@@ -93,7 +93,7 @@ export class DottedState {
 
   /** Replaces the key's current item `before` by `after`; null is no item. */
   replace(key: KeyString, before: DottedItem | null, after: DottedItem | null): void {
-    if (this.listeners.size > 0) for (const listener of this.listeners) listener.beforeChange(key, before);
+    if (this.listeners.size > 0) for (const listener of this.listeners) listener.beforeChange(key, before, after);
     this.items.set(key, after);
     if (after !== null && isPlain(after) && (before === null || isPlain(before))) {
       if (before === null) this.#size++;
@@ -137,9 +137,9 @@ export class DottedState {
     for (const key of changes.keys()) {
       const before = this.items.find(key);
       assert(before !== null, 'a collected key has an item');
-      for (const listener of this.listeners) listener.beforeChange(key, before);
-      this.#account(key, before, -1);
       const after = changes.get(key) ?? null;
+      for (const listener of this.listeners) listener.beforeChange(key, before, after);
+      this.#account(key, before, -1);
       this.hasDeletes ||= after === null || versionsOf(after).length < versionsOf(before).length;
     }
     this.#collectedTo = collectedTo;

@@ -5,7 +5,7 @@ import type { KeyString } from '../types.js';
 import { MergedCollection, type MergedElements, type RegisterEntry } from './collection.js';
 import { forEachCut } from './cuts.js';
 import { DEADLINES, scopeOf, type KeyEffect } from './effects.js';
-import { NO_KEY, PARTS, type ElementType, type MergedKey, type StringVersion } from './key.js';
+import { NO_KEY, PARTS, rankOf, type ElementType, type MergedKey, type StringVersion } from './key.js';
 import {
   changed,
   EMPTY_REGISTER,
@@ -78,8 +78,12 @@ export class KeyDraft {
         return this.#remove(effect, hasSeen);
       case 'set':
         this.#setString({ stamp, value: effect.value, deadlineMs: effect.keepsDeadline ? null : effect.deadlineMs });
-        if (effect.keepsDeadline) break;
-        return undefined;
+        if (!effect.keepsDeadline) return undefined;
+        this.#keepDeadline(effect.deadlineMs, hasSeen);
+        break;
+      case 'adopt':
+        this.#adopt(effect, stamp, hasSeen);
+        break;
       case 'assign':
         this.#assign(effect, stamp, hasSeen);
         break;
@@ -88,6 +92,7 @@ export class KeyDraft {
         break;
       case 'sketch':
         next.sketches = superseded(next.sketches, { stamp, value: effect.value }, hasSeen);
+        this.#keepDeadline(effect.deadlineMs, hasSeen);
         break;
       case 'raise':
         this.#raise(effect, hasSeen);
@@ -102,8 +107,7 @@ export class KeyDraft {
     const next = this.#next;
     const { string } = next;
     if ((scope & scopeOf('string')) !== 0) {
-      if (string !== null && hasSeen(string.stamp))
-        next.string = { stamp: string.stamp, value: null, deadlineMs: null };
+      if (string !== null && hasSeen(string.stamp)) next.string = { ...string, value: null, deadlineMs: null };
       next.shares = unseen(next.shares, hasSeen);
     }
     if ((scope & scopeOf('hyperloglog')) !== 0) next.sketches = unseen(next.sketches, hasSeen);
@@ -136,12 +140,29 @@ export class KeyDraft {
   /** A write has cleared the value that it has seen, so any value that is left is concurrent. */
   #setString(version: StringVersion): void {
     const current = this.#next.string;
-    if (current !== null && compareTimestamps(version.stamp, current.stamp) < 0) {
+    if (
+      current !== null &&
+      (rankOf(version) - rankOf(current) || compareTimestamps(version.stamp, current.stamp)) < 0
+    ) {
       if (version.value !== null || current.value !== null) this.#host.onOverwritten(this.key, current, version);
       return;
     }
     if (current !== null && current.value !== null) this.#host.onOverwritten(this.key, version, current);
     this.#next.string = version;
+  }
+
+  #adopt({ ranksAfter, value }: EffectOf<'adopt'>, stamp: Stamp, hasSeen: HasSeen): void {
+    const next = this.#next;
+    // The rank does not account for a settled tombstone that the origin had dropped.
+    if (next.string !== null && hasSeen(next.string.stamp)) next.string = null;
+    this.#setString({ stamp, value, deadlineMs: null, ranksAfter });
+  }
+
+  /** Drops the deadlines that had lost, since the SET that has beaten them may just have been cleared. */
+  #keepDeadline(keptMs: number, hasSeen: HasSeen): void {
+    const next = this.#next;
+    if (next.deadlines.length === 0) return;
+    next.deadlines = next.deadlines.filter(({ atMs, stamp }) => atMs === keptMs || !hasSeen(stamp));
   }
 
   #expire(atMs: number, stamp: Stamp, hasSeen: HasSeen): void {
@@ -202,7 +223,7 @@ export class KeyDraft {
     const mine = next.string;
     if (mine !== null && theirs !== null && isSameStamp(mine.stamp, theirs.stamp)) {
       const deadlineMs = theirs.deadlineMs === null ? null : mine.deadlineMs;
-      next.string = { stamp: mine.stamp, value: theirs.value && mine.value, deadlineMs };
+      next.string = { ...mine, value: theirs.value && mine.value, deadlineMs };
       return;
     }
     if (mine !== null && covers(sides.theirs, mine.stamp)) next.string = null;

@@ -39,6 +39,8 @@ export type KeyEffect = Readonly<
     /** Follows the effect that has removed the shares. */
     | { kind: 'cut'; cuts: Uint8Array }
     | { kind: 'set'; deadlineMs: number; keepsDeadline: boolean; value: Uint8Array }
+    /** Takes over the value of an item from before a switch. */
+    | { kind: 'adopt'; deadlineMs: number; ranksAfter: number; value: Uint8Array }
     /** The DEL of a string, which also beats earlier concurrent SETs. */
     | { kind: 'unset' }
     | { kind: 'expire'; deadlineMs: number }
@@ -68,7 +70,7 @@ const MARKER = 0x07;
 const FORMAT = 1;
 const END = 0;
 const KEY = 1;
-const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14 } as const; // prettier-ignore
+const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15 } as const; // prettier-ignore
 /** A register of a HyperLogLog has six bits. */
 const RANKS = 64;
 
@@ -127,6 +129,9 @@ function writeEffect(writer: ByteWriter, effect: Effect): void {
       return writeBytes(writer, effect.cuts);
     case 'set':
       writer.byte(Number(effect.keepsDeadline));
+      return writeBytes(writer, effect.value);
+    case 'adopt':
+      writer.varint(effect.ranksAfter);
       return writeBytes(writer, effect.value);
     case 'assign':
     case 'sketch':
@@ -216,6 +221,8 @@ function readWithDeadline(reader: ByteReader, code: number, key: KeyString, dead
   switch (code) {
     case CODE.set:
       return { kind: 'set', key, deadlineMs, keepsDeadline: reader.byte() === 1, value: readBytes(reader) };
+    case CODE.adopt:
+      return { kind: 'adopt', key, deadlineMs, ranksAfter: reader.varint(), value: readBytes(reader) };
     case CODE.expire:
       return { kind: 'expire', key, deadlineMs };
     case CODE.assign: {

@@ -5,7 +5,7 @@
  *   key        list of stamps | additions | deadlines | string | shares | list of (stamp, sketch) |
  *              list of (byte type, byte hasCounters, header)
  *   deadlines  list of (stamp, varint time); additions likewise
- *   string     byte flags | [stamp] | [value] | [varint deadline]
+ *   string     byte flags | [stamp] | [value] | [varint deadline] | [varint ranksAfter]
  *   shares     list of (stamp, amount total, varint removed seq, amount removed, varint folded)
  *   register   list of (stamp, byte hasValue, [value]) | shares
  *   stamp      varint counter | origin | varint seq | in a key: varint wallMs; or only 0 to repeat the previous stamp
@@ -22,7 +22,7 @@ import { isSameStamp, type Stamp } from './stamp.js';
 /** Stands for the value of a register's only assignment, which the collection holds anyway. */
 export const SHOWN = new Uint8Array(0);
 
-const STRING = { exists: 1, hasValue: 2, hasDeadline: 4 } as const;
+const STRING = { exists: 1, hasValue: 2, hasDeadline: 4, isAdopted: 8 } as const;
 
 /** The readers throw DecodeError, and return views of their input. */
 export class KeyCodec {
@@ -150,13 +150,17 @@ export class KeyCodec {
 
   #writeString(writer: ByteWriter, string: StringVersion | null): void {
     if (string === null) return writer.byte(0);
-    const { deadlineMs, stamp, value } = string;
+    const { deadlineMs, ranksAfter, stamp, value } = string;
     writer.byte(
-      STRING.exists | (value === null ? 0 : STRING.hasValue) | (deadlineMs === null ? 0 : STRING.hasDeadline),
+      STRING.exists |
+        (value === null ? 0 : STRING.hasValue) |
+        (deadlineMs === null ? 0 : STRING.hasDeadline) |
+        (ranksAfter === undefined ? 0 : STRING.isAdopted),
     );
     this.#writeStamp(writer, stamp);
     if (value !== null) writeBytes(writer, value);
     if (deadlineMs !== null) writer.varint(deadlineMs);
+    if (ranksAfter !== undefined) writer.varint(ranksAfter);
   }
 
   #readString(reader: ByteReader): StringVersion | null {
@@ -166,6 +170,7 @@ export class KeyCodec {
       stamp: this.#readStamp(reader),
       value: (flags & STRING.hasValue) === 0 ? null : readBytes(reader),
       deadlineMs: (flags & STRING.hasDeadline) === 0 ? null : reader.varint(),
+      ranksAfter: (flags & STRING.isAdopted) === 0 ? undefined : reader.varint(),
     };
   }
 }

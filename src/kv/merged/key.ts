@@ -20,6 +20,13 @@ export interface StringVersion {
   readonly value: Uint8Array | null;
   /** The deadline that the SET has stated, with 0 for none; null after KEEPTTL, and once it is replaced. */
   readonly deadlineMs: number | null;
+  /** For the adopted value of an item from before a switch: the Lamport counter just after which it ranks. */
+  readonly ranksAfter?: number | undefined;
+}
+
+/** The place of a version among concurrent ones; timestamps break a tie. */
+export function rankOf({ ranksAfter, stamp }: StringVersion): number {
+  return ranksAfter === undefined ? stamp.counter : ranksAfter + 0.5;
 }
 
 export interface Deadline {

@@ -52,12 +52,21 @@ export class GroupReader extends StateReader {
     const merged = this.#merged;
     const size = super.size + merged.counts.size;
     try {
-      return merged.counts.size === 0 ? size : size - merged.expiredKeys(0, this.nowMs, COUNTED_MAX).length;
+      if (merged.counts.size === 0) return size;
+      return size - merged.expiredKeys(0, this.nowMs, COUNTED_MAX).length - this.#countInBoth();
     } catch (error) {
       // Status and metrics must work for a damaged copy too. The store reports the damage itself.
       if (!isKvorumError(error) || error.code !== 'checkpoint_corrupt') throw error;
       return size;
     }
+  }
+
+  #countInBoth(): number {
+    if (this.#plain.size === 0) return 0;
+    return this.#merged.overlappingKeys(COUNTED_MAX).filter((key) => {
+      const stored = this.stored(key);
+      return stored !== null && shownItem(stored, this.nowMs) !== null && this.plainItem(key) !== null;
+    }).length;
   }
 
   override get heapBytes(): number {

@@ -1,6 +1,7 @@
 /**
  * The checkpoint records of a merged state, beside those of the dotted state (../dotted/records.ts):
  *
+ *   'b' 1 key             0: the key may also have an item in the dotted state (overlaps.ts)
  *   'c' counter id key    the cuts of a removal (cut-log.ts)
  *   'e' time key          0: the key has a value, and expires at `time`
  *   'k' key               a key (key-codec.ts)
@@ -27,6 +28,7 @@ export interface MergedMeta {
   readonly settled: Settled;
 }
 
+export const OVERLAPPING_KEYS = marks('b', 'c');
 export const EXPIRING_KEYS = marks('e', 'f');
 export const EMPTY_KEYS = marks('t', 'u');
 

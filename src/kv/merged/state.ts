@@ -9,6 +9,7 @@ import type { ConflictLog } from '../dotted/conflict-log.js';
 import type { Version } from '../dotted/item.js';
 import type { LeafSums } from '../dotted/leaf-sums.js';
 import type { Origins } from '../dotted/origins.js';
+import type { DottedState } from '../dotted/state.js';
 import { REDIS_7_4_LEVEL } from '../feature-level.js';
 import { allOf, Layers } from '../layers.js';
 import { markKey, parseMark } from '../marks.js';
@@ -24,6 +25,7 @@ import type { Settled } from './effects.js';
 import { NO_BYTES, numberedOrigins } from './fields.js';
 import { KeyCodec } from './key-codec.js';
 import { deadlineOf, latestWrite, partCount, valueBytesOf, type MergedKey, type StoredCollection, type StringVersion } from './key.js'; // prettier-ignore
+import { OVERLAP, Overlaps } from './overlaps.js';
 import { EMPTY_KEYS, EXPIRING_KEYS, keyRecords, type MergedMeta } from './records.js';
 
 /** The bytes of a key's record besides its values, and the heap of its objects beyond those of a plain item. */
@@ -42,6 +44,7 @@ export interface Pin {
 export interface SharedParts {
   readonly base: KvBase;
   readonly origins: Origins;
+  readonly plain?: DottedState;
   readonly leaves: LeafSums;
   readonly conflicts: ConflictLog;
   readonly cacheBudget?: CacheBudget | undefined;
@@ -71,6 +74,7 @@ export class MergedState implements DraftHost {
   readonly #keys: Layers<MergedKey>;
   readonly #expiring: Layers<true>;
   readonly #empty: Layers<true>;
+  readonly #overlaps: Overlaps;
   /** Opened on demand, since that reads the checkpoint. */
   #store: ElementStore | null = null;
   #isStoreFrozen = false;
@@ -97,6 +101,8 @@ export class MergedState implements DraftHost {
     );
     this.#expiring = new Layers(base, EXPIRING_KEYS, ObjectMemtable<true>);
     this.#empty = new Layers(base, EMPTY_KEYS, ObjectMemtable<true>);
+    this.#overlaps = new Overlaps(base, this.#keys, shared.plain);
+    if (this.isUsed) this.#overlaps.follow();
     this.#counts = { size, tombstones, tombstoneBytes };
     this.#settledTo = settled?.counter ?? 0;
     this.elements = this.#createAccess();
@@ -160,6 +166,7 @@ export class MergedState implements DraftHost {
     if (known !== undefined) return known;
     if (this.#drafts.size >= DRAFTS_MAX || key.length > LIMITS.hashedChars) this.#writeDrafts();
     const draft = new KeyDraft(this, key, this.#keys.peek(key));
+    if (draft.before === null) this.#overlaps.beforeCreate(key);
     for (const pin of this.pins) pin.beforeKey(key, draft.before);
     this.#drafts.set(key, draft);
     return draft;
@@ -178,6 +185,7 @@ export class MergedState implements DraftHost {
   /** Ends a batch or a full sync. */
   commit(): void {
     this.isUsed = true;
+    this.#overlaps.follow();
     this.#writeDrafts();
     this.#store?.detach();
     renewSlabs();
@@ -242,6 +250,7 @@ export class MergedState implements DraftHost {
   }
 
   onOverwritten(key: KeyString, winner: StringVersion, loser: StringVersion): void {
+    if (loser.ranksAfter !== undefined) return; // No client has written an adopted value anew.
     this.#shared.conflicts.record(key, versionOf(winner.stamp, winner.value), versionOf(loser.stamp, loser.value));
   }
 
@@ -287,6 +296,11 @@ export class MergedState implements DraftHost {
     return marksIn(this.#expiring, afterMs, toMs, limit).map((mark) => parseMark(mark).key);
   }
 
+  /** About `limit` keys that may also have a value in the dotted state. */
+  overlappingKeys(limit: number): KeyString[] {
+    return marksIn(this.#overlaps.index, 0, OVERLAP, limit).map((mark) => parseMark(mark).key);
+  }
+
   get hasGarbage(): boolean {
     return this.#counts.tombstones > 0 || this.expiredKeys(0, Number.MAX_SAFE_INTEGER - 1, 1).length > 0;
   }
@@ -294,7 +308,12 @@ export class MergedState implements DraftHost {
   #sum(field: 'changes' | 'flushBytes' | 'heapBytes'): number {
     if (!this.isUsed) return 0;
     return (
-      this.#keys[field] + this.#expiring[field] + this.#empty[field] + this.cutLog[field] + (this.#store?.[field] ?? 0)
+      this.#keys[field] +
+      this.#expiring[field] +
+      this.#empty[field] +
+      this.#overlaps.index[field] +
+      this.cutLog[field] +
+      (this.#store?.[field] ?? 0)
     );
   }
 
@@ -320,7 +339,14 @@ export class MergedState implements DraftHost {
   }
 
   get #frozenParts(): readonly Pick<ElementStore, 'abandonFreeze' | 'freeze' | 'thaw'>[] {
-    return [this.#keys, this.#expiring, this.#empty, this.cutLog, ...(this.#isStoreFrozen ? [this.store] : [])];
+    return [
+      this.#keys,
+      this.#expiring,
+      this.#empty,
+      this.#overlaps.index,
+      this.cutLog,
+      ...(this.#isStoreFrozen ? [this.store] : []),
+    ];
   }
 
   freeze(): FrozenRecords {

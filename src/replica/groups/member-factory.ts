@@ -266,7 +266,16 @@ export class MemberFactory {
     config: LeaderlessKeyspaceConfig,
     { comes = false, membership, salvaged }: MemberStart,
   ): LeaderlessMember {
-    const { leaderlessLimits, onDelivered, prng, quiesces = true, storage, topology, transport } = this.#options;
+    const {
+      leaderlessLimits,
+      onDelivered,
+      onExecuted,
+      prng,
+      quiesces = true,
+      storage,
+      topology,
+      transport,
+    } = this.#options;
     const identity = storage.beginWriting();
     return new LeaderlessMember({
       engine: config.engine,
@@ -290,6 +299,7 @@ export class MemberFactory {
       maySettle: () => this.#host.maySettle(group),
       renew: (above) => storage.renewIncarnation(above),
       ...(onDelivered === undefined ? {} : { onApplied: (batch: OriginBatch) => onDelivered(group, batch) }),
+      ...(onExecuted && { onExecuted: onExecuted.bind(null, group) }),
       ...this.#memberOptions(group, config),
     });
   }

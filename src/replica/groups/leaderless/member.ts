@@ -512,8 +512,16 @@ export class LeaderlessMember implements GroupMember {
   /** Executes queued writes if the applied state is exactly what the engine will state as their dependencies. */
   #execute(): void {
     const core = this.#core;
-    if (!(this.#wasReady ||= core.ready) || !this.writes.hasQueued || this.closed) return;
+    this.#wasReady ||= core.ready;
+    if (!this.writes.hasQueued || this.closed || !(this.#wasReady || this.#hasAllReachable)) return;
     if (core.writable && !core.hasUndelivered && !this.#holdsWrites) this.writes.execute();
+  }
+
+  /** Whether a member that has kept its data lacks only writes of unreachable members. Waiting for those would stop its writes. */
+  get #hasAllReachable(): boolean {
+    if (!this.#hasConfirmedWrites || this.#core.syncing) return false;
+    const alive = this.#core.aliveMembers();
+    return !this.unmatchedPeers.some((peer) => alive.includes(peer));
   }
 
   #take(effects: LeaderlessEffects): void {

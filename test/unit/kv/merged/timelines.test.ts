@@ -125,3 +125,14 @@ t.test('an expired collection of many counters is cleared in pages, and stays hi
   group.settle();
   t.ok(b.restart() < 10);
 });
+
+t.test('KEEPTTL does not bring back a deadline that had lost', async (t) => {
+  const group = new Group();
+  const [a, b] = group.members;
+  a.run('set k v', 'expire k 1');
+  b.run('set k v', 'set k w');
+  group.heal();
+  group.nowMs += 5000;
+  a.run('set k x keepttl');
+  t.equal(a.read('ttl k'), '-1');
+});
