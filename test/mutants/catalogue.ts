@@ -6,6 +6,7 @@ import { DISK_MUTANTS } from './catalogue/disks.js';
 import { DURABILITY_MUTANTS } from './catalogue/durability.js';
 import { LEADERLESS_MUTANTS } from './catalogue/leaderless.js';
 import { MEMBERSHIP_MUTANTS } from './catalogue/membership.js';
+import { MERGING_MUTANTS } from './catalogue/merging.js';
 import { MIXED_MUTANTS } from './catalogue/mixed.js';
 import { ORIGIN_MUTANTS } from './catalogue/origins.js';
 import { READ_MUTANTS } from './catalogue/reads.js';
@@ -30,6 +31,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...STATE_MUTANTS,
   ...LEADERLESS_MUTANTS,
   ...ORIGIN_MUTANTS,
+  ...MERGING_MUTANTS,
   ...SEMISYNC_MUTANTS,
   ...APPLICATION_MUTANTS,
   ...SPLIT_MUTANTS,

@@ -24,6 +24,7 @@ Examples:
   $ kvorum sim --seeds 1..100000 --minutes 10           # as many of them as ten minutes allow
   $ kvorum sim --seeds 7..7 --trace                     # what happens in one world, event by event
   $ kvorum sim --engine causal --seeds 1..1000          # groups without a leader
+  $ kvorum sim --engine lww --merge                     # counters, hashes and sets that merge
   $ kvorum sim --engine semisync                        # a leader, followers and a write quorum
   $ kvorum sim --mixed --engine semisync                # all features at once
   $ kvorum sim --repair --engine lww                    # lost and damaged disks, repaired without an operator
@@ -51,6 +52,7 @@ interface SimFlags {
   readonly splits?: true;
   readonly repair?: true;
   readonly mixed?: true;
+  readonly merge?: true;
   readonly regions?: number;
   readonly minutes?: number;
   readonly jobs: number;
@@ -94,6 +96,11 @@ export function simCommand(): Command {
         '--mixed',
         'sessions, watches, locks, transactions and expiry, while the keyspace is split, moved and dropped',
       ).conflicts(['idle', 'expiry', 'transactions', 'placed', 'splits', 'regions']),
+    )
+    .addOption(
+      new Option('--merge', 'the keyspace merges counters, hashes and sets (lww, causal); also with --mixed').conflicts(
+        ['placed', 'splits'],
+      ),
     )
     .option('--regions <n>', 'spread the replicas over this many regions (default: none)', numberBetween(1, 9))
     .option('--minutes <m>', 'start no more seeds after this time', positiveNumber)
@@ -149,6 +156,10 @@ async function run(flags: SimFlags, json: boolean): Promise<void> {
   if ((flags.expiry ?? flags.transactions) !== undefined && !hasLeader) {
     throw new KvorumError('usage', '--expiry and --transactions are for --engine raft or semisync');
   }
+  if (flags.merge !== undefined && hasLeader) throw new KvorumError('usage', '--merge is for --engine lww or causal');
+  if (flags.merge !== undefined && flags.repair !== undefined && flags.mixed === undefined) {
+    throw new KvorumError('usage', '--merge with --repair needs --mixed');
+  }
   if (flags.plan !== undefined) return runOne(flags, loadPlanFile(flags.plan).plan, json);
   if (flags.trace !== undefined) {
     if (first !== last) throw new KvorumError('usage', '--trace shows one seed: --seeds 7..7');
@@ -161,8 +172,8 @@ async function run(flags: SimFlags, json: boolean): Promise<void> {
 }
 
 function drawOptions(flags: SimFlags): DrawOptions {
-  const { engine, expiry, faults, idle, mixed, placed, regions, repair, replicas, splits, transactions } = flags;
-  return { engine, expiry, faults, replicas, idle, mixed, placed, regions, repair, splits, transactions };
+  const { engine, expiry, faults, idle, merge, mixed, placed, regions, repair, replicas, splits, transactions } = flags;
+  return { engine, expiry, faults, replicas, idle, merge, mixed, placed, regions, repair, splits, transactions };
 }
 
 /** Runs one plan in the current thread. */
@@ -249,9 +260,10 @@ function replayOfSeed(flags: SimFlags, seed: number): string {
   const places = placed === undefined ? '' : ' --placed';
   const divides = splits === undefined ? '' : ' --splits';
   const mixes = flags.mixed === undefined ? '' : ' --mixed';
+  const merges = flags.merge === undefined ? '' : ' --merge';
   const repairs = flags.repair === undefined ? '' : ' --repair';
   const apart = regions === undefined ? '' : ` --regions ${regions}`;
-  return `kvorum sim --engine ${engine} --seeds ${seed}..${seed}${restricted}${fixed}${still}${expires}${transacts}${places}${divides}${mixes}${repairs}${apart}`;
+  return `kvorum sim --engine ${engine} --seeds ${seed}..${seed}${restricted}${fixed}${still}${expires}${transacts}${places}${divides}${mixes}${merges}${repairs}${apart}`;
 }
 
 function replayOfPlan(path: string): string {

@@ -76,6 +76,7 @@ function leaderlessRows({ excused, leaderless }: Statistics): (readonly [string,
     ['sessions refused', leaderless.refusals],
     ['reads repaired', leaderless.readRepairs],
     ['states compared', leaderless.rootsCompared],
+    ['merged keys compared with the specification', leaderless.mergedKeys],
     ['inconclusive seeds: faults outside the fault model', excused],
   ];
 }

@@ -16,6 +16,7 @@ export const MIXED_CLIENT_KINDS = [
   'databases',
   'functions',
   'fields',
+  'merging',
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 

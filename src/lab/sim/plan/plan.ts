@@ -1,3 +1,4 @@
+import type { Type } from '../checks/merging/specification.js';
 import type { DiskFaults, LinkFaults } from '../world/types.js';
 import type { Knobs, LeaderlessKnobs, PlacedKnobs, SemisyncKnobs } from '../world/options.js';
 import type { FaultClass } from './faults.js';
@@ -38,6 +39,8 @@ export interface Plan {
   readonly expiring?: ExpiringClients;
   /** Optional clients that run transactions and scripts; leader-based engines only. */
   readonly transacting?: TransactingClients;
+  /** Present if the keyspace merges, or is switched to merging. It replaces the `mix` of the clients. */
+  readonly merging?: MergingMix;
   /** The mixed workload, whose plans have no other clients. */
   readonly mixed?: MixedPlan;
   /** The fault schedule, sorted by `atMs`, which counts from the start of the safety phase. */
@@ -70,6 +73,20 @@ export interface MixedPlan {
   /** The release with which each replica begins, by name. By default, all run the current one. */
   readonly releases?: readonly string[];
   readonly clients: readonly MixedClientPlan[];
+}
+
+/** The writes to a merging keyspace. */
+export interface MergingMix {
+  /** The usual types of the keys. */
+  readonly types: readonly Type[];
+  /** The chance that a write removes or replaces. */
+  readonly removals: number;
+  /** The chance that a write concerns a deadline. */
+  readonly expiry: number;
+  /** The chance that a write ignores its key's usual type. */
+  readonly otherTypes: number;
+  /** The chance of an element that makes its collection unpacked. */
+  readonly large: number;
 }
 
 export interface ExpiringClients {

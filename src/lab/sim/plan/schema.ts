@@ -1,6 +1,7 @@
 import { Ajv, type ValidateFunction } from 'ajv';
 import { KvorumError } from '../../../base/errors/error.js';
 import { RELEASE_0_2, RELEASES } from '../../../base/releases.js';
+import { TYPES } from '../checks/merging/specification.js';
 import { FAULT_CLASSES } from './faults.js';
 import { NEMESES } from './nemesis/index.js';
 import { MIXED_CLIENT_KINDS } from './mixed-clients.js';
@@ -87,7 +88,7 @@ const LEADERLESS_LIMITS = [
 ];
 
 const LEADERLESS = exact({
-  conflicts: { enum: ['lww', 'siblings'] },
+  conflicts: { enum: ['lww', 'siblings', 'merge'] },
   gossipMs: { type: 'integer', minimum: 1 },
   sessionWaitMs: { type: 'integer', minimum: 1 },
   limits: optional(LEADERLESS_LIMITS, { type: 'integer', minimum: 1 }),
@@ -140,6 +141,14 @@ const CLIENT = exact(
   },
   { leaderless: LEADERLESS_CLIENT, semisync: SEMISYNC_CLIENT },
 );
+
+const MERGING = exact({
+  types: { type: 'array', items: { enum: TYPES }, minItems: 1 },
+  removals: CHANCE,
+  expiry: CHANCE,
+  otherTypes: CHANCE,
+  large: CHANCE,
+});
 
 const EXPIRING = exact({ clients: { type: 'integer', minimum: 1, maximum: 64 }, rounds: COUNT, seed: SEED });
 
@@ -204,6 +213,7 @@ export const PLAN_SCHEMA: Schema = exact(
     placed: PLACED,
     expiring: EXPIRING,
     transacting: TRANSACTING,
+    merging: MERGING,
     mixed: MIXED,
   },
 );

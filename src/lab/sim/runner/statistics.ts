@@ -95,6 +95,9 @@ export interface LeaderlessStatistics {
   /** Bytes of batches sent after faults ended (`healedBytes`), and bytes that members lacked then (`missingBytes`). */
   healedBytes: number;
   missingBytes: number;
+  /** The number of keys compared with the specification of merging, and of those that had several types. */
+  mergedKeys: number;
+  typeConflicts: number;
 }
 
 export interface SemisyncStatistics {
@@ -219,6 +222,8 @@ function createLeaderlessStatistics(): Statistics['leaderless'] {
     convergedRounds: 0,
     healedBytes: 0,
     missingBytes: 0,
+    mergedKeys: 0,
+    typeConflicts: 0,
   };
 }
 

@@ -1,6 +1,7 @@
 import { parseOriginLog } from '../../../base/brand.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { RaftMember } from '../../../replica/groups/raft/member.js';
+import { describeCommand } from '../checks/merging/describe.js';
 import type { Observer, SimProcess, VirtualTime } from '../world/types.js';
 
 interface Shown {
@@ -55,6 +56,8 @@ export class Trace {
         const { boot, commands, counter } = batch;
         this.print(process.id, `delivers ${describeValue(batch)} boot ${boot} counter ${counter} (${commands})`);
       },
+      onExecuted: ({ id }, _group, dot, commands, nowMs) =>
+        this.print(id, `runs ${describeValue(dot)} at ${nowMs}: ${commands.map(describeCommand).join(' | ')}`),
       onDiscarded: (process, _group, { certain, entries, epoch }) =>
         this.print(
           process.id,

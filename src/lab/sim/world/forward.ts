@@ -39,6 +39,7 @@ export function forwardTo(observers: readonly Observer[], onError?: (error: unkn
     onApplied: forward('onApplied'),
     onDiscarded: forward('onDiscarded'),
     onDelivered: forward('onDelivered'),
+    onExecuted: forward('onExecuted'),
     onCheckpoint: forward('onCheckpoint'),
     onCheckpointFound: forward('onCheckpointFound'),
     onTurn: forward('onTurn'),

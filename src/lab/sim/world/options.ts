@@ -51,7 +51,7 @@ export interface LeaderlessOptions extends LeaderlessKnobs {
 }
 
 export interface LeaderlessKnobs {
-  readonly conflicts: 'lww' | 'siblings';
+  readonly conflicts: 'lww' | 'siblings' | 'merge';
   readonly gossipMs: number;
   /** How long a request waits for its session's dependencies. */
   readonly sessionWaitMs: number;

@@ -1,4 +1,5 @@
 import { groupId, type GroupId } from '../../../base/brand.js';
+import type { Dot } from '../../../base/dot.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { silentLogger } from '../../../base/logger.js';
 import { createPrng, type Prng } from '../../../base/prng.js';
@@ -10,6 +11,7 @@ import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { Discarded } from '../../../engines/semisync/events.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { Entry } from '../../../engines/raft/messages.js';
+import type { Command } from '../../../kv/types.js';
 import { openRepairing } from '../../../replica/control/repair/directory.js';
 import type { AnyMember } from '../../../replica/groups/any-member.js';
 import { LeaderlessKeyspace } from '../../../replica/groups/leaderless/keyspace.js';
@@ -75,6 +77,7 @@ export interface ProcessRunOptions extends DirectoryOptions {
   onApplied(group: GroupId, entry: Entry): void;
   onDiscarded(group: GroupId, discarded: Discarded): void;
   onDelivered(group: GroupId, batch: OriginBatch): void;
+  onExecuted(group: GroupId, dot: Dot, commands: readonly Command[], nowMs: number): void;
   /** Called once the replica has its members, before it starts. */
   onReplica(replica: Replica): void;
 }
@@ -137,6 +140,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     onApplied: (group, entry) => options.onApplied(group, entry),
     onDiscarded: (group, discarded) => options.onDiscarded(group, discarded),
     onDelivered: (group, batch) => options.onDelivered(group, batch),
+    onExecuted: (...event) => options.onExecuted(...event),
   });
   options.onReplica(replica);
   const keyspaces = isRouted(topology)
@@ -200,7 +204,7 @@ function keyspaceOf(
       limits: topology.limits,
       consistency: 'one',
       writes: 'one',
-      conflicts: leaderless.conflicts,
+      conflicts: leaderless.conflicts === 'merge' ? 'lww' : leaderless.conflicts,
       ordered: [],
       draining: () => false,
       failure: () => replica.failure,

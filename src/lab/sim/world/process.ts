@@ -205,6 +205,7 @@ export class Process implements SimProcess {
       onApplied: (group, entry) => dispatcher.onApplied(this, group, entry),
       onDiscarded: (group, discarded) => dispatcher.onDiscarded(this, group, discarded),
       onDelivered: (group, batch) => dispatcher.onDelivered(this, group, batch),
+      onExecuted: (...event) => dispatcher.onExecuted(this, ...event),
       onReplica: (replica) => {
         if (alive()) this.#starting = replica;
       },

@@ -1,4 +1,5 @@
 import type { ReplicaId } from '../../../base/brand.js';
+import { afterSwitch } from '../../../config/conflicts.js';
 import { loadTopology } from '../../../config/load.js';
 import type { ReplicaConfig, Topology } from '../../../config/topology.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
@@ -105,10 +106,13 @@ function withLeaderless(topology: Topology, { conflicts, gossipMs, sessionWaitMs
     ...topology,
     timing: { ...topology.timing, gossipMs },
     session: { ...topology.session, waitMs: sessionWaitMs },
-    keyspaces: topology.keyspaces.map((keyspace) =>
-      keyspace.engine === 'causal' ? { ...keyspace, conflicts } : keyspace,
-    ),
+    keyspaces: topology.keyspaces.map((keyspace) => ('conflicts' in keyspace ? { ...keyspace, conflicts } : keyspace)),
   };
+}
+
+/** Switches every leaderless keyspace to `conflicts: merge`. */
+export function switchedToMerge(topology: Topology): Topology {
+  return { ...topology, keyspaces: topology.keyspaces.map((each) => ('conflicts' in each ? afterSwitch(each) : each)) };
 }
 
 function withSemisync(topology: Topology, semisync: SemisyncKnobs | undefined): Topology {

@@ -8,6 +8,7 @@ import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { Discarded } from '../../../engines/semisync/events.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { Entry } from '../../../engines/raft/messages.js';
+import type { Command } from '../../../kv/types.js';
 import type { AnyMember } from '../../../replica/groups/any-member.js';
 import type { LeaderlessMember } from '../../../replica/groups/leaderless/member.js';
 import type { RaftMember } from '../../../replica/groups/raft/member.js';
@@ -263,6 +264,8 @@ export interface Observer {
   onDiscarded?(process: SimProcess, group: GroupId, discarded: Discarded): void;
   /** A batch was applied to the state of a leaderless member. */
   onDelivered?(process: SimProcess, group: GroupId, batch: OriginBatch): void;
+  /** A member of a merging keyspace has run commands on its applied state, and logs their effects at `dot`. */
+  onExecuted?(process: SimProcess, group: GroupId, dot: Dot, commands: readonly Command[], nowMs: number): void;
   /** A checkpoint was written (`installed` false) or a snapshot installed. */
   onCheckpoint?(
     process: SimProcess,

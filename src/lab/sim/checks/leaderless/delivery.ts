@@ -74,7 +74,7 @@ export class DeliveryChecks implements Observer {
       throw new Violation('applied-durable', `${id} applies ${name}, which is not on its disk`);
     }
     this.#checkOrder(id, leaderless, batch);
-    if (this.#causal && leaderless !== null) this.#checkDependencies(id, leaderless.kv.vector, batch);
+    if (leaderless !== null) this.#checkDependencies(id, leaderless.kv.vector, batch);
   }
 
   #checkOrder(id: ReplicaId, member: LeaderlessMember | null, { origin, seq }: Dot): void {
@@ -93,7 +93,8 @@ export class DeliveryChecks implements Observer {
 
   #checkDependencies(id: ReplicaId, vector: Vector, batch: OriginBatch): void {
     const known = this.#facts.truth.batch(batch);
-    for (const [origin, seq] of known?.dependencies ?? []) {
+    const past = known?.execution?.seen ?? (this.#causal ? known?.dependencies : undefined);
+    for (const [origin, seq] of past ?? []) {
       const dot = { origin, seq };
       if (covers(vector, dot) || this.#facts.truth.isLost(dot)) continue;
       throw new Violation(

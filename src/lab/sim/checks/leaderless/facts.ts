@@ -2,6 +2,7 @@ import { replicaOf, type GroupId, type OriginId, type ReplicaId } from '../../..
 import type { Dot, Vector } from '../../../../base/dot.js';
 import type { EngineMessage } from '../../../../engines/messages.js';
 import type { OriginBatch } from '../../../../engines/leaderless/types.js';
+import type { Command } from '../../../../kv/types.js';
 import type { CheckpointMark, RecoveredGroup } from '../../../../storage/storage.js';
 import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
@@ -22,6 +23,9 @@ export interface LeaderlessCheckStats {
   refusals: number;
   /** The number of batches lost with the only disks that held them. */
   lost: number;
+  /** The number of keys compared with the specification of merging, and of those that had several types. */
+  mergedKeys: number;
+  typeConflicts: number;
 }
 
 /** The checkers' record of one replica's disks over the whole run. */
@@ -51,6 +55,8 @@ export class LeaderlessFacts implements Observer {
     roots: 0,
     refusals: 0,
     lost: 0,
+    mergedKeys: 0,
+    typeConflicts: 0,
   };
   /** The number of disks destroyed or rolled back so far. */
   damages = 0;
@@ -199,6 +205,10 @@ export class LeaderlessFacts implements Observer {
   onDelivered(process: SimProcess, _group: GroupId, batch: OriginBatch): void {
     this.stats.delivered++;
     this.truth.see(batch.encoded, process.id);
+  }
+
+  onExecuted(process: SimProcess, _group: GroupId, dot: Dot, commands: readonly Command[], nowMs: number): void {
+    this.truth.onExecuted(dot, { commands, nowMs, seen: new Map(appliedBy(process)) });
   }
 
   /** Updates the applied vector. After a restart, log and checkpoint are known by now, so it also finds lost writes. */

@@ -24,7 +24,7 @@ export interface Floor {
 
 export interface GuaranteeOptions {
   readonly engine: 'lww' | 'causal';
-  readonly conflicts: 'lww' | 'siblings';
+  readonly conflicts: 'lww' | 'siblings' | 'merge';
   readonly members: () => readonly ReplicaId[];
 }
 
@@ -83,8 +83,24 @@ export class GuaranteeChecks {
   }
 
   onWritten(process: SimProcess, asked: Asked & { readonly value: string | null }, dot: Dot | null): void {
-    this.#checkSession(process, asked);
+    this.checkSession(process, asked);
     if (dot === null) return this.#checkAbsent(process, asked);
+    this.onAcknowledged(process, asked, dot);
+    const batch = this.#facts.truth.batch(dot);
+    const write = batch?.writes.findLast(({ key, value }) => key === asked.key && value === asked.value);
+    if (batch === undefined || write === undefined) {
+      if (this.#facts.truth.isLost(dot)) return;
+      throw new Violation(
+        'acknowledged-durable',
+        `${process.id} acknowledges ${nameOf(dot)} for ${asked.key}, and another write has that position`,
+      );
+    }
+    if (write.kind === 'delete' && asked.seen !== null) this.#checkAfter(batch, write, asked.seen);
+    if (asked.level !== 'one') this.#raise(asked.key, write);
+  }
+
+  /** Checks that an acknowledged write is applied here, and as durable as its level requires. */
+  onAcknowledged(process: SimProcess, asked: Asked, dot: Dot): void {
     const { id } = process;
     this.#facts.stats.acknowledged++;
     const name = nameOf(dot);
@@ -95,17 +111,6 @@ export class GuaranteeChecks {
     this.#checkLevel(id, asked, dot);
     const seqs = this.#acknowledged.get(dot.origin) ?? new Set<number>();
     this.#acknowledged.set(dot.origin, seqs.add(dot.seq));
-    const batch = this.#facts.truth.batch(dot);
-    const write = batch?.writes.findLast(({ key, value }) => key === asked.key && value === asked.value);
-    if (batch === undefined || write === undefined) {
-      if (this.#facts.truth.isLost(dot)) return;
-      throw new Violation(
-        'acknowledged-durable',
-        `${id} acknowledges ${name} for ${asked.key}, and another write has that position`,
-      );
-    }
-    if (write.kind === 'delete' && asked.seen !== null) this.#checkAfter(batch, write, asked.seen);
-    if (asked.level !== 'one') this.#raise(asked.key, write);
   }
 
   /** Checks a response without a dot, which is legal only for a delete of an absent key. */
@@ -147,7 +152,7 @@ export class GuaranteeChecks {
 
   onRead(process: SimProcess, asked: Asked, shown: Shown, floor: Floor): void {
     this.#facts.stats.reads++;
-    this.#checkSession(process, asked);
+    this.checkSession(process, asked);
     const vector = appliedBy(process);
     this.#checkShown(process, asked.key, shown, vector);
     const newest = this.#facts.truth.winner(asked.key, vector);
@@ -171,7 +176,7 @@ export class GuaranteeChecks {
   }
 
   /** Checks that the replica has applied everything in the client's session (rule D4). */
-  #checkSession(process: SimProcess, { key, seen }: Asked): void {
+  checkSession(process: SimProcess, { key, seen }: Asked): void {
     const vector = appliedBy(process);
     const missing = seen?.dots?.find((dot) => !covers(vector, dot) && !this.#facts.truth.isLost(dot));
     if (missing === undefined) return;
@@ -185,7 +190,7 @@ export class GuaranteeChecks {
   #checkShown(process: SimProcess, key: string, shown: Pick<Shown, 'values'>, vector: Vector): void {
     const nowMs = process.leaderless?.reader.nowMs ?? 0;
     const { timeMaxMs, truth } = this.#facts;
-    const siblings = this.#options.conflicts === 'siblings';
+    const siblings = this.#options.conflicts === 'siblings' && process.leaderless?.merges !== true;
     const winner = truth.winner(key, vector);
     const kept = siblings ? truth.siblings(key, vector) : winner === null ? [] : [winner];
     const may = kept.filter((write) => isVisible(write, nowMs)).map(named);

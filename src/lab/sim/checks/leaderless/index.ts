@@ -1,6 +1,7 @@
 import { InvariantViolation } from '../../../../base/assert.js';
 import type { ReplicaId } from '../../../../base/brand.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
+import { MergeStateChecks } from '../merging/states.js';
 import { ConvergenceChecks } from './convergence.js';
 import { DeliveryChecks } from './delivery.js';
 import { ClaimChecks } from './disks.js';
@@ -11,6 +12,7 @@ import { StabilityChecks } from './stability.js';
 export interface LeaderlessChecks {
   readonly facts: LeaderlessFacts;
   readonly guarantees: GuaranteeChecks;
+  readonly merged: MergeStateChecks;
   /** The checkers, which the world must call in this order. */
   readonly observers: readonly Observer[];
   readonly stats: LeaderlessCheckStats;
@@ -18,7 +20,7 @@ export interface LeaderlessChecks {
 
 export interface LeaderlessCheckOptions {
   readonly engine: 'lww' | 'causal';
-  readonly conflicts: 'lww' | 'siblings';
+  readonly conflicts: 'lww' | 'siblings' | 'merge';
   /** The group's members, as known to the replica `to` if one is given. */
   readonly members: (to?: SimProcess) => readonly ReplicaId[];
   /** Whether a key is in this group's partition. By default, all keys are. */
@@ -32,15 +34,17 @@ export interface LeaderlessCheckOptions {
 export function createLeaderlessChecks(options: LeaderlessCheckOptions): LeaderlessChecks {
   const facts = new LeaderlessFacts(options.belongs);
   const guarantees = new GuaranteeChecks(facts, options);
+  const merged = new MergeStateChecks(facts, options);
   const observers = [
     facts,
     new MemberChecks(),
     new ClaimChecks(facts),
     new StabilityChecks(facts, options.members),
     new DeliveryChecks(facts, options.engine),
+    merged,
     new ConvergenceChecks(facts),
   ];
-  return { facts, guarantees, observers, stats: facts.stats };
+  return { facts, guarantees, merged, observers, stats: facts.stats };
 }
 
 /**

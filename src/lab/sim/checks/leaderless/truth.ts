@@ -3,6 +3,8 @@ import { BATCH_SIBLINGS_MAX } from '../../../../kv/dotted/merge.js';
 import type { OriginId } from '../../../../base/brand.js';
 import { compareTimestamps, covers, type Dot, type Timestamp, type Vector } from '../../../../base/dot.js';
 import { decodeBatch as decodeOriginBatch } from '../../../../engines/leaderless/batch-codec.js';
+import { isMergeBatch } from '../../../../kv/merged/effects.js';
+import type { Command, Operation } from '../../../../kv/types.js';
 import { decodeBatch as decodeCommands } from '../../../../state-machine/index.js';
 import { Violation } from '../../world/types.js';
 
@@ -20,6 +22,14 @@ export interface KnownWrite extends Timestamp {
   readonly context: readonly Dot[] | null;
 }
 
+/** The commands whose effects a batch of a merging keyspace carries. */
+export interface Execution {
+  readonly commands: readonly Command[];
+  readonly nowMs: number;
+  /** The batches that the member had applied. */
+  readonly seen: Vector;
+}
+
 /** One batch of an origin's log. */
 export interface KnownBatch {
   readonly dot: Dot;
@@ -32,7 +42,9 @@ export interface KnownBatch {
    * The batch's causal past, excluding itself: the declared dependencies for `causal`, the origin's own log for `lww`.
    */
   readonly dependencies: Vector;
+  /** The commands that are a single put or delete. Only a batch with an execution has others. */
   readonly writes: readonly KnownWrite[];
+  readonly execution?: Execution | undefined;
 }
 
 /** Limit on a plausible Lamport counter. A higher one can only come from a forged message. */
@@ -52,6 +64,7 @@ export class GroundTruth {
   readonly #seen = new WeakSet<Uint8Array>();
   /** The dots lost with destroyed disks, and the batches that they named. */
   readonly #lost = new Map<string, KnownBatch | undefined>();
+  readonly #executions = new Map<string, Execution>();
 
   readonly #belongs: (key: string) => boolean;
 
@@ -70,6 +83,11 @@ export class GroundTruth {
 
   batch({ origin, seq }: Dot): KnownBatch | undefined {
     return this.#batches.get(origin)?.get(seq);
+  }
+
+  /** Notes the commands of a batch that may become durable. After a crash, its dot goes to another batch. */
+  onExecuted(dot: Dot, execution: Execution): void {
+    this.#executions.set(nameOf(dot), execution);
   }
 
   /** Records a batch seen at `who`. Throws Violation unless a dot always names the same bytes (rule G2). */
@@ -94,7 +112,6 @@ export class GroundTruth {
     const dependencies = new Map(before?.dependencies);
     for (const dot of header.dependencies) dependencies.set(dot.origin, dot.seq);
     if (seq > 1) dependencies.set(origin, seq - 1);
-    const writes = writesOf(origin, seq, counter, payload);
     const batch: KnownBatch = {
       dot: { origin, seq },
       boot,
@@ -103,7 +120,7 @@ export class GroundTruth {
       crc,
       bytes: encoded.length,
       dependencies,
-      writes,
+      ...contentOf({ origin, seq }, counter, payload, this.#executions.get(nameOf(header))),
     };
     checkClock(batch, before, log.get(seq + 1), who);
     this.#add(batch);
@@ -238,24 +255,33 @@ function checkClock(
   }
 }
 
-function writesOf(origin: OriginId, seq: number, counter: number, payload: Uint8Array): KnownWrite[] {
+function contentOf(
+  dot: Dot,
+  counter: number,
+  payload: Uint8Array,
+  execution: Execution | undefined,
+): Pick<KnownBatch, 'execution' | 'writes'> {
+  const writesOf = (commands: readonly Pick<Command, 'operations'>[]): KnownWrite[] =>
+    commands.flatMap(({ operations }, at) => writeOf(dot, counter + at, operations) ?? []);
+  if (isMergeBatch(payload) && execution !== undefined) return { execution, writes: writesOf(execution.commands) };
   const decoded = decodeCommands(payload);
-  if (!decoded.ok) throw new Violation('batches-decode', `${origin}:${seq}: ${decoded.reason}`);
-  return decoded.commands.map(({ operations }, at) => {
-    const [operation] = operations;
-    if (operation === undefined || operations.length > 1 || (operation.op !== 'put' && operation.op !== 'delete')) {
-      throw new Violation('batches-decode', `${origin}:${seq} has a command that needs a total order of writes`);
-    }
-    const isPut = operation.op === 'put';
-    return {
-      dot: { origin, seq },
-      origin,
-      counter: counter + at,
-      kind: operation.op,
-      key: operation.key,
-      value: isPut ? Buffer.from(operation.value).toString('latin1') : null,
-      expiresAtMs: isPut ? (operation.expiresAtMs ?? null) : null,
-      context: operation.context ?? null,
-    };
-  });
+  if (!decoded.ok) throw new Violation('batches-decode', `${nameOf(dot)}: ${decoded.reason}`);
+  const writes = writesOf(decoded.commands);
+  if (writes.length === decoded.commands.length) return { writes };
+  throw new Violation('batches-decode', `${nameOf(dot)} has a command that needs a total order of writes`);
+}
+
+function writeOf(dot: Dot, counter: number, [operation, ...others]: readonly Operation[]): KnownWrite | null {
+  if (others.length > 0 || (operation?.op !== 'put' && operation?.op !== 'delete')) return null;
+  const isPut = operation.op === 'put';
+  return {
+    dot,
+    origin: dot.origin,
+    counter,
+    kind: operation.op,
+    key: operation.key,
+    value: isPut ? Buffer.from(operation.value).toString('latin1') : null,
+    expiresAtMs: isPut ? (operation.expiresAtMs ?? null) : null,
+    context: operation.context ?? null,
+  };
 }

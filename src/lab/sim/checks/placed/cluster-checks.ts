@@ -46,6 +46,7 @@ export class ClusterChecks {
       onMessage: (process, log, message) => of(log).onMessage?.(process, log, message),
       onApplied: (process, log, entry) => of(log).onApplied?.(process, log, entry),
       onDelivered: (process, log, batch) => of(log).onDelivered?.(process, log, batch),
+      onExecuted: (process, log, ...rest) => of(log).onExecuted?.(process, log, ...rest),
       onCheckpoint: (process, log, ...rest) => of(log).onCheckpoint?.(process, log, ...rest),
       onCheckpointFound: (process, log, mark) => of(log).onCheckpointFound?.(process, log, mark),
     };

@@ -133,7 +133,11 @@ function leaderlessChecksOf(engine: 'lww' | 'causal', options: GroupChecksOption
   return {
     observers: [...checks.observers, noted],
     leaderless: { each, acknowledged, whenLost },
-    atEnd: (world) => checkAgreement(world, holders(), acknowledged(), truth),
+    atEnd: (world) => {
+      checkAgreement(world, holders(), acknowledged(), truth);
+      for (const process of world.processes.values())
+        if (holders().includes(process.id)) checks.merged.compareAll(process);
+    },
   };
 }
 
@@ -157,7 +161,7 @@ function checkAgreement(
     if (lost !== undefined) {
       throw new Violation('acknowledged-present', `${id} lacks ${lost.origin}:${lost.seq}, which was acknowledged`);
     }
-    for (const key of truth.keys) {
+    for (const key of member.merges ? [] : truth.keys) {
       const { expiresAtMs = null, value = null } = truth.winner(key, kv.vector) ?? {};
       const item = reader.get(key);
       if (item === undefined && expiresAtMs !== null && expiresAtMs <= reader.nowMs) continue;

@@ -185,6 +185,9 @@ export class Scope {
       onDelivered: (process, group, batch) => {
         if (isOwn(process, group)) to.onDelivered?.(this.of(process), this.#group, batch);
       },
+      onExecuted: (process, group, ...rest) => {
+        if (isOwn(process, group)) to.onExecuted?.(this.of(process), this.#group, ...rest);
+      },
       onCheckpointFound: (process, group, mark) => {
         if (isOwn(process, group)) to.onCheckpointFound?.(this.of(process), this.#group, mark);
       },

@@ -14,7 +14,7 @@ import type { LeaderlessRequest, LeaderlessWire } from './wire.js';
 import type { Seen } from '../../../../replica/router.js';
 
 /** A client's session state, merged the way the HTTP layer merges session tokens (rule D3). */
-class ClientSession {
+export class ClientSession {
   readonly #dots = new Map<OriginId, number>();
   #counter = 0;
 

@@ -48,7 +48,7 @@ export function drawLeaderlessIntent(prng: Prng, plan: ClientPlan, unique: strin
   };
 }
 
-function drawLevel(prng: Prng, mix: LevelMix = { one: 1, quorum: 0, all: 0 }): SimLevel {
+export function drawLevel(prng: Prng, mix: LevelMix = { one: 1, quorum: 0, all: 0 }): SimLevel {
   return weighted(prng, [
     ['one', mix.one],
     ['quorum', mix.quorum],

@@ -42,22 +42,22 @@ export interface LeaderlessWireOptions {
 
 /** Connects clients to leaderless replicas, and checks each response at the moment it is sent. */
 export class LeaderlessWire {
+  readonly clientNetwork: ClientNetwork;
   readonly #world: World;
-  readonly #clientNetwork: ClientNetwork;
   readonly #guarantees: GuaranteeChecks;
 
   constructor({ links, prng, guarantees, world }: LeaderlessWireOptions) {
     this.#world = world;
-    this.#clientNetwork = new ClientNetwork(world, links, prng);
+    this.clientNetwork = new ClientNetwork(world, links, prng);
     this.#guarantees = guarantees;
   }
 
   get observer(): Observer {
-    return this.#clientNetwork.observer;
+    return this.clientNetwork.observer;
   }
 
   set links(links: ClientLinks) {
-    this.#clientNetwork.links = links;
+    this.clientNetwork.links = links;
   }
 
   /** Sends a request and returns a function that stops listening. `onAnswer` is called asynchronously, at most once. */
@@ -66,7 +66,7 @@ export class LeaderlessWire {
     request: LeaderlessRequest,
     onAnswer: (answer: LeaderlessAnswer, from: ReplicaId) => void,
   ): () => void {
-    return this.#clientNetwork.send<LeaderlessAnswer>(to, (reply) => this.#enter(to, request, reply), onAnswer);
+    return this.clientNetwork.send<LeaderlessAnswer>(to, (reply) => this.#enter(to, request, reply), onAnswer);
   }
 
   #enter(process: SimProcess, request: LeaderlessRequest, reply: (answer: LeaderlessAnswer) => void): boolean {

@@ -115,6 +115,20 @@ export class Cluster {
     return this.#options.plan.knobs;
   }
 
+  get merging(): Plan['merging'] {
+    return this.#options.plan.merging;
+  }
+
+  /** Whether the keyspace merges at some replica. */
+  get merges(): boolean {
+    return this.replicas.some(({ served }) => served?.keyspace(MIXED_KEYSPACE)?.leaderless?.conflicts === 'merge');
+  }
+
+  /** Whether a replica may refuse a command because its keyspace does not merge yet. */
+  get isSwitched(): boolean {
+    return this.merging !== undefined && this.#options.plan.leaderless?.conflicts !== 'merge';
+  }
+
   get isPlaced(): boolean {
     return this.#options.mixed.copies !== undefined;
   }

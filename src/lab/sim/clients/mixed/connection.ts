@@ -110,6 +110,7 @@ export class Connection {
   /** Throws Violation unless a valid request may get this error. */
   checkRefusal({ code, message, spec }: KvorumError): void {
     if (code === 'unsupported_operation' && this.#cluster.mayBeOldAt(this.#cluster.nowMs - CALL_MS)) return;
+    if (code === 'unsupported_by_engine' && this.#cluster.isSwitched) return;
     if (code === 'checkpoint_corrupt' && this.#cluster.isLastingDamage(message)) return;
     if (code !== 'internal' && (spec.retry !== 'never' || EXPECTED.has(code))) return;
     throw new Violation('true-refusal', `${this.name} is answered ${code}: ${message}`);

@@ -13,6 +13,7 @@ import { FieldsClient } from './fields.js';
 import { flushClient } from './flush.js';
 import { functionsClient } from './functions.js';
 import { LockClient } from './lock.js';
+import { mergingClient } from './merging.js';
 import { multiClient } from './multi.js';
 import { pipelineClient } from './pipeline.js';
 import { pubSubClient } from './pubsub.js';
@@ -36,6 +37,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   databases: (parts) => new DatabasesClient(parts),
   functions: functionsClient,
   fields: (parts) => new FieldsClient(parts),
+  merging: mergingClient,
 };
 
 /** Runs the clients of a plan: their rounds while faults last, then their last checks. */

@@ -38,6 +38,8 @@ export interface MixedStatistics {
   keysMoved: number;
   librariesLoaded: number;
   functionsCalled: number;
+  /** The acknowledged increments that the final totals of a merging keyspace had to contain. */
+  increments: number;
 }
 
 export function createMixedStatistics(): MixedStatistics {
@@ -70,5 +72,6 @@ export function createMixedStatistics(): MixedStatistics {
     keysMoved: 0,
     librariesLoaded: 0,
     functionsCalled: 0,
+    increments: 0,
   };
 }

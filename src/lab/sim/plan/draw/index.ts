@@ -4,6 +4,7 @@ import { withCrashesInCheckpoints } from './checkpoints.js';
 import { withComparison } from './comparison.js';
 import { withDeadReplicas } from './dead-replicas.js';
 import { drawLeaderlessPlan } from './leaderless.js';
+import { withMerging } from './merging.js';
 import type { DrawOptions } from './options.js';
 import { withMixedWorkload } from './mixed.js';
 import { withPlacement } from './placed.js';
@@ -28,7 +29,7 @@ const DRAWS: Readonly<Record<SimulatedEngine, (seed: number, options: DrawOption
 /** Draws the plan of a seed. The same seed and options always give the same plan. */
 export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Plan {
   const additions = [withCrashesInCheckpoints, withDeadReplicas, withFounding, withOtherTiming];
-  return additions.reduce((plan, add) => add(plan, seed), drawWorld(seed, options));
+  return additions.reduce((plan, add) => add(plan, seed), withMerging(drawWorld(seed, options), seed, options));
 }
 
 function drawWorld(seed: number, options: DrawOptions): Plan {

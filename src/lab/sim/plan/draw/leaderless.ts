@@ -53,10 +53,14 @@ export function drawLeaderlessPlan(engine: 'lww' | 'causal', seed: number, optio
   const isIdle = options.idle === true;
   const prng = createPrng(seed).fork(engine);
   const faults = drawFaults(prng.fork('faults'), options.faults, SWARM);
-  const replicas = options.replicas ?? drawReplicas(prng.fork('replicas'));
+  // Merging worlds spend their events on writes, not on ticks and the links of large groups.
+  const isLean = options.merge === true;
+  const replicas =
+    options.replicas ??
+    (isLean ? pick(prng.fork('replicas'), [2, 2, 3, 3, 3, 3, 3, 3, 4, 5]) : drawReplicas(prng.fork('replicas')));
   const network = drawLinks(prng.fork('links'), faults.includes('network'));
   const disk = drawDisk(prng.fork('disk'), faults.includes('disk'));
-  const knobs = drawKnobs(prng.fork('knobs'));
+  const knobs = drawKnobs(prng.fork('knobs'), isLean ? [20] : [5, 10, 10, 20]);
   const leaderless = drawLeaderless(prng.fork('leaderless'), engine, knobs);
   const phases = prng.fork('phases');
   const schedule = gossipSchedule(leaderless, isIdle);
@@ -107,8 +111,8 @@ function drawReplicas(prng: Prng): number {
 }
 
 /** Draws the knobs. There are no elections, but peer links derive their timeouts from the election timeout. */
-function drawKnobs(prng: Prng): Knobs {
-  const tickMs = pick(prng, [5, 10, 10, 20]);
+function drawKnobs(prng: Prng, ticksMs: readonly number[]): Knobs {
+  const tickMs = pick(prng, ticksMs);
   const heartbeatMs = tickMs * pick(prng, [2, 4]);
   const checkpointBytes = pick(prng, [2048, 4096, 16_384, 65_536, 1_048_576]);
   return {

@@ -12,7 +12,10 @@ interface ClientTemplate {
   readonly usesTime: boolean;
 }
 
-const CLIENT_TEMPLATES: Readonly<Record<MixedClientKind, ClientTemplate>> = {
+/** The clients of a merging keyspace are added with it (merging.ts). */
+type DrawnKind = Exclude<MixedClientKind, 'merging'>;
+
+const CLIENT_TEMPLATES: Readonly<Record<DrawnKind, ClientTemplate>> = {
   session: { count: [2, 3], thinkMeanMs: [20, 60], needsOrder: false, usesTime: false },
   expiry: { count: [1, 2], thinkMeanMs: [40, 100], needsOrder: false, usesTime: true },
   bank: { count: [2, 2], thinkMeanMs: [60, 150], needsOrder: true, usesTime: false },
@@ -33,7 +36,7 @@ const CLIENT_TEMPLATES: Readonly<Record<MixedClientKind, ClientTemplate>> = {
 /** Draws the clients. Each kind has its own PRNG fork, so adding a kind changes no other clients. */
 export function drawMixedClients(prng: Prng, { leaderless }: Plan, timeFromMs: number): MixedClientPlan[] {
   const seed = prng.uint32();
-  return (Object.keys(CLIENT_TEMPLATES) as MixedClientKind[]).flatMap((kind) => {
+  return (Object.keys(CLIENT_TEMPLATES) as DrawnKind[]).flatMap((kind) => {
     const { count, needsOrder, thinkMeanMs, usesTime } = CLIENT_TEMPLATES[kind];
     if (needsOrder && leaderless !== undefined) return [];
     const random = createPrng(seed).fork(kind);

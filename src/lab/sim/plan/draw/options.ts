@@ -20,6 +20,8 @@ export interface DrawOptions {
   readonly splits?: boolean | undefined;
   /** Whether the replicas repair lost and damaged disks. Alone, it selects a small world with little else. */
   readonly repair?: boolean | undefined;
+  /** Whether a leaderless keyspace merges concurrent writes. */
+  readonly merge?: boolean | undefined;
   /** Whether to run the mixed workload, which replaces all other clients. */
   readonly mixed?: boolean | undefined;
   /** The number of regions, to which replicas are assigned round-robin; none if undefined. */

@@ -1,5 +1,7 @@
 import { createPrng } from '../../../../base/prng.js';
+import { switchedToMerge } from '../../world/topology.js';
 import type { SimProcess } from '../../world/types.js';
+import { isolate } from './network.js';
 import { nemesis, shuffled, type Nemesis, type Stage } from './stage.js';
 
 const LOSSES = ['nothing', 'unsynced', 'bytes'] as const;
@@ -49,6 +51,29 @@ export const LEADERLESS_NEMESES: readonly Nemesis[] = [
       });
     },
   ),
+  // Both sides of a partition write and compact their logs, so that each needs a full sync from the other (rule G5).
+  nemesis('compact-apart', ['partition'], { durationMs: [300, 1000] }, (stage, { durationMs }, prng) => {
+    isolate(
+      stage,
+      stage.pick(prng, 'any').map(({ id }) => id),
+      'both',
+      durationMs,
+      false,
+    );
+    stage.after(0.8 * durationMs, () => {
+      for (const process of stage.members()) process.checkpoint();
+    });
+  }),
+  // A rolling restart with `conflicts: merge`, during which some members still write plain batches.
+  nemesis('switch-to-merge', [], { stepMs: [0, 100, 400] }, (stage, { stepMs }, prng) => {
+    if (stage.alterToMerge?.() === true) return;
+    for (const [at, process] of shuffled(prng, stage.members()).entries()) {
+      stage.after(at * stepMs, () => {
+        process.configure(switchedToMerge);
+        stage.crash(process, 'nothing', 20);
+      });
+    }
+  }),
   // A faulty or forged member sends counters that no replica can have reached (rule G2).
   nemesis(
     'hostile',

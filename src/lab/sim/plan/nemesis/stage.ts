@@ -62,6 +62,8 @@ export interface Stage {
   readonly losses?: Losses | undefined;
   /** Drops the keyspace, and creates it again after `absentMs`. Only in the mixed workload. */
   recreate?(absentMs: number): void;
+  /** Switches a keyspace that was created at run time to `conflicts: merge`. Returns false for one of the topology. */
+  alterToMerge?(): boolean;
   /** Restarts a replica with the current release, unless it has that already. Only in the mixed workload. */
   upgrade?(process: SimProcess, restartMs: number): void;
 }

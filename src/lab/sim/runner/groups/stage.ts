@@ -1,5 +1,6 @@
 import type { Prng } from '../../../../base/prng.js';
 import { CURRENT_RELEASE } from '../../../../base/releases.js';
+import { isMerging } from '../../../../config/conflicts.js';
 import type { SystemControl } from '../../../../replica/system-control.js';
 import type { Operator, PlacementOperator, Stage, Target } from '../../plan/nemesis/stage.js';
 import { pick } from '../../plan/random.js';
@@ -112,6 +113,16 @@ export class GroupsStage extends FaultStage implements Stage {
     if (keyspace?.isCreated !== true) return;
     this.#historyToDrop = view.record?.created ?? null;
     this.#absentMs = absentMs;
+  }
+
+  /** Keeps asking while faults last: the switch is refused during an upgrade, and a new creation needs it again. */
+  alterToMerge(): boolean {
+    const { keyspace, view } = this.#options;
+    if (keyspace?.isCreated !== true) return false;
+    if (view.record !== undefined && !isMerging(view.record.config))
+      this.#ask((system) => system.setConflicts(view.keyspace, 'merge'));
+    this.after(4 * POLL_MS, () => this.alterToMerge());
+    return true;
   }
 
   /** Drives pending drops and creations. It keeps running after faults have ended. */

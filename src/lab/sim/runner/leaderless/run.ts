@@ -2,9 +2,11 @@ import { assertDefined } from '../../../../base/assert.js';
 import type { ReplicaId } from '../../../../base/brand.js';
 import { createPrng } from '../../../../base/prng.js';
 import { createLeaderlessChecks, type LeaderlessChecks } from '../../checks/leaderless/index.js';
-import { LeaderlessClient } from '../../clients/leaderless/client.js';
+import { MergeResponseChecks } from '../../checks/merging/responses.js';
+import { LeaderlessClient, type LeaderlessContext } from '../../clients/leaderless/client.js';
 import { LeaderlessHistory } from '../../clients/leaderless/history.js';
 import { LeaderlessWire } from '../../clients/leaderless/wire.js';
+import { MergingClient } from '../../clients/merging/client.js';
 import { Workload } from '../../clients/workload.js';
 import type { Plan } from '../../plan/plan.js';
 import { createWorld } from '../../world/index.js';
@@ -68,11 +70,7 @@ export class LeaderlessRun implements EngineRun {
       siblings,
       replicas: () => (this.#liveness.core.length > 0 ? this.#liveness.core : [...world.processes.values()]),
     };
-    const clients = plan.clients.map((client, number) => new LeaderlessClient(client, number, context));
-    this.#checks.facts.whenLost((dot) => {
-      for (const client of clients) client.onLost(dot);
-    });
-    const workload = new Workload(clients);
+    const workload = this.#workloadOf(plan, context);
     this.#liveness = new LeaderlessLiveness({
       plan,
       world,
@@ -92,11 +90,26 @@ export class LeaderlessRun implements EngineRun {
     options.onWorld?.(world);
   }
 
+  #workloadOf({ clients: plans, merging: mix }: Plan, context: LeaderlessContext): Workload {
+    const { facts, guarantees, merged } = this.#checks;
+    const checks = new MergeResponseChecks(facts, guarantees, merged);
+    const clients = plans.map((client, number) =>
+      mix !== undefined
+        ? new MergingClient(client, { ...context, world: this.world, mix, checks })
+        : new LeaderlessClient(client, number, context),
+    );
+    facts.whenLost((dot) => {
+      for (const client of clients) client.onLost(dot);
+    });
+    return new Workload(clients);
+  }
+
   async phases(): Promise<void> {
     await safetyPhase(this.#safety);
     await this.#liveness.run();
     await this.#liveness.converge();
     await this.#liveness.readBack();
+    for (const process of this.#liveness.core) this.#checks.merged.compareAll(process);
     this.statistics.undecidedKeys = this.#history.check().undecided;
     this.world.time.fold(this.#history.operations.length);
   }
@@ -106,6 +119,8 @@ export class LeaderlessRun implements EngineRun {
     this.statistics.leaderless.lostBatches = this.#checks.stats.lost;
     this.statistics.leaderless.rootsCompared = this.#checks.stats.roots;
     this.statistics.leaderless.refusals = this.#checks.stats.refusals;
+    this.statistics.leaderless.mergedKeys = this.#checks.stats.mergedKeys;
+    this.statistics.leaderless.typeConflicts = this.#checks.stats.typeConflicts;
   }
 }
 

@@ -1,0 +1,174 @@
+/** The updates that each command of the simulated clients makes, given the values at its replica. */
+import { assertDefined } from '../../../../base/assert.js';
+import type { Operation } from '../../../../kv/types.js';
+import type { MergeCommand } from '../../../../replica/groups/leaderless/merge-executor.js';
+import { textOf, type Words } from '../../clients/collection-calls.js';
+import { NEVER, numberIn, TYPES, WHOLE, type Change, type Type, type Value } from './specification.js';
+
+/** The clients' script, which runs each of its arguments as a command. */
+export const SCRIPT = `for _, line in ipairs(ARGV) do
+  local words = {}
+  for word in line:gmatch('%S+') do words[#words + 1] = word end
+  redis.pcall(unpack(words))
+end`;
+
+/** The keyspace as one command sees it. */
+export interface View {
+  readonly nowMs: number;
+  /** Null if the key is absent or has expired. */
+  get(key: string): Value | null;
+  /** Adds an update, which also deletes the key's item from before a switch. */
+  add(key: string, change: Change, deadlineSeen?: number): void;
+}
+
+/** Begins a string that is a copy of a HyperLogLog. Its elements follow, each after a space. */
+const COPIED_SKETCH = 'HYLL';
+
+type Rule = (view: View, key: string, args: Words) => void;
+
+const RULES: Readonly<Record<string, Rule>> = {
+  set: (view, key, [value = '', option, time]) => set(view, key, value, deadlineIn(view, option, time)),
+  del: (view, key, others) => [key, ...others].forEach((each) => del(view, each)),
+  incrby: (view, key, [amount = '']) => increment(view, key, ['string', WHOLE], amount, Number.isInteger),
+  incrbyfloat: (view, key, [amount = '']) => increment(view, key, ['string', WHOLE], amount),
+  hincrby: (view, key, [field = '', amount = '']) => increment(view, key, ['hash', field], amount, Number.isInteger),
+  hincrbyfloat: (view, key, [field = '', amount = '']) => increment(view, key, ['hash', field], amount),
+  zincrby: (view, key, [amount = '', member = '']) => increment(view, key, ['zset', member], amount),
+  hset: (view, key, [field = '', value = '']) => assign(view, key, 'hash', field, value),
+  sadd: (view, key, members) => members.forEach((member) => assign(view, key, 'set', member, '')),
+  zadd: (view, key, [score = '', member = '']) => assign(view, key, 'zset', member, score),
+  hdel: (view, key, fields) => remove(view, key, 'hash', fields),
+  srem: (view, key, members) => remove(view, key, 'set', members),
+  zrem: (view, key, members) => remove(view, key, 'zset', members),
+  smove: (view, key, [to = '', member = '']) => {
+    if (!admits(view, to, 'set') || !admits(view, key, 'set') || view.get(key)?.elements.has(member) !== true) return;
+    remove(view, key, 'set', [member]);
+    assign(view, to, 'set', member, '');
+  },
+  pfadd: count,
+  pexpire: (view, key, [ttlMs]) => renew(view, key, view.nowMs + Number(ttlMs)),
+  persist: (view, key) => {
+    if (view.get(key)?.deadline !== NEVER) renew(view, key, NEVER);
+  },
+  getex: (view, key, [, ttlMs]) => {
+    if (admits(view, key, 'string') || admits(view, key, 'hyperloglog')) renew(view, key, view.nowMs + Number(ttlMs));
+  },
+  copy: (view, key, [to = '']) => copy(view, key, to),
+  rename: (view, key, [to = '']) => {
+    copy(view, key, to);
+    del(view, key);
+  },
+};
+
+export function run(view: View, [name = '', key = '', ...args]: Words): void {
+  assertDefined(RULES[name], `the specification knows ${name}`)(view, key, args);
+}
+
+/** A command as Redis calls. The settler's removal of a key is the call `expired`. */
+export function callsIn({ calls, operations, upkeep }: MergeCommand): readonly Words[] {
+  if (upkeep !== undefined) return upkeep.expired.map((key) => ['expired', key]);
+  if (calls === undefined) return operations.map(callOf);
+  return calls.list.flatMap(({ args, name }) => {
+    const words = args.map(textOf);
+    return name === 'eval' ? words.slice(2 + Number(words[1])).map((line) => line.split(' ')) : [[name, ...words]];
+  });
+}
+
+function callOf(operation: Operation): Words {
+  const { key } = operation;
+  if (operation.op === 'increment') return ['incrby', key, String(operation.delta)];
+  if (operation.op !== 'put') return [operation.op === 'delete' ? 'del' : operation.op, key];
+  const { expiresAtMs, keepsExpiry, ttlMs, value } = operation;
+  const words = ['set', key, textOf(value)];
+  if (expiresAtMs !== undefined) return [...words, 'pxat', String(expiresAtMs)];
+  if (ttlMs !== undefined) return [...words, 'px', String(ttlMs)];
+  return keepsExpiry === true ? [...words, 'keepttl'] : words;
+}
+
+function deadlineIn({ nowMs }: View, option?: string, time?: string): number | 'kept' {
+  if (option === undefined) return NEVER;
+  return option === 'keepttl' ? 'kept' : Number(time) + (option === 'px' ? nowMs : 0);
+}
+
+function admits(view: View, key: string, type: Type): boolean {
+  return (view.get(key)?.type ?? type) === type;
+}
+
+/** Makes changes that build on the key's value. First it adopts an item from before a switch, and clears what is not shown. */
+function write(view: View, key: string, ...changes: readonly Change[]): void {
+  const { deadline = NEVER, elements, hidden = [], rank } = view.get(key) ?? {};
+  if (elements === undefined || rank !== undefined) view.add(key, { kind: 'clear' });
+  if (rank !== undefined)
+    view.add(key, { kind: 'set', type: 'string', value: elements?.get(WHOLE) ?? '', rank }, deadline);
+  if (hidden.length > 0) view.add(key, { kind: 'clear', types: hidden });
+  for (const change of changes) view.add(key, change, deadline);
+}
+
+function set(view: View, key: string, value: string, deadline: number | 'kept'): void {
+  if (deadline === 'kept')
+    return write(view, key, { kind: 'clear', types: TYPES }, { kind: 'set', type: 'string', value });
+  view.add(key, { kind: 'clear' });
+  view.add(key, { kind: 'set', type: 'string', value, deadline });
+}
+
+function del(view: View, key: string): void {
+  const type = view.get(key)?.type;
+  if (type !== undefined) view.add(key, { kind: 'clear' });
+  if (type === 'string' || type === 'hyperloglog') view.add(key, { kind: 'set', type: 'string', value: null });
+}
+
+function increment(
+  view: View,
+  key: string,
+  [type, element]: readonly [Type, string],
+  amount: string,
+  accepts: (value: unknown) => boolean = Number.isFinite,
+): void {
+  if (!admits(view, key, type) || !accepts(numberIn(view.get(key)?.elements.get(element) ?? '0'))) return;
+  write(view, key, { kind: 'increment', type, element, amount: Number(amount) });
+}
+
+function assign(view: View, key: string, type: Type, element: string, value: string): void {
+  if (admits(view, key, type)) write(view, key, { kind: 'assign', type, element, value });
+}
+
+function remove(view: View, key: string, type: Type, elements: Words): void {
+  for (const element of elements) {
+    const value = view.get(key);
+    if (value?.type !== type || !value.elements.has(element)) continue;
+    write(view, key, value.elements.size === 1 ? { kind: 'clear' } : { kind: 'remove', type, element });
+  }
+}
+
+/** The elements of a HyperLogLog, or of a string that is a copy of one; null for any other value. */
+export function countedIn({ elements, type }: Value): Words | null {
+  if (type === 'hyperloglog') return [...elements.keys()];
+  const [first, ...others] = elements.get(WHOLE)?.split(' ') ?? [];
+  return first === COPIED_SKETCH ? others : null;
+}
+
+function count(view: View, key: string, asked: Words): void {
+  const value = view.get(key);
+  const known = value === null ? [] : countedIn(value);
+  const elements = asked.filter((element) => known?.includes(element) === false);
+  if (known === null || elements.length === 0) return;
+  const change = { kind: 'count', type: 'hyperloglog' } as const;
+  if (value?.type === 'hyperloglog') write(view, key, { ...change, elements, sketches: value.sketches });
+  else
+    write(view, key, { kind: 'clear', types: TYPES }, { ...change, elements: [...known, ...elements], sketches: [] });
+}
+
+function renew(view: View, key: string, deadline: number): void {
+  if (view.get(key) !== null) write(view, key, { kind: 'deadline', deadline });
+}
+
+function copy(view: View, from: string, to: string): void {
+  const value = view.get(from);
+  if (value === null) return;
+  const { deadline, elements, type } = value;
+  if (type === 'string') return set(view, to, elements.get(WHOLE) ?? '', deadline);
+  if (type === 'hyperloglog') return set(view, to, [COPIED_SKETCH, ...elements.keys()].join(' '), deadline);
+  view.add(to, { kind: 'clear' });
+  for (const [element, text] of elements) view.add(to, { kind: 'assign', type, element, value: text }, deadline);
+  if (deadline !== NEVER) renew(view, to, deadline);
+}

@@ -1,0 +1,51 @@
+import { createPrng, type Prng } from '../../../../base/prng.js';
+import { TYPES } from '../../checks/merging/specification.js';
+import { shuffled } from '../nemesis/stage.js';
+import type { ClientPlan, MergingMix, Plan } from '../plan.js';
+import { chance, pick } from '../random.js';
+import { Script } from './groups.js';
+import type { DrawOptions } from './options.js';
+
+/** The operations of all clients of a single group. A write costs an fsync at each replica, so larger groups get fewer. */
+const OPERATIONS_TIMES_REPLICAS = 450;
+const MIXED_CLIENTS = 3;
+
+/** Makes the keyspace of a leaderless plan merge, from the start or after a switch: if asked, and in half of the mixed worlds. */
+export function withMerging(plan: Plan, seed: number, options: DrawOptions): Plan {
+  const prng = createPrng(seed).fork('merging');
+  const { leaderless, mixed, safetyMs } = plan;
+  const isDrawn = chance(prng, 0.5) && mixed !== undefined;
+  if (leaderless === undefined || !(isDrawn || options.merge === true)) return plan;
+  const isSwitched = chance(prng, 0.25) || mixed?.releases !== undefined;
+  const script = new Script(plan.faults, plan);
+  if (isSwitched) script.add(prng, 'switch-to-merge', prng.between(0, Math.floor(safetyMs / 2)));
+  if (mixed === undefined && chance(prng, 0.5))
+    script.add(prng, 'compact-apart', prng.between(0, Math.floor(safetyMs / 2)));
+  const added = Array.from({ length: MIXED_CLIENTS }, () => ({ seed: prng.uint32(), fromMs: 0, thinkMeanMs: 80 }));
+  return {
+    ...plan,
+    leaderless: { ...leaderless, conflicts: isSwitched ? leaderless.conflicts : 'merge' },
+    merging: drawMix(prng),
+    nemeses: script.actions.toSorted((one, other) => one.atMs - other.atMs),
+    clients: drawClients(prng, plan),
+    ...(mixed !== undefined && {
+      mixed: { ...mixed, clients: [...mixed.clients, ...added.map((each) => ({ kind: 'merging' as const, ...each }))] },
+    }),
+  };
+}
+
+export function drawMix(prng: Prng): MergingMix {
+  return {
+    types: shuffled(prng, TYPES).slice(0, pick(prng, [1, 2, 2, 3, 5])),
+    removals: pick(prng, [0.05, 0.25, 0.5]),
+    expiry: pick(prng, [0, 0.1, 0.3]),
+    otherTypes: pick(prng, [0, 0, 0.1, 0.4]),
+    large: pick(prng, [0, 0, 0.05]),
+  };
+}
+
+function drawClients(prng: Prng, { clients, replicas, safetyMs }: Plan): ClientPlan[] {
+  const operations = Math.ceil(OPERATIONS_TIMES_REPLICAS / Math.max(3, replicas) / clients.length);
+  const thinkMeanMs = Math.ceil((safetyMs / operations) * pick(prng, [0.2, 0.6, 0.9]));
+  return clients.map((client) => ({ ...client, operations, thinkMeanMs }));
+}

@@ -1,0 +1,96 @@
+import type { Mutant } from '../mutant.js';
+
+const MERGING = { engine: 'lww', merge: true, rule: 'G5', by: ['merged-as-specified'] } as const;
+
+/** Mistakes in the data types of a merging keyspace (src/kv/merged/DESIGN.md). */
+export const MERGING_MUTANTS: readonly Mutant[] = [
+  {
+    ...MERGING,
+    name: 'removal-takes-unseen',
+    title: 'the removal of an element also takes concurrent additions',
+    edits: [{ file: 'src/kv/merged/draft.js', find: 'withoutSeen(before, hasSeen)', replace: 'EMPTY_REGISTER' }],
+  },
+  {
+    ...MERGING,
+    name: 'removed-increments-return',
+    title: 'a removal leaves the increments that it has seen, if their origin has made another',
+    edits: [{ file: 'src/kv/merged/draft.js', find: 'return this.cut(effect.cuts);', replace: 'return;' }],
+  },
+  {
+    ...MERGING,
+    name: 'share-restarts-at-zero',
+    title: 'a member that has dropped a share counts on from zero, so that later cuts take too much',
+    edits: [{ file: 'src/kv/merged/register.js', find: 'own?.removed ?? previous ??', replace: 'own?.removed ??' }],
+  },
+  {
+    ...MERGING,
+    name: 'full-sync-keeps-removed',
+    title: 'a full sync keeps the elements that its sender has removed',
+    faults: ['partition', 'checkpoint'],
+    edits: [
+      { file: 'src/kv/merged/join.js', find: 'joinRegisters(mine, EMPTY_REGISTER, this.#sides)', replace: 'mine' },
+    ],
+  },
+  {
+    ...MERGING,
+    name: 'full-sync-without-cuts',
+    title: 'a full sync does not apply the cuts that one side lacked',
+    faults: ['partition', 'checkpoint'],
+    edits: [{ file: 'src/kv/merged/join.js', find: '.cut(logged.cuts)', replace: '' }],
+  },
+  {
+    ...MERGING,
+    name: 'earlier-deadline-wins',
+    title: 'the earlier of two concurrent deadlines wins',
+    edits: [
+      {
+        file: 'src/kv/merged/key.js',
+        find: 'Math.max(atMs, latestMs ?? 0)',
+        replace: 'Math.min(atMs, latestMs ?? atMs)',
+      },
+    ],
+  },
+  {
+    ...MERGING,
+    name: 'merge-batch-not-causal',
+    title: 'lww applies a merge batch before the writes that it has seen',
+    rule: 'D1',
+    by: ['dependencies-first'],
+    edits: [
+      {
+        file: 'src/replica/groups/leaderless/open-engine.js',
+        find: 'createLww(options, isMergeBatch)',
+        replace: 'createLww(options)',
+      },
+    ],
+  },
+  {
+    ...MERGING,
+    name: 'executes-before-applying',
+    title: 'a batch depends on durable writes that its commands have not seen',
+    rule: 'D1',
+    edits: [
+      {
+        file: 'src/engines/leaderless/index.js',
+        find: 'outbox.deliver.length > 0 || parked.length',
+        replace: 'parked.length',
+      },
+    ],
+  },
+  {
+    ...MERGING,
+    name: 'version-names-one-write',
+    title: 'a session token names only one of the concurrent writes of a key',
+    rule: 'D3',
+    by: ['version-names-value', 'quorum-read-freshness'],
+    edits: [{ file: 'src/kv/merged/reader.js', find: 'stored.writes.map(', replace: 'stored.writes.slice(-1).map(' }],
+  },
+  {
+    ...MERGING,
+    name: 'empty-key-dropped-early',
+    title: 'a member drops empty keys and cuts while concurrent writes may still arrive',
+    rule: 'G6',
+    by: ['merged-as-specified', 'version-names-value'],
+    edits: [{ file: 'src/kv/merged/state.js', find: 'Math.min(counter, this.#settledTo)', replace: '2 ** 40' }],
+  },
+];

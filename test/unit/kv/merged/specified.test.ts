@@ -1,0 +1,72 @@
+/** Random histories against the simulator's specification, with far more full syncs per second than whole replicas allow. */
+import assert from 'node:assert';
+import t from 'tap';
+import { createPrng } from '../../../../src/base/prng.js';
+import { FORMAT_LEVEL } from '../../../../src/kv/feature-level.js';
+import { describeKey, describeValue } from '../../../../src/lab/sim/checks/merging/describe.js';
+import { MergeHistory } from '../../../../src/lab/sim/checks/merging/history.js';
+import { MergingRequests } from '../../../../src/lab/sim/clients/merging/requests.js';
+import { drawMix } from '../../../../src/lab/sim/plan/draw/merging.js';
+import { chance, pick, weighted } from '../../../../src/lab/sim/plan/random.js';
+import type { MergeCommand } from '../../../../src/replica/groups/leaderless/merge-executor.js';
+import { effort, FIRST_SEED } from '../../../fixtures/effort.js';
+import { Group, type Member } from './members.js';
+
+const STEPS = 120;
+
+/** Runs one history, and returns the number of keys with a value that were compared. */
+function check(seed: number): number {
+  const prng = createPrng(seed);
+  const [group, history, requests] = [new Group(), new MergeHistory(), new MergingRequests(prng, drawMix(prng))];
+  const run = (member: Member, commands: readonly MergeCommand[]): void => {
+    const { kv, origin } = member;
+    const [seen, counter] = [new Map(kv.vector), kv.counter + 1];
+    member.run(
+      ...commands.map((each) => (each.calls ? { ...each, calls: { ...each.calls, level: FORMAT_LEVEL } } : each)),
+    );
+    const dot = { origin, seq: kv.vector.get(origin) ?? 0 };
+    history.add({ dot, counter, dependencies: seen, writes: [], execution: { commands, seen, nowMs: group.nowMs } });
+  };
+  const settle = (member: Member): void => {
+    group.heal();
+    const settled = { counter: member.kv.counter, origins: [] };
+    run(member, [{ operations: [], upkeep: { settled, expiring: { fromMs: 0, toMs: group.nowMs }, expired: [] } }]);
+  };
+  let compared = 0;
+  for (let step = 0; step < STEPS; step++, group.nowMs += 10) {
+    const member = pick(prng, group.members);
+    const other = pick(
+      prng,
+      group.members.filter((each) => each !== member),
+    );
+    weighted<() => unknown>(prng, [
+      [
+        () =>
+          run(
+            member,
+            Array.from({ length: pick(prng, [1, 1, 3]) }, () => requests.command()),
+          ),
+        20,
+      ],
+      [() => member.receive(() => chance(prng, 0.7)), 6],
+      [() => member.syncFrom(other, chance(prng, 0.3)), 6],
+      [() => member.kv.collect(member.kv.merged.settled.counter, group.nowMs, Infinity), 2],
+      [() => member.restart(), 1],
+      [() => settle(member), 1],
+    ])();
+    for (const key of requests.keys) {
+      const value = history.valueAt(key, member.kv.vector, group.nowMs);
+      const [shown, specified] = [describeKey(member.reader, key), describeValue(value)];
+      assert(shown === specified, `seed ${seed}, step ${step}: ${key} is ${shown}, not ${specified}`);
+      if (value !== null) compared++;
+    }
+  }
+  return compared;
+}
+
+t.test('members show what the specification says', async (t) => {
+  const count = effort(10, 300);
+  let compared = 0;
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + count; seed++) compared += check(seed);
+  t.ok(compared > count * STEPS);
+});
