@@ -82,6 +82,17 @@ for (const engine of ENGINES) {
   });
 }
 
+t.test('a merging keyspace on full disks refuses additions, and takes removals', async (t) => {
+  const cluster = await SmallDiskCluster.start('lww', [DISK_MIB, DISK_MIB, DISK_MIB], { conflicts: 'merge' });
+  t.teardown(() => cluster.close());
+  const count = await fill(t, cluster, 'n1', (n) => calls(call('hset', `h${n % 2}`, `f${n}`, VALUE)));
+  t.same(await errorsOf(cluster, 'n1', 1, () => calls(call('copy', 'h0', 'copy'))), ['disk_full']);
+  await cluster.restartAll();
+  t.same(await errorsOf(cluster, 'n1', count, (n) => calls(call('hdel', 'h0', `f${n}`))), []);
+  t.same(await errorsOf(cluster, 'n1', 1, () => calls(call('del', 'h1'))), []);
+  await checkEmptied(t, cluster, ['n1', 'n2', 'n3']);
+});
+
 t.test('a sorted set, whose flush writes twice its log, is popped from a full disk through a follower', async (t) => {
   const cluster = await start(t, 'raft', DISK_MIB, DISK_MIB, DISK_MIB);
   const count = await fill(t, cluster, 'n2', (n) => calls(call('zadd', 'z', String(n), `${n}${VALUE}`)));

@@ -1,0 +1,63 @@
+import t from 'tap';
+import { replicaId } from '../../../src/base/brand.js';
+import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
+import { start } from '../../fixtures/database-cluster.js';
+import { converged, leaderlessAt, untilReplies } from '../../fixtures/merging-cluster.js';
+import { talkTo } from '../../fixtures/redis-connections.js';
+
+const KEYS = Array.from({ length: 6 }, (_, at) => `k${at}`);
+const MEMBERS = Array.from({ length: 300 }, (_, at) => `m${at}`).join(' ');
+
+t.setTimeout(300_000);
+
+for (const engine of ['lww', 'causal']) {
+  t.test(`a merging ${engine} keyspace is split and moved while every replica counts`, async (t) => {
+    const storage = { fsync: false, checkpointBytes: 65_536, retainBytes: 0 };
+    const cluster = await start(t, { default: { engine, conflicts: 'merge', replicationFactor: 2 } }, 3, { storage });
+    const talk = await talkTo(t, cluster, 'n1');
+    for (const key of KEYS)
+      await talk(
+        `SADD s${key} ${MEMBERS}`,
+        `EXPIRE s${key} 9999`,
+        `PFADD p${key} a b`,
+        `INCR gone${key}`,
+        `DEL gone${key}`,
+      );
+    let [rounds, isDone] = [0, false];
+    const errors: string[] = [];
+    const counting = cluster.ids.map(async (id) => {
+      const own = await talkTo(t, cluster, id);
+      for (; !isDone; rounds++) {
+        const replies = await own(
+          ...KEYS.flatMap((key) => [`INCR c${key}`, `HINCRBY h${key} f 1`, `ZINCRBY z${key} 1 m`]),
+        );
+        errors.push(...replies.filter((reply) => reply.startsWith('-')));
+      }
+    });
+    try {
+      for (const partitions of [2, 4]) t.has(await cluster.client('n1').splitKeyspace('default'), { partitions });
+      const holder = cluster.ids.find((id) => leaderlessAt(cluster, id).length > 0) ?? '';
+      await cluster
+        .node('n1')
+        .router.system?.placement.rebalance({ drain: [replicaId(holder)], undrain: [], dryRun: false });
+      await eventually('the moves', PATIENCE_MS, async () => leaderlessAt(cluster, holder).length === 0 || undefined);
+    } finally {
+      isDone = true;
+      await Promise.all(counting);
+    }
+    t.same(errors, []);
+    await converged(cluster);
+    for (const key of KEYS) {
+      const replies = await talk(
+        `GET c${key}`,
+        `HGET h${key} f`,
+        `ZSCORE z${key} m`,
+        `SREM s${key} ${MEMBERS.slice(3)}`,
+        `PERSIST s${key}`,
+        `PFCOUNT p${key}`,
+      );
+      t.same(replies, [`${rounds}`, `${rounds}`, `${rounds}`, ':299', ':1', ':2']);
+    }
+    await untilReplies(talk, { DBSIZE: `:${5 * KEYS.length}` });
+  });
+}
