@@ -14,29 +14,32 @@ export interface Release {
   /** The highest feature level (kv/feature-level.ts). */
   readonly level: number;
   /** The highest format number of each kind of file; 0 if the release has no such file. All lower ones are read too. */
-  readonly formats: Readonly<Record<'backup' | 'checkpoint' | 'identity' | 'log' | 'manifest', number>>;
+  readonly formats: Readonly<Record<FileKind, number>>;
 }
+
+/** `leaderless` is the checkpoint of a lww or causal group, and `mergeBatch` an entry of its logs. */
+type FileKind = 'backup' | 'checkpoint' | 'identity' | 'leaderless' | 'log' | 'manifest' | 'mergeBatch';
 
 export const RELEASE_0_1: Release = {
   name: '0.1',
   commit: '5daa68d',
   protocol: 3,
   level: 0,
-  formats: { identity: 1, log: 1, checkpoint: 1, manifest: 0, backup: 0 },
+  formats: { identity: 1, log: 1, checkpoint: 1, manifest: 0, backup: 0, leaderless: 1, mergeBatch: 0 },
 };
 export const RELEASE_0_2: Release = {
   name: '0.2',
   commit: '4495295b',
   protocol: 6,
   level: 0,
-  formats: { identity: 1, log: 2, checkpoint: 2, manifest: 0, backup: 2 },
+  formats: { ...RELEASE_0_1.formats, log: 2, checkpoint: 2, backup: 2 },
 };
 export const RELEASE_0_3: Release = {
   name: '0.3',
   commit: '01c1362b',
   protocol: 8,
   level: 2,
-  formats: { identity: 3, log: 2, checkpoint: 3, manifest: 1, backup: 3 },
+  formats: { ...RELEASE_0_2.formats, identity: 3, checkpoint: 3, manifest: 1, backup: 3 },
 };
 export const RELEASE_0_4: Release = {
   name: '0.4',
@@ -50,7 +53,7 @@ export const RELEASE_0_5: Release = {
   commit: null,
   protocol: 10,
   level: 4,
-  formats: { ...RELEASE_0_4.formats, backup: 5 },
+  formats: { ...RELEASE_0_4.formats, backup: 5, leaderless: 2, mergeBatch: 1 },
 };
 
 /** All versions, oldest first. */

@@ -43,6 +43,15 @@ export class PageHasher extends Hasher {
     }
   }
 
+  get isFull(): boolean {
+    return this.#costBytes >= PAGE_BYTES;
+  }
+
+  /** Counts a record of `bytes` that was read outside `walk`. */
+  charge(bytes: number): void {
+    this.#costBytes += RECORD_BYTES + bytes;
+  }
+
   page(next: string | null): PageDigest {
     return { digest: this.uint53() || 1, versions: this.versions, next, costBytes: this.#costBytes };
   }

@@ -70,7 +70,7 @@ t.test('lists, streams and expiring fields are named', async (t) => {
     stderr: /holds no lists.*Nothing\s+was\s+restored/s,
   });
   await repliesIn('default', ['XADD stream * f v', 'HPEXPIREAT hash 4102444800000 FIELDS 1 2999']);
-  const input = Buffer.from((await kvorum('export --format rdb --keyspace default')).stdout, 'latin1');
+  const input = Buffer.from((await kvorum('export --format rdb-redis-7.4 --keyspace default')).stdout, 'latin1');
   const { exit, stderr } = await kvorum('import - --keyspace imported', { input });
   t.equal(exit, 2);
   for (const named of [/of type list \(list\)/, /of type stream \(stream\)/, /with expiring fields \(hash\)/])
@@ -84,6 +84,7 @@ t.test('an export is imported, and equals that of the stopped replica', async (t
   t.same(await repliesIn('imported'), REPLIES);
   await cluster.kill('n1');
   const dir = join(cluster.dataDir, 'n1');
+  t.match((await run(['wal', 'dump', dir])).stdout, /increment "hash" hash "7" by 1/);
   t.ok((await run(['export', dir, '--keyspace', 'carts'])).stdout === stdout);
   t.match(
     await run(['export', dir, '--keyspace', 'imported']),

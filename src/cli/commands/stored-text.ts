@@ -12,7 +12,7 @@ type Put = Extract<Operation, { readonly op: 'put' }>;
 /** Renders stored keys, values and commands as text and JSON. Bytes that are not UTF-8 become base64. */
 
 /** Encodes bytes as the HTTP API does: `{ "key": "a" }` or `{ "key_base64": "/w==" }`. */
-export function bytesDocument(name: 'key' | 'value', source: Uint8Array): Record<string, string> {
+export function bytesDocument(name: 'key' | 'member' | 'value', source: Uint8Array): Record<string, string> {
   const bytes = Buffer.from(source.buffer, source.byteOffset, source.byteLength);
   return isUtf8(bytes) ? { [name]: bytes.toString('utf8') } : { [`${name}_base64`]: bytes.toString('base64') };
 }
@@ -111,7 +111,7 @@ export function instantText(ms: number): string {
   return ms <= 8.64e15 ? new Date(ms).toISOString() : `${ms} ms`;
 }
 
-function quoted(source: Uint8Array): string {
+export function quoted(source: Uint8Array): string {
   const bytes = Buffer.from(source.buffer, source.byteOffset, source.byteLength);
   const text = isUtf8(bytes) ? visibleJson(bytes.toString('utf8')) : `base64:${bytes.toString('base64')}`;
   return text.length <= SHOWN_CHARS ? text : `${text.slice(0, SHOWN_CHARS)}… (${bytes.length} bytes)`;

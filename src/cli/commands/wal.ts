@@ -18,6 +18,7 @@ import { timeOf } from '../../kv/batch-time.js';
 import type { StoredRecord } from '../../storage/wal/unit-encoder.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
+import { effectDocument, effectsIn, effectText, type ShownEffect } from './stored-effects.js';
 import { commandDocument, commandsOf, commandText, instantText } from './stored-text.js';
 import { visibleJson } from '../output/visible.js';
 
@@ -142,6 +143,8 @@ interface Line {
   readonly detail: string;
   /** The decoded commands of an entry. */
   readonly commands?: readonly StoredCommand[];
+  /** The effects of each command of a merge batch. */
+  readonly effects?: readonly (readonly ShownEffect[])[];
 }
 
 function dump(dir: string, json: boolean, group: string | null, limit: number): void {
@@ -152,13 +155,13 @@ function dump(dir: string, json: boolean, group: string | null, limit: number): 
     if (group !== null && line.group !== group && !isOriginLogOf(group, line.group)) return;
     if (limit > 0 && count === limit) throw new LimitReached();
     count++;
-    const { commands, ...rest } = line;
+    const { commands, effects, ...rest } = line;
     if (json) {
-      const written = commands?.map(commandDocument);
+      const written = commands?.map(commandDocument) ?? effects?.map((each) => ({ effects: each.map(effectDocument) }));
       process.stdout.write(`${visibleJson({ ...rest, ...(written === undefined ? {} : { commands: written }) })}\n`);
       return;
     }
-    const detail = commands === undefined ? line.detail : commands.map(commandText).join(', ');
+    const detail = (commands?.map(commandText) ?? effects?.flat().map(effectText))?.join(', ') ?? line.detail;
     rows.push([line.seq, line.offset, line.kind, line.group, line.index, line.term, line.bytes, detail].map(cell));
   };
   const visitor: ReplayVisitor = {
@@ -195,6 +198,8 @@ function lines({ durableSeq, offset, seq, unit }: ReadRecord): Line[] {
       const { entry } = record;
       const { index, term } = entry;
       const line = { seq, offset, kind, group, index, term, bytes: entry.payload.length, detail: describeEntry(entry) };
+      const effects = parseOriginLog(group) === null ? null : effectsIn(entry.payload);
+      if (effects !== null) return { ...line, effects };
       const commands = entry.kind === 'commands' ? commandsOf(entry.payload, parseOriginLog(group) !== null) : null;
       if (commands === null) return line;
       // A batch without commands only carries the time.

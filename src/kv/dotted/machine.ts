@@ -28,6 +28,8 @@ import type { AppliedBatch, DottedOptions, DottedStateMachine, ItemShadow, ItemS
 import { allOf } from '../layers.js';
 import { applyMergeBatch, type ApplyHost } from '../merged/apply.js';
 import { isMergeBatch } from '../merged/effects.js';
+import { piecesOfLeaves, repairKeys, withKeysOfLeaves } from '../merged/leaf-repair.js';
+import { digestMergedPage } from '../merged/page-digest.js';
 import { GroupReader } from '../merged/reader.js';
 import { MergedState } from '../merged/state.js';
 
@@ -116,7 +118,7 @@ export class DottedKv implements DottedStateMachine {
   static open(base: KvBase, meta: Uint8Array | null, options: DottedOptions, cacheBudget?: CacheBudget): DottedKv {
     const stored = meta === null ? NO_META : decodeDottedMeta(meta);
     if (meta !== null && stored.conflicts !== options.conflicts) {
-      const detail = `The keyspace keeps its items for conflicts: ${stored.conflicts}; it can't become ${options.conflicts}.`;
+      const detail = `The keyspace keeps its items for conflicts: ${stored.conflicts}; it can't become ${options.conflicts}. With conflicts: merge, set switchedFrom: ${stored.conflicts}.`;
       throw new KvorumError('config_invalid', detail);
     }
     return new DottedKv(base, stored, options, cacheBudget);
@@ -333,11 +335,14 @@ export class DottedKv implements DottedStateMachine {
   }
 
   itemsOfLeaves(leaves: readonly number[]): Uint8Array {
-    return itemsOfLeaves(this.#state, leaves);
+    const plain = itemsOfLeaves(this.#state, leaves);
+    return this.merged.isUsed ? withKeysOfLeaves(plain, this.merged, this.#state, leaves) : plain;
   }
 
   mergeItems(items: Uint8Array): number {
-    return repairItems(this.#state, items, (item) => this.#adopt(item));
+    const { merged, plain } = piecesOfLeaves(items);
+    const repaired = repairItems(this.#state, plain, (item) => this.#adopt(item));
+    return merged === null ? repaired : repaired + repairKeys(this.merged, merged, this);
   }
 
   overwritten(limit: number): { readonly total: number; readonly entries: readonly Overwritten[] } {
@@ -399,7 +404,7 @@ export class DottedKv implements DottedStateMachine {
 
   /** Hashes the values of a bounded range of keys (page-digest.ts). Throws `checkpoint_corrupt`. */
   digestPage(start: string): PageDigest | null {
-    return digestPage(this.#state, start);
+    return this.merged.isUsed ? digestMergedPage(this.#state, this.merged, start) : digestPage(this.#state, start);
   }
 
   digest(collectedTo = this.collectedTo): string {

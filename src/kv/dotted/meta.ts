@@ -1,4 +1,5 @@
 import type { OriginId } from '../../base/brand.js';
+import { RELEASE_0_1, RELEASE_0_5 } from '../../base/releases.js';
 import type { ByteReader } from '../byte-reader.js';
 import { ByteWriter } from '../byte-writer.js';
 import { DecodeError } from '../decode-error.js';
@@ -20,8 +21,8 @@ import type { MergedMeta } from '../merged/records.js';
  *   1024 leaves of 8 bytes |
  *   in format 2, the merged state: varint size | varint tombstones | varint tombstone bytes | settled (merged/effects.ts)
  */
-const FORMAT = 1;
-const MERGED_FORMAT = 2;
+const FORMAT = RELEASE_0_1.formats.leaderless;
+const MERGED_FORMAT = RELEASE_0_5.formats.leaderless;
 const CONFLICTS = ['lww', 'siblings'] as const;
 
 export interface StoredMeta extends DottedMeta {

@@ -88,6 +88,11 @@ export class MergedCollection {
     return decodeRecord('a register', record, (reader) => this.#elements.codec.readRegister(reader));
   }
 
+  /** As `valueOf`, for a copy that may be wrong; null if the element is missing. */
+  find(member: Uint8Array): Uint8Array | null {
+    return elementValue(this.#collection, member);
+  }
+
   /** The value that readers see of an element that exists. */
   valueOf(member: Uint8Array): Uint8Array {
     return assertDefined(elementValue(this.#collection, member), 'a register has its element');

@@ -9,6 +9,7 @@
  */
 import { unreachable } from '../../base/assert.js';
 import type { OriginId } from '../../base/brand.js';
+import { RELEASE_0_5 } from '../../base/releases.js';
 import { ByteReader } from '../byte-reader.js';
 import { ByteWriter } from '../byte-writer.js';
 import { uncompressBatch } from '../compressed-batch.js';
@@ -67,7 +68,7 @@ export type Effect =
   | ({ readonly kind: 'settle' } & Settled);
 
 const MARKER = 0x07;
-const FORMAT = 1;
+const FORMAT = RELEASE_0_5.formats.mergeBatch;
 const END = 0;
 const KEY = 1;
 const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15 } as const; // prettier-ignore
@@ -252,6 +253,17 @@ function readRaise(reader: ByteReader): RegisterRaise {
   const raise = reader.varint();
   if (raise >= REGISTERS * RANKS) throw new DecodeError('a register beyond a HyperLogLog');
   return [Math.floor(raise / RANKS), raise % RANKS];
+}
+
+/** The effects of each command of a merge batch. Throws DecodeError. */
+export function effectsOf(payload: Uint8Array): readonly (readonly Effect[])[] {
+  const commands: Effect[][] = [];
+  for (const reader = new EffectReader(payload); !reader.done;) {
+    const effects: Effect[] = [];
+    for (let effect = reader.next(); effect !== null; effect = reader.next()) effects.push(effect);
+    commands.push(effects);
+  }
+  return commands;
 }
 
 /** The number of commands in a merge batch. Throws DecodeError unless every member can apply it. */

@@ -19,8 +19,9 @@ export function* recordsOf<T>(
   layers: Layers<T>,
   bytesOf: (value: T) => number,
   above: readonly Overlay<T>[] = [],
+  first: KeyString = '',
 ): Generator<readonly [KeyString, T]> {
-  for (let start: KeyString | null = ''; start !== null;) {
+  for (let start: KeyString | null = first; start !== null;) {
     const page: (readonly [KeyString, T])[] = [];
     const cursor = layers.cursor(start, null, false, above);
     try {

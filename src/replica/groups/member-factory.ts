@@ -68,6 +68,7 @@ export interface MemberHost {
   onJoinsLate(group: GroupId): void;
   /** See LeaderlessMemberOptions. */
   merges(keyspace: string): boolean;
+  onMergeData(): void;
   maySettle(group: GroupId): boolean;
 }
 
@@ -296,6 +297,7 @@ export class MemberFactory {
       mayLackWrites: () => this.#host.mayLackWrites(group),
       onJoinsLate: () => this.#host.onJoinsLate(group),
       merges: () => this.#host.merges(config.name),
+      onMergeData: () => this.#host.onMergeData(),
       maySettle: () => this.#host.maySettle(group),
       renew: (above) => storage.renewIncarnation(above),
       ...(onDelivered === undefined ? {} : { onApplied: (batch: OriginBatch) => onDelivered(group, batch) }),

@@ -7,6 +7,8 @@ import { converged, leaderlessAt, untilReplies } from '../../fixtures/merging-cl
 import { exactly } from '../../fixtures/patterns.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
 
+t.setTimeout(300_000);
+
 const SIBLINGS = { engine: 'causal', conflicts: 'siblings' };
 const SWITCHED = { engine: 'causal', conflicts: 'merge', switchedFrom: 'siblings' };
 

@@ -6,6 +6,7 @@ import { converged, leaderlessAt, untilReplies } from '../../fixtures/merging-cl
 import { talkTo } from '../../fixtures/redis-connections.js';
 
 const KEYS = Array.from({ length: 6 }, (_, at) => `k${at}`);
+const INCREMENTS = KEYS.flatMap((key) => [`INCR c${key}`, `HINCRBY h${key} f 1`, `ZINCRBY z${key} 1 m`]);
 const MEMBERS = Array.from({ length: 300 }, (_, at) => `m${at}`).join(' ');
 
 t.setTimeout(300_000);
@@ -23,15 +24,17 @@ for (const engine of ['lww', 'causal']) {
         `INCR gone${key}`,
         `DEL gone${key}`,
       );
-    let [rounds, isDone] = [0, false];
+    const progress = { isDone: false };
+    const totals: number[] = [];
     const errors: string[] = [];
     const counting = cluster.ids.map(async (id) => {
       const own = await talkTo(t, cluster, id);
-      for (; !isDone; rounds++) {
-        const replies = await own(
-          ...KEYS.flatMap((key) => [`INCR c${key}`, `HINCRBY h${key} f 1`, `ZINCRBY z${key} 1 m`]),
-        );
-        errors.push(...replies.filter((reply) => reply.startsWith('-')));
+      while (!progress.isDone) {
+        for (const [at, reply] of (await own(...INCREMENTS)).entries()) {
+          if (!reply.startsWith('-')) totals[at] = (totals[at] ?? 0) + 1;
+          // The rest of a pipeline that a move has interrupted is refused, without effect.
+          else if (!reply.includes('does not hold')) errors.push(reply);
+        }
       }
     });
     try {
@@ -42,7 +45,7 @@ for (const engine of ['lww', 'causal']) {
         .router.system?.placement.rebalance({ drain: [replicaId(holder)], undrain: [], dryRun: false });
       await eventually('the moves', PATIENCE_MS, async () => leaderlessAt(cluster, holder).length === 0 || undefined);
     } finally {
-      isDone = true;
+      progress.isDone = true;
       await Promise.all(counting);
     }
     t.same(errors, []);
@@ -56,7 +59,7 @@ for (const engine of ['lww', 'causal']) {
         `PERSIST s${key}`,
         `PFCOUNT p${key}`,
       );
-      t.same(replies, [`${rounds}`, `${rounds}`, `${rounds}`, ':299', ':1', ':2']);
+      t.same(replies, [...totals.splice(0, 3).map(String), ':299', ':1', ':2']);
     }
     await untilReplies(talk, { DBSIZE: `:${5 * KEYS.length}` });
   });

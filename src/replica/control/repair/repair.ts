@@ -38,6 +38,7 @@ import { ReturnedWrites } from './returned-writes.js';
 import { SalvagedBatches } from './salvaged-batches.js';
 import { isDamage } from '../../damage-errors.js';
 import { plainRuleOf } from '../../../config/conflicts.js';
+import { assertDefined } from '../../../base/assert.js';
 
 /** The interval at which requests are repeated and progress is recorded. */
 const CHECK_MS = 50;
@@ -173,9 +174,10 @@ export class Repair {
         if (!this.isSound(group) || this.isRebuilding(SYSTEM_GROUP)) return false;
         return !system.records.some(({ config, splitting }) => config.name === keyspace && splitting !== undefined);
       },
+      system: () => assertDefined(this.#host.system(), 'a settled group has a system group').member,
       keepsSiblings: (member) => {
         const config = this.#created.get(member)?.config;
-        return config !== undefined && 'conflicts' in config && plainRuleOf(config) === 'siblings';
+        return config !== undefined && 'conflicts' in config && plainRuleOf(config) === 'siblings' && !member.merges;
       },
     });
   }

@@ -12,11 +12,14 @@ import type { Logger } from '../../../base/logger.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import { loggedBytesOf } from '../../../commands/removals.js';
 import { decodeBatch } from '../../../kv/batch-reader.js';
+import { isMergeBatch } from '../../../kv/merged/effects.js';
 import type { KeyString, Operation, ValueRef } from '../../../kv/types.js';
 import type { Storage } from '../../../storage/storage.js';
 import { asDamage } from '../../damage-errors.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
+import type { RaftMember } from '../../groups/raft/member.js';
+import { restated, ReturnedMerges } from './returned-merges.js';
 import { SalvagedBatches } from './salvaged-batches.js';
 
 /** The bytes of the writes of one group that are in flight. */
@@ -29,6 +32,7 @@ export interface ReturnedWritesOptions {
   readonly logger: Logger;
   /** Whether this directory is admitted, its copy of the group is sound, and the keyspace is not being split. */
   isSettled(group: GroupId, keyspace: string): boolean;
+  system(): RaftMember;
   keepsSiblings(member: LeaderlessMember): boolean;
 }
 
@@ -42,6 +46,10 @@ interface Write {
 interface Progress {
   /** The writes that are left, the next one last. */
   readonly left: Write[];
+  /** The merge batches, which follow the plain writes. */
+  readonly merges: ReturnedMerges;
+  /** The origin and boot under which the writes were listed. */
+  readonly run: string;
   inFlight: number;
   written: number;
 }
@@ -68,9 +76,9 @@ export class ReturnedWrites {
     const { members, self } = this.#options;
     this.#groups.clear();
     for (const member of members.values()) {
-      const batches = isLeaderless(member) ? member.core.unreplicated() : [];
-      const own = batches.filter(({ origin }) => replicaOf(origin) === self);
-      if (own.length > 0) this.#batches.keep(member.group, own);
+      if (!isLeaderless(member)) continue;
+      const own = member.core.unreplicated().filter(({ origin }) => replicaOf(origin) === self);
+      if (own.length > 0) this.#batches.keep(member.group, restated(own, member.kv.vector));
     }
   }
 
@@ -87,8 +95,12 @@ export class ReturnedWrites {
       if (member.unmatchedPeers.length > 0) continue;
       const progress = known ?? this.#list(member);
       this.#groups.set(group, progress);
-      if (progress.left.length === 0) this.#end(group, progress.written);
-      else this.#write(member, progress);
+      const { left, merges, run, written } = progress;
+      if (left.length > 0) this.#write(member, progress);
+      else if (merges.isDone) {
+        if (merges.shortfall !== null) this.#warnOfRest(group, merges.shortfall);
+        this.#end(group, written + merges.written);
+      } else merges.advance(member, this.#options.system(), run);
     }
   }
 
@@ -100,7 +112,9 @@ export class ReturnedWrites {
     if ([...firsts].some(([origin, seq]) => seq > (kv.vector.get(origin) ?? 0) + 1))
       this.#warnOfRest(group, 'its log no longer had the oldest of them');
     const writes = this.#options.keepsSiblings(member) ? siblingWritesOf(stored, kv.vector) : lastWritesOf(lacked);
-    return { left: writes.reverse(), inFlight: 0, written: 0 };
+    const merges = new ReturnedMerges(lacked.filter(({ payload }) => isMergeBatch(payload)));
+    const { boot, origin } = member.status();
+    return { left: writes.reverse(), merges, run: `${origin} ${boot}`, inFlight: 0, written: 0 };
   }
 
   #write(member: LeaderlessMember, progress: Progress): void {
@@ -160,6 +174,7 @@ function submit(member: LeaderlessMember, write: Write, progress: Progress): voi
 }
 
 function writesOf({ counter, origin, payload, seq }: OriginBatch): readonly Write[] {
+  if (isMergeBatch(payload)) return [];
   const decoded = decodeBatch(payload);
   return (decoded.ok ? decoded.commands : []).flatMap(({ operations: [operation] }, position) =>
     operation?.op === 'put' || operation?.op === 'delete'

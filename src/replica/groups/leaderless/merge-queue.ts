@@ -7,6 +7,7 @@ import { ARGUMENT_HEAP_BYTES } from '../../../commands/budget.js';
 import type { BatchCompressor } from '../../../kv/compressed-batch.js';
 import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
 import { EffectWriter } from '../../../kv/merged/effects.js';
+import { isDamage } from '../../damage-errors.js';
 import type { Level, ReadWaiter, WriteWaiter } from '../../router.js';
 import { EXECUTED, type TimeShare } from '../../time-share.js';
 import { InterleavedReads } from '../common/interleaved-reads.js';
@@ -23,6 +24,8 @@ export interface MergeQueueOptions extends MergeExecutorOptions {
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
   readonly share?: TimeShare | undefined;
+  /** Reports a damaged block, and returns whether other replicas are about to serve the group. */
+  readonly expectsHandover?: ((damage: KvorumError) => boolean) | undefined;
   wake(): void;
   read(waiter: ReadWaiter, token: number): void;
 }
@@ -39,7 +42,7 @@ export class MergeRequest implements WriteWaiter {
   outcome: Outcome | KvorumError | null = null;
   /** The reads that were queued between this write and the next one. */
   reads: (readonly [ReadWaiter, number])[] | null = null;
-  readonly #waiter: WriteWaiter;
+  readonly waiter: WriteWaiter;
 
   /** Copies the command's bytes, since the caller may reuse its buffers. */
   constructor(command: MergeCommand, waiter: WriteWaiter, token: number, level: Level, seenCounter: number) {
@@ -47,7 +50,7 @@ export class MergeRequest implements WriteWaiter {
     this.token = token;
     this.level = level;
     this.seenCounter = seenCounter;
-    this.#waiter = waiter;
+    this.waiter = waiter;
   }
 
   #copyOf(command: MergeCommand): MergeCommand {
@@ -71,12 +74,12 @@ export class MergeRequest implements WriteWaiter {
   onPut(token: number, _created: boolean, revision: Revision, dot?: Dot): void {
     const { operations: staged, published, replies } = this.outcome as Outcome;
     if (staged.length === 1 && this.command.operations[0]?.op === 'put')
-      return this.#waiter.onPut(token, staged[0]?.status === 'created', revision, dot);
+      return this.waiter.onPut(token, staged[0]?.status === 'created', revision, dot);
     const operations = staged.map((each) => (each.revision === 0 ? each : { ...each, revision }));
     const result: Mutable<CommandResult> = { revision, operations, error: null, duplicate: false, dot: dot as Dot };
     if (replies !== undefined) result.replies = replies;
     if (published !== undefined) result.published = published;
-    this.#waiter.onResult(token, result);
+    this.waiter.onResult(token, result);
   }
 
   onResult(): never {
@@ -84,7 +87,7 @@ export class MergeRequest implements WriteWaiter {
   }
 
   onError(token: number, error: KvorumError): void {
-    this.#waiter.onError(token, error);
+    this.waiter.onError(token, error);
   }
 }
 
@@ -143,12 +146,14 @@ export class MergeQueue {
     let count = 0;
     for (const request of this.#requests) {
       request.outcome = executor.run(request.command);
+      // The request stays queued, with all behind it, so that a peer gets them in order.
+      if (isDamage(request.outcome) && this.#options.expectsHandover?.(request.outcome) === true) break;
       count++;
       const isFull = this.#writer.bytes >= BATCH.effectBytes || executor.heldBytes >= BATCH.heldBytes;
       if (isFull || allowance.isOver(clock.monotonicMs())) break;
     }
     share?.charge(EXECUTED, clock.monotonicMs() - startMs);
-    this.#finish(this.#take(count), executor.nowMs, append);
+    if (count > 0) this.#finish(this.#take(count), executor.nowMs, append);
   }
 
   #finish(requests: readonly MergeRequest[], nowMs: number, append: AppendBatch): void {
@@ -203,6 +208,10 @@ export class MergeQueue {
       this.#reads -= reads?.length ?? 0;
     }
     return taken;
+  }
+
+  takeAll(): readonly MergeRequest[] {
+    return this.#take(this.#requests.length);
   }
 
   /** Refuses the requests whose timeout has passed at `nowMs`, and returns their number. */

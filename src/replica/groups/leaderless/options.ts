@@ -47,6 +47,9 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   merges?(): boolean;
   /** Whether the member may write without a request: not during a split, nor while its partition leaves this replica. */
   maySettle?(): boolean;
+  /** Called before a peer's first merge batch or merged key is stored, which no older release can read. */
+  onMergeData?(): void;
+  readonly expectsHandover?: MergeQueueOptions['expectsHandover'];
   /** Called when an empty member meets a peer that had writes before they were connected. */
   onJoinsLate?(): void;
   /** Takes a new incarnation, which is durable when the call returns. */
@@ -120,6 +123,7 @@ export function mergeQueueOptions(
       limitsOf({ timeMs: commandTimeMs, heapBytes: options.smallestHeapBytes?.() ?? DEFAULT_POLICY.heapBytes, clock }),
     keepAlive: () => options.keepAlive?.(),
     wake: () => options.wake(),
+    expectsHandover: options.expectsHandover,
     ...own,
   };
 }

@@ -119,6 +119,10 @@ export class Settler {
       then(result);
     };
     this.#isWriting = true;
-    this.#options.writes.submit({ operations: [], upkeep }, { onResult, onPut: end, onError: end }, 0);
+    this.#options.writes.submit(
+      { operations: [], upkeep },
+      { needsMember: true, onResult, onPut: end, onError: end },
+      0,
+    );
   }
 }

@@ -4,6 +4,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { LeaderlessEvent, Requirement, WriteOutcome } from '../../../engines/leaderless/events.js';
 import { BatchCompressor } from '../../../kv/compressed-batch.js';
 import type { CommandResult, KvReader, ResultSink } from '../../../kv/types.js';
+import { UnderRepair } from '../../damage-errors.js';
 import type { WriteBatch } from '../common/pending.js';
 import { Writes, type WritesOptions } from '../common/writes.js';
 import type { Level, ReadWaiter, WriteWaiter } from '../../router.js';
@@ -57,6 +58,8 @@ export class WritePath extends Writes {
   /** The id of the last merge batch, and whether the last appended batch was one. */
   #mergeId = 0;
   #followsMerge = false;
+  /** True from `keepRefused` until `takeQueued`. */
+  #handsOver = false;
 
   constructor(options: WritePathOptions) {
     const compressor = new BatchCompressor(options.stats, () => options.compresses());
@@ -79,7 +82,18 @@ export class WritePath extends Writes {
 
   /** True while writes of a merging group wait for `execute`. */
   get hasQueued(): boolean {
-    return !this.#queue.isEmpty;
+    return !this.#queue.isEmpty && !this.#handsOver;
+  }
+
+  override keepRefused(): void {
+    super.keepRefused();
+    this.#handsOver = true;
+  }
+
+  /** The writes of a merging group that were not executed since `keepRefused`, in order. */
+  takeQueued(): readonly MergeRequest[] {
+    this.#handsOver = false;
+    return this.#queue.takeAll();
   }
 
   override submit(
@@ -211,7 +225,7 @@ export class WritePath extends Writes {
     for (const { token, waiter } of [...this.#held.values()].flat()) waiter.onError(token, unknown);
     this.#held.clear();
     super.failAll(unknown, certain);
-    this.#queue.refuse(Infinity, () => certain);
+    if (!(this.#handsOver && certain instanceof UnderRepair)) this.#queue.refuse(Infinity, () => certain);
   }
 
   /**

@@ -14,7 +14,7 @@ import type { Scheduler } from '../../../base/scheduler.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import { putOperation } from '../../../kv/batch-builder.js';
 import type { Command, KeyString, KvReader, PutValue, ValueRef } from '../../../kv/types.js';
-import type { AnyMember } from '../../groups/any-member.js';
+import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { GroupKeyspace } from '../../groups/common/keyspace.js';
 import { isStillAllowed } from '../../groups/common/session-waits.js';
 import { UnderRepair } from '../../damage-errors.js';
@@ -27,7 +27,7 @@ import { mergeSeen } from '../position/position.js';
 import type { ReplicaView } from '../replica-view.js';
 import { localConsistency } from '../supply.js';
 import { after, shownByMember, shownByRead, shownByWrite } from './shown.js';
-import { resubmit } from './unwritten.js';
+import { resubmit, resubmitRequests } from './unwritten.js';
 
 /** The interval for polling whether the requests of the previous path are done. */
 const DONE_POLL_MS = 2;
@@ -135,6 +135,7 @@ export class RepairableGroup implements PartitionKeyspace {
           this.#isForwarding = true;
           const target = { can: this.can, submit: this.#forwardWrite.bind(this) };
           for (const batch of writes.takeRefused()) resubmit(batch, target);
+          if (isLeaderless(member)) resubmitRequests(member.writes.takeQueued(), target);
           this.#runHeld();
           this.follow();
         });
