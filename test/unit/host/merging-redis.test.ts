@@ -3,6 +3,7 @@ import t from 'tap';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import type { Keyspace } from '../../../src/replica/router.js';
 import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
+import { TestCluster } from '../../cluster/test-cluster.js';
 import { effort, IS_LONG } from '../../fixtures/effort.js';
 import { isolate, LEADERLESS_ENGINES, MERGING, startMerging } from '../../fixtures/merging-api.js';
 import { talkTo, type Talk } from '../../fixtures/redis-connections.js';
@@ -199,4 +200,20 @@ t.test('three replicas', async (t) => {
     await cluster.network.heal();
     for (const talk of talks) await shows(talk, 'GET likes', '6');
   });
+});
+
+t.test('a keyspace that does not merge yet says what it waits for', async (t) => {
+  const cases = [
+    ['without a system group', {}, /^-ERR unsupported_by_engine .*takes effect at feature level 4/],
+    ['before the bootstrap', { other: { engine: 'raft' } }, /^-LOADING /],
+  ] as const;
+  for (const [name, more, refusal] of cases) {
+    await t.test(name, async (t) => {
+      const settings = { storage: { fsync: false }, keyspaces: { default: MERGING.lww, ...more } };
+      const cluster = await TestCluster.of(t, { hosts: 'this thread', settings });
+      await cluster.start('n1');
+      const talk = await talkTo(t, cluster, 'n1');
+      t.match(await talk('INCR k', 'EXPIRE k 1', 'MULTI'), [refusal, refusal, refusal]);
+    });
+  }
 });

@@ -96,7 +96,8 @@ export const LEADERLESS_ROUTES: readonly RouteSpec[] = [
     needs: 'admin',
     tag: 'admin',
     summary: 'Values that concurrent writes replaced, newest first',
-    description: 'Values that last-writer-wins has discarded, as far as this replica remembers.',
+    description:
+      'Values that last-writer-wins has discarded, and in a merging keyspace descriptions of the types that another type hides, as far as this replica remembers.',
     fields: { views: IN_QUERY, atMost: limit(CONFLICTS_DEFAULT, 'Per keyspace; more') },
     response: part.responses([400, 404], {
       200: part.json('Per leaderless keyspace', {

@@ -87,7 +87,7 @@ export const ITEM_FIELDS = {
   version: {
     type: ['integer', 'string'],
     description:
-      'Changes since the key was created, 1 for a new key; of a leaderless keyspace counter@origin, the ETag',
+      'Changes since the key was created, 1 for a new key; of a leaderless keyspace counter@origin, with which the ETag begins',
   },
   expires_at_ms: maybe({ ...COUNT, description: 'When the value expires, in milliseconds since 1970' }),
   siblings: maybe({
@@ -190,7 +190,7 @@ const WRITTEN = {
   result: oneOf('created', 'replaced'),
   ...KEY_FIELDS,
   revision: COUNT,
-  version: maybe({ ...TEXT, description: 'Leaderless keyspaces: counter@origin, the ETag' }),
+  version: maybe({ ...TEXT, description: 'Leaderless keyspaces: counter@origin, with which the ETag begins' }),
   ...ACKNOWLEDGED,
 } as const;
 export const CREATED = { 201: json('Created', WRITTEN) } as const;

@@ -16,10 +16,10 @@ import { callNamed, COLLECTIONS_LEVEL, keysOf, sizeError, type SizeLimits } from
 import type { Reply } from '../../../commands/types.js';
 import type { CallRequest, Calls, CommandResult, Item, KvReader } from '../../../kv/types.js';
 import { merges, runsCalls } from '../../../replica/capabilities.js';
-import type { Keyspace } from '../../../replica/router.js';
+import type { Keyspace, Router } from '../../../replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { collectionPartitions, partitionCount } from '../../call-checks.js';
-import { orderNeededBy, type EngineNeed } from '../../leaderless.js';
+import { awaitsMerge, orderNeededBy, type EngineNeed } from '../../leaderless.js';
 import { keyspaceOf, type Client } from '../client.js';
 import { Refusal } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
@@ -61,25 +61,29 @@ class KeyspaceContext implements OperationContext {
   }
 }
 
+/** A group at level 0 logs the fallback. A plain leaderless one refuses it, with a message that names the operation. */
+function fallsBack(keyspace: Keyspace, router: Router): boolean {
+  if (keyspace.can.order) return (router.featureLevel?.current ?? 0) === 0;
+  return !merges(keyspace) && !awaitsMerge(router, keyspace);
+}
+
 /** The form in which a write is logged; null stands for a call. */
 function operationFormOf(
   spec: CallSpec,
   args: Arguments,
   keyspace: Keyspace,
-  level: number,
+  router: Router,
 ): OperationForm | ErrorReply | null {
-  // A plain leaderless keyspace refuses the fallback, with a message that names the operation.
-  const fallback = (keyspace.can.order ? level > 0 : merges(keyspace)) ? undefined : FALLBACKS.get(spec.name);
-  if (spec.toOperations === undefined && fallback === undefined) return null;
-  const context = new KeyspaceContext(keyspace);
-  return spec.toOperations?.(args, context) ?? fallback?.(args, context) ?? null;
+  const blind = spec.toOperations?.(args, new KeyspaceContext(keyspace)) ?? null;
+  if (blind !== null || !fallsBack(keyspace, router)) return blind;
+  return FALLBACKS.get(spec.name)?.(args, new KeyspaceContext(keyspace)) ?? null;
 }
 
 function needOf(spec: CallSpec, args: Arguments, reason: string): EngineNeed {
   return { of: orderNeededBy(spec, args)?.of ?? 'calls', reason };
 }
 
-function planWrite(spec: CallSpec, request: Request, keyspace: Keyspace, level: number): WritePlan | Refusal {
+function planWrite(spec: CallSpec, request: Request, keyspace: Keyspace, router: Router): WritePlan | Refusal {
   const { limits, partitions } = keyspace;
   const hasCalls = runsCalls(keyspace);
   const args = request.shortLivedArguments();
@@ -88,7 +92,7 @@ function planWrite(spec: CallSpec, request: Request, keyspace: Keyspace, level: 
   request.onProgress();
   // Operations take several times the heap of their arguments, and no command has room for this many.
   const isTooWide = spec.toOperations !== undefined && request.count > LIMITS.unmeteredArguments;
-  const form = request.count > LIMITS.unmeteredArguments ? null : operationFormOf(spec, args, keyspace, level);
+  const form = request.count > LIMITS.unmeteredArguments ? null : operationFormOf(spec, args, keyspace, router);
   if (isError(form)) return Refusal.ofReply(form);
   const returnsOldValue = spec.returnsOldValue?.(args) === true;
   const oldValueKey = returnsOldValue ? request.byteString(1) : undefined;
@@ -119,8 +123,7 @@ export function writeCommandOf(spec: CallSpec): WriteCommand {
     ...availability,
     kind: 'write',
     plan: (request, _limits, keyspace, client) =>
-      availability.unavailable?.(client, request) ??
-      planWrite(spec, request, keyspace, client.server.router.featureLevel?.current ?? 0),
+      availability.unavailable?.(client, request) ?? planWrite(spec, request, keyspace, client.server.router),
   };
 }
 

@@ -25,7 +25,7 @@ export function generateCommandDocs(page: string): string {
   assert(begin >= 0 && end > begin, 'docs/redis-commands.md has the markers of its generated part');
   const rows = Object.keys(GROUPS).map((name) => [name, listed(COMMANDS.all.filter(({ group }) => group === name))]);
   const blind = listed([...CALLS.values()].filter(({ toOperations }) => toOperations !== undefined));
-  const note = `Keyspaces without a leader accept only the writes that do not read the stored value: ${blind}.`;
+  const note = `Without \`conflicts: merge\`, leaderless keyspaces accept only the writes that do not read the stored value: ${blind}.`;
   const part = [BEGIN, '', ...table(['group', 'commands'], rows), '', note, '', ''];
   return page.slice(0, begin) + part.join('\n') + page.slice(end);
 }
