@@ -14,7 +14,7 @@ t.test('the guided scenarios happen as they say', async (t) => {
   const { scenarios } = await lab.remote.request<LabDocument>('state');
   t.same(
     scenarios.map(({ unavailable }) => unavailable),
-    Array.from({ length: 9 }, () => null),
+    Array.from({ length: 10 }, () => null),
   );
   await lab.untilHealthy();
   for (const { name, title } of scenarios.slice(0, effort(1, scenarios.length))) {

@@ -1,6 +1,6 @@
 import type { KvorumError } from '../../base/errors/error.js';
 import type { History, Invocation, RecordedOperation } from './history.js';
-import type { JsonObject, Send } from './requests.js';
+import type { JsonObject, Reply, Send } from './requests.js';
 import { keyspaceName, type LabKeyspace } from './topology.js';
 
 export interface Attempt {
@@ -51,6 +51,14 @@ export class RecordingClient {
   get(history: History, replica: string, key: string, { isFinal, isLocal }: ReadOptions = {}): Promise<Attempt> {
     const invocation = { replica, kind: 'get', key, value: null, ...(isFinal === true && { isFinal }) } as const;
     return this.#attempt(history, invocation, isLocal === true ? '?consistency=one' : '');
+  }
+
+  /** Adds 1 to a counter. The checkers know only registers, so no history records it. */
+  async increment(replica: string, key: string): Promise<Reply> {
+    const path = `${keyPath(this.#keyspace, key)}/incr`;
+    const reply = await this.#send(replica, { method: 'POST', path, body: {}, session: this.#token });
+    this.#token = reply.session ?? this.#token;
+    return reply;
   }
 
   async #attempt(

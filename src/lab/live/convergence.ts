@@ -14,6 +14,7 @@ export interface Comparison {
 }
 
 export function engineOf(keyspace: LabKeyspace): Engine {
+  if (keyspace === 'merge') return 'lww';
   return keyspace === 'siblings' ? 'causal' : keyspace;
 }
 

@@ -14,9 +14,9 @@ import {
 } from './documents.js';
 import { parseFault } from './faults.js';
 import { History, type LabClock } from './history.js';
-import type { Send } from './requests.js';
+import { bodyOf, type Send } from './requests.js';
 import { retry } from './retry.js';
-import { unmetNeed, type Action, type GetAction, type PutAction, type Scenario } from './scenario.js';
+import { unmetNeed, type Action, type CountAction, type GetAction, type PutAction, type Scenario } from './scenario.js';
 import type { LabKeyspace } from './topology.js';
 
 /**
@@ -165,6 +165,7 @@ export class ScenarioRun {
     if ('put' in action) return this.#put(action);
     if ('get' in action)
       return action.meanwhile === undefined ? this.#get(action) : this.#getWhile(action, action.meanwhile);
+    if ('count' in action) return this.#count(action);
     if ('agree' in action) return this.#agree(action.in, action.agree, action.on);
     if ('repaired' in action) return this.#awaitRepair(action.repaired);
     if ('leader' in action) return this.#awaitLeader(action);
@@ -185,6 +186,43 @@ export class ScenarioRun {
     const what = times === undefined ? `${action.put} = ${quote(value)}` : `${times} keys`;
     const result = await this.#request(action, action.put, put, () => undefined);
     return `${action.in}: ${by} writes ${what}${action.by === undefined ? '' : ` at ${at}`}: ${result}`;
+  }
+
+  async #count({ at, by, count: name, in: keyspace, times = 1 }: CountAction): Promise<string> {
+    const who = by ?? `a client of ${at}`;
+    const client = this.#client(who, keyspace);
+    const key = this.#key(name);
+    let total = '';
+    for (let done = 0; done < times; done++) {
+      total = await (keyspace === 'merge'
+        ? this.#increment(client, at, key)
+        : this.#readAndAdd(client, this.#history(keyspace), at, key));
+    }
+    const how = keyspace === 'merge' ? 'INCR' : 'GET and SET';
+    return `${keyspace}: ${who} adds ${times} to ${name}${by === undefined ? '' : ` at ${at}`} with ${how}, and sees ${total}`;
+  }
+
+  /** Repeats only a refused increment: one with an unknown outcome could count twice. */
+  async #increment(client: RecordingClient, at: string, key: string): Promise<string> {
+    const reply = await this.#eventually(async () => {
+      const attempt = await client.increment(at, key);
+      if (attempt.error !== null && attempt.error.spec.retry !== 'outcome-unknown') throw attempt.error;
+      return attempt;
+    });
+    return String(bodyOf(reply)['value']);
+  }
+
+  async #readAndAdd(client: RecordingClient, history: History, at: string, key: string): Promise<string> {
+    const succeed = (send: () => Promise<Attempt>): Promise<Attempt> =>
+      this.#eventually(async () => {
+        const attempt = await send();
+        if (attempt.error !== null) throw attempt.error;
+        return attempt;
+      });
+    const { operation } = await succeed(() => client.get(history, at, key));
+    const total = String(Number(operation.value) + 1);
+    await succeed(() => client.put(history, at, key, total));
+    return total;
   }
 
   async #get(action: GetAction): Promise<string> {

@@ -50,10 +50,16 @@ export interface GetAction extends RequestAction {
   readonly meanwhile?: string;
 }
 
+/** Adds 1 to a counter, `times` times: with an increment in `merge`, and elsewhere with a read and a write. */
+export interface CountAction extends Omit<RequestAction, 'fails'> {
+  readonly count: string;
+}
+
 export type Action =
   | { readonly do: string; readonly at_ms?: number }
   | PutAction
   | GetAction
+  | CountAction
   | { readonly agree: string; readonly in: LabKeyspace; readonly on?: string }
   | { readonly repaired: string }
   | { readonly leader: OrderedEngine; readonly not?: readonly string[] }
@@ -89,6 +95,7 @@ const ACTIONS = {
     'in',
     'at',
   ),
+  count: object({ count: WORD, in: KEYSPACE, at: WORD, by: WORD, times: COUNT }, 'in', 'at'),
   agree: object({ agree: WORD, in: KEYSPACE, on: WORD }, 'in'),
   repaired: object({ repaired: WORD }),
   leader: object({ leader: { enum: ORDERED_ENGINES }, not: list(WORD, 12) }),
@@ -186,7 +193,7 @@ export class ShippedScenarios {
       typeof value === 'string'
         ? value.replaceAll(/\bn(\d)\b/g, (name, position: string) => replicas[Number(position) - 1]?.name ?? name)
         : value;
-    for (const file of readdirSync(directory).sort()) {
+    for (const file of readdirSync(directory).sort((one, other) => parseInt(one, 10) - parseInt(other, 10))) {
       const name = basename(file, '.yaml').replace(/^\d+-/, '');
       this.#byName.set(name, parse(readFileSync(join(directory, file), 'utf8'), rename) as Scenario);
     }

@@ -13,7 +13,7 @@ const REPLICAS_MAX = 12;
 const PORT_MAX = 65_535;
 
 /** The keyspaces that the lab adds to every topology, by the short names that scenarios use. */
-export type LabKeyspace = Engine | 'siblings';
+export type LabKeyspace = Engine | 'siblings' | 'merge';
 
 export const INITIAL_WRITE_QUORUM = 1;
 
@@ -23,6 +23,7 @@ const KEYSPACE_OPTIONS: Readonly<Record<LabKeyspace, Readonly<Record<string, Jso
   causal: { engine: 'causal' },
   lww: { engine: 'lww' },
   siblings: { engine: 'causal', conflicts: 'siblings' },
+  merge: { engine: 'lww', conflicts: 'merge' },
 };
 
 export const LAB_KEYSPACES = Object.keys(KEYSPACE_OPTIONS) as readonly LabKeyspace[];

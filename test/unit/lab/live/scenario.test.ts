@@ -1,4 +1,5 @@
 import t from 'tap';
+import { KvorumError } from '../../../../src/base/errors/error.js';
 import { shipped } from '../../../../src/cli/shipped.js';
 import type { ClusterDocument } from '../../../../src/lab/live/documents.js';
 import { LabClock } from '../../../../src/lab/live/history.js';
@@ -29,8 +30,8 @@ function stageOf(applied: string[]): Stage {
 t.test('the shipped scenarios are valid, and follow the names of another topology where they can', async (t) => {
   const builtIn = clusterOf({ n1: 'eu', n2: 'eu', n3: 'us', n4: 'us', n5: 'ap' });
   for (const [cluster, count] of [
-    [builtIn, 9],
-    [THREE, 6],
+    [builtIn, 10],
+    [THREE, 7],
   ] as const) {
     const scenarios = new ShippedScenarios(shipped('lab/scenarios'), cluster.replicas);
     const available = scenarios.summaries.filter(({ unavailable }) => unavailable === null);
@@ -88,6 +89,15 @@ t.test('a run fails at the first expectation that is not met', async (t) => {
     t.match(run.document().steps[0]?.observations.at(-1), { as_expected: false, text });
     t.same(applied, ['repair']);
   }
+});
+
+t.test('a count repeats a refused increment, but not one that may have been applied', async (t) => {
+  const errors = [new KvorumError('busy'), null, new KvorumError('outcome_unknown'), null];
+  const send: Stage['send'] = async () => ({ body: { value: '1' }, error: errors.shift() ?? null, session: null });
+  const steps = [{ expect: 'x', actions: [{ count: 'k', in: 'merge', at: 'a', times: 2 } as const] }];
+  const run = new ScenarioRun(1, { title: 'x', steps }, { ...stageOf([]), send }, 0);
+  await run.ended;
+  t.same([run.document().state, errors], ['failed', [null]]);
 });
 
 t.test('a saved timeline restores the leaders, keeps the intervals, and can be stopped', async (t) => {

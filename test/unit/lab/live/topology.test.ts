@@ -40,6 +40,7 @@ t.test("nothing of the lab's topology reaches the real cluster", async (t) => {
       'lab-causal causal',
       'lab-lww lww',
       'lab-siblings causal',
+      'lab-merge lww',
     ],
   );
 });
