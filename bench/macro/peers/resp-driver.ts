@@ -54,7 +54,8 @@ function commandRequests(command: string, valueBytes: number, prng: Prng): Reque
     '<value>': '!'.repeat(valueBytes),
     '<score>': '#'.repeat(SCORE_DIGITS),
   };
-  const template = request(...command.split(' ').map((word) => (placeholders as Record<string, string>)[word] ?? word));
+  const filled = command.replaceAll(/<\w+>/g, (name) => (placeholders as Record<string, string>)[name] ?? name);
+  const template = request(...filled.split(' '));
   const [keyOffset = -1, valueOffset = -1, scoreOffset = -1] = Object.values(placeholders).map((text) =>
     template.indexOf(text),
   );
