@@ -19,10 +19,10 @@ replicas:
 # `default` answers at /kv/… and as Redis database 0.
 keyspaces:
   default: { engine: raft, reads: linearizable } # reads: linearizable | lease | stale
-  # Every replica accepts writes, and shows a write only after everything its author had seen.
-  carts: { engine: causal, conflicts: lww } # conflicts: lww | siblings
-  # Every replica accepts writes, even when isolated; the last write wins.
-  likes: { engine: lww }
+  # Every replica accepts writes, even when isolated, and counters, hashes and sets merge (docs/regions.md).
+  # switchedFrom is only for data that was written without merging; a new keyspace needs none.
+  carts: { engine: causal, conflicts: merge, switchedFrom: lww } # conflicts: lww | siblings | merge
+  likes: { engine: lww, conflicts: merge } # conflicts: lww | merge
   # n1 leads, and acknowledges a write once writeQuorum followers have fsynced it.
   feed: { engine: semisync, leader: n1, writeQuorum: 1 }
 

@@ -20,7 +20,7 @@ interface Example {
 }
 
 function examples(): Example[] {
-  const page = ['docs/client.md', 'docs/watching.md', 'docs/locks.md']
+  const page = ['docs/client.md', 'docs/watching.md', 'docs/locks.md', 'docs/regions.md']
     .map((path) => readFileSync(join(ROOT, path), 'utf8'))
     .join('');
   return [...page.matchAll(/^```ts\n(.*?)^```$/gms)].map(([, code = '']) => ({
@@ -38,7 +38,7 @@ t.test('the examples of the client compile, run, and print what their comments p
     peer: `127.0.0.1:${ports[2 * at]}`,
     http: `127.0.0.1:${ports[2 * at + 1]}`,
   }));
-  const keyspaces = { default: { engine: 'raft' }, likes: { engine: 'lww' } };
+  const keyspaces = { default: { engine: 'raft' }, likes: { engine: 'lww', conflicts: 'merge' } };
   const text = JSON.stringify({ cluster: 'docs', memory: true, replicas, keyspaces });
   await using cluster = await createCluster({ topology: loadTopology({ text }).topology });
   await cluster.leader();
