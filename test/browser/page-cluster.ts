@@ -11,6 +11,7 @@ const SETTINGS = {
     carts: { engine: 'causal', conflicts: 'siblings' },
     likes: { engine: 'lww' },
     feed: { engine: 'semisync', leader: 'n1', writeQuorum: 1 },
+    votes: { engine: 'lww', conflicts: 'merge' },
   },
   // The timeouts are long, so that a busy machine causes no request of unknown outcome.
   timing: { ...CALM, heartbeatMs: 200, requestTimeoutMs: 60_000, diskStallMs: 60_000 },

@@ -5,6 +5,7 @@ import type { Answer } from '../cluster/status.js';
 import { accessibilityProblems, launchBrowser, NARROW, openPage, overflows, WIDE } from '../fixtures/browser.js';
 import { IS_LONG } from '../fixtures/effort.js';
 import { exactly } from '../fixtures/patterns.js';
+import { talkTo } from '../fixtures/redis-connections.js';
 import { LARGE, startMockReplica, viewOf } from './mock-replica.js';
 import { startPageCluster, unrefused } from './page-cluster.js';
 
@@ -271,6 +272,22 @@ if (IS_LONG) {
     await sees(page, 'The key was changed meanwhile');
     await page.getByLabel('Reads').selectOption({ label: 'local copy, may be stale' });
     await sees(card(page, 'Keys of likes'), '1 key');
+  });
+
+  t.test('a merging keyspace is browsed, followed and edited', async (t) => {
+    const remote = await talkTo(t, cluster, 'n2', 'SELECT votes');
+    const page = await open(t, 'keys?keyspace=votes');
+    await click(page, 'Follow changes');
+    await remote('INCRBY total 41', 'HINCRBY poll tea 700');
+    await click(page, 'poll', 'link');
+    await sees(page.getByRole('table', { name: 'Elements' }), '700');
+    await remote('HINCRBY poll tea 77');
+    await sees(card(page, 'Changes'), 'update poll hash, 1 field');
+    await sees(page.getByRole('table', { name: 'Elements' }), '777');
+    await click(page, 'total', 'link');
+    await valueField(page).fill('0');
+    await save(page);
+    t.equal((await stored('/keyspaces/votes/kv/total'))['value'], '0');
   });
 
   t.test('a dead leader and its successor are shown, and the page outlives its own replica', async (t) => {

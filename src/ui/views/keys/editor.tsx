@@ -18,8 +18,8 @@ export interface KeyEditorProps {
   readonly writable: readonly string[];
   /** The cluster time. */
   readonly nowMs: number;
-  /** The key's state in the listing. When it changes, an editor without edits reads the key again. */
-  readonly listedState: string | undefined;
+  /** The key in the listing. When it changes, an editor without edits reads the key again. */
+  readonly listed: Item | undefined;
   /** The message about the last write of this key. */
   readonly success: string | null;
   /** Reports a write, or with a null message that the editor was closed. `key` is the one to show next. */
@@ -39,7 +39,9 @@ const NOTATIONS = { text: 'Text', escaped: 'Escaped', hex: 'Hex' } as const;
 
 /** Shows and edits one key. A write is conditional on the state that the editor has read. */
 export function KeyEditor(props: KeyEditorProps): JSX.Element {
-  const { listedState, name, onDone, source } = props;
+  const { listed, name, onDone, source } = props;
+  // A merged key can change without a new version, so without a leader every listing reads it again.
+  const listedState = hasLeaders(source.keyspace) ? listed?.state : listed;
   const [base, setBase] = useState<Item | Problem | null | undefined>(name === null ? null : undefined);
   const [draft, setDraft] = useState(UNTOUCHED);
   const isEdited = useRef(false);
@@ -98,7 +100,7 @@ interface CollectionViewProps extends KeyEditorProps {
 /** Shows a collection, which the page can delete but not edit. */
 function CollectionView(props: CollectionViewProps): JSX.Element {
   const { base, collection, nowMs, onDone, setBase, source, writable } = props;
-  const { expiresAtMs, key, state } = base;
+  const { expiresAtMs, key } = base;
   const [failure, setFailure] = useState<Conflict | Problem | null>(null);
   const remove = (): void =>
     void changeKey(source.keyspace, key, base, null).then(
@@ -111,8 +113,8 @@ function CollectionView(props: CollectionViewProps): JSX.Element {
   const leftMs = expiresAtMs === null ? null : Math.max(0, expiresAtMs - nowMs);
   return (
     <div class="stack">
-      <KeyFacts name={key} item={base} leftMs={leftMs} hasVersions={false} />
-      <Elements key={collection.type} source={source} name={key} type={collection.type} state={state} nowMs={nowMs} />
+      <KeyFacts name={key} item={base} leftMs={leftMs} hasVersions={!hasLeaders(source.keyspace)} />
+      <Elements key={collection.type} source={source} name={key} type={collection.type} item={base} nowMs={nowMs} />
       {failure instanceof Conflict && (
         <Notice tone="warn" title="The key was changed meanwhile">
           Nothing was deleted.

@@ -36,13 +36,13 @@ interface ElementsProps {
   readonly source: Source;
   readonly name: string;
   readonly type: Collection['type'];
-  /** The key's state. When it changes, the page is read again. */
-  readonly state: string;
+  /** The key as last read. The page is read again whenever the key is. */
+  readonly item: Item;
   readonly nowMs: number;
 }
 
 /** Shows the elements of a collection, a page at a time. */
-export function Elements({ name, nowMs, source, state, type }: ElementsProps): JSX.Element {
+export function Elements({ item, name, nowMs, source, type }: ElementsProps): JSX.Element {
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const cursor = cursors.at(-1) ?? null;
   const [loaded, setLoaded] = useState<{ cursor: string | null; page?: ElementPage; problem?: Problem } | null>(null);
@@ -53,7 +53,7 @@ export function Elements({ name, nowMs, source, state, type }: ElementsProps): J
       (error: unknown) => isCurrent && setLoaded({ cursor, problem: toProblem(error) }),
     );
     return () => void (isCurrent = false);
-  }, [cursor, state, source.isLocal]);
+  }, [cursor, item, source.isLocal]);
   const { page, problem } = loaded?.cursor === cursor ? loaded : {};
   const next = page?.nextCursor ?? null;
   return (

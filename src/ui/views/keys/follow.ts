@@ -1,13 +1,12 @@
 // Follows the changes of a prefix. A watch reports each change. Where the replica has none to offer (a leaderless
-// keyspace, or partitions on other replicas), the listed page is read again whenever the cluster view reports a write
-// to the keyspace, and compared with its previous state.
+// keyspace that does not merge, or partitions on other replicas), the listed page is read again whenever the cluster
+// view reports a write to the keyspace, and compared with its previous state.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { KeyspaceView } from '../../../observe/cluster-view.js';
-import { hasLeaders } from '../../components/states.js';
 import { backOff, readEvents, type Problem } from '../../shell/http.js';
 import { summaryOf } from './elements.js';
-import { itemOf, watchPath, type Item, type ItemJson, type Page } from './requests.js';
+import { isSameItem, itemOf, watchPath, type Item, type ItemJson, type Page } from './requests.js';
 
 /** The changes that are listed. */
 const CHANGES_MAX = 50;
@@ -77,11 +76,11 @@ function differences(before: Page, after: Page): readonly Change[] {
     const lastShared = page.items.findLastIndex(({ key }) => keys.has(key));
     return other.nextCursor === null ? page.items : page.items.slice(0, lastShared + 1);
   };
-  const states = new Map(before.items.map(({ key, state }) => [key, state]));
+  const earlier = new Map(before.items.map((item) => [item.key, item]));
   const remaining = new Set(after.items.map(({ key }) => key));
   return [
     ...withoutTail(after, before)
-      .filter(({ key, state }) => states.get(key) !== state)
+      .filter((item) => !isSameItem(earlier.get(item.key) ?? null, item))
       .map((item): Change => [item.collection === null ? 'put' : 'update', item]),
     ...withoutTail(before, after)
       .filter(({ key }) => !remaining.has(key))
@@ -119,8 +118,8 @@ export function useFollowing({ cursor, isOn, keyspace, page, prefix, refresh }: 
     });
   useEffect(() => {
     setChanges([]);
-    setState({ mode: hasLeaders(keyspace) ? 'connecting' : 'compare', problem: null });
-    if (!isOn || !hasLeaders(keyspace)) return undefined;
+    setState({ mode: 'connecting', problem: null });
+    if (!isOn) return undefined;
     const controller = new AbortController();
     void watch(keyspace, prefix, controller.signal, {
       onState: (mode, problem) => {

@@ -91,7 +91,7 @@ function Browser({ cluster, keyspace, parameters, session }: BrowserProps): JSX.
               prefix={prefix}
               writable={writable}
               nowMs={cluster.time_ms}
-              listedState={listing.page?.items.find((item) => item.key === key)?.state}
+              listed={listing.page?.items.find((item) => item.key === key)}
               success={outcome?.key === key && key !== null ? outcome.text : null}
               onDone={onDone}
             />

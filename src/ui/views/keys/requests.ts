@@ -63,6 +63,14 @@ export function itemOf(json: ItemJson): Item {
   };
 }
 
+/** Compares contents too: in a merging keyspace, a concurrent write can change a key without raising its version. */
+export function isSameItem(one: Item | null, other: Item | null): boolean {
+  if (one === null || other === null) return one === other;
+  const facts = ({ collection, expiresAtMs, siblings, state, value }: Item): string =>
+    [state, siblings.length, collection?.length, expiresAtMs, value.length].join();
+  return facts(one) === facts(other) && one.value.every((byte, at) => byte === other.value[at]);
+}
+
 /** The keyspace that requests go to, and how they read. */
 export interface Source {
   readonly keyspace: KeyspaceView;
@@ -224,8 +232,7 @@ export async function changeKey(keyspace: KeyspaceView, key: string, base: Item 
   if (isDotSegment(key)) throw unaddressable();
   // Without a leader there is no atomic comparison. This check finds only the writes that have reached this replica.
   const current = await read();
-  const isSame = current?.state === base?.state && current?.siblings.length === base?.siblings.length;
-  if (!isSame) throw new Conflict(current);
+  if (!isSameItem(current, base)) throw new Conflict(current);
   const body = { ...put, ...(typeof base?.context === 'string' && { context: base.context }) };
   await request(put === null ? 'DELETE' : 'PUT', `${baseOf(keyspace)}/kv/${encoded(key)}`, { body });
 }
