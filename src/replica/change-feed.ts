@@ -1,4 +1,4 @@
-import type { Revision } from '../base/brand.js';
+import type { Revision, Term } from '../base/brand.js';
 import type { Cause, Change } from '../state-machine/index.js';
 
 /**
@@ -6,6 +6,11 @@ import type { Cause, Change } from '../state-machine/index.js';
  * replicas, so a reader can resume at the next revision on any replica that still retains it.
  */
 export interface ChangeFeed {
+  /**
+   * Set in a merging group, whose revisions are valid only in this feed, except that 0 is the empty state. A position
+   * carries the identity as its epoch.
+   */
+  readonly identity?: Term;
   /** Revision of the oldest retained change; greater than `last` if the feed is empty. */
   readonly first: Revision;
   readonly last: Revision;

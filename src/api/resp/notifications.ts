@@ -70,7 +70,7 @@ interface Host {
 
 /**
  * Publishes the changes that this replica applies to its own subscribers, as `__keyspace@0__:key` and
- * `__keyevent@0__:event`. Only local partitions of keyspaces with a leader have events.
+ * `__keyevent@0__:event`. Only local partitions of keyspaces that have a leader or merge have events.
  */
 export class Notifications {
   readonly #host: Host;
@@ -126,11 +126,14 @@ export class Notifications {
     }
   }
 
-  /** Disconnects the subscribers when a gap in the events begins or ends: Redis clients expect one only then. */
   #followRepairs(database: number, count: number): void {
     const before = this.#underRepair.get(database) ?? count;
     this.#underRepair.set(database, count);
-    if (count === before) return;
+    if (count !== before) this.#dismissSubscribers();
+  }
+
+  /** Disconnects the subscribers when a gap in the events begins or ends: Redis clients expect one only then. */
+  #dismissSubscribers(): void {
     for (const client of this.#host.clients()) {
       const { subscriber } = client;
       if (subscriber.names('channel').some(isEventChannel) || subscriber.names('pattern').some(mayMatchEvents))
@@ -142,6 +145,7 @@ export class Notifications {
     let next = feed.last + 1;
     feed.keepCauses();
     return feed.listen((isReplaced) => {
+      if (feed.identity !== undefined && next < feed.first) this.#dismissSubscribers();
       // A snapshot has replaced the state, and its changes are unknown.
       if (isReplaced) feed.keepCauses();
       else

@@ -1,7 +1,7 @@
 import type { OriginId, Revision } from '../../base/brand.js';
 import type { Dot, Vector } from '../../base/dot.js';
 import type { FrozenState } from '../records.js';
-import type { KeyString, KeyVersion, KvReader, ResultSink } from '../types.js';
+import type { KeyNotice, KeyString, KeyVersion, KvReader, ResultSink } from '../types.js';
 
 /**
  * The contract of the state machine of leaderless keyspaces. Each item records its write's dot and Lamport timestamp
@@ -118,6 +118,16 @@ export interface DottedStateMachine {
    * digests. Pass a higher `collectedTo` to compare with a member that has collected more.
    */
   digest(collectedTo?: number): string;
+}
+
+export type Presence = 'absent' | 'expired' | 'present';
+
+/** Follows the changes of a state, for watches and keyspace events. */
+export interface ChangeObserver {
+  /** Called after each command of a merge batch, and without events after a full sync. */
+  onCommand(keys: Iterable<KeyString>, events: readonly KeyNotice[] | null): void;
+  /** Called before a plain item is written or collected. A merging keyspace has such items from before its switch. */
+  onItem(key: KeyString, before: Presence): void;
 }
 
 export interface DottedReader extends KvReader {

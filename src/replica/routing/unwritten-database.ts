@@ -68,7 +68,7 @@ export class UnwrittenDatabase implements Keyspace {
     this.limits = like.limits;
     this.leaderless = like.leaderless;
     this.defaultConsistency = like.defaultConsistency;
-    this.feed = like.can.order ? NO_CHANGES : undefined;
+    this.feed = like.can.order || like.leaderless?.conflicts === 'merge' ? NO_CHANGES : undefined;
   }
 
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number): void {

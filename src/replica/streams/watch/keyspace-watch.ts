@@ -11,7 +11,7 @@ import { frameText, markText, paddedId } from '../../routing/position/text.js';
 import type { Keyspace, Lineage } from '../../router.js';
 import type { Filter } from './filter.js';
 import { hubOf, type Watch, type Watcher, type WatchHub } from './hub.js';
-import { openedAt, openGroup, positionAt, type Opened } from './open.js';
+import { foreignPosition, openedAt, openGroup, positionAt, type Opened } from './open.js';
 import { findStart, type WatchRequest, type WatchStart } from './start.js';
 import { asDamage } from '../../damage-errors.js';
 
@@ -83,7 +83,9 @@ function openGroups(options: WatchOptions, start: WatchStart, opening: WatchOpen
       else opening.onError(refusal);
     };
     const mark = marks[at] ?? null;
-    if (start.parentLineage !== undefined) done(openedAt(group, mark));
+    const foreign = foreignPosition(group, mark);
+    if (foreign !== null) fail(foreign);
+    else if (start.parentLineage !== undefined) done(openedAt(group, mark));
     else if (left > 0) openGroup(group, mark, done, fail);
   }
 }
@@ -183,7 +185,8 @@ export class KeyspaceWatch {
 
   /** Formats one group's mark. After a split it has no epoch: the watch has followed the parent's final history. */
   #markOf(at: number, revision: Revision): string {
-    const group = this.#opened[at]?.group;
+    const { feed, group } = this.#opened[at] ?? {};
+    if (feed?.identity !== undefined) return markText({ revision, epoch: feed.identity });
     return group === undefined || this.#isSplit ? String(revision) : markText(positionAt(revision, group));
   }
 
@@ -232,7 +235,7 @@ export class KeyspaceWatch {
    */
   progress(): void {
     if (this.#sink === null) return;
-    const isLed = this.#isSplit || this.#opened.every(({ group }) => group.leader() !== null);
+    const isLed = this.#isSplit || this.#opened.every(({ group }) => !group.can.order || group.leader() !== null);
     if (isLed || this.#wasLed) this.#report();
     else this.#end(new KvorumError('no_leader', 'This replica is cut off from the leader'));
     this.#wasLed = isLed;
@@ -326,7 +329,8 @@ export class KeyspaceWatch {
       onError: (_partition: number, error: KvorumError) => void (refusal = error),
     };
     for (const [at, { group }] of this.#opened.entries()) {
-      group.read(group.can.writeQuorum ? 'follower' : 'stale', waiter, this.#first + at);
+      const { order, writeQuorum } = group.can;
+      group.read(writeQuorum ? 'follower' : order ? 'stale' : 'one', waiter, this.#first + at);
     }
     if (readers.size < this.#opened.length) return refusal ?? this.#replaced();
     const { partitions } = this.#options.keyspace;

@@ -77,7 +77,8 @@ function confirmLayout(keyspace: Keyspace, done: (isSame: boolean) => void, fail
     onReadable: () => done(lineageOf(keyspace).partitions === partitions),
     onError: (_token: number, error: KvorumError) => fail(error),
   };
-  if (group.can.writeQuorum) group.read('bounded', waiter, 0, { maxStalenessMs: 0 });
+  if (!group.can.order) group.read('one', waiter, 0);
+  else if (group.can.writeQuorum) group.read('bounded', waiter, 0, { maxStalenessMs: 0 });
   else group.read('linearizable', waiter, 0);
 }
 
@@ -93,7 +94,11 @@ function reach(
   else fail(located.error);
 }
 
-function contradiction({ from, partition, partitions, state }: WatchRequest): KvorumError | null {
+function contradiction({ from, keyspace, partition, partitions, state }: WatchRequest): KvorumError | null {
+  if (from !== undefined && !keyspace.can.order) {
+    const detail = `from needs one order of all writes, which keyspace ${keyspace.name} lacks: begin with state=true`;
+    return new KvorumError('unsupported_by_engine', detail);
+  }
   if (state === true && from !== undefined) {
     return new KvorumError('bad_request', 'A watch begins with the present state or from a revision, not both');
   }
@@ -155,7 +160,7 @@ function parentStart(
  * epoch.
  */
 function bareMark({ marks: [mark] }: PositionId, keyspace: Keyspace, group: Keyspace, count: number): Mark | undefined {
-  if (mark?.epoch === undefined) return mark;
+  if (mark?.epoch === undefined || !group.can.order) return mark;
   const isOfParent = count > 1 || (lineageOf(keyspace).isSplit && mark.epoch > (group.epoch ?? 0));
   return isOfParent ? { revision: mark.revision } : mark;
 }

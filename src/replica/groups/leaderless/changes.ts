@@ -1,0 +1,171 @@
+import { assertDefined } from '../../../base/assert.js';
+import type { Revision, Term } from '../../../base/brand.js';
+import { isKvorumError } from '../../../base/errors/error.js';
+import { EVENT } from '../../../commands/values.js';
+import { copyOfValue } from '../../../kv/byte-writer.js';
+import { collectionLength, summaryOfLength } from '../../../kv/collections/header.js';
+import type { ChangeObserver, Presence } from '../../../kv/dotted/types.js';
+import { EXPIRED_EVENT, type Cause, type Change } from '../../../kv/history.js';
+import type { Item, KeyEvent, KeyNotice, KeyString, KvReader } from '../../../kv/types.js';
+import type { ChangeFeed } from '../../change-feed.js';
+
+/** The least history per partition, and all that a new group keeps for a watch that began before its creation. */
+const BYTES_MIN = 64 * 1024;
+/** A larger revision, as after a long full sync, is a gap. */
+const REVISION_BYTES_MAX = 32 * 1024 * 1024;
+/** The heap of a change besides its key and value, and of an event. */
+const CHANGE_BYTES = 512;
+const EVENT_BYTES = 64;
+
+/** The events of changes whose commands are unknown, by the key's type. */
+const WRITTEN: Readonly<Record<string, KeyEvent>> = {
+  hash: { type: 'h', name: 'hset' },
+  set: { type: 's', name: 'sadd' },
+  zset: { type: 'z', name: 'zadd' },
+};
+
+export interface LocalChangesOptions {
+  readonly identity: Term;
+  readonly bytesMax: number;
+  /** Whether the member merges, and has applied no write yet. */
+  readonly beginsEmpty: boolean;
+  reader(): Pick<KvReader, 'get'>;
+  /** Sets or removes the observer of the member's state. */
+  observe(observer: ChangeObserver | null): void;
+}
+
+interface Recorded {
+  readonly changes: readonly Change[];
+  readonly events: readonly KeyNotice[];
+  readonly bytes: number;
+}
+
+/**
+ * The change feed of a merging member. Members apply concurrent writes in different orders and pass through different
+ * values, so its revisions are local. It records only while somebody listens, or could still resume.
+ */
+export class LocalChanges implements ChangeFeed, ChangeObserver {
+  readonly identity: Term;
+  first = 1 as Revision;
+  last = 0 as Revision;
+  readonly #options: LocalChangesOptions;
+  readonly #listeners = new Set<(isReplaced: boolean) => void>();
+  readonly #revisions = new Map<Revision, Recorded>();
+  /** The keys whose plain items have changed since the last revision, with their state before that. */
+  readonly #items = new Map<KeyString, Presence>();
+  #bytes = 0;
+  #bytesMax = BYTES_MIN;
+  /** The last revision that a listener was told of, and so the highest position from which one can resume. */
+  #announced = 0;
+
+  constructor(options: LocalChangesOptions) {
+    const { beginsEmpty, identity } = options;
+    this.#options = options;
+    this.identity = identity;
+    if (beginsEmpty) options.observe(this);
+    else this.#skip();
+  }
+
+  at(revision: Revision): readonly Change[] {
+    return this.#recorded(revision).changes;
+  }
+
+  causeOf(revision: Revision): Cause {
+    return this.#recorded(revision);
+  }
+
+  #recorded(revision: Revision): Recorded {
+    return assertDefined(this.#revisions.get(revision), 'the revision is retained');
+  }
+
+  /** Merge batches carry their events, so causes are always kept. */
+  keepCauses(): void {}
+
+  listen(onChanged: (isReplaced: boolean) => void): () => void {
+    const listener = (isReplaced: boolean): void => onChanged(isReplaced); // The wrapper lets one function listen twice.
+    if (this.#listeners.size === 0) this.#announced = this.last;
+    this.#listeners.add(listener);
+    this.#bytesMax = Math.max(this.#options.bytesMax, BYTES_MIN);
+    this.#options.observe(this);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  onItem(key: KeyString, before: Presence): void {
+    if (!this.#items.has(key)) this.#items.set(key, before);
+  }
+
+  onCommand(keys: Iterable<KeyString>, events: readonly KeyNotice[] | null): void {
+    const changed = new Set(keys);
+    for (const key of changed) this.#items.delete(key);
+    const expired = new Set(events?.flatMap(([{ name }, key]) => (name === EXPIRED_EVENT.name ? [key] : [])));
+    this.#record(changed, events, (key) => (expired.has(key) ? 'expired' : 'present'));
+    if (this.#bytes > 2 * this.#bytesMax) this.#notify();
+  }
+
+  /** Notifies the listeners and trims the history. Called once per turn, and after a garbage collection. */
+  announce(): void {
+    if (this.#items.size > 0) {
+      this.#record(this.#items.keys(), null, (key) => this.#items.get(key) ?? 'absent');
+      this.#items.clear();
+    }
+    if (this.last > this.#announced) this.#notify();
+  }
+
+  #record(keys: Iterable<KeyString>, events: readonly KeyNotice[] | null, before: (key: KeyString) => Presence): void {
+    const revision = (this.last + 1) as Revision;
+    const reader = this.#options.reader();
+    const changes: Change[] = [];
+    let bytes = EVENT_BYTES * (events?.length ?? 0);
+    try {
+      for (const key of keys) {
+        const item = retained(reader.get(key));
+        const was = item === null ? before(key) : 'present';
+        if (was === 'absent') continue;
+        changes.push({ key, revision, item, ...(was === 'expired' && { hasExpired: true }) });
+        bytes += CHANGE_BYTES + key.length + (item?.end ?? 0);
+        if (bytes > REVISION_BYTES_MAX) return this.#skip();
+      }
+    } catch (error) {
+      if (!isKvorumError(error) || error.code !== 'checkpoint_corrupt') throw error;
+      return this.#skip(); // The store reports the damage itself.
+    }
+    if (bytes === 0) return;
+    this.#revisions.set(revision, { changes, events: events ?? changes.map(noticeOf), bytes });
+    this.#bytes += bytes;
+    this.last = revision;
+  }
+
+  /** Spends a revision on changes that are not recorded, so that no earlier position resumes. */
+  #skip(): void {
+    this.#revisions.clear();
+    this.#bytes = 0;
+    this.last++;
+    this.first = (this.last + 1) as Revision;
+  }
+
+  #notify(): void {
+    if (this.#listeners.size > 0) this.#announced = this.last;
+    for (const listener of this.#listeners) listener(false);
+    for (; this.#bytes > this.#bytesMax; this.first++) {
+      this.#bytes -= this.#recorded(this.first).bytes;
+      this.#revisions.delete(this.first);
+    }
+    if (this.#listeners.size > 0 || this.first <= this.#announced + 1) return;
+    this.#options.observe(null);
+    this.#items.clear();
+    this.#skip();
+    this.#announced = this.last;
+  }
+}
+
+/** Copies a value, which would keep its batch or block in memory. Of a collection, only the length is kept. */
+function retained(item: Item | undefined): Item | null {
+  if (item === undefined) return null;
+  const source = item.type === undefined ? copyOfValue(item) : summaryOfLength(collectionLength(item));
+  return { ...item, source, start: 0, end: source.length };
+}
+
+function noticeOf({ hasExpired, item, key }: Change): KeyNotice {
+  if (item === null) return [hasExpired === true ? EXPIRED_EVENT : EVENT.del, key];
+  return [WRITTEN[item.type ?? 'string'] ?? EVENT.set, key];
+}
