@@ -14,17 +14,18 @@ import type { KeyString, OperationStatus, ResultSink } from '../types.js';
 import { collect } from './collector.js';
 import { ConflictLog } from './conflict-log.js';
 import { digestOf } from './digest.js';
-import { DELETED, versionsOf, type DottedItem, type Version, type Write } from './item.js';
+import { DELETED, hasValue, versionsOf, type DottedItem, type Version, type Write } from './item.js';
 import { itemsOfLeaves, repairItems } from './leaf-repair.js';
 import { LastWriter, Siblings, type Merge } from './merge.js';
 import { decodeDottedMeta, encodeDottedMeta, NO_META, type StoredMeta } from './meta.js';
 import { Origins } from './origins.js';
 import { digestPage } from './page-digest.js';
 import { PinnedItems } from './pinned-items.js';
+import { readable } from './reader.js';
 import { SeenMatrix, type SeenRows } from './seen-rows.js';
 import { StagedItems, type ShadowTarget, type SyncEnd } from './shadow.js';
-import { DottedState } from './state.js';
-import type { AppliedBatch, DottedOptions, DottedStateMachine, ItemShadow, ItemSource, Overwritten } from './types.js';
+import { DottedState, type ChangeListener } from './state.js';
+import type { AppliedBatch, ChangeObserver, DottedOptions, DottedStateMachine, ItemShadow, ItemSource, Overwritten } from './types.js';
 import { allOf } from '../layers.js';
 import { applyMergeBatch, type ApplyHost } from '../merged/apply.js';
 import { isMergeBatch } from '../merged/effects.js';
@@ -82,6 +83,7 @@ export class DottedKv implements DottedStateMachine {
   readonly #boots: Map<OriginId, number>;
   readonly #retired: Set<OriginId>;
   #counter: number;
+  #itemListener: ChangeListener | null = null;
 
   private constructor(base: KvBase, meta: StoredMeta, options: DottedOptions, cacheBudget?: CacheBudget) {
     this.#options = options;
@@ -151,6 +153,21 @@ export class DottedKv implements DottedStateMachine {
   get tombstones(): { readonly count: number; readonly bytes: number } {
     const { tombstoneBytes, tombstones } = this.merged.counts;
     return { count: this.#state.tombstones + tombstones, bytes: this.#state.tombstoneBytes + tombstoneBytes };
+  }
+
+  /** Sets or removes the one observer of changes. */
+  observe(observer: ChangeObserver | null): void {
+    const state = this.#state;
+    if (this.#itemListener !== null) state.listeners.delete(this.#itemListener);
+    this.merged.onCommand = observer && ((keys, events) => observer.onCommand(keys, events));
+    this.#itemListener = observer && {
+      beforeChange: (key, before, after) => {
+        if (valueStamps(before) === valueStamps(after)) return; // Only tombstones or indexes change.
+        if (before === null || !hasValue(before)) observer.onItem(key, 'absent');
+        else observer.onItem(key, readable(before, state.nowMs) === null ? 'expired' : 'present');
+      },
+    };
+    if (this.#itemListener !== null) state.listeners.add(this.#itemListener);
   }
 
   apply(batch: AppliedBatch, sink: ResultSink | null): void {
@@ -412,6 +429,12 @@ export class DottedKv implements DottedStateMachine {
     this.#state.checkComplete();
     return digestOf(this.#state, this.merged, this.#vector, this.#counter, collectedTo);
   }
+}
+
+/** Identifies the values of an item. */
+function valueStamps(item: DottedItem | null): string {
+  const values = item === null ? [] : versionsOf(item).filter(({ source }) => source !== DELETED);
+  return values.map(({ counter, write }) => `${counter}@${write.origin}`).join();
 }
 
 function statusOf(op: 'put' | 'delete', existed: boolean): OperationStatus {

@@ -47,7 +47,7 @@ function applyCommand(state: MergedState, reader: EffectReader, stamp: Stamp, ho
       notice?.keys.add(effect.key);
     }
   }
-  if (notice !== null && notice.keys.size > 0) state.onCommand?.(notice.keys, notice.events);
+  if (notice !== null && notice.keys.size > 0) state.report(notice.keys, notice.events);
 }
 
 function applyToKey(state: MergedState, effect: KeyEffect, stamp: Stamp, host: ApplyHost): void {

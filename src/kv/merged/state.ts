@@ -182,6 +182,12 @@ export class MergedState implements DraftHost {
     this.#drafts.delete(key);
   }
 
+  /** Calls `onCommand`. The drafts are written first, so that a failure to do so is not the observer's. */
+  report(keys: ReadonlySet<KeyString>, events: readonly KeyNotice[]): void {
+    this.#writeDrafts();
+    this.onCommand?.(keys, events);
+  }
+
   /** Ends a batch or a full sync. */
   commit(): void {
     this.isUsed = true;

@@ -1,5 +1,6 @@
 import t from 'tap';
 import type { Watch } from '../../../src/client/watch.js';
+import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { start } from '../../fixtures/database-cluster.js';
 import { startTwoRegions } from '../../fixtures/merging-regions.js';
 import { exactly } from '../../fixtures/patterns.js';
@@ -115,5 +116,10 @@ t.test(
       await talkTo(t, cluster, 'n2')
     )('INCR k1', 'DEL k2');
     t.same([await next(watch), await next(watch)], ['put k1 2', 'delete k2']);
+  await eventually('the collection of tombstones', PATIENCE_MS, async () => {
+    return cluster.node('n2').router.defaultKeyspace.admin?.leaderless?.tombstones.count === 0 || undefined;
+  });
+  await cluster.client('n2').put('k3', 'last');
+  t.equal(await next(watch), 'put k3 last', 'a collected tombstone is no change');
   },
 );

@@ -150,9 +150,9 @@ export const WATCH_ROUTES: readonly RouteSpec[] = [
     description:
       'One event per revision, in order, whose data is a JSON object with revision and changes. Events named state come first where they were asked for. Events named progress report how far the ' +
       'watch is while nothing changes, and one named end has the problem document with which the server ends it. Watched again with the last id, at ' +
-      'any replica, nothing is missed and nothing comes twice.',
+      'any replica, nothing is missed and nothing comes twice. In a keyspace with conflicts: merge, only the same replica resumes a watch.',
     perKeyspace: true,
-    needsOrder: 'Keys that are watched change one after another',
+    needsCalls: 'Keys that are watched change one after another',
     fields: FIELDS,
     response: part.responses([400, 404, 409, 410, 503], {
       200: {

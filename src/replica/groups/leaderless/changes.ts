@@ -1,5 +1,7 @@
+import { createHash } from 'node:crypto';
 import { assertDefined } from '../../../base/assert.js';
-import type { Revision, Term } from '../../../base/brand.js';
+import type { GroupId, OriginId, Revision, Term } from '../../../base/brand.js';
+import type { Clock } from '../../../base/clock.js';
 import { isKvorumError } from '../../../base/errors/error.js';
 import { EVENT } from '../../../commands/values.js';
 import { copyOfValue } from '../../../kv/byte-writer.js';
@@ -96,6 +98,7 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
 
   onCommand(keys: Iterable<KeyString>, events: readonly KeyNotice[] | null): void {
     const changed = new Set(keys);
+    for (const [, key] of events ?? []) changed.add(key); // Deleting a plain item may change no merged key.
     for (const key of changed) this.#items.delete(key);
     const expired = new Set(events?.flatMap(([{ name }, key]) => (name === EXPIRED_EVENT.name ? [key] : [])));
     this.#record(changed, events, (key) => (expired.has(key) ? 'expired' : 'present'));
@@ -156,6 +159,12 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
     this.#skip();
     this.#announced = this.last;
   }
+}
+
+/** A number that differs between replicas, groups, and starts of one member. */
+export function feedIdentity(group: GroupId, origin: OriginId, clock: Clock): Term {
+  const start = `${group} ${origin} ${clock.wallMs()} ${clock.monotonicMs()}`;
+  return createHash('sha256').update(start).digest().readUIntBE(0, 5) as Term;
 }
 
 /** Copies a value, which would keep its batch or block in memory. Of a collection, only the length is kept. */

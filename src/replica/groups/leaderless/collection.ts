@@ -9,7 +9,7 @@ const COLLECT_EXPIRED_MS = 1000;
 
 export interface TombstoneCollectorOptions {
   readonly kv: DottedStateMachine;
-  readonly time: Pick<ClusterTime, 'deletable'>;
+  readonly time: Pick<ClusterTime, 'deletable' | 'nowMs'>;
   readonly stats: LeaderlessStats;
   /** Called when all tombstones up to `counter` have been collected. */
   readonly onCollected: (counter: number) => void;
@@ -50,6 +50,7 @@ export class TombstoneCollector {
     const before = kv.tombstones.count;
     const counter = this.#counter ?? kv.collectedTo;
     const { fromMs, toMs } = time.deletable();
+    kv.reader.nowMs = time.nowMs(); // An observer tells an expiry from a deletion by this time.
     const done = kv.collect(counter, toMs, COLLECT_AT_ONCE, fromMs);
     stats.tombstonesCollected += Math.max(0, before - kv.tombstones.count);
     this.#hasGarbage = kv.hasGarbage;

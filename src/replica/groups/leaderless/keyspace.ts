@@ -9,6 +9,7 @@ import { copyOfValue } from '../../../kv/byte-writer.js';
 import { unmet } from '../../../kv/dotted/merge.js';
 import type { Command, CommandResult, KeyString, KvReader, ValueRef } from '../../../kv/types.js';
 import { ADVICE } from '../../capabilities.js';
+import type { ChangeFeed } from '../../change-feed.js';
 import type { StateCopy } from '../../group-admin.js';
 import { GroupKeyspace, type GroupKeyspaceOptions } from '../common/keyspace.js';
 import type {
@@ -86,6 +87,10 @@ export class LeaderlessKeyspace extends GroupKeyspace {
 
   get engine(): LeaderlessMember['engine'] {
     return this.#member.engine;
+  }
+
+  get feed(): ChangeFeed | undefined {
+    return this.#member.merges ? this.#member.feed : undefined;
   }
 
   protected get disks(): GroupDisks | null {

@@ -22,6 +22,7 @@ import type { Level } from '../../router.js';
 import type { ClusterTime } from './cluster-time.js';
 import { TombstoneCollector } from './collection.js';
 import { BoundedReads } from './bounded-reads.js';
+import { feedIdentity, LocalChanges } from './changes.js';
 import { Digests } from './digests.js';
 import { ReplicationWaits } from './replication-waits.js';
 import { MeetableLevels, requirementOf, type GroupScope } from '../common/levels.js';
@@ -63,6 +64,7 @@ export class LeaderlessMember implements GroupMember {
   readonly bounded: BoundedReads;
   readonly sessions: Sessions;
   readonly scrubber: Scrub;
+  readonly feed: LocalChanges;
   /** The room on this replica's disk; null if it is not monitored. */
   readonly disks: GroupDisks | null;
   readonly copy = (): ReturnType<Transfers['copyItems']> => this.#transfers.copyItems(this.#options.time.nowMs());
@@ -160,9 +162,21 @@ export class LeaderlessMember implements GroupMember {
     const mayWrite = (): boolean => !this.#removed && options.maySettle?.() !== false;
     this.#settler = new Settler({ self, core, kv, time: options.time, writes: this.writes, mayWrite });
     this.#applyRecovered();
+    this.feed = this.#createFeed();
     kv.merged.onProgress = () => options.keepAlive?.();
     // A merged full sync needs its checkpoint before any further write, and a halted member writes none.
     kv.skips = (error) => !this.#transfers.finishing && options.halts?.(error) === true;
+  }
+
+  #createFeed(): LocalChanges {
+    const { clock, historyBytes, retainBytes } = this.#options;
+    return new LocalChanges({
+      identity: feedIdentity(this.group, this.#core.origin, clock),
+      bytesMax: historyBytes ?? retainBytes,
+      beginsEmpty: this.#kv.counter === 0 && this.merges,
+      reader: () => this.reader,
+      observe: (observer) => this.#kv.observe(observer),
+    });
   }
 
   #createWritePath(
@@ -451,6 +465,7 @@ export class LeaderlessMember implements GroupMember {
   #collect(nowMs: number): void {
     try {
       this.#collector.run(nowMs);
+      this.feed.announce();
       if (this.#kv.merged.isUsed) this.#settler.check(nowMs);
     } catch (error) {
       if (this.#options.halts?.(error) !== true) throw error;
@@ -578,9 +593,10 @@ export class LeaderlessMember implements GroupMember {
     this.step({ type: 'persisted', batch });
   }
 
-  /** Schedules further turns and checkpoints; `drain` has already applied the delivered batches. */
+  /** Notifies watches, and schedules further turns and checkpoints; `drain` has already applied the delivered batches. */
   apply(): void {
     if (this.closed) return;
+    this.feed.announce();
     if (this.#core.hasEffects || this.writes.hasReadsToHandOver) this.#options.wake();
     this.#transfers.checkpointIfDue();
   }

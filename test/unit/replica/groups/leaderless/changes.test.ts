@@ -77,7 +77,7 @@ t.test('a change that cannot be recorded ends the watch', async (t) => {
   }
 });
 
-t.test('plain items are reported when they are written or expire, but not their collected tombstones', async (t) => {
+t.test('plain items are reported when they are written or expire, unless they were absent before and after', async (t) => {
   const stage = new Stage();
   stage.watch();
   stage.observer?.onItem('1', 'absent');
