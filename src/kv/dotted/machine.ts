@@ -25,7 +25,15 @@ import { readable } from './reader.js';
 import { SeenMatrix, type SeenRows } from './seen-rows.js';
 import { StagedItems, type ShadowTarget, type SyncEnd } from './shadow.js';
 import { DottedState, type ChangeListener } from './state.js';
-import type { AppliedBatch, ChangeObserver, DottedOptions, DottedStateMachine, ItemShadow, ItemSource, Overwritten } from './types.js';
+import type {
+  AppliedBatch,
+  ChangeObserver,
+  DottedOptions,
+  DottedStateMachine,
+  ItemShadow,
+  ItemSource,
+  Overwritten,
+} from './types.js';
 import { allOf } from '../layers.js';
 import { applyMergeBatch, type ApplyHost } from '../merged/apply.js';
 import { isMergeBatch } from '../merged/effects.js';

@@ -72,17 +72,18 @@ t.test('a watch resumes without a gap, or says that it cannot', async (t) => {
 });
 
 t.test('a full sync reports the keys that it has changed', async (t) => {
-  const storage = { fsync: false, retainBytes: 0, checkpointBytes: 65_536 };
-  const { cluster, cut, heal } = await startTwoRegions(t, { ...EVENTS, storage });
+  const storage = { fsync: false, retainBytes: 0 };
+  const { cluster, heal, network } = await startTwoRegions(t, { ...EVENTS, storage });
   const [there, subscriber] = [await talkTo(t, cluster, 'n1'), await talkTo(t, cluster, 'n2')];
   await there('SET k0 same', 'SET k1 old');
   await heal();
   await subscriber('PSUBSCRIBE __keyspace@0__:k*');
   const watch = cluster.client('n2').watch({ prefix: 'k' });
   await watch.ready;
-  cut();
+  for (const link of network.links) await link.refuse();
   await there('DEL k1', 'SADD k2 a b', 'INCR k3');
-  for (let at = 0; at < 20; at++) await there(`SET filler ${'x'.repeat(30_000)}`);
+  await there(`SET filler ${'x'.repeat(30_000)}`);
+  for (const member of cluster.node('n1').replica.members.values()) await member.checkpointNow();
   await heal();
   t.equal(await next(watch), 'delete k1, put k3 1, update k2 2');
   t.equal(await events(subscriber, 3), 'k1 del, k2 sadd, k3 set');
@@ -90,7 +91,7 @@ t.test('a full sync reports the keys that it has changed', async (t) => {
 
 t.test('a watch of an unwritten database gets its first write', async (t) => {
   const cluster = await start(t, { default: MERGING, ordered: { engine: 'raft' } }, 1);
-  const watch = cluster.client('n1', { keyspace: 'db5' }).watch({ prefix: '' });
+  const watch = cluster.client('n1', { keyspace: 'default.5' }).watch({ prefix: '' });
   await watch.ready;
   await (
     await talkTo(t, cluster, 'n1', 'SELECT 5')
@@ -116,10 +117,10 @@ t.test(
       await talkTo(t, cluster, 'n2')
     )('INCR k1', 'DEL k2');
     t.same([await next(watch), await next(watch)], ['put k1 2', 'delete k2']);
-  await eventually('the collection of tombstones', PATIENCE_MS, async () => {
-    return cluster.node('n2').router.defaultKeyspace.admin?.leaderless?.tombstones.count === 0 || undefined;
-  });
-  await cluster.client('n2').put('k3', 'last');
-  t.equal(await next(watch), 'put k3 last', 'a collected tombstone is no change');
+    await eventually('the collection of tombstones', PATIENCE_MS, async () => {
+      return cluster.node('n2').router.defaultKeyspace.admin?.leaderless?.tombstones.count === 0 || undefined;
+    });
+    await cluster.client('n2').put('k3', 'last');
+    t.equal(await next(watch), 'put k3 last', 'a collected tombstone is no change');
   },
 );

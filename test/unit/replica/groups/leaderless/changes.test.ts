@@ -77,13 +77,16 @@ t.test('a change that cannot be recorded ends the watch', async (t) => {
   }
 });
 
-t.test('plain items are reported when they are written or expire, unless they were absent before and after', async (t) => {
-  const stage = new Stage();
-  stage.watch();
-  stage.observer?.onItem('1', 'absent');
-  stage.observer?.onItem('session', 'expired');
-  stage.observer?.onItem('tombstone', 'absent');
-  stage.observer?.onItem('deleted', 'present');
-  stage.write();
-  t.same(stage.heard, ['1', 'session!', 'deleted']);
-});
+t.test(
+  'plain items are reported when they are written or expire, unless they were absent before and after',
+  async (t) => {
+    const stage = new Stage();
+    stage.watch();
+    stage.observer?.onItem('1', 'absent');
+    stage.observer?.onItem('session', 'expired');
+    stage.observer?.onItem('tombstone', 'absent');
+    stage.observer?.onItem('deleted', 'present');
+    stage.write();
+    t.same(stage.heard, ['1', 'session!', 'deleted']);
+  },
+);
