@@ -32,11 +32,13 @@ export function joinPieces(
     if (!covers(sides.mine, logged) || !covers(sides.theirs, logged)) state.draft(keyOfCuts(record)).cut(logged.cuts);
   }
   state.commit();
-  return join.received;
+  return join.changed;
 }
 
 class Join implements PieceSink {
   readonly received = new Set<KeyString>();
+  /** The keys with a write that is new here, and those that the sender may have dropped. */
+  readonly changed = new Set<KeyString>();
   readonly #state: MergedState;
   readonly #sides: Sides;
   #draft: KeyDraft | null = null;
@@ -60,6 +62,7 @@ class Join implements PieceSink {
     this.endKey();
     this.#state.elements.onStep();
     this.received.add(key);
+    if (theirs === NO_KEY || theirs.writes.some(({ stamp }) => !covers(this.#sides.mine, stamp))) this.changed.add(key);
     const draft = (this.#draft = this.#state.draft(key));
     draft.join(theirs, this.#sides);
     for (const { type } of draft.before?.collections ?? []) this.#members.set(type, new Set());

@@ -43,11 +43,14 @@ async function startCluster(t: Test, keyspace: object): Promise<LabCluster> {
 
 /** Resolves when every replica is ready, and reaches all others. */
 async function connected(cluster: LabCluster): Promise<void> {
-  for (const region of REGIONS) {
+  for (const { http, name: region } of cluster.document().replicas) {
     await eventually(`readiness of ${region}`, 2 * PATIENCE_MS, async () => {
-      const ready = await cluster.send(region, { method: 'GET', path: '/readyz' });
+      const ready = await fetch(`${http}/readyz`);
+      const checks = await ready.text();
+      if (!ready.ok) throw new Error(checks);
       const read = await cluster.send(region, { method: 'GET', path: '/kv/absent?consistency=all' });
-      return (ready.error === null && read.error?.code === 'key_not_found') || undefined;
+      if (read.error?.code !== 'key_not_found') throw new Error(read.error?.message);
+      return true;
     });
   }
 }
