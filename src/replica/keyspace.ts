@@ -214,7 +214,7 @@ export interface Keyspace {
    * called synchronously. `keys` is as in ReadOptions.
    */
   readInOrder(consistency: Consistency, waiter: ReadWaiter, token: number, keys?: readonly KeyString[]): boolean;
-  /** The change feed; absent if the keyspace is remote, partitioned (each partition has one), or leaderless without merging. */
+  /** The change feed; absent if remote or partitioned (each partition has one). A leaderless one is silent until it merges. */
   readonly feed?: ChangeFeed | undefined;
   /** The keyspace's partitions; absent if it is a single group. */
   readonly partitions?: Partitions | undefined;

@@ -48,7 +48,7 @@ export class UnwrittenDatabase implements Keyspace {
   readonly can: Keyspace['can'];
   readonly limits: Keyspace['limits'];
   readonly leaderless: Keyspace['leaderless'];
-  readonly feed: ChangeFeed | undefined;
+  readonly feed = NO_CHANGES;
   readonly admin = null;
   readonly unwritten: Unwritten;
   defaultConsistency: Consistency;
@@ -68,7 +68,6 @@ export class UnwrittenDatabase implements Keyspace {
     this.limits = like.limits;
     this.leaderless = like.leaderless;
     this.defaultConsistency = like.defaultConsistency;
-    this.feed = like.can.order || like.leaderless?.conflicts === 'merge' ? NO_CHANGES : undefined;
   }
 
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number): void {

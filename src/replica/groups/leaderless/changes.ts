@@ -8,6 +8,7 @@ import { copyOfValue } from '../../../kv/byte-writer.js';
 import { collectionLength, summaryOfLength } from '../../../kv/collections/header.js';
 import type { ChangeObserver, Presence } from '../../../kv/dotted/types.js';
 import { EXPIRED_EVENT, type Cause, type Change } from '../../../kv/history.js';
+import { isMergeBatch } from '../../../kv/merged/effects.js';
 import type { Item, KeyEvent, KeyNotice, KeyString, KvReader } from '../../../kv/types.js';
 import type { ChangeFeed } from '../../change-feed.js';
 
@@ -29,8 +30,9 @@ const WRITTEN: Readonly<Record<string, KeyEvent>> = {
 export interface LocalChangesOptions {
   readonly identity: Term;
   readonly bytesMax: number;
-  /** Whether the member merges, and has applied no write yet. */
+  /** Whether the member has applied no write yet. */
   readonly beginsEmpty: boolean;
+  merges(): boolean;
   reader(): Pick<KvReader, 'get'>;
   /** Sets or removes the observer of the member's state. */
   observe(observer: ChangeObserver | null): void;
@@ -59,12 +61,14 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
   #bytesMax = BYTES_MIN;
   /** The last revision that a listener was told of, and so the highest position from which one can resume. */
   #announced = 0;
+  /** Whether a listener came while the member did not merge. The feed is silent until it does. */
+  #awaitsMerging = false;
 
   constructor(options: LocalChangesOptions) {
     const { beginsEmpty, identity } = options;
     this.#options = options;
     this.identity = identity;
-    if (beginsEmpty) options.observe(this);
+    if (beginsEmpty && options.merges()) options.observe(this);
     else this.#skip();
   }
 
@@ -88,8 +92,17 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
     if (this.#listeners.size === 0) this.#announced = this.last;
     this.#listeners.add(listener);
     this.#bytesMax = Math.max(this.#options.bytesMax, BYTES_MIN);
-    this.#options.observe(this);
+    this.#beginIf(this.#options.merges());
     return () => void this.#listeners.delete(listener);
+  }
+
+  beforeBatch(payload: Uint8Array): void {
+    if (this.#awaitsMerging) this.#beginIf(isMergeBatch(payload) || this.#options.merges());
+  }
+
+  #beginIf(merges: boolean): void {
+    this.#awaitsMerging = !merges;
+    if (merges) this.#options.observe(this);
   }
 
   onItem(key: KeyString, before: Presence): void {
@@ -107,6 +120,7 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
 
   /** Notifies the listeners and trims the history. Called once per turn, and after a garbage collection. */
   announce(): void {
+    if (this.#awaitsMerging) this.#beginIf(this.#options.merges());
     if (this.#items.size > 0) {
       this.#record(this.#items.keys(), null, (key) => this.#items.get(key) ?? 'absent');
       this.#items.clear();

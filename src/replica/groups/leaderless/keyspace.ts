@@ -89,8 +89,8 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     return this.#member.engine;
   }
 
-  get feed(): ChangeFeed | undefined {
-    return this.#member.merges ? this.#member.feed : undefined;
+  get feed(): ChangeFeed {
+    return this.#member.feed;
   }
 
   protected get disks(): GroupDisks | null {

@@ -161,8 +161,8 @@ export class LeaderlessMember implements GroupMember {
     });
     const mayWrite = (): boolean => !this.#removed && options.maySettle?.() !== false;
     this.#settler = new Settler({ self, core, kv, time: options.time, writes: this.writes, mayWrite });
-    this.#applyRecovered();
     this.feed = this.#createFeed();
+    this.#applyRecovered();
     kv.merged.onProgress = () => options.keepAlive?.();
     // A merged full sync needs its checkpoint before any further write, and a halted member writes none.
     kv.skips = (error) => !this.#transfers.finishing && options.halts?.(error) === true;
@@ -173,7 +173,8 @@ export class LeaderlessMember implements GroupMember {
     return new LocalChanges({
       identity: feedIdentity(this.group, this.#core.origin, clock),
       bytesMax: historyBytes ?? retainBytes,
-      beginsEmpty: this.#kv.counter === 0 && this.merges,
+      beginsEmpty: this.#kv.counter === 0,
+      merges: () => this.merges,
       reader: () => this.reader,
       observe: (observer) => this.#kv.observe(observer),
     });
@@ -566,6 +567,7 @@ export class LeaderlessMember implements GroupMember {
   #apply(batch: OriginBatch): void {
     // A full sync that contains this batch was merged while the batch was being written.
     if (covers(this.#kv.vector, batch)) return;
+    this.feed.beforeBatch(batch.payload);
     this.#kv.apply(batch, this.writes.beginApply(batch, this.#core.origin));
     this.writes.endApply();
     this.#collector.onChanged();

@@ -11,17 +11,20 @@ import { exactly } from '../../../../fixtures/patterns.js';
 /** A feed over a state in which a key that is a number has a value of that many bytes. */
 class Stage {
   observer: ChangeObserver | null = null;
+  merges = true;
   readonly heard: string[] = [];
   readonly feed = new LocalChanges({
     identity: term(7),
     bytesMax: 100_000,
     beginsEmpty: false,
+    merges: () => this.merges,
     reader: () => ({ get: itemOf }),
     observe: (observer) => void (this.observer = observer),
   });
   readonly hub = new WatchHub(this.feed, (task) => task());
 
   write(...keys: readonly string[]): void {
+    this.feed.beforeBatch(Buffer.of());
     for (const key of keys) this.observer?.onCommand([key], []);
     this.feed.announce();
   }
@@ -58,6 +61,16 @@ t.test('a feed records only while a watch runs or can resume', async (t) => {
   stage.write('60000', '60000');
   t.equal(stage.observer, null);
   t.throws(() => stage.watch(last), { code: exactly('compacted') });
+});
+
+t.test('a listener hears nothing before the member merges, and everything from then on', async (t) => {
+  const stage = new Stage();
+  stage.merges = false;
+  stage.watch();
+  stage.write('1');
+  stage.merges = true;
+  stage.write('2');
+  t.same(stage.heard, ['2']);
 });
 
 t.test('a running watch gets a turn that exceeds the history', async (t) => {
