@@ -1,4 +1,5 @@
 import t from 'tap';
+import { compareMerging } from '../fixtures/compare-merging.js';
 import { compareWithRedis, shapeOf, sorted, type Draw, type Family, type Tree } from '../fixtures/compare-types.js';
 
 const FLOATS = ['1.5', '-0.25', '1e3', '0x10', '3', ' 1', 'inf', 'nan', '', '0.1'];
@@ -132,3 +133,5 @@ const FAMILIES: Readonly<Record<string, Family>> = {
 };
 
 t.test('hashes, sets and HyperLogLogs behave as in Redis', (t) => compareWithRedis(t, FAMILIES));
+
+t.test('so they do in a merging keyspace', (t) => compareMerging(t, FAMILIES));

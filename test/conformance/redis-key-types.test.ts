@@ -1,5 +1,6 @@
 /** The string, bitmap and generic commands on keys of every type, compared with redis-server. */
 import t from 'tap';
+import { compareMerging } from '../fixtures/compare-merging.js';
 import { compareWithRedis, sorted, type Family, type Words } from '../fixtures/compare-types.js';
 
 const CREATING = ['HSET f 1', 'RPUSH 1', 'SADD 1', 'SADD x', 'ZADD 1 m', 'XADD 1-* f v', 'SET 1', 'SET text'];
@@ -59,4 +60,8 @@ function numbered(count: number): Words {
 
 t.test('commands treat keys of every type as redis-server does', (t) =>
   compareWithRedis(t, { 'strings and keys': MIXED, encodings: ENCODINGS }),
+);
+
+t.test('so they do in a merging keyspace', (t) =>
+  compareMerging(t, { 'strings and keys': MIXED, encodings: ENCODINGS }),
 );

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { compareMerging } from '../fixtures/compare-merging.js';
 import { compareWithRedis, type Draw, type Family, type Tree, type Words } from '../fixtures/compare-types.js';
 import { effort } from '../fixtures/effort.js';
 
@@ -128,22 +129,24 @@ function withoutSignedZeros({ head, items }: Tree): Tree {
   };
 }
 
-t.test('sorted sets behave as in redis-server', (t) =>
-  compareWithRedis(t, {
-    'small sets': {
-      shapes: [...memberShapes(SMALL), ...scoreShapes(SMALL), ...lexShapes(SMALL), zscan],
-      inspect,
-      length: 400,
-      sequences: effort(1, 3),
-    },
-    'unions of small sets': { shapes: [...memberShapes(SMALL).slice(0, 4), ...algebraShapes(SMALL)], inspect, accepts },
-    'sets of many leaves': {
-      shapes: [...memberShapes(LARGE), ...scoreShapes(LARGE), ...algebraShapes(LARGE)],
-      normalise: (_, reply) => withoutSignedZeros(reply),
-      accepts,
-      inspect,
-      length: 80,
-    },
-    'equal scores': { shapes: [...memberShapes(EQUAL_SCORES), ...lexShapes(EQUAL_SCORES)], length: 50 },
-  }),
-);
+const FAMILIES: Readonly<Record<string, Family>> = {
+  'small sets': {
+    shapes: [...memberShapes(SMALL), ...scoreShapes(SMALL), ...lexShapes(SMALL), zscan],
+    inspect,
+    length: 400,
+    sequences: effort(1, 3),
+  },
+  'unions of small sets': { shapes: [...memberShapes(SMALL).slice(0, 4), ...algebraShapes(SMALL)], inspect, accepts },
+  'sets of many leaves': {
+    shapes: [...memberShapes(LARGE), ...scoreShapes(LARGE), ...algebraShapes(LARGE)],
+    normalise: (_, reply) => withoutSignedZeros(reply),
+    accepts,
+    inspect,
+    length: 80,
+  },
+  'equal scores': { shapes: [...memberShapes(EQUAL_SCORES), ...lexShapes(EQUAL_SCORES)], length: 50 },
+};
+
+t.test('sorted sets behave as in redis-server', (t) => compareWithRedis(t, FAMILIES));
+
+t.test('so they do in a merging keyspace', (t) => compareMerging(t, FAMILIES));

@@ -1,5 +1,6 @@
 /** The geospatial commands, compared with Redis 7.4 and, for polygons, with Valkey 9. */
 import t from 'tap';
+import { compareMerging } from '../fixtures/compare-merging.js';
 import {
   compareWithRedis,
   compareWithValkey,
@@ -101,3 +102,5 @@ t.test('geospatial indexes behave as in Valkey', (t) =>
 );
 
 t.test('without polygons they behave as in Redis', (t) => compareWithRedis(t, { 'a town': ofRedis(TOWN) }));
+
+t.test('so they do in a merging keyspace', (t) => compareMerging(t, { 'a town': ofRedis(TOWN) }));
