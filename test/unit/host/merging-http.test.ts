@@ -125,8 +125,9 @@ t.test('three replicas', async (t) => {
         t.equal(body['code'], 'dependencies_not_satisfied', `${keyspace}: ${name}`);
       }
     }
-    const stale = clientAt('n3', 'lww').commands([['SCARD', key]], { consistency: 'quorum', timeoutMs: 1000 });
-    await t.rejects(stale, 'a list of reads does not ignore its level');
+    const reads = { commands: [['SCARD', key]] };
+    const { status } = await cluster.ask('n3', 'POST', '/keyspaces/lww/commands?consistency=quorum', reads);
+    t.equal(status, 503, 'a list of reads does not ignore its level');
   });
 
   await t.test('concurrent writes change the ETag, and a hidden type is listed as a conflict', async (t) => {
