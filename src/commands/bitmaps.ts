@@ -456,7 +456,7 @@ function bitfield(readOnly: boolean): Run {
 /** True if all subcommands of a BITFIELD are GET, which has three words. */
 function onlyGets(args: ArgumentList): boolean {
   for (let at = 1; at < args.length; at += 3) if (wordOf(args.at(at)) !== 'get') return false;
-  return true;
+  return args.length % 3 === 1;
 }
 
 const INDEX_UNIT = optional(oneOf('index_unit', [word('BYTE'), word('BIT')]));
