@@ -33,7 +33,8 @@ async function repliesIn(keyspace: string, commands = READS): Promise<readonly s
 
 t.test('a keyspace is switched from the command line', async (t) => {
   t.has(await kvorum('keyspace create carts --engine causal --conflicts siblings'), { exit: 0 });
-  await repliesIn('carts', ['SET old plain', 'SET count 10', 'SET gone v']);
+  await repliesIn('carts', ['SET old sibling', 'SET count 10', 'SET gone v']);
+  await cluster.ask('n1', 'PUT', '/keyspaces/carts/kv/old', { value: 'plain' });
   t.has(await kvorum('keyspace alter carts --conflicts merge --yes'), { exit: 0 });
   const pairs = Array.from({ length: 3000 }, (_, at) => `${at} ${at}`).join(' ');
   await repliesIn('carts', [
@@ -56,7 +57,11 @@ t.test('a backup and an increment are restored into a new, a partitioned and a r
   t.has(await kvorum('backup next --since full --keyspace carts'), { exit: 0 });
   await repliesIn('spread', ['SADD set replaced', 'INCR hash', 'INCR count']);
   for (const into of ['made', 'spread', 'default']) {
-    t.match(await kvorum(`restore full next --into ${into} --overwrite`), { exit: 0, stdout: /6 keys restored/ });
+    t.match(await kvorum(`restore full next --into ${into} --overwrite`), {
+      exit: 0,
+      stdout: /6 keys restored/,
+      ...(into !== 'default' && { stderr: /older siblings of 1 keys/ }),
+    });
     t.same(await repliesIn(into), REPLIES, into);
     t.same(await repliesIn(into, ['INCR count', 'PFADD sketch d', 'PFCOUNT sketch']), [':16', ':1', ':4']);
   }

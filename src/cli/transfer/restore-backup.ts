@@ -129,13 +129,23 @@ async function holdsKeys(client: KvorumClient): Promise<boolean> {
 async function restoreKeys(
   { links, summary }: BackupChain,
   client: KvorumClient,
-  { names, onProgress }: RestoreOptions,
+  { names, onProgress, warn }: RestoreOptions,
 ): Promise<RestoredItems> {
   const sender = new ItemSender(client, onProgress);
+  const merging = (await client.keyspaces()).flatMap(({ conflicts, keyspace }) =>
+    conflicts === 'merge' ? keyspace : [],
+  );
+  let reduced = 0;
   for (const [at, own] of links.entries()) {
     const keyspace = names.get(summary.parts[at]?.keyspace ?? '');
-    if (keyspace !== undefined) for await (const item of itemsOf(own)) await sender.add(keyspace, item);
+    if (keyspace === undefined) continue;
+    for await (const item of itemsOf(own)) {
+      if (item.values.length > 1 && merging.includes(keyspace)) reduced++;
+      await sender.add(keyspace, item);
+    }
   }
+  if (reduced > 0)
+    warn(`The older siblings of ${reduced} keys were left out: a keyspace with conflicts: merge takes the newest.`);
   return await sender.finish();
 }
 

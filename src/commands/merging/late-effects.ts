@@ -14,7 +14,7 @@ import type { GroupReader } from '../../kv/merged/reader.js';
 import { scratchState } from '../../kv/merged/scratch.js';
 import type { Stamp } from '../../kv/merged/stamp.js';
 import type { MergedState } from '../../kv/merged/state.js';
-import type { CallRequest, Item, KeyString } from '../../kv/types.js';
+import type { CallRequest, KeyString } from '../../kv/types.js';
 import { stringOf, valueOf } from '../arguments.js';
 
 export interface LateKey {
@@ -64,7 +64,7 @@ export function callsOfLate(state: MergedState, reader: GroupReader, late: LateK
   const kept = !isGone && before?.type === type ? before : null;
   if (kept !== before) calls.add('del');
   if (isGone) return calls.list;
-  if (type === undefined) calls.changeString(kept && valueOf(kept), valueOf(after as Item), outcome.shares.length > 0);
+  if (type === undefined) calls.changeString(kept && valueOf(kept), valueOf(after), outcome.shares.length > 0);
   else calls.changeElements(kept && (collections[0] ?? null), copy.draft(key).collection(type), touched);
   if (deadlineMs === (kept?.expiresAtMs ?? 0)) return calls.list;
   if (deadlineMs === 0) calls.add('persist');

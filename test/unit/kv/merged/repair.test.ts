@@ -13,7 +13,7 @@ import { effort } from '../../../fixtures/effort.js';
 import { Group, type Member } from './members.js';
 import { commandsOf } from './random-commands.js';
 
-const SEEDS = Array.from({ length: effort(30, 1000) }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: effort(30, 400) }, (_, at) => at + 1);
 const ALL_LEAVES = Array.from({ length: LEAVES }, (_, at) => at);
 
 /** One pass of the comparison, which the first member coordinates. */

@@ -1,0 +1,50 @@
+/** The bytes that a merging group stores and sends. Run as a program, it records them, which is allowed until their release. */
+import { writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { brotliCompressSync } from 'node:zlib';
+import { BatchBuilder } from '../../../src/kv/batch-builder.js';
+import { LEAVES } from '../../../src/kv/dotted/leaf-sums.js';
+import { Group } from '../../unit/kv/merged/members.js';
+
+export const MERGED_FILE = 'test/compat/pinned/merged.json.br';
+
+function hex(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('hex');
+}
+
+/** A history with every kind of effect and of record. */
+function history(): Group {
+  const group = new Group();
+  const [a, b] = group.members;
+  const plain = new BatchBuilder();
+  plain.addCommand({ operations: [{ op: 'put', key: 'old', value: Buffer.from('10') }] });
+  a.append(plain.take(), 1);
+  b.run('incrby count 5', 'incr gone', 'hincrbyfloat hash f 0.5', 'sadd set x y', 'pfadd sketch a');
+  group.settle();
+  a.run('incr old', 'set count 100', 'del gone', 'srem set x', 'pexpireat set 5000000', 'zadd zset 1 m');
+  b.run('decrby count 2', 'pfadd sketch b', `hset hash long ${'l'.repeat(5000)}`, 'zincrby zset 2 m');
+  group.heal();
+  return group;
+}
+
+export function mergedBytes() {
+  const {
+    batches,
+    members: [member],
+  } = history();
+  const source = member.kv.openItems(new Map());
+  const pieces: string[] = [];
+  for (let piece = source.next(1000); piece !== null; piece = source.next(1000)) pieces.push(hex(piece));
+  member.restart();
+  return {
+    batches: batches.map((batch) => ({ ...batch, payload: hex(batch.payload) })),
+    pieces,
+    scrub: hex(member.kv.itemsOfLeaves(Array.from({ length: LEAVES }, (_, at) => at))),
+    compared: member.kv.digestPage('k0 0 ')?.versions,
+    meta: hex(member.meta),
+    records: Object.fromEntries([...member.records].map(([key, record]) => [key, hex(record)])),
+  };
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url))
+  writeFileSync(MERGED_FILE, brotliCompressSync(JSON.stringify(mergedBytes())));
