@@ -1,4 +1,4 @@
-title: Likes on both sides of a partition
+title: Likes in a partition
 summary: Last-writer-wins loses some; a merging keyspace counts all.
 needs: { replicas: 3 }
 steps:

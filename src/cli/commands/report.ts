@@ -72,7 +72,7 @@ export function reportCommand(): Command {
     .option(
       '--engines-topology <file>',
       'topology for the engines part: one keyspace per engine',
-      shipped('local.yaml'),
+      shipped('engines.yaml'),
     )
     .option('--quorums <n,n|a..b>', 'write quorums (default: 1 to the number of followers)', parseQuorums)
     .addOption(whole('--writes <n>', 'number of concurrent writes', 1, 10_000, 100))
