@@ -6,7 +6,6 @@ import t, { type Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { LabCluster } from '../../../src/lab/live/cluster.js';
-import { effort } from '../../fixtures/effort.js';
 import { projectRoot } from '../../fixtures/project-root.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { eventually, PATIENCE_MS } from '../eventually.js';
@@ -14,7 +13,7 @@ import { portsBelowEphemeral } from '../ports.js';
 
 /** Each region has one replica, named after it, and one instance of the shop. */
 const REGIONS = ['eu', 'us', 'ap'];
-const PURCHASES = effort(5, 50);
+const PURCHASES = 20;
 
 async function startCluster(t: Test, keyspace: object): Promise<LabCluster> {
   const ports = await portsBelowEphemeral(3 * REGIONS.length);
@@ -142,7 +141,7 @@ class Shop {
   }
 }
 
-for (const engine of ['lww', 'causal'].slice(0, effort(1, 2))) {
+for (const engine of ['lww', 'causal']) {
   t.test(`${engine}: a shop works on both sides of a partition, and its totals are exact afterwards`, async (t) => {
     const cluster = await startCluster(t, { engine });
     const shop = await Shop.start(t, cluster);
@@ -182,7 +181,7 @@ for (const engine of ['lww', 'causal'].slice(0, effort(1, 2))) {
   });
 }
 
-for (const engine of ['lww', 'causal'].slice(0, effort(0, 2))) {
+for (const engine of ['lww', 'causal']) {
   t.test(`${engine}: with writes at quorum, the totals survive a disk that is lost during a partition`, async (t) => {
     const cluster = await startCluster(t, { engine, writes: 'quorum' });
     const shop = await Shop.start(t, cluster);
