@@ -6,7 +6,7 @@ import { amountOf, encodedBytesOf, subtract } from '../../kv/merged/amount.js';
 import { CutWriter } from '../../kv/merged/cuts.js';
 import { ALL_VALUES, EVERYTHING, scopeOf, type Effect } from '../../kv/merged/effects.js';
 import { NO_BYTES } from '../../kv/merged/fields.js';
-import { deadlineOf, partCount, partsOf, rankOf, type ElementType, type MergedKey, type Part, type RegisterPart } from '../../kv/merged/key.js'; // prettier-ignore
+import { deadlineOf, lapsedAt, partCount, partsOf, rankOf, type ElementType, type MergedKey, type Part, type RegisterPart } from '../../kv/merged/key.js'; // prettier-ignore
 import type { GroupReader } from '../../kv/merged/reader.js';
 import { shareOf, type Share } from '../../kv/merged/register.js';
 import { NONE } from '../../kv/merged/stamp.js';
@@ -97,7 +97,20 @@ export class EffectRecorder {
       return this.#adopt(key, before);
     if (plain !== null) this.#add({ kind: 'dropItem', key });
     const stored = this.#reader.stored(key);
-    if (stored !== null && partCount(stored) > 1) this.#clear(key, ALL_VALUES & ~scopeOf(partsOf(stored)[0] as Part));
+    if (stored === null) return;
+    this.#dropLapsed(key, stored);
+    if (partCount(stored) > 1) this.#clear(key, ALL_VALUES & ~scopeOf(partsOf(stored)[0] as Part));
+  }
+
+  /** The write may replace the lapsed deadline, and what that hides must not return. */
+  #dropLapsed(key: KeyString, stored: MergedKey): void {
+    const untilMs = lapsedAt(stored);
+    if (untilMs === 0) return;
+    const shares = stored.shares.filter(({ stamp }) => stamp.wallMs < untilMs);
+    const origins = shares.map(({ stamp }) => stamp.origin);
+    this.#add({ kind: 'lapse', key, untilMs, origins }, origins.join().length);
+    this.#cut(key, 'string', NO_BYTES, shares);
+    this.#endCuts(key);
   }
 
   /** Moves an item into the merged state. That is no new SET: it must not beat a concurrent SET, DEL or EXPIRE. */
@@ -119,9 +132,9 @@ export class EffectRecorder {
     const at = this.savepoint;
     this.#add(clear);
     const stored = this.#reader.stored(key);
-    if (stored === null || partCount(stored) === 0) return;
+    if (stored === null) return;
     const deadlineMs = deadlineOf(stored);
-    const hasExpired = deadlineMs > 0 && deadlineMs <= this.#reader.nowMs;
+    const hasExpired = deadlineMs > 0 && deadlineMs <= this.#reader.nowMs && partCount(stored) > 0;
     if (!hasExpired && stored.shares.length + stored.collections.length === 0) return;
     const earlier = this.#cleared.get(key);
     if (earlier !== undefined && this.#effects[earlier[0]] === earlier[1]) return;

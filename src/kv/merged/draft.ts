@@ -16,7 +16,16 @@ import {
   withoutSeen,
 } from './register.js';
 import { raised, unionOf } from './sketches.js';
-import { isSameStamp, joinEntries, superseded, unseen, type HasSeen, type Sides, type Stamp } from './stamp.js';
+import {
+  isSameStamp,
+  joinEntries,
+  superseded,
+  unseen,
+  type HasSeen,
+  type Sides,
+  type Stamp,
+  type Stamped,
+} from './stamp.js';
 
 export interface DraftHost {
   readonly elements: MergedElements;
@@ -41,11 +50,11 @@ export class KeyDraft {
   #stamp: Stamp | null = null;
 
   constructor(host: DraftHost, key: KeyString, before: MergedKey | null) {
-    const { additions, collections, deadlines, shares, sketches, string, writes } = before ?? NO_KEY;
+    const { additions, clears, collections, deadlines, shares, sketches, string, writes } = before ?? NO_KEY;
     this.key = key;
     this.before = before;
     this.#host = host;
-    this.#next = { writes, additions, deadlines, string, shares, sketches, collections };
+    this.#next = { writes, clears, additions, deadlines, string, shares, sketches, collections };
   }
 
   get collections(): MergedCollection[] {
@@ -65,9 +74,12 @@ export class KeyDraft {
   apply(effect: KeyEffect, stamp: Stamp, hasSeen: HasSeen): void {
     const next = this.#next;
     if (stamp !== this.#stamp) next.writes = superseded(next.writes, { stamp: (this.#stamp = stamp) }, hasSeen);
+    if ('deadlineMs' in effect && effect.deadlineMs > 0) this.#followClears(effect.deadlineMs, hasSeen);
     switch (effect.kind) {
       case 'clear':
-        return this.#clear(effect.scope, hasSeen);
+        return this.#clear(effect.scope, stamp, hasSeen);
+      case 'lapse':
+        return this.#lapse(effect, hasSeen);
       case 'cut':
         return this.cut(effect.cuts);
       case 'unset':
@@ -100,10 +112,26 @@ export class KeyDraft {
       default:
         unreachable(effect);
     }
-    next.additions = superseded(next.additions, { stamp, atMs: effect.deadlineMs }, hasSeen);
+    next.additions = superseded(next.additions, { stamp, atMs: effect.deadlineMs, isRenewed: false }, hasSeen);
   }
 
-  #clear(scope: number, hasSeen: HasSeen): void {
+  /** A deadline must not lapse by a clear that it has seen, even if that clear's clock was ahead. */
+  #followClears(deadlineMs: number, hasSeen: HasSeen): void {
+    const next = this.#next;
+    const isAhead = ({ stamp }: Stamped): boolean => stamp.wallMs >= deadlineMs && hasSeen(stamp);
+    if (next.clears.some(isAhead)) next.clears = next.clears.filter((each) => !isAhead(each));
+  }
+
+  #lapse({ origins, untilMs }: EffectOf<'lapse'>, hasSeen: HasSeen): void {
+    const next = this.#next;
+    const { string } = next;
+    if (string !== null && string.stamp.wallMs < untilMs && hasSeen(string.stamp))
+      next.string = { ...string, value: null, deadlineMs: null };
+    next.shares = unseen(next.shares, (dot) => origins.includes(dot.origin) && hasSeen(dot));
+    next.deadlines = next.deadlines.filter(({ atMs, stamp }) => atMs === 0 || atMs > untilMs || !hasSeen(stamp));
+  }
+
+  #clear(scope: number, stamp: Stamp, hasSeen: HasSeen): void {
     const next = this.#next;
     const { string } = next;
     if ((scope & scopeOf('string')) !== 0) {
@@ -119,6 +147,7 @@ export class KeyDraft {
       }
     }
     if ((scope & DEADLINES) === 0) return;
+    next.clears = superseded(next.clears, { stamp }, hasSeen);
     next.additions = concurrent;
     next.deadlines = unseen(next.deadlines, hasSeen);
   }
@@ -169,6 +198,14 @@ export class KeyDraft {
     const next = this.#next;
     if (next.string !== null && hasSeen(next.string.stamp)) next.string = { ...next.string, deadlineMs: null };
     next.deadlines = superseded(next.deadlines, { stamp, atMs }, hasSeen);
+    this.#markRenewed(hasSeen);
+  }
+
+  #markRenewed(isRenewed: (stamp: Stamp) => boolean): void {
+    const next = this.#next;
+    next.additions = next.additions.map((each) =>
+      each.isRenewed || !isRenewed(each.stamp) ? each : { ...each, isRenewed: true },
+    );
   }
 
   #assign({ member, part, value }: EffectOf<'assign'>, stamp: Stamp, hasSeen: HasSeen): void {
@@ -209,6 +246,8 @@ export class KeyDraft {
     const next = this.#next;
     next.writes = joinEntries(next.writes, theirs.writes, sides);
     next.additions = joinEntries(next.additions, theirs.additions, sides);
+    this.#markRenewed((stamp) => theirs.additions.some((each) => each.isRenewed && isSameStamp(each.stamp, stamp)));
+    next.clears = joinEntries(next.clears, theirs.clears, sides);
     next.deadlines = joinEntries(next.deadlines, theirs.deadlines, sides);
     next.shares = joinShares(next.shares, theirs.shares, sides);
     next.sketches = joinEntries(next.sketches, theirs.sketches, sides).map(({ stamp, value }) => {

@@ -37,6 +37,8 @@ export const EVERYTHING = ALL_VALUES | DEADLINES;
 export type KeyEffect = Readonly<
   { key: KeyString } & (
     | { kind: 'clear'; scope: number }
+    /** Removes what a lapsed deadline hides: the string and the deadlines up to `untilMs`, and the shares of `origins`. */
+    | { kind: 'lapse'; untilMs: number; origins: readonly OriginId[] }
     /** Follows the effect that has removed the shares. */
     | { kind: 'cut'; cuts: Uint8Array }
     | { kind: 'set'; deadlineMs: number; keepsDeadline: boolean; value: Uint8Array }
@@ -71,7 +73,7 @@ const MARKER = 0x07;
 const FORMAT = RELEASE_0_5.formats.mergeBatch;
 const END = 0;
 const KEY = 1;
-const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15 } as const; // prettier-ignore
+const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15, lapse: 16 } as const; // prettier-ignore
 /** A register of a HyperLogLog has six bits. */
 const RANKS = 64;
 
@@ -126,6 +128,9 @@ function writeEffect(writer: ByteWriter, effect: Effect): void {
   switch (effect.kind) {
     case 'clear':
       return writer.byte(effect.scope);
+    case 'lapse':
+      writer.varint(effect.untilMs);
+      return writeOrigins(writer, effect.origins);
     case 'cut':
       return writeBytes(writer, effect.cuts);
     case 'set':
@@ -161,6 +166,10 @@ function writeEffect(writer: ByteWriter, effect: Effect): void {
 
 export function writeSettled(writer: ByteWriter, { counter, origins }: Settled): void {
   writer.varint(counter);
+  writeOrigins(writer, origins);
+}
+
+function writeOrigins(writer: ByteWriter, origins: readonly OriginId[]): void {
   writer.varint(origins.length);
   for (const origin of origins) writeText(writer, origin);
 }
@@ -203,6 +212,8 @@ function readEffect(reader: ByteReader, code: number, key: KeyString): Effect {
   switch (code) {
     case CODE.clear:
       return { kind: 'clear', key, scope: reader.byte() };
+    case CODE.lapse:
+      return { kind: 'lapse', key, untilMs: reader.varint(), origins: readList(reader, () => readOrigin(reader)) };
     case CODE.cut:
       return { kind: 'cut', key, cuts: readBytes(reader) };
     case CODE.unset:

@@ -2,9 +2,9 @@
  * The encoding of keys and registers, in checkpoints and full syncs. A list is a varint count and its entries; bytes have
  * a varint length.
  *
- *   key        list of stamps | additions | deadlines | string | shares | list of (stamp, sketch) |
+ *   key        writes, clears: lists of stamps | additions | deadlines | string | shares | list of (stamp, sketch) |
  *              list of (byte type, byte hasCounters, header)
- *   deadlines  list of (stamp, varint time); additions likewise
+ *   deadlines  list of (stamp, varint time); additions likewise, each with a byte isRenewed
  *   string     byte flags | [stamp] | [value] | [varint deadline] | [varint ranksAfter]
  *   shares     list of (stamp, amount total, varint removed seq, amount removed, varint folded)
  *   register   list of (stamp, byte hasValue, [value]) | shares
@@ -15,7 +15,7 @@ import type { ByteWriter } from '../byte-writer.js';
 import { DecodeError } from '../decode-error.js';
 import { readAmount, writeAmount } from './amount.js';
 import { readBytes, readElementType, readList, writeBytes, writePart, type OriginCodec } from './fields.js';
-import type { Deadline, MergedKey, StringVersion } from './key.js';
+import type { Addition, Deadline, MergedKey, StringVersion } from './key.js';
 import type { Register, Share } from './register.js';
 import { isSameStamp, type Stamp } from './stamp.js';
 
@@ -101,8 +101,10 @@ export class KeyCodec {
 
   writeKey(writer: ByteWriter, key: MergedKey): void {
     this.#begin(true);
-    writer.varint(key.writes.length);
-    for (const { stamp } of key.writes) this.#writeStamp(writer, stamp);
+    for (const entries of [key.writes, key.clears]) {
+      writer.varint(entries.length);
+      for (const { stamp } of entries) this.#writeStamp(writer, stamp);
+    }
     this.#writeDeadlines(writer, key.additions);
     this.#writeDeadlines(writer, key.deadlines);
     this.#writeString(writer, key.string);
@@ -127,7 +129,12 @@ export class KeyCodec {
     if (writes.length === 0) throw new DecodeError('a key without a write');
     return {
       writes,
-      additions: readList(reader, readDeadline),
+      clears: readList(reader, () => ({ stamp: this.#readStamp(reader) })),
+      additions: readList(reader, () => ({
+        stamp: this.#readStamp(reader),
+        atMs: reader.varint(),
+        isRenewed: reader.byte() === 1,
+      })),
       deadlines: readList(reader, readDeadline),
       string: this.#readString(reader),
       shares: this.#readShares(reader),
@@ -140,11 +147,12 @@ export class KeyCodec {
     };
   }
 
-  #writeDeadlines(writer: ByteWriter, deadlines: readonly Deadline[]): void {
+  #writeDeadlines(writer: ByteWriter, deadlines: readonly (Deadline & Partial<Addition>)[]): void {
     writer.varint(deadlines.length);
-    for (const { atMs, stamp } of deadlines) {
+    for (const { atMs, isRenewed, stamp } of deadlines) {
       this.#writeStamp(writer, stamp);
       writer.varint(atMs);
+      if (isRenewed !== undefined) writer.byte(Number(isRenewed));
     }
   }
 

@@ -35,6 +35,11 @@ export interface Deadline {
   readonly atMs: number;
 }
 
+export interface Addition extends Deadline {
+  /** True once a stated deadline has seen the addition. */
+  readonly isRenewed: boolean;
+}
+
 export interface StoredCollection {
   readonly type: ElementType;
   readonly header: Uint8Array;
@@ -46,7 +51,9 @@ export interface MergedKey {
   /** The writes that no other write of the key has seen. Delivery is causal, so they stand for its whole history. */
   readonly writes: readonly Stamped[];
   /** The last additions, each with the deadline that it has seen. */
-  readonly additions: readonly Deadline[];
+  readonly additions: readonly Addition[];
+  /** The last clears of the whole key, by whose times concurrent deadlines lapse. */
+  readonly clears: readonly Stamped[];
   /** The deadlines that EXPIRE, PERSIST and GETEX have stated. */
   readonly deadlines: readonly Deadline[];
   readonly string: StringVersion | null;
@@ -59,6 +66,7 @@ export interface MergedKey {
 export const NO_KEY: MergedKey = {
   writes: NONE,
   additions: NONE,
+  clears: NONE,
   deadlines: NONE,
   string: null,
   shares: NONE,
@@ -66,8 +74,42 @@ export const NO_KEY: MergedKey = {
   collections: NONE,
 };
 
-function hasString({ shares, string }: MergedKey): boolean {
+/** The latest deadline that had passed when a concurrent clear was made; 0 if there is none. */
+export function lapsedAt({ additions, clears, deadlines, string }: MergedKey): number {
+  let clearedMs = 0;
+  for (const { stamp } of clears) clearedMs = Math.max(clearedMs, stamp.wallMs);
+  const setMs = string?.deadlineMs ?? null;
+  const hasPassed = ({ atMs }: Pick<Deadline, 'atMs'>): boolean => atMs > 0 && atMs <= clearedMs;
+  if (!hasPassed({ atMs: setMs ?? 0 }) && !deadlines.some(hasPassed) && !additions.some(hasPassed)) return 0;
+  const stated = string === null || setMs === null ? deadlines : [...deadlines, { stamp: string.stamp, atMs: setMs }];
+  const isOutlasted = ({ atMs }: Deadline): boolean =>
+    stated.some((other) => other.stamp.wallMs < atMs && (other.atMs === 0 || other.atMs > atMs));
+  const passed = [...stated, ...additions.filter(({ isRenewed }) => !isRenewed)].filter(hasPassed);
+  return Math.max(0, ...passed.filter((each) => !isOutlasted(each)).map(({ atMs }) => atMs));
+}
+
+/** The key without the string, the increments and the deadlines that have lapsed. */
+function unlapsed(key: MergedKey): MergedKey {
+  const lapsedMs = lapsedAt(key);
+  if (lapsedMs === 0) return key;
+  const isLater = ({ stamp }: Stamped): boolean => stamp.wallMs >= lapsedMs;
+  const additions = key.additions.filter(isLater);
+  return {
+    ...key,
+    // Unless something was added since, what is left has expired.
+    additions: additions.length > 0 ? additions : [{ stamp: latestWrite(key), atMs: lapsedMs, isRenewed: false }],
+    deadlines: key.deadlines.filter(({ atMs }) => atMs === 0 || atMs > lapsedMs),
+    string: key.string !== null && isLater(key.string) ? key.string : null,
+    shares: key.shares.filter(isLater),
+  };
+}
+
+function storesString({ shares, string }: MergedKey): boolean {
   return shares.length > 0 || (string !== null && string.value !== null);
+}
+
+function hasString(key: MergedKey): boolean {
+  return storesString(key) && storesString(unlapsed(key));
 }
 
 /** The number of types under the key: 0 for a tombstone, and above 1 in a conflict. */
@@ -89,7 +131,8 @@ export function latestWrite({ writes }: MergedKey): Stamp {
 }
 
 /** The time at which the key expires; 0 for never. */
-export function deadlineOf({ additions, deadlines, string }: MergedKey): number {
+export function deadlineOf(key: MergedKey): number {
+  const { additions, deadlines, string } = unlapsed(key);
   let latestMs = string?.deadlineMs ?? null;
   for (const { atMs } of latestMs === null && deadlines.length === 0 ? additions : deadlines) {
     latestMs = atMs === 0 || latestMs === 0 ? 0 : Math.max(atMs, latestMs ?? 0);
@@ -109,14 +152,16 @@ export function sketchOf({ sketches }: MergedKey): Uint8Array | undefined {
 }
 
 export function stringOf(key: MergedKey): Uint8Array | undefined {
-  return hasString(key) ? sumOf(key.string?.value ?? null, key.shares) : undefined;
+  const live = storesString(key) ? unlapsed(key) : key;
+  return storesString(live) ? sumOf(live.string?.value ?? null, live.shares) : undefined;
 }
 
 /** The item that a reader sees at `nowMs`; null if the key is empty or has expired. */
 export function shownItem(key: MergedKey, nowMs: number): Item | null {
   const expiresAtMs = deadlineOf(key);
   if (expiresAtMs > 0 && expiresAtMs <= nowMs) return null;
-  const value = stringOf(key) ?? sketchOf(key);
+  const string = stringOf(key);
+  const value = string ?? sketchOf(key);
   const collection = value === undefined ? key.collections[0] : undefined;
   const source = value ?? collection?.header;
   if (source === undefined) return null;
@@ -132,7 +177,7 @@ export function shownItem(key: MergedKey, nowMs: number): Item | null {
   };
   if (expiresAtMs > 0) item.expiresAtMs = expiresAtMs;
   if (collection !== undefined) item.type = collection.type;
-  else if (!hasString(key)) item.isRaw = true;
+  else if (string === undefined) item.isRaw = true;
   return item;
 }
 

@@ -3,7 +3,7 @@ import { covers, type Dot, type Vector } from '../../base/dot.js';
 /** The identity of one command: the dot of its batch, and its Lamport counter. */
 export interface Stamp extends Dot {
   readonly counter: number;
-  /** The origin's clock, for the conflict log; 0 in the registers of elements, which do not store it. */
+  /** The cluster time at the origin; 0 in the registers of elements, which do not store it. */
   readonly wallMs: number;
 }
 

@@ -121,7 +121,7 @@ export class WritePath extends Writes {
         requests.map(({ command }) => command),
         nowMs,
       );
-      this.propose({ ...batch, id: this.#mergeId });
+      this.propose({ ...batch, id: this.#mergeId }, nowMs);
     });
   }
 
@@ -136,11 +136,11 @@ export class WritePath extends Writes {
     super.retryParked();
   }
 
-  protected propose(batch: WriteBatch): void {
+  /** A merge batch has the time that its commands have seen, since members compare it with deadlines. */
+  protected propose(batch: WriteBatch, wallMs = this.#options.clock.wallMs()): void {
     if (this.#holding) return this.park(batch);
     const { id, payload, seenCounter, tokens } = batch;
     this.table.propose(batch, null, term(0));
-    const wallMs = this.#options.clock.wallMs();
     const restates = id === this.#mergeId && !this.#followsMerge;
     this.#options.step({ type: 'write', id, payload, commands: tokens.length, wallMs, seenCounter, restates });
   }

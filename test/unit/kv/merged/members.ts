@@ -80,7 +80,16 @@ export class Member {
     assert(validateDottedBatch(payload, commands));
     const dependencies = [...kv.vector].map(([other, seq]) => ({ origin: other, seq }));
     const seq = (kv.vector.get(origin) ?? 0) + 1;
-    const batch = { origin, seq, boot: 1, counter: kv.counter + 1, commands, wallMs: 1, dependencies, payload };
+    const batch = {
+      origin,
+      seq,
+      boot: 1,
+      counter: kv.counter + 1,
+      commands,
+      wallMs: this.#group.nowMs,
+      dependencies,
+      payload,
+    };
     this.#group.batches.push(batch);
     kv.apply(batch, null);
   }

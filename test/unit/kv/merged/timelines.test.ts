@@ -79,6 +79,47 @@ t.test('an expired counter starts anew, and a concurrent renewal brings an expir
   t.same([b.read('get hits'), b.read('ttl hits'), b.read('get session')], ['2', '-1', 'v']);
 });
 
+/** As TIMELINES, but `b` writes two seconds after `a`. The last column has the replies to the read and to TTL. */
+const LAPSES = [
+  ['get k', 'incrby k 100; expire k 1', 'incr k; expire k 300', 'get k', '1 300'],
+  ['incr k; expire k 1', 'incrby k 100', 'incr k; expire k 300', 'get k', '1 300'],
+  ['set k 1 ex 1', 'incrby k 100', 'set k 1 ex 300', 'get k', '1 300'],
+  ['incr k; expire k 1', 'incrby k 100; expire k 62', 'incr k', 'get k', '101 60'],
+  ['incr k', 'expire k 1', 'del k; incr k', 'get k', '1 -1'],
+  ['get k', 'sadd k old; expire k 1', 'sadd k new', 'sismember k new', '1 -1'],
+  ['sadd k x', 'sadd k old; expire k 1', 'del k', 'exists k', '0 -2'],
+  ['get k', 'set k s ex 1', 'hset k f v', 'hgetall k', 'f v -1'],
+] as const;
+
+for (const [before, atA, atB, read, expected] of LAPSES) {
+  t.test(`after ${before}: ${atA}, and much later ${atB}`, async (t) => {
+    const group = new Group();
+    const [a, b, c] = group.members;
+    a.run(before);
+    group.heal();
+    a.run(atA);
+    group.nowMs += 2000;
+    b.run(atB);
+    b.syncFrom(a);
+    group.heal();
+    for (const member of group.members) t.equal(`${member.read(read)} ${member.read('ttl k')}`, expected);
+    const shown = a.read(read);
+    c.run('expire k 999');
+    group.heal();
+    t.equal(a.read(read), shown, 'a renewal brings nothing back');
+  });
+}
+
+t.test('a deadline holds after a clear whose clock was ahead', async (t) => {
+  const group = new Group();
+  const [a, b] = group.members;
+  a.run('incr k');
+  group.heal();
+  group.nowMs -= 5000;
+  b.run('expire k 1');
+  t.same([b.read('get k'), b.read('ttl k')], ['1', '1']);
+});
+
 t.test('one member of a large set logs and writes about one member', async (t) => {
   const group = new Group();
   const [a] = group.members;

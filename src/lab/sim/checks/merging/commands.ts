@@ -96,10 +96,11 @@ function admits(view: View, key: string, type: Type): boolean {
 
 /** Makes changes that build on the key's value. First it adopts an item from before a switch, and clears what is not shown. */
 function write(view: View, key: string, ...changes: readonly Change[]): void {
-  const { deadline = NEVER, elements, hidden = [], rank } = view.get(key) ?? {};
+  const { deadline = NEVER, elements, hidden = [], lapsed = [], rank } = view.get(key) ?? {};
   if (elements === undefined || rank !== undefined) view.add(key, { kind: 'clear' });
   if (rank !== undefined)
     view.add(key, { kind: 'set', type: 'string', value: elements?.get(WHOLE) ?? '', rank }, deadline);
+  if (lapsed.length > 0) view.add(key, { kind: 'lapse', taken: lapsed });
   if (hidden.length > 0) view.add(key, { kind: 'clear', types: hidden });
   for (const change of changes) view.add(key, change, deadline);
 }

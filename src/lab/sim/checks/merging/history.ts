@@ -60,6 +60,7 @@ export class MergeHistory {
       origin: dot.origin,
       counter: counter + at,
       seen: execution?.seen ?? dependencies,
+      nowMs: execution?.nowMs ?? 0,
     });
     if (execution !== undefined)
       return execution.commands.forEach((command, at) => this.#run(command, stampAt(at), execution.nowMs));

@@ -20,6 +20,8 @@ interface Element {
 export type Change =
   /** Takes all of the key that it has seen, or only the given types. */
   | { readonly kind: 'clear'; readonly types?: readonly Type[] }
+  /** Takes the updates that a lapsed deadline has hidden at its replica. */
+  | { readonly kind: 'lapse'; readonly taken: readonly Update[] }
   /** A SET, or with null the DEL of a string. With KEEPTTL it states no deadline. One that adopts an item has a `rank`. */
   | {
       readonly kind: 'set';
@@ -47,6 +49,7 @@ export interface Stamp extends Timestamp {
   readonly dot: Dot;
   /** The batches that the command's replica had applied. */
   readonly seen: Vector;
+  readonly nowMs: number;
 }
 
 export interface Update<C extends Change = Change> {
@@ -65,6 +68,7 @@ export interface Value {
   readonly deadline: number;
   /** The other types that are not empty. */
   readonly hidden: readonly Type[];
+  readonly lapsed?: readonly Update[];
   /** The updates that created the live sketches. */
   readonly sketches: readonly Update[];
   /** The Lamport counter of the latest update. */
@@ -97,8 +101,17 @@ function itemOf(updates: readonly Update[], hadSiblings: boolean): Value | null 
 
 function mergedValueOf(updates: readonly Update[]): Value | null {
   const clears = only(updates, 'clear');
-  const live = updates.filter((update) => clears.findLast((clear) => takes(clear, update)) === undefined);
-  const set = [latest(only(updates, 'set'))].find((update) => update !== undefined && live.includes(update));
+  const taken = only(updates, 'lapse').flatMap(({ change }) => change.taken);
+  const uncleared = updates.filter(
+    (update) => !taken.includes(update) && clears.findLast((clear) => takes(clear, update)) === undefined,
+  );
+  const lastSet = [latest(only(updates, 'set'))].find((update) => update !== undefined && uncleared.includes(update));
+  const wholeClears = clears.filter(({ change }) => change.types === undefined);
+  const claims = claimsOf(unseen(updates, wholeClears), lastSet, taken);
+  const lapsedMs = lapsedAt(claims, unseen(wholeClears, wholeClears), updates);
+  const lapsed = lapsedMs === 0 ? [] : hiddenBy(lapsedMs, uncleared, claims);
+  const live = uncleared.filter((update) => !lapsed.includes(update));
+  const set = lastSet !== undefined && live.includes(lastSet) ? lastSet : undefined;
   const sketches = only(live, 'count').filter(({ change }) => change.sketches.length === 0);
   const elementsOf = (type: Type): ReadonlyMap<string, string> => {
     if (type === 'hyperloglog') return union(sketches, only(updates, 'count'));
@@ -109,15 +122,9 @@ function mergedValueOf(updates: readonly Update[]): Value | null {
     ({ elements }) => elements.size > 0,
   );
   if (shown === undefined) return null;
-  const deadline = deadlineOf(
-    unseen(
-      updates,
-      clears.filter(({ change }) => change.types === undefined),
-    ),
-    set,
-  );
+  const deadline = deadlineOf(claims, lapsedMs);
   const counter = Math.max(...updates.map(({ stamp }) => stamp.counter));
-  return { ...shown, deadline, hidden: others.map(({ type }) => type), sketches, counter };
+  return { ...shown, deadline, hidden: others.map(({ type }) => type), lapsed, sketches, counter };
 }
 
 /** The number that a value stands for; null if it is none. Clients use quarters, whose sums are exact. */
@@ -178,7 +185,18 @@ function union(sketches: readonly Update[], counts: readonly UpdateOf<'count'>[]
   return new Map(kept.flatMap(({ change }) => change.elements.map((element) => [element, ''] as const)));
 }
 
-function deadlineOf(live: readonly Update[], set: UpdateOf<'set'> | undefined): number {
+/** The updates that have a say in a key's deadline. */
+interface Claims {
+  readonly stated: readonly Update[];
+  readonly additions: readonly Update[];
+}
+
+/** The deadline that an update states, or else has seen. */
+function claimOf({ change, deadlineSeen }: Update): number {
+  return ('deadline' in change ? change.deadline : undefined) ?? deadlineSeen;
+}
+
+function claimsOf(live: readonly Update[], set: UpdateOf<'set'> | undefined, taken: readonly Update[]): Claims {
   const renewals = only(live, 'deadline');
   const keepers = [
     ...only(live, 'set').filter(({ change }) => change.value !== null && change.deadline === undefined),
@@ -186,9 +204,37 @@ function deadlineOf(live: readonly Update[], set: UpdateOf<'set'> | undefined): 
   ];
   const stated = unseen([...renewals, ...(set === undefined ? [] : [set])], renewals)
     .filter((each) => !keepers.some((keeper) => hasSeen(keeper, each) && keeper.deadlineSeen !== each.change.deadline))
-    .flatMap(({ change }) => change.deadline ?? []);
-  if (stated.length > 0) return Math.max(...stated);
+    .filter((each) => each.change.deadline !== undefined && !taken.includes(each));
   const additions = [...keepers, ...only(live, 'assign', 'increment', 'count')];
-  const inherited = unseen(additions, additions).map(({ deadlineSeen }) => deadlineSeen);
-  return inherited.length > 0 ? Math.max(...inherited) : NEVER;
+  return { stated, additions: unseen(additions, additions) };
+}
+
+/** The latest deadline that had passed, without a renewal, when one of the last clears was made; 0 if none had. */
+function lapsedAt({ additions, stated }: Claims, clears: readonly Update[], updates: readonly Update[]): number {
+  const claiming = only(updates, 'set', 'deadline', 'assign', 'increment', 'count');
+  const wasAhead = (clear: Update): boolean =>
+    claiming.some((each) => hasSeen(each, clear) && claimOf(each) <= clear.stamp.nowMs);
+  const passed = [...stated, ...unseen(additions, only(updates, 'deadline'))]
+    .map(claimOf)
+    .filter((deadline) => clears.some((clear) => deadline <= clear.stamp.nowMs && !wasAhead(clear)))
+    .filter((deadline) => !stated.some((each) => each.stamp.nowMs < deadline && claimOf(each) > deadline));
+  return Math.max(0, ...passed);
+}
+
+/** The SETs and deadlines before `lapsedMs`, and the increments of the string by the origins that have made none since. */
+function hiddenBy(lapsedMs: number, live: readonly Update[], { stated }: Claims): readonly Update[] {
+  const increments = only(live, 'increment').filter(({ change }) => change.type === 'string');
+  const lastMs = new Map(increments.map(({ stamp }) => [stamp.origin, stamp.nowMs]));
+  return [
+    ...only(live, 'set').filter(({ stamp }) => stamp.nowMs < lapsedMs),
+    ...increments.filter(({ stamp }) => (lastMs.get(stamp.origin) ?? 0) < lapsedMs),
+    ...stated.filter((each) => claimOf(each) <= lapsedMs),
+  ];
+}
+
+function deadlineOf({ additions, stated }: Claims, lapsedMs: number): number {
+  const deadline = Math.max(...stated.map(claimOf));
+  if (deadline > lapsedMs) return deadline;
+  const inherited = additions.filter(({ stamp }) => stamp.nowMs >= lapsedMs).map(claimOf);
+  return inherited.length > 0 ? Math.max(...inherited) : lapsedMs || NEVER;
 }
