@@ -93,4 +93,12 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     by: ['merged-as-specified', 'version-names-value'],
     edits: [{ file: 'src/kv/merged/state.js', find: 'Math.min(counter, this.#settledTo)', replace: '2 ** 40' }],
   },
+  {
+    ...MERGING,
+    name: 'fold-drops-shares',
+    title: 'folding the shares of lost disks keeps the increments of only one',
+    rule: 'G6',
+    faults: ['wipe'],
+    edits: [{ file: 'src/kv/merged/register.js', find: 'subtract(other.total, other.removed.amount)', replace: '0' }],
+  },
 ];

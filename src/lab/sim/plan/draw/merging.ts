@@ -1,5 +1,7 @@
 import { createPrng, type Prng } from '../../../../base/prng.js';
 import { TYPES } from '../../checks/merging/specification.js';
+import type { FaultClass } from '../faults.js';
+import { HEALED_DISK, HEALED_LINKS } from '../healed.js';
 import { shuffled } from '../nemesis/stage.js';
 import type { ClientPlan, MergingMix, Plan } from '../plan.js';
 import { chance, pick } from '../random.js';
@@ -9,9 +11,13 @@ import type { DrawOptions } from './options.js';
 /** The operations of all clients of a single group. A write costs an fsync at each replica, so larger groups get fewer. */
 const OPERATIONS_TIMES_REPLICAS = 450;
 const MIXED_CLIENTS = 3;
+/** About the time in which a group with fast gossip retires and settles the origin of a lost disk. */
+const SETTLING_MS = 900;
+const SETTLING_FAULTS: readonly FaultClass[] = ['wipe', 'rollback', 'partition'];
 
 /** Makes the keyspace of a leaderless plan merge, from the start or after a switch: if asked, and in half of the mixed worlds. */
-export function withMerging(plan: Plan, seed: number, options: DrawOptions): Plan {
+export function withMerging(given: Plan, seed: number, options: DrawOptions): Plan {
+  const plan = options.merge === true && given.mixed === undefined ? withSettling(given, seed, options) : given;
   const prng = createPrng(seed).fork('merging');
   const { leaderless, mixed, safetyMs } = plan;
   const isDrawn = chance(prng, 0.5) && mixed !== undefined;
@@ -31,6 +37,27 @@ export function withMerging(plan: Plan, seed: number, options: DrawOptions): Pla
     ...(mixed !== undefined && {
       mixed: { ...mixed, clients: [...mixed.clients, ...added.map((each) => ({ kind: 'merging' as const, ...each }))] },
     }),
+  };
+}
+
+/** Gives some worlds fast gossip and single faults, so that writes, lost disks and full syncs meet settled metadata. */
+function withSettling(plan: Plan, seed: number, { faults: allowed }: DrawOptions): Plan {
+  const prng = createPrng(seed).fork('settling');
+  const { leaderless } = plan;
+  if (leaderless === undefined || !chance(prng, 0.25)) return plan;
+  const faults = allowed.filter((each) => plan.faults.includes(each) || SETTLING_FAULTS.includes(each));
+  const safetyMs = 5 * SETTLING_MS;
+  const script = new Script(faults, { nemeses: [], safetyMs });
+  for (let atMs = 300; atMs < safetyMs - SETTLING_MS; atMs += SETTLING_MS)
+    script.add(prng, pick(prng, ['wipe', 'wipe', 'wipe', 'roll-back', 'roll-back', 'compact-apart']), atMs);
+  const healthy = { network: HEALED_LINKS, disk: HEALED_DISK };
+  return {
+    ...plan,
+    ...healthy,
+    faults,
+    safetyMs,
+    nemeses: script.actions,
+    leaderless: { ...leaderless, gossipMs: 60 },
   };
 }
 
