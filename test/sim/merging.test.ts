@@ -5,7 +5,7 @@ for (const engine of ['lww', 'causal'] as const) {
     {
       engine,
       modes: ['merge'],
-      seeds: [8, 150],
+      seeds: [4, 150],
       common: (statistics) => {
         const { fullSyncs, mergedKeys, typeConflicts } = statistics.leaderless;
         return { ...busy(statistics, 60), ...above({ fullSyncs, mergedKeys, typeConflicts }) };
@@ -23,8 +23,8 @@ for (const engine of ['lww', 'causal'] as const) {
     {
       engine,
       modes: ['merge', 'mixed'],
-      seeds: [engine === 'lww' ? 1 : 0, 6],
-      common: ({ mixed: { increments }, splits }) => above({ increments, splits }),
+      seeds: [0, 6],
+      rare: ({ mixed: { increments }, splits }) => above({ increments, splits }),
     },
     { engine, modes: ['merge', 'mixed', 'repair'], seeds: [0, 4] },
   );

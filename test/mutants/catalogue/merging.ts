@@ -1,6 +1,25 @@
+import { HEALED_LINKS } from '../../../src/lab/sim/plan/healed.js';
+import type { MergingMix, Plan } from '../../../src/lab/sim/plan/plan.js';
+import { directed, type Action } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 const MERGING = { engine: 'lww', merge: true, rule: 'G5', by: ['merged-as-specified'] } as const;
+
+const APART: Action = ['compact-apart', { durationMs: 300 }];
+const WIPE: Action = ['wipe', { target: 'any', restartMs: 20, replace: true }];
+
+/** Busy clients of one type, on links so slow that most writes are concurrent. */
+function contended(mix: Pick<MergingMix, 'removals' | 'types'>, actions: readonly Action[], everyMs = 500): Plan {
+  return directed(actions, {
+    engine: 'lww',
+    expected: 0,
+    leaderless: { conflicts: 'merge', gossipMs: 60, sessionWaitMs: 200, limits: {} },
+    merging: { ...mix, expiry: 0, otherTypes: 0, large: 0 },
+    network: { ...HEALED_LINKS, delayMinMs: 10, delayMeanMs: 10 },
+    client: { session: false, thinkMeanMs: everyMs / 40 },
+    everyMs,
+  });
+}
 
 /** Mistakes in the data types of a merging keyspace (src/kv/merged/DESIGN.md). */
 export const MERGING_MUTANTS: readonly Mutant[] = [
@@ -8,6 +27,7 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     ...MERGING,
     name: 'removal-takes-unseen',
     title: 'the removal of an element also takes concurrent additions',
+    plan: contended({ types: ['set'], removals: 0.4 }, [APART, APART]),
     edits: [{ file: 'src/kv/merged/draft.js', find: 'withoutSeen(before, hasSeen)', replace: 'EMPTY_REGISTER' }],
   },
   {
@@ -20,6 +40,7 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     ...MERGING,
     name: 'share-restarts-at-zero',
     title: 'a member that has dropped a share counts on from zero, so that later cuts take too much',
+    plan: contended({ types: ['string'], removals: 0.4 }, [APART, APART, APART, APART], 400),
     edits: [{ file: 'src/kv/merged/register.js', find: 'own?.removed ?? previous ??', replace: 'own?.removed ??' }],
   },
   {
@@ -35,7 +56,7 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     ...MERGING,
     name: 'full-sync-without-cuts',
     title: 'a full sync does not apply the cuts that one side lacked',
-    faults: ['partition', 'checkpoint'],
+    plan: contended({ types: ['hash', 'zset'], removals: 0.1 }, [APART, APART, APART, APART]),
     edits: [{ file: 'src/kv/merged/join.js', find: '.cut(logged.cuts)', replace: '' }],
   },
   {
@@ -98,7 +119,7 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     name: 'fold-drops-shares',
     title: 'folding the shares of lost disks keeps the increments of only one',
     rule: 'G6',
-    faults: ['wipe'],
+    plan: contended({ types: ['string'], removals: 0 }, [WIPE, WIPE, WIPE], 1500),
     edits: [{ file: 'src/kv/merged/register.js', find: 'subtract(other.total, other.removed.amount)', replace: '0' }],
   },
 ];

@@ -15,19 +15,20 @@ const MIXED_CLIENTS = 3;
 const SETTLING_MS = 900;
 const SETTLING_FAULTS: readonly FaultClass[] = ['wipe', 'rollback', 'partition'];
 
-/** Makes the keyspace of a leaderless plan merge, from the start or after a switch: if asked, and in half of the mixed worlds. */
+/** Makes the keyspace of a leaderless plan merge, from the start or after a switch. */
 export function withMerging(given: Plan, seed: number, options: DrawOptions): Plan {
-  const plan = options.merge === true && given.mixed === undefined ? withSettling(given, seed, options) : given;
+  if (options.merge !== true) return given;
+  const plan = given.mixed === undefined ? withSettling(given, seed, options) : given;
   const prng = createPrng(seed).fork('merging');
   const { leaderless, mixed, safetyMs } = plan;
-  const isDrawn = chance(prng, 0.5) && mixed !== undefined;
-  if (leaderless === undefined || !(isDrawn || options.merge === true)) return plan;
+  if (leaderless === undefined) return plan;
+  const thinkMeanMs = chance(prng, 0.5) ? 80 : 40;
   const isSwitched = chance(prng, 0.25) || mixed?.releases !== undefined;
   const script = new Script(plan.faults, plan);
   if (isSwitched) script.add(prng, 'switch-to-merge', prng.between(0, Math.floor(safetyMs / 2)));
   if (mixed === undefined && chance(prng, 0.5))
     script.add(prng, 'compact-apart', prng.between(0, Math.floor(safetyMs / 2)));
-  const added = Array.from({ length: MIXED_CLIENTS }, () => ({ seed: prng.uint32(), fromMs: 0, thinkMeanMs: 80 }));
+  const added = Array.from({ length: MIXED_CLIENTS }, () => ({ seed: prng.uint32(), fromMs: 0, thinkMeanMs }));
   return {
     ...plan,
     leaderless: { ...leaderless, conflicts: isSwitched ? leaderless.conflicts : 'merge' },
