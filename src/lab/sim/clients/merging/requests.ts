@@ -1,3 +1,4 @@
+import { unreachable } from '../../../../base/assert.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { Command, Operation } from '../../../../kv/types.js';
 import { SCRIPT } from '../../checks/merging/commands.js';
@@ -103,6 +104,8 @@ export class MergingRequests {
           ['zincrby', key, amount, 'a'],
           ['zadd', key, String(this.#prng.between(1, 3)), element],
         ];
+      default:
+        return unreachable(type);
     }
   }
 

@@ -2,9 +2,14 @@ import t from 'tap';
 import { submit } from '../../../../fixtures/replica/leaderless-caller.js';
 import { LeaderlessCluster } from '../../../../fixtures/replica/leaderless-cluster.js';
 import { until } from '../../../../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../../../../fixtures/test-directory.js';
 
 t.test('a restarted member of a merging group writes, although the only holder of other writes has died', async (t) => {
-  const cluster = await LeaderlessCluster.start({ replicas: 2, dir: t.testdir(), keyspace: { conflicts: 'merge' } });
+  const cluster = await LeaderlessCluster.start({
+    replicas: 2,
+    dir: testDirectory(t),
+    keyspace: { conflicts: 'merge' },
+  });
   t.teardown(() => cluster.close());
   const increment = (id: string) =>
     submit(cluster.node(id).keyspace, { operations: [{ op: 'increment', key: 'k', delta: 1n }] });
