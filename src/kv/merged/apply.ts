@@ -1,7 +1,7 @@
 import type { Revision } from '../../base/brand.js';
 import type { AppliedBatch } from '../dotted/types.js';
 import type { KeyNotice, KeyString, ResultSink } from '../types.js';
-import { EffectReader, type KeyEffect } from './effects.js';
+import { EffectReader, type Effect, type KeyEffect } from './effects.js';
 import type { HasSeen, Stamp } from './stamp.js';
 import type { MergedState } from './state.js';
 
@@ -36,25 +36,29 @@ export function applyMergeBatch(
 
 function applyCommand(state: MergedState, reader: EffectReader, stamp: Stamp, host: ApplyHost): void {
   const notice = state.onCommand && { keys: new Set<KeyString>(), events: [] as KeyNotice[] };
-  for (let index = 0, effect = reader.next(); effect !== null; index++, effect = reader.next()) {
+  for (let index = 0, next = reader.next(); next !== null; index++) {
+    const effect: Effect = next;
+    next = reader.next();
     state.elements.onStep();
     if (effect.kind === 'event') notice?.events.push([effect.event, effect.key]);
     else if (effect.kind === 'settle') state.settle(effect);
     else if (effect.kind === 'dropItem') host.dropItem(effect.key, stamp.counter);
     else {
       if (effect.kind === 'cut') state.logCuts(effect.key, { ...stamp, index, cuts: effect.cuts });
-      applyToKey(state, effect, stamp, host);
+      applyToKey(state, effect, stamp, host, next?.kind === 'assign' && next.key === effect.key);
       notice?.keys.add(effect.key);
     }
   }
   if (notice !== null && notice.keys.size > 0) state.report(notice.keys, notice.events);
 }
 
-function applyToKey(state: MergedState, effect: KeyEffect, stamp: Stamp, host: ApplyHost): void {
+function applyToKey(state: MergedState, effect: KeyEffect, stamp: Stamp, host: ApplyHost, hasMore: boolean): void {
   const { key } = effect;
   if (host.unreadable.size > 0 && host.unreadable.has(key)) return;
   try {
-    state.draft(key).apply(effect, stamp, host.hasSeen);
+    const draft = state.draft(key);
+    draft.apply(effect, stamp, host.hasSeen);
+    if (!hasMore) draft.flush();
   } catch (error) {
     state.discard(key);
     host.skip(key, error);

@@ -3,7 +3,7 @@ import { ByteWriter } from '../byte-writer.js';
 import type { Collection } from '../collections/collection.js';
 import { Hash } from '../collections/hash.js';
 import { PACKED } from '../collections/header.js';
-import { MemberTable, type EntryPage } from '../collections/member-table.js';
+import { MemberTable, type Entry, type EntryPage } from '../collections/member-table.js';
 import { OpenCollection, type ElementAccess } from '../collections/open-collection.js';
 import { detach } from '../collections/record-slabs.js';
 import { MemberSet } from '../collections/set.js';
@@ -18,6 +18,8 @@ import { EMPTY_REGISTER, isEmptyRegister, shownValue, type Register } from './re
 /** The first byte of the sub-keys of registers, which no type uses for its own records. */
 const REGISTER_PREFIX = 0xfe;
 const PAGE_ELEMENTS = 1024;
+/** The elements that are added in one pass, within some ten milliseconds. */
+const PENDING_MAX = 4096;
 
 /** The element map of a merged state. */
 export interface MergedElements extends ElementAccess {
@@ -30,6 +32,8 @@ export interface MergedElements extends ElementAccess {
 
 export type RegisterEntry = readonly [member: Uint8Array, register: Register];
 
+type Element = Pick<Entry, 'member' | 'value'>;
+
 const writer = new ByteWriter();
 
 /** The value of an element as a register holds it; null if the element is absent. */
@@ -40,10 +44,9 @@ export function elementValue(collection: Collection, member: Uint8Array): Uint8A
   return score === null ? null : valueOfScore(score);
 }
 
-function setElement(collection: Collection, member: Uint8Array, value: Uint8Array): void {
-  if (collection.type === 'hash') new Hash(collection).set(member, value);
-  else if (collection.type === 'set') new MemberSet(collection).add([member]);
-  else new SortedSet(collection).add([{ member, score: scoreOf(value) }]);
+function addMembers(collection: Collection, elements: readonly Element[]): void {
+  if (collection.type === 'set') new MemberSet(collection).add(elements.map(({ member }) => member));
+  else new SortedSet(collection).add(elements.map(({ member, value }) => ({ member, score: scoreOf(value) })));
 }
 
 function removeElement(collection: Collection, member: Uint8Array): void {
@@ -59,6 +62,8 @@ export class MergedCollection {
   #collection: OpenCollection;
   #registers: MemberTable;
   #hasCounters: boolean;
+  /** Elements whose registers are written. Adding them together copies each tree node and page of slots once. */
+  #pending: Element[] = [];
 
   constructor(elements: MergedElements, key: KeyString, type: ElementType, stored?: StoredCollection) {
     const header = stored === undefined ? null : { source: stored.header, start: 0, end: stored.header.length };
@@ -69,8 +74,17 @@ export class MergedCollection {
     this.#hasCounters = stored?.hasCounters === true;
   }
 
+  /** Adds the pending elements, which may read the checkpoint. */
+  flush(): OpenCollection {
+    const pending = this.#pending;
+    if (pending.length === 0) return this.#collection;
+    this.#pending = [];
+    addMembers(this.#collection, pending);
+    return this.#collection;
+  }
+
   get length(): number {
-    return this.#collection.length;
+    return this.flush().length;
   }
 
   /** A short string that identifies a member. */
@@ -90,12 +104,12 @@ export class MergedCollection {
 
   /** As `valueOf`, for a copy that may be wrong; null if the element is missing. */
   find(member: Uint8Array): Uint8Array | null {
-    return elementValue(this.#collection, member);
+    return elementValue(this.flush(), member);
   }
 
   /** The value that readers see of an element that exists. */
   valueOf(member: Uint8Array): Uint8Array {
-    return assertDefined(elementValue(this.#collection, member), 'a register has its element');
+    return assertDefined(elementValue(this.flush(), member), 'a register has its element');
   }
 
   /** Replaces SHOWN by the value that it stands for. */
@@ -139,7 +153,10 @@ export class MergedCollection {
     this.#hasCounters ||= shares.length > 0;
     this.#elements.codec.writeRegister(writer, register, assignments.length === 1 && shares.length === 0);
     this.#registers.set(member, writer.lend());
-    if (isNew || this.type !== 'set') setElement(this.#collection, member, shownValue(register));
+    if (!isNew && this.type === 'set') return;
+    const value = shownValue(register);
+    if (this.type === 'hash') new Hash(this.#collection).set(member, value);
+    else if (this.#pending.push({ member, value }) >= PENDING_MAX) this.flush();
   }
 
   /** Removes all elements in constant time. */
@@ -149,9 +166,10 @@ export class MergedCollection {
     this.#collection = new OpenCollection(this.#elements, key, this.type, null);
     this.#registers = new MemberTable(this.#collection, REGISTER_PREFIX);
     this.#hasCounters = false;
+    this.#pending = [];
   }
 
   encode(): StoredCollection {
-    return { type: this.type, hasCounters: this.#hasCounters, header: detach(this.#collection.encode()) };
+    return { type: this.type, hasCounters: this.#hasCounters, header: detach(this.flush().encode()) };
   }
 }

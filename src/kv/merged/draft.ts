@@ -269,6 +269,11 @@ export class KeyDraft {
     if (theirs !== null && !covers(sides.mine, theirs.stamp)) this.#setString(theirs);
   }
 
+  /** Does the work that may meet a damaged block, so that `finish` has none. */
+  flush(): void {
+    if (this.#opened !== null) for (const collection of this.#opened) collection.flush();
+  }
+
   /** Ends the draft. Null: the key has no state. */
   finish(): MergedKey | null {
     const next = this.#next;
