@@ -45,7 +45,7 @@ export function orderNeededBy(spec: CallSpec, args: Arguments): EngineNeed | und
   if (hasOrderedType(spec))
     return needsOrder(`${spec.name.toUpperCase()} belongs to a type whose writes hand out positions`);
   const what = spec.writes ? orderedPartOf(spec.name, args) : null;
-  return what === null ? undefined : needsOrder(`${what} reads and writes`);
+  return what === null ? undefined : needsOrder(`${what} changes a key in a way that does not merge`);
 }
 
 const NOT_MERGING_YET = `Its conflicts: merge takes effect at feature level ${MERGE_LEVEL}, once all replicas are upgraded and connected`;

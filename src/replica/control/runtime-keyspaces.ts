@@ -18,7 +18,7 @@ import type { SplitProgress, SystemControl } from '../system-control.js';
 import type { ClusterMembers } from './cluster-members.js';
 import { Databases } from './databases.js';
 import { StoredSettings } from './stored-settings.js';
-import { conflictsChange } from './system/conflicts-change.js';
+import { conflictsChange, withoutConflicts } from './system/conflicts-change.js';
 import { claim, release } from './system/database-numbers.js';
 import { candidatesOf, firstPlacement } from './system/first-placement.js';
 import { admitGroups } from './system/heap-room.js';
@@ -203,7 +203,9 @@ export class RuntimeKeyspaces implements SystemControl {
 
   async setConflicts(name: string, conflicts: string): Promise<Keyspace> {
     await this.#catchUp();
-    if (this.#options.keyspace(name) === undefined) throw unknown(name);
+    const keyspace = this.#options.keyspace(name);
+    if (keyspace === undefined) throw unknown(name);
+    if (keyspace.can.order) throw withoutConflicts(name, keyspace.engine);
     if (conflicts === 'merge') await this.#requireMergeLevel();
     await this.#change(name, (record) => conflictsChange(name, record, conflicts));
     await this.#options.awaitPropagation();

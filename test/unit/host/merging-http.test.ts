@@ -154,3 +154,16 @@ t.test('three replicas', async (t) => {
     });
   });
 });
+
+t.test('a keyspace that reads at quorum can be listed', async (t) => {
+  const cluster = await startMerging(
+    t,
+    { default: { engine: 'raft' }, strict: { ...MERGING.lww, reads: 'quorum' } },
+    1,
+  );
+  const client = cluster.client('n1', { keyspace: 'strict' });
+  await client.incr('k');
+  t.equal((await client.scan({})).items.length, 1);
+  await t.rejects(client.scan({ consistency: 'quorum' }), { code: exactly('unsupported_consistency') });
+  await t.rejects(client.setConflicts('default', 'merge'), { code: exactly('unsupported_by_engine') });
+});

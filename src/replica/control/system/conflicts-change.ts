@@ -16,10 +16,7 @@ export function conflictsChange(
     throw new KvorumError('unsupported_operation', detail);
   }
   const { config, splitting } = record;
-  if (!('conflicts' in config)) {
-    const detail = `With the engine ${config.engine} of keyspace ${name} all writes have one order, and nothing conflicts`;
-    throw new KvorumError('unsupported_by_engine', detail);
-  }
+  if (!('conflicts' in config)) throw withoutConflicts(name, config.engine);
   if (config.conflicts === conflicts) return null;
   if (conflicts !== 'merge') {
     const detail = `Keyspace ${name} has conflicts: ${config.conflicts}, and the only switch is to merge, with no way back. Copy the keys into a new keyspace with kvorum backup and kvorum restore`;
@@ -27,4 +24,9 @@ export function conflictsChange(
   }
   if (splitting !== undefined) throw new KvorumError('busy', `Keyspace ${name} is being split`);
   return replacement(record, { ...record, config: afterSwitch(config) });
+}
+
+export function withoutConflicts(name: string, engine: string): KvorumError {
+  const detail = `With the engine ${engine} of keyspace ${name} all writes have one order, and nothing conflicts`;
+  return new KvorumError('unsupported_by_engine', detail);
 }
