@@ -51,7 +51,7 @@ const PATHS_BY_FLAG: ReadonlyMap<string, string> = new Map(
 
 /** KVORUM_ environment variables that are not topology options. */
 const FOREIGN_VARIABLES =
-  /^KVORUM_(NODE|CA|CERT|KEY|OUTPUT|USER|PASSWORD|PASSWORD_FILE|TOKEN|DEBUG|TEST_.*|BENCH_.*|CI_.*|SIM_.*)$/;
+  /^KVORUM_(NODE|CA|CERT|KEY|OUTPUT|USER|PASSWORD|(NEW_)?PASSWORD_FILE|TOKEN|TIMEOUT|MIRROR_TO|LAB_PORT|LOCK_(KEY|TOKEN)|DEBUG|TEST_.*|BENCH_.*|CI_.*|SIM_.*)$/;
 
 /**
  * Resolves every option. Flags override the environment, which overrides the file, which overrides defaults. Values in

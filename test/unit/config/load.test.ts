@@ -95,7 +95,12 @@ t.test('the environment can supply what the file must not leave out', (t) => {
 t.test('mistakes in the environment and in flags are named as such', (t) => {
   t.same(
     messages('timing: { tickMs: 5 }\n', {
-      env: { KVORUM_LOG_LEVEL: 'warm', KVORUM_TIMING_TICKMS: '3', KVORUM_NODE: 'http://127.0.0.1:8101' },
+      env: {
+        KVORUM_LOG_LEVEL: 'warm',
+        KVORUM_TIMING_TICKMS: '3',
+        KVORUM_NODE: 'http://127.0.0.1:8101',
+        KVORUM_TIMEOUT: '9',
+      },
       flags: { 'timing.electionTimeoutMs': '90,180', 'timing.hartbeatMs': '1', local: 'n1,n7' },
     }),
     [
