@@ -1,5 +1,6 @@
 import type { OriginId } from '../../base/brand.js';
 import { LIMITS } from '../../base/limits.js';
+import { HEAP } from '../../kv/collections/meter.js';
 import { EXPIRED_EVENT } from '../../kv/history.js';
 import type { Sketch } from '../../kv/hyperloglog.js';
 import { amountOf, encodedBytesOf, subtract } from '../../kv/merged/amount.js';
@@ -19,6 +20,8 @@ import { Budget, UNLIMITED } from '../budget.js';
 const CUTS_BYTES = 64 * 1024;
 /** Upper estimates for an effect besides its key, member and value. */
 const EFFECT = { bytes: 20, heapBytes: 120 } as const;
+/** The heap of the arrays for an effect's member and value, which hold up to 64 bytes on the heap. */
+const ARRAYS_HEAP_BYTES = 2 * (HEAP.bytes + 64);
 /** The counters of an expired collection that one command removes. */
 const EXPIRED_ELEMENTS = 2048;
 
@@ -77,7 +80,7 @@ export class EffectRecorder {
     const { key } = effect;
     this.#effects.push(effect);
     this.#bytes += EFFECT.bytes + bytes + (key === this.#key ? 0 : (this.#key = key).length);
-    this.budget.retain(EFFECT.heapBytes);
+    this.budget.retain(EFFECT.heapBytes + (bytes > 0 ? ARRAYS_HEAP_BYTES : 0));
     if (this.#bytes <= LIMITS.commandBytes) return;
     const advice =
       effect.kind === 'cut' ? 'Remove the incremented elements in several requests, or let the key expire' : undefined;

@@ -9,6 +9,7 @@ import { Origins, readOrigin } from './origins.js';
 import { NO_ROWS, readRows, writeRows, type SeenRows } from './seen-rows.js';
 import type { DottedMeta, DottedOptions } from './types.js';
 import { readSettled, writeSettled } from '../merged/effects.js';
+import { readList } from '../merged/fields.js';
 import type { MergedMeta } from '../merged/records.js';
 
 /**
@@ -19,7 +20,8 @@ import type { MergedMeta } from '../merged/records.js';
  *   varint count of origins | origins by number: varint length, name, varint seq, varint boot, byte retired |
  *   seen matrix (seen-rows.ts) |
  *   1024 leaves of 8 bytes |
- *   in format 2, the merged state: varint size | varint tombstones | varint tombstone bytes | settled (merged/effects.ts)
+ *   in format 2, the merged state: varint size | varint tombstones | varint tombstone bytes | settled (merged/effects.ts) |
+ *   varint count of orphans | their ids
  */
 const FORMAT = RELEASE_0_1.formats.leaderless;
 const MERGED_FORMAT = RELEASE_0_5.formats.leaderless;
@@ -72,6 +74,7 @@ export function encodeDottedMeta(meta: StoredMeta): Uint8Array {
   if (merged !== undefined) {
     for (const value of [merged.size, merged.tombstones, merged.tombstoneBytes]) writer.varint(value);
     writeSettled(writer, merged.settled);
+    for (const value of [merged.orphans.length, ...merged.orphans]) writer.varint(value);
   }
   return writer.take();
 }
@@ -105,6 +108,7 @@ function readMerged(reader: ByteReader): MergedMeta {
     tombstones: reader.varint(),
     tombstoneBytes: reader.varint(),
     settled: readSettled(reader),
+    orphans: readList(reader, () => reader.varint()),
   };
 }
 

@@ -35,7 +35,7 @@ export interface DraftHost {
 }
 
 /** The most elements that a clear holds in memory. With more survivors it removes the others one by one. */
-const REBUILT_MAX = 16_384;
+const REBUILT_MAX = 4096;
 
 type EffectOf<Kind> = Extract<KeyEffect, { readonly kind: Kind }>;
 

@@ -1,5 +1,5 @@
 import { covers, type Vector } from '../../base/dot.js';
-import { idOf, prefixOf } from '../collections/elements.js';
+import { idOf } from '../collections/elements.js';
 import type { Layers } from '../layers.js';
 import { Overlay } from '../overlay.js';
 import type { KeyString } from '../types.js';
@@ -65,14 +65,6 @@ export class PinnedKeys implements Pin {
   beforeElement(record: string): void {
     if (idOf(record) >= this.#firstNewId || this.#elements.items.has(record)) return;
     this.#elements.set(record, this.#state.store.get(record));
-  }
-
-  beforeRelease(id: number): void {
-    if (id >= this.#firstNewId) return;
-    const { elements, store } = this.#state;
-    const range = { start: prefixOf(id), end: prefixOf(id + 1), limit: Infinity, onRecord: () => elements.onStep() };
-    for (const [record, value] of store.scan(range))
-      if (!this.#elements.items.has(record)) this.#elements.set(record, value);
   }
 
   /** Writes the records, and yields after each one that it visits. */

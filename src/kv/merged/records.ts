@@ -26,6 +26,8 @@ export interface MergedMeta {
   readonly tombstones: number;
   readonly tombstoneBytes: number;
   readonly settled: Settled;
+  /** The ids of deleted collections whose records a full sync was still reading. */
+  readonly orphans: readonly number[];
 }
 
 export const OVERLAPPING_KEYS = marks('b', 'c');

@@ -37,7 +37,6 @@ const DRAFTS_MAX = 1024;
 export interface Pin {
   beforeKey(key: KeyString, before: MergedKey | null): void;
   beforeElement(record: string): void;
-  beforeRelease(id: number): void;
 }
 
 /** The parts that a merged state shares with the dotted state of its group. */
@@ -67,6 +66,8 @@ export class MergedState implements DraftHost {
   /** Callback for every few milliseconds of long work, so that the replica keeps sending heartbeats. */
   onProgress: (() => void) | undefined;
   readonly pins = new Set<Pin>();
+  /** See MergedMeta. */
+  readonly orphans: number[];
   readonly settledOrigins: Set<OriginId>;
   readonly cutLog: Layers<LoggedCuts>;
   readonly elements: MergedElements;
@@ -90,6 +91,7 @@ export class MergedState implements DraftHost {
     const { base, cacheBudget, origins } = shared;
     const { settled, size = 0, tombstoneBytes = 0, tombstones = 0 } = meta ?? {};
     this.isUsed = meta !== null;
+    this.orphans = [...(meta?.orphans ?? [])];
     this.settledOrigins = new Set(settled?.origins);
     this.cutLog = new Layers(base, cutRecords(origins), ObjectMemtable<LoggedCuts>);
     this.#shared = shared;
@@ -127,8 +129,8 @@ export class MergedState implements DraftHost {
         return id;
       },
       release: (id) => {
-        for (const pin of this.pins) pin.beforeRelease(id);
-        this.store.release(id);
+        if (this.pins.size > 0) this.orphans.push(id);
+        else this.store.release(id);
       },
       onStep: () => {
         if (++this.#steps % PROGRESS_CHANGES === 0) this.onProgress?.();
@@ -146,7 +148,7 @@ export class MergedState implements DraftHost {
     return this.#keys;
   }
 
-  get counts(): Omit<MergedMeta, 'settled'> {
+  get counts(): Omit<MergedMeta, 'orphans' | 'settled'> {
     this.#writeDrafts();
     return this.#counts;
   }
@@ -274,7 +276,8 @@ export class MergedState implements DraftHost {
 
   /** Drops about `limit` settled empty keys and cuts with counters up to `counter`. Returns true when no work is left. */
   collect(counter: number, limit: number): boolean {
-    if (this.#counts.tombstones === 0 || this.pins.size > 0) return true;
+    if (this.#counts.tombstones + this.orphans.length === 0 || this.pins.size > 0) return true;
+    for (const id of this.orphans.splice(0)) this.store.release(id);
     const to = Math.min(counter, this.#settledTo);
     const marks = marksIn(this.#empty, 0, to, limit);
     for (const { key } of marks.map(parseMark)) this.replace(key, this.#keys.peek(key), null);
@@ -308,7 +311,10 @@ export class MergedState implements DraftHost {
   }
 
   get hasGarbage(): boolean {
-    return this.#counts.tombstones > 0 || this.expiredKeys(0, Number.MAX_SAFE_INTEGER - 1, 1).length > 0;
+    return (
+      this.#counts.tombstones + this.orphans.length > 0 ||
+      this.expiredKeys(0, Number.MAX_SAFE_INTEGER - 1, 1).length > 0
+    );
   }
 
   #sum(field: 'changes' | 'flushBytes' | 'heapBytes'): number {

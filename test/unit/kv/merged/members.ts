@@ -60,7 +60,12 @@ export class Member {
   run(...commands: (string | MergeCommand)[]): string {
     const { kv, origin } = this;
     const writer = new EffectWriter();
-    const fixed = { self: replicaId('n1'), disks: null, limits: () => DEFAULT_LIMITS, libraries: () => NO_LIBRARIES };
+    const fixed = {
+      self: replicaId('n1'),
+      disks: null,
+      limits: () => this.#group.limits,
+      libraries: () => NO_LIBRARIES,
+    };
     const own = { state: kv.merged, origin: () => origin, reader: () => this.reader, keepAlive: () => undefined };
     const executor = new MergeExecutor({ ...fixed, ...own }, writer);
     const limits = { keyBytes: 1024, valueBytes: 1024 * 1024, level: FORMAT_LEVEL };
@@ -145,6 +150,7 @@ export class Member {
 
 export class Group {
   nowMs = 1_000_000;
+  limits = DEFAULT_LIMITS;
   readonly batches: AppliedBatch[] = [];
   readonly members = [new Member(this, 'a'), new Member(this, 'b'), new Member(this, 'c')] as const;
 

@@ -177,3 +177,26 @@ t.test('KEEPTTL does not bring back a deadline that had lost', async (t) => {
   a.run('set k x keepttl');
   t.equal(a.read('ttl k'), '-1');
 });
+
+t.test('a rename is refused if the effects for its elements would not fit the heap', async (t) => {
+  const group = new Group();
+  const [a] = group.members;
+  a.run(`sadd k ${Array.from({ length: 1000 }, (_, at) => `m${at}`).join(' ')}`);
+  group.limits = { ...group.limits, heapBytes: 1000 * 400 };
+  t.match(a.run('rename k j'), /Request too large: .* of heap/);
+  t.same([a.read('scard k'), a.read('exists j')], ['1000', '0']);
+});
+
+t.test(
+  'a collection that is deleted during a full sync stays on disk, and is released even after a restart',
+  async (t) => {
+    const group = new Group();
+    const [a, b] = group.members;
+    a.run(`sadd k ${Array.from({ length: 1000 }, (_, at) => `m${at}`).join(' ')}`);
+    b.syncFrom(a, false, () => a.run('del k'));
+    t.equal(b.read('scard k'), '1000');
+    t.ok(a.restart() > 10_000);
+    group.settle();
+    t.ok(a.restart() < 10);
+  },
+);
