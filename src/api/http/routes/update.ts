@@ -88,7 +88,7 @@ function changeExpiry(exchange: Exchange, keyspace: Keyspace, key: KeyString, tt
         calls: { list: [call], keyBytes, valueBytes },
       };
   submitCommand(exchange, keyspace, command, ({ held, replies, revision }, headers) => {
-    if (!(held ?? replies?.[0] !== 0)) throw new KvorumError('key_not_found');
+    if (command.guards === undefined ? replies?.[0] === 0 : held === false) throw new KvorumError('key_not_found');
     const reply = assertDefined(replies, 'a command whose guards held has replies').at(-1);
     if (typeof reply !== 'number') throw new KvorumError('internal', `${call.name} failed: ${JSON.stringify(reply)}`);
     const result = reply === 1 ? 'updated' : 'unchanged';
