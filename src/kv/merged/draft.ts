@@ -5,7 +5,7 @@ import type { KeyString } from '../types.js';
 import { MergedCollection, type MergedElements, type RegisterEntry } from './collection.js';
 import { forEachCut } from './cuts.js';
 import { DEADLINES, scopeOf, type KeyEffect } from './effects.js';
-import { NO_KEY, PARTS, rankOf, type ElementType, type MergedKey, type StringVersion } from './key.js';
+import { lapsedAt, NO_KEY, PARTS, rankOf, type ElementType, type MergedKey, type StringVersion } from './key.js';
 import {
   changed,
   EMPTY_REGISTER,
@@ -36,6 +36,8 @@ export interface DraftHost {
 
 /** The most elements that a clear holds in memory. With more survivors it removes the others one by one. */
 const REBUILT_MAX = 4096;
+
+const NO_ORIGINS: ReadonlySet<OriginId> = new Set();
 
 type EffectOf<Kind> = Extract<KeyEffect, { readonly kind: Kind }>;
 
@@ -225,7 +227,9 @@ export class KeyDraft {
     const { member, part } = effect;
     const { settledOrigins } = this.#host;
     if (part === 'string') {
-      this.#next.shares = incremented(this.#next.shares, stamp, effect, settledOrigins);
+      // A folded share has one time, so it cannot stand for both a lapsed share and a live one.
+      const foldable = settledOrigins.size > 0 && lapsedAt(this.#next) === 0 ? settledOrigins : NO_ORIGINS;
+      this.#next.shares = incremented(this.#next.shares, stamp, effect, foldable);
       return;
     }
     const collection = this.collection(part);
@@ -269,7 +273,7 @@ export class KeyDraft {
     if (theirs !== null && !covers(sides.mine, theirs.stamp)) this.#setString(theirs);
   }
 
-  /** Does the work that may meet a damaged block, so that `finish` has none. */
+  /** Adds the pending elements. `finish` must have none: it reports no progress, and cannot skip a damaged block. */
   flush(): void {
     if (this.#opened !== null) for (const collection of this.#opened) collection.flush();
   }

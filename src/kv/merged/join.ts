@@ -86,5 +86,6 @@ class Join implements PieceSink {
       }
     }
     this.#members.clear();
+    this.#draft?.flush();
   }
 }

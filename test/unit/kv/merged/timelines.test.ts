@@ -200,3 +200,33 @@ t.test(
     t.ok(a.restart() < 10);
   },
 );
+
+t.test('the lapsed share of a retired origin is not folded into a live one', async (t) => {
+  const group = new Group();
+  const [a, b, c] = group.members;
+  const [early, late] = [new Member(group, 'd'), new Member(group, 'e')];
+  early.run('incrby k 100');
+  c.receive();
+  c.run('expire k 1');
+  group.nowMs += 2000;
+  late.run('incr k');
+  b.receive(({ origin }) => origin !== c.origin);
+  a.receive();
+  a.run({ operations: [], upkeep: { settled: { counter: 0, origins: [early.origin, late.origin] }, expired: [] } });
+  b.run('incr k');
+  group.heal();
+  for (const member of group.members) t.equal(member.read('get k'), '2');
+});
+
+t.test('a full sync of many sets reports progress while it adds their members', async (t) => {
+  const [a, b] = new Group().members;
+  const members = Array.from({ length: 500 }, (_, at) => `member-${at}`).join(' ');
+  for (let key = 0; key < 16; key++) a.run(`sadd ${key} ${members}`);
+  const { merged } = b.kv;
+  const written = [0];
+  merged.onProgress = () => written.push(merged.store.changes);
+  b.syncFrom(a);
+  written.push(merged.store.changes);
+  const gap = Math.max(...written.map((records, at) => records - (written[at - 1] ?? 0)));
+  t.ok(gap > 0 && gap < 4000, `${gap} records between two reports`);
+});
