@@ -134,7 +134,7 @@ export class Generator implements SlotOwner {
       // The remaining time belongs to the last report, which includes the drain.
       if (nowMs - startMs < durationMs - LAST_MS_MIN) this.#options.onSecond?.(this.recorder.takeSecond(nowMs));
     });
-    const ended = durationMs === Infinity ? this.#allDone() : this.#pause(durationMs);
+    const ended = durationMs === Infinity ? this.#allDone() : this.#elapse();
     await ended;
     const endMs = clock.monotonicMs();
     this.#loop.stop();
@@ -146,6 +146,17 @@ export class Generator implements SlotOwner {
     this.#options.onSecond?.(this.recorder.takeSecond(clock.monotonicMs()));
     const dropped = this.#loop instanceof OpenLoop ? this.#loop.dropped + this.#loop.waiting : 0;
     return { elapsedMs: endMs - startMs, waitingAtEnd, waitingMax: Math.max(this.#waitingMax, waitingAtEnd), dropped };
+  }
+
+  /**
+   * Waits for the end of a timed measurement. Requests of the warm-up may fill a closed loop for all of a short one,
+   * which then continues until its first outcome, for at most the timeout.
+   */
+  async #elapse(): Promise<void> {
+    const { durationMs, rate, timeoutMs } = this.#options;
+    await this.#pause(durationMs);
+    if (rate !== null) return;
+    for (let leftMs = timeoutMs; leftMs > 0 && this.recorder.isEmpty; leftMs -= TICK_MS) await this.#pause(TICK_MS);
   }
 
   /** Sends the backlog and waits for outstanding responses. Latencies include the time spent in the backlog. */

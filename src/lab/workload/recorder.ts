@@ -78,6 +78,10 @@ export class Recorder {
     return this.#startMs !== Infinity;
   }
 
+  get isEmpty(): boolean {
+    return this.#finishedInTime + this.#errors.size === 0;
+  }
+
   late(startMs: number, nowMs: number): void {
     if (startMs >= this.#startMs) recordMs(this.#lateness, nowMs - startMs);
   }

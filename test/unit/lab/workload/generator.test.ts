@@ -107,6 +107,14 @@ t.test('a rate that is too high is seen by what waits at the end', async (t) => 
   t.ok(counts.finishedInTime <= 200, 'and does not count as throughput');
 });
 
+t.test('a closed loop that is stalled for all of its time continues until it has an outcome', async (t) => {
+  const short = { warmUpMs: 100, durationMs: 300 };
+  const { counts, result } = await generate(stalling(50, 650), short);
+  t.ok(counts.finishedInTime > 0);
+  isAbout(t, result.elapsedMs, 600);
+  isAbout(t, (await generate(stalling(50, Infinity), short)).result.elapsedMs, 1300, 'or until the timeout:');
+});
+
 t.test('a closed loop keeps the pipelines of all clients full', async (t) => {
   const server = { time: new VirtualTime(), answerAtMs: (sentMs: number) => sentMs + 10 };
   const { counts, latencies, lanes, seconds } = await generate(server, { clients: 4, pipeline: 8, durationMs: 3000 });
