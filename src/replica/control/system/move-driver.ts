@@ -12,7 +12,6 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Membership } from '../../../engines/raft/membership.js';
-import { dotsOf } from '../../../engines/leaderless/vector.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
@@ -20,6 +19,7 @@ import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { membershipStatusOf } from '../../groups/raft/membership-effect.js';
 import type { MembershipRequest } from '../../router.js';
 import type { PartitionMove } from '../../system-control.js';
+import { Handover } from './handover.js';
 import { abandoned, arrived, isUnwanted, left, resumed } from './moves.js';
 import type { RecordStore } from './record-store.js';
 import { groupBetween, strandedOf, type Moved, type PlacedRecord, type StrandedCopy } from './records.js';
@@ -46,6 +46,7 @@ export interface MoveDriverOptions {
 export class MoveDriver {
   readonly #options: MoveDriverOptions;
   readonly #steps: Steps;
+  readonly #handovers = new WeakMap<LeaderlessMember, { readonly move: number; readonly handover: Handover }>();
   #checkedMs = 0;
 
   constructor(options: MoveDriverOptions) {
@@ -123,7 +124,10 @@ export class MoveDriver {
     if (!move.arrived) return move.to === self && member.caughtUp ? this.#arrived(record, move) : null;
     if (move.from !== self) return null;
     const absent = [...strandedOf(record, move.partition), ...this.#options.excused(record, move.partition)];
-    return isReplicated(member, absent) ? this.#left(record, move) : null;
+    const known = this.#handovers.get(member);
+    const handover = known?.move === move.number ? known.handover : new Handover(member);
+    this.#handovers.set(member, { move: move.number, handover });
+    return handover.advance(absent) ? this.#left(record, move) : null;
   }
 
   /**
@@ -190,11 +194,4 @@ export function floorOf(member: RaftMember | SemisyncMember): Moved['floor'] | n
   const index = core?.commitIndex;
   const term = index === undefined ? null : (core?.termOf(index) ?? null);
   return index === undefined || term === null ? null : { index, term };
-}
-
-/** Whether all members but the `absent` ones have all of this member's data, and it has no pending writes. */
-export function isReplicated({ core, kv, writes }: LeaderlessMember, absent: readonly ReplicaId[] = []): boolean {
-  const dots = dotsOf(kv.vector).filter(({ origin }) => !core.retired.includes(origin));
-  const covering = core.coverage(dots);
-  return writes.pendingWrites === 0 && core.members.every((id) => covering.includes(id) || absent.includes(id));
 }

@@ -25,7 +25,8 @@ import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { precopyChildren, finishChildren, type ChildOptions } from './child-checkpoints.js';
-import { coreOf, isReplicated } from './move-driver.js';
+import { isReplicated } from './handover.js';
+import { coreOf } from './move-driver.js';
 import { submitTo, type RecordStore } from './record-store.js';
 import {
   attemptOf,
