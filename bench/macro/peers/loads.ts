@@ -2,7 +2,7 @@
 export interface Work {
   readonly name: string;
   /** The query parameters of resp-driver.ts; absent for BullMQ jobs. */
-  readonly request?: { readonly command: string } | { readonly script: string };
+  readonly request?: { readonly command: string; readonly lua?: string } | { readonly script: string };
   readonly isRead?: true;
   readonly isHttp?: true;
   /** Whether etcd has this request. */
@@ -12,6 +12,8 @@ export interface Work {
   readonly keys?: number;
   /** Whether the request runs once for each key before the warm-up. */
   readonly isLoaded?: true;
+  /** The request that runs for each key instead, if this one does not create the data. */
+  readonly loader?: Work;
   /** 256 by default. */
   readonly valueBytes?: number;
 }
@@ -46,6 +48,29 @@ const EXPIRY: Work = { name: 'write with expiry', request: { command: 'SET <key>
 const HSET: Work = { name: 'HSET', request: { command: 'HSET hash <key> <value>' }, valueBytes: 32, isLoaded: true };
 const LPUSH: Work = { name: 'LPUSH', request: { command: 'LPUSH list <value>' }, valueBytes: 32 };
 const ZADD: Work = { name: 'ZADD', request: { command: 'ZADD zset <score> <key>' }, keys: 100_000, isLoaded: true };
+const HSET_SMALL: Work = {
+  ...HSET,
+  name: 'HSET, small hashes',
+  request: { command: 'HSET hash:<key> field<digit> <value>' },
+};
+const INCR: Work = { name: 'INCR', request: { command: 'INCR counter:<key>' }, isLoaded: true };
+const LEADERBOARD: Work = {
+  ...ZADD,
+  name: 'leaderboard',
+  request: { command: 'ZINCRBY zset <score> <key>; ZREVRANK zset <key>; ZREVRANGE zset 0 9 WITHSCORES' },
+  loader: ZADD,
+};
+const LEADERBOARD_SCRIPT: Work = {
+  ...LEADERBOARD,
+  name: 'leaderboard script',
+  request: {
+    command: 'EVALSHA <sha> 1 zset <score> <key>',
+    lua: `
+redis.call('ZINCRBY', KEYS[1], ARGV[1], ARGV[2])
+local rank = redis.call('ZREVRANK', KEYS[1], ARGV[2])
+return {rank, unpack(redis.call('ZREVRANGE', KEYS[1], 0, 9, 'WITHSCORES'))}`,
+  },
+};
 const SCRIPT: Work = { name: 'script', request: { script: '0' } };
 const JOB: Work = { name: 'BullMQ job' };
 
@@ -62,8 +87,12 @@ export const LOADS: readonly Load[] = [
   { id: 'get-http', work: { ...READ, name: 'read, HTTP', isHttp: true }, ...HTTP },
   { id: 'get-lease', work: LEASE, ...SERIAL },
   { id: 'hset', work: HSET, ...PIPELINED },
+  { id: 'hset-small', work: HSET_SMALL, ...PIPELINED },
   { id: 'lpush', work: LPUSH, ...PIPELINED },
+  { id: 'incr', work: INCR, ...PIPELINED },
   { id: 'zadd', work: ZADD, ...PIPELINED },
+  { id: 'leaderboard', work: LEADERBOARD, ...PIPELINED },
+  { id: 'leaderboard-script', work: LEADERBOARD_SCRIPT, ...PIPELINED },
   { id: 'script', work: SCRIPT, ...PIPELINED },
   { id: 'script-40k', work: { name: 'script of 40 KB', request: { script: '40000' } }, ...PIPELINED },
   { id: 'jobs-1', work: JOB, ...concurrency(1) },
@@ -77,6 +106,7 @@ export const LOADS: readonly Load[] = [
 /** Names for several rows. `core` has the rows by which a change is judged, and `page` those of the first table. */
 const SETS: Readonly<Record<string, readonly string[]>> = {
   core: 'set-50 set-800 get-50 get-800 get-lease hset lpush zadd script jobs-1 jobs-100 cold-script'.split(' '),
+  collections: 'set-800 hset hset-small lpush incr zadd leaderboard leaderboard-script script jobs-100'.split(' '),
   page: LOADS.filter(({ phase, work }) => work !== JOB && phase !== 'aged').map(({ id }) => id),
   jobs: LOADS.filter(({ work }) => work === JOB).map(({ id }) => id),
 };

@@ -68,7 +68,7 @@ async function measureWarm(work: Work, loads: readonly Load[]): Promise<void> {
   await withEntrants(systems, work, async (entrants) => {
     for (const entrant of entrants) await entrant.load(WRITE);
     const cold = await warm(entrants.map((entrant) => entrant.primer()));
-    if (work.isLoaded === true) for (const entrant of entrants) await entrant.load(work);
+    if (work.isLoaded === true) for (const entrant of entrants) await entrant.load(work.loader ?? work);
     if (work !== WRITE) cold.push(...(await warm(entrants.map((each) => each.contender(work, warmUpShapeOf(work))))));
     for (const load of loads) {
       process.stderr.write(`${load.id}\n`);

@@ -120,8 +120,10 @@ export function kvorum(processes: 1 | 3, { executable = EXECUTABLE, nodeFlags = 
 export function otherKvorum(folder: string): SystemSpec {
   const executable = join(folder, 'dist/src/cli/kvorum.cjs');
   if (!existsSync(executable)) throw new Error(`${folder} is no built checkout: it lacks ${executable}`);
+  // An exported tree inside another checkout must not report the commit of that checkout.
   const version = (): string | null =>
-    commitOf(folder) ?? versionOf(process.execPath, [executable, '--version'], /(\d[\d.]+)/);
+    (existsSync(join(folder, '.git')) ? commitOf(folder) : null) ??
+    versionOf(process.execPath, [executable, '--version'], /(\d[\d.]+)/);
   return { ...kvorum(1, { executable }), name: `kvorum ${basename(folder)}`, version };
 }
 

@@ -83,13 +83,13 @@ function writeLineEnd(target: Buffer, at: number): number {
 /** Limit on the length of a reply line. */
 const LINE_BYTES_MAX = 64 * 1024;
 
-/** Frames RESP2 replies: simple strings, errors, integers, integer pairs, and bulk strings, which it skips. */
+/** Frames RESP2 replies: simple strings, errors, integers, bulk strings, which it skips, and arrays of the last two. */
 export class RespReader implements AnswerReader {
   /** Bytes of the current bulk string, including its CRLF, not yet received. */
   #skip = 0;
   /** An incomplete line carried over from the previous read. */
   #carry: Buffer | null = null;
-  /** Integers still expected in a two-element WAITAOF reply. */
+  /** Elements still expected in an array. */
   #elementsLeft = 0;
 
   push(bytes: Buffer, length: number, onAnswer: OnAnswer): void {
@@ -99,7 +99,7 @@ export class RespReader implements AnswerReader {
         const skipped = Math.min(this.#skip, length - at);
         this.#skip -= skipped;
         at += skipped;
-        if (this.#skip === 0) onAnswer(null, true);
+        if (this.#skip === 0) this.#endValue(onAnswer, true);
         continue;
       }
       let end = at;
@@ -119,6 +119,12 @@ export class RespReader implements AnswerReader {
     }
   }
 
+  /** Completes the reply, unless further elements of an array follow. */
+  #endValue(onAnswer: OnAnswer, found: boolean): void {
+    if (this.#elementsLeft > 0) this.#elementsLeft--;
+    if (this.#elementsLeft === 0) onAnswer(null, found);
+  }
+
   #keep(bytes: Buffer, start: number, end: number): void {
     const part = bytes.subarray(start, end);
     this.#carry = this.#carry === null ? Buffer.from(part) : Buffer.concat([this.#carry, part]);
@@ -134,12 +140,12 @@ export class RespReader implements AnswerReader {
         onAnswer(null, true);
         return;
       case 0x3a: // :
-        if (this.#elementsLeft > 0) this.#elementsLeft--;
-        if (this.#elementsLeft === 0) onAnswer(null, true);
+        this.#endValue(onAnswer, true);
         return;
       case 0x2a: // *
+        if (this.#elementsLeft > 0) throw new BadAnswer('a nested array');
         this.#elementsLeft = Number(bytes.toString('latin1', start + 1, stop));
-        if (this.#elementsLeft !== 2) throw new BadAnswer('an array that is not the reply of WAITAOF');
+        if (!(this.#elementsLeft > 0)) throw new BadAnswer('an array without elements');
         return;
       case 0x2d: // -
         onAnswer(failureOf(bytes.toString('latin1', start + 1, stop)), false);
@@ -147,7 +153,7 @@ export class RespReader implements AnswerReader {
       case DOLLAR: {
         const length = Number(bytes.toString('latin1', start + 1, stop));
         if (!Number.isInteger(length) || length < -1) throw new BadAnswer('a bulk string without a length');
-        if (length === -1) onAnswer(null, false);
+        if (length === -1) this.#endValue(onAnswer, false);
         else this.#skip = length + 2;
         return;
       }

@@ -95,8 +95,22 @@ t.test('RESP: the two integers of WAITAOF are one reply', async (t) => {
   t.equal(readIn(new RespReader(), Buffer.from('*2\r\n:1\r\n:1\r\n:7\r\n'), 3).length, 2);
 });
 
+t.test('RESP: an array of bulk strings, nulls and integers is one reply', async (t) => {
+  t.equal(readIn(new RespReader(), Buffer.from('*4\r\n:1\r\n$2\r\nab\r\n$-1\r\n$1\r\nc\r\n$1\r\nd\r\n'), 3).length, 2);
+});
+
 t.test('RESP: what is no reply', async (t) => {
-  for (const bytes of ['*1\r\n', 'HTTP/1.1 400\r\n', '$x\r\n', '$-2\r\n', '+OK\n', '\r\n', 'x'.repeat(70_000)]) {
+  for (const bytes of [
+    '*0\r\n',
+    '*x\r\n',
+    '*2\r\n*2\r\n',
+    'HTTP/1.1 400\r\n',
+    '$x\r\n',
+    '$-2\r\n',
+    '+OK\n',
+    '\r\n',
+    'x'.repeat(70_000),
+  ]) {
     t.throws(() => readIn(new RespReader(), Buffer.from(bytes), 4096), BadAnswer, bytes.slice(0, 20));
   }
 });
