@@ -7,7 +7,7 @@
  */
 import type { Operation, OperationResult } from '../kv/types.js';
 import type { Reply } from '../lua/reply.js';
-import type { Facts, Group } from './facts.js';
+import type { ArgumentList, Facts, Group } from './facts.js';
 import { keySpecOf } from './key-positions.js';
 import type { ErrorReply } from './replies.js';
 import { arityOf, valuePositionsOf, type Argument, type Positions } from './syntax.js';
@@ -73,7 +73,7 @@ export interface Definition extends Omit<Facts, 'arity' | 'keys' | 'group'> {
   /** The share of `unbounded` work that a call may need besides, if its arguments bound it. */
   readonly workShare?: (args: Arguments) => number;
   /** Marks the calls that stage little more than their arguments, however large the stored values are (light.ts). */
-  readonly isLight?: true | ((args: Arguments) => boolean);
+  readonly isLight?: true | ((args: ArgumentList) => boolean);
   /** The error for a call that scripts may not make below feature level 4, such as one with BLOCK; else null. */
   readonly scriptRefusal?: (args: Arguments) => ErrorReply | null;
   /** Describes what a call waits for when it is sent alone (wait.ts). */

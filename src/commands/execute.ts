@@ -43,6 +43,7 @@ export interface CallOptions {
   /** True if a client of this replica waits for the replies. Otherwise large ones are dropped. */
   readonly wantsReplies: boolean;
   readonly keepsEvents?: boolean;
+  readonly direct?: StagingOptions['direct'];
   /** Callback for every few milliseconds of a long request, so that the replica keeps sending heartbeats. */
   readonly onProgress?: (() => void) | undefined;
   /** The limits of the leader's run, which precedes the entry. Absent for logged calls, whose level decides. */
@@ -66,7 +67,7 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
   const { isPartition = false, keyBytes, level = 0, list, valueBytes } = calls;
   const budget = new Budget(options.limits ?? loggedLimitsOf(calls), options.onProgress);
   const keepsEvents = options.keepsEvents === true;
-  const staging = { level, isPartition, keyBytes, valueBytes, budget, keepsEvents };
+  const staging = { level, isPartition, keyBytes, valueBytes, budget, keepsEvents, direct: options.direct };
   const tx = options.open?.(below, staging) ?? new StagedTransaction(below, staging);
   const replyLimit = budget.isLocal
     ? new AdmittedReplies(budget, calls.isForwarded === true, options.onProgress)
@@ -89,7 +90,7 @@ function runContained(tx: StagedTransaction, call: CallRequest, calls: Calls, re
   tx.replyBytes = replyBytesOf(tx, spec, replyLimit);
   tx.save(spec === undefined);
   try {
-    const reply = spec === undefined ? runUnlisted(tx, call, calls) : run(tx, spec, call, calls);
+    const reply = spec === undefined ? runUnlisted(tx, call, calls) : run(tx, spec, call);
     const taken = replyLimit.take(reply, spec?.writes !== false);
     return isPart ? unlessLimit(tx, taken) : taken;
   } catch (error) {
@@ -129,9 +130,7 @@ function runUnlisted(tx: StagedTransaction, call: CallRequest, limits: Limits): 
   if (!isScript(call.name)) {
     return (level > 0 ? refusalOfUnknown(call.name, level) : null) ?? { error: `ERR unknown command '${call.name}'` };
   }
-  const host = hostOf(call, limits, tx.seed, (spec, args) =>
-    unlessLimit(tx, run(tx, spec, { name: spec.name, args }, limits)),
-  );
+  const host = hostOf(call, limits, tx.seed, (spec, args) => unlessLimit(tx, run(tx, spec, { name: spec.name, args })));
   host.publish = (message) => {
     tx.budget.chargeLogged(4 * LOGGED_CALL_BYTES + message.channel.length + message.payload.length);
     tx.budget.retain(2 * ARGUMENT_HEAP_BYTES + message.channel.length);
@@ -198,13 +197,19 @@ function chargeCall(budget: Budget, args: readonly Uint8Array[]): number {
   return bytes;
 }
 
-function run(tx: StagedTransaction, spec: CallSpec, call: CallRequest, { keyBytes, level }: Limits): Reply {
-  const { args } = call;
+/** Charges for a call, and returns the error for a key or value that it cannot store, or null. */
+export function admitArguments(tx: Transaction, spec: CallSpec, args: readonly Uint8Array[]): Reply {
+  const { keyBytes, level, valueBytes } = tx;
   const bytes = chargeCall(tx.budget, args);
-  if (spec.creates && (bytes > Math.min(keyBytes, tx.valueBytes) || args.some(isEmpty))) {
-    const refusal = sizeError(spec, args, { keyBytes, valueBytes: tx.valueBytes }, level);
-    if (refusal !== null) return sizeLimitError(refusal);
-  }
+  if ((bytes <= Math.min(keyBytes, valueBytes) && !args.some(isEmpty)) || !spec.creates) return null;
+  const refusal = sizeError(spec, args, { keyBytes, valueBytes }, level);
+  return refusal === null ? null : sizeLimitError(refusal);
+}
+
+function run(tx: StagedTransaction, spec: CallSpec, call: CallRequest): Reply {
+  const { args } = call;
+  const refusal = admitArguments(tx, spec, args);
+  if (refusal !== null) return refusal;
   const { writeCount } = tx;
   tx.loggedArguments = null;
   tx.beginCall?.(spec, args);

@@ -254,7 +254,7 @@ export const STREAM_COMMANDS = defineCommands('stream', [
       oneOf('id_or_auto', [symbol('auto-id', '*'), string('id')]),
       multiple(block('field_value', [stored('field'), stored('value')])),
     ],
-    isLight: ([, id]) => stringOf(id) === '*',
+    isLight: (args) => stringOf(args.at(1)) === '*',
     run: xadd,
   },
   {

@@ -4,6 +4,7 @@ import { LIMITS } from '../base/limits.js';
 import { createPrng, type Prng } from '../base/prng.js';
 import { SmallMap } from '../base/small-map.js';
 import type { Collection } from '../kv/collections/collection.js';
+import type { DirectWrites } from '../kv/collections/direct-writes.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
 import { firstFieldExpiryOf, hasOnlyExpiredFields } from '../kv/collections/field-expiry.js';
 import { copyLiveFields, Hash } from '../kv/collections/hash.js';
@@ -188,6 +189,8 @@ export interface StagingOptions {
   readonly budget: Budget;
   /** True if keyspace events have a listener. Otherwise `notify` drops them. */
   readonly keepsEvents?: boolean;
+  /** Lets the calls edit tree nodes of the applied state in place. The caller rolls them back unless it commits. */
+  readonly direct?: DirectWrites | undefined;
 }
 
 type Changes = Map<KeyString, Item | null>;
@@ -223,8 +226,86 @@ const NO_ELEMENTS: ElementChanges = new Map();
 /** Keyspace events that one transaction keeps, about 30 MiB of heap. A script of level 0 can cause many millions. */
 export const EVENTS_MAX = 400_000;
 
-/** Stages the changes of one log command. The underlying state is untouched until the caller commits them all. */
-export class StagedTransaction extends MeteredReads implements Transaction {
+/** Builds the items and keyspace events of a command's writes. A subclass holds the items until the commit. */
+export abstract class KeyWrites extends MeteredReads {
+  /** The number of expired hash fields that the staged changes remove, for INFO. */
+  expiredFields = 0;
+  /** Keyspace events in order; null if they have no listener. */
+  events: KeyNotice[] | null = null;
+
+  /** The revision that the changes get at the commit. */
+  protected abstract readonly revision: Revision;
+  /** The item of a key, with the command's changes. */
+  protected abstract current(key: KeyString): Item | null;
+  protected abstract stage(key: KeyString, before: Item | null, item: Item | null): void;
+
+  get(key: KeyString): Item | null {
+    this.budget.charge(WORK.lookup);
+    return this.current(key);
+  }
+
+  has(key: KeyString): boolean {
+    return this.get(key) !== null;
+  }
+
+  put(key: KeyString, value: Uint8Array, expiresAtMs: number | null, isRaw = false): void {
+    this.write(key, value, value.length, expiresAtMs, isRaw ? 'raw' : undefined);
+  }
+
+  create(key: KeyString, type: CollectionType): Collection {
+    return new OpenCollection(this.elementsOf(key), key, type, null);
+  }
+
+  store(collection: Collection, event?: string, expiredFields = 0): void {
+    assert(collection instanceof OpenCollection, 'a stored collection was opened by a transaction');
+    const { isNew, key, length, type } = collection;
+    const isEmpty = length === 0 ? type !== 'stream' : hasOnlyExpiredFields(collection);
+    this.expiredFields += expiredFields + (isEmpty ? length : 0);
+    if (!isEmpty) {
+      const value = collection.encode();
+      this.write(key, value, value.length, isNew ? null : (this.current(key)?.expiresAtMs ?? null), type);
+      collection.isNew = false;
+    }
+    if (this.events !== null && event !== undefined && !(isNew && isEmpty)) {
+      this.notify({ type: EVENT_CLASSES[type], name: event }, key);
+    }
+    if (isEmpty && this.delete(key)) this.notify(EVENT.del, key);
+  }
+
+  protected write(
+    key: KeyString,
+    source: Uint8Array,
+    end: number,
+    expiresAtMs: number | null,
+    kind?: 'raw' | CollectionType,
+  ): void {
+    const before = this.current(key);
+    const modRevision = this.revision;
+    const createRevision = before === null ? modRevision : before.createRevision;
+    const version = before === null ? 1 : before.version + 1;
+    const item: { -readonly [Field in keyof Item]: Item[Field] } =
+      expiresAtMs === null
+        ? { source, start: 0, end, createRevision, modRevision, version }
+        : { source, start: 0, end, createRevision, modRevision, version, expiresAtMs };
+    if (kind === 'raw') item.isRaw = true;
+    else if (kind !== undefined) item.type = kind;
+    if (before === null) this.notify(CREATED, key);
+    this.stage(key, before, item);
+  }
+
+  delete(key: KeyString): boolean {
+    const before = this.get(key);
+    if (before !== null) this.stage(key, before, null);
+    return before !== null;
+  }
+
+  notify(event: KeyEvent, key: KeyString): void {
+    if (this.events !== null && this.events.length < EVENTS_MAX) this.events.push([event, key]);
+  }
+}
+
+/** Stages the changes of one log command. Without `direct`, the underlying state is untouched until the commit. */
+export class StagedTransaction extends KeyWrites implements Transaction {
   readonly level: number;
   readonly isPartition: boolean;
   readonly keyBytes: number;
@@ -232,19 +313,15 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   replyBytes = Number.POSITIVE_INFINITY;
   /** A counter of staged changes, which shows whether a call has written. */
   writeCount = 0;
-  /** The number of expired hash fields that the staged changes remove, for INFO. */
-  expiredFields = 0;
   /** The calls that changed something, including those of scripts. Filled only in the leader's run. */
   readonly done: CallRequest[] = [];
   /** The arguments that the running call has given to `logAs`. */
   loggedArguments: readonly Uint8Array[] | null = null;
   /** Messages of scripts, in order. */
   readonly published: ScriptMessage[] = [];
-  /** Keyspace events in order; null unless `keepsEvents` is set. */
-  readonly events: KeyNotice[] | null;
   readonly #below: KeysBelow;
-  /** The revision that the staged changes get at the commit. */
-  readonly #revision: Revision;
+  readonly #direct: DirectWrites | undefined;
+  protected readonly revision: Revision;
   #changes: Changes = new SmallMap();
   #clears = false;
   /** An ordered index of `#changes`, built by the first scan. */
@@ -266,7 +343,10 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   #elements: StagedElements | null = null;
   #random: Prng | null = null;
 
-  constructor(below: KeysBelow, { budget, isPartition, keepsEvents, keyBytes, level = 0, valueBytes }: StagingOptions) {
+  constructor(
+    below: KeysBelow,
+    { budget, direct, isPartition, keepsEvents, keyBytes, level = 0, valueBytes }: StagingOptions,
+  ) {
     super(budget);
     this.isPartition = isPartition === true;
     this.keyBytes = keyBytes ?? LIMITS.keyBytes;
@@ -274,12 +354,13 @@ export class StagedTransaction extends MeteredReads implements Transaction {
     this.valueBytes = valueBytes;
     this.events = keepsEvents === true ? [] : null;
     this.#below = below;
-    this.#revision = (below.revision + 1) as Revision;
+    this.#direct = direct;
+    this.revision = (below.revision + 1) as Revision;
   }
 
   /** Seeds a script's random numbers. It includes the entry's time, so it also varies while nothing is written. */
   get seed(): number {
-    return this.#revision + this.#changes.size + this.#below.entryMs;
+    return this.revision + this.#changes.size + this.#below.entryMs;
   }
 
   get random(): Prng {
@@ -335,19 +416,11 @@ export class StagedTransaction extends MeteredReads implements Transaction {
       this,
       () => this.nowMs,
       () => this.#onWrite(),
+      this.#direct,
     ));
   }
 
-  get(key: KeyString): Item | null {
-    this.budget.charge(WORK.lookup);
-    return this.#current(key);
-  }
-
-  has(key: KeyString): boolean {
-    return this.get(key) !== null;
-  }
-
-  #current(key: KeyString): Item | null {
+  protected current(key: KeyString): Item | null {
     if (key.length > LIMITS.hashedChars) this.budget.chargeLocal((1 + this.#unhashedKeys) * (key.length >>> 7));
     const staged = this.#changes.get(key);
     if (staged !== undefined) return staged;
@@ -359,29 +432,9 @@ export class StagedTransaction extends MeteredReads implements Transaction {
     return this.#readItem;
   }
 
-  put(key: KeyString, value: Uint8Array, expiresAtMs: number | null, isRaw = false): void {
+  override put(key: KeyString, value: Uint8Array, expiresAtMs: number | null, isRaw = false): void {
     this.#editable?.delete(value.buffer);
-    this.#write(key, value, value.length, expiresAtMs, isRaw ? 'raw' : undefined);
-  }
-
-  create(key: KeyString, type: CollectionType): Collection {
-    return new OpenCollection(this.elementsOf(), key, type, null);
-  }
-
-  store(collection: Collection, event?: string, expiredFields = 0): void {
-    assert(collection instanceof OpenCollection, 'a stored collection was opened by a transaction');
-    const { isNew, key, length, type } = collection;
-    const isEmpty = length === 0 ? type !== 'stream' : hasOnlyExpiredFields(collection);
-    this.expiredFields += expiredFields + (isEmpty ? length : 0);
-    if (!isEmpty) {
-      const value = collection.encode();
-      this.#write(key, value, value.length, isNew ? null : (this.#current(key)?.expiresAtMs ?? null), type);
-      collection.isNew = false;
-    }
-    if (this.events !== null && event !== undefined && !(isNew && isEmpty)) {
-      this.notify({ type: EVENT_CLASSES[type], name: event }, key);
-    }
-    if (isEmpty && this.delete(key)) this.notify(EVENT.del, key);
+    super.put(key, value, expiresAtMs, isRaw);
   }
 
   setExpiry(key: KeyString, expiresAtMs: number | null): void {
@@ -413,38 +466,17 @@ export class StagedTransaction extends MeteredReads implements Transaction {
   }
 
   #existing(key: KeyString): Item {
-    return assertDefined(this.#current(key), 'the command has checked that the key exists');
+    return assertDefined(this.current(key), 'the command has checked that the key exists');
   }
 
   /** Stores `value` with the type and encoding of `model`. */
   #putLike(model: Item, key: KeyString, value: Uint8Array, expiresAtMs: number | null): void {
     if (model.type === undefined) this.put(key, value, expiresAtMs, model.isRaw);
-    else this.#write(key, value, value.length, expiresAtMs, model.type);
-  }
-
-  #write(
-    key: KeyString,
-    source: Uint8Array,
-    end: number,
-    expiresAtMs: number | null,
-    kind?: 'raw' | CollectionType,
-  ): void {
-    const before = this.#current(key);
-    const modRevision = this.#revision;
-    const createRevision = before === null ? modRevision : before.createRevision;
-    const version = before === null ? 1 : before.version + 1;
-    const item: { -readonly [Field in keyof Item]: Item[Field] } =
-      expiresAtMs === null
-        ? { source, start: 0, end, createRevision, modRevision, version }
-        : { source, start: 0, end, createRevision, modRevision, version, expiresAtMs };
-    if (kind === 'raw') item.isRaw = true;
-    else if (kind !== undefined) item.type = kind;
-    if (before === null) this.notify(CREATED, key);
-    this.stage(key, before, item);
+    else this.write(key, value, value.length, expiresAtMs, model.type);
   }
 
   edit(key: KeyString, length: number): Uint8Array {
-    const before = this.#current(key);
+    const before = this.current(key);
     const oldLength = before === null ? 0 : before.end - before.start;
     const end = Math.max(oldLength, length);
     const isEditable = before !== null && this.#editable?.has(before.source.buffer) === true;
@@ -458,7 +490,7 @@ export class StagedTransaction extends MeteredReads implements Transaction {
       if (before !== null) source.set(before.source.subarray(before.start, before.end));
       if (end > LARGE_VALUE_BYTES) (this.#editable ??= new Set()).add(source.buffer);
     }
-    this.#write(key, source, end, before?.expiresAtMs ?? null, 'raw');
+    this.write(key, source, end, before?.expiresAtMs ?? null, 'raw');
     return end === source.length ? source : source.subarray(0, end);
   }
 
@@ -468,12 +500,6 @@ export class StagedTransaction extends MeteredReads implements Transaction {
     if (reply instanceof Uint8Array) this.#editable.delete(reply.buffer);
     else if ('length' in reply) for (const part of reply) this.share(part);
     else if ('map' in reply) this.share(reply.map);
-  }
-
-  delete(key: KeyString): boolean {
-    const before = this.get(key);
-    if (before !== null) this.stage(key, before, null);
-    return before !== null;
   }
 
   /** Stages `item`, or a deletion, in place of `before`, which is the key's current item. */
@@ -518,10 +544,6 @@ export class StagedTransaction extends MeteredReads implements Transaction {
     const onIndexed = (): void => this.budget.chargeLocal(SURCHARGE.indexedChange);
     const above = (this.#indexed ??= new Overlay(this.#clears, this.#changes, onIndexed));
     return this.meteredScan(options, (metered) => this.#below.scan(metered, above));
-  }
-
-  notify(event: KeyEvent, key: KeyString): void {
-    if (this.events !== null && this.events.length < EVENTS_MAX) this.events.push([event, key]);
   }
 
   logAs(args: readonly Uint8Array[]): void {

@@ -22,9 +22,13 @@ export function weightOf({ calls, operations }: Command): number {
   return weight;
 }
 
+export function weightOfLight(argumentCount: number): number {
+  return 1 + Math.floor(argumentCount / 4);
+}
+
 function weightOfCall({ args, name }: CallRequest, level: number): number {
   // The leader ends an entry by the time and memory that its calls have taken. Light calls grow with their arguments.
-  if (level >= ADMISSION_LEVEL) return 1 + Math.floor(args.length / 4);
+  if (level >= ADMISSION_LEVEL) return weightOfLight(args.length);
   const spec = ALL_CALLS.get(name);
   if (spec?.work !== undefined) return WEIGHTS[spec.work] + Math.floor(BATCH_WEIGHT * (spec.workShare?.(args) ?? 0));
   // Above level 0, the leader runs scripts and ends each entry by the time that they have taken.

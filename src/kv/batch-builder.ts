@@ -4,8 +4,18 @@ import { LIMITS } from '../base/limits.js';
 import { takeTimed } from './batch-time.js';
 import { ByteWriter, copyBytes, copyOfValue } from './byte-writer.js';
 import { writeCommand } from './command-encoder.js';
-import { BATCH, COMMAND, EXPIRING_PUT, OPERATION } from './command-fields.js';
-import type { Command, Operation, PutValue, ValueRef } from './types.js';
+import { BATCH, CALL, COMMAND, EXPIRING_PUT, LEVEL_PREFIX, OPERATION } from './command-fields.js';
+import type { Calls, CallWords, Command, Operation, PutValue, ValueRef } from './types.js';
+
+type CallLimits = Pick<Calls, 'keyBytes' | 'valueBytes'>;
+
+export interface LightCall {
+  readonly name: string;
+  readonly words: CallWords;
+  /** The group's feature level, which is above 0. */
+  readonly level: number;
+  readonly limits: CallLimits;
+}
 
 /**
  * Packs the commands of one turn into the payload of one log entry (command.proto, Batch). Commands are encoded into a
@@ -80,6 +90,42 @@ export class BatchBuilder {
     this.#count++;
   }
 
+  /** Adds a light call, copied straight from the socket's buffer. The bytes equal those of `addCommand`. */
+  addCall({ level, limits: { keyBytes, valueBytes }, name, words }: LightCall): void {
+    let callBytes = 2 + name.length;
+    for (let word = 1; word < words.count; word++) {
+      const length = words.end(word) - words.start(word);
+      callBytes += 1 + varintSize(length) + length;
+    }
+    const limitBytes = 2 + varintSize(keyBytes) + varintSize(valueBytes);
+    const commandBytes = LEVEL_PREFIX.length + 2 + varintSize(callBytes) + callBytes + limitBytes;
+    const writer = this.#writer;
+    writer.reserve(1 + varintSize(commandBytes) + commandBytes);
+    const { buffer } = writer;
+    let at = writer.at;
+    buffer[at++] = BATCH.commands;
+    at = writeVarint(buffer, at, commandBytes);
+    for (const byte of LEVEL_PREFIX) buffer[at++] = byte;
+    buffer[at++] = level;
+    buffer[at++] = COMMAND.calls;
+    at = writeVarint(buffer, at, callBytes);
+    buffer[at++] = CALL.name;
+    buffer[at++] = name.length;
+    for (let char = 0; char < name.length; char++) buffer[at++] = name.charCodeAt(char);
+    for (let word = 1; word < words.count; word++) {
+      const start = words.start(word);
+      const end = words.end(word);
+      buffer[at++] = CALL.arguments;
+      at = copyBytes(buffer, writeVarint(buffer, at, end - start), words.buffer, start, end);
+    }
+    buffer[at++] = COMMAND.keyBytes;
+    at = writeVarint(buffer, at, keyBytes);
+    buffer[at++] = COMMAND.valueBytes;
+    writer.at = writeVarint(buffer, at, valueBytes);
+    this.#count++;
+    this.#needsTime ||= this.#hasLeader;
+  }
+
   /** Adds any command. If `writeCommand` throws, the batch stays unchanged. */
   addCommand(command: Command, onProgress?: () => void): void {
     const start = this.#writer.at;
@@ -122,6 +168,17 @@ export function putOperation(key: ValueRef, value: PutValue): Extract<Operation,
   const { ttlMs = 0 } = value;
   const put = { op: 'put', key: latin1Slice(key.source, key.start, key.end), value: copyOfValue(value) } as const;
   return ttlMs === 0 ? put : { ...put, ttlMs };
+}
+
+/** The command that `addCall` encodes, without its level. It owns a copy of the bytes. */
+export function callCommand(name: string, words: CallWords, { keyBytes, valueBytes }: CallLimits): Command {
+  const args: Uint8Array[] = [];
+  for (let word = 1; word < words.count; word++) {
+    const argument = new Uint8Array(words.end(word) - words.start(word));
+    copyBytes(argument, 0, words.buffer, words.start(word), words.end(word));
+    args.push(argument);
+  }
+  return { operations: [], calls: { list: [{ name, args }], keyBytes, valueBytes } };
 }
 
 /** True for a command that needs the leader's timestamp in its batch. */

@@ -4,15 +4,24 @@ import { hasTime, TIME_BYTES, timeOf } from './batch-time.js';
 import { ByteReader } from './byte-reader.js';
 import { copyBytes } from './byte-writer.js';
 import { decodeCommand, readLevel, type DecodedCommand } from './command-decoder.js';
-import { BATCH, COMMAND, EXPIRING_PUT, OPERATION } from './command-fields.js';
+import { BATCH, CALL, COMMAND, EXPIRING_PUT, OPERATION } from './command-fields.js';
 import { uncompressBatch } from './compressed-batch.js';
 import { DecodeError } from './decode-error.js';
 import { changesOf, ChangeSetReader, type KeyChange } from './legacy/change-set.js';
 import { hasHints } from './legacy/lookup-hints.js';
-import type { Command } from './types.js';
+import { recentString } from './recent-strings.js';
+import type { CallRequest, Command } from './types.js';
 
 /** The result of `BatchReader.next`: a plain put, any other command, or the end of the batch. */
 export type CommandForm = 'put' | 'command' | 'end';
+
+const CALL_FLAGS = [COMMAND.isPartition, COMMAND.isEffects, COMMAND.isForwarded] as const;
+
+/** A command that is one call, with the size limits of its proposer. */
+export interface SoleCall extends CallRequest {
+  readonly keyBytes: number;
+  readonly valueBytes: number;
+}
 
 /**
  * Iterates over the commands of a Batch. An unconditional put in the canonical form of command.proto is recognised
@@ -34,6 +43,8 @@ export class BatchReader {
   readonly #batch: ByteReader;
   /** A reader for the current command, reused so that a put allocates nothing. */
   readonly #inner: ByteReader;
+  /** The buffer of `source`, whose getter V8 does not inline. */
+  #memory: ArrayBufferLike | null = null;
 
   /** Starts at the command field at offset `start`. Throws DecodeError for a damaged compressed batch. */
   constructor(payload: Uint8Array, start = 0) {
@@ -106,6 +117,34 @@ export class BatchReader {
     if (!this.#matchKeyAndValue() || !this.#matchByte(OPERATION.ttlMs)) return false;
     this.ttlMs = inner.varint();
     return this.ttlMs > 0 && inner.done;
+  }
+
+  /** The current command, if it is one call with at most `argumentsMax` arguments in its canonical form; otherwise null. */
+  soleCall(argumentsMax: number): SoleCall | null {
+    const inner = this.#inner;
+    const { source } = inner;
+    if (this.level() === 0 || !this.#matchByte(COMMAND.calls)) return null;
+    const start = inner.take(inner.varint());
+    const end = inner.at;
+    if (!this.#matchByte(COMMAND.keyBytes)) return null;
+    const keyBytes = inner.varint();
+    if (!this.#matchByte(COMMAND.valueBytes)) return null;
+    const valueBytes = inner.varint();
+    // These flags matter only to scripts and to the leader's run.
+    for (const flag of CALL_FLAGS)
+      if (inner.end - inner.at > 1 && source[inner.at] === flag && source[inner.at + 1] === 1) inner.at += 2;
+    if (!inner.done) return null;
+    inner.at = start;
+    if (!this.#matchByte(CALL.name)) return null;
+    const name = recentString(source, inner.take(inner.varint()), inner.at);
+    const args: Uint8Array[] = [];
+    const memory = (this.#memory ??= source.buffer);
+    while (inner.at < end) {
+      if (args.length === argumentsMax || !this.#matchByte(CALL.arguments)) return null;
+      const length = inner.varint();
+      args.push(new Uint8Array(memory, source.byteOffset + inner.take(length), length));
+    }
+    return inner.at === end ? { name, args, keyBytes, valueBytes } : null;
   }
 
   /** Enters the current command's operation. Returns false if the command has any other field. */

@@ -117,6 +117,12 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     return known === undefined ? (this.#cache?.peek(key) ?? this.#findInBase(key)) : known;
   }
 
+  /** Looks up a key as if the active memtable were empty. */
+  peekBelow(key: KeyString): T | null {
+    const known = this.#frozen?.get(this.probe.setText(key));
+    return known === undefined ? this.#findInBase(key) : known;
+  }
+
   /** The value of a key in a memtable or a cache; null or undefined if there is none. */
   cached(key: KeyString): T | null | undefined {
     return this.#inMemory(key) ?? this.#cache?.peek(key);

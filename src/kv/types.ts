@@ -24,6 +24,15 @@ export interface PutValue extends ValueRef {
   readonly ttlMs?: number | undefined;
 }
 
+/** The words of a light call (commands/light.ts) in a buffer that their owner reuses. Word 1 is the key. */
+export interface CallWords {
+  readonly buffer: Uint8Array;
+  /** The number of words, including the command name. */
+  readonly count: number;
+  start(word: number): number;
+  end(word: number): number;
+}
+
 /** The types of collections, as TYPE names them. Their positions are stored in checkpoints. */
 export const COLLECTION_TYPES = ['hash', 'list', 'set', 'zset', 'stream'] as const;
 export type CollectionType = (typeof COLLECTION_TYPES)[number];

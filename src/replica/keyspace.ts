@@ -11,6 +11,7 @@ import type { History, Label } from '../base/session-format.js';
 import type { Reply } from '../commands/types.js';
 import type { EngineName } from '../config/topology.js';
 import type {
+  CallWords,
   CallRequest,
   Command,
   CommandResult,
@@ -198,6 +199,11 @@ export interface Keyspace {
    * caller must have checked the sizes against `limits`; a violation is an InvariantViolation.
    */
   put(key: ValueRef, value: PutValue, waiter: WriteWaiter, token: number, options?: WriteOptions): void;
+  /**
+   * The hot path of a light call (commands/light.ts), whose bytes are copied into a local batch. Returns false, without
+   * taking the call, if it has to be held, forwarded, measured or refused: use `submit` then.
+   */
+  call?(name: string, words: CallWords, waiter: WriteWaiter, token: number): boolean;
   /**
    * Submits any command, which is encoded before the call returns. A leaderless keyspace accepts only single
    * unconditional puts and deletes, and refuses conditions, increments, appends, atomic batches and client sequence

@@ -1,7 +1,8 @@
 // Applies the committed entries of a leader-based group, in log order.
 //
 // An entry is a batch of commands with the leader's time. A plain put, with or without a time to live, goes straight
-// from the payload into the memtable. Any other command is decoded, checked against its client session and guards, and
+// from the payload into the memtable, and a light call runs on the memtables (commands/light-transaction.ts).
+// Any other command is decoded, checked against its client session and guards, and
 // run in a transaction: operations by operations.ts, Redis calls by commands/execute.ts. Its staged changes are then
 // committed under one revision, or discarded. After its commands, each entry removes some expired keys.
 //
@@ -16,16 +17,19 @@ import { LIMITS } from '../base/limits.js';
 import { BatchReader, withoutLargeReceipt } from '../kv/batch-reader.js';
 import { lagOf } from '../kv/batch-time.js';
 import { PROGRESS_WORK, WORK } from '../commands/budget.js';
-import { stageCalls } from '../commands/execute.js';
+import { stageCalls, type StagedCalls } from '../commands/execute.js';
 import { reclaimCommand } from '../commands/hash-reclaim.js';
+import { LIGHT, lightSpecOf } from '../commands/light.js';
+import { LightTransaction } from '../commands/light-transaction.js';
 import { EVENTS_MAX, type StagedTransaction } from '../commands/transaction.js';
 import type { CacheBudget } from '../kv/cache.js';
+import { DirectWrites } from '../kv/collections/direct-writes.js';
 import { givenClientId, sessionKey } from './client-ids.js';
 import type { DecodedCommand } from '../kv/command-decoder.js';
 import { digestCommand } from './command-digest.js';
 import { CommandFailure, failureOf } from '../kv/containment.js';
 import { DecodeError } from '../kv/decode-error.js';
-import { levelOf } from '../kv/feature-level.js';
+import { ADMISSION_LEVEL, levelOf } from '../kv/feature-level.js';
 import { ChangeHistory } from '../kv/history.js';
 import { allOf } from '../kv/layers.js';
 import type { ChangeSetReader } from '../kv/legacy/change-set.js';
@@ -66,6 +70,8 @@ export class KvStateMachine {
   readonly reader: KvReader;
   readonly #state: KvState;
   readonly #sessions: Sessions;
+  /** The transaction of the current entry's light calls; null until the first. */
+  #light: LightTransaction | null = null;
   #work = 0;
   #progressAt = PROGRESS_WORK;
 
@@ -117,16 +123,11 @@ export class KvStateMachine {
         const form = reader.next();
         if (form === 'end') {
           state.removeExpired(REMOVED_MIN + REMOVED_PER_COMMAND * position);
+          this.#light = null;
           return state.end();
         }
         if (form === 'command' && !this.#isExpiringPut(reader)) {
-          checkLevel(reader.level());
-          const set = reader.changeSet();
-          if (set === null) this.#applyCommand(reader.decode(state.onProgress), position, sink);
-          else {
-            this.#applySet(set, reader.level(), position, sink);
-            position += set.commandCount - 1;
-          }
+          position += this.#applyNext(reader, position, sink) - 1;
           state.history?.afterCommand();
         } else if (state.closed !== 0) sink?.onClosed?.(position);
         else if (form === 'put' && sink === null) state.putBlind(reader, start);
@@ -139,6 +140,34 @@ export class KvStateMachine {
       if (!(error instanceof DecodeError)) throw error;
       throw new InvariantViolation(`a committed batch does not decode: ${error.message}`, { cause: error });
     }
+  }
+
+  /** Applies the reader's current command, which is no plain put. Returns the number of commands that it stands for. */
+  #applyNext(reader: BatchReader, position: number, sink: ResultSink | null): number {
+    const level = reader.level();
+    checkLevel(level);
+    if (level >= ADMISSION_LEVEL && this.#applyLight(reader, level, position, sink)) return 1;
+    const set = reader.changeSet();
+    if (set === null) this.#applyCommand(reader.decode(this.#state.onProgress), position, sink);
+    else this.#applySet(set, level, position, sink);
+    return set?.commandCount ?? 1;
+  }
+
+  /** Returns false unless the current command is a light call in an open group. */
+  #applyLight(reader: BatchReader, level: number, position: number, sink: ResultSink | null): boolean {
+    const state = this.#state;
+    const call = state.closed === 0 ? reader.soleCall(LIGHT.argumentsMax) : null;
+    const spec = call && lightSpecOf(call);
+    if (call === null || spec === null || spec.level > level) return false;
+    state.showAll();
+    state.level = Math.max(state.level, level);
+    const tx = this.#light?.level === level ? this.#light : (this.#light = new LightTransaction(state, level));
+    const { spent } = tx.budget;
+    const reply = tx.apply(spec, call);
+    this.#addWork(tx.budget.spent - spent);
+    const { revision } = state;
+    sink?.onResult(position, { revision, operations: NO_RESULTS, error: null, duplicate: false, replies: [reply] });
+    return true;
   }
 
   /** True for a put with a time to live whose expiry needs no clamping (operations.ts). */
@@ -214,12 +243,24 @@ export class KvStateMachine {
 
   #call(calls: Calls, wantsReplies: boolean): CommandResult {
     const state = this.#state;
-    const keepsEvents = state.history?.keepsCauses === true;
-    const { replies, tx } = stageCalls(state, calls, { wantsReplies, keepsEvents, onProgress: state.onProgress });
+    const { replies, tx } = this.#stageCalls(calls, wantsReplies);
     const { events, published } = tx;
     if (this.#commit(tx) && events !== null && events.length < EVENTS_MAX) state.history?.explain({ events });
     const result = { revision: state.revision, operations: NO_RESULTS, error: null, duplicate: false, replies };
     return published.length === 0 ? result : { ...result, published };
+  }
+
+  #stageCalls(calls: Calls, wantsReplies: boolean): StagedCalls {
+    const state = this.#state;
+    const keepsEvents = state.history?.keepsCauses === true;
+    // The charges of lower levels are frozen, and an edit in place has others.
+    const direct = (calls.level ?? 0) >= ADMISSION_LEVEL ? new DirectWrites(state.elements) : undefined;
+    let staged: StagedCalls | undefined;
+    try {
+      return (staged = stageCalls(state, calls, { wantsReplies, keepsEvents, onProgress: state.onProgress, direct }));
+    } finally {
+      if (staged?.tx.hasChanges !== true) direct?.rollBack();
+    }
   }
 
   #execute(operations: readonly Operation[], readBytesMax: number): CommandResult | CommandFailure {

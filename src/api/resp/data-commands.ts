@@ -4,6 +4,7 @@ import { keysOfCommand } from '../../commands/command-keys.js';
 import type { Arguments } from '../../commands/definition.js';
 import { callNamed, keysOf } from '../../commands/table.js';
 import type { Wait } from '../../commands/wait.js';
+import { callCommand } from '../../kv/batch-builder.js';
 import { PROGRESS_ARGUMENTS } from '../../kv/command-fields.js';
 import type { Command, CommandResult } from '../../kv/types.js';
 import type { Keyspace, ReadOptions, ReadWaiter, WriteOptions, WriteWaiter } from '../../replica/router.js';
@@ -11,7 +12,7 @@ import { currentConsistency } from '../../replica/routing/supply.js';
 import { BlockingCall } from './blocking-call.js';
 import { checkKey, checkValue } from './checks.js';
 import type { Client } from './client.js';
-import { SET } from './commands/calls.js';
+import { LIGHT_PLAN, SET } from './commands/calls.js';
 import type { AnyReadCommand, WriteCommand } from './commands/command.js';
 import type { DatabaseGate } from './database-gate.js';
 import { HeavyWindow } from './heavy-window.js';
@@ -135,11 +136,20 @@ export class DataCommands {
     if (mayBeSlow && !this.#entersLane()) return false;
     this.#writesTo = pendingWrites === 0 || this.#writesTo === keyspace ? keyspace : null;
     this.postponed.lastWrite = replies.slots.tail;
-    const ttlMs = keyspace.leaderless === null ? timeToLiveOf(command, request) : 0;
-    if (ttlMs > 0 || (command === SET && request.count === 3)) this.#put(command, ttlMs, nowMs);
-    else this.#write(command, nowMs);
+    this.#startWrite(command, nowMs);
     if (replies.pendingWrites === 0) this.onWriteAnswered(this.#laneSlot);
     return true;
+  }
+
+  #startWrite(command: WriteCommand, nowMs: number): void {
+    const connection = this.#connection;
+    const { keyspace, request } = connection;
+    const hasLeader = keyspace.leaderless === null;
+    const ttlMs = hasLeader ? timeToLiveOf(command, request) : 0;
+    if (ttlMs > 0 || (command === SET && request.count === 3)) this.#put(command, ttlMs, nowMs);
+    else if (hasLeader && command.isLightCall?.(request, keyspace.limits, connection) === true)
+      this.#call(command, nowMs);
+    else this.#write(command, nowMs);
   }
 
   /** Returns false if a reader's heavy transaction has to wait for the lane, or for the connection's own writes. */
@@ -241,6 +251,22 @@ export class DataCommands {
     const joined = this.sessionIn(keyspace)?.request([request.byteString(1)]);
     const token = replies.open(command, null, nowMs);
     keyspace.put(key, value, joined?.waiter ?? connection, token, inSession(optionsOf(keyspace), joined));
+  }
+
+  /** A light call goes from the socket's bytes into the keyspace's batch, too. */
+  #call(command: WriteCommand, nowMs: number): void {
+    const connection = this.#connection;
+    const { keyspace, replies, request, server } = connection;
+    const { accessTimes, blockedCalls } = server;
+    accessTimes.useBytes(connection.database, request.buffer, request.start(1), request.end(1));
+    const refusal =
+      (server.redirects ? redirection(connection, [request.byteString(1)]) : null) ?? writeRefusal(connection);
+    if (refusal !== null) return replies.refuse(command, refusal, nowMs);
+    if (blockedCalls.size > 0) this.#mayHaveWoken ||= blockedCalls.awaits(keyspace, [request.byteString(1)]);
+    const { name } = command;
+    const token = replies.open(command, LIGHT_PLAN, nowMs);
+    if (keyspace.call?.(name, request, connection, token) === true) return;
+    keyspace.submit(callCommand(name, request, keyspace.limits), connection, token);
   }
 
   #read(command: AnyReadCommand, nowMs: number): void {

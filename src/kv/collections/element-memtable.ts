@@ -1,6 +1,6 @@
 import { Memtable } from '../memtable.js';
 import { PROGRESS_CHANGES } from '../overlay.js';
-import { detach, VIEW_BYTES_MAX } from './record-slabs.js';
+import { copyInto, detach, VIEW_BYTES_MAX } from './record-slabs.js';
 
 /** The number of new entries whose values are worth a block, up to the size of a slab's views. */
 const BULK_ENTRIES = 256;
@@ -14,12 +14,18 @@ const LISTED = -1;
  * The memtable of the element map. A value is an object of its own, which takes more heap than most records have bytes,
  * and which the garbage collector copies twice. The values that one log entry adds in bulk share blocks instead, and so
  * do its tiny ones. A block is immutable, so a value that is overwritten stays in it (see `freedBytesAt`).
+ *
+ * A mutable value is a tree node with spare capacity, which commands edit in place (direct-writes.ts). It is copied on
+ * write: `valueAt` marks it as shared, and the next edit replaces it with a copy.
  */
 export class ElementMemtable extends Memtable<Uint8Array> {
   protected readonly entryBytes = 8;
   /** The value of each entry, or the block that holds it. */
   readonly #values: (Uint8Array | null)[] = [];
-  /** The start and the end of each value in its block. The end is 0 or LISTED for a value outside a block. */
+  /**
+   * The start and the end of each value in its block. Outside a block the end is 0 or LISTED, and the first number is
+   * the capacity of a mutable value, negated once the value is shared, or else 0.
+   */
   #spans = NO_SPANS;
   #objects = 0;
   /** The entries from this number on are new in the current log entry, and in no block yet. */
@@ -32,6 +38,26 @@ export class ElementMemtable extends Memtable<Uint8Array> {
   }
 
   valueAt(entry: number): Uint8Array | null {
+    if (this.isMutableAt(entry)) this.#spans[2 * entry] = -this.#capacityAt(entry);
+    return this.borrowAt(entry);
+  }
+
+  isMutableAt(entry: number): boolean {
+    return (this.#spans[2 * entry] as number) > 0 && (this.#spans[2 * entry + 1] as number) <= 0;
+  }
+
+  /** The capacity of a value outside a block; 0 unless it was stored as mutable. */
+  #capacityAt(entry: number): number {
+    return Math.abs(this.#spans[2 * entry] as number);
+  }
+
+  /** Replaces a mutable value with another view of its capacity. */
+  resizeAt(entry: number, value: Uint8Array): void {
+    this.#values[entry] = value;
+  }
+
+  /** Like `valueAt`, but the value is valid only until the next write. */
+  borrowAt(entry: number): Uint8Array | null {
     const value = this.#values[entry] as Uint8Array | null;
     const end = this.#spans[2 * entry + 1] as number;
     return end > 0 ? (value as Uint8Array).subarray(this.#spans[2 * entry], end) : value;
@@ -39,10 +65,12 @@ export class ElementMemtable extends Memtable<Uint8Array> {
 
   /** The bytes that overwriting an entry releases: none of a value in a block. */
   freedBytesAt(entry: number): number {
-    return (this.#spans[2 * entry + 1] as number) > 0 ? 0 : (this.#values[entry]?.length ?? 0);
+    if ((this.#spans[2 * entry + 1] as number) > 0) return 0;
+    return Math.max(this.#capacityAt(entry), this.#values[entry]?.length ?? 0);
   }
 
-  store(entry: number, value: Uint8Array | null): void {
+  /** With a `capacity`, the value is mutable: nothing else refers to that many bytes from its start. */
+  store(entry: number, value: Uint8Array | null, capacity = 0): void {
     const values = this.#values;
     if (2 * entry === this.#spans.length) {
       const spans = new Int32Array(4 * entry + 8);
@@ -52,6 +80,7 @@ export class ElementMemtable extends Memtable<Uint8Array> {
     const end = this.#spans[2 * entry + 1] as number;
     if (end <= 0 && entry < values.length && values[entry] !== null) this.#objects--;
     values[entry] = value;
+    this.#spans[2 * entry] = capacity;
     if (value !== null) this.#objects++;
     if (entry >= this.#firstNew) {
       if (values.length - this.#firstNew >= BULK_ENTRIES) this.#settle(this.#takeNew([]), VIEW_BYTES_MAX);
@@ -86,7 +115,7 @@ export class ElementMemtable extends Memtable<Uint8Array> {
     let bytes = 1;
     for (const entry of entries) {
       const length = values[entry]?.length ?? Number.POSITIVE_INFINITY;
-      if (length > bytesMax) continue;
+      if (length > bytesMax || this.#capacityAt(entry) > 0) continue;
       count++;
       bytes += length;
     }
@@ -95,8 +124,10 @@ export class ElementMemtable extends Memtable<Uint8Array> {
     let end = 1;
     for (const entry of entries) {
       const value = values[entry] as Uint8Array | null;
-      if (block === null || value === null || value.length > bytesMax) {
-        values[entry] = value && detach(value);
+      const capacity = this.#capacityAt(entry);
+      if (block === null || value === null || value.length > bytesMax || capacity > 0) {
+        values[entry] = value && (capacity > 0 ? copyInto(new Uint8Array(capacity), value) : detach(value));
+        this.#spans[2 * entry] = capacity;
         this.#spans[2 * entry + 1] = 0;
         continue;
       }

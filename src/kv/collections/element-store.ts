@@ -1,3 +1,4 @@
+import type { KeyProbe } from '../../../native-like/key-table/index.js';
 import { Cache, type CacheBudget } from '../cache.js';
 import { localError } from '../containment.js';
 import type { LayerCursor } from '../layer-cursor.js';
@@ -8,6 +9,7 @@ import type { SubRecord } from './collection.js';
 import { FIRST_ID, NEXT_ID_KEY, nextIdOf, prefixOf } from './elements.js';
 import type { ElementChanges, ElementReader, ElementScan } from './elements.js';
 import { ElementMemtable } from './element-memtable.js';
+import { allocateRecord, copyInto } from './record-slabs.js';
 
 const ELEMENTS: LayerCodec<Uint8Array> = {
   prefix: PREFIX.element,
@@ -43,6 +45,10 @@ export class ElementStore implements ElementReader {
     return this.#layers;
   }
 
+  get active(): ElementMemtable {
+    return this.#layers.active;
+  }
+
   get nextId(): number {
     return this.#nextId;
   }
@@ -73,6 +79,22 @@ export class ElementStore implements ElementReader {
     }
   }
 
+  borrow(key: string): Uint8Array | null {
+    const { active, probe } = this.#layers;
+    const entry = active.find(probe.setText(key));
+    return entry < 0 ? this.get(key) : active.borrowAt(entry);
+  }
+
+  /** The record in the active memtable; undefined if the layers below decide. */
+  activeValue(key: string): Uint8Array | null | undefined {
+    return this.active.get(this.#layers.probe.setText(key));
+  }
+
+  /** The record that the layers below the active memtable have. */
+  valueBelow(key: string): Uint8Array | null {
+    return this.#layers.peekBelow(key);
+  }
+
   scan(range: ElementScan, above: readonly Overlay<Uint8Array>[] = []): SubRecord[] {
     return readRecords(() => this.#layers.cursor(range.start, range.end, range.reverse, above), range);
   }
@@ -94,14 +116,24 @@ export class ElementStore implements ElementReader {
 
   /** Writes a record other than the next id; null deletes it. */
   set(key: string, value: Uint8Array | null): void {
-    const { active, probe } = this.#layers;
-    const found = active.find(probe.setText(key));
-    const growth = Math.max(0, (value?.length ?? 0) - (found < 0 ? 0 : active.freedBytesAt(found)));
+    this.#store(this.#layers.probe.setText(key), value, 0);
+  }
+
+  /** Replaces a record with a mutable copy of `capacity` bytes, and returns its entry in the active memtable. */
+  setMutable(probe: KeyProbe, value: Uint8Array, capacity: number): number {
+    return this.#store(probe, copyInto(allocateRecord(capacity), value), capacity);
+  }
+
+  #store(probe: KeyProbe, value: Uint8Array | null, capacity: number): number {
+    const { active } = this.#layers;
+    const found = active.find(probe);
+    const growth = Math.max(0, Math.max(capacity, value?.length ?? 0) - (found < 0 ? 0 : active.freedBytesAt(found)));
     const entry = found < 0 ? active.add(probe) : found;
-    active.store(entry, value);
+    active.store(entry, value, capacity);
     if (value === null) this.hasDeletes = true;
     active.writtenBytes += growth;
-    this.valueBytes += found < 0 ? key.length + growth : growth;
+    this.valueBytes += found < 0 ? probe.end - probe.start + growth : growth;
+    return entry;
   }
 
   /** Copies the values that were committed since the last call out of their slabs (record-slabs.ts). */

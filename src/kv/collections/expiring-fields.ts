@@ -12,7 +12,7 @@ import { assertDefined } from '../../base/assert.js';
 import { SegmentedMap } from '../../base/segmented-map.js';
 import { markKey } from '../marks.js';
 import type { Collection, SubKey } from './collection.js';
-import { CountedTree, type TreeEdit } from './counted-tree.js';
+import { CountedTree, type TreeMove } from './counted-tree.js';
 import { EXPIRY_FIELD } from './field-expiry.js';
 import { MemberTable, type Entry, type EntryPage } from './member-table.js';
 import { HEAP, sortMetered } from './meter.js';
@@ -25,7 +25,7 @@ const SEPARATOR_BYTES = 16;
 /** The measured costs of decoding a field's expiry, and of noting a move or turning it into an edit. */
 const WORK = { decoded: 60, move: 250 } as const;
 /** The heap of a move until its edit is applied. */
-const MOVE_HEAP_BYTES = HEAP.entry + 2 * HEAP.string + 2 * HEAP.object + HEAP.bytes;
+const MOVE_HEAP_BYTES = HEAP.entry + 2 * HEAP.string + 3 * HEAP.object + HEAP.bytes;
 
 export interface ExpiringEntry extends Entry {
   readonly expiresAtMs: number;
@@ -140,18 +140,14 @@ export class ExpiringFields {
     moves.set(element, (moves.get(element) ?? 0) + delta);
   }
 
-  /** Applies the moves to the tree in one pass, which copies each node once. */
   #applyMoves(moves: SegmentedMap<string, number>): void {
-    const edits: TreeEdit[] = [];
+    const net: (TreeMove & { readonly text: string })[] = [];
     for (const text of sortMetered([...moves.keys()], this.#collection, (one, other) => (one < other ? -1 : 1))) {
       this.#collection.chargeLocal(WORK.move);
       const delta = moves.get(text) ?? 0;
-      if (delta === 0) continue;
-      const element = latin1ToBytes(text);
-      const index = this.#tree.lowerBound(element);
-      edits.push(delta > 0 ? { index, count: 0, values: [element] } : { index, count: 1, values: [] });
+      if (delta !== 0) net.push({ delta, text });
     }
-    this.#tree.edit(edits);
+    this.#tree.move(net, ({ text }) => latin1ToBytes(text));
   }
 
   /** Deletes up to `limit` expired fields, earliest first, without reading their values. Returns their number. */

@@ -10,7 +10,7 @@
 import { assertDefined } from '../../base/assert.js';
 import type { Prng } from '../../base/prng.js';
 import type { Collection } from './collection.js';
-import { CountedTree, type TreeEdit } from './counted-tree.js';
+import { CountedTree } from './counted-tree.js';
 import {
   ELEMENT_BYTES_MAX_FIELD,
   LENGTH_MAX_FIELD,
@@ -19,7 +19,7 @@ import {
   type Entry,
   type EntryPage,
 } from './member-table.js';
-import { ALLOCATION_WORK, expectRecords, HEAP, mapMetered, sortMetered, type Meter } from './meter.js';
+import { expectRecords, HEAP, mapMetered, sortMetered, type Meter } from './meter.js';
 import { sampleIndexes } from './sampling.js';
 
 const TABLE_PREFIX = 0x6d;
@@ -234,20 +234,22 @@ export class SortedSet {
   /** Applies insertions and removals to the tree in one pass. Those of the same element cancel each other. */
   #move(moves: Move[]): void {
     sortByScore(moves, this.collection);
-    const edits: TreeEdit[] = [];
+    const net: Move[] = [];
     for (let at = 0; at < moves.length;) {
       const move = moves[at++] as Move;
       let delta: number = move.delta;
       for (; at < moves.length && compare(move, moves[at] as Move) === 0; at++) delta += (moves[at] as Move).delta;
       if (delta === 0) continue;
-      this.collection.chargeLocal(2 * ALLOCATION_WORK);
-      this.collection.hold(2 * HEAP.object + (delta > 0 ? ELEMENT_HEAP_BYTES : 0));
-      const element = elementOf(move.score, move.member);
-      const index = this.#tree.lowerBound(element);
-      edits.push(delta > 0 ? { index, count: 0, values: [element] } : { index, count: 1, values: [] });
+      this.collection.hold(HEAP.slot + 2 * HEAP.object + (delta > 0 ? ELEMENT_HEAP_BYTES : 0));
+      // The moves of one element alternate, and the sort is stable, so the first has the sign of their sum.
+      net.push(move);
     }
-    if (edits.length > 0) this.#tree.edit(edits);
+    if (net.length > 0) this.#tree.move(net, elementOfMove);
   }
+}
+
+function elementOfMove({ member, score }: Move): Uint8Array {
+  return elementOf(score, member);
 }
 
 /** Sorts by score, then by member. The charge is the worst case, since the comparisons depend on the version of V8. */
@@ -257,7 +259,9 @@ export function sortByScore(entries: ScoredMember[], meter: Meter): void {
   for (const { member } of entries) bytes += member.length;
   const rounds = 32 - Math.clz32(entries.length - 1);
   meter.charge(rounds * (WORK.comparison * entries.length + Math.floor(bytes / WORK.comparedBytesPerUnit)));
-  sortMetered(entries, meter, compare, memberBytesOf);
+  // A change of one score has two moves, and the setup of `Array.prototype.sort` costs more than their edit.
+  if (entries.length > 2) sortMetered(entries, meter, compare, memberBytesOf);
+  else if (compare(entries[0] as ScoredMember, entries[1] as ScoredMember) > 0) entries.reverse();
 }
 
 function memberBytesOf({ member }: ScoredMember): number {

@@ -1,5 +1,5 @@
 /**
- * The nodes of a CountedTree. A node is an immutable array of byte strings in one buffer, with big-endian numbers:
+ * The nodes of a CountedTree. A node is an array of byte strings in one buffer, with big-endian numbers:
  *
  *   height u8 | n u16 | (n - 1) × u16: the start of each entry after the first, within the payload | payload
  *
@@ -27,7 +27,9 @@ export type Filling = 'from-left' | 'from-right' | 'evenly';
 const ID_BYTES = 6;
 const COUNT_BYTES = 5;
 const SEPARATOR_AT = ID_BYTES + COUNT_BYTES;
-const OFFSET_BYTES = 2;
+export const OFFSET_BYTES = 2;
+/** A node that shrinks below this share of the node size merges with a neighbour that has room. */
+export const UNDERFULL_SHARE = 1 / 3;
 /** The size of a node is this plus, for each entry, its bytes and OFFSET_BYTES. */
 const OVERHEAD_BYTES = 1;
 /** Below this length, a loop copies faster than `set` with a new view. */
@@ -106,10 +108,41 @@ export function copyOf(node: Node): Node {
   return copied;
 }
 
-/** Changes a child's count in a node that has not been stored yet. */
+/** Changes a child's count in a node that no reader holds. */
 export function addToChildCount(node: Node, entry: number, growth: number): void {
   const at = startOf(node, entry) + ID_BYTES;
   writeCount(node, at, readCount(node, at) + growth);
+}
+
+/**
+ * Replaces `count` entries from `at` on with `value`, within the node's buffer, and returns a view of the result. No
+ * reader may hold the node, its buffer must have room behind it, and an entry must remain.
+ */
+export function spliced(node: Node, at: number, count: 0 | 1, value: Uint8Array | null): Node {
+  const entries = entryCount(node);
+  const payload = startOf(node, 0);
+  const start = startOf(node, at);
+  const end = startOf(node, at + count);
+  const added = (value === null ? 0 : 1) - count;
+  const shift = OFFSET_BYTES * added;
+  const growth = (value === null ? 0 : value.length) - (end - start);
+  const result = new Uint8Array(node.buffer, node.byteOffset, node.length + shift + growth);
+  const bytes = result.length > node.length ? result : node;
+  const offsetAt = OVERHEAD_BYTES + OFFSET_BYTES * at;
+  const laterAt = offsetAt + OFFSET_BYTES * count;
+  // The first entry's offset moves like any other, so it takes the place of the count for now.
+  writeShort(bytes, OVERHEAD_BYTES, 0);
+  for (let next = laterAt; next < payload; next += OFFSET_BYTES)
+    writeShort(bytes, next, readShort(bytes, next) + growth);
+  if (shift < 0) bytes.copyWithin(laterAt + shift, laterAt, start);
+  bytes.copyWithin(end + shift + growth, end, node.length);
+  if (shift > 0) bytes.copyWithin(laterAt + shift, laterAt, start);
+  if (value !== null) {
+    writeShort(bytes, offsetAt, start - payload);
+    bytes.set(value, start + shift);
+  }
+  writeShort(bytes, OVERHEAD_BYTES, entries + added);
+  return result;
 }
 
 /** The sum of the counts of an inner node's first `entries` children. */
@@ -125,6 +158,17 @@ export function countBefore(node: Node, entries: number): number {
 /** The offset of an entry's key: the element in a leaf, the separator in an inner node. */
 export function keyStartOf(node: Node, entry: number): number {
   return startOf(node, entry) + (heightOf(node) === 0 ? 0 : SEPARATOR_AT);
+}
+
+/** Compares an entry's key with the first `keyLength` bytes of `key`. */
+export function compareKey(node: Node, entry: number, key: Uint8Array, keyLength: number): number {
+  const start = keyStartOf(node, entry);
+  const length = startOf(node, entry + 1) - start;
+  for (let at = 0; at < length && at < keyLength; at++) {
+    const order = (node[start + at] as number) - (key[at] as number);
+    if (order !== 0) return order;
+  }
+  return length - keyLength;
 }
 
 /** Builds the parent's entry for `child`. Its separator is the first `keyBytes` of the child's first element. */

@@ -17,7 +17,7 @@ import { LIMITS } from '../../base/limits.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { putOperation } from '../../kv/batch-builder.js';
 import { keysOfCommand } from '../../commands/command-keys.js';
-import type { Command, CommandResult, KeyString, ValueRef } from '../../kv/types.js';
+import type { CallWords, Command, CommandResult, KeyString, ValueRef } from '../../kv/types.js';
 import { keptCommand } from './kept-command.js';
 import type { LineageTracker } from './position/lineage-tracker.js';
 import { lineageOf, locate, seenOfMarks } from './position/position.js';
@@ -137,6 +137,10 @@ export class RoutedKeyspace implements Keyspace {
     if (located !== null) return this.#target.put(key, value, waiter, token, located);
     const operation = putOperation(key, value);
     this.submit({ operations: [operation] }, waiter, token, options);
+  }
+
+  call(name: string, words: CallWords, waiter: WriteWaiter, token: number): boolean {
+    return this.#held === null && this.#target.call?.(name, words, waiter, token) === true;
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {

@@ -9,18 +9,20 @@ import { LIMITS } from '../../../base/limits.js';
 import { stringOf, wordOf } from '../../../commands/arguments.js';
 import type { Arguments, CallSpec, OperationContext, OperationForm } from '../../../commands/definition.js';
 import { FALLBACKS } from '../../../commands/fallbacks.js';
+import { LIGHT } from '../../../commands/light.js';
 import { readCall } from '../../../commands/read.js';
 import { isError, WRONG_TYPE, type ErrorReply } from '../../../commands/replies.js';
 import { COMPARISON_LEVEL } from '../../../commands/strings.js';
 import { callNamed, COLLECTIONS_LEVEL, keysOf, sizeError, type SizeLimits } from '../../../commands/table.js';
 import type { Reply } from '../../../commands/types.js';
+import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { CallRequest, Calls, CommandResult, Item, KvReader } from '../../../kv/types.js';
 import { merges, runsCalls } from '../../../replica/capabilities.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { collectionPartitions, partitionCount } from '../../call-checks.js';
 import { awaitsMerge, orderNeededBy, type EngineNeed } from '../../leaderless.js';
-import { keyspaceOf, type Client } from '../client.js';
+import { keyspaceOf, levelOf, type Client } from '../client.js';
 import { Refusal } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
@@ -116,12 +118,30 @@ function planWrite(spec: CallSpec, request: Request, keyspace: Keyspace, router:
   return { operations: NO_OPERATIONS, command, need, oldValueKey, answer: answerCall };
 }
 
+/** What the reply slot of a light call keeps. */
+export const LIGHT_PLAN: WritePlan = { operations: NO_OPERATIONS, answer: answerCall };
+
+function lightFormOf({ isLight, level, toOperations }: CallSpec): Pick<WriteCommand, 'isLightCall'> {
+  if (isLight === undefined || toOperations !== undefined) return {};
+  const levelMin = Math.max(level, ADMISSION_LEVEL);
+  return {
+    isLightCall(request, { keyBytes, valueBytes }, client) {
+      const last = request.count - 1;
+      const bytes = request.byteLength(1);
+      if (last > LIGHT.argumentsMax || bytes === 0 || bytes > keyBytes || levelOf(client) < levelMin) return false;
+      if (request.end(last) - request.start(1) > Math.min(valueBytes, LIGHT.argumentBytesMax)) return false;
+      return isLight === true || isLight(request.argumentsAfter(0));
+    },
+  };
+}
+
 export function writeCommandOf(spec: CallSpec): WriteCommand {
   const availability = availabilityOf(spec);
   return {
     ...spec,
     ...availability,
     kind: 'write',
+    ...lightFormOf(spec),
     plan: (request, _limits, keyspace, client) =>
       availability.unavailable?.(client, request) ?? planWrite(spec, request, keyspace, client.server.router),
   };

@@ -96,6 +96,8 @@ export interface WriteCommand extends CommandFacts {
   across?(client: Client, request: Request): LaterCommand | null;
   /** Returns false if the command must wait for some of the connection's `pending` replies. */
   isReady?(client: Client, pending: number): boolean;
+  /** True if the request is a light call (commands/light.ts) within all limits, which needs no plan where there is a leader. */
+  isLightCall?(request: Request, limits: SizeLimits, client: Client): boolean;
   plan(request: Request, limits: SizeLimits, keyspace: Keyspace, client: Client): WritePlan | Refusal;
 }
 

@@ -113,6 +113,11 @@ export abstract class GroupKeyspace implements Keyspace, GroupAdmin {
     return refusal ?? disks.laggingRefusal ?? disks.refusal('writeBytes', loggedBytesOf(command));
   }
 
+  /** True if every write is admitted, whatever its size. */
+  protected get hasAmpleRoom(): boolean {
+    return (this.#options.full?.() ?? null) === null && this.disks?.rooms.areAmple !== false;
+  }
+
   #admitBytes(loggedBytes: number): KvorumError | null {
     const { disks } = this;
     if (disks === null || disks.rooms.areAmple) return null;

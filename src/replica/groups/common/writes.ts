@@ -2,7 +2,8 @@ import type { Clock } from '../../../base/clock.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
-import { BATCH_WEIGHT, weightOf } from '../../../commands/weight.js';
+import { BATCH_WEIGHT, weightOf, weightOfLight } from '../../../commands/weight.js';
+import type { LightCall } from '../../../kv/batch-builder.js';
 import type { BatchCompressor } from '../../../kv/compressed-batch.js';
 import { BatchBuilder } from '../../../state-machine/index.js';
 import type { Command, CommandResult, KvReader, PutValue, ResultSink, ValueRef } from '../../../kv/types.js';
@@ -168,6 +169,19 @@ export abstract class Writes implements ResultSink {
     }
     this.#weight += weightOf(command);
     this.#enqueued(waiter, token, level, seenCounter);
+    this.#sealIfHeavy();
+  }
+
+  /** Adds a light call to the open batch of a leader-based group. */
+  call(call: LightCall, waiter: WriteWaiter, token: number): void {
+    if (this.#stopped !== null) return waiter.onError(token, this.#stopped);
+    this.#builder.addCall(call);
+    this.#weight += weightOfLight(call.words.count - 1);
+    this.#enqueued(waiter, token);
+    this.#sealIfHeavy();
+  }
+
+  #sealIfHeavy(): void {
     if (this.#weight >= BATCH_WEIGHT && this.#sealedBatches < WEIGHED_BATCHES_MAX) this.seal();
   }
 

@@ -3,7 +3,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
 import { needsTime } from '../../../state-machine/index.js';
 import { copyOfValue } from '../../../kv/byte-writer.js';
-import type { Command, KvReader, PutValue, ValueRef } from '../../../kv/types.js';
+import type { CallWords, Command, KvReader, PutValue, ValueRef } from '../../../kv/types.js';
 import type { ChangeFeed } from '../../change-feed.js';
 import type { StateCopy } from '../../group-admin.js';
 import { httpUrlLike } from '../../member-url.js';
@@ -22,6 +22,8 @@ import { withChannelRights } from './channel-rights.js';
 import { isStillAllowed } from '../common/session-waits.js';
 import type { GroupLevel } from './group-level.js';
 import type { WriteLevels } from './write-levels.js';
+import type { LightCall } from '../../../kv/batch-builder.js';
+import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
 
 export interface OrderedKeyspaceOptions extends GroupKeyspaceOptions {
@@ -37,6 +39,7 @@ export interface OrderedKeyspaceOptions extends GroupKeyspaceOptions {
 interface KeyspaceMember {
   readonly writes: {
     put(key: ValueRef, value: PutValue, waiter: WriteWaiter, token: number): void;
+    call(call: LightCall, waiter: WriteWaiter, token: number): void;
     submit(command: Command, waiter: WriteWaiter, token: number): void;
     read(waiter: ReadWaiter, token: number): boolean;
   };
@@ -45,7 +48,7 @@ interface KeyspaceMember {
   readonly levels: Pick<WriteLevels, 'begin'>;
   readonly feed: ChangeFeed;
   readonly disks: GroupDisks | null;
-  readonly groupLevel: Pick<GroupLevel, 'stamp'>;
+  readonly groupLevel: Pick<GroupLevel, 'current' | 'stamp'>;
   copy(): Promise<StateCopy>;
   asRetry(command: Command): Command;
 }
@@ -98,6 +101,15 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
       const copies = [copyOf(key), { ...copyOf(value), ttlMs }] as const;
       this.whenSeen(options, answered, token, () => writes.put(...copies, answered, token));
     }
+  }
+
+  call(name: string, words: CallWords, waiter: WriteWaiter, token: number): boolean {
+    const { groupLevel, writes } = this.#member;
+    const level = groupLevel.current;
+    if (level < ADMISSION_LEVEL || (this.can.writeQuorum && this.leaderId !== this.#options.self)) return false;
+    if (this.refusal() !== null || !this.hasAmpleRoom) return false;
+    writes.call({ name, words, level, limits: this.limits }, waiter, token);
+    return true;
   }
 
   submit(given: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {

@@ -6,7 +6,7 @@ import type { KeyspaceConfig } from '../../../config/topology.js';
 import { byPartition } from '../../../cluster/placement.js';
 import { putOperation } from '../../../kv/batch-builder.js';
 import { PROGRESS_ARGUMENTS } from '../../../kv/command-fields.js';
-import type { Command, KeyString, ValueRef } from '../../../kv/types.js';
+import type { CallWords, Command, KeyString, ValueRef } from '../../../kv/types.js';
 import { runsCalls } from '../../capabilities.js';
 import type {
   Capabilities,
@@ -139,6 +139,15 @@ export class PartitionedKeyspace implements Keyspace {
       return;
     }
     group.put(key, value, this.#answeredBy(group, partition, waiter), token, seenOf(partition, options));
+  }
+
+  call(name: string, words: CallWords, waiter: WriteWaiter, token: number): boolean {
+    const key = { source: words.buffer, start: words.start(1), end: words.end(1) };
+    const partition = partitionOfBytes(key, this.#groups.length, this.partitions.hashSeed);
+    const group = this.#serving(partition);
+    return (
+      !this.#mayRedirect(group) && group.call?.(name, words, this.#answeredBy(group, partition, waiter), token) === true
+    );
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {

@@ -13,7 +13,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import { putOperation } from '../../../kv/batch-builder.js';
-import type { Command, KeyString, KvReader, PutValue, ValueRef } from '../../../kv/types.js';
+import type { CallWords, Command, KeyString, KvReader, PutValue, ValueRef } from '../../../kv/types.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { GroupKeyspace } from '../../groups/common/keyspace.js';
 import { isStillAllowed } from '../../groups/common/session-waits.js';
@@ -55,7 +55,7 @@ export class RepairableGroup implements PartitionKeyspace {
   readonly #config: KeyspaceConfig;
   readonly #remote: RemotePartition;
   #member: AnyMember | undefined;
-  #local: GroupKeyspace;
+  #local: GroupKeyspace & Pick<Keyspace, 'call'>;
   /** Whether requests go straight to the local member: they are neither forwarded nor held. */
   #isDirect: boolean;
   /** Whether requests are forwarded, or were before the switch in progress. */
@@ -217,6 +217,10 @@ export class RepairableGroup implements PartitionKeyspace {
   put(key: ValueRef, value: PutValue, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     if (this.#isDirect) this.#local.put(key, value, waiter, token, options);
     else this.submit({ operations: [putOperation(key, value)] }, waiter, token, options);
+  }
+
+  call(name: string, words: CallWords, waiter: WriteWaiter, token: number): boolean {
+    return this.#isDirect && this.#local.call?.(name, words, waiter, token) === true;
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
