@@ -1,12 +1,13 @@
 /** Parsers for the arguments of commands, as strict as those of Redis. */
 import type { Meter } from '../kv/collections/meter.js';
-import { parseInt64 } from '../kv/integer.js';
+import { DOUBLE_DIGITS, parseInt64 } from '../kv/integer.js';
 import { recentString } from '../kv/recent-strings.js';
 import type { Item, KeyString } from '../kv/types.js';
 
 const NUL = '\0';
 /** An upper bound for the length of an option name. */
 const WORD_BYTES_MAX = 64;
+const ZERO = 0x30;
 const UPPER_A = 0x41;
 const UPPER_Z = 0x5a;
 const CASE_BIT = 0x20;
@@ -107,7 +108,21 @@ function scaleHexadecimal(digits: string, exponent: number): number {
 
 /** The argument as a double, such as a score; null if Redis would not accept it: NaN, spaces, or out of range. */
 export function doubleOf(argument: Uint8Array | undefined): number | null {
-  return argument === undefined ? null : parseDouble(stringOf(argument), true);
+  return argument === undefined ? null : (naturalOf(argument) ?? parseDouble(stringOf(argument), true));
+}
+
+/** Parses the usual score, a few digits, without a string; null for anything else. */
+function naturalOf(argument: Uint8Array): number | null {
+  const { length } = argument;
+  if (length === 0 || length > DOUBLE_DIGITS) return null;
+  meter?.chargeLocal(PARSING_WORK.argument);
+  let value = 0;
+  for (let at = 0; at < length; at++) {
+    const digit = (argument[at] as number) - ZERO;
+    if (digit < 0 || digit > 9) return null;
+    value = 10 * value + digit;
+  }
+  return value;
 }
 
 /**

@@ -18,6 +18,8 @@ import type { Reply, Transaction } from './types.js';
 
 // ZADD and ZINCRBY
 
+const NINE = 0x39;
+
 type AddOptions = Record<'nx' | 'xx' | 'gt' | 'lt' | 'ch' | 'incr', boolean>;
 
 interface AddRequest {
@@ -29,10 +31,15 @@ function isAddOption(name: string): name is keyof AddOptions {
   return name === 'nx' || name === 'xx' || name === 'gt' || name === 'lt' || name === 'ch' || name === 'incr';
 }
 
+/** Spares a score its conversion to a word: options begin with a letter. */
+function optionOf(argument: Uint8Array | undefined): string {
+  return (argument?.[0] ?? 0) <= NINE ? '' : wordOf(argument);
+}
+
 function parseAdd(args: Arguments, incr: boolean): AddRequest | ErrorReply {
   const options: AddOptions = { nx: false, xx: false, gt: false, lt: false, ch: false, incr };
   let at = 1;
-  for (let name = wordOf(args[at]); isAddOption(name); name = wordOf(args[++at])) options[name] = true;
+  for (let name = optionOf(args[at]); isAddOption(name); name = optionOf(args[++at])) options[name] = true;
   const words = args.length - at;
   if (words === 0 || words % 2 === 1) return SYNTAX_ERROR;
   const { gt, lt, nx, xx } = options;

@@ -43,8 +43,8 @@ export class BatchReader {
   readonly #batch: ByteReader;
   /** A reader for the current command, reused so that a put allocates nothing. */
   readonly #inner: ByteReader;
-  /** The buffer of `source`, whose getter V8 does not inline. */
-  #memory: ArrayBufferLike | null = null;
+  /** The memory of `source`, whose getters V8 does not inline. */
+  #memory: Pick<Uint8Array, 'buffer' | 'byteOffset'> | null = null;
 
   /** Starts at the command field at offset `start`. Throws DecodeError for a damaged compressed batch. */
   constructor(payload: Uint8Array, start = 0) {
@@ -131,18 +131,19 @@ export class BatchReader {
     if (!this.#matchByte(COMMAND.valueBytes)) return null;
     const valueBytes = inner.varint();
     // These flags matter only to scripts and to the leader's run.
-    for (const flag of CALL_FLAGS)
-      if (inner.end - inner.at > 1 && source[inner.at] === flag && source[inner.at + 1] === 1) inner.at += 2;
+    if (!inner.done)
+      for (const flag of CALL_FLAGS)
+        if (inner.end - inner.at > 1 && source[inner.at] === flag && source[inner.at + 1] === 1) inner.at += 2;
     if (!inner.done) return null;
     inner.at = start;
     if (!this.#matchByte(CALL.name)) return null;
     const name = recentString(source, inner.take(inner.varint()), inner.at);
     const args: Uint8Array[] = [];
-    const memory = (this.#memory ??= source.buffer);
+    const { buffer, byteOffset } = (this.#memory ??= { buffer: source.buffer, byteOffset: source.byteOffset });
     while (inner.at < end) {
       if (args.length === argumentsMax || !this.#matchByte(CALL.arguments)) return null;
       const length = inner.varint();
-      args.push(new Uint8Array(memory, source.byteOffset + inner.take(length), length));
+      args.push(new Uint8Array(buffer, byteOffset + inner.take(length), length));
     }
     return inner.at === end ? { name, args, keyBytes, valueBytes } : null;
   }

@@ -8,7 +8,7 @@ const MINUS = 0x2d;
 const ZERO = 0x30;
 const NINE = 0x39;
 /** The most decimal digits of an integer that a double always holds exactly. */
-const DOUBLE_DIGITS = 15;
+export const DOUBLE_DIGITS = 15;
 
 export function isInt64(value: bigint): boolean {
   return value >= MIN && value <= MAX;
