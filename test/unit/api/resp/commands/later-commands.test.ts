@@ -96,7 +96,7 @@ t.test('INFO counts expired fields, and the hashes that have expiring ones', asy
 });
 
 t.test('with CLIENT NO-TOUCH only TOUCH resets the idle time of a key that is read', async (t) => {
-  let nowMs = performance.now();
+  let nowMs = Math.ceil(performance.now());
   t.capture(performance, 'now', () => nowMs);
   const { expect } = await openRespSession(t);
   await expect([['MSET a 1 b 1 c 1', OK]]);
