@@ -47,7 +47,7 @@ const VERSION = 2;
 const EXPIRES_AT_MS = 3;
 const NUMBERS = 4;
 const FIRST_CAPACITY = 16;
-/** The memory of a change besides its key and value. */
+/** The memory of a change besides its key and value, or of a payload of plain puts besides its bytes. */
 const CHANGE_BYTES = 128;
 /** Bytes of changes that may accumulate between two calls of `trim`: one request of the largest size. */
 const UNTRIMMED_BYTES_MAX = LIMITS.requestBytes;
@@ -104,7 +104,7 @@ export class ChangeHistory {
   /** Records a plain put, on the hot path. `start` is the offset of the command's field in `payload`. */
   put(payload: Uint8Array, start: number, createRevision: Revision, version: number, expiresAtMs: number): void {
     if (payload !== this.#payload) {
-      const bytes = payload === this.#counted ? 0 : payload.length;
+      const bytes = payload === this.#counted ? 0 : CHANGE_BYTES + payload.length;
       this.#rows.push(this.last + 1, bytes, null, payload);
       this.#bytes += bytes;
       this.#payload = this.#counted = payload;

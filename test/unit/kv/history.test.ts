@@ -118,6 +118,16 @@ t.test('the last changes lead from one state to the next, however much was forgo
   t.end();
 });
 
+t.test('the payload of a lone put counts its objects too', (t) => {
+  const machine = fresh();
+  const history = machine.keepHistory();
+  const payload = () => batchOf({ operations: [put('a', 'x')] });
+  for (let count = 0; count < 1000; count++) machine.applyBatch(payload(), null);
+  history.trim(Infinity, 100 * (128 + payload().length));
+  t.same([history.first, history.last], [901, 1000]);
+  t.end();
+});
+
 t.test('bytes are bounded as well', (t) => {
   const machine = fresh();
   const history = machine.keepHistory();
