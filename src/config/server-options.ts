@@ -156,8 +156,8 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     doc:
       'The maximum WAL bytes that a replica writes between memtable flushes, for all keyspaces together; at twice ' +
       'as many, writes stall. A partition flushes sooner: after 110,000 changed keys, or when its WAL reaches ' +
-      '48 MiB, 1 KiB per changed key and 1/64 of its size. This bounds the memtables and the log replayed at ' +
-      'restart; docs/storage.md estimates disk usage.',
+      '48 MiB, 1 KiB per changed key and 1/64 of its size (after a minute: 4 MiB and 1/64). This bounds the ' +
+      'memtables and the log replayed at restart; docs/storage.md estimates disk usage.',
   },
   {
     path: 'storage.cacheBytes',

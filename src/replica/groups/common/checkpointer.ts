@@ -26,6 +26,11 @@ const DUE_BYTES_MIN = 48 * 1024 * 1024;
 const DUE_OF_STATE = 1 / 64;
 const DUE_BYTES_PER_CHANGE = 1024;
 /**
+ * A log that grows slowly is flushed by age, once it has `bytesMin` and DUE_OF_STATE. It stays in memory until then, and
+ * its entries are mostly single writes, whose objects outweigh their payloads.
+ */
+const SLOW_LOG = { ageMs: 60_000, bytesMin: 4 * 1024 * 1024 } as const;
+/**
  * Writes stall when the unflushed changes fill this many memtables: the frozen one and the active one. The copy of a
  * split or a digest excludes checkpoints for long, and gets more room.
  */
@@ -136,6 +141,8 @@ export class Checkpointer implements Flushable {
   #nextCheckMs = 0;
   /** The time since which the memtable has tombstones; null while it has none that matter. */
   #deletesSinceMs: number | null = null;
+  /** The time since which the log has entries after the last checkpoint; null while it has none. */
+  #entriesSinceMs: number | null = null;
   /** No checkpoint starts before this time, after one has failed on a full disk. */
   #notBeforeMs = 0;
   /** Resumes `writeWhenSpace`; null unless it waits for `#notBeforeMs`. */
@@ -306,9 +313,15 @@ export class Checkpointer implements Flushable {
     return nowMs >= (this.#deletesSinceMs ??= nowMs) + waitMs;
   }
 
+  #isSlowLogDue(nowMs: number): boolean {
+    const logBytes = this.#retention.bytesApplied - this.#bytesAtCheckpoint;
+    if (logBytes === 0 || nowMs < (this.#entriesSinceMs ??= nowMs) + SLOW_LOG.ageMs) return false;
+    return logBytes >= Math.max(SLOW_LOG.bytesMin, this.#stateBytes * DUE_OF_STATE);
+  }
+
   /**
-   * Starts a checkpoint, however small, if this group is stalled, has old tombstones or blocks the WAL's compaction.
-   * Called at each tick.
+   * Starts a checkpoint before it is due by size, if this group is stalled, has old tombstones or an old log, or blocks
+   * the WAL's compaction. Called at each tick.
    */
   check(nowMs: number): void {
     this.#report();
@@ -317,7 +330,7 @@ export class Checkpointer implements Flushable {
     this.#watchStall(isStalled || this.#endPause !== null, nowMs);
     if (nowMs >= this.#notBeforeMs) this.#resume();
     const isNeeded = (isStalled || this.#options.member.memtables?.isFull(false) === true) && this.#unflushedBytes > 0;
-    if ((isNeeded || this.#isReclaimDue(nowMs)) && this.mayStart) this.start();
+    if ((isNeeded || this.#isReclaimDue(nowMs) || this.#isSlowLogDue(nowMs)) && this.mayStart) this.start();
     if (nowMs < this.#nextCheckMs || !this.mayStart) return;
     if (this.#retention.isEmptied || this.#options.positions().size === 0) return;
     const isTooLong = this.#retention.blocksCompaction;
@@ -500,6 +513,7 @@ export class Checkpointer implements Flushable {
     kv.thaw();
     endFlush?.(this.#takeFlushChange());
     this.#bytesAtCheckpoint = bytesApplied;
+    this.#entriesSinceMs = null;
     this.#measure();
     this.#stalledSinceMs = null;
     stats.checkpoints++;

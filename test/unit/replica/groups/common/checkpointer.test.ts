@@ -85,6 +85,29 @@ t.test('tombstones that fill no memtable are flushed after a while, unless the s
   }
 });
 
+t.test(
+  'a log that grows slowly is flushed after a minute, unless it is small in itself or beside the state',
+  async (t) => {
+    const secondsOfFlushes = async (bytesPerSecond: number, stateBytes = 0): Promise<number[]> => {
+      const store = Object.defineProperty(new MemoryCheckpoint(), 'bytes', { value: stateBytes });
+      const { apply, checkpointer } = stage(0, bytesPerSecond, {}, { store, checkpointBytes: 128 * KIB * KIB });
+      const seconds: number[] = [];
+      for (let second = 1; second <= 150; second++) {
+        apply(A, 1);
+        checkpointer.startIfDue();
+        checkpointer.check(1000 * second);
+        await checkpointer.idle();
+        if ((store.mark?.index ?? 0) > seconds.length) seconds.push(second);
+      }
+      return seconds;
+    };
+    t.same(await secondsOfFlushes(128 * KIB), [61, 122]);
+    t.same(await secondsOfFlushes(32 * KIB), [128], '4 MiB');
+    t.same(await secondsOfFlushes(128 * KIB, KIB ** 3), [128], '1/64 of the state');
+    t.same(await secondsOfFlushes(1024 * KIB), [48, 96, 144], 'a faster log gets no additional flush');
+  },
+);
+
 t.test('a checkpoint is due by the bytes that were applied', async (t) => {
   const { apply, checkpoint, checkpointer, member } = stage(0);
   apply(A, 15);
