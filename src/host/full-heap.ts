@@ -1,9 +1,9 @@
 import { constants, PerformanceObserver, type NodeGCPerformanceDetail } from 'node:perf_hooks';
-import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
-import { heapAdvice, oldSpaceBytes } from './heap.js';
+import { heapAdvice, oldSpaceBytes, tenuredBytes } from './heap.js';
 
 const MIB = 1024 * 1024;
 /** Initial estimate of heap usage: a replica with empty memtables. */
@@ -181,13 +181,6 @@ export class FullHeap {
     this.#observer.disconnect();
     clearInterval(this.#timer);
   }
-}
-
-/** The heap in use outside the young generation's semi-spaces, which are mostly garbage. */
-function tenuredBytes(): number {
-  return getHeapSpaceStatistics().reduce((sum, { space_name: name, space_used_size: bytes }) => {
-    return name === 'new_space' ? sum : sum + bytes;
-  }, 0);
 }
 
 /** Forces a full garbage collection. Node.js exposes `gc` only behind a flag, which can be set at run time. */

@@ -1,5 +1,5 @@
-import { availableParallelism, totalmem } from 'node:os';
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { totalmem } from 'node:os';
+import { getHeapSpaceStatistics, getHeapStatistics, type HeapSpaceInfo } from 'node:v8';
 import { resourceLimits, type ResourceLimits } from 'node:worker_threads';
 
 const MIB = 1024 * 1024;
@@ -71,18 +71,11 @@ export function oldSpaceBytes(): number {
   return getHeapStatistics().heap_size_limit - youngMiB * MIB;
 }
 
-/**
- * Sets V8's flags for a process with `replicas` threads, unless the user has. Call this after the threads have started:
- * changed flags invalidate V8's code cache (bundle.ts).
- */
-export function tuneGarbageCollection(replicas: number): void {
-  const isGiven = (flag: RegExp): boolean => process.execArgv.some((option) => flag.test(option));
-  // V8 counts buffers towards a heap's growth, and by default collects a small heap several times a second under write
-  // load. This lets a heap grow to four times its live size, within its limit, before the next full collection.
-  if (!isGiven(/heap[-_]growing[-_]percent/)) setFlagsFromString('--heap-growing-percent=300');
-  // Without a spare core, a scavenge would wait for helper threads that compete with the other replicas.
-  if (availableParallelism() <= replicas && !isGiven(/parallel[-_]scavenge/))
-    setFlagsFromString('--no-parallel-scavenge');
+/** The heap in use outside the young generation's semi-spaces, which are mostly garbage. */
+export function tenuredBytes(spaces: readonly HeapSpaceInfo[] = getHeapSpaceStatistics()): number {
+  return spaces.reduce((sum, { space_name: name, space_used_size: bytes }) => {
+    return name === 'new_space' ? sum : sum + bytes;
+  }, 0);
 }
 
 /**

@@ -6,6 +6,7 @@ import type { Logger } from '../base/logger.js';
 import { systemScheduler } from '../base/scheduler.js';
 import { groupsWithLeader } from '../cluster/placement.js';
 import type { Topology } from '../config/topology.js';
+import { GcModes } from './gc-modes.js';
 import { heapSizes } from './heap.js';
 import { openFilesLimit } from './open-files.js';
 import { SupervisedReplica } from './supervisor.js';
@@ -34,6 +35,8 @@ export interface LauncherOptions {
  */
 export class Launcher {
   readonly replicas: ReadonlyMap<ReplicaId, SupervisedReplica>;
+  /** Inactive until the owner of the process starts it. */
+  readonly gcModes: GcModes = new GcModes();
   readonly #watchers = new Set<() => void>();
   /** Number of groups that are expected to have a leader. */
   readonly #led: number;
@@ -63,6 +66,7 @@ export class Launcher {
           logger,
           heap,
           events: {
+            onBusy: () => this.gcModes.onBusy(),
             onChanged: () => {
               for (const watcher of this.#watchers) watcher();
             },

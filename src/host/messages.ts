@@ -52,6 +52,8 @@ export type HostToReplica =
 
 export type ReplicaToHost =
   | { readonly type: 'pong' }
+  /** The thread allocates fast, and needs the garbage collector tuned for throughput. */
+  | { readonly type: 'busy' }
   /** The replica is listening; its groups may not have leaders yet. */
   | { readonly type: 'ready'; readonly endpoints: ReplicaEndpoints; readonly recovered: RecoverySummary | null }
   /** The Redis databases, as far as the replica knows them when it starts and when it begins to serve. */

@@ -62,6 +62,8 @@ export interface NodeOptions extends Pick<LinksOptions, 'network'>, Pick<Storage
   readonly heap?: FullHeap;
   /** Speaks for the replica during long commands; given only if the replica has its thread to itself. */
   readonly standIn?: StandIn;
+  /** Called repeatedly from within a long command or a replay, which block the event loop. */
+  onLongWork?(): void;
   onRole?(role: GroupRole): void;
   /** Called once when the replica fails; the caller must then close the node. */
   onFailed?(error: KvorumError): void;
@@ -225,8 +227,14 @@ function createReplica(
     clockMemory: clockFile,
     hasSystemGroup: votes(topology),
     heapBytes: oldSpaceBytes(),
-    onBlocked: () => options.standIn?.onBlocked(),
-    onReplayProgress: () => options.heap?.checkReplay(),
+    onBlocked: (blockedMs) => {
+      if (blockedMs > 0) options.onLongWork?.();
+      options.standIn?.onBlocked();
+    },
+    onReplayProgress: () => {
+      options.onLongWork?.();
+      options.heap?.checkReplay();
+    },
     historyBytes: Math.min(topology.storage.retainBytes, heapBytes * HISTORY_SHARE),
     prng,
     logger,

@@ -5,6 +5,7 @@ import { systemScheduler } from '../base/scheduler.js';
 import { scriptLog, scriptsFailure } from '../lua/index.js';
 import { createLogger } from '../observe/logger.js';
 import { isMachineCode, withMachineCause } from '../storage/machine-failure.js';
+import { AllocationWatch } from './allocation-watch.js';
 import { FullHeap } from './full-heap.js';
 import { expectTransfers } from './heap.js';
 import { FATAL_CODES, type GroupRole, type HostToReplica, type ReplicaStart, type ReplicaToHost } from './messages.js';
@@ -47,12 +48,15 @@ class ReplicaThread {
       this.#fail(error);
     });
     expectTransfers();
+    const allocation = new AllocationWatch(() => this.#send({ type: 'busy' }));
+    allocation.start();
     this.#standIn = new StandIn(logger);
     this.#starting = startNode({
       ...start,
       logger,
       heap: new FullHeap(logger),
       standIn: this.#standIn,
+      onLongWork: () => allocation.report(),
       onRole: (role) => this.#reportRole(role),
       onFailed: (error) => this.#fail(error),
     });

@@ -33,6 +33,8 @@ export type ReplicaState = 'starting' | 'ready' | 'backing-off' | 'draining' | '
 export interface SupervisorEvents {
   /** Called when the state, endpoints or roles of the replica change. */
   onChanged(replica: SupervisedReplica): void;
+  /** Called about once a second while the replica is under heavy load. */
+  onBusy?(): void;
 }
 
 export interface SupervisorOptions {
@@ -138,6 +140,9 @@ export class SupervisedReplica {
     switch (message.type) {
       case 'pong':
         this.#watch.answered();
+        return;
+      case 'busy':
+        this.#options.events.onBusy?.();
         return;
       case 'ready':
         this.endpoints = message.endpoints;

@@ -63,7 +63,7 @@ export interface ReplicaOptions {
   /** Called every few milliseconds while a group replays a long entry. An exception stops the replica. */
   readonly onReplayProgress?: () => void;
   /** Called about twice per heartbeat interval from within a long command. */
-  readonly onBlocked?: () => void;
+  readonly onBlocked?: (blockedMs: number) => void;
   /** Memory for the change history that a keyspace keeps for watchers. Default: storage.retainBytes. */
   readonly historyBytes?: number;
   /** Whether idle Raft and leaderless groups become quiescent, without messages and ticks. Default: true. */

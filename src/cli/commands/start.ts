@@ -3,7 +3,6 @@ import { Command } from 'commander';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { loadTopology } from '../../config/load.js';
 import type { Topology } from '../../config/topology.js';
-import { tuneGarbageCollection } from '../../host/heap.js';
 import { Launcher } from '../../host/launcher.js';
 import { fitConnections, openFilesLimit } from '../../host/open-files.js';
 import { checkRunsHere } from '../../host/runs-here.js';
@@ -76,7 +75,7 @@ async function run(file: string, command: Command): Promise<void> {
   const started = await launcher.start().catch((error: unknown) => {
     throw withOwnAddresses(toKvorumError(error), topology);
   });
-  tuneGarbageCollection(launcher.replicas.size);
+  launcher.gcModes.start(launcher.replicas.size);
   const serving = started && (await launcher.waitForLeaders());
   if (launcher.ending) return ended; // The launcher was stopped before it was ready.
   const replicas = [...launcher.replicas.values()];

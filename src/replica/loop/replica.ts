@@ -334,7 +334,7 @@ export class Replica implements ReplicaView {
       commandTimeMs: topology.limits.commandTimeMs,
       onBlocked: (blockedMs) => {
         this.#deadlines.onBlocked(blockedMs);
-        onBlocked?.();
+        onBlocked?.(blockedMs);
       },
       nameFor: (peer, group) => this.#nameFor(peer, group),
     });

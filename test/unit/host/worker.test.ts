@@ -15,6 +15,8 @@ interface Running {
   readonly stop: () => void;
   /** Resolves when the thread has answered. */
   readonly ping: () => Promise<unknown>;
+  /** Resolves when the thread next reports a heavy load. */
+  readonly busy: () => Promise<unknown>;
   readonly redisPort: number;
   readonly logDir: string;
   /** Resolves with the message that names the reason. */
@@ -58,6 +60,7 @@ async function start(t: Test): Promise<Running> {
   return {
     stop,
     ping,
+    busy: () => of('busy'),
     redisPort: Number(endpoints.redis?.split(':')[1]),
     logDir: join(dataDir, SELF, 'log'),
     failed,
@@ -104,5 +107,13 @@ t.test('one that is drained then ends as well', async (t) => {
   writeMuch(redisPort, (answers) => {
     if (answers >= 500) stop();
   });
+  t.equal(await ended, 0);
+});
+
+t.test('a thread under a heavy load reports that it is busy', async (t) => {
+  const { busy, ended, redisPort, stop } = await start(t);
+  writeMuch(redisPort, () => undefined);
+  t.same(await busy(), { type: 'busy' });
+  stop();
   t.equal(await ended, 0);
 });

@@ -1,0 +1,72 @@
+import { availableParallelism } from 'node:os';
+import { setFlagsFromString } from 'node:v8';
+import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
+
+/** The time without a busy replica after which the process favours memory over throughput. */
+export const QUIET_MS = 30_000;
+
+/** V8 reads these flags at each decision, so a change takes effect at once. The values for `busy` are its defaults. */
+const MODE_FLAGS = [
+  // A full collection compacts the heap, shrinks the young generation and unmaps free pages.
+  { quiet: '--optimize-for-size', busy: '--no-optimize-for-size' },
+  // Marking starts after a tenth of the growth that --heap-growing-percent allows.
+  { quiet: '--incremental-marking-soft-trigger=10', busy: '--incremental-marking-soft-trigger=0' },
+  // V8 grows the young generation by the bytes that have survived, however slowly, and every log entry survives.
+  { quiet: '--semi-space-growth-factor=1', busy: '--semi-space-growth-factor=2' },
+] as const;
+
+export interface GcModesOptions {
+  readonly scheduler?: Pick<Scheduler, 'after'>;
+  readonly setFlag?: (flag: string) => void;
+  /** The flags that the user gave to Node.js, which are left alone. */
+  readonly given?: readonly string[];
+}
+
+/**
+ * Tunes V8's garbage collector for throughput while any replica is busy, and for memory otherwise. V8's flags apply to
+ * the whole process, so the main thread sets them from the reports of each thread's `AllocationWatch`.
+ */
+export class GcModes {
+  readonly #options: Required<GcModesOptions>;
+  #mode: 'busy' | 'quiet' | null = null;
+  #cancelQuiet: () => void = () => undefined;
+
+  constructor({
+    scheduler = backgroundScheduler,
+    setFlag = setFlagsFromString,
+    given = process.execArgv,
+  }: GcModesOptions = {}) {
+    this.#options = { scheduler, setFlag, given };
+  }
+
+  /** Call this after the threads have started: changed flags invalidate V8's code cache (bundle.ts). */
+  start(replicas: number, cores: number = availableParallelism()): void {
+    // V8 counts buffers towards a heap's growth, and by default collects a small heap several times a second under write
+    // load. This lets a heap grow to four times its live size, within its limit, before the next full collection.
+    this.#set('--heap-growing-percent=300');
+    // Without a spare core, a scavenge would wait for helper threads that compete with the other replicas.
+    if (cores <= replicas) this.#set('--no-parallel-scavenge');
+    this.#mode = 'busy';
+    this.onBusy();
+  }
+
+  onBusy(): void {
+    if (this.#mode === null) return;
+    if (this.#mode === 'quiet') this.#enter('busy');
+    this.#cancelQuiet();
+    this.#cancelQuiet = this.#options.scheduler.after(QUIET_MS, () => this.#enter('quiet'));
+  }
+
+  #enter(mode: 'busy' | 'quiet'): void {
+    this.#mode = mode;
+    for (const flags of MODE_FLAGS) this.#set(flags[mode]);
+  }
+
+  #set(flag: string): void {
+    if (!this.#options.given.some((option) => nameOf(option) === nameOf(flag))) this.#options.setFlag(flag);
+  }
+}
+
+function nameOf(flag: string): string {
+  return flag.replaceAll('_', '-').replaceAll(/^--(no-?)?|=.*/g, '');
+}

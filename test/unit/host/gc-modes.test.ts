@@ -1,0 +1,117 @@
+import { getHeapSpaceStatistics } from 'node:v8';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import t from 'tap';
+import { AllocationWatch } from '../../../src/host/allocation-watch.js';
+import { GcModes, QUIET_MS, type GcModesOptions } from '../../../src/host/gc-modes.js';
+
+const MIB = 1024 * 1024;
+const QUIET = ['--optimize-for-size', '--incremental-marking-soft-trigger=10', '--semi-space-growth-factor=1'];
+const BUSY = ['--no-optimize-for-size', '--incremental-marking-soft-trigger=0', '--semi-space-growth-factor=2'];
+
+/** The modes in virtual time. */
+function stage(options: GcModesOptions): { modes: GcModes; pass: (ms: number) => void } {
+  const timers = new Set<{ leftMs: number; task: () => void }>();
+  const after = (leftMs: number, task: () => void): (() => void) => {
+    const timer = { leftMs, task };
+    timers.add(timer);
+    return () => timers.delete(timer);
+  };
+  const pass = (ms: number): void => {
+    for (const timer of timers) if ((timer.leftMs -= ms) <= 0 && timers.delete(timer)) timer.task();
+  };
+  return { modes: new GcModes({ scheduler: { after }, given: [], ...options }), pass };
+}
+
+t.test('the collector favours memory only after no replica has been busy for a while', async (t) => {
+  const flags: string[] = [];
+  const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag) });
+  modes.onBusy();
+  pass(QUIET_MS);
+  t.same(flags, [], 'no flag changes while threads load their code');
+  modes.start(3, 2);
+  t.same(flags.splice(0), ['--heap-growing-percent=300', '--no-parallel-scavenge']);
+  pass(QUIET_MS - 1);
+  modes.onBusy();
+  pass(QUIET_MS - 1);
+  t.same(flags, []);
+  pass(1);
+  t.same(flags.splice(0), QUIET);
+  modes.onBusy();
+  modes.onBusy();
+  t.same(flags.splice(0), BUSY);
+  pass(QUIET_MS);
+  t.same(flags, QUIET);
+});
+
+t.test("the user's flags are left alone, in any spelling", async (t) => {
+  const flags: string[] = [];
+  const given = ['--heap_growing_percent=50', '--no-optimize-for-size', '--parallel-scavenge'];
+  const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag), given });
+  modes.start(3, 2);
+  pass(QUIET_MS);
+  t.same(flags, QUIET.slice(1));
+});
+
+/** The times of the reports within 10 s, with a collection every 100 ms. */
+function reportsOf(youngMiBPerSecond: number, retainedMiBAt: (seconds: number) => number): number[] {
+  const reports: number[] = [];
+  let nowMs = 0;
+  const watch = new AllocationWatch(() => reports.push(nowMs));
+  for (; nowMs < 10_000; nowMs += 100)
+    watch.onCollected((youngMiBPerSecond * MIB) / 10, retainedMiBAt(nowMs / 1000) * MIB, nowMs);
+  return reports;
+}
+
+t.test('a thread is busy while it allocates or retains fast, and says so once a second', async (t) => {
+  const eachSecondFrom = (firstMs: number): number[] => Array.from({ length: 10 }, (_, at) => firstMs + 1000 * at);
+  t.same(
+    reportsOf(10, (seconds) => 80 + seconds / 4),
+    [],
+    'a light load',
+  );
+  t.same(
+    reportsOf(10, (seconds) => (seconds < 5 ? 80 : 86)),
+    [],
+    'a small flush',
+  );
+  t.same(
+    reportsOf(500, () => 80),
+    eachSecondFrom(200),
+    'reads, which retain nothing',
+  );
+  t.same(
+    reportsOf(0, (seconds) => 80 + 20 * (seconds % 3)),
+    eachSecondFrom(500),
+    'a follower, which retains buffers',
+  );
+  t.same(
+    reportsOf(10, (seconds) => (seconds < 5 ? 80 : 500)),
+    [5000],
+    'a burst is not reported after its end',
+  );
+});
+
+t.test("V8's young generation follows the modes, and the watch sees real collections", async (t) => {
+  const youngMiB = (): number =>
+    (getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space')?.space_size ?? 0) / MIB;
+  const log: number[][] = [];
+  let count = 0;
+  /** Allocates up to about 400 MiB that outlive the young generation, as log entries do. */
+  const allocateUntil = async (isDone: () => boolean, turns = 500): Promise<boolean> => {
+    for (let turn = 0; turn < turns && !isDone(); turn++) {
+      for (let at = 0; at < 1000; at++) log[count++ % 20_000] = entry.slice();
+      await nextTurn();
+    }
+    return isDone();
+  };
+  const entry = Array.from({ length: 100 }, () => 0);
+  const isLarge = (): boolean => youngMiB() >= 16;
+  const { modes, pass } = stage({});
+  modes.start(1);
+  t.ok(await allocateUntil(isLarge), 'it grows');
+  pass(QUIET_MS);
+  t.ok(await allocateUntil(() => youngMiB() <= 4), 'it shrinks');
+  t.notOk(await allocateUntil(isLarge, 50), 'it stays small');
+  new AllocationWatch(() => modes.onBusy()).start();
+  t.ok(await allocateUntil(isLarge), 'it grows again');
+});
