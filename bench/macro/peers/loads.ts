@@ -103,10 +103,11 @@ export const LOADS: readonly Load[] = [
   { id: 'large', work: { ...WRITE, name: 'write, 10 million keys', keys: 10_000_000 }, ...PIPELINED, phase: 'aged' },
 ];
 
-/** Names for several rows. `core` has the rows by which a change is judged, and `page` those of the first table. */
+/** Names for several rows. `core` has the rows by which a change is judged, and `headline` those of the README. */
 const SETS: Readonly<Record<string, readonly string[]>> = {
   core: 'set-50 set-800 get-50 get-800 get-lease hset lpush zadd script jobs-1 jobs-100 cold-script'.split(' '),
   collections: 'set-800 hset hset-small lpush incr zadd leaderboard leaderboard-script script jobs-100'.split(' '),
+  headline: 'set-1 set-50 set-800 set-expiry get-800 hset zadd script jobs-100'.split(' '),
   page: LOADS.filter(({ phase, work }) => work !== JOB && phase !== 'aged').map(({ id }) => id),
   jobs: LOADS.filter(({ work }) => work === JOB).map(({ id }) => id),
 };

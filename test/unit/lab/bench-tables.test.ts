@@ -1,6 +1,9 @@
+import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { agreementOf } from '../../../bench/macro/agreement.js';
+import { commandsOf, figuresOf, fillBlocks, isHeadline, type Figures } from '../../../bench/macro/blocks.js';
 import { headlineOf } from '../../../bench/macro/headline.js';
+import { formatRows, type Row } from '../../../bench/macro/output.js';
 import { chosenLoads } from '../../../bench/macro/peers/loads.js';
 import { marksCell, RATE, rateCell, ratioCell, type Series } from '../../../bench/macro/series.js';
 import { spreadOf } from '../../../src/lab/workload/spread.js';
@@ -36,21 +39,83 @@ t.test('a workload of several programs agrees only if every pair does', async (t
 });
 
 t.test("the README's table quotes rows that the page measures, with their marks", async (t) => {
-  const rows = chosenLoads('page,jobs')
-    .filter(({ phase }) => phase === undefined)
-    .map(({ id, shape, work }) => {
-      return {
-        work: work.name,
-        shape,
-        system: 'kvorum',
-        'per second': id,
-        p50: id,
-        marks: id === 'script' ? 'disturbed 1/5' : '',
-      };
-    });
+  const rows = chosenLoads('headline').map(({ id, shape, work }) => {
+    return {
+      work: work.name,
+      shape,
+      system: 'kvorum',
+      'per second': id,
+      p50: id,
+      marks: id === 'script' ? 'disturbed 1/5' : '',
+    };
+  });
   t.same(
     headlineOf(rows).map((row) => Object.values(row).slice(1).join()),
-    ['set-800', 'set-expiry', 'set-50', 'set-1', 'get-800', 'script (disturbed)', 'jobs-100'],
+    ['set-800', 'set-expiry', 'set-50', 'set-1', 'get-800', 'hset', 'zadd', 'script (disturbed)', 'jobs-100'],
   );
   t.throws(() => chosenLoads('core,hste'), /hste is none of/);
 });
+
+const pageOf = (name: string): string => readFileSync(new URL(`../../../../${name}`, import.meta.url), 'utf8');
+
+/** The figures of a run in which each command prints a few fixed rows. */
+function figuresAt(commit: string, commands: readonly string[]): Figures {
+  const light = { work: 'write', shape: '200 per second', p50: '1.25 ms', p99: '7.50 ms' };
+  const rowsOf = (command: string): Row[] => {
+    if (command !== 'peers/light-load') {
+      return [
+        {
+          work: 'HSET',
+          shape: '800 in flight',
+          system: 'kvorum',
+          'per second': isHeadline(command) ? '41,300 ± 5 %' : '1',
+        },
+      ];
+    }
+    return [
+      { ...light, system: 'kvorum', 'RSS, leader': '333 MiB', marks: '' },
+      { ...light, system: 'kvorum', 'RSS, leader': '217 MiB', marks: '' },
+      { ...light, system: 'valkey', 'RSS, leader': '13 MiB', marks: 'disturbed 1/1' },
+    ];
+  };
+  const results = commands.map((command) => {
+    const rows = rowsOf(command);
+    return [command, { stdout: `${formatRows(rows)}\n${JSON.stringify({ rows })}\n`, disturbance: null }] as const;
+  });
+  return figuresOf({ commit, date: '2026-01-02', machine: 'a machine', results: new Map(results) });
+}
+
+t.test('a run of the headline rewrites only its blocks, and every block names its own commit', async (t) => {
+  const page = pageOf('bench/README.md');
+  const commands = commandsOf(page);
+  const quoted = commands.filter(isHeadline);
+  t.equal(quoted.length, 2);
+  const full = fillBlocks(page, figuresAt('aaaaaaaa', commands).contents);
+  const mixed = fillBlocks(full, figuresAt('bbbbbbbb', quoted).contents);
+  const blocks = [...mixed.matchAll(/<!-- figures: (.+) -->\n\n.*commit `(\w+)`/g)];
+  t.equal(blocks.length, commands.length + 2, 'with `run` and `agreement`');
+  t.same(
+    blocks.flatMap(([, command, commit]) => (commit === 'aaaaaaaa' ? [] : command)),
+    quoted,
+  );
+  t.equal(mixed.replaceAll('bbbbbbbb', 'aaaaaaaa'), full);
+});
+
+t.test(
+  "the README's table and picture quote the headline's blocks, and the last interval of the light load",
+  async (t) => {
+    const { contents, picture } = figuresAt('aaaaaaaa', commandsOf(pageOf('bench/README.md')));
+    const readme = fillBlocks(pageOf('README.md'), contents);
+    t.match(readme, /^\| `HSET` .* \| 41,300 ± 5 % \| {2}\|$/m);
+    t.match(readme, /^\| p99 latency .* \| 7\.50 ms \| 7\.50 ms \(disturbed\) \|$/m);
+    t.match(
+      readme,
+      /resident memory .* \| 217 MiB \| 13 MiB \(disturbed\) \|\n\nMeasured at commit `aaaaaaaa` on 2026-01-02/,
+    );
+    const labels = new Set(picture.match(/(?<=>)[^<]+/g));
+    t.same(
+      ['Commit aaaaaaaa; a machine', '41,300', '1.25', '217', 'disturbed'].filter((label) => !labels.has(label)),
+      [],
+    );
+  },
+);

@@ -1,0 +1,87 @@
+// The generated `<!-- figures: program arguments -->` blocks of the pages, as functions of what the programs printed.
+
+import type { Disturbance } from '../../src/lab/workload/disturbance.js';
+import { agreementOf } from './agreement.js';
+import { headlineOf, pictureOf } from './headline.js';
+import { formatRows, type Rates, type Row } from './output.js';
+
+export const PICTURE = 'docs/images/performance.svg';
+const BLOCK = /(<!-- figures: (.+?) -->\n)[^]*?(<!-- end -->)/g;
+/** The blocks that are derived from the results of others. */
+const DERIVED = new Set(['run', 'agreement', 'headline']);
+
+export interface Result {
+  readonly stdout: string;
+  readonly disturbance: Disturbance | null;
+}
+
+export interface Run {
+  readonly commit: string;
+  readonly date: string;
+  readonly machine: string;
+  /** By command. */
+  readonly results: ReadonlyMap<string, Result>;
+}
+
+export interface Figures {
+  /** The new content of each block that the run covers. */
+  readonly contents: ReadonlyMap<string, string>;
+  readonly picture: string;
+  /** The equal workloads whose rates disagree. */
+  readonly differing: readonly string[];
+}
+
+export const programOf = (command: string): string => command.split(' ')[0] ?? '';
+export const wordsOf = (command: string): string[] => [
+  `dist/bench/macro/${programOf(command)}.js`,
+  ...command.split(' ').slice(1),
+];
+export const tablesOf = (stdout: string): string[] => stdout.match(/(?:^\|.*\n)+/gm) ?? [];
+
+/** True for the commands that the README's table and picture quote. */
+export const isHeadline = (command: string): boolean =>
+  programOf(command) === 'peers/light-load' || command.includes('--rows headline');
+
+export function commandsOf(page: string): string[] {
+  return [...page.matchAll(BLOCK)].map(([, , command = '']) => command).filter((command) => !DERIVED.has(command));
+}
+
+/** The lines of JSON that `print` puts after each table. */
+function documentsOf({ stdout }: Result): { readonly rows?: readonly Row[]; readonly rates?: Rates }[] {
+  return (stdout.match(/^\{.*\}$/gm) ?? []).map((line) => JSON.parse(line) as object);
+}
+
+function contentOf(command: string, { disturbance, stdout }: Result, commit: string): string {
+  const percent = Math.round(100 * ((disturbance?.others ?? 0) + (disturbance?.steal ?? 0)));
+  const mark = disturbance?.isDisturbed === true ? ` **Disturbed**: other work took ${percent} % of the machine.` : '';
+  return [`\`node ${wordsOf(command).join(' ')}\` at commit \`${commit}\`.${mark}\n`, ...tablesOf(stdout)].join('\n');
+}
+
+/** A run has results for all commands, or only for those of the headline; `run` and `agreement` describe full runs. */
+export function figuresOf({ commit, date, machine, results }: Run): Figures {
+  const all = [...results];
+  const contents = new Map(all.map(([command, result]) => [command, contentOf(command, result, commit)]));
+  const origin = `commit \`${commit}\` on ${date}: ${machine}`;
+  const quoted = all.flatMap(([command, result]) => (isHeadline(command) ? documentsOf(result) : []));
+  const rows = quoted.flatMap((document) => document.rows ?? []);
+  const image = `![Bar charts of the main rows of the table below](${PICTURE})`;
+  contents.set('headline', `${image}\n\n${formatRows(headlineOf(rows))}\nMeasured at ${origin}.\n`);
+  const others = all.filter(([command]) => !isHeadline(command));
+  const agreement = agreementOf(
+    others.flatMap(([command, result]) =>
+      documentsOf(result).flatMap(({ rates }) => (rates === undefined ? [] : [{ program: programOf(command), rates }])),
+    ),
+  );
+  if (others.length > 0) {
+    contents.set('run', `Each table names the commit that it measured. The last full run measured ${origin}.\n`);
+    contents.set('agreement', `At commit \`${commit}\`.\n\n${formatRows(agreement.rows)}`);
+  }
+  return { contents, picture: pictureOf(rows, `Commit ${commit}; ${machine}`), differing: agreement.differing };
+}
+
+/** Replaces the blocks that have new content, and keeps the others. */
+export function fillBlocks(page: string, contents: Figures['contents']): string {
+  return page.replaceAll(BLOCK, (block: string, start: string, command: string, end: string) =>
+    contents.has(command) ? `${start}\n${contents.get(command)}\n${end}` : block,
+  );
+}
