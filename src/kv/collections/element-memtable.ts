@@ -13,7 +13,7 @@ const LISTED = -1;
 /**
  * The memtable of the element map. A value is an object of its own, which takes more heap than most records have bytes,
  * and which the garbage collector copies twice. The values that one log entry adds in bulk share blocks instead, and so
- * do its tiny ones. A block is immutable, so a value that is overwritten stays in it (see `freedBytesAt`).
+ * do its tiny ones. A block is immutable, so a value that is overwritten stays in it (see `growthAt`).
  *
  * A mutable value is a tree node with spare capacity, which commands edit in place (direct-writes.ts). It is copied on
  * write: `valueAt` marks it as shared, and the next edit replaces it with a copy.
@@ -63,10 +63,14 @@ export class ElementMemtable extends Memtable<Uint8Array> {
     return end > 0 ? (value as Uint8Array).subarray(this.#spans[2 * entry], end) : value;
   }
 
-  /** The bytes that overwriting an entry releases: none of a value in a block. */
-  freedBytesAt(entry: number): number {
-    if ((this.#spans[2 * entry + 1] as number) > 0) return 0;
-    return Math.max(this.#capacityAt(entry), this.#values[entry]?.length ?? 0);
+  /**
+   * The bytes by which overwriting an entry with `bytes` enlarges the memtable. A value in a block is not released. Only
+   * a mutable value gives bytes back, since it may alternate with a shorter copy in every command.
+   */
+  growthAt(entry: number, bytes: number): number {
+    if ((this.#spans[2 * entry + 1] as number) > 0) return bytes;
+    const capacity = this.#capacityAt(entry);
+    return capacity > 0 ? bytes - capacity : Math.max(0, bytes - (this.#values[entry]?.length ?? 0));
   }
 
   /** With a `capacity`, the value is mutable: nothing else refers to that many bytes from its start. */

@@ -127,7 +127,8 @@ export class ElementStore implements ElementReader {
   #store(probe: KeyProbe, value: Uint8Array | null, capacity: number): number {
     const { active } = this.#layers;
     const found = active.find(probe);
-    const growth = Math.max(0, Math.max(capacity, value?.length ?? 0) - (found < 0 ? 0 : active.freedBytesAt(found)));
+    const bytes = Math.max(capacity, value?.length ?? 0);
+    const growth = found < 0 ? bytes : active.growthAt(found, bytes);
     const entry = found < 0 ? active.add(probe) : found;
     active.store(entry, value, capacity);
     if (value === null) this.hasDeletes = true;

@@ -36,9 +36,6 @@ interface Step extends NodeRef {
   at: number;
 }
 
-const CACHE_LINE_BYTES = 64;
-/** Keeps the compiler from removing the loads of `prefetch`. */
-const prefetched = new Uint8Array(1);
 const NO_NODE = new Uint8Array(0);
 
 function newStep(): Step {
@@ -143,16 +140,8 @@ function search(writes: DirectWrites, tree: TreeShape, key: Uint8Array): boolean
   return low < count || id === tree.tailId || toNextLeaf(writes, tree);
 }
 
-/** Loads a node's cache lines together. A binary search would wait for them one after the other. */
-function prefetch(node: Uint8Array): void {
-  let bits = 0;
-  for (let at = 0; at < node.length; at += CACHE_LINE_BYTES) bits |= node[at] as number;
-  prefetched[0] = bits;
-}
-
 function readLeaf(writes: DirectWrites, tree: TreeShape, id: number): boolean {
   if (!writes.read(id, leaf)) return false;
-  prefetch(leaf.node);
   const count = entryCount(leaf.node);
   return (id !== tree.headId || count === tree.headCount) && (id !== tree.tailId || count === tree.tailCount);
 }

@@ -126,7 +126,7 @@ function endFreeze({ base, state }: CollectionState, written: FrozenRecords | nu
   state.thaw();
 }
 
-t.test('a node that readers keep sharing counts once towards the size of the memtable', async (t) => {
+t.test('a node that is shared or copied between its edits counts once towards the size of the memtable', async (t) => {
   const stored = new Stored(1536, true);
   const move = (text: string, delta: number) => (tree: CountedTree) => tree.move([{ delta }], () => bytes(text));
   for (let number = 1000; number < 3000; number++) stored.run([move(String(number), 1)]);
@@ -134,6 +134,8 @@ t.test('a node that readers keep sharing counts once towards the size of the mem
   stored.checkpoint();
   const sizes = Array.from({ length: 50 }, () => {
     stored.run([move('2000', 1), (tree) => tree.at(1000), move('2000', -1)]);
+    stored.run([(tree) => tree.replace(1000, tree.at(1000))]);
+    stored.run([move('2000', 1), move('2000', -1)]);
     stored.state.end();
     return stored.state.valueBytes;
   });
