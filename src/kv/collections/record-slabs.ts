@@ -22,8 +22,10 @@ export function allocateRecord(length: number): Uint8Array {
     slab = new ArrayBuffer(SLAB_BYTES);
     used = 0;
   }
-  used += length;
-  return new Uint8Array(slab, used - length, length);
+  // An invalid length must not move the offset, which all groups of the thread share.
+  const record = new Uint8Array(slab, used, length);
+  used += record.length;
+  return record;
 }
 
 /** Grants the next entry its slabs. Called before an entry is applied or projected. */

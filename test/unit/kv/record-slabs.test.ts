@@ -36,3 +36,10 @@ t.test('one entry gets a bounded number of slabs', async (t) => {
   renewSlabs();
   t.notOk(isWhole(allocateRecord(4096)));
 });
+
+t.test('an invalid length does not make later records overlap earlier ones', async (t) => {
+  renewSlabs();
+  allocateRecord(4).fill(1);
+  t.throws(() => allocateRecord(-4), RangeError);
+  t.same([...allocateRecord(4)], [0, 0, 0, 0]);
+});
