@@ -74,6 +74,14 @@ export function repairing(actions: readonly Action[], { knobs, ...setting }: Set
   return directed(actions, { expected: 0, placed, knobs: { repairs: true, leaseReads: false, ...knobs }, ...setting });
 }
 
+/** A small cluster that repairs itself, whose only clients are two busy leaderboards. */
+export function leaderboards(actions: readonly Action[], setting: Setting = {}): Plan {
+  const clients = [1, 2].map((seed) => ({ kind: 'leaderboard' as const, seed, fromMs: 0, thinkMeanMs: 40 }));
+  const mixed = { isCreated: false, partitions: 1, clocksAheadMs: [0, 0, 0], clients };
+  const knobs = { repairs: true, leaseReads: false };
+  return directed(actions, { everyMs: 400, ...setting, expected: 0, clients: 0, knobs, mixed });
+}
+
 /** A partition with one copy. */
 export const SINGLE: Setting = { placed: { regions: 1, partitions: 1, copies: 1, perRegion: false }, livenessMs: 5000 };
 

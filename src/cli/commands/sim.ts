@@ -95,7 +95,7 @@ export function simCommand(): Command {
       new Option(
         '--mixed',
         'sessions, watches, locks, transactions and expiry, while the keyspace is split, moved and dropped',
-      ).conflicts(['idle', 'expiry', 'transactions', 'placed', 'splits', 'regions']),
+      ).conflicts(['idle', 'expiry', 'placed', 'splits', 'regions']),
     )
     .addOption(
       new Option('--merge', 'the keyspace merges counters, hashes and sets (lww, causal); also with --mixed').conflicts(

@@ -17,6 +17,7 @@ export const MIXED_CLIENT_KINDS = [
   'functions',
   'fields',
   'merging',
+  'leaderboard',
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 

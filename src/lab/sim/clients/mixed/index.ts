@@ -12,6 +12,7 @@ import { ExpiryClient } from './expiry.js';
 import { FieldsClient } from './fields.js';
 import { flushClient } from './flush.js';
 import { functionsClient } from './functions.js';
+import { LeaderboardClient } from './leaderboard.js';
 import { LockClient } from './lock.js';
 import { mergingClient } from './merging.js';
 import { multiClient } from './multi.js';
@@ -38,6 +39,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   functions: functionsClient,
   fields: (parts) => new FieldsClient(parts),
   merging: mergingClient,
+  leaderboard: (parts) => new LeaderboardClient(parts),
 };
 
 /** Runs the clients of a plan: their rounds while faults last, then their last checks. */

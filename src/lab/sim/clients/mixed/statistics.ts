@@ -40,6 +40,10 @@ export interface MixedStatistics {
   functionsCalled: number;
   /** The acknowledged increments that the final totals of a merging keyspace had to contain. */
   increments: number;
+  /** The replies that were compared with the model of a leaderboard, and the fences after unknown outcomes. */
+  leaderboardWrites: number;
+  leaderboardReads: number;
+  leaderboardsFenced: number;
 }
 
 export function createMixedStatistics(): MixedStatistics {
@@ -73,5 +77,8 @@ export function createMixedStatistics(): MixedStatistics {
     librariesLoaded: 0,
     functionsCalled: 0,
     increments: 0,
+    leaderboardWrites: 0,
+    leaderboardReads: 0,
+    leaderboardsFenced: 0,
   };
 }

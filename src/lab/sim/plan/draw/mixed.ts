@@ -67,7 +67,9 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
       ...keyspace,
       ...upgrades,
       clocksAheadMs,
-      clients: drawMixedClients(prng.fork('clients'), plan, timeFromMs),
+      clients: drawMixedClients(prng.fork('clients'), plan, timeFromMs).filter(
+        ({ kind }) => kind !== 'leaderboard' || options.transactions === true,
+      ),
     },
   };
 }
