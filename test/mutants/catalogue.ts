@@ -5,6 +5,7 @@ import { CONSENSUS_MUTANTS } from './catalogue/consensus.js';
 import { DISK_MUTANTS } from './catalogue/disks.js';
 import { DURABILITY_MUTANTS } from './catalogue/durability.js';
 import { LEADERLESS_MUTANTS } from './catalogue/leaderless.js';
+import { LIGHT_MUTANTS } from './catalogue/light.js';
 import { MEMBERSHIP_MUTANTS } from './catalogue/membership.js';
 import { MERGING_MUTANTS } from './catalogue/merging.js';
 import { MIXED_MUTANTS } from './catalogue/mixed.js';
@@ -38,6 +39,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MIXED_MUTANTS,
   ...UPGRADE_MUTANTS,
   ...REDIS_MUTANTS,
+  ...LIGHT_MUTANTS,
   ...TRANSFER_MUTANTS,
   ...DISK_MUTANTS,
   ...REPAIR_MUTANTS,

@@ -15,7 +15,7 @@ import { digestPage } from '../../../src/state-machine/page-digest.js';
 import { SUPPORTED_LEVEL } from '../../../src/state-machine/supported-level.js';
 import { CollectionState } from '../../fixtures/collection-state.js';
 import { effort, FIRST_SEED } from '../../fixtures/effort.js';
-import { batchOf, bytes } from '../kv/support.js';
+import { batchOf, bytes, fresh, textOf } from '../kv/support.js';
 
 const LIMITS = { keyBytes: 100, valueBytes: 2000 };
 /** M is a member or a value, and N a number. */
@@ -134,4 +134,11 @@ t.test('a light call from a socket has the bytes of the general encoder, and is 
   const matches: boolean[] = [];
   while (reader.next() !== 'end') matches.push(reader.soleCall(1) !== null);
   t.same(matches, [true, false, false], 'a transaction or a guard needs the general decoder');
+});
+
+t.test('a group that a split has closed applies no light call', async (t) => {
+  const machine = fresh();
+  const increment = { operations: [], calls: { ...LIMITS, list: [{ name: 'incr', args: [bytes('key')] }], level: 3 } };
+  machine.applyBatch(batchOf(increment, { operations: [{ op: 'delete', key: 'none' }], closes: 1 }, increment), null);
+  t.equal(textOf(machine.reader.get('key')), '1');
 });

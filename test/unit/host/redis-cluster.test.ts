@@ -93,7 +93,9 @@ t.test('with api.redisCluster the masters list each key once', async (t) => {
   };
   await listed(client.nodes('master'));
   const [own = [], [elsewhere = ''] = []] = await listed(clients);
-  await t.rejects(first.get(elsewhere), { message: new RegExp(`^MOVED \\d+ 127.0.0.1:${second.options.port}$`) });
+  const message = new RegExp(`^MOVED \\d+ 127.0.0.1:${second.options.port}$`);
+  await t.rejects(first.get(elsewhere), { message });
+  await t.rejects(first.incr(elsewhere), { message }, 'a light call is redirected too');
 
   const other = await createClusterClient({ rootNodes: [{ url: `redis://127.0.0.1:${port}` }] }).connect();
   const sizes = await Promise.all(other.masters.map(async (master) => (await other.nodeClient(master)).dbSize()));

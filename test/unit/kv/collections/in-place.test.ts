@@ -120,6 +120,17 @@ t.test(
   },
 );
 
+t.test('the removal of the first element of a leaf changes its separator as a copy would', async (t) => {
+  const [direct, copied] = [new Stored(200, true), new Stored(200, false)];
+  const elements = Array.from({ length: 200 }, (_, at) => bytes(String(1000 + at)));
+  for (const stored of [direct, copied]) {
+    stored.run([(tree) => tree.insert(0, elements)]);
+    for (const element of elements.filter((_, at) => at % 2 === 1))
+      stored.run([(tree) => tree.move([{ delta: -1 }], () => element)]);
+  }
+  t.ok(direct.inPlace > 0 && direct.records === copied.records, 'the records are equal');
+});
+
 function endFreeze({ base, state }: CollectionState, written: FrozenRecords | null): void {
   if (written === null) return state.abandonFreeze();
   base.flush(written);

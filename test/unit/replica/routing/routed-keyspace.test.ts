@@ -4,6 +4,7 @@ import type { Scheduler } from '../../../../src/base/scheduler.js';
 import { RoutedKeyspace } from '../../../../src/replica/routing/routed-keyspace.js';
 import type { WriteWaiter } from '../../../../src/replica/router.js';
 import { FakeKeyspace } from '../../../fixtures/fake-keyspace.js';
+import { virtualTime } from '../../../fixtures/replica/test-time.js';
 
 t.test('what is held back during a split is written as it was sent, although its memory is used again', async (t) => {
   let poll = (): void => undefined;
@@ -41,4 +42,13 @@ t.test('what is held back during a split is written as it was sent, although its
     const item = target.reader.get(key);
     t.equal(Buffer.from(item?.source.subarray(item.start, item.end) ?? []).toString(), value, key);
   }
+});
+
+t.test('a light call does not overtake the requests that a split holds', async (t) => {
+  const target = Object.assign(new FakeKeyspace('default', replicaId('n1'), []), { call: () => true });
+  const keyspace = new RoutedKeyspace(target, { scheduler: virtualTime().scheduler, holdMs: 1000 });
+  const isTaken = (): boolean => keyspace.call('incr', {} as never, {} as never, 0);
+  t.ok(isTaken());
+  keyspace.hold();
+  t.notOk(isTaken(), 'the call is left to submit');
 });

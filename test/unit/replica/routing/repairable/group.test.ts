@@ -13,6 +13,7 @@ function rebuilt() {
   const has = { local: false, remote: true };
   const copyOf = (name: 'local' | 'remote') => ({
     can: CAPABILITIES.lww,
+    call: () => true,
     submit: (_: unknown, waiter: WriteWaiter) => waiter.onPut(0, true, 1 as never, DOT),
     read(_: unknown, waiter: ReadWaiter, token: number, options?: { seen?: { dots?: unknown[] } }) {
       if (has[name] || (options?.seen?.dots ?? []).length === 0) waiter.onReadable(token, { name } as never);
@@ -35,7 +36,7 @@ function rebuilt() {
     for (const poll of Array.from(polls)) poll();
     return at;
   };
-  return { has, readAt };
+  return { group, has, readAt };
 }
 
 t.test('requests stay forwarded until the rebuilt member has what its clients were shown', async (t) => {
@@ -50,4 +51,12 @@ t.test('a write that no peer can serve does not keep the member out of service',
   const { has, readAt } = rebuilt();
   has.remote = false;
   t.equal(readAt(), 'local');
+});
+
+t.test('a light call reaches the rebuilt member only once requests are no longer forwarded', async (t) => {
+  const { group, has, readAt } = rebuilt();
+  const isTaken = (): boolean => group.call('incr', {} as never, {} as never, 0);
+  t.same([readAt(), isTaken()], ['remote', false]);
+  has.local = true;
+  t.same([readAt(), isTaken()], ['local', true]);
 });

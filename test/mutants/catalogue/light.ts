@@ -1,0 +1,79 @@
+import { leaderboards } from '../directed.js';
+import type { Mutant } from '../mutant.js';
+
+const CALM = {
+  rule: 'none',
+  plan: leaderboards([['checkpoint', { target: 'all' }]], { everyMs: 2500 }),
+  by: ['leaderboard-exact'],
+} as const;
+const EDITOR = 'src/kv/collections/tree-editor.js';
+
+/** Bugs in the path of light calls, and in edits of tree nodes in place. */
+export const LIGHT_MUTANTS: readonly Mutant[] = [
+  {
+    ...CALM,
+    name: 'in-place-keeps-counts',
+    title: "a removal in place does not lower the counts of the leaf's ancestors",
+    edits: [{ file: EDITOR, find: '(step, step.at, growth)', replace: '(step, step.at, Math.max(0, growth))' }],
+  },
+  {
+    name: 'in-place-keeps-separator',
+    title: 'a leaf that gets a new first element in place keeps its separator',
+    rule: 'none',
+    test: 'test/unit/kv/collections/in-place.test.ts',
+    edits: [{ file: EDITOR, find: 'isHead || at === 0', replace: 'isHead' }],
+  },
+  {
+    ...CALM,
+    name: 'abandoned-edit-stays',
+    title: 'an edit in place that gives up is repeated on copies without a rollback',
+    edits: [{ file: 'src/kv/collections/counted-tree.js', find: 'writes.rollBack(mark);', replace: '' }],
+  },
+  {
+    ...CALM,
+    name: 'shared-node-edited',
+    title: 'a leaf is edited in place although a reply holds views of its elements',
+    edits: [
+      { file: 'src/kv/collections/element-memtable.js', find: 'if (this.isMutableAt(entry))', replace: 'if (false)' },
+    ],
+  },
+  {
+    name: 'failed-light-call-stays',
+    title: 'a light call that throws keeps the records that it has written',
+    rule: 'none',
+    test: 'test/unit/commands/light-transaction.test.ts',
+    edits: [
+      {
+        file: 'src/commands/light-transaction.js',
+        find: 'catch (error) {',
+        replace: 'catch (error) { direct.commit();',
+      },
+    ],
+  },
+  {
+    name: 'light-call-in-closed-group',
+    title: 'a group that a split has closed still applies light calls',
+    rule: 'none',
+    test: 'test/unit/commands/light-transaction.test.ts',
+    edits: [
+      {
+        file: 'src/state-machine/state-machine.js',
+        find: 'state.closed === 0 ? reader.soleCall',
+        replace: 'true ? reader.soleCall',
+      },
+    ],
+  },
+  {
+    name: 'light-call-passes-hold',
+    title: 'a light call overtakes the requests that a split holds',
+    rule: 'none',
+    test: 'test/unit/replica/routing/routed-keyspace.test.ts',
+    edits: [
+      {
+        file: 'src/replica/routing/routed-keyspace.js',
+        find: 'this.#held === null && this.#target.call',
+        replace: 'this.#target.call',
+      },
+    ],
+  },
+];
