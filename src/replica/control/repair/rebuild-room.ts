@@ -94,6 +94,7 @@ export class RebuildRoom {
     for (const member of this.#held) if (!pending.includes(member)) this.#release(member);
     this.#freeBytesMax = pending.length === 0 ? 0 : Math.max(this.#freeBytesMax, this.#options.freeBytes());
     for (const member of pending) this.#follow(member, nowMs);
+    for (const { transferRoom } of pending) transferRoom.freeBytes = this.#freeBytesMax;
     const lackingBytes = pending.reduce((sum, member) => sum + this.lackingBytes(member), 0);
     if (lackingBytes === 0 || nowMs - this.#surveyedMs < SURVEY_MS) return;
     this.#surveyedMs = nowMs;
@@ -108,7 +109,7 @@ export class RebuildRoom {
       const leastMs = room.shortAtBytes <= SMALL_BYTES ? PAUSE_MS.small : PAUSE_MS.large;
       const pauseMs = Math.min(PAUSE_MS.max, Math.max(leastMs, 2 * (this.#pausesMs.get(member) ?? 0)));
       this.#pausesMs.set(member, pauseMs);
-      const before = { receivedBytes: room.shortAtBytes, freeBytes: this.#freeBytesMax };
+      const before = { receivedBytes: room.shortAtBytes, freeBytes: room.triedBytes };
       this.#shortages.set(member, { ...before, copyBytes: null, retryAtMs: nowMs + pauseMs });
       this.#held.add(member);
       room.shortAtBytes = null;

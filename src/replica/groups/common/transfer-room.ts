@@ -4,4 +4,12 @@ export class TransferRoom {
   shortAtBytes: number | null = null;
   /** While set, no snapshot is taken. */
   isHeld = false;
+  /** The free bytes of the disk without any snapshot, as the rebuild has last seen them. */
+  freeBytes = 0;
+  /** `freeBytes` when the last snapshot got its allowance. Room that has appeared since is worth another try. */
+  triedBytes = 0;
+
+  onAllowance(): void {
+    this.triedBytes = this.freeBytes;
+  }
 }

@@ -134,6 +134,7 @@ export class FullSyncReceiver {
       return;
     }
     const { room } = this.#options;
+    room?.onAllowance();
     if (this.#options.fits?.(incoming.shadow.bytes) !== false) return this.#ack(message, false);
     if (room !== undefined) room.shortAtBytes = incoming.shadow.bytes;
     this.#fail('the disk has no room for it');

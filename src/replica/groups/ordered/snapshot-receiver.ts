@@ -133,6 +133,7 @@ export class SnapshotReceiver {
     const progressMs = this.#options.clock.monotonicMs();
     const isPaused = this.#options.room?.isHeld === true || this.#backOff.paused('store', progressMs);
     if (behind || isPaused || !this.#options.tryLock()) return false;
+    this.#options.room?.onAllowance();
     const sink = this.#openSink();
     if (sink === null) return false;
     this.#incoming = {

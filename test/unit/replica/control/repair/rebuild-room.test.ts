@@ -30,6 +30,7 @@ function short() {
     room.onResponse(to, response as RebuildResponse, nowMs);
   };
   const fail = (): void => {
+    member.transferRoom.onAllowance();
     member.transferRoom.shortAtBytes = 20 * MIB;
     pass();
   };
@@ -69,8 +70,19 @@ t.test('no snapshot is taken again until there is more room, or the copy has shr
   t.notOk(member.transferRoom.isHeld);
 });
 
+t.test('room that appears during a snapshot counts as a gain when that snapshot fails', async (t) => {
+  const { disk, member, pass } = short();
+  member.transferRoom.onAllowance();
+  disk.freeBytes += 40 * MIB;
+  pass();
+  member.transferRoom.shortAtBytes = 20 * MIB;
+  pass();
+  t.equal(member.transferRoom.isHeld, false);
+});
+
 t.test('a snapshot that has failed at its very start is tried again within seconds', async (t) => {
   const { member, other, pass } = short();
+  other.transferRoom.onAllowance();
   other.transferRoom.shortAtBytes = 2000;
   pass();
   t.equal(other.transferRoom.isHeld, true);
@@ -81,6 +93,7 @@ t.test('a snapshot that has failed at its very start is tried again within secon
 t.test('failures at the very start do not multiply the pause after a late one', async (t) => {
   const { other, pass } = short();
   for (const bytes of [0, 0, 0, 0, 0, 20 * MIB]) {
+    other.transferRoom.onAllowance();
     other.transferRoom.shortAtBytes = bytes;
     pass();
     pass(60_000);
