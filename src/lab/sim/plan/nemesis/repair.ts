@@ -258,12 +258,12 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
     };
     yield* victimOf(cast, 'follower');
     const leaders = [losses.leader(group), losses.leader(SYSTEM_GROUP)];
-    const [leader = null] = leaders;
+    const [leader = null, granter = null] = leaders;
     const holders = shuffled(prng, losses.holders(group));
     const [candidate, voter, late] = holders.filter((each) => !leaders.includes(each));
     if (holders.length < 5 || leader === null || candidate === undefined || voter === undefined || late === undefined)
       return;
-    if (raftOf(leader) === null) return;
+    if (raftOf(leader) === null || granter === null) return;
     leader.request(() => raftOf(leader)?.step({ type: 'transfer', target: candidate.id }));
     const term = raftOf(leader)?.raft.term ?? 0;
     const isOver = elapsed(cast, topology.timing.electionTimeoutMs[1]);
@@ -277,8 +277,11 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
     if (!losses.mayLose([voter], null)) return;
     const { epoch } = candidate.repair.incarnations;
     losses.wipe(voter, 'nothing', 2);
+    // The retirement waits for an answer from each connected voter, and the candidate's would be delayed.
+    stage.cut(granter.id, candidate.id, false);
     yield holding(voter, () => candidate.repair.incarnations.epoch > epoch);
     yield holding(late, elapsed(cast, 30));
+    stage.heal(granter.id, candidate.id);
   }),
   repairing('lose-majority', { target: TARGETS, durationMs: [800, 3000] }, function* (cast, { durationMs, target }) {
     const { group, losses, stage } = cast;
