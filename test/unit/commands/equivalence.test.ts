@@ -63,10 +63,7 @@ function isComparable([given = '', ...args]: Words): boolean {
   if (sizeError(spec, args.map(latin1ToBytes), LIMITS, SUPPORTED_LEVEL) !== null) return false;
   if (name === 'object') return !/^(encoding|idletime)$/i.test(args[0] ?? '');
   // Only a plain request waits (conformance/redis-blocking.test.ts).
-  if (
-    spec.flags.includes('blocking') &&
-    (spec.scriptRefusal === undefined || args.some((word) => /^block$/i.test(word)))
-  )
+  if (spec.flags.includes('blocking') && (!name.startsWith('xread') || args.some((word) => /^block$/i.test(word))))
     return false;
   if (spec.flags.includes('noscript') || /^[hsz]rand/.test(name)) return false;
   return name === 'copy' ? !args.includes('DB') : name !== 'scan' && name !== 'randomkey';
