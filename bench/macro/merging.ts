@@ -1,4 +1,4 @@
-// What merging costs, on three replicas in one process. Each part prints a table, and has clusters of its own.
+// The cost of merging, on three replicas in one process. Each part prints a table, and has clusters of its own.
 
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

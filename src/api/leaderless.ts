@@ -19,7 +19,7 @@ export function whereOrdered(router: Router): string {
   return `${names.length === 1 ? 'The keyspace' : 'These keyspaces'} can: ${names.join(', ')}.`;
 }
 
-/** What a request needs of its keyspace, beyond blind writes. */
+/** The capability that a request needs of its keyspace, beyond blind writes. */
 export interface EngineNeed {
   /** `calls`: a keyspace that `runsCalls`. `order`: one with a leader. */
   readonly of: 'calls' | 'order';

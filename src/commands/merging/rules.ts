@@ -4,7 +4,7 @@ import type { Arguments } from '../definition.js';
 import { parseSetOptions } from '../strings.js';
 import { ALL_CALLS, callNamed, keysOf } from '../table.js';
 
-/** What a command means by the values that it writes. */
+/** The merge semantics of the values that a command writes. */
 export type Intent =
   | 'assign'
   /** An assignment with KEEPTTL. */

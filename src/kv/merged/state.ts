@@ -243,7 +243,7 @@ export class MergedState implements DraftHost {
     return version.expiresAtMs;
   }
 
-  /** What the range hash covers of a key with a value: its latest write and its deadline. */
+  /** The input of the range hash for a key with a value: its latest write and its deadline. */
   hashedVersion(state: MergedKey): Version {
     const { origins } = this.#shared;
     const { counter, origin, seq } = latestWrite(state);

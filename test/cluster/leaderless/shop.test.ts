@@ -57,7 +57,7 @@ async function connected(cluster: LabCluster): Promise<void> {
 interface Customer {
   readonly name: string;
   readonly cookie: string;
-  /** What the acknowledged requests add up to. */
+  /** The totals of the acknowledged requests. */
   readonly cart: Map<string, number>;
   purchases: number;
 }

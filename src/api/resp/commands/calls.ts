@@ -118,7 +118,7 @@ function planWrite(spec: CallSpec, request: Request, keyspace: Keyspace, router:
   return { operations: NO_OPERATIONS, command, need, oldValueKey, answer: answerCall };
 }
 
-/** What the reply slot of a light call keeps. */
+/** The write plan that all light calls share. */
 export const LIGHT_PLAN: WritePlan = { operations: NO_OPERATIONS, answer: answerCall };
 
 function lightFormOf({ isLight, level, toOperations }: CallSpec): Pick<WriteCommand, 'isLightCall'> {

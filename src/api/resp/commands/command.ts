@@ -83,7 +83,7 @@ export interface WritePlan {
   readonly operations: readonly Operation[];
   /** A command with calls or guards, which is submitted instead of `operations`. */
   readonly command?: Command;
-  /** What the write needs of a leaderless keyspace, where the operations alone do not show it. */
+  /** The capability that the write needs of a leaderless keyspace, where the operations alone do not show it. */
   readonly need?: EngineNeed | undefined;
   /** The key whose old value is the reply, which counts as a keyspace hit or miss. */
   readonly oldValueKey?: string | undefined;

@@ -22,7 +22,7 @@ export interface SettlerOptions {
 }
 
 interface Barrier {
-  /** What was stable, retired and expired before the marker was written. */
+  /** The stable counter, retired origins and expiry time from before the marker was written. */
   readonly settled: Settled;
   readonly expiring: NonNullable<Upkeep['expiring']>;
   readonly marker: Dot & { readonly counter: number };

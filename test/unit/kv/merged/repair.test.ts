@@ -87,7 +87,7 @@ t.test('a scrub repairs the keys of a write that one member has missed, and only
   t.same([b.kv.digest(), b.kv.root(), b.read('get count')], [a.kv.digest(), a.kv.root(), '2']);
 });
 
-/** What clients see of the keys. Sums of fractions are rounded, as they were made in other steps. */
+/** The visible values of the keys. Sums of fractions are rounded, as they were made in other steps. */
 function shownAt(member: Member): string {
   const reads: Record<string, string> = { hash: 'hgetall K', set: 'smembers K', zset: 'zmscore K x y z' };
   const shown = ['j', 'k'].map((key) => {

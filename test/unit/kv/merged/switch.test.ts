@@ -9,7 +9,7 @@ function putPlain(member: Member, key: string, value: string): void {
   member.append(builder.take(), 1);
 }
 
-/** What `a` and then `b` run on an item of value 10 without seeing each other, a read, and its reply. `b` wins ties. */
+/** The concurrent commands of `a` and then `b` on an item of value 10, a read, and its reply. `b` wins ties. */
 const TIMELINES = [
   ['incr k', 'incr k', 'get k', '12'],
   ['set k 5', 'incr k', 'get k', '6'],
