@@ -17,6 +17,13 @@ export function refusalAfter(failure: KvorumError): KvorumError {
   return isDamage(failure) ? new KvorumError('draining', failure.message) : failure;
 }
 
+/** Adds the damage of one copy to the refusal of the other holders. The code stays retryable: their copies may be sound. */
+export function namingDamage(refusal: KvorumError, damage: KvorumError | null): KvorumError {
+  if (damage === null) return refusal;
+  const { code, extra, message } = refusal;
+  return new KvorumError(code, `${message}. One copy is damaged: ${damage.message}`, extra && { extra });
+}
+
 /** Returns a caught error if it is damage, and throws any other one again. */
 export function asDamage(error: unknown): KvorumError {
   if (isDamage(error)) return error;

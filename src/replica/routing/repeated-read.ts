@@ -1,7 +1,7 @@
 import type { KvorumError } from '../../base/errors/error.js';
 import type { Reply } from '../../commands/types.js';
 import type { KvReader } from '../../kv/types.js';
-import { asDamage, isDamage, isOfLocalCopy } from '../damage-errors.js';
+import { asDamage, isDamage, isOfLocalCopy, namingDamage } from '../damage-errors.js';
 import type { Consistency, ReadOptions, ReadWaiter } from '../router.js';
 import { isRefusal } from './forwarding/index.js';
 
@@ -37,8 +37,7 @@ export class RepeatedRead implements ReadWaiter {
 
   onError(token: number, error: KvorumError): void {
     if (!isOfLocalCopy(error) || this.#repeats++ === REPEATS_MAX) {
-      // If no other replica can answer, the damage is the cause.
-      return this.#waiter.onError(token, isRefusal(error) ? (this.#damage ?? error) : error);
+      return this.#waiter.onError(token, isRefusal(error) ? namingDamage(error, this.#damage) : error);
     }
     if (isDamage(error)) this.#damage = error;
     this.#repeat(this.#consistency, this, token, { ...this.#options, avoidsDamage: true });

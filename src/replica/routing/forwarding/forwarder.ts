@@ -4,7 +4,7 @@ import type { ClientMessage } from '../../../engines/messages.js';
 import { PARKED_MS_MAX } from '../../groups/common/parked.js';
 import type { Answered } from './answer.js';
 import { Attempts, type AttemptOutcome, type ForwardingHost } from './attempts.js';
-import { isDamage } from '../../damage-errors.js';
+import { isDamage, namingDamage } from '../../damage-errors.js';
 
 /** Time added to a request's deadline, so that the other replica's more precise error can arrive first. */
 const ANSWER_MS = 1000;
@@ -26,6 +26,8 @@ interface Read extends Forwarded {
   readonly members: HolderRotation;
   /** The answer of a holder whose copy is damaged. */
   damage: KvorumError | null;
+  /** The holders that have reported damage. */
+  damaged: readonly ReplicaId[];
 }
 
 interface Write extends Forwarded {
@@ -112,7 +114,7 @@ export class Forwarder {
   ): void {
     if (this.#stopped !== null) return onAnswer({ kind: 'error', error: this.#stopped });
     const members = new HolderRotation(this.#host, group);
-    this.#ask(group, { ...this.#forwarded(body, waitMs, onAnswer), members, withoutCall, damage: null });
+    this.#ask(group, { ...this.#forwarded(body, waitMs, onAnswer), members, withoutCall, damage: null, damaged: [] });
   }
 
   write(group: GroupId, body: Uint8Array, waitMs: number | undefined, onAnswer: Write['onAnswer']): void {
@@ -143,8 +145,10 @@ export class Forwarder {
   #ask(group: GroupId, read: Read): void {
     const to = read.members.next();
     if (to === null) {
-      // A refusal may end with an election or a repair, whereas damage lasts.
-      if (read.damage !== null && read.refusal === null) read.onAnswer({ kind: 'error', error: read.damage });
+      // Damage is a permanent error, but a holder that refuses or is unreachable may have a sound copy.
+      const isDamaged = (holder: ReplicaId): boolean => holder === this.self || read.damaged.includes(holder);
+      if (read.damage !== null && this.holders(group).every(isDamaged))
+        read.onAnswer({ kind: 'error', error: read.damage });
       else this.#reads.push({ group, read });
       return;
     }
@@ -164,6 +168,7 @@ export class Forwarder {
     if (typeof ending !== 'string' && refusal === null) {
       if (ending.kind !== 'error' || !isDamage(ending.error)) return read.onAnswer(ending);
       read.damage = ending.error;
+      read.damaged = [...read.damaged, by];
     }
     read.refusal = refusal ?? read.refusal;
     read.members.onRefused(by, refusal);
@@ -226,8 +231,8 @@ export class Forwarder {
     if (queue.open === 0) this.#sendWaiting(group, queue);
   }
 
-  #refuse(group: GroupId, { onAnswer, refusal }: Forwarded): void {
-    onAnswer({ kind: 'error', error: refusal ?? noMember(this.#host, group) });
+  #refuse(group: GroupId, { onAnswer, refusal }: Forwarded, damage: KvorumError | null = null): void {
+    onAnswer({ kind: 'error', error: namingDamage(refusal ?? noMember(this.#host, group), damage) });
   }
 
   onAnswer(message: ClientMessage): void {
@@ -262,7 +267,7 @@ export class Forwarder {
     this.#reads = [];
     for (const { group, read } of reads) {
       read.members.newRound();
-      if (read.untilMs <= nowMs) this.#refuse(group, { ...read, refusal: read.damage ?? read.refusal });
+      if (read.untilMs <= nowMs) this.#refuse(group, read, read.damage);
       else this.#ask(group, read);
     }
   }

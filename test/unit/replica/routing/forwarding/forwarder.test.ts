@@ -230,3 +230,21 @@ t.test('each answer restarts the timeout of the writes behind it, and of no earl
   links.tick(4000);
   t.equal(links.codeOf('c'), 'outcome_unknown');
 });
+
+t.test('damage ends a read only if all holders report it', async (t) => {
+  const damage: EncodableAnswer = { kind: 'error', error: new KvorumError('checkpoint_corrupt', 'wrong checksum') };
+  const links = new Links();
+  const answerAll = (): void => {
+    while (links.take().length > 0) links.answer(damage);
+  };
+  links.read('all');
+  answerAll();
+  t.equal(links.codeOf('all'), 'checkpoint_corrupt');
+
+  links.up.delete(N3);
+  links.read('cut');
+  answerAll();
+  t.equal(links.codeOf('cut'), undefined, 'the read waits for the unreachable holder');
+  links.tick(60_000);
+  t.match(links.answers.get('cut'), { error: { code: /^not_member$/, message: /wrong checksum/ } });
+});
