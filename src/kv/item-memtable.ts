@@ -1,5 +1,6 @@
 import type { KeyProbe } from '../../native-like/key-table/index.js';
 import type { Revision } from '../base/brand.js';
+import { copyBytes } from './byte-writer.js';
 import { endOf, firstFieldExpiryOf } from './collections/field-expiry.js';
 import { detach } from './collections/record-slabs.js';
 import { ExpiryHeap } from './expiry-heap.js';
@@ -31,6 +32,8 @@ export type MarkChange = readonly [entry: number, oldMs: number, newMs: number];
 const NO_FLOATS = new Float64Array(0);
 const NO_INTEGERS = new Int32Array(0);
 const FIRST_ROWS = 8;
+/** The headers of one log entry that share a block. A buffer for each takes a fifth of an HSET on small hashes. */
+const BLOCK = { entriesMin: 32, valueBytesMax: 1023 } as const;
 
 /**
  * The memtable of a leader-based group. Items are rows of a flat array, so a put allocates nothing, and each read
@@ -157,13 +160,39 @@ export class ItemMemtable extends Memtable<Item> {
     if (!this.#fieldsBelowMs.has(entry)) this.#fieldsBelowMs.set(entry, 0);
   }
 
-  /** Copies the headers that were stored since the last call out of their slabs (collections/record-slabs.ts). */
-  detach(): void {
-    if (this.#inSlabs.size === 0) return;
+  /**
+   * Copies the headers that were stored since the last call out of their slabs (collections/record-slabs.ts). Returns the
+   * size of the block that short ones share, or 0. A header that is overwritten stays in its block.
+   */
+  detach(): number {
+    if (this.#inSlabs.size === 0) return 0;
+    const short: number[] = [];
+    let bytes = 0;
     for (const entry of this.#inSlabs) {
-      if (this.isCollectionAt(entry)) this.#sources[entry] = detach(this.#sources[entry] as Uint8Array);
+      if (!this.isCollectionAt(entry)) continue;
+      if (this.#inSlabs.size < BLOCK.entriesMin || this.valueBytesAt(entry) > BLOCK.valueBytesMax) {
+        this.#sources[entry] = detach(this.#sources[entry] as Uint8Array);
+        continue;
+      }
+      short.push(entry);
+      bytes += this.valueBytesAt(entry);
     }
     this.#inSlabs.clear();
+    if (bytes > 0) this.#moveTo(new Uint8Array(bytes), short);
+    return bytes;
+  }
+
+  #moveTo(block: Uint8Array, entries: readonly number[]): void {
+    const integers = this.#integers;
+    let at = 0;
+    for (const entry of entries) {
+      const row = entry * INTEGERS;
+      const start = integers[row + START] as number;
+      integers[row + START] = at;
+      at = copyBytes(block, at, this.#sources[entry] as Uint8Array, start, integers[row + END] as number);
+      integers[row + END] = at;
+      this.#sources[entry] = block;
+    }
   }
 
   setValue(entry: number, source: Uint8Array | null, start: number, end: number): void {

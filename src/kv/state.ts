@@ -273,7 +273,7 @@ export class KvState implements KvReader {
 
   /** Ends an entry, and copies the records that it has written out of their slabs (collections/record-slabs.ts). */
   end(): void {
-    this.#layers.active.detach();
+    this.#largeValueBytes += this.#layers.active.detach();
     this.elements.detach();
   }
 

@@ -15,7 +15,7 @@ import { assert, assertDefined } from '../../base/assert.js';
 import type { Collection, SubKey } from './collection.js';
 import type { DirectWrites } from './direct-writes.js';
 import { concatenated, HEAP } from './meter.js';
-import { allocateRecord } from './record-slabs.js';
+import { Anchor, SOLE_LEAF } from './tree-anchor.js';
 import { insertAtEnd, moveInPlace, type TreeShape } from './tree-editor.js';
 import {
   addToChildCount,
@@ -30,16 +30,10 @@ import {
   keyStartOf,
   nodeBytesMin,
   pack,
-  readCount,
-  readId,
-  readShort,
   sizeOf,
   startOf,
   UNDERFULL_SHARE,
   whole,
-  writeCount,
-  writeId,
-  writeShort,
   type Filling,
   type Node,
   type Part,
@@ -60,25 +54,6 @@ const WORK = { element: 10, searchedElement: 3, innerNode: 20, comparedBytesPerU
 const SURCHARGE = { read: 120, searchedElement: 10, innerNode: 150, edit: 5, insertedElement: 5, move: 80 } as const;
 /** Work units of an element that is edited in place, which only calls without a budget do. */
 const IN_PLACE_WORK = 200;
-
-/** The first byte of an anchor, where a node has its height. */
-const ANCHOR_TAG = 0xff;
-/** The offsets of an anchor's fields: a height u8, a count u40, four ids u48 and four counts u16. */
-const ANCHOR = {
-  height: 1,
-  length: 2,
-  nextId: 7,
-  rootId: 13,
-  headId: 19,
-  tailId: 25,
-  headCount: 31,
-  headCounted: 33,
-  headPopped: 35,
-  tailCount: 37,
-} as const;
-const ANCHOR_BYTES = 39;
-/** The id of a small tree's only leaf. */
-const SOLE_LEAF = 0;
 
 /** Replaces the `count` elements from `index` on with `values`. */
 export interface TreeEdit {
@@ -128,18 +103,7 @@ export class CountedTree {
   readonly #prefix: SubKey;
   readonly #keyBytes: number;
   readonly #nodeBytes: number;
-  #length = 0;
-  #height = 0;
-  #nextId = SOLE_LEAF + 1;
-  #rootId = SOLE_LEAF;
-  #headId = SOLE_LEAF;
-  #tailId = SOLE_LEAF;
-  #headCount = 0;
-  #tailCount = 0;
-  /** The count that the head's ancestors have for it. */
-  #headCounted = 0;
-  /** The number of popped elements at the start of the head. */
-  #headPopped = 0;
+  readonly #anchor = new Anchor();
   /** Set once an edit has replaced the head or the tail. */
   #isHeadStale = false;
   #isTailStale = false;
@@ -159,13 +123,11 @@ export class CountedTree {
     this.#keyBytes = keyBytes;
     this.#nodeBytes = nodeBytes;
     const record = collection.get(prefix);
-    if (record === null) return;
-    if (record[0] === ANCHOR_TAG) this.#readAnchor(record);
-    else this.#becomeSmall(record);
+    if (record !== null && !this.#anchor.decode(record)) this.#becomeSmall(record);
   }
 
   get length(): number {
-    return this.#length;
+    return this.#anchor.length;
   }
 
   /** Returns a view of an element. The next index in either direction takes constant time. */
@@ -177,13 +139,13 @@ export class CountedTree {
 
   /** Iterates from an index to either end. The tree must not change meanwhile. */
   *entries(from = 0, reverse = false): Generator<Uint8Array, void> {
-    for (let index = from; index >= 0 && index < this.#length; index += reverse ? -1 : 1) yield this.at(index);
+    for (let index = from; index >= 0 && index < this.length; index += reverse ? -1 : 1) yield this.at(index);
   }
 
   /** Searches `count` elements from an index towards either end. Returns the index of the first equal one, or -1. */
   find(value: Uint8Array, from: number, count: number, reverse: boolean): number {
     const step = reverse ? -1 : 1;
-    const stop = reverse ? Math.max(from - count, -1) : Math.min(from + count, this.#length);
+    const stop = reverse ? Math.max(from - count, -1) : Math.min(from + count, this.length);
     let index = from;
     while (reverse ? index > stop : index < stop) {
       const { node, start, end } = this.#leafAt(index);
@@ -203,11 +165,11 @@ export class CountedTree {
 
   /** In a tree of distinct elements in byte order: the index of the first one that is not below `key`, or `length`. */
   lowerBound(key: Uint8Array): number {
-    if (this.#length === 0) return 0;
+    if (this.length === 0) return 0;
     let visit = this.#root();
     while (heightOf(visit.node) > 0) {
       const entry = this.#entryCovering(visit.node, key);
-      const drift = entry > 0 && visit.start === 0 ? this.#headCount - this.#headCounted : 0;
+      const drift = entry > 0 && visit.start === 0 ? this.#anchor.headCount - this.#anchor.headCounted : 0;
       const start = visit.start + countBefore(visit.node, entry) + drift;
       visit = this.#child(visit, entry, start);
     }
@@ -238,24 +200,16 @@ export class CountedTree {
   }
 
   #mutableNodes(elements: number): DirectWrites | null {
-    if (this.#height === 0 || elements > IN_PLACE_MAX) return null;
+    if (this.#anchor.height === 0 || elements > IN_PLACE_MAX) return null;
     return this.#collection.mutableNodes(this.#prefix, this.#nodeBytes);
   }
 
   #moveInPlace<Move extends TreeMove>(moves: readonly Move[], elementOf: (move: Move) => Uint8Array): boolean {
     const writes = this.#mutableNodes(moves.length);
     if (writes === null) return false;
-    const shape: TreeShape = {
-      keyBytes: this.#keyBytes,
-      nodeBytes: this.#nodeBytes,
-      height: this.#height,
-      rootId: this.#rootId,
-      headId: this.#headId,
-      tailId: this.#tailId,
-      headCount: this.#headCount,
-      headCounted: this.#headCounted,
-      tailCount: this.#tailCount,
-    };
+    const anchor = this.#anchor;
+    const { headCount, headCounted, tailCount } = anchor;
+    const shape: TreeShape = { anchor, keyBytes: this.#keyBytes, nodeBytes: this.#nodeBytes };
     const { mark } = writes;
     let growth = 0;
     this.#forgetVisits();
@@ -264,16 +218,13 @@ export class CountedTree {
       growth += move.delta > 0 ? 1 : -1;
       if (moveInPlace(writes, shape, elementOf(move), move.delta > 0, moves.length === 1)) continue;
       writes.rollBack(mark);
+      Object.assign(anchor, { headCount, headCounted, tailCount });
       return false;
     }
-    const { headCount, headCounted, tailCount } = shape;
     const keepsEnds =
-      headCount === this.#headCount && headCounted === this.#headCounted && tailCount === this.#tailCount;
+      headCount === anchor.headCount && headCounted === anchor.headCounted && tailCount === anchor.tailCount;
     if (growth === 0 && keepsEnds) return true;
-    this.#length += growth;
-    this.#headCount = headCount;
-    this.#headCounted = headCounted;
-    this.#tailCount = tailCount;
+    anchor.length += growth;
     this.#writeAnchor();
     return true;
   }
@@ -292,7 +243,7 @@ export class CountedTree {
   }
 
   clear(): void {
-    this.remove(0, this.#length);
+    this.remove(0, this.length);
   }
 
   /**
@@ -302,11 +253,11 @@ export class CountedTree {
   edit(edits: readonly TreeEdit[]): void {
     const [first] = edits;
     if (first === undefined) return;
-    let length = this.#length;
+    let length = this.length;
     let end = 0;
     let inserted = 0;
     for (const { index, count, values } of edits) {
-      assert(index >= end && count >= 0 && index + count <= this.#length, 'an edit of a tree is out of range');
+      assert(index >= end && count >= 0 && index + count <= this.length, 'an edit of a tree is out of range');
       this.#collection.chargeLocal(SURCHARGE.edit);
       end = index + count;
       inserted += values.length;
@@ -315,15 +266,15 @@ export class CountedTree {
     this.#collection.charge(WORK.element * (edits.length + inserted));
     this.#collection.hold(2 * HEAP.slot * inserted);
 
-    if (this.#height > 0 && ((edits.length === 1 && this.#editAtEnd(first)) || this.#editSearched(edits))) {
-      this.#length = length;
+    if (this.#anchor.height > 0 && ((edits.length === 1 && this.#editAtEnd(first)) || this.#editSearched(edits))) {
+      this.#anchor.length = length;
       this.#forgetVisits();
       return this.#writeAnchor();
     }
-    const filling = first.index === this.#length ? 'from-left' : end === 0 ? 'from-right' : 'evenly';
+    const filling = first.index === this.length ? 'from-left' : end === 0 ? 'from-right' : 'evenly';
     const pass: Pass = { edits, next: 0, filling };
     let root: Rewritten;
-    if (this.#length > 0) root = this.#rewrite(this.#root(), pass);
+    if (this.length > 0) root = this.#rewrite(this.#root(), pass);
     else {
       const values =
         edits.length === 1
@@ -334,7 +285,7 @@ export class CountedTree {
             );
       root = { id: SOLE_LEAF, before: new Uint8Array(0), nodes: this.#pack(0, values, filling) };
     }
-    this.#length = length;
+    this.#anchor.length = length;
     this.#forgetVisits();
     this.#replaceRoot(root, filling);
   }
@@ -369,28 +320,30 @@ export class CountedTree {
   /** Reads the entries of a node, without popped elements. */
   #readLive(id: number, height: number): Slice {
     const node = this.#read(id, height);
-    const from = this.#headPopped;
-    if (id === this.#headId && !this.#isHeadStale) return { node, from, to: from + this.#headCount };
-    return id === this.#tailId && !this.#isTailStale ? { node, from: 0, to: this.#tailCount } : whole(node);
+    const from = this.#anchor.headPopped;
+    if (id === this.#anchor.headId && !this.#isHeadStale) return { node, from, to: from + this.#anchor.headCount };
+    return id === this.#anchor.tailId && !this.#isTailStale
+      ? { node, from: 0, to: this.#anchor.tailCount }
+      : whole(node);
   }
 
   #visit(id: number, height: number, start: number, end: number, parent: Visit | null = null, entry = 0): Visit {
-    const popped = id === this.#headId ? this.#headPopped : 0;
+    const popped = id === this.#anchor.headId ? this.#anchor.headPopped : 0;
     const visit = { id, node: this.#read(id, height), start: start - popped, end, parent, entry };
     this.#path[height] = visit;
     return visit;
   }
 
   #root(): Visit {
-    return this.#visit(this.#rootId, this.#height, 0, this.#length);
+    return this.#visit(this.#anchor.rootId, this.#anchor.height, 0, this.length);
   }
 
   #head(): Visit {
-    return this.#visit(this.#headId, 0, 0, this.#headCount);
+    return this.#visit(this.#anchor.headId, 0, 0, this.#anchor.headCount);
   }
 
   #tail(): Visit {
-    return this.#visit(this.#tailId, 0, this.#length - this.#tailCount, this.#length);
+    return this.#visit(this.#anchor.tailId, 0, this.length - this.#anchor.tailCount, this.length);
   }
 
   #child(parent: Visit, entry: number, start: number): Visit {
@@ -403,15 +356,17 @@ export class CountedTree {
 
   #endOfChild(parent: Visit, entry: number, start: number): number {
     if (entry === entryCount(parent.node) - 1) return parent.end;
-    return start + childCount(parent.node, entry) + (start === 0 ? this.#headCount - this.#headCounted : 0);
+    return (
+      start + childCount(parent.node, entry) + (start === 0 ? this.#anchor.headCount - this.#anchor.headCounted : 0)
+    );
   }
 
   #leafAt(index: number): Visit {
     const last = this.#path[0];
-    assert(index >= 0 && index < this.#length, 'an index of a tree is out of range');
+    assert(index >= 0 && index < this.length, 'an index of a tree is out of range');
     if (last !== undefined && index >= last.start && index < last.end) return last;
-    if (index < this.#headCount) return this.#head();
-    if (index >= this.#length - this.#tailCount) return this.#tail();
+    if (index < this.#anchor.headCount) return this.#head();
+    if (index >= this.length - this.#anchor.tailCount) return this.#tail();
     let visit = this.#path.find((at) => at !== undefined && index >= at.start && index < at.end) ?? this.#root();
     while (heightOf(visit.node) > 0) {
       let [entry, start] = [0, visit.start];
@@ -455,31 +410,31 @@ export class CountedTree {
   /** Applies an edit that stays within the head or the tail and changes no inner node. Returns false for any other. */
   #editAtEnd(edit: TreeEdit): boolean {
     const { index, count, values } = edit;
-    const isHead = index < this.#headCount && index + count <= this.#headCount;
+    const isHead = index < this.#anchor.headCount && index + count <= this.#anchor.headCount;
     // The tail's first element is its separator.
-    if (!isHead && index <= this.#length - this.#tailCount) return false;
-    const remaining = (isHead ? this.#headCount : this.#tailCount) - count + values.length;
+    if (!isHead && index <= this.length - this.#anchor.tailCount) return false;
+    const remaining = (isHead ? this.#anchor.headCount : this.#anchor.tailCount) - count + values.length;
     if (remaining === 0) return false;
-    if (values.length === 0 && (isHead ? index === 0 : index + count === this.#length)) {
-      if (isHead) this.#headPopped += count;
+    if (values.length === 0 && (isHead ? index === 0 : index + count === this.length)) {
+      if (isHead) this.#anchor.headPopped += count;
     } else if (!this.#insertInPlace(edit, isHead)) {
       const leaf = isHead ? this.#head() : this.#tail();
       const parts = this.#editedLeaf(leaf, { edits: [edit], next: 0, filling: 'evenly' });
       if (sizeOf(parts) > this.#nodeBytes) return false;
       this.#collection.set(this.#keyOf(leaf.id), build(0, parts));
-      if (isHead) this.#headPopped = 0;
+      if (isHead) this.#anchor.headPopped = 0;
     }
-    if (isHead) this.#headCount = remaining;
-    else this.#tailCount = remaining;
+    if (isHead) this.#anchor.headCount = remaining;
+    else this.#anchor.tailCount = remaining;
     return true;
   }
 
   #insertInPlace({ count: removed, index, values }: TreeEdit, isHead: boolean): boolean {
     const writes = removed === 0 ? this.#mutableNodes(values.length) : null;
     if (writes === null) return false;
-    const id = isHead ? this.#headId : this.#tailId;
-    const count = isHead ? this.#headCount : this.#tailCount;
-    const at = isHead ? index : index - (this.#length - count);
+    const id = isHead ? this.#anchor.headId : this.#anchor.tailId;
+    const count = isHead ? this.#anchor.headCount : this.#anchor.tailCount;
+    const at = isHead ? index : index - (this.length - count);
     return insertAtEnd(writes, { at, count, id, nodeBytes: this.#nodeBytes }, values);
   }
 
@@ -494,7 +449,8 @@ export class CountedTree {
       const { count, index } = edits[at] as TreeEdit;
       const { end, id, start } = searched[at] as Visit;
       // A leaf's first element is its separator, and the ancestors' counts of the head and the tail may be stale.
-      if (index <= start || index + count >= end || id === this.#headId || id === this.#tailId) return false;
+      if (index <= start || index + count >= end || id === this.#anchor.headId || id === this.#anchor.tailId)
+        return false;
     }
     const visits: Visit[] = [];
     const nodes: Node[] = [];
@@ -536,7 +492,7 @@ export class CountedTree {
   /** The next edit, if it starts before `end`. An append belongs to the last node of each level. */
   #editBefore(end: number, pass: Pass): TreeEdit | undefined {
     const edit = pass.edits[pass.next];
-    return edit !== undefined && (edit.index < end || end === this.#length) ? edit : undefined;
+    return edit !== undefined && (edit.index < end || end === this.length) ? edit : undefined;
   }
 
   #rewrite(visit: Visit, pass: Pass): Rewritten {
@@ -575,7 +531,7 @@ export class CountedTree {
         if (untouched < entry) children.push({ node, from: untouched, to: entry });
         untouched = entry + 1;
         const isCovered = edit.index + edit.count >= end && edit.index + Math.sign(edit.values.length) <= start;
-        const isAppendedTo = end === this.#length && pass.next + 1 < pass.edits.length;
+        const isAppendedTo = end === this.length && pass.next + 1 < pass.edits.length;
         if (isCovered && !isAppendedTo) {
           this.#deleteSubtree(childId(node, entry), heightOf(node) - 1);
           if (edit.index + edit.count === end) pass.next++;
@@ -634,15 +590,15 @@ export class CountedTree {
     const heir = id === SOLE_LEAF ? -1 : Math.max(nodes.indexOf(before), 0);
     for (let at = 0; at < nodes.length; at++) {
       const node = nodes[at] as Node;
-      const nodeId = at === heir ? id : this.#nextId++;
+      const nodeId = at === heir ? id : this.#anchor.nextId++;
       if (at !== heir || node !== before) this.#collection.set(this.#keyOf(nodeId), node);
       entries.push(entryFor(nodeId, node, this.#keyBytes));
     }
   }
 
   #noteReplaced(id: number): void {
-    if (id === this.#headId) this.#isHeadStale = true;
-    if (id === this.#tailId) this.#isTailStale = true;
+    if (id === this.#anchor.headId) this.#isHeadStale = true;
+    if (id === this.#anchor.tailId) this.#isTailStale = true;
   }
 
   #delete(id: number): void {
@@ -665,7 +621,7 @@ export class CountedTree {
       const entries: Part[] = [];
       this.#write(root, entries);
       const nodes = this.#pack(heightOf(root.nodes[0] as Node) + 1, entries, filling);
-      root = { id: this.#nextId++, before: root.before, nodes };
+      root = { id: this.#anchor.nextId++, before: root.before, nodes };
     }
     let { id } = root;
     let node = root.nodes[0];
@@ -681,15 +637,16 @@ export class CountedTree {
       return this.#becomeSmall(node);
     }
     if (id === root.id) this.#collection.set(this.#keyOf(id), node);
-    if (this.#isHeadStale || this.#height === 0) {
-      [this.#headId, this.#headCount] = this.#outermostLeaf(node, false);
-      this.#headCounted = this.#headCount;
-      this.#headPopped = 0;
+    if (this.#isHeadStale || this.#anchor.height === 0) {
+      [this.#anchor.headId, this.#anchor.headCount] = this.#outermostLeaf(node, false);
+      this.#anchor.headCounted = this.#anchor.headCount;
+      this.#anchor.headPopped = 0;
     }
-    if (this.#isTailStale || this.#height === 0) [this.#tailId, this.#tailCount] = this.#outermostLeaf(node, true);
+    if (this.#isTailStale || this.#anchor.height === 0)
+      [this.#anchor.tailId, this.#anchor.tailCount] = this.#outermostLeaf(node, true);
     this.#isHeadStale = this.#isTailStale = false;
-    this.#rootId = id;
-    this.#height = heightOf(node);
+    this.#anchor.rootId = id;
+    this.#anchor.height = heightOf(node);
     this.#writeAnchor();
   }
 
@@ -702,41 +659,13 @@ export class CountedTree {
   }
 
   #becomeSmall(leaf: Node | undefined): void {
-    this.#height = this.#headPopped = 0;
-    this.#nextId = SOLE_LEAF + 1;
-    this.#rootId = this.#headId = this.#tailId = SOLE_LEAF;
-    this.#length = leaf === undefined ? 0 : entryCount(leaf);
+    this.#anchor.reset(leaf === undefined ? 0 : entryCount(leaf));
     this.#path =
-      leaf === undefined ? [] : [{ id: SOLE_LEAF, node: leaf, start: 0, end: this.#length, parent: null, entry: 0 }];
-  }
-
-  #readAnchor(anchor: Uint8Array): void {
-    this.#height = anchor[ANCHOR.height] as number;
-    this.#length = readCount(anchor, ANCHOR.length);
-    this.#nextId = readId(anchor, ANCHOR.nextId);
-    this.#rootId = readId(anchor, ANCHOR.rootId);
-    this.#headId = readId(anchor, ANCHOR.headId);
-    this.#tailId = readId(anchor, ANCHOR.tailId);
-    this.#headCount = readShort(anchor, ANCHOR.headCount);
-    this.#headCounted = readShort(anchor, ANCHOR.headCounted);
-    this.#headPopped = readShort(anchor, ANCHOR.headPopped);
-    this.#tailCount = readShort(anchor, ANCHOR.tailCount);
+      leaf === undefined ? [] : [{ id: SOLE_LEAF, node: leaf, start: 0, end: this.length, parent: null, entry: 0 }];
   }
 
   #writeAnchor(): void {
-    const anchor = allocateRecord(ANCHOR_BYTES);
-    anchor[0] = ANCHOR_TAG;
-    anchor[ANCHOR.height] = this.#height;
-    writeCount(anchor, ANCHOR.length, this.#length);
-    writeId(anchor, ANCHOR.nextId, this.#nextId);
-    writeId(anchor, ANCHOR.rootId, this.#rootId);
-    writeId(anchor, ANCHOR.headId, this.#headId);
-    writeId(anchor, ANCHOR.tailId, this.#tailId);
-    writeShort(anchor, ANCHOR.headCount, this.#headCount);
-    writeShort(anchor, ANCHOR.headCounted, this.#headCounted);
-    writeShort(anchor, ANCHOR.headPopped, this.#headPopped);
-    writeShort(anchor, ANCHOR.tailCount, this.#tailCount);
-    this.#collection.set(this.#prefix, anchor);
+    this.#collection.set(this.#prefix, this.#anchor.encode());
   }
 }
 

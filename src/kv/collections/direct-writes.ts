@@ -1,16 +1,17 @@
 import { KeyProbe } from '../../../native-like/key-table/index.js';
 import type { ElementStore } from './element-store.js';
-import { addToChildCount, spliced, writeId, type Node } from './tree-node.js';
 import { ID_BYTES } from './elements.js';
+import { MutableNode } from './mutable-node.js';
+import { addToChildCount, writeId, type Node } from './tree-node.js';
 
 /** The inverse of one write. */
 type Undo =
   /** `before` is undefined if the layers below the active memtable have the old record. */
   | { readonly kind: 'set'; readonly key: string; readonly before: Uint8Array | null | undefined }
-  | { readonly kind: 'count'; readonly entry: number; readonly at: number; readonly growth: number }
+  | { readonly kind: 'count'; readonly node: MutableNode; readonly at: number; readonly growth: number }
   | {
       readonly kind: 'splice';
-      readonly entry: number;
+      readonly node: MutableNode;
       readonly at: number;
       readonly count: 0 | 1;
       readonly value: Uint8Array | null;
@@ -26,10 +27,15 @@ const probe = new KeyProbe();
 /** A node that an edit has read. */
 export interface NodeRef {
   id: number;
-  /** Valid until the next write to the element map. */
-  node: Node;
-  /** The node's entry in the active memtable; -1 if it has none. */
-  entry: number;
+  /** The node fills the first `length` bytes. They are valid until the next write to the element map. */
+  bytes: Uint8Array;
+  length: number;
+  /** Null unless the node can be edited without a copy. */
+  mutable: MutableNode | null;
+}
+
+export function recordOf({ bytes, mutable }: NodeRef): Node {
+  return mutable === null ? bytes : mutable.borrow();
 }
 
 /**
@@ -39,8 +45,10 @@ export interface NodeRef {
 export class DirectWrites {
   readonly #store: ElementStore;
   readonly #undo: Undo[] = [];
-  /** The offset of the node's id in `nodeKey`. */
-  #idAt = 0;
+  #collectionId = 0;
+  #prefix = '';
+  /** The directory of the selected tree in the active memtable. */
+  #directory = new Map<number, MutableNode>();
   #nodeBytes = 0;
   #staged: ReadonlyMap<string, unknown> | null = null;
 
@@ -67,50 +75,57 @@ export class DirectWrites {
 
   /** Selects the tree for the following methods. Returns false if the undo log is full. */
   select(collectionId: number, prefix: string, nodeBytes: number): boolean {
-    writeId(nodeKey, 0, collectionId);
-    for (let at = 0; at < prefix.length; at++) nodeKey[ID_BYTES + at] = prefix.charCodeAt(at);
-    this.#idAt = ID_BYTES + prefix.length;
+    this.#collectionId = collectionId;
+    this.#prefix = prefix;
     this.#nodeBytes = nodeBytes;
-    return this.#undo.length < UNDO_STEPS_MAX && this.#idAt + ID_BYTES <= nodeKey.length;
+    this.#directory = this.#store.active.directoryOf(collectionId, prefix);
+    return this.#undo.length < UNDO_STEPS_MAX && prefix.length + 2 * ID_BYTES <= nodeKey.length;
   }
 
   #probeOf(id: number): KeyProbe {
-    writeId(nodeKey, this.#idAt, id);
-    return probe.setBytes(nodeKey, 0, this.#idAt + ID_BYTES);
+    const prefix = this.#prefix;
+    writeId(nodeKey, 0, this.#collectionId);
+    for (let at = 0; at < prefix.length; at++) nodeKey[ID_BYTES + at] = prefix.charCodeAt(at);
+    writeId(nodeKey, ID_BYTES + prefix.length, id);
+    return probe.setBytes(nodeKey, 0, prefix.length + 2 * ID_BYTES);
   }
 
   /** Reads a node into `ref`. Returns false if the current version is not the stored one. */
   read(id: number, ref: NodeRef): boolean {
-    const key = this.#probeOf(id);
-    if (this.#staged?.has(key.text) === true) return false;
-    const { active } = this.#store;
-    const entry = active.find(key);
-    const node = entry < 0 ? this.#store.get(key.text) : active.borrowAt(entry);
-    if (node === null) return false;
+    if (this.#staged?.has(this.#probeOf(id).text) === true) return false;
+    const listed = this.#directory.get(id);
+    const mutable = listed?.isEditable === true ? listed : null;
+    const bytes = mutable === null ? this.#store.get(this.#probeOf(id).text) : mutable.bytes;
+    if (bytes === null) return false;
     ref.id = id;
-    ref.node = node;
-    ref.entry = entry;
+    ref.bytes = bytes;
+    ref.length = mutable === null ? bytes.length : mutable.length;
+    ref.mutable = mutable;
     return true;
   }
 
-  #mutable(ref: NodeRef): Node {
-    const { active } = this.#store;
-    if (ref.entry < 0 || !active.isMutableAt(ref.entry)) {
-      ref.entry = this.#store.setMutable(this.#probeOf(ref.id), ref.node, this.#nodeBytes);
+  #mutable(ref: NodeRef): MutableNode {
+    if (ref.mutable === null) {
+      ref.mutable = this.#store.setMutable(this.#probeOf(ref.id), new MutableNode(ref.bytes, this.#nodeBytes));
+      this.#directory.set(ref.id, ref.mutable);
     }
-    return (ref.node = active.borrowAt(ref.entry) as Node);
+    // Storing any record may have detached the node.
+    ref.bytes = ref.mutable.bytes;
+    return ref.mutable;
   }
 
   addToChildCount(ref: NodeRef, at: number, growth: number): void {
-    addToChildCount(this.#mutable(ref), at, growth);
-    this.#undo.push({ kind: 'count', entry: ref.entry, at, growth: -growth });
+    const node = this.#mutable(ref);
+    addToChildCount(node.bytes, at, growth);
+    this.#undo.push({ kind: 'count', node, at, growth: -growth });
   }
 
   /** Replaces the entry `at`, of which `removed` is a copy, with `inserted`. The result must fit the node size. */
   splice(ref: NodeRef, at: number, removed: Uint8Array | null, inserted: Uint8Array | null): void {
-    ref.node = spliced(this.#mutable(ref), at, removed === null ? 0 : 1, inserted);
-    this.#store.active.resizeAt(ref.entry, ref.node);
-    this.#undo.push({ kind: 'splice', entry: ref.entry, at, count: inserted === null ? 0 : 1, value: removed });
+    const node = this.#mutable(ref);
+    node.splice(at, removed === null ? 0 : 1, inserted);
+    ref.length = node.length;
+    this.#undo.push({ kind: 'splice', node, at, count: inserted === null ? 0 : 1, value: removed });
   }
 
   /** Makes all writes final. */
@@ -127,18 +142,17 @@ export class DirectWrites {
         store.set(step.key, step.before === undefined ? store.valueBelow(step.key) : step.before);
         continue;
       }
-      const entry = this.#mutableAgain(step.entry);
-      const node = store.active.borrowAt(entry) as Node;
-      if (step.kind === 'count') addToChildCount(node, step.at, step.growth);
-      else store.active.resizeAt(entry, spliced(node, step.at, step.count, step.value));
+      const node = this.#editable(step.node);
+      if (step.kind === 'count') addToChildCount(node.bytes, step.at, step.growth);
+      else node.splice(step.at, step.count, step.value);
     }
   }
 
-  /** The entry of an edited node, which may have been shared since, or deleted and restored under another entry. */
-  #mutableAgain(entry: number): number {
+  /** The current version of an edited node, which may have been shared since, or replaced and restored. */
+  #editable(node: MutableNode): MutableNode {
+    if (node.isEditable) return node;
     const store = this.#store;
-    if (store.active.isMutableAt(entry)) return entry;
-    const key = store.active.keys.keyAt(entry);
-    return store.setMutable(probe.setText(key), store.get(key) as Node, this.#nodeBytes);
+    const key = store.active.keys.keyAt(node.entry);
+    return store.setMutable(probe.setText(key), new MutableNode(store.get(key) as Node, this.#nodeBytes));
   }
 }

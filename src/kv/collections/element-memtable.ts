@@ -1,6 +1,7 @@
 import { Memtable } from '../memtable.js';
 import { PROGRESS_CHANGES } from '../overlay.js';
-import { copyInto, detach, VIEW_BYTES_MAX } from './record-slabs.js';
+import { MutableNode } from './mutable-node.js';
+import { detach, VIEW_BYTES_MAX } from './record-slabs.js';
 
 /** The number of new entries whose values are worth a block, up to the size of a slab's views. */
 const BULK_ENTRIES = 256;
@@ -15,17 +16,16 @@ const LISTED = -1;
  * and which the garbage collector copies twice. The values that one log entry adds in bulk share blocks instead, and so
  * do its tiny ones. A block is immutable, so a value that is overwritten stays in it (see `growthAt`).
  *
- * A mutable value is a tree node with spare capacity, which commands edit in place (direct-writes.ts). It is copied on
- * write: `valueAt` marks it as shared, and the next edit replaces it with a copy.
+ * Commands edit a MutableNode in place (direct-writes.ts). It is copied on write: `valueAt` marks it as shared, and the
+ * next edit replaces it with a copy.
  */
 export class ElementMemtable extends Memtable<Uint8Array> {
   protected readonly entryBytes = 8;
   /** The value of each entry, or the block that holds it. */
-  readonly #values: (Uint8Array | null)[] = [];
-  /**
-   * The start and the end of each value in its block. Outside a block the end is 0 or LISTED, and the first number is
-   * the capacity of a mutable value, negated once the value is shared, or else 0.
-   */
+  readonly #values: (MutableNode | Uint8Array | null)[] = [];
+  /** The mutable nodes by the prefix of their tree, the id of their collection, and their own id. */
+  readonly #directories = new Map<string, Map<number, Map<number, MutableNode>>>();
+  /** The start and the end of each value in its block. Outside a block the end is 0 or LISTED. */
   #spans = NO_SPANS;
   #objects = 0;
   /** The entries from this number on are new in the current log entry, and in no block yet. */
@@ -38,29 +38,28 @@ export class ElementMemtable extends Memtable<Uint8Array> {
   }
 
   valueAt(entry: number): Uint8Array | null {
-    if (this.isMutableAt(entry)) this.#spans[2 * entry] = -this.#capacityAt(entry);
-    return this.borrowAt(entry);
-  }
-
-  isMutableAt(entry: number): boolean {
-    return (this.#spans[2 * entry] as number) > 0 && (this.#spans[2 * entry + 1] as number) <= 0;
-  }
-
-  /** The capacity of a value outside a block; 0 unless it was stored as mutable. */
-  #capacityAt(entry: number): number {
-    return Math.abs(this.#spans[2 * entry] as number);
-  }
-
-  /** Replaces a mutable value with another view of its capacity. */
-  resizeAt(entry: number, value: Uint8Array): void {
-    this.#values[entry] = value;
+    const value = this.#values[entry] as MutableNode | Uint8Array | null;
+    const end = this.#spans[2 * entry + 1] as number;
+    if (end > 0) return (value as Uint8Array).subarray(this.#spans[2 * entry], end);
+    return value instanceof MutableNode ? value.share() : value;
   }
 
   /** Like `valueAt`, but the value is valid only until the next write. */
   borrowAt(entry: number): Uint8Array | null {
-    const value = this.#values[entry] as Uint8Array | null;
-    const end = this.#spans[2 * entry + 1] as number;
-    return end > 0 ? (value as Uint8Array).subarray(this.#spans[2 * entry], end) : value;
+    const value = this.#values[entry];
+    return value instanceof MutableNode ? value.borrow() : this.valueAt(entry);
+  }
+
+  /** The mutable nodes of a tree by id, which spares an edit the hashing of keys. An editable node in it is current. */
+  directoryOf(collectionId: number, prefix: string): Map<number, MutableNode> {
+    let trees = this.#directories.get(prefix);
+    if (trees === undefined) this.#directories.set(prefix, (trees = new Map()));
+    let directory = trees.get(collectionId);
+    if (directory === undefined) {
+      trees.set(collectionId, (directory = new Map()));
+      this.#objects++;
+    }
+    return directory;
   }
 
   /**
@@ -69,12 +68,11 @@ export class ElementMemtable extends Memtable<Uint8Array> {
    */
   growthAt(entry: number, bytes: number): number {
     if ((this.#spans[2 * entry + 1] as number) > 0) return bytes;
-    const capacity = this.#capacityAt(entry);
-    return capacity > 0 ? bytes - capacity : Math.max(0, bytes - (this.#values[entry]?.length ?? 0));
+    const value = this.#values[entry];
+    return value instanceof MutableNode ? bytes - value.bytes.length : Math.max(0, bytes - (value?.length ?? 0));
   }
 
-  /** With a `capacity`, the value is mutable: nothing else refers to that many bytes from its start. */
-  store(entry: number, value: Uint8Array | null, capacity = 0): void {
+  store(entry: number, value: MutableNode | Uint8Array | null): void {
     const values = this.#values;
     if (2 * entry === this.#spans.length) {
       const spans = new Int32Array(4 * entry + 8);
@@ -82,9 +80,10 @@ export class ElementMemtable extends Memtable<Uint8Array> {
       this.#spans = spans;
     }
     const end = this.#spans[2 * entry + 1] as number;
-    if (end <= 0 && entry < values.length && values[entry] !== null) this.#objects--;
+    const replaced = end <= 0 && entry < values.length ? values[entry] : null;
+    if (replaced !== null) this.#objects--;
+    if (replaced instanceof MutableNode) replaced.retire();
     values[entry] = value;
-    this.#spans[2 * entry] = capacity;
     if (value !== null) this.#objects++;
     if (entry >= this.#firstNew) {
       if (values.length - this.#firstNew >= BULK_ENTRIES) this.#settle(this.#takeNew([]), VIEW_BYTES_MAX);
@@ -118,20 +117,19 @@ export class ElementMemtable extends Memtable<Uint8Array> {
     // The first byte stays unused, so that no value ends at 0.
     let bytes = 1;
     for (const entry of entries) {
-      const length = values[entry]?.length ?? Number.POSITIVE_INFINITY;
-      if (length > bytesMax || this.#capacityAt(entry) > 0) continue;
+      const value = values[entry] as MutableNode | Uint8Array | null;
+      if (value === null || value instanceof MutableNode || value.length > bytesMax) continue;
       count++;
-      bytes += length;
+      bytes += value.length;
     }
     const block = count < TINY.entriesMin ? null : new Uint8Array(bytes);
     if (block !== null) this.#objects += 1 - count;
     let end = 1;
     for (const entry of entries) {
-      const value = values[entry] as Uint8Array | null;
-      const capacity = this.#capacityAt(entry);
-      if (block === null || value === null || value.length > bytesMax || capacity > 0) {
-        values[entry] = value && (capacity > 0 ? copyInto(new Uint8Array(capacity), value) : detach(value));
-        this.#spans[2 * entry] = capacity;
+      const value = values[entry] as MutableNode | Uint8Array | null;
+      if (block === null || value === null || value instanceof MutableNode || value.length > bytesMax) {
+        if (value instanceof MutableNode) value.detach();
+        else values[entry] = value && detach(value);
         this.#spans[2 * entry + 1] = 0;
         continue;
       }

@@ -9,7 +9,7 @@ import type { SubRecord } from './collection.js';
 import { FIRST_ID, NEXT_ID_KEY, nextIdOf, prefixOf } from './elements.js';
 import type { ElementChanges, ElementReader, ElementScan } from './elements.js';
 import { ElementMemtable } from './element-memtable.js';
-import { allocateRecord, copyInto } from './record-slabs.js';
+import type { MutableNode } from './mutable-node.js';
 
 const ELEMENTS: LayerCodec<Uint8Array> = {
   prefix: PREFIX.element,
@@ -116,21 +116,21 @@ export class ElementStore implements ElementReader {
 
   /** Writes a record other than the next id; null deletes it. */
   set(key: string, value: Uint8Array | null): void {
-    this.#store(this.#layers.probe.setText(key), value, 0);
+    this.#store(this.#layers.probe.setText(key), value, value?.length ?? 0);
   }
 
-  /** Replaces a record with a mutable copy of `capacity` bytes, and returns its entry in the active memtable. */
-  setMutable(probe: KeyProbe, value: Uint8Array, capacity: number): number {
-    return this.#store(probe, copyInto(allocateRecord(capacity), value), capacity);
+  /** Replaces a record with a mutable node, whose whole capacity counts. */
+  setMutable(probe: KeyProbe, node: MutableNode): MutableNode {
+    node.entry = this.#store(probe, node, node.bytes.length);
+    return node;
   }
 
-  #store(probe: KeyProbe, value: Uint8Array | null, capacity: number): number {
+  #store(probe: KeyProbe, value: MutableNode | Uint8Array | null, bytes: number): number {
     const { active } = this.#layers;
     const found = active.find(probe);
-    const bytes = Math.max(capacity, value?.length ?? 0);
     const growth = found < 0 ? bytes : active.growthAt(found, bytes);
     const entry = found < 0 ? active.add(probe) : found;
-    active.store(entry, value, capacity);
+    active.store(entry, value);
     if (value === null) this.hasDeletes = true;
     active.writtenBytes += growth;
     this.valueBytes += found < 0 ? probe.end - probe.start + growth : growth;

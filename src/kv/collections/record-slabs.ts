@@ -37,9 +37,3 @@ export function renewSlabs(): void {
 export function detach(bytes: Uint8Array): Uint8Array {
   return bytes.length > VIEW_BYTES_MAX ? bytes : new Uint8Array(bytes);
 }
-
-/** Copies `bytes` to the start of `room`, and returns a view of the copy. */
-export function copyInto(room: Uint8Array, bytes: Uint8Array): Uint8Array {
-  room.set(bytes);
-  return room.subarray(0, bytes.length);
-}

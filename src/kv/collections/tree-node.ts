@@ -111,38 +111,41 @@ export function copyOf(node: Node): Node {
 /** Changes a child's count in a node that no reader holds. */
 export function addToChildCount(node: Node, entry: number, growth: number): void {
   const at = startOf(node, entry) + ID_BYTES;
-  writeCount(node, at, readCount(node, at) + growth);
+  const lowest = (node[at + COUNT_BYTES - 1] as number) + growth;
+  if (lowest >= 0 && lowest <= 0xff) node[at + COUNT_BYTES - 1] = lowest;
+  else writeCount(node, at, readCount(node, at) + growth);
 }
 
 /**
- * Replaces `count` entries from `at` on with `value`, within the node's buffer, and returns a view of the result. No
- * reader may hold the node, its buffer must have room behind it, and an entry must remain.
+ * Replaces `count` entries from `at` on with `value`, in the node that fills the first `length` of `bytes`, and returns
+ * the new length. No reader may hold the node, `bytes` must have room, and an entry must remain.
  */
-export function spliced(node: Node, at: number, count: 0 | 1, value: Uint8Array | null): Node {
-  const entries = entryCount(node);
-  const payload = startOf(node, 0);
-  const start = startOf(node, at);
-  const end = startOf(node, at + count);
+export function splice(bytes: Uint8Array, length: number, at: number, count: 0 | 1, value: Uint8Array | null): number {
+  const entries = entryCount(bytes);
+  const payload = startOf(bytes, 0);
+  const start = at === entries ? length : startOf(bytes, at);
+  const end = at + count === entries ? length : startOf(bytes, at + count);
   const added = (value === null ? 0 : 1) - count;
   const shift = OFFSET_BYTES * added;
   const growth = (value === null ? 0 : value.length) - (end - start);
-  const result = new Uint8Array(node.buffer, node.byteOffset, node.length + shift + growth);
-  const bytes = result.length > node.length ? result : node;
   const offsetAt = OVERHEAD_BYTES + OFFSET_BYTES * at;
   const laterAt = offsetAt + OFFSET_BYTES * count;
   // The first entry's offset moves like any other, so it takes the place of the count for now.
   writeShort(bytes, OVERHEAD_BYTES, 0);
-  for (let next = laterAt; next < payload; next += OFFSET_BYTES)
-    writeShort(bytes, next, readShort(bytes, next) + growth);
+  for (let next = laterAt; next < payload; next += OFFSET_BYTES) {
+    const offset = (((bytes[next] as number) << 8) | (bytes[next + 1] as number)) + growth;
+    bytes[next] = offset >> 8;
+    bytes[next + 1] = offset;
+  }
   if (shift < 0) bytes.copyWithin(laterAt + shift, laterAt, start);
-  bytes.copyWithin(end + shift + growth, end, node.length);
-  if (shift > 0) bytes.copyWithin(laterAt + shift, laterAt, start);
+  if (end < length) bytes.copyWithin(end + shift + growth, end, length);
+  if (shift > 0 && laterAt < start) bytes.copyWithin(laterAt + shift, laterAt, start);
   if (value !== null) {
     writeShort(bytes, offsetAt, start - payload);
     bytes.set(value, start + shift);
   }
   writeShort(bytes, OVERHEAD_BYTES, entries + added);
-  return result;
+  return length + shift + growth;
 }
 
 /** The sum of the counts of an inner node's first `entries` children. */
@@ -160,15 +163,28 @@ export function keyStartOf(node: Node, entry: number): number {
   return startOf(node, entry) + (heightOf(node) === 0 ? 0 : SEPARATOR_AT);
 }
 
-/** Compares an entry's key with the first `keyLength` bytes of `key`. */
-export function compareKey(node: Node, entry: number, key: Uint8Array, keyLength: number): number {
-  const start = keyStartOf(node, entry);
-  const length = startOf(node, entry + 1) - start;
-  for (let at = 0; at < length && at < keyLength; at++) {
-    const order = (node[start + at] as number) - (key[at] as number);
-    if (order !== 0) return order;
+/**
+ * Searches the entries from `low` on for the first `keyLength` bytes of `key`, in the node that fills the first `length`
+ * of `bytes`. Returns the number of an equal entry, or else the one's complement of the number of the next greater one.
+ */
+export function findKey(bytes: Uint8Array, length: number, low: number, key: Uint8Array, keyLength: number): number {
+  const entries = entryCount(bytes);
+  const payload = OVERHEAD_BYTES + OFFSET_BYTES * entries;
+  const firstKey = payload + (heightOf(bytes) === 0 ? 0 : SEPARATOR_AT);
+  for (let high = entries; low < high;) {
+    const middle = (low + high) >> 1;
+    const offsetAt = OVERHEAD_BYTES + OFFSET_BYTES * middle;
+    const start = firstKey + (middle === 0 ? 0 : readShort(bytes, offsetAt));
+    const size = (middle + 1 === entries ? length : payload + readShort(bytes, offsetAt + OFFSET_BYTES)) - start;
+    const shared = Math.min(size, keyLength);
+    let at = 0;
+    while (at < shared && bytes[start + at] === key[at]) at++;
+    const order = at < shared ? (bytes[start + at] as number) - (key[at] as number) : size - keyLength;
+    if (order === 0) return middle;
+    if (order < 0) low = middle + 1;
+    else high = middle;
   }
-  return length - keyLength;
+  return ~low;
 }
 
 /** Builds the parent's entry for `child`. Its separator is the first `keyBytes` of the child's first element. */

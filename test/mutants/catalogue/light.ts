@@ -33,9 +33,7 @@ export const LIGHT_MUTANTS: readonly Mutant[] = [
     ...CALM,
     name: 'shared-node-edited',
     title: 'a leaf is edited in place although a reply holds views of its elements',
-    edits: [
-      { file: 'src/kv/collections/element-memtable.js', find: 'if (this.isMutableAt(entry))', replace: 'if (false)' },
-    ],
+    edits: [{ file: 'src/kv/collections/element-memtable.js', find: 'value.share()', replace: 'value.borrow()' }],
   },
   {
     name: 'failed-light-call-stays',
