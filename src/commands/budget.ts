@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.js';
+import { pinHiddenClass } from '../base/hidden-class.js';
 import { LIMITS } from '../base/limits.js';
 import { CommandAborted } from '../kv/containment.js';
 import type { Reply } from '../lua/reply.js';
@@ -181,6 +182,7 @@ export class Budget {
     this.#workMax = limits.work;
     this.#onProgress = onProgress;
     this.#checkAt = Math.min(PROGRESS_WORK, limits.work);
+    pinHiddenClass(this);
   }
 
   /** Work units charged so far. */

@@ -1,5 +1,6 @@
 import { assert, InvariantViolation } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
+import { pinHiddenClass } from '../base/hidden-class.js';
 import { LIMITS } from '../base/limits.js';
 import { SmallMap } from '../base/small-map.js';
 import type { SoleCall } from '../kv/batch-reader.js';
@@ -64,6 +65,7 @@ export class LightTransaction extends KeyWrites implements Transaction, CommandC
     this.level = level;
     this.#state = state;
     this.#elements = new DirectElements(state, this);
+    pinHiddenClass(this);
   }
 
   /** Runs and commits a call. A call that fails (containment.ts) changes nothing. */

@@ -1,4 +1,5 @@
 import { InvariantViolation } from '../base/assert.js';
+import { pinHiddenClass } from '../base/hidden-class.js';
 import { SmallMap } from '../base/small-map.js';
 import type { RecordRange, SubRecord } from '../kv/collections/collection.js';
 import type { DirectWrites } from '../kv/collections/direct-writes.js';
@@ -113,6 +114,7 @@ export class StagedElements extends MeteredElements {
     super(below, request, nowMs);
     this.direct = direct?.beneath(this.#changes) ?? null;
     this.#onWrite = onWrite;
+    pinHiddenClass(this);
   }
 
   get changes(): ElementChanges {

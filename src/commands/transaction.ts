@@ -1,5 +1,6 @@
 import { assert, assertDefined } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
+import { pinHiddenClass } from '../base/hidden-class.js';
 import { LIMITS } from '../base/limits.js';
 import { createPrng, type Prng } from '../base/prng.js';
 import { SmallMap } from '../base/small-map.js';
@@ -356,6 +357,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     this.#below = below;
     this.#direct = direct;
     this.revision = (below.revision + 1) as Revision;
+    pinHiddenClass(this);
   }
 
   /** Seeds a script's random numbers. It includes the entry's time, so it also varies while nothing is written. */

@@ -7,6 +7,7 @@ import type { Principal } from '../../access/principal.js';
 import { quotaName, type Quota } from '../../access/quota.js';
 import { withoutTokens } from '../../access/secrets.js';
 import { KvorumError, isKvorumError, toKvorumError } from '../../base/errors/error.js';
+import { pinHiddenClass } from '../../base/hidden-class.js';
 import type { Acknowledged, Keyspace, Router } from '../../replica/router.js';
 import { SessionScope } from '../../replica/routing/session/scope.js';
 import { keyspaceOrDatabase } from '../databases.js';
@@ -64,6 +65,7 @@ export class Exchange {
     this.request = request;
     this.router = context.router;
     this.operation = operation;
+    pinHiddenClass(this);
   }
 
   /** True while the replica shuts down, when long-running responses are abandoned. */

@@ -7,6 +7,7 @@ import { quotaName } from '../../access/quota.js';
 import { requestHold } from '../../base/accept-drain.js';
 import { assert } from '../../base/assert.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { pinHiddenClass } from '../../base/hidden-class.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Reply } from '../../commands/types.js';
 import type { CommandResult, KvReader } from '../../kv/types.js';
@@ -154,6 +155,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     socket.on('end', () => this.finish());
     socket.on('error', () => this.destroy());
     socket.on('close', () => this.destroy());
+    pinHiddenClass(this);
   }
 
   get principal(): Principal {

@@ -1,5 +1,6 @@
 import { revision } from '../../base/brand.js';
 import { toKvorumError } from '../../base/errors/error.js';
+import { pinHiddenClass } from '../../base/hidden-class.js';
 import { keysOfCommand } from '../../commands/command-keys.js';
 import type { Arguments } from '../../commands/definition.js';
 import { callNamed, keysOf } from '../../commands/table.js';
@@ -93,6 +94,7 @@ export class DataCommands {
     this.#connection = connection;
     this.repeated = new RepeatedReads(connection, (...read) => this.#readAgain(...read));
     this.postponed = new PostponedReads(connection, connection.server.router.share, (token) => this.#resume(token));
+    pinHiddenClass(this);
   }
 
   /** The blocking data command in progress, during which no other command may start. */

@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { pinHiddenClass } from '../../base/hidden-class.js';
 import type { ServerView } from './client.js';
 import { assert, InvariantViolation, unreachable } from '../../base/assert.js';
 import { toKvorumError, type KvorumError } from '../../base/errors/error.js';
@@ -85,6 +86,7 @@ export class ReplyQueue {
     this.#scratch = new ReplyWriter(keepAlive);
     this.#pauseBytes = owner.server.limits.outputPauseBytes;
     this.accounting = new Accounting(owner.server.router, owner.server.times.usage, owner.server.clock);
+    pinHiddenClass(this);
   }
 
   get blocked(): boolean {

@@ -48,7 +48,7 @@ export class DirectWrites {
   #collectionId = 0;
   #prefix = '';
   /** The directory of the selected tree in the active memtable. */
-  #directory = new Map<number, MutableNode>();
+  #directory: Map<number, MutableNode> | null = null;
   #nodeBytes = 0;
   #staged: ReadonlyMap<string, unknown> | null = null;
 
@@ -93,7 +93,7 @@ export class DirectWrites {
   /** Reads a node into `ref`. Returns false if the current version is not the stored one. */
   read(id: number, ref: NodeRef): boolean {
     if (this.#staged?.has(this.#probeOf(id).text) === true) return false;
-    const listed = this.#directory.get(id);
+    const listed = this.#directory?.get(id);
     const mutable = listed?.isEditable === true ? listed : null;
     const bytes = mutable === null ? this.#store.get(this.#probeOf(id).text) : mutable.bytes;
     if (bytes === null) return false;
@@ -107,7 +107,7 @@ export class DirectWrites {
   #mutable(ref: NodeRef): MutableNode {
     if (ref.mutable === null) {
       ref.mutable = this.#store.setMutable(this.#probeOf(ref.id), new MutableNode(ref.bytes, this.#nodeBytes));
-      this.#directory.set(ref.id, ref.mutable);
+      this.#directory?.set(ref.id, ref.mutable);
     }
     // Storing any record may have detached the node.
     ref.bytes = ref.mutable.bytes;

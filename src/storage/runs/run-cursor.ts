@@ -1,3 +1,4 @@
+import { pinHiddenClass } from '../../base/hidden-class.js';
 import { higher, lower } from './record.js';
 import { sliceBefore, sliceFrom, type Run, type Slice } from './run.js';
 import { TableRecord, WINDOW_BYTES, type Table } from './table.js';
@@ -43,6 +44,7 @@ export class RunCursor {
     this.#step = isReverse ? -1 : 1;
     this.#limit = isReverse ? start : end;
     this.#moveTo(isReverse ? end : start);
+    pinHiddenClass(this);
   }
 
   /**

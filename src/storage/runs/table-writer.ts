@@ -1,6 +1,7 @@
 import { latin1Slice } from '../../../native-like/bytes/index.js';
 import { assert } from '../../base/assert.js';
 import { crc32 } from '../../base/crc32.js';
+import { pinHiddenClass } from '../../base/hidden-class.js';
 import { LIMITS } from '../../base/limits.js';
 import { Attempts, compressWell } from '../../base/snappy/index.js';
 import type { File, FileSystem } from '../file-system.js';
@@ -98,6 +99,7 @@ export class TableWriter {
   constructor(options: TableWriterOptions) {
     this.#options = options;
     this.#blockBytes = options.tuning.blockBytes;
+    pinHiddenClass(this);
   }
 
   get bytes(): number {

@@ -1,6 +1,7 @@
 import { assertDefined, InvariantViolation } from '../../../base/assert.js';
 import type { ErrorCode } from '../../../base/errors/catalogue.js';
 import type { KvorumError } from '../../../base/errors/error.js';
+import { pinHiddenClass } from '../../../base/hidden-class.js';
 import type { Arguments } from '../../../commands/definition.js';
 import { readCall } from '../../../commands/read.js';
 import { isError, NULL_ARRAY, type ErrorReply } from '../../../commands/replies.js';
@@ -123,6 +124,7 @@ export class BlockedCall implements Queued {
     this.#untraced = request.wait.leavesTrace === true ? 0 : Infinity;
     this.demand = Math.min(request.wait.demand, DEMAND_MAX);
     this.#deadlineMs = host.runtime.clock.monotonicMs() + request.wait.timeoutMs;
+    pinHiddenClass(this);
   }
 
   /** True if the call also pushes, and so may wake other calls. */

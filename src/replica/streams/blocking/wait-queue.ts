@@ -1,3 +1,4 @@
+import { pinHiddenClass } from '../../../base/hidden-class.js';
 import { isError, type ErrorReply } from '../../../commands/replies.js';
 import type { CallSpec } from '../../../commands/types.js';
 import type { Source } from '../../../commands/wait.js';
@@ -63,6 +64,7 @@ export class WaitQueue {
     this.key = source.key;
     this.#spec = spec;
     this.#source = source;
+    pinHiddenClass(this);
   }
 
   /** The partition that holds the key now. */
