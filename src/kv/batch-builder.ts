@@ -63,12 +63,9 @@ export class BatchBuilder {
     const expiryBytes = ttlMs === 0 ? 0 : 3 + varintSize(ttlMs);
     const operationBytes = 2 + expiryBytes + varintSize(keyBytes) + keyBytes + varintSize(valueBytes) + valueBytes;
     const commandBytes = 1 + varintSize(operationBytes) + operationBytes;
+    let at = this.#beginCommand(commandBytes);
     const writer = this.#writer;
-    writer.reserve(1 + varintSize(commandBytes) + commandBytes);
     const { buffer } = writer;
-    let at = writer.at;
-    buffer[at++] = BATCH.commands;
-    at = writeVarint(buffer, at, commandBytes);
     buffer[at++] = COMMAND.operations;
     at = writeVarint(buffer, at, operationBytes);
     if (ttlMs > 0) {
@@ -99,12 +96,9 @@ export class BatchBuilder {
     }
     const limitBytes = 2 + varintSize(keyBytes) + varintSize(valueBytes);
     const commandBytes = LEVEL_PREFIX.length + 2 + varintSize(callBytes) + callBytes + limitBytes;
+    let at = this.#beginCommand(commandBytes);
     const writer = this.#writer;
-    writer.reserve(1 + varintSize(commandBytes) + commandBytes);
     const { buffer } = writer;
-    let at = writer.at;
-    buffer[at++] = BATCH.commands;
-    at = writeVarint(buffer, at, commandBytes);
     for (const byte of LEVEL_PREFIX) buffer[at++] = byte;
     buffer[at++] = level;
     buffer[at++] = COMMAND.calls;
@@ -124,6 +118,14 @@ export class BatchBuilder {
     writer.at = writeVarint(buffer, at, valueBytes);
     this.#count++;
     this.#needsTime ||= this.#hasLeader;
+  }
+
+  /** Reserves a command of `bytes`, and returns the offset of its first field. */
+  #beginCommand(bytes: number): number {
+    const writer = this.#writer;
+    writer.reserve(1 + varintSize(bytes) + bytes);
+    writer.buffer[writer.at] = BATCH.commands;
+    return writeVarint(writer.buffer, writer.at + 1, bytes);
   }
 
   /** Adds any command. If `writeCommand` throws, the batch stays unchanged. */
