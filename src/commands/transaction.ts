@@ -5,7 +5,6 @@ import { LIMITS } from '../base/limits.js';
 import { createPrng, type Prng } from '../base/prng.js';
 import { SmallMap } from '../base/small-map.js';
 import type { Collection } from '../kv/collections/collection.js';
-import type { DirectWrites } from '../kv/collections/direct-writes.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
 import { firstFieldExpiryOf, hasOnlyExpiredFields } from '../kv/collections/field-expiry.js';
 import { copyLiveFields, Hash } from '../kv/collections/hash.js';
@@ -190,8 +189,6 @@ export interface StagingOptions {
   readonly budget: Budget;
   /** True if keyspace events have a listener. Otherwise `notify` drops them. */
   readonly keepsEvents?: boolean;
-  /** Lets the calls edit tree nodes of the applied state in place. The caller rolls them back unless it commits. */
-  readonly direct?: DirectWrites | undefined;
 }
 
 type Changes = Map<KeyString, Item | null>;
@@ -305,7 +302,7 @@ export abstract class KeyWrites extends MeteredReads {
   }
 }
 
-/** Stages the changes of one log command. Without `direct`, the underlying state is untouched until the commit. */
+/** Stages the changes of one log command. The underlying state is untouched until the commit. */
 export class StagedTransaction extends KeyWrites implements Transaction {
   readonly level: number;
   readonly isPartition: boolean;
@@ -321,7 +318,6 @@ export class StagedTransaction extends KeyWrites implements Transaction {
   /** Messages of scripts, in order. */
   readonly published: ScriptMessage[] = [];
   readonly #below: KeysBelow;
-  readonly #direct: DirectWrites | undefined;
   protected readonly revision: Revision;
   #changes: Changes = new SmallMap();
   #clears = false;
@@ -344,10 +340,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
   #elements: StagedElements | null = null;
   #random: Prng | null = null;
 
-  constructor(
-    below: KeysBelow,
-    { budget, direct, isPartition, keepsEvents, keyBytes, level = 0, valueBytes }: StagingOptions,
-  ) {
+  constructor(below: KeysBelow, { budget, isPartition, keepsEvents, keyBytes, level = 0, valueBytes }: StagingOptions) {
     super(budget);
     this.isPartition = isPartition === true;
     this.keyBytes = keyBytes ?? LIMITS.keyBytes;
@@ -355,7 +348,6 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     this.valueBytes = valueBytes;
     this.events = keepsEvents === true ? [] : null;
     this.#below = below;
-    this.#direct = direct;
     this.revision = (below.revision + 1) as Revision;
     pinHiddenClass(this);
   }
@@ -418,7 +410,6 @@ export class StagedTransaction extends KeyWrites implements Transaction {
       this,
       () => this.nowMs,
       () => this.#onWrite(),
-      this.#direct,
     ));
   }
 

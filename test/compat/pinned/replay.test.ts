@@ -25,9 +25,7 @@ function firstDifference({ entries, level }: RecordedLog): object | null {
         if (!isError(reply)) succeeded.add(`${commands[position]?.calls?.list[at]?.name} ${level}`);
       }
     });
-    // From ADMISSION_LEVEL on, charges decide no outcome. They pace the apply loop, which needs only their magnitude.
-    const isAlike = level >= ADMISSION_LEVEL && found.work <= 3 * recorded.work && recorded.work <= 3 * found.work;
-    if (isDeepStrictEqual(isAlike ? { ...found, work: recorded.work } : found, recorded)) continue;
+    if (isDeepStrictEqual(found, recorded)) continue;
     return { index, entry: commands.map(commandText).join('; ').slice(0, 300), found, recorded };
   }
   return null;

@@ -142,3 +142,20 @@ t.test('a group that a split has closed applies no light call', async (t) => {
   machine.applyBatch(batchOf(increment, { operations: [{ op: 'delete', key: 'none' }], closes: 1 }, increment), null);
   t.equal(textOf(machine.reader.get('key')), '1');
 });
+
+t.test('the short headers of one entry share a block, and keep their bytes', async (t) => {
+  const [together, apart] = [new CollectionState(), new CollectionState()];
+  for (let round = 0; round < 2; round++) {
+    for (let key = 0; key < 40; key++) {
+      const args = [`hash${key}`, `field${round}`, 'v'.repeat(key === 0 ? 1500 : key)].map(bytes);
+      const call = { name: 'hset', args, ...LIMITS };
+      for (const { state } of [together, apart])
+        new LightTransaction(state, SUPPORTED_LEVEL).apply(lightSpecOf(call) ?? assert.fail(), call);
+      apart.state.end();
+    }
+    together.state.end();
+    t.same(digestsOf(together), digestsOf(apart));
+  }
+  const [long, one, other] = [0, 1, 2].map((key) => together.state.find(`hash${key}`)?.source);
+  t.ok(one === other && one !== long);
+});

@@ -5,7 +5,7 @@ import { stageCalls, type StagedCalls } from '../../../commands/execute.js';
 import { ELEMENT_CHANGE_BYTES } from '../../../commands/metered-elements.js';
 import type { StagedTransaction } from '../../../commands/transaction.js';
 import { BatchReader } from '../../../kv/batch-reader.js';
-import { recordOf, type ElementReader } from '../../../kv/collections/elements.js';
+import type { ElementReader } from '../../../kv/collections/elements.js';
 import { isExpired } from '../../../kv/collections/field-expiry.js';
 import { renewSlabs } from '../../../kv/collections/record-slabs.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
@@ -56,8 +56,13 @@ export class Projection {
   #top: Layer = emptyLayer(0);
   #bytes = 0;
   readonly elements: ElementReader = {
-    get: (key) => this.#record(key, false),
-    borrow: (key) => this.#record(key, true),
+    get: (key) => {
+      for (let at = this.#layers.length - 1; at >= 0; at--) {
+        const value = (this.#layers[at] as Layer).elements?.items.get(key);
+        if (value !== undefined) return value;
+      }
+      return this.#applied.elements.get(key);
+    },
     scan: (range, above = []) => {
       const layers = this.#layers.flatMap(({ elements }) => elements ?? []).reverse();
       return this.#applied.elements.scan(range, [...above, ...layers]);
@@ -68,14 +73,6 @@ export class Projection {
   constructor(applied: ProjectionBase, onProgress: () => void) {
     this.#applied = applied;
     this.onProgress = onProgress;
-  }
-
-  #record(key: string, borrows: boolean): Uint8Array | null {
-    for (let at = this.#layers.length - 1; at >= 0; at--) {
-      const value = (this.#layers[at] as Layer).elements?.items.get(key);
-      if (value !== undefined) return value;
-    }
-    return recordOf(this.#applied.elements, key, borrows);
   }
 
   /** The index of the topmost layer; 0 if there is none. */

@@ -36,14 +36,6 @@ class Records implements Collection {
     return value;
   }
 
-  borrow(subKey: SubKey): Uint8Array | null {
-    return this.get(subKey);
-  }
-
-  mutableNodes(): null {
-    return null;
-  }
-
   chargeRead(record: Uint8Array): void {
     this.work += record.length;
   }
