@@ -43,6 +43,7 @@ export interface CallOptions {
   /** True if a client of this replica waits for the replies. Otherwise large ones are dropped. */
   readonly wantsReplies: boolean;
   readonly keepsEvents?: boolean;
+  readonly eventsMax?: number;
   /** Callback for every few milliseconds of a long request, so that the replica keeps sending heartbeats. */
   readonly onProgress?: (() => void) | undefined;
   /** The limits of the leader's run, which precedes the entry. Absent for logged calls, whose level decides. */
@@ -66,7 +67,7 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
   const { isPartition = false, keyBytes, level = 0, list, valueBytes } = calls;
   const budget = new Budget(options.limits ?? loggedLimitsOf(calls), options.onProgress);
   const keepsEvents = options.keepsEvents === true;
-  const staging = { level, isPartition, keyBytes, valueBytes, budget, keepsEvents };
+  const staging = { level, isPartition, keyBytes, valueBytes, budget, keepsEvents, eventsMax: options.eventsMax };
   const tx = options.open?.(below, staging) ?? new StagedTransaction(below, staging);
   const replyLimit = budget.isLocal
     ? new AdmittedReplies(budget, calls.isForwarded === true, options.onProgress)

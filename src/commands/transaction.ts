@@ -189,6 +189,8 @@ export interface StagingOptions {
   readonly budget: Budget;
   /** True if keyspace events have a listener. Otherwise `notify` drops them. */
   readonly keepsEvents?: boolean;
+  /** The number of events beyond which `notify` drops them; EVENTS_MAX if absent. */
+  readonly eventsMax?: number | undefined;
 }
 
 type Changes = Map<KeyString, Item | null>;
@@ -223,6 +225,8 @@ const EVENT_CLASSES: Readonly<Record<CollectionType, string>> = {
 const NO_ELEMENTS: ElementChanges = new Map();
 /** Keyspace events that one transaction keeps, about 30 MiB of heap. A script of level 0 can cause many millions. */
 export const EVENTS_MAX = 400_000;
+/** The events that the leader's run keeps. Only a change set needs them, and a larger request joins none. */
+export const LEADER_EVENTS_MAX = 2048;
 
 /** Builds the items and keyspace events of a command's writes. A subclass holds the items until the commit. */
 export abstract class KeyWrites extends MeteredReads {
@@ -230,6 +234,13 @@ export abstract class KeyWrites extends MeteredReads {
   expiredFields = 0;
   /** Keyspace events in order; null if they have no listener. */
   events: KeyNotice[] | null = null;
+
+  readonly #eventsMax: number;
+
+  constructor(budget: Budget, eventsMax = EVENTS_MAX) {
+    super(budget);
+    this.#eventsMax = eventsMax;
+  }
 
   /** The revision that the changes get at the commit. */
   protected abstract readonly revision: Revision;
@@ -298,7 +309,7 @@ export abstract class KeyWrites extends MeteredReads {
   }
 
   notify(event: KeyEvent, key: KeyString): void {
-    if (this.events !== null && this.events.length < EVENTS_MAX) this.events.push([event, key]);
+    if (this.events !== null && this.events.length < this.#eventsMax) this.events.push([event, key]);
   }
 }
 
@@ -340,8 +351,8 @@ export class StagedTransaction extends KeyWrites implements Transaction {
   #elements: StagedElements | null = null;
   #random: Prng | null = null;
 
-  constructor(below: KeysBelow, { budget, isPartition, keepsEvents, keyBytes, level = 0, valueBytes }: StagingOptions) {
-    super(budget);
+  constructor(below: KeysBelow, { budget, eventsMax, isPartition, keepsEvents, keyBytes, level = 0, valueBytes }: StagingOptions) {
+    super(budget, eventsMax);
     this.isPartition = isPartition === true;
     this.keyBytes = keyBytes ?? LIMITS.keyBytes;
     this.level = level;

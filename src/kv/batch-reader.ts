@@ -7,7 +7,7 @@ import { decodeCommand, readLevel, type DecodedCommand } from './command-decoder
 import { BATCH, CALL, COMMAND, EXPIRING_PUT, OPERATION } from './command-fields.js';
 import { uncompressBatch } from './compressed-batch.js';
 import { DecodeError } from './decode-error.js';
-import { changesOf, ChangeSetReader, type KeyChange } from './legacy/change-set.js';
+import { changesOf, ChangeSetReader, type KeyChange } from './change-set.js';
 import { hasHints } from './legacy/lookup-hints.js';
 import { recentString } from './recent-strings.js';
 import type { CallRequest, Command } from './types.js';

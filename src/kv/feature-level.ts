@@ -19,6 +19,9 @@ export const ADMISSION_LEVEL = 3;
 /** The feature level from which replicas are rebuilt from their peers: all members then take part in that protocol. */
 export const REPAIR_LEVEL = 3;
 
+/** The feature level from which the leader may log what commands have written as change sets (change-set.ts). */
+export const CHANGE_SET_LEVEL = 3;
+
 /** The feature level from which the fields of a hash may expire. */
 export const FIELD_EXPIRY_LEVEL = 3;
 

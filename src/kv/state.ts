@@ -15,8 +15,8 @@ import type { ChangeHistory } from './history.js';
 import { stageOf } from './closing.js';
 import { ItemMemtable } from './item-memtable.js';
 import { allOf, Layers, type LayerCodec } from './layers.js';
-import type { ChangeSetReader } from './legacy/change-set.js';
-import { commitChangeSet, type VacatedKey } from './legacy/commit-change-set.js';
+import type { ChangeSetReader } from './change-set.js';
+import { commitChangeSet, type VacatedKey } from './commit-change-set.js';
 import { PROGRESS_CHANGES, type Overlay } from './overlay.js';
 import { decodeItem, encodeItem, PREFIX, PREFIX_END, type FrozenRecords, type KvBase, type KvMeta } from './records.js';
 import { scanLayers } from './scan.js';
@@ -537,7 +537,7 @@ export class KvState implements KvReader {
     if (item === null) this.#hasDeletes = true;
   }
 
-  /** Commits a change set of 0.4, and returns the revision after each of its commands. */
+  /** Commits a change set, and returns the revision after each of its commands. */
   commitSet(set: ChangeSetReader): Revision[] {
     const revisions = commitChangeSet(set, this, (key) => this.#vacate(key));
     this.#revision = assertDefined(revisions.at(-1), 'a change set has a command');

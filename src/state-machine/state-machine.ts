@@ -31,7 +31,7 @@ import { DecodeError } from '../kv/decode-error.js';
 import { ADMISSION_LEVEL, levelOf } from '../kv/feature-level.js';
 import { ChangeHistory } from '../kv/history.js';
 import { allOf } from '../kv/layers.js';
-import type { ChangeSetReader } from '../kv/legacy/change-set.js';
+import type { ChangeSetReader } from '../kv/change-set.js';
 import { isMet, stageOperations, type StagedOperations } from './operations.js';
 import type { PageDigest } from '../kv/page-digest.js';
 import { digestPage } from './page-digest.js';
@@ -195,7 +195,7 @@ export class KvStateMachine {
     }
   }
 
-  /** Applies a change set of 0.4, whose first command is at `first`. The state is whole only after its last command. */
+  /** Applies a change set, whose first command is at `first`. The state is whole only after its last command. */
   #applySet(set: ChangeSetReader, level: number, first: number, sink: ResultSink | null): void {
     const state = this.#state;
     assert(state.closed === 0, 'a leader executes no call in a closed group');

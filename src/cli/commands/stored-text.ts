@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { decodeBatch as decodeOriginBatch } from '../../engines/leaderless/batch-codec.js';
 import { decodeBatch, type LoggedCommand } from '../../kv/batch-reader.js';
-import type { KeyChange } from '../../kv/legacy/change-set.js';
+import type { KeyChange } from '../../kv/change-set.js';
 import { collectionLength } from '../../kv/collections/header.js';
 import { levelOf } from '../../kv/feature-level.js';
 import type { CallRequest, KeyString, Operation } from '../../kv/types.js';

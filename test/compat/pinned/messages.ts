@@ -114,7 +114,7 @@ const BODY_SAMPLES: readonly Sample[] = [
     'Request',
     {
       ticket: 7,
-      commands: Array.from({ length: 2 }, () => ({ calls: { list: [fcall], ...limits } })),
+      commands: [true, false].map((precedesRead) => ({ precedesRead, calls: { list: [fcall], ...limits } })),
     },
     ({ machine, request }, { commands, ticket }) => {
       const builder = new machine.BatchBuilder(true);
@@ -124,7 +124,7 @@ const BODY_SAMPLES: readonly Sample[] = [
     },
     ({ request }, bytes) => {
       const { commands = [], ticket } = request.decodeRequest(bytes) ?? {};
-      return { ticket, commands: commands.map(({ command }) => command) };
+      return { ticket, commands: commands.map(({ command, precedesRead }) => ({ precedesRead, ...command })) };
     },
   ),
   sample(

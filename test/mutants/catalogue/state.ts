@@ -16,11 +16,36 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'change-set-spans-read',
+    title: 'a change set holds the writes before and behind a pipelined read',
+    rule: 'X2',
+    mixed: true,
+    engine: 'raft',
+    by: ['pipeline-order'],
+    edits: [
+      { file: 'src/replica/groups/execution/slice.js', find: 'if (command.precedesRead)', replace: 'if (false)' },
+    ],
+  },
+  {
+    name: 'change-set-keeps-first-header',
+    title: 'a change set has the first version of a collection that its commands rewrite',
+    rule: 'X2',
+    mixed: true,
+    engine: 'raft',
+    edits: [
+      {
+        file: 'src/kv/change-set-writer.js',
+        find: 'this.#collections[index] = item',
+        replace: 'this.#collections[index] ??= item',
+      },
+    ],
+  },
+  {
     name: 'change-set-keeps-released-records',
     title: 'a change set that replaces a collection does not release its records',
     rule: 'X2',
-    test: 'test/unit/kv/legacy/change-set.test.ts',
-    edits: [{ file: 'src/kv/legacy/commit-change-set.js', find: 'orphans.add(oldId);', replace: ';' }],
+    test: 'test/unit/replica/groups/execution/change-sets.test.ts',
+    edits: [{ file: 'src/kv/commit-change-set.js', find: 'orphans.add(oldId);', replace: ';' }],
   },
   {
     name: 'field-marks-not-flushed',
@@ -36,6 +61,13 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     mixed: true,
     by: ['fields-reclaimed'],
     edits: [{ file: 'src/replica/groups/ordered/time-entries.js', find: 'this.#reclaimFields();', replace: '' }],
+  },
+  {
+    name: 'change-set-after-unapplied-put',
+    title: 'the projection gives an unapplied put the version 1, which a change set continues',
+    rule: 'X2',
+    test: 'test/unit/replica/groups/execution/change-sets.test.ts',
+    edits: [{ file: 'src/replica/groups/execution/projection.js', find: '(before?.version ?? 0) + 1', replace: '1' }],
   },
   {
     name: 'stale-snapshot-installed',

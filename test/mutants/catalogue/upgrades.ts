@@ -26,6 +26,15 @@ export const UPGRADE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'change-set-for-old-release',
+    title: 'a change set is logged at a feature level that lacks the format',
+    rule: 'none',
+    mixed: true,
+    engine: 'raft',
+    by: ['readable-by-release'],
+    edits: [{ file: 'src/replica/groups/execution/effects.js', find: 'level < CHANGE_SET_LEVEL', replace: 'false' }],
+  },
+  {
     name: 'runs-sent-to-old-release',
     title: 'a snapshot is sent as sorted runs to a replica that reads only pairs',
     rule: 'none',

@@ -8,6 +8,6 @@ import type { KvReader } from '../../../kv/types.js';
 export function mayBeRefused(reader: Pick<KvReader, 'closed'>, payload: Uint8Array): boolean {
   if ((reader.closed ?? 0) !== 0) return true;
   const batch = new BatchReader(payload);
-  while (batch.next() !== 'end') if (batch.decode().closes !== undefined) return true;
+  while (batch.next() !== 'end') if (batch.changeSet() === null && batch.decode().closes !== undefined) return true;
   return false;
 }

@@ -83,6 +83,10 @@ export interface ExecutorOptions {
   readonly isStalled?: () => boolean;
   /** Reports a damaged block, and returns whether another member is about to lead. */
   readonly expectsHandover?: ((damage: KvorumError) => boolean) | undefined;
+  /** True if the comparison of copies has found this one to differ from the majority. */
+  readonly isOutvoted: () => boolean;
+  /** False if effects must always be logged as write commands. */
+  readonly logsChangeSets: () => boolean;
   /** The limits of one request, which follow the heaps of the group's members. */
   readonly limits: () => BudgetLimits;
   /** The function libraries that this replica has applied. */
@@ -192,6 +196,12 @@ export class Executor {
     this.#options.time.stamp(proposal.payload, (stamped) => proposal.submit(stamped));
   }
 
+  /** A leader has applied all earlier terms, and installed its last snapshot, once it applies an entry of its own. */
+  #isAppliedFrom(log: LeaderLog): boolean {
+    const { damage, term } = this.#options.applied;
+    return term === log.term && damage === null;
+  }
+
   /**
    * Discards everything that was queued or computed in a term that this member no longer leads. Returns whether it
    * leads.
@@ -276,8 +286,7 @@ export class Executor {
   /** Extends the projection to the end of the log. Returns null if entries must be applied first. */
   #project(log: LeaderLog): Projection | null {
     const { applied, keepAlive } = this.#options;
-    // A leader has applied all earlier terms, and installed its last snapshot, once it applies an entry of its own.
-    if (applied.term !== log.term || applied.index < this.#barrier || applied.damage !== null) return null;
+    if (!this.#isAppliedFrom(log) || applied.index < this.#barrier) return null;
     const projection = (this.#projection ??= new Projection(applied.kv.projectionBase, keepAlive));
     const first = indexAfter(Math.max(projection.index, applied.index) as LogIndex);
     for (let index = first; index <= log.lastIndex && projection.bytes < AHEAD_BYTES; index = indexAfter(index)) {
@@ -319,7 +328,14 @@ export class Executor {
     const bytesMax = projection.bytes + SLICE_BYTES;
     projection.begin(timeMs);
     const admit = this.#admitter(projection, job.proposal.from);
-    const slice = new Slice(projection, writer, { limits: limits(), admit, libraries: this.#options.libraries });
+    // Disk admission counts write commands, and the records of an outvoted copy must not replace those of the majority.
+    const allowsChangeSets = this.#options.logsChangeSets() && admit === undefined && !this.#options.isOutvoted();
+    const slice = new Slice(projection, writer, {
+      limits: limits(),
+      admit,
+      allowsChangeSets,
+      libraries: this.#options.libraries,
+    });
     slice.sheds = this.#isOverdue(job);
     slice.refusesDamage = this.#damage !== null;
     this.#slices++;
@@ -350,10 +366,11 @@ export class Executor {
       // On a fast processor the work limit ends a runaway command early.
       const isRunaway = slice.hasRunaway && elapsedMs >= SLOW_MS;
       share?.charge(EXECUTED, isRunaway ? Math.max(elapsedMs, limits().policy?.timeMs ?? 0) : elapsedMs);
-      if (!isAdded || !slice.isPredicted || this.#writer.at >= LIMITS.entryPayloadBytes) break;
+      if (!isAdded || !slice.isPredicted || slice.bytes >= LIMITS.entryPayloadBytes) break;
       if (elapsedMs >= SLOW_MS || isOver(nowMs)) break;
       startMs = nowMs;
     }
+    slice.end();
   }
 
   /**

@@ -3,7 +3,7 @@ import type { Revision } from '../../../base/brand.js';
 import type { BudgetLimits } from '../../../commands/budget.js';
 import { stageCalls, type StagedCalls } from '../../../commands/execute.js';
 import { ELEMENT_CHANGE_BYTES } from '../../../commands/metered-elements.js';
-import type { StagedTransaction } from '../../../commands/transaction.js';
+import { LEADER_EVENTS_MAX, type StagedTransaction } from '../../../commands/transaction.js';
 import { BatchReader } from '../../../kv/batch-reader.js';
 import type { ElementReader } from '../../../kv/collections/elements.js';
 import { isExpired } from '../../../kv/collections/field-expiry.js';
@@ -42,7 +42,7 @@ const FIRST_REVISION = 2 ** 52;
 
 /**
  * The keys as they will be once the leader's unapplied entries are applied: one layer per entry over the applied state.
- * Values, elements and expiry times are exact. Revisions and versions are not predicted, and `size` counts expired keys until
+ * Values, versions, elements and expiry times are exact. Revisions are not predicted, and `size` counts expired keys until
  * their removal is applied.
  */
 export class Projection {
@@ -135,14 +135,15 @@ export class Projection {
     if (this.isClosed) return;
     const key = latin1Slice(source, keyStart, keyEnd);
     const modRevision = ++this.revision as Revision;
-    if (this.find(key) === null) this.#top.sizeDelta++;
+    const before = this.find(key);
+    if (before === null) this.#top.sizeDelta++;
     this.#top.keys.set(key, {
       source,
       start: valueStart,
       end: valueEnd,
       createRevision: modRevision,
       modRevision,
-      version: 1,
+      version: (before?.version ?? 0) + 1,
     });
   }
 
@@ -184,7 +185,8 @@ export class Projection {
 
   /** Runs calls without changing the projection: under the leader's `limits`, or else as every replica will. */
   stage(calls: Calls, limits?: BudgetLimits): StagedCalls {
-    return stageCalls(this, calls, { wantsReplies: false, onProgress: this.onProgress, limits });
+    const keepsEvents = limits !== undefined; // A change set carries them.
+    return stageCalls(this, calls, { wantsReplies: false, keepsEvents, eventsMax: LEADER_EVENTS_MAX, onProgress: this.onProgress, limits });
   }
 
   /** Adds the changes of one command to the topmost layer. */
@@ -218,6 +220,11 @@ export class Projection {
     top.sizeDelta += sizeDelta;
     this.revision++;
     this.hold(bytes);
+  }
+
+  /** True if a command has needed the time, which is then part of the state. */
+  get usesTime(): boolean {
+    return this.#top.timeMs !== 0;
   }
 
   useTime(): number {

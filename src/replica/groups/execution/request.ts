@@ -22,6 +22,8 @@ export interface RequestCommand {
   /** The position of the encoded command in the request's `source`. */
   readonly start: number;
   readonly end: number;
+  /** True if the proposer serves a read between this command and the next one. */
+  readonly precedesRead: boolean;
 }
 
 export interface Request {
@@ -87,7 +89,7 @@ export function isRequest(payload: Uint8Array): boolean {
 
 /**
  * Wraps a batch as a request, whose first `skipped` commands have taken effect already. `readsAt` has the batch positions
- * of its interleaved reads, at which a leader of 0.4 must end a change set.
+ * of its interleaved reads.
  */
 export function encodeRequest(
   ticket: number,
@@ -121,17 +123,19 @@ export function decodeRequest(payload: Uint8Array, fieldsMax = Infinity, onProgr
     const head = new ByteReader(payload, outer.take(outer.varint()), outer.at);
     let ticket = 0;
     let skipped = 0;
+    const readsAt = new Set<number>();
     while (!head.done) {
       const tag = head.varint();
       if (tag === REQUEST.ticket) ticket = head.varint();
       else if (tag === REQUEST.skipped) skipped = head.varint();
+      else if (tag === REQUEST.readsAt) readsAt.add(head.varint());
       else head.skip(tag);
     }
     // A plain Uint8Array makes the views of the arguments several times faster than a Buffer does.
     const reader = new BatchReader(
       new Uint8Array(payload.buffer, payload.byteOffset + outer.at, payload.length - outer.at),
     );
-    const commands = readCommands(reader, fieldsMax, onProgress).slice(skipped);
+    const commands = readCommands(reader, readsAt, fieldsMax, onProgress).slice(skipped);
     return commands.length === 0 ? null : { ticket, source: reader.source, commands };
   } catch (error) {
     if (error instanceof DecodeError) return null;
@@ -139,23 +143,29 @@ export function decodeRequest(payload: Uint8Array, fieldsMax = Infinity, onProgr
   }
 }
 
-function readCommands(reader: BatchReader, fieldsMax: number, onProgress?: () => void): RequestCommand[] {
+function readCommands(
+  reader: BatchReader,
+  readsAt: ReadonlySet<number>,
+  fieldsMax: number,
+  onProgress?: () => void,
+): RequestCommand[] {
   const commands: RequestCommand[] = [];
   const sources = new Map<string, Uint8Array>();
   let hasOversized = false;
   while (reader.next() !== 'end') {
     const { commandEnd: end, commandStart: start } = reader;
+    const precedesRead = readsAt.size > 0 && readsAt.has(commands.length + 1);
     // A field has at least two bytes. Later calls may lack a source that only an oversized command carries.
     const counts: ReturnType<typeof countCalls> | null =
       hasOversized || end - start > 2 * fieldsMax ? countCalls(reader.source, start, end) : null;
     hasOversized ||= counts !== null && counts.fields > fieldsMax;
     if (hasOversized && counts !== null && counts.calls > 0) {
-      commands.push({ command: { level: reader.level(), callCount: counts.calls }, start, end });
+      commands.push({ command: { level: reader.level(), callCount: counts.calls }, start, end, precedesRead });
       continue;
     }
     const command = reader.decode(onProgress);
     restoreSources(command.calls, sources);
-    commands.push({ command, start, end });
+    commands.push({ command, start, end, precedesRead });
   }
   return commands;
 }

@@ -13,7 +13,7 @@ import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { Calls, Command } from '../../../kv/types.js';
 import { scriptsFailure } from '../../../lua/index.js';
 import type { StagedRequest } from './disk-admission.js';
-import { effectsCommand, emptyCommand } from './effects.js';
+import { Effects, effectsCommand, emptyCommand } from './effects.js';
 import type { Projection } from './projection.js';
 import type { Answer } from './receipt.js';
 import { isScriptRequest, needsLeader, type RequestCommand } from './request.js';
@@ -32,6 +32,7 @@ export interface SliceOptions {
   readonly limits: BudgetLimits;
   /** Absent while the disks have ample room. */
   readonly admit?: AdmitStaged | undefined;
+  readonly allowsChangeSets: boolean;
   readonly libraries?: (() => Libraries) | undefined;
 }
 
@@ -53,24 +54,48 @@ export class Slice {
   readonly #writer: ByteWriter;
   readonly #limits: BudgetLimits;
   readonly #admit: AdmitStaged | undefined;
+  readonly #effects: Effects;
   readonly #libraries: () => Libraries;
 
-  /** The commands of the entry are encoded into `writer`. */
-  constructor(projection: Projection, writer: ByteWriter, { admit, libraries, limits }: SliceOptions) {
+  /** The commands of the entry are encoded into `writer`, which is complete after `end`. */
+  constructor(
+    projection: Projection,
+    writer: ByteWriter,
+    { admit, allowsChangeSets, libraries, limits }: SliceOptions,
+  ) {
     this.#libraries = libraries ?? (() => NO_LIBRARIES);
     this.#admit = admit;
+    this.#effects = new Effects(writer, allowsChangeSets);
     this.#projection = projection;
     this.#writer = writer;
     this.#limits = limits;
   }
 
+  /** About the size of the entry so far. */
+  get bytes(): number {
+    return this.#effects.bytes;
+  }
+
   /** Executes a command with calls, or copies any other. Returns false if the entries ahead must be applied first. */
-  add({ command, end, start }: RequestCommand, source: Uint8Array): boolean {
+  add(command: RequestCommand, source: Uint8Array): boolean {
+    const isAdded = this.#add(command, source);
+    // A change set is applied at once, so a read in its middle would see the writes behind it.
+    if (command.precedesRead) this.end();
+    return isAdded;
+  }
+
+  /** Writes the effects that are pending. */
+  end(): void {
+    this.#effects.flush(this.#projection.usesTime);
+  }
+
+  #add({ command, end, start }: RequestCommand, source: Uint8Array): boolean {
     if ('callCount' in command) {
       this.answers.push(this.#refuse(command, command.callCount, new BudgetExceeded(heapReason(this.#limits)).message));
       return true;
     }
     if (needsLeader(command.calls)) return this.#execute(command, command.calls);
+    this.end();
     this.#writer.byte(BATCH.commands);
     this.#writer.varint(end - start);
     this.#writer.bytes(source, start, end);
@@ -113,7 +138,7 @@ export class Slice {
     const refusal = level >= ADMISSION_LEVEL ? (this.#admit?.({ tx, hasScripts }, replies) ?? null) : null;
     if (refusal !== null) return this.#fail(calls, refusal);
     try {
-      this.#write(effectsCommand(tx.done, calls));
+      if (!this.#effects.defer(tx, calls)) this.#write(effectsCommand(tx.done, calls));
     } catch (error) {
       if (!(error instanceof KvorumError)) throw error;
       return this.#refuse(calls, calls.list.length, lineOf(error));
@@ -127,6 +152,7 @@ export class Slice {
   }
 
   #write(command: Command): void {
+    this.end();
     writeCommand(this.#writer, command, true, this.#projection.onProgress);
   }
 

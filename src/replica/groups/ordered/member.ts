@@ -133,6 +133,8 @@ export abstract class OrderedMember<
   /** Called after each applied entry, while a comparison waits for its index. */
   afterEntry: (() => void) | null = null;
   protected abstract readonly heartbeatTicks: number;
+  /** False if the log must keep the write commands that clients have sent, and not only the records that they wrote. */
+  protected abstract readonly logsChangeSets: boolean;
   /** The advice to the operator in the error of a replica that has lost its log. */
   protected abstract readonly logLostAdvice: string;
   readonly #options: OrderedMemberOptions;
@@ -222,6 +224,8 @@ export abstract class OrderedMember<
       isStalled: () => this.transfers.isStalled || this.disks?.isCongested === true,
       disks: this.disks,
       expectsHandover: options.expectsHandover,
+      isOutvoted: () => this.withholdsState,
+      logsChangeSets: () => this.logsChangeSets,
       libraries: options.libraries,
       limits: () =>
         limitsOf({

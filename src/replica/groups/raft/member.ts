@@ -66,6 +66,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   readonly writes: WritePath;
   readonly reads: ReadPath;
   protected readonly heartbeatTicks: number;
+  protected readonly logsChangeSets = true;
   protected readonly logLostAdvice =
     'remove the replica from the cluster and add a new one with an empty data directory';
   readonly #options: MemberOptions;

@@ -58,6 +58,8 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
   readonly control: SemisyncControl;
   readonly #members: MembersPath;
   protected readonly heartbeatTicks: number;
+  /** An operator repeats the commands in a lost-writes file, which records would not allow. */
+  protected readonly logsChangeSets = false;
   protected readonly logLostAdvice = 'the replica has lost its promises, and must not take part any more';
   readonly #options: SemisyncMemberOptions;
   readonly #initialQuorum: InitialQuorum;

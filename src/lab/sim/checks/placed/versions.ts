@@ -3,7 +3,7 @@ import { RELEASE_0_3, CURRENT_RELEASE, type Release } from '../../../../base/rel
 import type { Entry } from '../../../../engines/entry.js';
 import type { EngineMessage } from '../../../../engines/messages.js';
 import { BatchReader } from '../../../../kv/batch-reader.js';
-import { levelOf } from '../../../../kv/feature-level.js';
+import { CHANGE_SET_LEVEL, levelOf } from '../../../../kv/feature-level.js';
 import { ByteReader } from '../../../../kv/byte-reader.js';
 import { isRequest } from '../../../../replica/groups/execution/request.js';
 import { decodeRequest } from '../../../../replica/routing/forwarding/request.js';
@@ -96,6 +96,10 @@ function unknownInBatch(payload: Uint8Array, release: Release): string | null {
     return unknownInBatch(payload.subarray(head.at), release);
   }
   for (const batch = new BatchReader(payload); batch.next() !== 'end';) {
+    if (batch.changeSet() !== null) {
+      if (level < CHANGE_SET_LEVEL) return 'a change set';
+      continue;
+    }
     const command = batch.decode();
     if (levelOf(command) > level) return `a command of feature level ${levelOf(command)}`;
     if (protocol >= RELEASE_0_3.protocol) continue;

@@ -1,8 +1,6 @@
 import { Buffer } from 'node:buffer';
 import t, { type Test } from 'tap';
 import { logIndex, type Revision } from '../../../../../src/base/brand.js';
-import { ByteReader } from '../../../../../src/kv/byte-reader.js';
-import { REQUEST } from '../../../../../src/kv/command-fields.js';
 import { uncompressBatch } from '../../../../../src/kv/compressed-batch.js';
 import type { Command, CommandResult } from '../../../../../src/kv/types.js';
 import { containing } from '../../../../fixtures/patterns.js';
@@ -237,13 +235,21 @@ t.test('a follower gets the commit of each entry of its request without waiting 
   t.ok(cluster.clock.monotonicMs() - startMs < 50, 'no tick of virtual time was needed');
 });
 
-t.test('a request names the positions of its reads, at which a leader of 0.4 ends its change sets', async (t) => {
-  const { follower } = await started(t);
-  const executor = follower.member['executor'];
-  const proposals = t.capture(executor, 'propose', executor.propose.bind(executor));
-  const count = (): Promise<string> => run(follower.keyspace, COUNT);
-  t.strictSame(await Promise.all([count(), count(), readInOrder(follower), count()]), ['1', '2', '2', '3']);
-  const request = new ByteReader(proposals.calls[0]!.args[0].payload, 1);
-  const head = request.source.subarray(request.take(request.varint()), request.at);
-  t.strictSame([...head.subarray(-2)], [REQUEST.readsAt, 2]);
-});
+for (const at of ['leader', 'follower'] as const) {
+  t.test(`scripts at the ${at} are logged as change sets, unless the leader is outvoted`, async (t) => {
+    const { cluster, ...nodes } = await started(t);
+    const node = nodes[at];
+    const answers = [
+      run(node.keyspace, COUNT),
+      run(node.keyspace, COUNT),
+      readInOrder(node),
+      run(node.keyspace, COUNT),
+    ];
+    t.same(await Promise.all(answers), ['1', '2', '2', '3']);
+    await expectEqualStates(t, cluster);
+    t.notMatch(logOf(node), /incr(?!by)/, 'the log has the event incrby, and no command');
+    nodes.leader.member.withholdsState = true;
+    t.equal(await run(node.keyspace, COUNT), '4');
+    t.match(logOf(node), /incr(?!by)/);
+  });
+}

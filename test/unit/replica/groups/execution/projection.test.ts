@@ -124,8 +124,9 @@ class Log {
     ok(request);
     const writer = new ByteWriter();
     this.#projection.begin(timeMs);
-    const slice = new Slice(this.#projection, writer, { limits: DEFAULT_LIMITS });
+    const slice = new Slice(this.#projection, writer, { limits: DEFAULT_LIMITS, allowsChangeSets: true });
     for (const command of request.commands) if (!slice.add(command, request.source) || !slice.isPredicted) break;
+    slice.end();
     this.#projection.end(this.#entries.length + 1);
     this.#settle(withTime(writer.take(), timeMs), slice.isPredicted);
   }

@@ -1,6 +1,4 @@
 /**
- * Frozen: only Raft leaders of 0.4 write this format.
- *
  * A change set holds the records that consecutive commands have written in the leader's run (command.proto,
  * Command.change_set). Applying it runs no command and reads no element. Numbers are varints, and `bytes` has a length first:
  *
@@ -13,22 +11,22 @@
  *     notice     event index | key index
  *
  * A queue rewrites the same headers and tree nodes in every command, so the set has only their last versions. A command's
- * change to a collection has the summary that watches show (../collections/header.ts).
+ * change to a collection has the summary that watches show (collections/header.ts).
  */
-import { latin1Slice } from '../../../native-like/bytes/index.js';
-import type { Revision } from '../../base/brand.js';
-import { ByteReader } from '../byte-reader.js';
-import { copyBytes } from '../byte-writer.js';
-import type { ElementChanges } from '../collections/elements.js';
-import { VIEW_BYTES_MAX } from '../collections/record-slabs.js';
-import { DecodeError } from '../decode-error.js';
-import { recentString } from '../recent-strings.js';
-import { COLLECTION_TYPES, type Item, type KeyEvent, type KeyNotice, type KeyString } from '../types.js';
+import { latin1Slice } from '../../native-like/bytes/index.js';
+import type { Revision } from '../base/brand.js';
+import { ByteReader } from './byte-reader.js';
+import { copyBytes } from './byte-writer.js';
+import type { ElementChanges } from './collections/elements.js';
+import { VIEW_BYTES_MAX } from './collections/record-slabs.js';
+import { DecodeError } from './decode-error.js';
+import { recentString } from './recent-strings.js';
+import { COLLECTION_TYPES, type Item, type KeyEvent, type KeyNotice, type KeyString } from './types.js';
 
 /** The low bits of a change's kind. A collection adds the position of its type in COLLECTION_TYPES to `collection`. */
-const KIND = { deleted: 0, string: 1, rawString: 2, collection: 3 } as const;
+export const KIND = { deleted: 0, string: 1, rawString: 2, collection: 3 } as const;
 /** The flags of a change's kind. A key that the command has not created keeps its creation revision. */
-const FLAG = { created: 0x10, expires: 0x20 } as const;
+export const FLAG = { created: 0x10, expires: 0x20 } as const;
 const KIND_MASK = 0x0f;
 
 type OwnItem = { -readonly [Field in keyof Item]: Item[Field] };

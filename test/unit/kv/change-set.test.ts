@@ -1,16 +1,16 @@
 /** Entries that 0.4 has written. test/compat/effects.test.ts draws random ones from its build. */
 import { Buffer } from 'node:buffer';
 import t from 'tap';
-import { createPrng } from '../../../../src/base/prng.js';
-import { commandDocument, commandsOf, commandText } from '../../../../src/cli/commands/stored-text.js';
-import { countCommands, decodeBatch, validateBatch } from '../../../../src/kv/batch-reader.js';
-import type { CallRequest, Command } from '../../../../src/kv/types.js';
-import { Projection } from '../../../../src/replica/groups/execution/projection.js';
-import { decodeRequest, encodeRequest } from '../../../../src/replica/groups/execution/request.js';
-import { KvStateMachine } from '../../../../src/state-machine/index.js';
-import { effort } from '../../../fixtures/effort.js';
-import { call } from '../../../fixtures/replica/scripts.js';
-import { batchOf, MapBase, put } from '../support.js';
+import { createPrng } from '../../../src/base/prng.js';
+import { commandDocument, commandsOf, commandText } from '../../../src/cli/commands/stored-text.js';
+import { countCommands, decodeBatch, validateBatch } from '../../../src/kv/batch-reader.js';
+import type { CallRequest, Command } from '../../../src/kv/types.js';
+import { Projection } from '../../../src/replica/groups/execution/projection.js';
+import { decodeRequest, encodeRequest } from '../../../src/replica/groups/execution/request.js';
+import { KvStateMachine } from '../../../src/state-machine/index.js';
+import { effort } from '../../fixtures/effort.js';
+import { call } from '../../fixtures/replica/scripts.js';
+import { batchOf, MapBase, put } from './support.js';
 
 const START_MS = 1_800_000_000_000;
 

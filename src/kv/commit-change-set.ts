@@ -1,9 +1,8 @@
-/** Frozen: members of 0.4 apply the same change sets, and must reach the same state. */
-import type { Revision } from '../../base/brand.js';
-import type { ElementStore } from '../collections/element-store.js';
-import { collectionId, PACKED } from '../collections/header.js';
-import type { ChangeHistory } from '../history.js';
-import type { Item, KeyString } from '../types.js';
+import type { Revision } from '../base/brand.js';
+import type { ElementStore } from './collections/element-store.js';
+import { collectionId, PACKED } from './collections/header.js';
+import type { ChangeHistory } from './history.js';
+import type { Item, KeyString } from './types.js';
 import type { ChangeSetReader } from './change-set.js';
 
 /** The lookups in the checkpoint between two progress reports: a few milliseconds. */
