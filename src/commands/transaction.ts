@@ -351,7 +351,10 @@ export class StagedTransaction extends KeyWrites implements Transaction {
   #elements: StagedElements | null = null;
   #random: Prng | null = null;
 
-  constructor(below: KeysBelow, { budget, eventsMax, isPartition, keepsEvents, keyBytes, level = 0, valueBytes }: StagingOptions) {
+  constructor(
+    below: KeysBelow,
+    { budget, eventsMax, isPartition, keepsEvents, keyBytes, level = 0, valueBytes }: StagingOptions,
+  ) {
     super(budget, eventsMax);
     this.isPartition = isPartition === true;
     this.keyBytes = keyBytes ?? LIMITS.keyBytes;

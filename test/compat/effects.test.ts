@@ -16,7 +16,10 @@ async function load(folder: string): Promise<Build> {
 
 const RELEASED = await load(requireReleased('c9509517'));
 
-t.test('the entries of either leader give the same states, revisions, changes and events in the other build', async (t) => {
-  compareEffects(t, RELEASED, RELEASED, effort(15, 400));
-  compareEffects(t, CURRENT, RELEASED, effort(3, 50));
-});
+t.test(
+  'the entries of either leader give the same states, revisions, changes and events in the other build',
+  async (t) => {
+    compareEffects(t, RELEASED, RELEASED, effort(15, 400));
+    compareEffects(t, CURRENT, RELEASED, effort(3, 50));
+  },
+);

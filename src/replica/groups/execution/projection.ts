@@ -186,7 +186,13 @@ export class Projection {
   /** Runs calls without changing the projection: under the leader's `limits`, or else as every replica will. */
   stage(calls: Calls, limits?: BudgetLimits): StagedCalls {
     const keepsEvents = limits !== undefined; // A change set carries them.
-    return stageCalls(this, calls, { wantsReplies: false, keepsEvents, eventsMax: LEADER_EVENTS_MAX, onProgress: this.onProgress, limits });
+    return stageCalls(this, calls, {
+      wantsReplies: false,
+      keepsEvents,
+      eventsMax: LEADER_EVENTS_MAX,
+      onProgress: this.onProgress,
+      limits,
+    });
   }
 
   /** Adds the changes of one command to the topmost layer. */

@@ -4,7 +4,16 @@ import { withTime } from '../../../../../src/kv/batch-time.js';
 import { ByteWriter } from '../../../../../src/kv/byte-writer.js';
 import type { Command } from '../../../../../src/kv/types.js';
 import { withReceipt } from '../../../../../src/replica/groups/execution/receipt.js';
-import { calls, changeSetsIn, compareEffects, CURRENT, Leader, Member, multi, START_MS } from '../../../../fixtures/effects.js';
+import {
+  calls,
+  changeSetsIn,
+  compareEffects,
+  CURRENT,
+  Leader,
+  Member,
+  multi,
+  START_MS,
+} from '../../../../fixtures/effects.js';
 import { effort } from '../../../../fixtures/effort.js';
 import { script } from '../../../../fixtures/replica/scripts.js';
 import { batchOf } from '../../../kv/support.js';
