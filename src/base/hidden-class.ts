@@ -8,7 +8,8 @@ const classes = new Map<unknown, { count: number; pinned: object | null }>();
  * that are alive at that moment. If a full collection has freed them, instances get no in-object fields, and those with
  * more than 12 fields, private ones among them, become dictionaries: scripts then take twice the CPU time until a restart.
  *
- * Call this in the constructor of such a class if its instances are short-lived and on a hot path.
+ * Call this in the constructor of such a class if its instances are short-lived and on a hot path. The pinned instance
+ * retains all that it refers to.
  */
 export function pinHiddenClass(instance: object): void {
   const known = classes.get(instance.constructor);

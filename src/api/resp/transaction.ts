@@ -1,5 +1,4 @@
 import { Buffer } from 'node:buffer';
-import { pinHiddenClass } from '../../base/hidden-class.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Share } from '../../base/shares.js';
 import { ADMISSION_LEVEL, callsMax } from '../../kv/feature-level.js';
@@ -91,7 +90,6 @@ export class Transaction {
     this.#memory = memory;
     this.#limits = limits;
     this.#onProgress = onProgress;
-    pinHiddenClass(this);
   }
 
   /** The memory outside the heap that the queued arguments take. */
