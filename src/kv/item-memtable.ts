@@ -49,6 +49,10 @@ export class ItemMemtable extends Memtable<Item> {
   readonly #sources: (Uint8Array | null)[] = [];
   /** The entries whose values may be views of slabs. */
   readonly #inSlabs = new Set<number>();
+  /** The number of current headers in each block. */
+  readonly #blocks = new Map<Uint8Array, { headers: number }>();
+  /** The bytes of the blocks that have lost their last header since `detach`. */
+  #freedBytes = 0;
   /** The first field expiry in the layers below, or 0, of each entry that has or has had expiring fields. */
   readonly #fieldsBelowMs = new Map<number, number>();
   #floats = NO_FLOATS;
@@ -162,7 +166,7 @@ export class ItemMemtable extends Memtable<Item> {
 
   /**
    * Copies the headers that were stored since the last call out of their slabs (collections/record-slabs.ts). Returns the
-   * size of the block that short ones share, or 0. A header that is overwritten stays in its block.
+   * growth of the blocks that short ones share. A block is freed once all its headers are overwritten.
    */
   detach(): number {
     if (this.#inSlabs.size === 0) return 0;
@@ -179,11 +183,21 @@ export class ItemMemtable extends Memtable<Item> {
     }
     this.#inSlabs.clear();
     if (bytes > 0) this.#moveTo(new Uint8Array(bytes), short);
-    return bytes;
+    const growth = bytes - this.#freedBytes;
+    this.#freedBytes = 0;
+    return growth;
+  }
+
+  #leaveBlock(source: Uint8Array): void {
+    const block = this.#blocks.get(source);
+    if (block === undefined || --block.headers > 0) return;
+    this.#blocks.delete(source);
+    this.#freedBytes += source.length;
   }
 
   #moveTo(block: Uint8Array, entries: readonly number[]): void {
     const integers = this.#integers;
+    this.#blocks.set(block, { headers: entries.length });
     let at = 0;
     for (const entry of entries) {
       const row = entry * INTEGERS;
@@ -201,6 +215,7 @@ export class ItemMemtable extends Memtable<Item> {
       this.expiringFields.set(entry, 0);
       this.expiring.set(entry, 0);
     }
+    if (this.#blocks.size > 0 && this.isCollectionAt(entry)) this.#leaveBlock(this.#sources[entry] as Uint8Array);
     this.#sources[entry] = source;
     integers[entry * INTEGERS + START] = start;
     integers[entry * INTEGERS + END] = end;

@@ -158,4 +158,5 @@ t.test('the short headers of one entry share a block, and keep their bytes', asy
   }
   const [long, one, other] = [0, 1, 2].map((key) => together.state.find(`hash${key}`)?.source);
   t.ok(one === other && one !== long);
+  t.equal(together.state.valueBytes - apart.state.valueBytes, one?.length, 'the overwritten block no longer counts');
 });
