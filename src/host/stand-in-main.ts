@@ -3,9 +3,10 @@ import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { connect as connectTls, createServer as createTlsServer, type SecureContextOptions } from 'node:tls';
+import { peekRequest, textResponse } from '../api/http/bare-probe.js';
 import { parseAddress } from '../config/address.js';
 import { allOk, renderChecks } from '../observe/health.js';
-import { PendingHandshakes, serverOptions } from '../tls/accept.js';
+import { NO_CERTIFICATE, PendingHandshakes, serverOptions } from '../tls/accept.js';
 import { PULSES } from '../transport/tcp/streams.js';
 import type { Beat, Relayed, ToStandIn } from './stand-in-messages.js';
 
@@ -13,8 +14,6 @@ type Begin = Extract<ToStandIn, { type: 'begin' }>;
 
 /** The silence after which the replica counts as hung, and probes are left to it. */
 const SILENCE_MS_MAX = 10_000;
-/** The wait for the first bytes of a connection, after which it is no probe. */
-const FIRST_BYTES_MS = 2000;
 const PROBE = /^(GET|HEAD) \/(livez|health)(\?verbose(?:=true|=1)?)? HTTP\/1\.[01]\r\n/;
 
 let shift: { readonly begin: Begin; readonly listener: Server | undefined } | null = null;
@@ -56,33 +55,27 @@ function serve(handle: unknown, { connectionsMax, httpTls }: Begin): Server {
   const secure = createTlsServer({ ...serverOptions(credentials), ALPNProtocols: ['http/1.1'], allowHalfOpen: true });
   void new PendingHandshakes(secure, credentials, {
     accept: onClient,
-    refuse: (socket, why) => void relay(socket, why),
+    refuse: (socket, why) => (why === NO_CERTIFICATE ? onClient(socket, why) : void relay(socket, why)),
   });
   return listener.on('connection', (socket) => secure.emit('connection', socket));
 }
 
-function onClient(socket: Socket): void {
-  const onFirst = (): void => {
-    clearTimeout(timer);
-    socket.off('readable', onFirst);
-    const head = socket.read() as Buffer | null;
-    const response = head === null ? null : probeResponse(head.toString('latin1'));
-    if (response !== null) return void socket.resume().end(response, () => socket.destroy());
-    if (head !== null) socket.unshift(head);
-    void relay(socket, null);
-  };
-  const timer = setTimeout(onFirst, FIRST_BYTES_MS);
-  socket.on('error', () => socket.destroy()).on('readable', onFirst);
+function onClient(socket: Socket, refusal: string | null = null): void {
+  peekRequest(socket, (request) => {
+    const response = probeResponse(request, refusal !== null);
+    if (response === null) void relay(socket, refusal);
+    else socket.resume().end(response, () => socket.destroy());
+  });
 }
 
-/** The response to a whole probe of a live replica; null for any other request. */
-function probeResponse(request: string): string | null {
-  const [, method, endpoint, verbose] = PROBE.exec(request) ?? [];
+/** The response to a whole probe of a live replica; null for any other request. `isBare`: see bare-probe.ts. */
+function probeResponse(request: string, isBare: boolean): string | null {
+  const [, method = '', endpoint, verbose] = PROBE.exec(request) ?? [];
   if (endpoint === undefined || request.indexOf('\r\n\r\n') !== request.length - 4) return null;
   if (last === null || performance.now() - last.atMs > SILENCE_MS_MAX || !allOk(last.beat.liveness)) return null;
+  if (isBare) return endpoint === 'livez' ? textResponse(method, true, 'ok') : null;
   const body = endpoint === 'health' ? 'OK' : renderChecks(endpoint, last.beat.liveness, verbose !== undefined);
-  const headers = `content-type: text/plain; charset=utf-8\r\ncontent-length: ${body.length}\r\nconnection: close`;
-  return `HTTP/1.1 200 OK\r\n${headers}\r\n\r\n${method === 'HEAD' ? '' : body}`;
+  return textResponse(method, true, body);
 }
 
 /** Passes a connection to the replica, through a pair of sockets: a TLS session cannot change its process. */

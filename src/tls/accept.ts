@@ -10,6 +10,8 @@ type PortCredentials = Pick<Credentials, 'config' | 'onChange' | 'options' | 'po
 const HANDSHAKE_MS = 10_000;
 /** Bytes needed to recognize TLS: the record type handshake (22), and a version of 3.1 or above. */
 const RECORD_HEAD_BYTES = 3;
+/** The only refusal after which the HTTP port still answers health probes. */
+export const NO_CERTIFICATE = 'This port asks for a client certificate, and none was given';
 
 /**
  * The TLS server options of a port. A client with a missing or invalid certificate completes the handshake only to be
@@ -31,7 +33,7 @@ export function serverOptions({ config, options }: PortCredentials): TlsOptions 
 function refusalOf(socket: TLSSocket, { clients }: TlsPortConfig): string | null {
   if (clients === 'none') return null;
   if (socket.getPeerX509Certificate() === undefined) {
-    return clients === 'required' ? 'This port asks for a client certificate, and none was given' : null;
+    return clients === 'required' ? NO_CERTIFICATE : null;
   }
   if (socket.authorized && !socket.isSessionReused()) return null;
   return `The client certificate is refused: ${verificationText(socket.authorizationError)}`;

@@ -9,11 +9,12 @@ import { LIMITS } from '../../base/limits.js';
 import { silentLogger, type Logger } from '../../base/logger.js';
 import { isLoopback } from '../../config/address.js';
 import type { Router } from '../../replica/router.js';
-import { PendingHandshakes, serverOptions, type Acceptor } from '../../tls/accept.js';
+import { NO_CERTIFICATE, PendingHandshakes, serverOptions, type Acceptor } from '../../tls/accept.js';
 import type { Credentials } from '../../tls/credentials.js';
+import { bareProbeResponse, peekRequest } from './bare-probe.js';
 import { buildApplication, type Application } from './build.js';
 import { createContext, type PageOptions, type ServerContext } from './context.js';
-import { isRefused } from './middleware/closing.js';
+import { endUnparsed, isRefused } from './middleware/closing.js';
 import { acceptAbsoluteForm, parserRefusal, refusalOf, refuse, refuseSocket } from './middleware/guard.js';
 import { HostAllowlist } from './middleware/host-allowlist.js';
 import { MultiplexedConnection, SelectiveUpgrade, type MultiplexHost } from './multiplex.js';
@@ -342,7 +343,7 @@ class RunningServer implements HttpServer {
 function createSecureServer(
   credentials: Credentials,
   options: ServerOptions,
-  router: Pick<Router, 'countRefused' | 'quota'>,
+  router: Pick<Router, 'countRefused' | 'liveness' | 'quota' | 'readiness'>,
 ): Sockets {
   // Half-open connections are allowed, as on the plaintext server.
   const server = createHttpsServer({ ...options, ...serverOptions(credentials), allowHalfOpen: true });
@@ -353,7 +354,12 @@ function createSecureServer(
     },
     refuse: (socket, why) => {
       const error = new KvorumError('connection_refused', `${why}${why.includes('TLS') ? ': use https://' : ''}`);
-      refuseConnection(socket, error, router);
+      if (why !== NO_CERTIFICATE) return refuseConnection(socket, error, router);
+      peekRequest(socket, (request) => {
+        const response = bareProbeResponse(request, router);
+        if (response === null) refuseConnection(socket, error, router);
+        else endUnparsed(socket.resume(), response);
+      });
     },
   };
   return { server, acceptor, handshakes: new PendingHandshakes(server, credentials, acceptor) };
