@@ -53,7 +53,8 @@ for (const isEncrypted of [false, true]) {
     await takenOver(url, options);
     const value = 'v'.repeat(1_000_000);
     const written = ask(`${url}/kv/k`, { ...options, method: 'PUT' }, value);
-    const stranger = isEncrypted ? ask(`${url}/livez`, { ca }) : null;
+    const stranger = isEncrypted ? ask(`${url}/health`, { ca }) : null;
+    if (isEncrypted) t.equal(await ask(`${url}/livez?verbose`, { ca }), '200 ok', 'a probe needs no certificate');
     t.equal(await ask(`${url}/livez`, options), '200 ok');
     t.equal(await ask(`${url}/livez?verbose`, options), '200 [+]replica ok\n[+]disk ok\nlivez check passed\n');
     t.equal(hasEnded, false);
@@ -66,6 +67,18 @@ for (const isEncrypted of [false, true]) {
     t.equal(await ask(`${url}/livez`, options), '200 ok', 'the stand-in has released the port');
   });
 }
+
+t.test('without a client certificate, the replica gives the status of a probe and nothing else', async (t) => {
+  const tls = { http: { ...authority.files('n1'), clients: 'required', accept: 'both' } };
+  const cluster = await TestCluster.start(t, { replicas: 1, settings: { tls } });
+  const url = cluster.url('n1').replace('http', 'https');
+  const ca = readFileSync(authority.ca);
+  for (const path of ['livez', 'readyz?verbose', 'readyz?exclude=writes'])
+    t.equal(await ask(`${url}/${path}`, { ca }), '200 ok');
+  for (const path of ['healthz', 'status', 'metrics', 'kv/k', 'readyz/status'])
+    t.match(await ask(`${url}/${path}`, { ca }), /^403 .*client certificate/, path);
+  t.match(await ask(`${url}/readyz`, { ca, method: 'POST' }), /^403 /);
+});
 
 t.test('with TLS, a leader is kept while its script advances, and replaced once it stands still', async (t) => {
   const settings = { timing: { electionTimeoutMs: [1000, 1500] }, limits: { commandTimeMs: 600_000 } };

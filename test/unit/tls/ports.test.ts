@@ -59,7 +59,7 @@ t.test('each port treats each client as docs/security.md says', async (t) => {
   };
 
   const askHttp = async (client: ConnectionOptions | null): Promise<string> => {
-    const answer = await ask(http, client, 'GET /livez HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n', () => false);
+    const answer = await ask(http, client, 'GET /health HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n', () => false);
     const [head = '', body = ''] = answer?.toString().split('\r\n\r\n') ?? [];
     if (answer === null) return 'closed';
     return head.startsWith('HTTP/1.1 200') ? 'served' : `403: ${(JSON.parse(body) as { detail: string }).detail}`;
