@@ -147,8 +147,22 @@ function linesToTry(replicas: readonly SupervisedReplica[]): string[] {
       `redis-cli${flags}${user === null ? '' : ` --user ${user} --askpass`} ${redisFlags(redis)} GET greeting`,
     );
   }
-  const page = http !== undefined && api?.ui === true ? [`open  ${http}/ in a browser`] : [];
+  const page =
+    http !== undefined && api?.ui === true ? [`open  ${http}/ in a browser`, ...browserSteps(tls?.http)] : [];
   return [...lines.map((line, at) => `${at === 0 ? 'try   ' : '      '}${line}`), ...page];
+}
+
+/** The certificates that a browser needs. The replica's own key is not offered, since it also opens the peer port. */
+function browserSteps(port: TlsPortConfig | null | undefined): string[] {
+  if (port === null || port === undefined || port.accept === 'both') return [];
+  const steps = port.ca === null ? [] : [`import ${port.ca} into the browser as an authority`];
+  if (port.clients === 'required') {
+    steps.push(
+      'import a client certificate, such as operator.p12 from this command in the directory that kvorum init created:',
+      'openssl pkcs12 -export -in clients/operator.crt -inkey clients/operator.key -out operator.p12',
+    );
+  }
+  return steps.map((step) => `      ${step}`);
 }
 
 /**

@@ -15,7 +15,7 @@ function linesToTry(listen: string, options: object = {}): string[] {
   const endpoints = { peer: `${listen}:7101`, http: `${scheme}://${listen}:8101`, redis: `${listen}:6101` };
   const started = { id: 'n1', topology, endpoints, databases: [], roles: new Map() } as unknown as SupervisedReplica;
   const shown = formatEndpoints(topology, [started], { data: '', tookMs: 1, waitingFor: null });
-  return shown.split('\n').filter((line) => /curl|redis-cli/.test(line));
+  return shown.split('\n').filter((line) => /curl|redis-cli|import|openssl/.test(line));
 }
 
 t.test('where a replica listens on all addresses, the lines to try have the one of its certificate', async (t) => {
@@ -33,4 +33,11 @@ t.test('where the topology has a first user, the lines to try name it', async (t
   t.match(put, /curl -u ann -X PUT/);
   t.match(get, /curl -u ann http/);
   t.match(redis, /redis-cli --user ann --askpass -p 6101/);
+});
+
+t.test('the certificates that a browser needs are named', async (t) => {
+  const steps = (options: object): string => linesToTry('127.0.0.1', options).slice(3).join('\n');
+  t.equal(steps({}), '');
+  t.match(steps({ tls: TLS }), /^ +import \S*ca\.crt into the browser as an authority$/);
+  t.match(steps({ tls: { ...TLS, clients: 'required' } }), /openssl pkcs12 -export -in clients\/operator\.crt/);
 });
