@@ -38,7 +38,10 @@ export interface NodeRouterOptions extends Pick<ReplicaKeyspacesOptions, 'clock'
   /** The administrator configured in the topology, if any. */
   readonly firstUser?: User | null;
   /** The full-disk monitor; absent for an in-memory replica. */
-  readonly space?: { readonly refusal: KvorumError | null } | null;
+  readonly space?: {
+    readonly refusal: KvorumError | null;
+    readonly left?: { readonly freeBytes: number } | null;
+  } | null;
   /** The full-heap monitor; absent when replicas share a heap. */
   readonly heap?: { readonly refusal: KvorumError | null } | undefined;
   readonly warnings: { readonly all: readonly Warning[] };
@@ -70,11 +73,17 @@ export class NodeRouter implements Router {
   readonly #access: ReplicaAccess;
   readonly #topologyReplicas: readonly ReplicaInfo[];
   #sessionsDropped = 0;
+  #backupMs = 0;
 
   constructor(options: NodeRouterOptions) {
     this.#options = options;
     this.mintLoadId = options.mintLoadId;
-    options.metrics.onScrape((sink) => sink.set('kvorum_sessions_dropped_total', this.#sessionsDropped));
+    options.metrics.onScrape((sink) => {
+      sink.set('kvorum_sessions_dropped_total', this.#sessionsDropped);
+      sink.set('kvorum_backup_timestamp_seconds', this.#backupMs / 1000);
+      const freeBytes = options.space?.left?.freeBytes;
+      if (freeBytes !== undefined) sink.set('kvorum_disk_free_bytes', freeBytes);
+    });
     const { certificates = null, topology, replica } = options;
     if (certificates !== null) this.certificates = certificates;
     this.cluster = topology.cluster;
@@ -320,6 +329,10 @@ export class NodeRouter implements Router {
 
   countRefused(api: 'http' | 'resp', code: string): void {
     this.#options.metrics.countRefused(api, code);
+  }
+
+  onBackupSent(takenMs: number): void {
+    this.#backupMs = Math.max(this.#backupMs, takenMs);
   }
 
   countSessionDropped(): void {

@@ -225,6 +225,11 @@ export const METRICS = {
   kvorum_wal_appends_total: counter('WAL appends (group commits): at most one per iteration of the event loop', []),
   kvorum_wal_bytes: gauge('Size of the WAL on disk', []),
   kvorum_wal_stalled_seconds: gauge('Age of the oldest unfinished WAL fsync', []),
+  kvorum_disk_free_bytes: gauge('Free space on the file system of the data directory', []),
+  kvorum_backup_timestamp_seconds: gauge(
+    'Time of the last snapshot that this replica has sent whole to a backup or an export; 0 if none since its start',
+    [],
+  ),
   kvorum_repair_groups: gauge('Groups whose local copy is not sound. `state` is damaged or rebuilding', ['state']),
   kvorum_comparison_passes_total: counter('Passes in which this replica has compared the copies of a group', []),
   kvorum_repair_rebuilt_total: counter('Groups that this replica has rebuilt from its peers', []),

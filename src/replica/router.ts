@@ -151,6 +151,8 @@ export interface Router {
   countRefused(api: 'http' | 'resp', code: string): void;
   /** Counts a response whose session token omits part of the session's position because it grew too large. */
   countSessionDropped?(): void;
+  /** Notes that the snapshot of a partition, taken at `takenMs` since 1970, was sent whole. */
+  onBackupSent?(takenMs: number): void;
   /** Records the latency of `count` requests (one by default) that took the same time. */
   observeRequest(
     api: 'http' | 'resp',

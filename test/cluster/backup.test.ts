@@ -8,6 +8,7 @@ import { exactly } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { startCalmCluster } from './calm-cluster.js';
 import { PATIENCE_MS } from './eventually.js';
+import { TestCluster } from './test-cluster.js';
 
 function urlOf({ nodes }: Cluster, at = 0): string {
   return nodes[at]?.endpoints.http ?? '';
@@ -179,4 +180,16 @@ t.test('a full backup and two increments under load, after the loss of all hosts
     t.same([...(await contentOf(connect({ node: urlOf(second), keyspace: name })))], kept, name);
   }
   t.equal((await connect({ node: urlOf(second), keyspace: 'likes' }).get('a'))?.value, '1');
+});
+
+t.test('metrics show the free disk space, and the time of the last backup', async (t) => {
+  const folder = testDirectory(t);
+  const cluster = await TestCluster.start(t, { replicas: 1 });
+  const metric = async (name: string): Promise<number> =>
+    Number(new RegExp(`^kvorum_${name}\\S* (.*)`, 'm').exec((await cluster.ask('n1', 'GET', '/metrics')).text)?.[1]);
+  t.ok((await metric('disk_free_bytes')) > 0);
+  t.equal(await metric('backup_timestamp_seconds'), 0);
+  const before = Date.now() / 1000;
+  await run(['backup', join(folder, 'all.backup'), '--node', cluster.url('n1')]);
+  t.ok((await metric('backup_timestamp_seconds')) >= before);
 });

@@ -60,6 +60,7 @@ export function streamBackup(exchange: Exchange, place: PartPlace, copy: StateCo
   exchange.extendTimeout(IDLE_TIMEOUT_MS);
   const head = headOf(exchange.router, place, copy, earlier);
   sendAll(response, framesOf(head, copy), () => exchange.isDraining)
+    .then(() => exchange.router.onBackupSent?.(head.taken_at_ms))
     .catch(() => response.destroy()) // The missing last frame tells the client that the backup is incomplete.
     .finally(() => copy.close());
 }
