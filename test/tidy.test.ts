@@ -211,7 +211,7 @@ t.test('the package says the truth about itself', async (t) => {
   t.equal(manifest['version'], VERSION);
   const [, newest] = /^## \[(.+?)\]/m.exec(readFileSync(join(root, 'CHANGELOG.md'), 'utf8')) ?? [];
   t.equal(newest, VERSION);
-  for (const page of ['docs/deploy.md', 'docs/upgrading.md']) {
+  for (const page of ['docs/deploy.md', 'docs/service.md', 'docs/upgrading.md']) {
     const named = readFileSync(join(root, page), 'utf8').match(/kvorum-[\d.]+tgz/g);
     t.same([...new Set(named)], [`kvorum-${VERSION}.tgz`], page);
   }

@@ -1,5 +1,7 @@
-# One topology for all containers: each replica has the name of its container (compose.yaml) or pod (kubernetes.yaml).
+# One topology for all containers: each replica has the name of its container (compose.yaml).
 cluster: shop
+# The replicas share their ports, so each container selects its own with --replica.
+local: []
 # Who reaches these ports can read and write everything: they stay within the network of the containers.
 insecureAllowRemote: true
 replicas:

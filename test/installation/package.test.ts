@@ -73,7 +73,13 @@ t.test('the package holds what a server needs, and nothing else', async (t) => {
   needed.push(
     ...['index.html', 'main.js', 'main.css', 'main.js.licenses.txt'].map((name) => `dist/src/ui/static/${name}`),
   );
-  for (const path of [...needed, 'configs/local.yaml', 'configs/hosts/n1.yaml', 'README.md']) {
+  for (const path of [
+    ...needed,
+    'configs/local.yaml',
+    'configs/hosts/n1.yaml',
+    'configs/chart/files/alerts.yaml',
+    'README.md',
+  ]) {
     t.ok(paths.includes(path), path);
   }
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { dependencies: object };

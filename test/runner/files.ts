@@ -57,6 +57,7 @@ const QUICK = {
 const LONG_ONLY: readonly string[] = [
   'conformance/geo-document',
   'conformance/lamport-document',
+  'installation/kube-apiserver',
   'installation/promtool',
   'mutants/unit-test',
   'recovery/failing-entries',

@@ -1,0 +1,143 @@
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { parse } from 'yaml';
+import { loadTopology } from '../../src/config/load.js';
+import { VERSION } from '../../src/version.js';
+import { eventually, PATIENCE_MS } from '../cluster/eventually.js';
+import { portsBelowEphemeral } from '../cluster/ports.js';
+import { CHART, find, Helm, needing, secretValue, type Manifest } from '../fixtures/helm.js';
+import { testDirectory } from '../fixtures/test-directory.js';
+import { https, Pods } from './pods.js';
+
+t.setTimeout(300_000);
+const WITH_HELM = { ...needing('helm'), timeout: 240_000 };
+const EVERYTHING = '--set=monitoring.enabled=true,backup.claimName=backups';
+const OWN_SECRETS = '--set=tls.existingSecret=a,tls.existingClientSecret=b,auth.existingSecret=c';
+const read = (file: string): string => readFileSync(join(CHART, file), 'utf8');
+
+t.test('the chart has the version and the alerts of the package', async (t) => {
+  t.has(parse(read('Chart.yaml')), { version: VERSION, appVersion: VERSION });
+  // Helm reads no file outside a chart, and npm packs no symbolic link.
+  t.equal(read('files/alerts.yaml'), read('../monitoring/alerts.yaml'), 'files/alerts.yaml is a copy');
+});
+
+t.test('it passes helm lint, and refuses wrong values', WITH_HELM, async (t) => {
+  const helm = new Helm(testDirectory(t));
+  t.match(await helm.run('lint', '--strict', CHART, EVERYTHING), /0 chart\(s\) failed/);
+  for (const wrong of ['replicas=2', 'backup.keep=0', 'replcas=3', 'topology.auth.password=in-the-clear']) {
+    await t.rejects(helm.render(`--set=${wrong}`), /specifications of the schema/, wrong);
+  }
+  await t.rejects(helm.render('--set=tls.existingSecret=a'), /Set both/);
+});
+
+t.test('its manifests fit together', WITH_HELM, async (t) => {
+  const helm = new Helm(testDirectory(t));
+  const closed = '--set-json=networkPolicy.clients=[],networkPolicy.scrapers=[]';
+  const manifests = await helm.render(EVERYTHING, OWN_SECRETS, closed, '--set=replicas=5,monitoring.tokenSecret=d');
+  const { serviceName, template } = find(manifests, 'StatefulSet').spec;
+  const { labels } = template.metadata;
+  t.notOk(manifests.some(({ kind }) => kind === 'Secret'));
+  t.same(
+    template.spec.volumes.flatMap(({ secret }: Manifest) => secret?.secretName ?? []),
+    ['c', 'b', 'a'],
+  );
+  t.has(template.spec.securityContext, { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } });
+  t.has(template.spec.containers[0].securityContext, {
+    allowPrivilegeEscalation: false,
+    capabilities: { drop: ['ALL'] },
+  });
+
+  const { topology } = loadTopology({ text: find(manifests, 'ConfigMap', 'kv-topology').data['topology.yaml'] });
+  t.equal(topology.replicas.length, 5);
+  t.equal(topology.auth.openMetrics, false);
+  const headless = find(manifests, 'Service', serviceName);
+  t.has(headless.spec, { clusterIP: 'None', publishNotReadyAddresses: true });
+  for (const { spec } of [headless, find(manifests, 'Service')]) {
+    t.same(spec.selector, labels);
+    for (const { name, port } of spec.ports)
+      t.has(topology.replicas[0], { [name]: { listen: { host: '0.0.0.0', port } } });
+  }
+  t.has(headless.metadata.labels, find(manifests, 'ServiceMonitor').spec.selector.matchLabels);
+  t.same(find(manifests, 'PodDisruptionBudget').spec, { maxUnavailable: 1, selector: { matchLabels: labels } });
+
+  const job = find(manifests, 'CronJob', 'kv-backup').spec.jobTemplate.spec.template.metadata.labels;
+  t.notHas(job, labels, 'no Service selects a backup');
+  const [peers, clients, ...others] = find(manifests, 'NetworkPolicy').spec.ingress;
+  t.same(peers, { ports: [{ port: 7101 }], from: [{ podSelector: { matchLabels: labels } }] });
+  for (const pod of [job, labels]) t.has(pod, clients.from[0].podSelector.matchLabels);
+  t.same([clients.from.length, others], [1, []], 'empty lists admit nobody');
+
+  const scope = 'namespace="shop",service="kv-peers"';
+  const alerts = find(manifests, 'PrometheusRule').spec;
+  for (const rule of alerts.groups[0].rules) {
+    t.notMatch(rule.expr, /\b(up|kvorum_\w+)\b(?!\{namespace)/, `${rule.alert} sees only this release`);
+    rule.expr = rule.expr.replaceAll(`{${scope}}`, '').replaceAll(`${scope},`, '');
+  }
+  t.has(alerts, parse(read('../monitoring/alerts.yaml')));
+});
+
+t.test('replicas start from its files, pass its probes, and are backed up and restored', WITH_HELM, async (t) => {
+  const folder = testDirectory(t);
+  const [peer, http, redis] = await portsBelowEphemeral(3);
+  const values = `--set=ports.peer=${peer},ports.http=${http},ports.redis=${redis},backup.keep=2`;
+  // The default election timeout is too short for a machine that runs other tests.
+  const timing = '--set-json=topology.timing.electionTimeoutMs=[1000,2000]';
+  const manifests = await new Helm(folder).render(EVERYTHING, values, timing);
+  const pods = new Pods(t, folder, manifests);
+  const { spec } = find(manifests, 'StatefulSet').spec.template;
+  const [container] = spec.containers;
+  const portOf = (name: string): number => container.ports.find((port: Manifest) => port.name === name).containerPort;
+  const passProbes = async (): Promise<void> => {
+    for (const [pod, host] of pods.addresses) {
+      for (const probe of ['startupProbe', 'readinessProbe', 'livenessProbe']) {
+        const { path, port, scheme } = container[probe].httpGet;
+        // The kubelet verifies no certificate, and presents none.
+        const options = {
+          protocol: `${scheme.toLowerCase()}:`,
+          host,
+          port: portOf(port),
+          path,
+          rejectUnauthorized: false,
+        };
+        await eventually(
+          `${probe} of ${pod}`,
+          PATIENCE_MS,
+          async () => (await https(options)).status === 200 || undefined,
+        );
+      }
+    }
+  };
+  const kvorum = (...args: string[]): Promise<string> =>
+    eventually(args.join(' '), PATIENCE_MS, async () => (await pods.exec('kv-0', spec, ['kvorum', ...args])).stdout);
+  const runJob = (name: string): Promise<unknown> =>
+    pods.start('job', find(manifests, 'CronJob', name).spec.jobTemplate.spec.template.spec);
+
+  const [first] = [...pods.addresses.keys()].map((pod) => pods.start(pod, spec));
+  await passProbes();
+  await kvorum('put', 'greeting', 'hello');
+
+  const [{ path, port, tlsConfig }] = find(manifests, 'ServiceMonitor').spec.endpoints;
+  const [ca, cert, key] = [tlsConfig.ca.secret, tlsConfig.cert.secret, tlsConfig.keySecret].map((reference) =>
+    secretValue(manifests, reference),
+  );
+  const target = { host: pods.addresses.get('kv-0'), port: portOf(port), path, servername: tlsConfig.serverName, ca };
+  t.match(await https({ ...target, cert, key }), { status: 200, body: /^kvorum_raft_has_leader/m });
+  t.has(await https(target), { status: 403 }, 'metrics need a certificate');
+  t.has(await https({ ...target, cert, key, path: '/kv/greeting' }), { status: 401 }, 'data needs a login too');
+
+  const backups = join(folder, 'job/backups/kv');
+  mkdirSync(backups, { recursive: true });
+  for (const name of ['20010101T020000Z', '20010102T020000Z', 'manual'])
+    writeFileSync(join(backups, `${name}.backup`), '');
+  await eventually('a backup', PATIENCE_MS, () => runJob('kv-backup'));
+  t.match(readdirSync(backups).sort().join(' '), /^20010102T020000Z\.backup \d{8}T\d{6}Z\.backup manual\.backup$/);
+  await kvorum('del', 'greeting');
+  await runJob('kv-restore');
+
+  first?.child.kill('SIGTERM');
+  t.notMatch((await first)?.stderr, /KVORUM_/, 'the replica exits with 0, and knew all variables');
+  void pods.start('kv-0', spec);
+  await passProbes();
+  t.equal((await kvorum('get', 'greeting')).trim(), 'hello');
+});
