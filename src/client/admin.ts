@@ -227,6 +227,14 @@ export class AdminClient {
     return names as readonly string[];
   }
 
+  /** Deletes the function libraries with these names, if they exist. */
+  async deleteFunctionLibraries(names: readonly string[], options: CallOptions = {}): Promise<void> {
+    checkOptions('deleteFunctionLibraries', options, CALL);
+    const body = { code_base64: [], unload: names };
+    const request = { kind: 'read', method: 'POST', path: '/admin/functions', body } as const;
+    await this.requests.call(request, { timeoutMs: CATCH_UP_MS, ...options });
+  }
+
   /** Ensures that later writes get revisions above `revision`, in every partition. Idempotent. */
   async raiseRevision(keyspace: string, revision: number, options: CallOptions = {}): Promise<void> {
     checkOptions('raiseRevision', options, CALL);

@@ -38,7 +38,7 @@ import { SessionTokens } from './session-tokens.js';
 import type { Session } from './call-slots.js';
 import { authorizationOf } from './users.js';
 import { Watch, type WatchOptions } from './watch.js';
-import { toTxnResult, txnBody, type Txn, type TxnResult } from './txn.js';
+import { toTxnResult, txnBody, type Txn, type TxnCondition, type TxnResult } from './txn.js';
 
 export type { BatchResult, CollectionType, GetResult, ListedKey, WriteResult } from './answers.js';
 export type { Bytes, Value } from './bytes.js';
@@ -402,11 +402,31 @@ export class KvorumClient extends AdminClient implements Disposable {
     return replies.map(toReplyOrError);
   }
 
-  #runCommands(call: 'command' | 'commands', json: readonly unknown[], options: CommandOptions): Promise<Body> {
+  /** Like `commands`, if `condition` holds; otherwise nothing runs, and the result is null. Needs replicas of 0.5. */
+  async commandsIf(
+    condition: TxnCondition,
+    commands: readonly Command[],
+    options: CommandOptions = {},
+  ): Promise<(Reply | KvorumError)[] | null> {
+    const list = Array.from(listOf('commandsIf', commands), commandJson);
+    const guard = { if: txnBody({ if: [condition] }, this.#keyPrefix)['if'] };
+    const { replies, succeeded } = await this.#runCommands('commands', list, options, guard);
+    if (succeeded === false) return null;
+    if (succeeded !== true || !Array.isArray(replies))
+      throw notKvorum(this.requests.base, 'no outcome of the condition');
+    return replies.map(toReplyOrError);
+  }
+
+  #runCommands(
+    call: 'command' | 'commands',
+    json: readonly unknown[],
+    options: CommandOptions,
+    guard: Body = {},
+  ): Promise<Body> {
     checkOptions(call, options, [...READ, 'readOnly']);
     const { consistency, readOnly = false } = options;
     const path = `${this.#root}/commands${query({ consistency })}`;
-    const body = { [call]: json, ...this.#keyPrefix.member };
+    const body = { [call]: json, ...guard, ...this.#keyPrefix.member };
     const request: Request = readOnly
       ? { ...read('POST', path, consistency), body: { ...body, read_only: true } }
       : { ...write('POST', path, body, {}), isUnnamed: true, isOnce: true };

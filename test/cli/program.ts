@@ -50,7 +50,7 @@ export async function run(args: readonly string[], { cwd, env, input }: RunOptio
   return { stdout, stderr, exit };
 }
 
-/** A `kvorum start` that runs. */
+/** A `kvorum start`, or another lasting command, that runs. */
 export class Server {
   stdout = '';
   stderr = '';
@@ -58,8 +58,8 @@ export class Server {
   readonly #ended: Promise<number | null>;
   #watchers: (() => void)[] = [];
 
-  constructor(args: readonly string[], env?: Readonly<Record<string, string>>, files?: number) {
-    const child = launch(['start', ...args], env, { files });
+  constructor(args: readonly string[], env?: Readonly<Record<string, string>>, files?: number, command = 'start') {
+    const child = launch([command, ...args], env, { files });
     this.#child = child;
     child.stdout.setEncoding('utf8').on('data', (text: string) => this.#grow('stdout', text));
     child.stderr.setEncoding('utf8').on('data', (text: string) => this.#grow('stderr', text));

@@ -6,6 +6,7 @@ import type { KeyspaceView } from '../../client/status.js';
 import { failureOf } from '../failure.js';
 import { printJson } from '../output/json.js';
 import { visible } from '../output/visible.js';
+import { drainWhenSignalled } from '../signals.js';
 import { REDIS_SCHEME, SILENCE_MS } from '../transfer/address.js';
 import { clusterClock } from '../transfer/cluster-clock.js';
 import { compare } from '../transfer/comparison.js';
@@ -30,6 +31,9 @@ From Redis or Valkey, it reads a running server, all masters of a Redis Cluster,
 directory. Each database goes to the database of its number, with expiries and function libraries. An address that ends
 with a database, or --keyspace, takes one database into one keyspace. What does not fit is listed, and the exit code is 2.
 
+--follow connects as a replica, loads the snapshot, and applies every later write exactly once. Stop the writers and press
+Ctrl-C: it catches up and exits with 0. Its databases must be empty at first; with --overwrite, it deletes all their keys.
+
 JSON lines have the format of \`kvorum export\`, one key per line: {"key":"a","value":"1"}. "keyspace" and "expires_at_ms"
 are optional, and binary data goes into "key_base64" and "value_base64". A collection has "type" and "elements" in place
 of "value": {"key":"q","type":"list","elements":["a","b"]}.
@@ -39,6 +43,7 @@ be repeated. Only a keyspace whose database number follows from its position in 
 
 Examples:
   $ kvorum import redis://127.0.0.1:6379 --dry-run
+  $ kvorum import redis://127.0.0.1:6379 --follow
   $ kvorum import dump.rdb
   $ kvorum import dump.rdb --verify
   $ kvorum import /var/lib/redis/appendonlydir
@@ -52,6 +57,7 @@ interface ImportFlags {
   readonly keyspace?: string;
   readonly timeout?: number;
   readonly dryRun?: boolean;
+  readonly follow?: boolean;
   readonly verify?: boolean;
   readonly overwrite?: boolean;
 }
@@ -73,11 +79,23 @@ export function importCommand(): Command {
         'dryRun',
       ),
     )
+    .addOption(
+      new Option('--follow', 'replicate a running Redis until Ctrl-C, then catch up and exit').conflicts([
+        'dryRun',
+        'verify',
+        'keyspace',
+      ]),
+    )
     .addHelpText('after', HELP)
     .action(async (given: string, flags: ImportFlags, command: Command) => {
       const address = REDIS_SCHEME.test(given) ? redisAddress(given) : null;
       if (address === null && /^[a-z][a-z\d+]*:\/\//i.test(given)) {
         throw new KvorumError('usage', 'The source is a file, - for stdin, or an address with redis:// or rediss://');
+      }
+      if (flags.follow === true) {
+        if (address?.database !== null)
+          throw new KvorumError('usage', '--follow takes all databases of a running server: redis://host:port');
+        return await withRun(flags, command, (run) => following(address, flags, run));
       }
       if (address !== null) return await withRun(flags, command, (run) => fromServer(address, flags, run));
       if (statSync(given, { throwIfNoEntry: false })?.isDirectory() === true) {
@@ -109,6 +127,27 @@ async function fromServer(address: RedisAddress, flags: ImportFlags, run: Run): 
     await reportLackingCommands(redis, run.findings).finally(() => redis.close());
   }
   await fromSource(await redisSource(address, { ...run, silenceMs }), flags, run);
+}
+
+async function following(address: RedisAddress, flags: ImportFlags, run: Run): Promise<void> {
+  const { follow } = await import('../transfer/follow/follow.js');
+  const finish = new AbortController();
+  void drainWhenSignalled({
+    reload: () => undefined,
+    drain: () => Promise.resolve(finish.abort()),
+    stop: () => Promise.resolve(),
+  });
+  const options = {
+    silenceMs: flags.timeout ?? SILENCE_MS,
+    overwrite: flags.overwrite === true,
+    finish: finish.signal,
+  };
+  const commands = await follow(address, { ...run, ...options }).finally(() => {
+    run.progress.end();
+    run.findings.print();
+  });
+  if (wantsJson(run.command)) printJson({ commands, ...run.findings.document });
+  else process.stdout.write(`caught up with the source, after ${commands} commands\n`);
 }
 
 async function fromFile(file: string, name: string, flags: ImportFlags, run: Run): Promise<void> {

@@ -348,7 +348,7 @@ function expiryOf(nowMs: number, leftMs: number): number | null {
   return leftMs < 0 ? null : Math.min(Math.ceil(nowMs + leftMs), Number.MAX_SAFE_INTEGER);
 }
 
-function layoutOf(slots: readonly SlotRange[] | null): string {
+export function layoutOf(slots: readonly SlotRange[] | null): string {
   return (slots ?? []).map(({ first, last, master }) => `${first}-${last} ${master.url.host}`).join();
 }
 
@@ -357,6 +357,6 @@ function unlessWrongType(error: Error): null {
   throw error;
 }
 
-function mastersOf(slots: readonly SlotRange[]): RedisAddress[] {
+export function mastersOf(slots: readonly SlotRange[]): RedisAddress[] {
   return [...new Map(slots.map(({ master }) => [master.url.host, master])).values()];
 }

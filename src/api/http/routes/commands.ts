@@ -13,7 +13,7 @@ import { readCall } from '../../../commands/read.js';
 import { isError, wrongArity } from '../../../commands/replies.js';
 import { encodedSizeOf } from '../../../commands/reply-limit.js';
 import { CALLS, hasArity, keysOf, sizeError } from '../../../commands/table.js';
-import type { CallRequest, KeyString, KvReader } from '../../../kv/types.js';
+import type { CallRequest, Guard, KeyString, KvReader } from '../../../kv/types.js';
 import type { Reply } from '../../../lua/reply.js';
 import { merges } from '../../../replica/capabilities.js';
 import type { Keyspace, WriteOptions } from '../../../replica/router.js';
@@ -36,6 +36,7 @@ import { flag } from '../schema/fields.js';
 import { checkedKey, NO_SESSION, READ } from '../schema/item-fields.js';
 import * as part from '../schema/json-schema.js';
 import { problemOf, replyDocument } from '../views/reply.js';
+import { CONDITIONS } from './txn.js';
 
 interface ParsedCall extends CallRequest {
   readonly spec: CallSpec;
@@ -46,6 +47,7 @@ interface ParsedCalls {
   readonly list: readonly ParsedCall[];
   /** True for `command`, whose reply stands alone, and whose error is a problem. */
   readonly isSingle: boolean;
+  readonly guards?: readonly Guard[];
 }
 
 function argumentOf(sent: unknown): Buffer {
@@ -133,6 +135,7 @@ const FIELDS = {
     isNeeded: true,
     read: (_exchange: Exchange, body: JsonObject | null, keyspace: Keyspace) => parseCalls(body ?? {}, keyspace),
   },
+  guards: CONDITIONS,
   keyPrefix: {
     body: { key_prefix: { ...part.TEXT, description: 'Put before each key argument' }, key_prefix_base64: part.TEXT },
   },
@@ -178,23 +181,30 @@ function runRead(exchange: Exchange, keyspace: Keyspace, { args, keys, name, spe
 function runLogged(
   exchange: Exchange,
   keyspace: Keyspace,
-  { isSingle, list }: ParsedCalls,
+  { guards, isSingle, list }: ParsedCalls,
   options?: WriteOptions,
 ): void {
   const { keyBytes, valueBytes } = keyspace.limits;
   const isPartition = keyspace.partitions !== undefined;
   const calls = { list: list.map(({ args, name }) => ({ name, args })), keyBytes, valueBytes, isPartition };
   const answer: AnswerWrite = (result, headers) => {
+    if (result.held === false) return exchange.json(200, `{"succeeded":false,"revision":${result.revision}}`, headers);
     const replies = assertDefined(result.replies, 'a command with calls has replies');
     const [first = null] = replies;
     if (isError(first) && (isSingle || budgetRefusal(replies) !== null)) throw problemOf(first);
-    const tail = `,"revision":${result.revision}${acknowledgedMembers(exchange)}}`;
+    const tail = `${guards === undefined ? '' : ',"succeeded":true'},"revision":${result.revision}${acknowledgedMembers(exchange)}}`;
     const body = isSingle
       ? replyDocument('{"reply":', first, tail, keepAliveOf(exchange))
       : replyDocument('{"replies":', replies, tail, keepAliveOf(exchange));
     exchange.json(200, body, headers);
   };
-  submitCommand(exchange, keyspace, { operations: [], calls }, answer, options);
+  submitCommand(
+    exchange,
+    keyspace,
+    { operations: [], calls, ...(guards !== undefined && { guards }) },
+    answer,
+    options,
+  );
 }
 
 /** A transaction of a merging keyspace sees the local state, so a read of its keys first establishes the consistency. */
@@ -206,17 +216,19 @@ function runAfterRead(exchange: Exchange, keyspace: Keyspace, calls: ParsedCalls
   });
 }
 
-function run(exchange: Exchange, { calls, readOnly }: ValuesOf<typeof FIELDS>, keyspace: Keyspace): void {
+function run(exchange: Exchange, { calls, guards, readOnly }: ValuesOf<typeof FIELDS>, keyspace: Keyspace): void {
   const { isSingle, list } = calls;
   const writer = list.find(({ spec }) => spec.writes);
   if (readOnly && writer !== undefined)
     throw new KvorumError('bad_request', `${writer.name} writes, despite read_only`);
   if (merges(keyspace)) {
+    if (guards.length > 0) throw new KvorumError('unsupported_operation', '"if" needs a raft or semisync keyspace');
     for (const { args, spec } of list) checkEngine(exchange.router, keyspace, orderNeededBy(spec, args));
   }
   const start = (): void => {
     checkLevel(exchange, list);
-    if (isSingle && writer === undefined) runRead(exchange, keyspace, list[0] as ParsedCall);
+    if (guards.length > 0) runLogged(exchange, keyspace, { ...calls, guards });
+    else if (isSingle && writer === undefined) runRead(exchange, keyspace, list[0] as ParsedCall);
     else if (writer === undefined && merges(keyspace)) runAfterRead(exchange, keyspace, calls);
     else runLogged(exchange, keyspace, calls);
   };
@@ -235,7 +247,10 @@ export const COMMAND_ROUTES: readonly RouteSpec[] = [
   route('POST', '/commands', {
     id: 'commands',
     needs: 'write',
-    uses: ({ calls }) => calls.list.map(usedBy),
+    uses: ({ calls, guards }) => [
+      ...calls.list.map(usedBy),
+      ...guards.map(({ key }): Used => ({ kind: 'read', keys: [key] })),
+    ],
     addsKeys: ({ calls }, unwritten) => callsAddKeys(unwritten, calls.list),
     tag: 'kv',
     operation: 'commands',
@@ -252,6 +267,10 @@ export const COMMAND_ROUTES: readonly RouteSpec[] = [
       200: part.json('The reply of command, or the replies of commands', {
         reply: part.maybe({ description: REPLY }),
         replies: part.maybe(part.list({ description: 'As reply, or {"error"}' })),
+        succeeded: part.maybe({
+          ...part.FLAG,
+          description: 'With if: whether all conditions held, and the commands ran',
+        }),
         revision: part.COUNT,
         ...part.ACKNOWLEDGED,
       }),

@@ -27,6 +27,15 @@ const CODES: Field<readonly Uint8Array[]> = {
   },
 };
 
+const REMOVED: Field<readonly string[]> = {
+  body: { unload: { ...part.list(part.TEXT), description: 'The names of libraries to delete first, if they exist' } },
+  read(_exchange, body) {
+    const given = (body === null ? undefined : member(body, 'unload')) ?? [];
+    if (Array.isArray(given) && given.every((name) => typeof name === 'string')) return given;
+    throw new KvorumError('bad_request', '"unload" must be a list of names');
+  },
+};
+
 function checkRole({ principal }: Exchange, role: 'read' | 'write'): void {
   if (mayUseLibraries(principal, role)) return;
   throw new KvorumError('forbidden', `Function libraries take the role ${role}, without a keyspace or prefix`);
@@ -44,7 +53,7 @@ function list(exchange: Exchange): void {
   });
 }
 
-function load(exchange: Exchange, sources: readonly Uint8Array[]): void {
+function load(exchange: Exchange, sources: readonly Uint8Array[], removed: ReadonlySet<string>): void {
   const { router } = exchange;
   checkRole(exchange, 'write');
   const control = functionsOf(router, 'function load');
@@ -54,7 +63,7 @@ function load(exchange: Exchange, sources: readonly Uint8Array[]): void {
     async (before, compiler) => {
       const added = await compiler.compileAll(sources);
       if ('error' in added) throw refusal(added.error);
-      const libraries = before.with(added);
+      const libraries = new Libraries(before.all.filter(({ name }) => !removed.has(name))).with(added);
       if (!(libraries instanceof Libraries)) throw refusal(libraries.error);
       checkRole(exchange, 'write');
       return { libraries, names: added.map(({ name }) => name) };
@@ -89,11 +98,11 @@ export const FUNCTION_ROUTES: readonly RouteSpec[] = [
     tag: 'admin',
     summary: 'Load function libraries, all or none',
     description: 'Each replaces the library with its name, so the request may be repeated.',
-    fields: { sources: CODES },
+    fields: { sources: CODES, removed: REMOVED },
     bodyBytes: 'batch',
     response: part.responses([400, 413, 415, 503, 504], {
       200: part.json('Every connected replica has them', { names: part.list(part.TEXT) }),
     }),
-    handle: (exchange, { sources }) => load(exchange, sources),
+    handle: (exchange, { removed, sources }) => load(exchange, sources, new Set(removed)),
   }),
 ];

@@ -93,11 +93,13 @@ const OPERATION = part.objectOf(KEY, {
   },
 });
 
+export const CONDITIONS: Field<readonly Guard[]> = listOf('if', CONDITION, (element, exchange, keyspace): Guard => {
+  return { key: KEY.read(exchange, element, keyspace), condition: conditionOf(element) };
+});
+
 const FIELDS = {
   shared: WRITE,
-  conditions: listOf('if', CONDITION, (element, exchange, keyspace): Guard => {
-    return { key: KEY.read(exchange, element, keyspace), condition: conditionOf(element) };
-  }),
+  conditions: CONDITIONS,
   operations: listOf('then', OPERATION, readOperation, true),
   otherwise: listOf('else', OPERATION, readOperation),
   session: SESSION,

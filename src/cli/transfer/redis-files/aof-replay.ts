@@ -24,7 +24,7 @@ type Words = readonly Uint8Array[];
 
 /** The commands or keys between two progress reports and turns of the event loop. */
 const STEPS_PER_TURN = 1000;
-const WITHOUT_EFFECT: ReadonlySet<string> = new Set(['ping', 'publish', 'spublish', 'replconf']);
+export const WITHOUT_EFFECT: ReadonlySet<string> = new Set(['ping', 'publish', 'spublish', 'replconf']);
 const RELATIVE_EXPIRY: ReadonlySet<string> = new Set(['expire', 'pexpire', 'setex', 'psetex', 'hexpire', 'hpexpire']);
 /** The position of the first option of commands that take EX and PX. */
 const OPTIONS_AT: ReadonlyMap<string, number> = new Map([
@@ -42,7 +42,7 @@ function hasTimeToLive(name: string, args: Words): boolean {
 }
 
 /** The keys that a command which Kvorum lacks has written: its first argument, unless its name says otherwise. */
-function keysOfUnknown(name: string, args: Words): Words {
+export function keysOfUnknown(name: string, args: Words): Words {
   if (name === 'json.mset') return args.filter((_, at) => at % 3 === 0);
   return WITHOUT_KEY.test(name) ? [] : args.slice(0, 1);
 }
@@ -51,7 +51,7 @@ function keysOfUnknown(name: string, args: Words): Words {
  * Drops the LIMIT of XADD or XTRIM. Redis logs an approximate trim as the exact one that it came to, yet keeps the
  * LIMIT, which clients may give only with `~`, and which it ignores when it loads the file.
  */
-function withoutTrimLimit(args: Words): Words {
+export function withoutTrimLimit(args: Words): Words {
   for (let at = 1; at < args.length; at++) {
     const option = wordOf(args[at]);
     if (option === 'limit') return args.toSpliced(at, 2);
@@ -61,7 +61,7 @@ function withoutTrimLimit(args: Words): Words {
   return args;
 }
 
-function databaseOf(word: Uint8Array | undefined): number {
+export function databaseOf(word: Uint8Array | undefined): number {
   const text = word === undefined ? '' : stringOf(word);
   check(/^\d{1,9}$/.test(text), 'the number of a database');
   return Number(text);

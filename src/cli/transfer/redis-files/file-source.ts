@@ -34,6 +34,8 @@ const ITEM_BYTES = 64;
 /** The delimiter of a diskless replication stream, which `redis-cli --rdb -` leaves behind the file. */
 const EOF_MARK = /^[\da-f]{40}$/;
 
+type Adapter = (records: Iterable<StoredRecord>) => Iterable<StoredRecord>;
+
 /** Keeps files open, and the scratch disk, until the import ends. */
 export class RedisFiles implements AsyncDisposable {
   readonly #context: ImportContext;
@@ -65,6 +67,11 @@ export class RedisFiles implements AsyncDisposable {
     return null;
   }
 
+  /** Reads the snapshot that a master has sent. Its records pass through `adapt` before they become pages. */
+  async sourceOfSnapshot(file: OpenFile, adapt: Adapter): Promise<ImportSource> {
+    return await this.#checked(file, adapt);
+  }
+
   async sourceOfManifest(path: string): Promise<ImportSource> {
     return await this.#replayed(filesOfManifest(path).map((each) => this.#openFile(each, each)));
   }
@@ -81,7 +88,7 @@ export class RedisFiles implements AsyncDisposable {
   }
 
   /** The first pass finds damage, which only the checksum at the end may reveal, before anything is written. */
-  async #checked(file: OpenFile): Promise<ImportSource> {
+  async #checked(file: OpenFile, adapt: Adapter = (records) => records): Promise<ImportSource> {
     const reader = new FileReader(file);
     const databases = new Set<number>();
     const libraries: Library[] = [];
@@ -103,7 +110,7 @@ export class RedisFiles implements AsyncDisposable {
     const targets = await this.#targetsOf([...databases], file.name);
     const pages = (): AsyncIterable<Page> => {
       const again = new FileReader(file);
-      return new Pager(this.#context, targets).pages(readRdb(again, expiries), () => again.offset / again.size);
+      return new Pager(this.#context, targets).pages(adapt(readRdb(again, expiries)), () => again.offset / again.size);
     };
     return { targets: [...targets.values()], libraries, toleranceMs: 0, pages };
   }

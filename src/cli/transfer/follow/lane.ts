@@ -1,0 +1,111 @@
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import { LIMITS } from '../../../base/limits.js';
+import type { Command } from '../../../client/collections.js';
+import type { KeyString } from '../../../kv/types.js';
+import { shownKey } from '../key-limits.js';
+import type { Checkpoint } from './checkpoint.js';
+import { Fenced, type Marker } from './marker.js';
+
+/** The bounds of one request, with room for its JSON encoding. */
+const REQUEST = { commands: LIMITS.batchOperations - 1, words: 100_000, bytes: LIMITS.requestBytes / 2 } as const;
+
+/** The offset in each master's stream up to which a partition has applied its commands. */
+export type Offsets = Readonly<Record<number, number>>;
+
+/** The place of a command in the stream of a master. */
+export interface Origin {
+  readonly master: number;
+  readonly offset: number;
+}
+
+export interface Write {
+  readonly command: Command;
+  /** The first key, which selects the partition and appears in errors. */
+  readonly key: KeyString;
+  /** Absent for an idempotent write of the importer's own. */
+  readonly origin?: Origin;
+}
+
+/** The error for a command of the source that the cluster cannot apply. */
+export function cannotApply(name: string, key: KeyString | undefined, why: string): KvorumError {
+  const subject = `${name.toUpperCase()}${key === undefined ? '' : ` on the key ${shownKey(key)}`}`;
+  return new KvorumError('data_left_out', `The source ran ${subject}, ${why}. The next --follow starts over`);
+}
+
+function bytesOf({ command }: Write): number {
+  return command.reduce<number>((sum, word) => sum + (word instanceof Uint8Array ? word : String(word)).length, 0);
+}
+
+/** The ordered writes to one partition. Each request commits the offsets together with their effects. */
+export class Lane {
+  readonly #marker: Marker<Offsets>;
+  readonly #queue: Write[] = [];
+  #offsets: Offsets;
+
+  private constructor(marker: Marker<Offsets>, offsets: Offsets) {
+    this.#marker = marker;
+    this.#offsets = offsets;
+  }
+
+  /** Rewrites the marker, which voids all requests of an earlier importer. */
+  static async claim(marker: Marker<Offsets>, checkpoint: Checkpoint, resumes: boolean): Promise<Lane> {
+    for (;;) {
+      const stored = await marker.read();
+      // Ownership is proved between the read and the swap, so a deposed importer cannot take the partition back.
+      await checkpoint.save();
+      const offsets = resumes ? (stored ?? {}) : {};
+      try {
+        await marker.commit(offsets);
+        return new Lane(marker, offsets);
+      } catch (error) {
+        if (!(error instanceof Fenced)) throw error;
+      }
+    }
+  }
+
+  hasApplied({ master, offset }: Origin): boolean {
+    return offset <= (this.#offsets[master] ?? -1);
+  }
+
+  /** Queues a write, unless the partition has applied it before a restart. */
+  add(write: Write): void {
+    const { origin } = write;
+    if (origin === undefined || !this.hasApplied(origin)) this.#queue.push(write);
+  }
+
+  /** Commits the queue, and returns the number of log entries that it took. */
+  async flush(): Promise<number> {
+    let entries = 0;
+    for (; this.#queue.length > 0; entries++) {
+      let [words, bytes] = [0, 0];
+      const end = this.#queue.findIndex((write, at) => {
+        words += write.command.length;
+        bytes += bytesOf(write);
+        return at > 0 && (at >= REQUEST.commands || words > REQUEST.words || bytes > REQUEST.bytes);
+      });
+      await this.#commit(this.#queue.splice(0, end === -1 ? Infinity : end));
+    }
+    return entries;
+  }
+
+  async #commit(writes: readonly Write[]): Promise<void> {
+    const offsets = { ...this.#offsets };
+    for (const { origin } of writes) if (origin !== undefined) offsets[origin.master] = origin.offset;
+    const commands = writes.map(({ command }) => command);
+    const replies = await this.#marker.commit(offsets, commands).catch((error: unknown) => {
+      if (!isKvorumError(error) || !/too_large|too_many|command_failed|bad_request|empty_key/.test(error.code))
+        throw error;
+      const { command, key } = writes.reduce((one, other) => (bytesOf(other) > bytesOf(one) ? other : one));
+      throw cannotApply(command[0], key, `the largest command of a batch that the cluster refuses: ${error.message}`);
+    });
+    this.#offsets = offsets;
+    for (const [at, { command, key }] of writes.entries()) {
+      const reply = replies[at];
+      if (isKvorumError(reply)) throw cannotApply(command[0], key, `which failed here with "${reply.message}"`);
+    }
+  }
+
+  async removeMarker(): Promise<void> {
+    await this.#marker.commit(null);
+  }
+}

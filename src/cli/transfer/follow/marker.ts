@@ -1,0 +1,59 @@
+import { randomUUID } from 'node:crypto';
+import { KvorumError } from '../../../base/errors/error.js';
+import type { KvorumClient } from '../../../client/client.js';
+import type { Command, Reply } from '../../../client/collections.js';
+import { STAGING_PREFIX } from '../../../commands/chunks.js';
+import { withRetries } from '../retries.js';
+import { RETRY_MS } from './context.js';
+
+/** Markers count as staging keys, which `--verify` ignores. */
+export const MARKER_PREFIX = `${STAGING_PREFIX}follow`;
+
+export type Replies = readonly (Reply | KvorumError)[];
+
+export class Fenced extends KvorumError {
+  constructor() {
+    super('usage', 'Another import --follow writes to this cluster, or a client has deleted the keys with the offsets');
+  }
+}
+
+/**
+ * A key that is compared and swapped in one log entry with other commands. Every value is unique, so a request takes
+ * effect at most once, however often and however late it arrives.
+ */
+export class Marker<State> {
+  readonly key: string;
+  readonly #client: KvorumClient;
+  #text: string | null = null;
+
+  constructor(client: KvorumClient, suffix: string) {
+    this.#client = client;
+    this.key = `${MARKER_PREFIX}${suffix}`;
+  }
+
+  async #stored(): Promise<string | null> {
+    // A list of commands goes through the log, whatever the keyspace's read level.
+    const [text] = await withRetries(RETRY_MS, () => this.#client.commands([['GET', this.key]]));
+    return typeof text === 'string' ? text : null;
+  }
+
+  async read(): Promise<State | null> {
+    this.#text = await this.#stored();
+    return this.#text === null ? null : (JSON.parse(this.#text) as { readonly state: State }).state;
+  }
+
+  /**
+   * Stores `state`, or deletes the marker for null, and runs `commands` exactly once. Returns their replies, or none if
+   * the response was lost. Throws Fenced if the marker has changed since it was last read or written here.
+   */
+  async commit(state: State | null, commands: readonly Command[] = []): Promise<Replies> {
+    const { key } = this;
+    const text = state === null ? null : JSON.stringify({ id: randomUUID(), state });
+    const condition = this.#text === null ? { key, exists: false } : { key, value: this.#text };
+    const all: readonly Command[] = [...commands, text === null ? ['DEL', key] : ['SET', key, text]];
+    const replies = await withRetries(RETRY_MS, () => this.#client.commandsIf(condition, all));
+    if (replies === null && (await this.#stored()) !== text) throw new Fenced();
+    this.#text = text;
+    return replies ?? [];
+  }
+}

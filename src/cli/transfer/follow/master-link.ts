@@ -1,0 +1,215 @@
+/** The replica's side of Redis replication: the handshake, the snapshot, and the stream, across broken connections. */
+import { Buffer } from 'node:buffer';
+import { closeSync, writeFileSync } from 'node:fs';
+import { connect, isIP, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect as connectTls } from 'node:tls';
+import { KvorumError } from '../../../base/errors/error.js';
+import { visible } from '../../output/visible.js';
+import type { OpenFile } from '../redis-files/file-reader.js';
+import type { RedisAddress } from '../redis.js';
+import { StartOver, type FollowContext, type Position } from './context.js';
+import { openUnlinked, Spool } from './spool.js';
+
+/** After a diskless snapshot, the master sends nothing until an acknowledgement follows the end of its child. */
+const ACK_MS = 100;
+const RECONNECT_MS = { min: 50, max: 2000 } as const;
+/** The default `repl-timeout` of Redis. An idle master pings every 10 s. */
+const SILENCE_MS_MIN = 60_000;
+const LINE_BYTES_MAX = 64 * 1024;
+const TRANSIENT_REPLY = /^-(?:LOADING|BUSY|NOMASTERLINK|MASTERDOWN|ERR max number of clients)/;
+const WITHOUT_PSYNC =
+  '--follow needs PSYNC and REPLCONF: allow them (ACL SETUSER name +psync +replconf), or ask the provider to. ' +
+  'Otherwise stop the writers, and import the server or its RDB file without --follow';
+
+class LinkBroken extends Error {}
+
+class Connection {
+  readonly #socket: Socket;
+  readonly #chunks: AsyncIterator<Buffer, undefined>;
+  readonly #silence: NodeJS.Timeout;
+  #rest: Buffer = Buffer.alloc(0);
+
+  constructor(url: URL, silenceMs: number) {
+    const [host, port] = [url.hostname.replaceAll(/^\[|\]$/g, ''), Number(url.port || 6379)];
+    this.#socket =
+      url.protocol === 'rediss:'
+        ? connectTls({ host, port, ...(isIP(host) === 0 && { servername: host }) })
+        : connect({ host, port });
+    // The iterator reports errors.
+    this.#socket.on('error', () => undefined);
+    this.#chunks = this.#socket[Symbol.asyncIterator]();
+    this.#silence = setTimeout(() => this.#socket.destroy(new Error(`no data within ${silenceMs} ms`)), silenceMs);
+  }
+
+  send(...words: readonly string[]): void {
+    this.#socket.write(
+      `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join('')}`,
+    );
+  }
+
+  async #receive(): Promise<void> {
+    const { value } = await this.#chunks.next().catch((error: unknown) => {
+      throw new LinkBroken((error as Error).message);
+    });
+    if (value === undefined) throw new LinkBroken('the connection was closed');
+    this.#silence.refresh();
+    this.#rest = this.#rest.length === 0 ? value : Buffer.concat([this.#rest, value]);
+  }
+
+  #take(count: number): Buffer {
+    const bytes = this.#rest.subarray(0, count);
+    this.#rest = this.#rest.subarray(count);
+    return bytes;
+  }
+
+  async bytes(countMax = Infinity): Promise<Buffer> {
+    if (this.#rest.length === 0) await this.#receive();
+    return this.#take(countMax);
+  }
+
+  /** Skips the empty lines that a master sends while it prepares a snapshot. */
+  async line(): Promise<string> {
+    for (;;) {
+      const end = this.#rest.indexOf('\n');
+      const line = this.#take(end + 1)
+        .toString()
+        .trim();
+      if (line !== '') return line;
+      if (end === -1 && this.#rest.length > LINE_BYTES_MAX) throw new LinkBroken('a reply does not end');
+      if (end === -1) await this.#receive();
+    }
+  }
+
+  /** Copies a snapshot, which has either a length before it or, if diskless, a random mark on both sides. */
+  async copySnapshot(fd: number): Promise<void> {
+    const head = await this.line();
+    const [, length, mark] = /^\$(?:(\d+)|EOF:(.{40}))$/.exec(head) ?? [];
+    if (mark !== undefined) {
+      while (!this.#rest.includes(mark)) {
+        writeFileSync(fd, this.#take(Math.max(0, this.#rest.length - mark.length)));
+        await this.#receive();
+      }
+      writeFileSync(fd, this.#take(this.#rest.indexOf(mark)));
+      this.#take(mark.length);
+    } else if (length === undefined) throw new LinkBroken(head);
+    for (let left = Number(length ?? 0); left > 0;) {
+      const bytes = await this.bytes(left);
+      writeFileSync(fd, bytes);
+      left -= bytes.length;
+    }
+  }
+
+  close(): void {
+    clearTimeout(this.#silence);
+    this.#socket.destroy();
+  }
+}
+
+/** The beginning of a stream, and its buffer. */
+export interface Stream {
+  readonly start: Position;
+  readonly spool: Spool;
+}
+
+export class MasterLink {
+  readonly address: RedisAddress;
+  readonly name: string;
+  /** Set once the master has continued, or has sent its snapshot. */
+  stream: Stream | null = null;
+  snapshot: OpenFile | null = null;
+  isUp = false;
+  readonly #context: FollowContext;
+  readonly #from: Position | undefined;
+  #connection: Connection | null = null;
+  #failure: unknown = null;
+  #isClosed = false;
+
+  /** Starts to replicate at `from`, or else with a snapshot. */
+  constructor(address: RedisAddress, from: Position | undefined, context: FollowContext) {
+    this.address = address;
+    this.name = `Redis at ${address.url.host}`;
+    this.#from = from;
+    this.#context = context;
+    this.#run().catch((error: unknown) => (this.#failure = error));
+  }
+
+  /** Throws the error that has ended the link, if any. */
+  check(): void {
+    if (this.#failure !== null) throw this.#failure;
+  }
+
+  async #run(): Promise<void> {
+    for (let pauseMs: number = RECONNECT_MS.min; !this.#isClosed; pauseMs = Math.min(2 * pauseMs, RECONNECT_MS.max)) {
+      const connection = new Connection(this.address.url, Math.max(SILENCE_MS_MIN, this.#context.silenceMs));
+      this.#connection = connection;
+      try {
+        this.stream = await this.#synchronize(connection);
+        pauseMs = RECONNECT_MS.min;
+        await this.#receive(connection, this.stream.spool);
+      } catch (error) {
+        if (this.#isClosed || !(error instanceof LinkBroken)) throw error;
+        this.#context.progress.line(`${this.name}: ${visible(error.message)}; reconnecting`);
+      } finally {
+        connection.close();
+      }
+      await sleep(pauseMs);
+    }
+  }
+
+  async #ask(connection: Connection, name: string, ...args: readonly string[]): Promise<string> {
+    connection.send(name, ...args);
+    const reply = await connection.line();
+    if (reply.startsWith('+')) return reply;
+    if (TRANSIENT_REPLY.test(reply)) throw new LinkBroken(reply.slice(1));
+    const detail = name === 'AUTH' ? 'the password' : `${name}: ${reply.slice(1)}. ${WITHOUT_PSYNC}`;
+    throw new KvorumError('external_refused', `${this.name} refuses ${detail}`);
+  }
+
+  async #synchronize(connection: Connection): Promise<Stream> {
+    const { password, username } = this.address.url;
+    const login = (username === '' ? [password] : [username, password]).map(decodeURIComponent);
+    if (login[0] !== '') await this.#ask(connection, 'AUTH', ...login);
+    await this.#ask(connection, 'REPLCONF', 'capa', 'eof', 'capa', 'psync2');
+    // Valkey withholds expiring hash fields from a replica of unknown version. Redis refuses the option.
+    connection.send('REPLCONF', 'version', '9.0.0');
+    await connection.line();
+    const from = this.stream?.start ?? this.#from;
+    const wanted =
+      from === undefined ? ['?', '-1'] : [from.replicationId, String((this.stream?.spool.received ?? from.offset) + 1)];
+    const [status, replicationId = '', offset] = (await this.#ask(connection, 'PSYNC', ...wanted)).split(' ');
+    if (from !== undefined) {
+      // Another history may lack writes that the cluster has applied beyond its checkpoint.
+      if (replicationId !== from.replicationId) throw new StartOver(`${this.name} has another replication id`);
+      if (status !== '+CONTINUE') throw new StartOver(`${this.name} no longer has the offset: raise repl-backlog-size`);
+      return this.stream ?? { start: from, spool: new Spool(from.offset) };
+    }
+    this.dropSnapshot();
+    this.snapshot = { fd: openUnlinked(), name: `the snapshot of ${this.name}` };
+    await connection.copySnapshot(this.snapshot.fd);
+    return { start: { replicationId, offset: Number(offset), database: 0 }, spool: new Spool(Number(offset)) };
+  }
+
+  async #receive(connection: Connection, spool: Spool): Promise<void> {
+    const timer = setInterval(() => connection.send('REPLCONF', 'ACK', String(spool.received)), ACK_MS);
+    this.isUp = true;
+    try {
+      for (;;) spool.append(await connection.bytes(), this.#context.nowMs());
+    } finally {
+      this.isUp = false;
+      clearInterval(timer);
+    }
+  }
+
+  dropSnapshot(): void {
+    if (this.snapshot !== null) closeSync(this.snapshot.fd);
+    this.snapshot = null;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#connection?.close();
+    this.stream?.spool.close();
+    this.dropSnapshot();
+  }
+}

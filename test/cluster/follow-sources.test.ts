@@ -1,0 +1,45 @@
+import type { Redis } from 'ioredis';
+import t from 'tap';
+import { startRedisCluster } from '../fixtures/redis-cluster.js';
+import { startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
+import { arrived, AT_ONCE, connectTo, inSync, library, moveFrom, say, sourceOf } from './following.js';
+
+t.test('commands across databases and partitions, libraries and expiries arrive from Valkey', async (t) => {
+  const [redis, url] = await sourceOf(t, startValkeyServer, ['--repl-diskless-sync', 'no']);
+  const { client, finish, follow } = await moveFrom(t, url, 1, 4);
+  await say(redis, 'SET stale 1; HSETEX old EX 600 FIELDS 1 f v');
+  await redis.call('FUNCTION', 'LOAD', library('old'));
+  const importer = await inSync(follow());
+  await redis.swapdb(0, 1);
+  await importer.until('stderr', /starting over: the source ran SWAPDB[^]*in sync/);
+  t.equal(await client.get('stale'), null, 'starting over deletes stale keys');
+  await redis.call('FUNCTION', 'LOAD', library('new'));
+  await say(
+    redis,
+    `SET flushed 1; FLUSHALL; FUNCTION DELETE old; MSET a 1 b 2 c 3 d 4 e 5; DEL c d; EXPIRE a 600; RENAME a b;
+    COPY b c DB 1; MOVE b 1; EXPIRE e 600; EXPIRE e 90000 GT; HSETEX h EX 600 FIELDS 2 ex 1 g 2; HEXPIRE h 700 GT FIELDS 1 g;
+    RENAME h {h}2; SADD s 1 2 3; SPOP s; INCRBYFLOAT f 0.1; XADD x MAXLEN ~ 9 * f v; XGROUP CREATE x g 0;
+    XREADGROUP GROUP g c STREAMS x >; MSETEX 2 {m}1 ex {m}2 2 EX 600; SET late 1 EX 600`,
+  );
+  await arrived(client, 'late');
+  t.ok(Number(await client.command(['TTL', 'late'])) > 1e9, 'only the source expires a key');
+  await finish(importer);
+  t.same(
+    (await client.functionLibraries()).map(({ name }) => name),
+    ['new'],
+  );
+});
+
+t.test('all masters of a Redis Cluster are followed, and each flushes only its slots', async (t) => {
+  const ports = await startRedisCluster(t, startReferenceRedis, AT_ONCE);
+  const [low, high] = ports.map((port) => connectTo(t, `redis://127.0.0.1:${port}`)) as [Redis, Redis];
+  const { client, finish, follow } = await moveFrom(t, `redis://127.0.0.1:${ports[0]}`);
+  await Promise.all([low.incr('b'), high.incr('a')]);
+  const importer = await inSync(follow());
+  await Promise.all([say(low, 'FLUSHALL; INCR c'), high.incr('a')]);
+  await finish(importer);
+  t.same(
+    (await client.mget(['a', 'b', 'c'])).map((item) => item?.value),
+    ['2', undefined, '1'],
+  );
+});

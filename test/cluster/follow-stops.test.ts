@@ -1,0 +1,85 @@
+import { once } from 'node:events';
+import { createServer, type AddressInfo, type Socket } from 'node:net';
+import t from 'tap';
+import { KvorumError } from '../../src/base/errors/error.js';
+import { Marker } from '../../src/cli/transfer/follow/marker.js';
+import type { Server } from '../cli/program.js';
+import { startValkeyServer } from '../fixtures/redis-server.js';
+import { arrived, AT_ONCE, inSync, moveFrom, say, sourceOf } from './following.js';
+
+t.test('it stops at a denied PSYNC, at keys of others, and at a command that fails', async (t) => {
+  const [redis, url] = await sourceOf(t, startValkeyServer, AT_ONCE);
+  const { client, follow } = await moveFrom(t, url);
+  const failure = async (importer: Server): Promise<string> => `${await importer.ended()} ${importer.stderr}`;
+  await client.put('mine', '1');
+  await say(redis, 'SET a 1; ACL SETUSER default -psync');
+  t.match(await failure(follow()), /^[1-9][^]*refuses PSYNC[^]*without --follow/);
+  await say(redis, 'ACL SETUSER default +psync');
+  t.match(await failure(follow()), /^2[^]*has keys[^]*--overwrite/);
+  t.equal(await client.count(), 1, 'nothing was written');
+  const importer = await inSync(follow('--overwrite'));
+  t.equal(await client.get('mine'), null);
+  await client.put('a', 'text');
+  await redis.incr('a');
+  t.match(await failure(importer), /^2[^]*INCR on the key a, which failed here/);
+});
+
+t.test('a stream of Redis 6 has times to live, and a command that Kvorum lacks is named', async (t) => {
+  const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
+  const encoded = (line: string): string => `*${line.split(' ').length}\r\n${line.split(' ').map(bulk).join('')}`;
+  const id = 'f'.repeat(40);
+  const lines = ['SETEX a 90000 1', 'SET b 1 PX 1', 'SET c 1', 'EXPIRE c 90000', 'SET done 1'];
+  const snapshot = `$EOF:${id}\r\nREDIS0009\xff${'\0'.repeat(8)}${id}`;
+  const replies: Readonly<Record<string, string>> = {
+    INFO: bulk('role:master\r\ncluster_enabled:0\r\nmaster_repl_offset:0\r\n'),
+    HELLO: "-ERR unknown command 'HELLO'\r\n",
+    PSYNC: `\n+FULLRESYNC ${id} 0\r\n\n${snapshot}${lines.map(encoded).join('')}`,
+  };
+  const replicas: Socket[] = [];
+  const master = createServer((socket) => {
+    socket.on('error', () => undefined);
+    socket.on('data', (data) => {
+      if (replicas.includes(socket)) return;
+      for (const [, name = ''] of String(data)
+        .toUpperCase()
+        .matchAll(/\*\d+\r\n\$\d+\r\n(\w+)/g)) {
+        socket.write(replies[name] ?? '+OK\r\n', 'latin1');
+        if (name === 'PSYNC') replicas.push(socket);
+      }
+    });
+  });
+  await once(master.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => void master.close());
+  const { client, follow } = await moveFrom(t, `redis://127.0.0.1:${(master.address() as AddressInfo).port}`);
+  const importer = await inSync(follow());
+  await arrived(client, 'done');
+  for (const key of ['a', 'c']) t.equal(Math.round(Number(await client.command(['TTL', key])) / 1000), 90);
+  replicas[0]?.write(['INCR b', 'PERSIST b', 'SET late 1'].map(encoded).join(''));
+  await arrived(client, 'late');
+  t.same(
+    await client.commands([
+      ['GET', 'b'],
+      ['TTL', 'b'],
+    ]),
+    ['2', -1],
+    'late commands find a key past its expiry',
+  );
+  replicas[0]?.write(encoded('JSON.SET doc $ 1'));
+  t.equal(await importer.ended(), 2);
+  t.match(importer.stderr, /JSON.SET on the key doc, which Kvorum lacks/);
+});
+
+t.test('a batch whose response is lost counts once, and that of a deposed importer never', async (t) => {
+  const { client } = await moveFrom(t, '');
+  const commandsIf = client.commandsIf.bind(client);
+  client.commandsIf = async (...args) => {
+    client.commandsIf = commandsIf;
+    await commandsIf(...args);
+    throw new KvorumError('outcome_unknown');
+  };
+  const [first, second] = [new Marker<number>(client, ''), new Marker<number>(client, '')];
+  await first.commit(1, [['INCR', 'n']]);
+  await second.commit(await second.read());
+  await t.rejects(first.commit(2, [['INCR', 'n']]), { message: /Another import/ });
+  t.equal(await client.command(['GET', 'n']), '1');
+});

@@ -1,0 +1,84 @@
+/** What the tests of `kvorum import --follow` share. */
+import { Redis } from 'ioredis';
+import type { Test } from 'tap';
+import type { KvorumClient } from '../../src/client/client.js';
+import type { Cluster } from '../../src/host/cluster.js';
+import { run, Server } from '../cli/program.js';
+import type { startValkeyServer } from '../fixtures/redis-server.js';
+import { testDirectory } from '../fixtures/test-directory.js';
+import { startCalmCluster } from './calm-cluster.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
+
+export const AT_ONCE = ['--repl-diskless-sync-delay', '0'];
+
+export interface Move {
+  readonly cluster: Cluster;
+  readonly client: KvorumClient;
+  readonly follow: (...flags: string[]) => Server;
+  /** Presses Ctrl-C, and compares both sides. */
+  readonly finish: (importer: Server) => Promise<void>;
+}
+
+export async function moveFrom(t: Test, url: string, replicas = 1, partitions = 1): Promise<Move> {
+  const cluster = await startCalmCluster({ default: { engine: 'raft', partitions } }, undefined, replicas);
+  t.teardown(() => cluster.close());
+  const client = cluster.client();
+  await client.command(['HDEL', 'absent', 'field']);
+  const args = [url, '--node', cluster.nodes.map(({ endpoints }) => endpoints.http).join()];
+  const follow = (...flags: string[]): Server => {
+    const importer = new Server([...args, '--follow', ...flags], {}, undefined, 'import');
+    t.teardown(() => importer.kill());
+    return importer;
+  };
+  const finish = async (importer: Server): Promise<void> => {
+    importer.signal('SIGINT');
+    t.equal(await importer.ended(), 0, 'the importer catches up', { stderr: importer.stderr });
+    t.match(await run(['import', ...args, '--verify']), { exit: 0, stdout: /equal, 0 differ/ });
+    t.equal(await client.count({ prefix: 'kvorum:' }), 0, 'no marker is left');
+  };
+  return { cluster, client, follow, finish };
+}
+
+export function connectTo(t: Test, url: string): Redis {
+  const redis = new Redis(url);
+  t.teardown(() => redis.disconnect());
+  return redis;
+}
+
+export async function sourceOf(
+  t: Test,
+  start: typeof startValkeyServer,
+  options: readonly string[],
+): Promise<[Redis, string]> {
+  const server = await start([
+    ...options,
+    '--dir',
+    testDirectory(t),
+    '--requirepass',
+    'p@ss',
+    '--shutdown-timeout',
+    '0',
+  ]);
+  if (server === null) throw new Error('the server is not installed');
+  t.teardown(() => server.stop());
+  const url = `redis://:p%40ss@127.0.0.1:${server.port}`;
+  return [connectTo(t, url), url];
+}
+
+export async function say(redis: Redis, script: string): Promise<void> {
+  for (const [name = '', ...args] of script.split(';').map((line) => line.trim().split(' ')))
+    await redis.call(name, ...args);
+}
+
+export async function inSync(importer: Server): Promise<Server> {
+  await importer.until('stderr', /in sync/);
+  return importer;
+}
+
+export async function arrived(client: KvorumClient, key: string): Promise<void> {
+  await eventually(`${key} arrives`, PATIENCE_MS, async () => (await client.get(key)) ?? undefined);
+}
+
+export function library(name: string): string {
+  return `#!lua name=${name}\nredis.register_function('${name}', function() return 1 end)`;
+}
