@@ -100,6 +100,17 @@ export type Command = readonly [name: string, ...args: (Bytes | number | bigint)
  */
 export type Reply = null | number | bigint | string | Uint8Array | readonly Reply[];
 
+/** The bytes of `{"base64":""}`. */
+const BASE64_FRAME_BYTES = 13;
+
+/** True for UTF-8 whose JSON escapes cost less than base64. A sparse bitmap is UTF-8, and would grow sixfold. */
+function isCompactText(bytes: Uint8Array): boolean {
+  if (!isUtf8(bytes)) return false;
+  let escapes = 0;
+  for (const byte of bytes) escapes += byte < 0x20 ? 5 : Number(byte === 0x22 || byte === 0x5c);
+  return escapes <= bytes.length / 3 + BASE64_FRAME_BYTES;
+}
+
 /** Converts a command to JSON. Throws `usage` for a wrong type. */
 export function commandJson(command: Command): readonly unknown[] {
   if (!Array.isArray(command)) {
@@ -111,7 +122,7 @@ export function commandJson(command: Command): readonly unknown[] {
       throw new KvorumError('usage', `An argument is ${nameOf(word)}: give a string, a Uint8Array or a number`);
     }
     const bytes = toBytes(word);
-    return isUtf8(bytes) ? bytes.toString('utf8') : { base64: bytes.toString('base64') };
+    return isCompactText(bytes) ? bytes.toString('utf8') : { base64: bytes.toString('base64') };
   });
 }
 

@@ -21,6 +21,7 @@ t.test('commands across databases and partitions, libraries and expiries arrive 
     RENAME h {h}2; SADD s 1 2 3; SPOP s; INCRBYFLOAT f 0.1; XADD x MAXLEN ~ 9 * f v; XGROUP CREATE x g 0;
     XREADGROUP GROUP g c STREAMS x >; MSETEX 2 {m}1 ex {m}2 2 EX 600; SET late 1 EX 600`,
   );
+  await redis.set('bitmap', Buffer.alloc(3_000_000));
   await arrived(client, 'late');
   t.ok(Number(await client.command(['TTL', 'late'])) > 1e9, 'only the source expires a key');
   await finish(importer);

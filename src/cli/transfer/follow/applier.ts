@@ -38,6 +38,7 @@ export interface ApplierContext extends FollowContext {
 }
 
 export class Applier {
+  /** The write commands taken from the stream. */
   commands = 0;
   readonly #context: ApplierContext;
   readonly #stream: Stream;
