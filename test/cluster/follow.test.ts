@@ -29,5 +29,6 @@ t.test('each write counts once through a broken link, a kill, a second importer 
   stop.abort();
   await writing;
   await finish(third);
+  t.match(third.stderr, /warning: the replies .* --verify/);
   t.notMatch(first.stderr + second.stderr + third.stderr, /starting over/);
 });

@@ -120,7 +120,7 @@ class Attempt implements Disposable {
   }
 
   async run(): Promise<number> {
-    const { progress } = this.#context;
+    const { findings, progress } = this.#context;
     while (this.#links.some(({ stream }) => stream === null)) {
       this.#check();
       progress.show(() => `waiting for the source: ${bytesText(this.#snapshotBytes)} of its snapshot`);
@@ -140,6 +140,10 @@ class Attempt implements Disposable {
     await this.#checkpoint.save({ positions: null });
     const databases = [...this.#databases.open.values()];
     await Promise.all(databases.map(release));
+    if (positions !== null || databases.some(({ lanes }) => lanes.some((lane) => lane.hasLostReplies)))
+      findings.warn(
+        'the replies to a batch may have been lost in an interruption: only --verify would reveal a command that failed in it',
+      );
     await Promise.all(databases.flatMap(({ lanes }) => lanes.map((lane) => lane.removeMarker())));
     await this.#checkpoint.remove();
     return appliers.reduce((sum, { commands }) => sum + commands, 0);

@@ -38,6 +38,8 @@ function bytesOf({ command }: Write): number {
 
 /** The ordered writes to one partition. Each request commits the offsets together with their effects. */
 export class Lane {
+  /** True if a batch was committed whose replies, and so whose failed commands, are unknown. */
+  hasLostReplies = false;
   readonly #marker: Marker<Offsets>;
   readonly #queue: Write[] = [];
   #offsets: Offsets;
@@ -99,6 +101,7 @@ export class Lane {
       throw cannotApply(command[0], key, `the largest command of a batch that the cluster refuses: ${error.message}`);
     });
     this.#offsets = offsets;
+    this.hasLostReplies ||= replies.length === 0;
     for (const [at, { command, key }] of writes.entries()) {
       const reply = replies[at];
       if (isKvorumError(reply)) throw cannotApply(command[0], key, `which failed here with "${reply.message}"`);

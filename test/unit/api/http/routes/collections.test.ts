@@ -151,6 +151,8 @@ t.test('each command needs the role for its own keys', async (t) => {
     [200, 'part', { command: ['SADD', 'part-s', 'a'] }],
     [200, 'part', { command: ['SADD', 's', 'a'], key_prefix: 'part-' }],
     [403, 'part', { command: ['SADD', 'part-s', 'a'], key_prefix: 'x' }],
+    [200, 'part', { command: ['SADD', 'part-s', 'a'], if: [{ key: 'part-t', exists: true }] }],
+    [403, 'part', { command: ['SADD', 'part-s', 'a'], if: [{ key: 'secret', exists: true }] }],
     [403, 'part', { command: ['SUNIONSTORE', 'part-s', 'secret'] }],
     [403, 'part', { command: ['SINTERCARD', 2, 'part-s', 'secret'] }],
     [403, 'part', { command: ['SORT', 'part-s', 'GET', 'secret*'] }],
