@@ -7,7 +7,7 @@ import { arrived, AT_ONCE, connectTo, inSync, library, moveFrom, say, sourceOf }
 t.test('commands across databases and partitions, libraries and expiries arrive from Valkey', async (t) => {
   const [redis, url] = await sourceOf(t, startValkeyServer, ['--repl-diskless-sync', 'no']);
   const { client, finish, follow } = await moveFrom(t, url, 1, 4);
-  await t.rejects(client.commandsIf({ key: 'a', exists: false }, [['INCR', 'b']]), { code: 'crosses_partitions' });
+  await t.rejects(client.commandsIf({ key: 'a', exists: false }, [['INCR', 'b']]), { code: /^crosses_partitions$/ });
   await say(redis, 'SET stale 1; HSETEX old EX 600 FIELDS 1 f v');
   await redis.call('FUNCTION', 'LOAD', library('old'));
   const importer = await inSync(follow());

@@ -8,7 +8,7 @@ import { startValkeyServer } from '../fixtures/redis-server.js';
 import { arrived, AT_ONCE, inSync, moveFrom, say, sourceOf } from './following.js';
 
 t.test('it stops at a denied PSYNC, at keys of others, and at a command that fails', async (t) => {
-  const [redis, url] = await sourceOf(t, startValkeyServer, AT_ONCE);
+  const [redis, url] = await sourceOf(t, startValkeyServer, [...AT_ONCE, '--enable-debug-command', 'local']);
   const { client, follow } = await moveFrom(t, url);
   const failure = async (importer: Server): Promise<string> => `${await importer.ended()} ${importer.stderr}`;
   await client.put('mine', '1');
@@ -22,6 +22,12 @@ t.test('it stops at a denied PSYNC, at keys of others, and at a command that fai
   await client.put('a', 'text');
   await redis.incr('a');
   t.match(await failure(importer), /^2[^]*INCR on the key a, which failed here/);
+  const again = await inSync(follow());
+  await say(redis, 'DEBUG CHANGE-REPL-ID; CLIENT KILL TYPE replica');
+  t.match(await failure(again), /^2[^]*another replication id[^]*--overwrite/);
+  const last = await inSync(follow('--overwrite'));
+  await redis.multi().set('innocent', 'x'.repeat(100)).setrange('big', 9_000_000, 'x').exec();
+  t.match(await failure(last), /^2[^]*SETRANGE on the key big/);
 });
 
 t.test('a stream of Redis 6 has times to live, and a command that Kvorum lacks is named', async (t) => {

@@ -1,3 +1,4 @@
+import { KvorumError } from '../../../base/errors/error.js';
 import type { KvorumClient } from '../../../client/client.js';
 import type { ImportContext } from '../import-source.js';
 
@@ -23,3 +24,13 @@ export interface Position {
 
 /** Thrown when only a new snapshot can make the cluster equal to the source. The message gives the reason. */
 export class StartOver extends Error {}
+
+/** The error for a source with another history. It may have restarted empty, leaving the only copy in the cluster. */
+export function otherHistory(name: string, { overwrite }: FollowContext): Error {
+  const reason = `${name} has another replication id, as after a restart or failover`;
+  if (overwrite) return new StartOver(reason);
+  return new KvorumError(
+    'usage',
+    `${reason}. Check its data, and add --overwrite to delete the cluster's copy and start over`,
+  );
+}

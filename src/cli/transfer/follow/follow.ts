@@ -14,7 +14,7 @@ import { withRetries } from '../retries.js';
 import { ItemSender } from '../senders.js';
 import { Applier } from './applier.js';
 import { Checkpoint } from './checkpoint.js';
-import { RETRY_MS, StartOver, type FollowContext } from './context.js';
+import { otherHistory, RETRY_MS, StartOver, type FollowContext } from './context.js';
 import { Databases } from './databases.js';
 import { heldRecords, holdUntil, release } from './held-expiries.js';
 import { changeLibraries } from './libraries.js';
@@ -264,7 +264,7 @@ class Attempt implements Disposable {
     for (const [at, applier] of appliers.entries()) {
       const info = infos[at] ?? '';
       if (!info.includes(`master_replid:${applier.position.replicationId}`))
-        throw new StartOver('the source has another replication id');
+        throw otherHistory('The source', this.#context);
       const offset = Number(/^master_repl_offset:(\d+)/m.exec(info)?.[1]);
       while (applier.position.offset < offset) await this.#step(appliers);
     }

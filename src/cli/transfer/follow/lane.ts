@@ -78,34 +78,41 @@ export class Lane {
   /** Commits the queue, and returns the number of log entries that it took. */
   async flush(): Promise<number> {
     let entries = 0;
-    for (; this.#queue.length > 0; entries++) {
+    while (this.#queue.length > 0) {
       let [words, bytes] = [0, 0];
       const end = this.#queue.findIndex((write, at) => {
         words += write.command.length;
         bytes += bytesOf(write);
         return at > 0 && (at >= REQUEST.commands || words > REQUEST.words || bytes > REQUEST.bytes);
       });
-      await this.#commit(this.#queue.splice(0, end === -1 ? Infinity : end));
+      entries += await this.#commit(this.#queue.splice(0, end === -1 ? Infinity : end));
     }
     return entries;
   }
 
-  async #commit(writes: readonly Write[]): Promise<void> {
+  async #commit(writes: readonly Write[]): Promise<number> {
     const offsets = { ...this.#offsets };
     for (const { origin } of writes) if (origin !== undefined) offsets[origin.master] = origin.offset;
     const commands = writes.map(({ command }) => command);
     const replies = await this.#marker.commit(offsets, commands).catch((error: unknown) => {
       if (!isKvorumError(error) || !/too_large|too_many|command_failed|bad_request|empty_key/.test(error.code))
         throw error;
-      const { command, key } = writes.reduce((one, other) => (bytesOf(other) > bytesOf(one) ? other : one));
-      throw cannotApply(command[0], key, `the largest command of a batch that the cluster refuses: ${error.message}`);
+      const [first] = writes;
+      if (first === undefined || writes.length > 1) return null;
+      throw cannotApply(first.command[0], first.key, `which the cluster refuses: ${error.message}`);
     });
+    if (replies === null) {
+      // A refused request has no effect. Halving it either fits the budget, or isolates the command at fault.
+      const half = writes.length >> 1;
+      return (await this.#commit(writes.slice(0, half))) + (await this.#commit(writes.slice(half)));
+    }
     this.#offsets = offsets;
     this.hasLostReplies ||= replies.length === 0;
     for (const [at, { command, key }] of writes.entries()) {
       const reply = replies[at];
       if (isKvorumError(reply)) throw cannotApply(command[0], key, `which failed here with "${reply.message}"`);
     }
+    return 1;
   }
 
   async removeMarker(): Promise<void> {

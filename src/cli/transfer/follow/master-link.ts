@@ -8,7 +8,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { visible } from '../../output/visible.js';
 import type { OpenFile } from '../redis-files/file-reader.js';
 import type { RedisAddress } from '../redis.js';
-import { StartOver, type FollowContext, type Position } from './context.js';
+import { otherHistory, StartOver, type FollowContext, type Position } from './context.js';
 import { openUnlinked, Spool } from './spool.js';
 
 /** After a diskless snapshot, the master sends nothing until an acknowledgement follows the end of its child. */
@@ -180,7 +180,7 @@ export class MasterLink {
     const [status, replicationId = '', offset] = (await this.#ask(connection, 'PSYNC', ...wanted)).split(' ');
     if (from !== undefined) {
       // Another history may lack writes that the cluster has applied beyond its checkpoint.
-      if (replicationId !== from.replicationId) throw new StartOver(`${this.name} has another replication id`);
+      if (replicationId !== from.replicationId) throw otherHistory(this.name, this.#context);
       if (status !== '+CONTINUE') throw new StartOver(`${this.name} no longer has the offset: raise repl-backlog-size`);
       return this.stream ?? { start: from, spool: new Spool(from.offset) };
     }
