@@ -22,6 +22,9 @@ t.test('it stops at a denied PSYNC, at keys of others, and at a command that fai
   await client.put('a', 'text');
   await redis.incr('a');
   t.match(await failure(importer), /^2[^]*INCR on the key a, which failed here/);
+  t.match(await failure(follow()), /^2[^]*cannot be continued/);
+  await client.deleteRange({ prefix: 'kvorum:' });
+  await client.delete('a');
   const again = await inSync(follow());
   await say(redis, 'DEBUG CHANGE-REPL-ID; CLIENT KILL TYPE replica');
   t.match(await failure(again), /^2[^]*another replication id[^]*--overwrite/);

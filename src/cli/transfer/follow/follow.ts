@@ -66,8 +66,14 @@ export async function follow(address: RedisAddress, context: FollowContext): Pro
     );
   let slots = await asking(address, context, slotsOf);
   using checkpoint = await Checkpoint.claim(client);
-  if (!checkpoint.isNew && checkpoint.state.positions === null)
-    progress.line('starting over: the last run left no offset');
+  const { layout, partitions, positions } = checkpoint.state;
+  // Without an offset to continue from, nothing shows that the earlier run had this source.
+  if ((positions === null || layout !== layoutOf(slots)) && Object.keys(partitions).length > 0 && !context.overwrite)
+    throw new KvorumError(
+      'usage',
+      'An earlier --follow cannot be continued: add --overwrite to empty its databases and start over',
+    );
+  if (!checkpoint.isNew && positions === null) progress.line('starting over: the last run left no offset');
   for (;;) {
     try {
       using attempt = new Attempt(address, slots, checkpoint, context);

@@ -29,7 +29,7 @@ export interface Write {
 /** The error for a command of the source that the cluster cannot apply. */
 export function cannotApply(name: string, key: KeyString | undefined, why: string): KvorumError {
   const subject = `${name.toUpperCase()}${key === undefined ? '' : ` on the key ${shownKey(key)}`}`;
-  return new KvorumError('data_left_out', `The source ran ${subject}, ${why}. The next --follow starts over`);
+  return new KvorumError('data_left_out', `The source ran ${subject}, ${why}. To start over, add --overwrite`);
 }
 
 function bytesOf({ command }: Write): number {
