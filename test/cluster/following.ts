@@ -1,4 +1,4 @@
-/** What the tests of `kvorum import --follow` share. */
+/** Fixtures for the tests of `kvorum import --follow`. */
 import { Redis } from 'ioredis';
 import type { Test } from 'tap';
 import type { KvorumClient } from '../../src/client/client.js';
