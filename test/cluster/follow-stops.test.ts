@@ -28,6 +28,10 @@ t.test('it stops at a denied PSYNC, at keys of others, and at a command that fai
   const again = await inSync(follow());
   await say(redis, 'DEBUG CHANGE-REPL-ID; CLIENT KILL TYPE replica');
   t.match(await failure(again), /^2[^]*another replication id[^]*--overwrite/);
+  const overwriting = await inSync(follow('--overwrite'));
+  await say(redis, 'DEBUG CHANGE-REPL-ID; CLIENT KILL TYPE replica');
+  t.match(await failure(overwriting), /^2[^]*another replication id/, '--overwrite does not cover a later change');
+  t.equal((await client.get('a'))?.value, '2');
   const last = await inSync(follow('--overwrite'));
   await redis.multi().set('innocent', 'x'.repeat(100)).setrange('big', 9_000_000, 'x').exec();
   t.match(await failure(last), /^2[^]*SETRANGE on the key big/);

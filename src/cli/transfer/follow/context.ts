@@ -25,12 +25,15 @@ export interface Position {
 /** Thrown when only a new snapshot can make the cluster equal to the source. The message gives the reason. */
 export class StartOver extends Error {}
 
-/** The error for a source with another history. It may have restarted empty, leaving the only copy in the cluster. */
-export function otherHistory(name: string, { overwrite }: FollowContext): Error {
+/**
+ * The error for a source with another history. It may have restarted empty, leaving the only copy in the cluster, so
+ * `--overwrite` covers only a change that precedes the importer's start.
+ */
+export function otherHistory(name: string, mayStartOver: boolean): Error {
   const reason = `${name} has another replication id, as after a restart or failover`;
-  if (overwrite) return new StartOver(reason);
+  if (mayStartOver) return new StartOver(reason);
   return new KvorumError(
     'usage',
-    `${reason}. Check its data, and add --overwrite to delete the cluster's copy and start over`,
+    `${reason}. Check its data, and run again with --overwrite to delete the cluster's copy and start over`,
   );
 }

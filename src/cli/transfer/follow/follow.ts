@@ -269,8 +269,7 @@ class Attempt implements Disposable {
     );
     for (const [at, applier] of appliers.entries()) {
       const info = infos[at] ?? '';
-      if (!info.includes(`master_replid:${applier.position.replicationId}`))
-        throw otherHistory('The source', this.#context);
+      if (!info.includes(`master_replid:${applier.position.replicationId}`)) throw otherHistory('The source', false);
       const offset = Number(/^master_repl_offset:(\d+)/m.exec(info)?.[1]);
       while (applier.position.offset < offset) await this.#step(appliers);
     }

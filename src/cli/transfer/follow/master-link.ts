@@ -180,7 +180,8 @@ export class MasterLink {
     const [status, replicationId = '', offset] = (await this.#ask(connection, 'PSYNC', ...wanted)).split(' ');
     if (from !== undefined) {
       // Another history may lack writes that the cluster has applied beyond its checkpoint.
-      if (replicationId !== from.replicationId) throw otherHistory(this.name, this.#context);
+      if (replicationId !== from.replicationId)
+        throw otherHistory(this.name, this.#context.overwrite && this.stream === null);
       if (status !== '+CONTINUE') throw new StartOver(`${this.name} no longer has the offset: raise repl-backlog-size`);
       return this.stream ?? { start: from, spool: new Spool(from.offset) };
     }
