@@ -137,6 +137,8 @@ export const CAPABILITY = {
   pulses: since(RELEASE_0_5),
   /** Answers the probes of a snapshot stream (replica/groups/ordered/snapshot-probes.ts). */
   snapshotProbes: since(RELEASE_0_5),
+  /** Accepts reports of the reads of a cache (`KeyUses` in peer.proto). */
+  keyUses: since(RELEASE_0_5),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

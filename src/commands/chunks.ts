@@ -37,7 +37,7 @@ import { genericEvent, remove } from './values.js';
 
 /** The bound for the random id of a load. */
 export const LOAD_ID_MAX = 2 ** 48 - 1;
-export const STAGING_PREFIX = 'kvorum:loading:';
+export { STAGING_PREFIX } from '../base/reserved-keys.js';
 /** The time to live of a staging key after its latest chunk: twice as long as a client may retry one request. */
 export const STAGING_MS = 240_000;
 const LOAD_FIELD = 15;

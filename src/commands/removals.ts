@@ -57,6 +57,12 @@ export function plainlyAdds(calls: Calls): boolean {
   return calls.list.every((call) => isLight({ ...calls, list: [call] })) || bytesOfCalls(calls.list) > JUDGED_BYTES_MAX;
 }
 
+/** True for a command that Redis refuses beyond `maxmemory`. Scripts pass, because a queue's workers drain it with them. */
+export function mayGrow({ calls, operations, otherwise = [] }: Command): boolean {
+  if ([...operations, ...otherwise].some(({ op }) => op !== 'get' && op !== 'delete')) return true;
+  return calls?.list.some(({ name }) => ALL_CALLS.get(name)?.flags.includes('denyoom') === true) === true;
+}
+
 /** Estimates the bytes of a command in the log. */
 export function loggedBytesOf({
   calls,

@@ -27,6 +27,7 @@ import { STREAM_COMMANDS } from './streams.js';
 import { STRING_COMMANDS } from './strings.js';
 import type { Transaction, Reply } from './types.js';
 import { LIMITS } from '../base/limits.js';
+import { EVICT_COMMANDS } from './evict.js';
 
 export { keyArguments };
 
@@ -56,7 +57,7 @@ export const CALLS: ReadonlyMap<string, CallSpec> = new Map(SPECS.map((spec) => 
 assert(CALLS.size === SPECS.length, 'command names are unique');
 
 const INTERNAL_CALLS: ReadonlyMap<string, CallSpec> = new Map(
-  [...CHUNK_COMMANDS, ...RECLAIM_COMMANDS].map((spec) => [spec.name, spec]),
+  [...CHUNK_COMMANDS, ...RECLAIM_COMMANDS, ...EVICT_COMMANDS].map((spec) => [spec.name, spec]),
 );
 
 /** CALLS, and the internal calls that only a replica issues: neither clients nor scripts can name those. */

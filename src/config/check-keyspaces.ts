@@ -24,6 +24,7 @@ export function checkKeyspaces(context: CheckContext): void {
     checkPartitions(context, name);
     const engine = engineOf(context, name);
     if (engine !== null) checkPlacement(context, name, engine);
+    if (engine !== null) checkBound(context, name, engine);
     if (engine === 'raft') checkOrdered(context, name);
     else if (engine === 'semisync') checkSemisync(context, name);
     else if (engine !== null) checkLeaderless(context, name, engine);
@@ -49,6 +50,24 @@ function checkDatabases(context: CheckContext, all: readonly string[]): void {
       report(context, 'error', given, `${read}, but the default keyspace is database 0: leave it out`);
     owners.set(given.value, owner);
   }
+}
+
+/** Requires a leader for eviction, and that a bound and its policy are stated together. */
+function checkBound(context: CheckContext, name: string, engine: EngineName): void {
+  const [maxBytes, eviction] = [givenOf(context, name, 'maxBytes'), givenOf(context, name, 'eviction')];
+  if (engine === 'lww' || engine === 'causal') {
+    const why = 'no leader decides which keys to evict';
+    refuseOptions(context, name, engine, { maxBytes: why, eviction: why });
+    const policy = context.values.get('redis.maxmemoryPolicy');
+    if (policy !== undefined && (policy.value ?? 'noeviction') !== 'noeviction')
+      report(context, 'warning', policy, `${policy.path} does not apply to keyspace ${name}: ${why}`);
+    return;
+  }
+  if (['maxBytes', 'eviction'].some((option) => context.bad.has(`keyspaces.${name}.${option}`))) return;
+  if (maxBytes !== null && eviction === null)
+    report(context, 'error', maxBytes, `${maxBytes.path} needs a policy beside it, such as eviction: allkeys-lru`);
+  else if (maxBytes === null && eviction !== null && eviction.value !== 'noeviction')
+    report(context, 'error', eviction, `${eviction.path} is ${show(eviction.value)}, which needs maxBytes beside it`);
 }
 
 /** Requires a power of two, so that partitions can be halved and hash slots divide evenly. */

@@ -4,6 +4,7 @@ import { REDIS_OPTIONS } from './redis-options.js';
 import { SERVER_OPTIONS } from './server-options.js';
 import { TLS_OPTIONS } from './tls-options.js';
 import { CONFLICTS, PLAIN_RULES, ENGINES_AVAILABLE, PROMOTIONS, READS, WRITE_LEVELS } from './topology.js';
+import { EVICTION_POLICIES } from '../base/eviction.js';
 
 const HOUR_MS = 3_600_000;
 
@@ -199,6 +200,26 @@ export const OPTIONS: readonly OptionSpec[] = [
       'before it is acknowledged. The levels are those of reads: `one`, `quorum`, `local_quorum`, `each_quorum` ' +
       'or `all`. Every member eventually receives the write at any level. Raft always uses a majority, and ' +
       'semisync `writeQuorum` followers.',
+  },
+  {
+    path: 'keyspaces.*.maxBytes',
+    scope: 'keyspace',
+    type: 'integer',
+    unit: 'bytes',
+    min: 1,
+    max: 10 ** 15 - 1,
+    defaultDoc: 'no bound of its own',
+    doc:
+      'The bound on the stored bytes of a raft or semisync keyspace, divided evenly among its partitions. It needs ' +
+      '`eviction`, may exceed memory, and takes effect at feature level 4.',
+  },
+  {
+    path: 'keyspaces.*.eviction',
+    scope: 'keyspace',
+    type: 'choice',
+    choices: EVICTION_POLICIES,
+    defaultDoc: '`maxmemory-policy`, with `maxmemory` as the bound',
+    doc: 'The keys that are evicted beyond `maxBytes`. `noeviction` keeps all keys, whatever `maxmemory-policy` says.',
   },
   {
     path: 'keyspaces.*.conflicts',

@@ -1,6 +1,7 @@
 /** The options that give Redis settings their initial values. */
 import type { OptionSpec } from './option.js';
 import type { RedisConfig } from './topology.js';
+import { EVICTION_POLICIES } from '../base/eviction.js';
 
 const COUNT = { scope: 'redis', type: 'integer', min: 0, max: 10 ** 15 - 1 } as const;
 
@@ -33,8 +34,20 @@ const SETTINGS: readonly RedisOption[] = [
       unit: 'bytes',
       defaultDoc: 'no limit besides the heap',
       doc:
-        '`maxmemory`: a replica that uses more memory answers Redis writes with `-OOM`; nothing is evicted. Keys are ' +
-        'on disk, so this does not limit their number. 0 sets no limit.',
+        '`maxmemory`: the bound on the stored bytes of each database that `maxmemory-policy` evicts from. Under ' +
+        '`noeviction`, a replica whose memory and stored bytes both exceed it answers Redis writes with `-OOM`. ' +
+        '0 sets no limit.',
+    },
+  ],
+  [
+    'maxmemory-policy',
+    {
+      path: 'redis.maxmemoryPolicy',
+      scope: 'redis',
+      type: 'choice',
+      choices: EVICTION_POLICIES,
+      defaultDoc: '`"noeviction"`',
+      doc: '`maxmemory-policy`: the eviction policy of every raft and semisync keyspace without the option `eviction`.',
     },
   ],
   [
@@ -89,6 +102,9 @@ const SETTINGS: readonly RedisOption[] = [
 
 export const REDIS_OPTIONS: readonly OptionSpec[] = SETTINGS.map(([, spec]) => spec);
 
+/** The options by the names of their settings. */
+export const OPTION_OF_SETTING: ReadonlyMap<string, OptionSpec> = new Map(SETTINGS);
+
 /** The options that the topology sets, as names and values of CONFIG SET. */
 export function redisSettingsOf(config: RedisConfig): ReadonlyMap<string, string> {
   return new Map(
@@ -97,4 +113,34 @@ export function redisSettingsOf(config: RedisConfig): ReadonlyMap<string, string
       return value === null ? [] : [[setting, String(value)] as const];
     }),
   );
+}
+
+/** Overlays the topology's settings with those of CONFIG SET, which yield once the topology gives another value. */
+export function settingsInForce(
+  ofTopology: ReadonlyMap<string, string>,
+  stored: Iterable<readonly [string, { readonly overrides: string | null; readonly value: string | null }]>,
+): Map<string, string | null> {
+  const values = new Map<string, string | null>(ofTopology);
+  for (const [name, { overrides, value }] of stored) {
+    if ((ofTopology.get(name) ?? overrides) === overrides) values.set(name, value);
+  }
+  return values;
+}
+
+const MEMORY_UNITS: ReadonlyMap<string, number> = new Map([
+  ['', 1],
+  ['b', 1],
+  ['k', 1000],
+  ['kb', 1024],
+  ['m', 1000 ** 2],
+  ['mb', 1024 ** 2],
+  ['g', 1000 ** 3],
+  ['gb', 1024 ** 3],
+]);
+
+/** Parses an amount of memory such as `100mb` into bytes. Returns null if it is invalid. */
+export function memoryOf(text: string): number | null {
+  const digits = /^\d{0,19}/.exec(text)?.[0] ?? '';
+  const factor = MEMORY_UNITS.get(text.slice(digits.length).toLowerCase());
+  return factor === undefined ? null : Number(digits) * factor;
 }

@@ -17,6 +17,7 @@ import {
   type Topology,
 } from './topology.js';
 import { isRecord } from './validate.js';
+import type { EvictionPolicy } from '../base/eviction.js';
 
 /** The default of `conflictLog`. */
 const CONFLICT_LOG = 1000;
@@ -72,12 +73,16 @@ function buildKeyspace(values: ResolvedValues, name: string): KeyspaceConfig {
   const given = (option: string): Json => valueOf(values, `keyspaces.${name}.${option}`);
   const hashSeed = given('hashSeed') as number | null;
   const database = given('database') as number | null;
+  const maxBytes = given('maxBytes') as number | null;
+  const eviction = given('eviction') as EvictionPolicy | null;
   const base = {
     name,
     ...(database !== null && { database }),
     partitions: given('partitions') as number,
     ...(hashSeed !== null && { hashSeed }),
     ...placementOf(given),
+    ...(maxBytes !== null && { maxBytes }),
+    ...(eviction !== null && { eviction }),
   };
   const engine = given('engine') as EngineName;
   if (engine === 'raft') {

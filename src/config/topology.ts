@@ -1,5 +1,6 @@
 import { ROLES } from '../access/grants.js';
 import type { ReplicaId } from '../base/brand.js';
+import type { EvictionPolicy } from '../base/eviction.js';
 
 /**
  * A topology with every value decided: what `loadTopology` makes of defaults, file, environment and flags. Plain data,
@@ -131,6 +132,10 @@ interface KeyspaceBase {
   readonly hashSeed?: number;
   /** The placement policy; absent if every replica holds every partition. */
   readonly placement?: PlacementConfig;
+  /** The bound on the stored bytes of one copy of all partitions. */
+  readonly maxBytes?: number;
+  /** The policy that enforces `maxBytes`; absent if `maxmemory` and `maxmemory-policy` apply. */
+  readonly eviction?: EvictionPolicy;
 }
 
 export interface PlacementConfig {
@@ -286,6 +291,7 @@ export interface ApiConfig {
 export interface RedisConfig {
   readonly notifyKeyspaceEvents: string | null;
   readonly maxmemoryBytes: number | null;
+  readonly maxmemoryPolicy: EvictionPolicy | null;
   readonly slowlogLogSlowerThanMicros: number | null;
   readonly slowlogMaxLen: number | null;
   readonly latencyMonitorThresholdMs: number | null;

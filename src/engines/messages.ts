@@ -204,6 +204,14 @@ export interface ReplayResponse extends Omit<ReplayRequest, 'type'> {
   readonly results: Uint8Array;
 }
 
+/** The keys of a cache that clients have read at the sender (replica/groups/ordered/use-reports.ts). */
+export interface KeyUses {
+  readonly type: 'keyUses';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly hashes: Uint8Array;
+}
+
 /** One group in a shared read round. `index` is the read index of a leader, or the commit index of a follower. */
 export interface GroupPosition {
   readonly group: GroupId;
@@ -248,6 +256,7 @@ export type EngineMessage =
   | IncarnationsMessage
   | RebuildMessage
   | DigestMessage
+  | KeyUses
   | ReplayRequest
   | ReplayResponse;
 
@@ -266,6 +275,7 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   snapshotChunkResponse: WITH_LOG,
   replayRequest: WITH_LOG,
   replayResponse: WITH_LOG,
+  keyUses: WITH_LOG,
   clockReport: [...WITH_LOG, ...LEADERLESS],
   heartbeat: RAFT,
   heartbeatResponse: RAFT,

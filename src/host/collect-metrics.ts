@@ -153,6 +153,12 @@ function collectOrdered(sink: MetricSink, member: RaftMember | SemisyncMember, s
   sink.set('kvorum_snapshots_total', stats.snapshotsSent, { keyspace, event: 'sent' });
   sink.set('kvorum_snapshots_total', stats.snapshotsReceived, { keyspace, event: 'received' });
   sink.set('kvorum_snapshots_total', stats.snapshotsFailed, { keyspace, event: 'failed' });
+  const bound = member.evictor.status;
+  if (bound !== undefined) {
+    sink.set('kvorum_cache_stored_bytes', bound.storedBytes, { keyspace });
+    sink.set('kvorum_cache_max_bytes', bound.maxBytes, { keyspace });
+  }
+  sink.set('kvorum_evicted_keys_total', member.reader.evictedKeys ?? 0, { keyspace });
   const core = member.engine === 'raft' ? member.raft : member.core;
   if (core === null) return; // No engine before the bootstrap, or on a replica that joined later.
   const { commitIndex, firstIndex, lastIndex, leader, role } = core;

@@ -43,7 +43,7 @@ export function embeddedRouter(router: NodeRouter): EmbeddedRouter {
   return expose(router) as EmbeddedRouter;
 }
 
-type Added = Pick<EmbeddedKeyspace, keyof GroupAdmin | 'partitions'>;
+type Added = Pick<EmbeddedKeyspace, Exclude<keyof GroupAdmin, 'measure'> | 'partitions'>;
 
 const ADDED: { readonly [Name in keyof Added]-?: (keyspace: Keyspace) => unknown } = {
   status: (keyspace) => () => statusOf(keyspace),

@@ -8,7 +8,7 @@
  * - 2: collections.
  * - 3: the leader executes all calls under its own policy, and replicas apply their effects without a budget,
  *   or store them as records.
- * - 4: commands behave as in Redis 7.4, keys may be longer than 1,900 bytes, and leaderless keyspaces may merge.
+ * - 4: commands behave as in Redis 7.4, keys may be longer than 1,900 bytes, leaderless keyspaces may merge, and caches evict.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -36,6 +36,9 @@ export const LONG_KEYS_LEVEL = 4;
 
 /** The feature level from which members of a keyspace with `conflicts: merge` write merge batches. */
 export const MERGE_LEVEL = 4;
+
+/** The feature level from which a leader may log evictions. */
+export const EVICTION_LEVEL = 4;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = REDIS_7_4_LEVEL;

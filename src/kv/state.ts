@@ -22,6 +22,8 @@ import { decodeItem, encodeItem, PREFIX, PREFIX_END, type FrozenRecords, type Kv
 import { scanLayers } from './scan.js';
 import type { Closing, Item, KeyString, KvReader, ScanOptions, ScanPage } from './types.js';
 import { LIMITS } from '../base/limits.js';
+import type { EvictionPolicy } from '../base/eviction.js';
+import { Usage } from './eviction/usage.js';
 
 const ITEMS: LayerCodec<Item> = {
   prefix: PREFIX.data,
@@ -97,6 +99,10 @@ export class KvState implements KvReader {
   expiredKeys = 0;
   /** The number of expired hash fields removed. A hash that ends with its last field is not an expired key. */
   expiredFields = 0;
+  /** The number of evicted keys, counted like `expiredKeys`. */
+  evictedKeys = 0;
+  /** The stored bytes and the uses of keys; null unless they are tracked. */
+  usage: Usage | null = null;
   readonly elements: ElementStore;
   /** Whether puts may be blind, deferring their lookup in the checkpoint. */
   defers = false;
@@ -175,6 +181,12 @@ export class KvState implements KvReader {
   /** The stored items, expired and blind ones included. */
   get layers(): Layers<Item> {
     return this.#layers;
+  }
+
+  /** Begins to track the usage anew for `policy`, or ends that with null. */
+  trackUsage(policy: EvictionPolicy | null): Usage | null {
+    this.usage = this.elements.usage = policy && new Usage(this.#layers, this.elements.layers, policy);
+    return this.usage;
   }
 
   /** True if no blind put awaits its lookup. */
@@ -306,7 +318,7 @@ export class KvState implements KvReader {
   }
 
   get(key: KeyString): Item | undefined {
-    return this.find(key) ?? undefined;
+    return this.useAt(key, this.#shownMs) ?? undefined;
   }
 
   elementsOf(): ElementStore {
@@ -318,12 +330,20 @@ export class KvState implements KvReader {
   }
 
   has(key: KeyString): boolean {
+    if (this.usage !== null) return this.get(key) !== undefined;
     return this.#expiries.isEmpty ? this.#layers.has(key) : this.find(key) !== null;
   }
 
   /** The live item of `key`, or null. */
   find(key: KeyString): Item | null {
     return this.findAt(key, this.#shownMs);
+  }
+
+  /** Like `findAt`, for a client: the lookup counts as a use of the key. */
+  useAt(key: KeyString, timeMs: number): Item | null {
+    const item = this.findAt(key, timeMs);
+    if (item !== null) this.usage?.read(key);
+    return item;
   }
 
   /** The item of `key` if it is live at `timeMs`, or null. */
@@ -386,6 +406,7 @@ export class KvState implements KvReader {
     if (below?.type !== undefined) this.#release(below);
     else if (found >= 0 && active.isCollectionAt(found)) this.#release(active.valueAt(found));
     const entry = found < 0 ? this.#addOver(below) : found;
+    this.usage?.remove(active.keys.keyAt(entry), below ?? active.valueAt(entry));
     if (active.versionAt(entry) < 0) this.#settle(entry);
     const oldVersion = below === null ? active.versionAt(entry) : below.version;
     const oldMs = below === null ? active.expiryAt(entry) : active.expiryBelowAt(entry);
@@ -399,6 +420,7 @@ export class KvState implements KvReader {
     active.setMetadata(entry, createRevision, modRevision, version, expiresAtMs);
     active.writtenBytes += put.valueEnd - command;
     if (oldVersion === 0) this.#keys++;
+    this.usage?.add(active.keys.keyAt(entry), active.valueAt(entry));
     this.history?.put(put.source, command, createRevision, version, expiresAtMs);
     return isNew;
   }
@@ -426,7 +448,7 @@ export class KvState implements KvReader {
     const { active } = this.#layers;
     const probe = this.#probe.setBytes(put.source, put.keyStart, put.keyEnd);
     const found = active.find(probe);
-    const mayDefer = this.defers && !this.#hasExpiries;
+    const mayDefer = this.usage === null && this.defers && !this.#hasExpiries;
     if (!mayDefer || (found < 0 ? this.#layers.isChanged(probe) : active.versionAt(found) >= 0)) {
       this.#put(found, put, command, 0);
       return;
@@ -488,10 +510,11 @@ export class KvState implements KvReader {
       this.#layers.drop('', null);
       this.#expiries.clear();
       this.#fieldExpiries.clear();
+      this.usage?.clear(orphans ?? []);
       this.#keys = this.#blind = this.#settleAt = 0;
     }
-    // Without expiries and unpacked collections, the old items need no second lookup.
-    const needsOld = this.elements.isUsed || this.#hasExpiries;
+    // Without expiries, unpacked collections and a usage, the old items need no second lookup.
+    const needsOld = this.usage !== null || this.elements.isUsed || this.#hasExpiries;
     this.#keys += sizeDelta;
     this.expiredFields += expiredFields;
     let count = 0;
@@ -519,6 +542,7 @@ export class KvState implements KvReader {
     const oldMs = found >= 0 ? active.expiryAt(found) : endOf(below);
     const oldId = collectionId(found >= 0 && active.isCollectionAt(found) ? active.valueAt(found) : below);
     const entry = found < 0 ? this.#addOver(below) : found;
+    this.usage?.remove(key, below ?? active.valueAt(entry));
     // The command took an expired key for absent, so its size delta counts the key again.
     if (oldMs > 0 && oldMs <= this.#timeMs) {
       this.#keys--;
@@ -534,6 +558,7 @@ export class KvState implements KvReader {
     if (bytes >= COUNTED_VALUE_BYTES) this.#largeValueBytes += Math.max(0, bytes - active.valueBytesAt(entry));
     active.writtenBytes += key.length + bytes;
     active.store(entry, item);
+    this.usage?.add(key, item);
     if (item === null) this.#hasDeletes = true;
   }
 
@@ -554,6 +579,7 @@ export class KvState implements KvReader {
     const live = liveAt(this.#timeMs, old);
     if (live !== old) this.#countExpired(old);
     if (old !== null) this.#keys--;
+    this.usage?.remove(key, old);
     const entry = found < 0 ? this.#addOver(old) : found;
     const store = (item: Item | null): void => {
       this.#store(entry, key, item);
@@ -585,7 +611,7 @@ export class KvState implements KvReader {
     const { active } = this.#layers;
     const removed = new Map<KeyString, null>();
     const emptied = new Set<KeyString>();
-    const needsOld = this.elements.isUsed || !this.#fieldExpiries.isEmpty;
+    const needsOld = this.usage !== null || this.elements.isUsed || !this.#fieldExpiries.isEmpty;
     for (let count = 1, longBytes = 0; count <= limit && longBytes < LONG_KEYS_BYTES_MAX; count++) {
       const first = this.#expiries.firstUntil(this.#timeMs);
       if (first === null) break;
@@ -596,6 +622,7 @@ export class KvState implements KvReader {
       active.store(found < 0 ? this.#add(first.atMs, firstFieldExpiryOf(old)) : found, null);
       this.#keys--;
       this.#countExpired(old);
+      this.usage?.remove(first.key, old);
       removed.set(first.key, null);
       if (fieldsEndingKey(old) > 0) emptied.add(first.key);
       if (count % PROGRESS_CHANGES === 0) this.onProgress?.();

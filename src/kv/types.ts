@@ -326,6 +326,8 @@ export interface KvReader {
   readonly expiredKeys?: number;
   /** The number of expired hash fields removed, counted like `expiredKeys`. */
   readonly expiredFields?: number;
+  /** The number of evicted keys, counted like `expiredKeys`. */
+  readonly evictedKeys?: number;
   /** The estimated size of a remote state; set when the request named no key. */
   readonly dataBytes?: number;
   readonly revision: Revision;

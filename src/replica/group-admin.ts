@@ -5,6 +5,7 @@ import type { MemberInfo, MembershipPair, PlacedMembership } from '../engines/ra
 import type { CollectionChunk } from '../kv/collections/chunk.js';
 import type { Overwritten } from '../kv/dotted/types.js';
 import type { Command, KeyString } from '../kv/types.js';
+import type { Bound } from '../base/eviction.js';
 
 /**
  * Inspection and management of one group through this replica's own member. A keyspace with several partitions has one
@@ -12,6 +13,8 @@ import type { Command, KeyString } from '../kv/types.js';
  */
 export interface GroupAdmin {
   status(): KeyspaceStatus;
+  /** Returns the stored bytes that are counted so far; the first call begins the census. Absent without a leader. */
+  measure?(): number;
   /** The group's committed and latest membership, as far as known here. */
   memberships(): MembershipPair;
   /**
@@ -78,6 +81,13 @@ export interface LeaderlessControl extends LeaderlessWrites {
   clocksAheadMs(): ReadonlyMap<ReplicaId, number>;
 }
 
+/** A partition's share of its keyspace's bound, and the stored bytes of the local copy. */
+export interface BoundStatus extends Bound {
+  readonly storedBytes: number;
+  /** False during the census, while `storedBytes` is too low. */
+  readonly isCounted: boolean;
+}
+
 export interface KeyspaceStatus {
   readonly keyspace: string;
   readonly partition: number;
@@ -92,6 +102,10 @@ export interface KeyspaceStatus {
   readonly expiredKeys?: number | undefined;
   /** The number of expired hash fields removed, counted like `expiredKeys`. */
   readonly expiredFields?: number | undefined;
+  /** The number of evicted keys, counted like `expiredKeys`. */
+  readonly evictedKeys?: number | undefined;
+  /** Absent unless the partition is local and has a bound. */
+  readonly bound?: BoundStatus | undefined;
   /** The log index of the last checkpoint; in a leaderless keyspace, the number of checkpoints written. */
   readonly checkpointIndex: LogIndex;
   /** Estimated size of the checkpoint plus the log after it; absent if the partition is on other replicas. */

@@ -42,6 +42,9 @@ import { checkLevel } from './supported-level.js';
 import { digestSteps, type DigestedState } from './state-digest.js';
 import { KvState } from '../kv/state.js';
 import type { Calls, Command, CommandResult, KeyString, KvReader, Operation, ResultSink } from '../kv/types.js';
+import type { EvictionPolicy } from '../base/eviction.js';
+import type { Usage } from '../kv/eviction/usage.js';
+import { EVICT } from '../commands/evict.js';
 
 const FRESH: KvMeta = {
   revision: 0 as Revision,
@@ -58,7 +61,7 @@ const REMOVED_MIN = 300;
 const REMOVED_PER_COMMAND = 2;
 
 export type ProjectionBase = Readonly<
-  Pick<KvState, 'closed' | 'elements' | 'findAt' | 'level' | 'revision' | 'scanAt' | 'size' | 'timeMs'>
+  Pick<KvState, 'closed' | 'elements' | 'level' | 'revision' | 'scanAt' | 'size' | 'timeMs' | 'useAt'>
 >;
 
 const NO_RESULTS: CommandResult['operations'] = [];
@@ -245,6 +248,7 @@ export class KvStateMachine {
     const keepsEvents = state.history?.keepsCauses === true;
     const { replies, tx } = stageCalls(state, calls, { wantsReplies, keepsEvents, onProgress: state.onProgress });
     const { events, published } = tx;
+    if (calls.list[0]?.name === EVICT) state.evictedKeys += tx.changes.size;
     if (this.#commit(tx) && events !== null && events.length < EVENTS_MAX) state.history?.explain({ events });
     const result = { revision: state.revision, operations: NO_RESULTS, error: null, duplicate: false, replies };
     return published.length === 0 ? result : { ...result, published };
@@ -428,6 +432,16 @@ export class KvStateMachine {
   reclaimCommand(): Command | null {
     const state = this.#state;
     return state.closed === 0 ? reclaimCommand((limit) => state.hashesWithExpiredFields(limit)) : null;
+  }
+
+  /** The stored bytes and the uses of keys; null unless they are tracked. No command depends on them. */
+  get usage(): Usage | null {
+    return this.#state.usage;
+  }
+
+  /** Begins to track the usage anew for `policy`, or ends that with null. */
+  trackUsage(policy: EvictionPolicy | null): Usage | null {
+    return this.#state.trackUsage(policy);
   }
 
   /** True if expired keys await removal by the next entries. */

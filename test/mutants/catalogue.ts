@@ -19,6 +19,7 @@ import { SPLIT_MUTANTS } from './catalogue/splits.js';
 import { STATE_MUTANTS } from './catalogue/state.js';
 import { TRANSFER_MUTANTS } from './catalogue/transfer.js';
 import { UPGRADE_MUTANTS } from './catalogue/upgrades.js';
+import { CACHE_MUTANTS } from './catalogue/caches.js';
 
 export type { Mutant } from './mutant.js';
 
@@ -40,6 +41,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...UPGRADE_MUTANTS,
   ...REDIS_MUTANTS,
   ...LIGHT_MUTANTS,
+  ...CACHE_MUTANTS,
   ...TRANSFER_MUTANTS,
   ...DISK_MUTANTS,
   ...REPAIR_MUTANTS,

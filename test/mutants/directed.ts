@@ -82,6 +82,14 @@ export function leaderboards(actions: readonly Action[], setting: Setting = {}):
   return directed(actions, { everyMs: 400, ...setting, expected: 0, clients: 0, knobs, mixed });
 }
 
+/** A small cluster that repairs itself, whose only client fills a cache. The client's seed draws a volatile policy. */
+export function caching(actions: readonly Action[], setting: Setting = {}): Plan {
+  const clients = [{ kind: 'cache' as const, seed: 1, fromMs: 0, thinkMeanMs: 40 }];
+  const mixed = { isCreated: false, partitions: 1, clocksAheadMs: [0, 0, 0], clients };
+  const knobs = { repairs: true, leaseReads: false };
+  return directed(actions, { everyMs: 1000, ...setting, expected: 0, clients: 0, knobs, mixed });
+}
+
 /** A partition with one copy. */
 export const SINGLE: Setting = { placed: { regions: 1, partitions: 1, copies: 1, perRegion: false }, livenessMs: 5000 };
 

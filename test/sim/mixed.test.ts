@@ -31,6 +31,7 @@ for (const engine of SIMULATED_ENGINES) {
         functionsCalled: mixed.functionsCalled,
         jobsPopped,
         jobsPoppedBlocking,
+        keysEvicted: mixed.keysEvicted,
         keysMoved: mixed.keysMoved,
         longKeys: mixed.longKeys,
         locksLost,

@@ -47,6 +47,8 @@ export interface ServerStats {
   outputBufferDisconnections: number;
   /** The number of expired keys at the last CONFIG RESETSTAT, which INFO subtracts. */
   expiredBefore: Expired;
+  /** The evicted keys at the last CONFIG RESETSTAT. */
+  evictedBefore: number;
   /** The number of connections blocked in WAIT or in a blocking data command. */
   blockedClients: number;
   readonly commandRate: Rate;

@@ -3,6 +3,7 @@ import type { SettingControl } from '../../replica/system-control.js';
 import type { ServerView } from './client.js';
 import { SETTINGS } from './commands/settings.js';
 import { Settings, type SettingChanges } from './settings.js';
+import { settingsInForce } from '../../config/redis-options.js';
 
 /** The interval between attempts to store a value in the system group. */
 const RETRY_MS = 1000;
@@ -94,10 +95,7 @@ export class LastingSettings implements SettingChanges {
 
   #apply(): void {
     const { notifications, router, settings } = this.#host;
-    const values = new Map<string, string | null>(this.#ofTopology);
-    for (const [name, { overrides, value }] of this.#control?.stored ?? []) {
-      if ((this.#ofTopology.get(name) ?? overrides) === overrides) values.set(name, value);
-    }
+    const values = settingsInForce(this.#ofTopology, this.#control?.stored ?? []);
     for (const [name, change] of this.#unstored) {
       // An earlier CONFIG SET at this replica, whose outcome was unknown, may be committed after this one has failed.
       if (this.#control?.stored.get(name)?.origin === router.self) change.replaces = this.#revisionOf(name);

@@ -27,6 +27,8 @@ export function humanBytes(bytes: number): string {
 }
 
 const CHECK_MS = 100;
+/** About the memory of an empty Redis, which refuses all writes under a lower `maxmemory`. Test suites rely on that. */
+const EMPTY_BYTES = 512 * 1024;
 
 /** The memory that the replica's thread uses: its heap, plus values and buffers outside it. */
 export function usedBytes(): number {
@@ -36,13 +38,22 @@ export function usedBytes(): number {
 
 export const OUT_OF_MEMORY = new Refusal("OOM command not allowed when used memory > 'maxmemory'.", 'memory_full');
 
-/** Refuses commands that need memory while the replica uses more than CONFIG SET maxmemory allows. */
+type CapSettings = Pick<Settings, 'maxMemoryBytes' | 'maxMemoryPolicy'>;
+
+/**
+ * Under `noeviction`, refuses commands that need memory while both the replica's memory and its stored bytes exceed
+ * `maxmemory`. Memory alone includes garbage and buffers, and stored bytes alone would refuse writes that 0.4 accepts.
+ */
 export class MemoryCap {
-  readonly #settings: Pick<Settings, 'maxMemoryBytes'>;
+  readonly #settings: CapSettings;
+  readonly #storedBytes: () => number;
   #checkedMs = Number.NEGATIVE_INFINITY;
   #used = 0;
+  /** The stored bytes, if they were needed since the last check. */
+  #stored: number | null = null;
 
-  constructor(settings: Pick<Settings, 'maxMemoryBytes'>) {
+  constructor(settings: CapSettings, storedBytes: () => number) {
+    this.#storedBytes = storedBytes;
     this.#settings = settings;
   }
 
@@ -52,12 +63,13 @@ export class MemoryCap {
   }
 
   isExceeded(nowMs: number): boolean {
-    const { maxMemoryBytes } = this.#settings;
-    if (maxMemoryBytes === null || maxMemoryBytes === 0) return false;
+    const { maxMemoryBytes, maxMemoryPolicy } = this.#settings;
+    if (maxMemoryBytes === null || maxMemoryBytes === 0 || maxMemoryPolicy !== 'noeviction') return false;
     if (nowMs - this.#checkedMs >= CHECK_MS) {
       this.#checkedMs = nowMs;
       this.#used = usedBytes();
+      this.#stored = null;
     }
-    return this.#used > maxMemoryBytes;
+    return this.#used > maxMemoryBytes && EMPTY_BYTES + (this.#stored ??= this.#storedBytes()) > maxMemoryBytes;
   }
 }

@@ -39,6 +39,7 @@ import { Settings } from './settings.js';
 import { SubscriptionBudget } from './subscription-budget.js';
 import type { ClientSocket, RespServerOptions } from './types.js';
 import { WatchedKeys } from './watched-keys.js';
+import { countEvicted, measureUnbounded } from './stored-bytes.js';
 
 /** The minimum interval between warnings about browsers and port scanners. */
 const CROSS_PROTOCOL_WARNING_MS = 60_000;
@@ -73,6 +74,7 @@ export class RespService implements ConnectionHost {
     queryBufferDisconnections: 0,
     outputBufferDisconnections: 0,
     expiredBefore: NONE_EXPIRED,
+    evictedBefore: 0,
     blockedClients: 0,
     commandRate: new Rate(),
   };
@@ -90,7 +92,7 @@ export class RespService implements ConnectionHost {
   readonly scans = new ScanCursors();
   readonly settings = new Settings();
   readonly lastingSettings: LastingSettings;
-  readonly memoryCap = new MemoryCap(this.settings);
+  readonly memoryCap = new MemoryCap(this.settings, () => measureUnbounded(this.router.keyspaces));
   readonly times = new CommandTimes(this.settings);
   readonly monitors = new Monitors();
   readonly notifications = new Notifications(this);
@@ -196,6 +198,7 @@ export class RespService implements ConnectionHost {
     stats.outputBufferDisconnections = 0;
     this.denials.resetCounts();
     stats.expiredBefore = countExpired(this) ?? NONE_EXPIRED;
+    stats.evictedBefore = countEvicted(this.router.keyspaces);
     this.times.usage.reset();
     const { receivedBytes, sentBytes } = this.traffic();
     this.#receivedBytes -= receivedBytes;

@@ -122,9 +122,9 @@ async function fromServer(address: RedisAddress, flags: ImportFlags, run: Run): 
   const silenceMs = flags.timeout ?? SILENCE_MS;
   if (flags.dryRun === true) {
     // Imported lazily: the module loads the whole Redis service, which nothing else here needs.
-    const { reportLackingCommands } = await import('../transfer/redis-usage.js');
+    const { reportUsage } = await import('../transfer/redis-usage.js');
     const redis = await RedisConnection.open(address, silenceMs);
-    await reportLackingCommands(redis, run.findings).finally(() => redis.close());
+    await reportUsage(redis, run.findings).finally(() => redis.close());
   }
   await fromSource(await redisSource(address, { ...run, silenceMs }), flags, run);
 }

@@ -8,6 +8,7 @@ import type { SubRecord } from './collection.js';
 import { FIRST_ID, NEXT_ID_KEY, nextIdOf, prefixOf } from './elements.js';
 import type { ElementChanges, ElementReader, ElementScan } from './elements.js';
 import { ElementMemtable } from './element-memtable.js';
+import type { Usage } from '../eviction/usage.js';
 
 const ELEMENTS: LayerCodec<Uint8Array> = {
   prefix: PREFIX.element,
@@ -27,6 +28,8 @@ export class ElementStore implements ElementReader {
   valueBytes = 0;
   /** True if the active memtable holds a tombstone. */
   hasDeletes = false;
+  /** See KvState.usage. */
+  usage: Usage | null = null;
   readonly #layers: Layers<Uint8Array, ElementMemtable>;
   #nextId: number;
   /** The first id of which the checkpoint has no record. */
@@ -104,6 +107,7 @@ export class ElementStore implements ElementReader {
 
   /** Writes a record other than the next id; null deletes it. */
   set(key: string, value: Uint8Array | null): void {
+    this.usage?.setRecord(key, value);
     const { active, probe } = this.#layers;
     const found = active.find(probe.setText(key));
     const growth = Math.max(0, (value?.length ?? 0) - (found < 0 ? 0 : active.freedBytesAt(found)));
@@ -122,6 +126,7 @@ export class ElementStore implements ElementReader {
   /** Deletes the records of the ids in [from, to), in constant time. */
   release(from: number, to = from + 1): void {
     this.hasDeletes = true;
+    if (to === from + 1) this.usage?.release(from); // Only a flush releases more, and clears the usage.
     this.#layers.drop(prefixOf(from), prefixOf(to));
   }
 

@@ -10,6 +10,7 @@ import { claimsFor, firstFree, numbersOf, type Claims } from './system/database-
 import { submitTo } from './system/record-store.js';
 import { revisionOfRecord } from './system/records.js';
 import type { SystemGroup } from './system/system-group.js';
+import { withoutBound } from './keyspace-bounds.js';
 
 export interface DatabasesOptions {
   readonly topology: Pick<Topology, 'defaultKeyspace' | 'keyspaces'>;
@@ -149,7 +150,8 @@ export class Databases implements DatabaseControl {
       configs.find(({ name }) => name === topology.defaultKeyspace),
       'the topology has its default keyspace',
     );
-    const config = { ...like, name: databaseName(like.name, database), database };
+    // A queue in database 1 must not lose keys because database 0 is a cache.
+    const config = { ...withoutBound(like), name: databaseName(like.name, database), database };
     if (config.engine !== 'semisync') return config;
     const keyspace = this.#options.keyspace(like.name);
     const statuses = (keyspace?.partitions?.groups ?? [keyspace]).map((each) => each?.admin?.status().engine);

@@ -10,7 +10,7 @@ import { keyspaceFrom } from '../../config/keyspace.js';
 import type { Json } from '../../config/option.js';
 import { KEYSPACES_MAX, PARTITIONS_MAX } from '../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
-import { MERGE_LEVEL } from '../../kv/feature-level.js';
+import { EVICTION_LEVEL, MERGE_LEVEL } from '../../kv/feature-level.js';
 import type { Command, CommandResult, Operation } from '../../kv/types.js';
 import { scriptCache } from '../../lua/index.js';
 import type { ClusterLevelView, Keyspace } from '../router.js';
@@ -39,6 +39,7 @@ import { LoadedScripts, type LoadedScriptsOptions } from './loaded-scripts.js';
 import { PlacementControl } from './placement-control.js';
 import { RecoveryControl } from './recovery-control.js';
 import { UserControl } from './user-control.js';
+import { withoutBound } from './keyspace-bounds.js';
 
 /** Timeout for a metadata change to take effect on this replica. */
 const READY_MS = 10_000;
@@ -145,7 +146,8 @@ export class RuntimeKeyspaces implements SystemControl {
     if (this.#options.keyspace(name) !== undefined) throw exists(name);
     const config = keyspaceFrom(this.#options.topology, name, options);
     if (config.hashSeed !== undefined) this.#requireAll(CAPABILITY.hashSeed); // Older replicas would ignore the seed.
-    if (isMerging(config)) await this.#requireMergeLevel();
+    if (isMerging(config)) await this.#requireLevel('conflicts: merge', MERGE_LEVEL);
+    if (config.maxBytes !== undefined) await this.#requireLevel('maxBytes', EVICTION_LEVEL);
     await this.#record(config, 'created');
     const created = await this.#ready(name);
     await this.#options.awaitPropagation();
@@ -193,11 +195,11 @@ export class RuntimeKeyspaces implements SystemControl {
     return this.#options.replica.level.current >= MERGE_LEVEL ? config : beforeSwitch(config);
   }
 
-  async #requireMergeLevel(): Promise<void> {
+  async #requireLevel(option: string, needed: number): Promise<void> {
     const { level } = this.#options.replica;
-    await this.#until(() => level.current >= Math.min(MERGE_LEVEL, level.supported) || level.waitsFor.length > 0);
-    if (level.current >= MERGE_LEVEL) return;
-    const detail = `conflicts: merge needs feature level ${MERGE_LEVEL}, and the cluster is at ${level.current}`;
+    await this.#until(() => level.current >= Math.min(needed, level.supported) || level.waitsFor.length > 0);
+    if (level.current >= needed) return;
+    const detail = `${option} needs feature level ${needed}, and the cluster is at ${level.current}`;
     throw new KvorumError('unsupported_operation', `${detail}. Down or older: ${level.waitsFor.join(', ')}`);
   }
 
@@ -206,7 +208,7 @@ export class RuntimeKeyspaces implements SystemControl {
     const keyspace = this.#options.keyspace(name);
     if (keyspace === undefined) throw unknown(name);
     if (keyspace.can.order) throw withoutConflicts(name, keyspace.engine);
-    if (conflicts === 'merge') await this.#requireMergeLevel();
+    if (conflicts === 'merge') await this.#requireLevel('conflicts: merge', MERGE_LEVEL);
     await this.#change(name, (record) => conflictsChange(name, record, conflicts));
     await this.#options.awaitPropagation();
     return await this.#ready(name);
@@ -238,7 +240,7 @@ export class RuntimeKeyspaces implements SystemControl {
 
   /** Records one initial placement. A failure is retried at the next call of `placeFirst`. */
   async #place(config: KeyspaceConfig): Promise<void> {
-    await this.#record(config, 'topology').catch(() => undefined);
+    await this.#record(withoutBound(config), 'topology').catch(() => undefined);
     this.#placing = false;
   }
 
@@ -405,7 +407,7 @@ export class RuntimeKeyspaces implements SystemControl {
     const membership = this.#options.replica.cluster.committed;
     if (!membership?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
     const database = this.#positionOf(config.name);
-    return { config: this.#readableByAll(config), database, membership, isOfTopology: true };
+    return { config: this.#readableByAll(withoutBound(config)), database, membership, isOfTopology: true };
   }
 
   #positionOf(name: string): number {

@@ -35,6 +35,7 @@ import { SemisyncMember } from './semisync/member.js';
 import { semisyncOptions } from './semisync/options.js';
 import type { TickCounter } from './common/tick-counter.js';
 import type { TimeShare } from '../time-share.js';
+import type { Bound } from '../../base/eviction.js';
 
 /** The replica's services that members need beyond ReplicaOptions. */
 export interface MemberHost {
@@ -63,6 +64,8 @@ export interface MemberHost {
   clusterMembers(): readonly ReplicaId[];
   smallestHeapBytes(group: GroupId): number;
   libraries(): Libraries;
+  /** Returns the source of the bound of a keyspace's partition. */
+  boundOf(config: KeyspaceConfig): () => Bound | null;
   /** Whether the leaderless member of `group` may lack writes that this replica has confirmed. */
   mayLackWrites(group: GroupId): boolean;
   onJoinsLate(group: GroupId): void;
@@ -140,6 +143,7 @@ export class MemberFactory {
       heapBytes: this.#options.heapBytes,
       // The system group is small, and must be able to drop a keyspace on a full disk.
       disks: group === this.#host.systemGroup ? undefined : this.#options.disks,
+      bound: group === this.#host.systemGroup ? undefined : this.#host.boundOf(config),
       checkpoints: this.#checkpoints,
       agreedTime: this.#agreedTime,
       clusterLevel: this.#host.level,

@@ -51,6 +51,7 @@ import { Turns } from './turns.js';
 import { RestartToRepair } from '../control/repair/directory.js';
 import { Repair } from '../control/repair/repair.js';
 import { copiesOf } from '../control/system/first-placement.js';
+import { KeyspaceBounds } from '../control/keyspace-bounds.js';
 
 /** Time that a failing replica gets to notify its peers: a few fsyncs of a slow disk, plus the network delay. */
 const NOTICE_MS = 1000;
@@ -66,6 +67,7 @@ export class Replica implements ReplicaView {
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   /** The cluster's membership. */
   readonly cluster: ClusterMembers;
+  readonly bounds: KeyspaceBounds;
   readonly level: ClusterLevel;
   /** The system group; null if this replica knows only the keyspaces of its topology. */
   readonly system: SystemGroup | null = null;
@@ -154,6 +156,7 @@ export class Replica implements ReplicaView {
     this.#readRounds = this.#createReadRounds(options);
     this.#probes = this.#createProbes(options);
     this.#heaps = new MemberHeaps(options);
+    this.bounds = new KeyspaceBounds(topology);
     this.#factory = this.#createFactory(options);
     const start = { membership: this.admission.membership, isUnformed: !this.admission.open };
     const isAgreed = options.hasSystemGroup === true;
@@ -238,6 +241,7 @@ export class Replica implements ReplicaView {
       onMembership: () => this.#checkPeers(),
       clusterMembers: () => this.cluster.ids,
       smallestHeapBytes: (group) => this.#smallestHeapBytes(group),
+      boundOf: (config) => this.bounds.ofPartition(config),
       libraries: () => this.system?.libraries.current ?? NO_LIBRARIES,
     });
   }

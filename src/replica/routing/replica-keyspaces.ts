@@ -147,10 +147,14 @@ export class ReplicaKeyspaces {
     group.onApplied = () => {
       control.scripts.follow();
       control.settings.follow();
+      if (group.member.hasCaughtUp) replica.bounds.follow(control.settings.stored);
       this.#options.onSystemChanged?.();
     };
     group.onChanged = () => this.table.follow();
-    group.onCaughtUp = () => control.databases.tick();
+    group.onCaughtUp = () => {
+      control.databases.tick();
+      replica.bounds.follow(control.settings.stored);
+    };
     group.onLeading = () => {
       identity.propose();
       control.placeFirst();

@@ -11,6 +11,7 @@ import type { ClusterLevelView } from '../router.js';
 import type { Forwarder, HeldGroups } from './forwarding/index.js';
 import type { Repair } from '../control/repair/repair.js';
 import type { TimeShare } from '../time-share.js';
+import type { KeyspaceBounds } from '../control/keyspace-bounds.js';
 
 /** The part of a replica that routing uses. `Replica` in loop/ implements it. */
 export interface ReplicaView {
@@ -20,6 +21,7 @@ export interface ReplicaView {
   readonly level: ClusterLevelView;
   /** The smallest old-space limit among the members of the cluster; Infinity if none is known. */
   readonly smallestHeapBytes: number;
+  readonly bounds: Pick<KeyspaceBounds, 'follow'>;
   readonly share: TimeShare;
   /** Sends heartbeats that are due, from within a long command. */
   readonly keepAlive: () => void;

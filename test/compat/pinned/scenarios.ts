@@ -123,6 +123,14 @@ function redis74(log: Recorder): void {
   copyInChunks(log);
 }
 
+/** Victims that are absent, persistent, unpacked, or written since the leader's choice. */
+function eviction(log: Recorder): void {
+  log.multi(['SET', 'a', '1'], ['SET', 'b', '1', 'EX', '99'], ['SET', 'c', '1'], ['RPUSH', 'd', 'v'.repeat(5000)]);
+  log.multi(['SET', 'c', '2', 'EX', '99']);
+  for (const scope of ['volatile', 'allkeys'])
+    log.entry(log.command([callOf(['key.evict', scope, ...['a', 'b', 'c', 'd', 'e'].flatMap((key) => [key, '1'])])]));
+}
+
 /** Hashes whose sizes differ by one byte, on both sides of the packing bound. */
 function packingBound(log: Recorder): void {
   log.multi(...times(64, (at) => ['HSET', `h${at}`, 'f', 'v'.repeat(4050 + at)]));
@@ -213,6 +221,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'geo', levels: [3, Infinity], record: (log) => GEO_CALLS.forEach((words) => log.multi(words)) },
   { name: 'later options', levels: [3, Infinity], record: (log) => LATER_CALLS.forEach((words) => log.multi(words)) },
   { name: 'Redis 7.4', levels: [4, Infinity], record: redis74 },
+  { name: 'eviction', levels: [4, Infinity], record: eviction },
   { name: 'size limits', levels: [1, 2], record: sizeLimits },
   { name: 'the work budget', levels: [1, 2], record: workBudget },
   { name: 'the staging budget', levels: [1, 2], record: stagingBudget },

@@ -43,6 +43,8 @@ function changeOne(client: Client, settings: Settings, name: string, text: strin
   if (setting === undefined) return `ERR Unknown option or number of arguments for CONFIG SET - '${cString(name)}'`;
   const wrong = setting.change?.(settings, text);
   if (typeof wrong === 'string') return failed(name, wrong);
+  const refusal = setting.refusal?.(client, text) ?? null;
+  if (refusal !== null) return failed(name, refusal);
   if (wrong === null) return null;
   const value = setting.value(client);
   return text.toLowerCase() === value.toLowerCase()

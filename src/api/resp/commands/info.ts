@@ -15,6 +15,7 @@ import { ownPartitions, slotGroups } from '../shards.js';
 import type { RespCommand } from './command.js';
 import { masterFollowed, modeOf, redisVersionOf, roleOf } from './handshake.js';
 import { followersOf, type Follower } from './role.js';
+import { boundOf, countEvicted } from '../stored-bytes.js';
 
 /** The latency percentiles that Redis reports by default. */
 const PERCENTILES = [50, 99, 99.9];
@@ -108,6 +109,17 @@ function clients(client: Client): Fields {
   ];
 }
 
+/** A field for each database with a bound. */
+function bounds({ server }: Client): Fields {
+  return server.databases.flatMap((keyspace, database): Fields => {
+    const bound = keyspace === undefined ? null : boundOf(keyspace);
+    if (bound === null) return [];
+    const { isCounted, maxBytes, policy, storedBytes } = bound;
+    const text = `stored_bytes=${storedBytes},max_bytes=${maxBytes},policy=${policy},counting=${Number(!isCounted)}`;
+    return [[`cache_db${database}`, text]];
+  });
+}
+
 /** The section Memory describes the replica's thread; only `used_memory_rss` covers the whole process. */
 function memory(client: Client): Fields {
   const { rss, heapUsed, heapTotal, external, arrayBuffers } = process.memoryUsage();
@@ -126,7 +138,8 @@ function memory(client: Client): Fields {
     ['total_system_memory_human', humanBytes(TOTAL_SYSTEM_MEMORY_BYTES)],
     ['maxmemory', limit],
     ['maxmemory_human', humanBytes(limit)],
-    ['maxmemory_policy', 'noeviction'],
+    ['maxmemory_policy', client.server.settings.maxMemoryPolicy],
+    ...bounds(client),
     ['number_of_cached_scripts', scriptCache.size],
     ['number_of_functions', libraries?.functionCount ?? 0],
     ['number_of_libraries', libraries?.all.length ?? 0],
@@ -181,7 +194,7 @@ function stats(client: Client): Fields {
     ['total_net_output_bytes', sentBytes],
     ['rejected_connections', counted.connectionsRejected],
     ...expirations(client),
-    ['evicted_keys', 0],
+    ['evicted_keys', Math.max(0, countEvicted(client.server.router.keyspaces) - counted.evictedBefore)],
     ['evicted_scripts', scriptCache.evictions],
     ['keyspace_hits', counted.keyspaceHits],
     ['keyspace_misses', counted.keyspaceMisses],

@@ -1,11 +1,15 @@
 import { DATABASES } from '../../../base/databases.js';
 import { ENCODING_LIMITS } from '../../../commands/encodings.js';
-import type { Client } from '../client.js';
+import { keyspaceOf, type Client } from '../client.js';
 import { BACKLOG, KEEP_ALIVE_SECONDS } from '../limits.js';
 import { memoryLimitBytes } from '../memory.js';
 import { redisAddress } from '../redis-address.js';
 import { eventFlags, shownFlags, type Settings } from '../settings.js';
 import { masterFollowed, roleOf } from './handshake.js';
+import { EVICTION_POLICIES, policyNamed } from '../../../base/eviction.js';
+import { memoryOf } from '../../../config/redis-options.js';
+import { EVICTION_LEVEL } from '../../../kv/feature-level.js';
+import { possibleLevelOf } from './availability.js';
 
 /** A parameter of CONFIG GET and CONFIG SET. */
 export interface Setting {
@@ -13,6 +17,8 @@ export interface Setting {
   value(client: Client): string;
   /** Applies a new value, or returns the reason why it is invalid. Immutable settings have no such function. */
   readonly change?: (settings: Settings, text: string) => string | null;
+  /** Returns the reason why a valid value cannot take effect for this client, or null. */
+  readonly refusal?: (client: Client, text: string) => string | null;
   /** Normalizes a valid value for the system group: the setting's canonical name, and its text or null for the default. */
   readonly stored?: (text: string) => readonly [name: string, text: string | null];
 }
@@ -43,7 +49,6 @@ const FIXED: Readonly<Record<string, string | ((client: Client) => string)>> = {
   masteruser: '',
   maxclients: ({ server }) => String(server.limits.connections),
   'maxmemory-clients': '0',
-  'maxmemory-policy': 'noeviction',
   'min-replicas-to-write': '0',
   'min-slaves-to-write': '0',
   port: ({ server }) => String(server.port),
@@ -144,24 +149,6 @@ function integer(name: string, field: 'slowerThanMicros' | 'slowLogMax' | 'laten
   };
 }
 
-const MEMORY_UNITS: ReadonlyMap<string, number> = new Map([
-  ['', 1],
-  ['b', 1],
-  ['k', 1000],
-  ['kb', 1024],
-  ['m', 1000 ** 2],
-  ['mb', 1024 ** 2],
-  ['g', 1000 ** 3],
-  ['gb', 1024 ** 3],
-]);
-
-/** Parses an amount of memory such as `100mb` into bytes. Returns null if it is invalid. */
-function memoryOf(text: string): number | null {
-  const digits = /^\d{0,19}/.exec(text)?.[0] ?? '';
-  const factor = MEMORY_UNITS.get(text.slice(digits.length).toLowerCase());
-  return factor === undefined ? null : Number(digits) * factor;
-}
-
 /** `maxmemory` reports the heap limit by default. Setting that same value disables the cap, also where the heap has another size. */
 const MAX_MEMORY: Setting = {
   name: 'maxmemory',
@@ -172,6 +159,24 @@ const MAX_MEMORY: Setting = {
     if (bytes === null) return 'argument must be a memory value';
     settings.maxMemoryBytes = bytes === memoryLimitBytes() ? null : bytes;
     return null;
+  },
+};
+
+const MAX_MEMORY_POLICY: Setting = {
+  name: 'maxmemory-policy',
+  value: ({ server }) => server.settings.maxMemoryPolicy,
+  change: (settings, text) => {
+    const policy = policyNamed(text);
+    if (policy === undefined) return `argument(s) must be one of the following: ${EVICTION_POLICIES.join(', ')}`;
+    settings.maxMemoryPolicy = policy;
+    return null;
+  },
+  refusal: (client, text) => {
+    if (policyNamed(text) === 'noeviction') return null;
+    const { can, engine } = keyspaceOf(client);
+    if (!can.order) return `the engine ${engine} cannot evict keys: use a raft or semisync keyspace`;
+    if (possibleLevelOf(client) >= EVICTION_LEVEL) return null;
+    return `eviction needs feature level ${EVICTION_LEVEL}: upgrade all replicas`;
   },
 };
 
@@ -188,6 +193,7 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     integer('slowlog-max-len', 'slowLogMax', 0n),
     integer('latency-monitor-threshold', 'latencyThresholdMs', 0n),
     MAX_MEMORY,
+    MAX_MEMORY_POLICY,
     {
       name: 'notify-keyspace-events',
       value: ({ server }: Client) => shownFlags(server.settings.notifyKeyspaceEvents),

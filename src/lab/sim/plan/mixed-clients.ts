@@ -18,6 +18,7 @@ export const MIXED_CLIENT_KINDS = [
   'fields',
   'merging',
   'leaderboard',
+  'cache',
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 
@@ -31,7 +32,10 @@ export interface MixedClientPlan {
   readonly thinkMeanMs: number;
 }
 
-/** The replication factor of the `flush` client's keyspace, if it is placed. Two copies do not survive a lost disk. */
+/** The keyspace that the `cache` client creates. */
+export const CACHE_KEYSPACE = 'cache';
+
+/** The replication factor of the `flush` and `cache` clients' keyspaces, if placed. Two copies do not survive a lost disk. */
 export function flushedCopiesOf({ knobs }: { readonly knobs: Pick<Knobs, 'repairs'> }): number {
   return knobs.repairs === true ? 3 : 2;
 }

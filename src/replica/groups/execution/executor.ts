@@ -79,7 +79,7 @@ export interface ExecutorOptions {
   log(): LeaderLog | null;
   /** Appends an entry whose outcome nobody waits for, unless the engine refuses it. */
   readonly append: (payload: Uint8Array) => void;
-  /** True while the memtables are full, so that proposals wait in the queue. */
+  /** True while the memtables, the disks or a cache are full, so that proposals wait in the queue. */
   readonly isStalled?: () => boolean;
   /** Reports a damaged block, and returns whether another member is about to lead. */
   readonly expectsHandover?: ((damage: KvorumError) => boolean) | undefined;

@@ -268,7 +268,7 @@ export class Projection {
   /** The item of a key, expired or not, after the oldest `layers` layers. */
   #stored(key: KeyString, layers = this.#layers.length): Item | null {
     const item = this.#inLayers(key, layers);
-    return item === undefined ? this.#applied.findAt(key, 0) : item;
+    return item === undefined ? this.#applied.useAt(key, 0) : item;
   }
 
   /** The newest change of a key in the oldest `layers` layers; undefined if there is none. */

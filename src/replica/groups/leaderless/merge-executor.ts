@@ -207,7 +207,7 @@ class AppliedKeys implements ProjectionBase {
     return this.#reader.size;
   }
 
-  findAt(key: KeyString): Item | null {
+  useAt(key: KeyString): Item | null {
     return this.#reader.get(key) ?? null;
   }
 

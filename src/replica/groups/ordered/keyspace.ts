@@ -25,6 +25,8 @@ import type { WriteLevels } from './write-levels.js';
 import type { LightCall } from '../../../kv/batch-builder.js';
 import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
+import type { Evictor } from './evictor.js';
+import { mayGrow } from '../../../commands/removals.js';
 
 export interface OrderedKeyspaceOptions extends GroupKeyspaceOptions {
   readonly self: ReplicaId;
@@ -49,6 +51,7 @@ interface KeyspaceMember {
   readonly feed: ChangeFeed;
   readonly disks: GroupDisks | null;
   readonly groupLevel: Pick<GroupLevel, 'current' | 'stamp'>;
+  readonly evictor: Pick<Evictor, 'measure' | 'refusal'>;
   copy(): Promise<StateCopy>;
   asRetry(command: Command): Command;
 }
@@ -93,7 +96,11 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     this.checkSizes(key, value);
     const { writes } = this.#member;
     const { ttlMs = 0 } = value;
-    const refusal = this.refusal() ?? (ttlMs > 0 ? this.#olderMember() : null) ?? this.admitPut(key, value);
+    const refusal =
+      this.refusal() ??
+      (ttlMs > 0 ? this.#olderMember() : null) ??
+      this.#member.evictor.refusal ??
+      this.admitPut(key, value);
     const answered = refusal ?? this.#atLevel(waiter, options);
     if (answered instanceof KvorumError) waiter.onError(token, answered);
     else if (!this.mustWait(options)) writes.put(key, value, answered, token);
@@ -107,7 +114,7 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     const { groupLevel, writes } = this.#member;
     const level = groupLevel.current;
     if (level < ADMISSION_LEVEL || (this.can.writeQuorum && this.leaderId !== this.#options.self)) return false;
-    if (this.refusal() !== null || !this.hasAmpleRoom) return false;
+    if (this.refusal() !== null || !this.hasAmpleRoom || this.#member.evictor.refusal !== null) return false;
     writes.call({ name, words, level, limits: this.limits }, waiter, token);
     return true;
   }
@@ -115,7 +122,7 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   submit(given: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const { writes } = this.#member;
     const command = this.#member.groupLevel.stamp(this.#member.asRetry(given));
-    const refusal = this.refusal() ?? this.#tooNew(command) ?? this.admit(command);
+    const refusal = this.refusal() ?? this.#tooNew(command) ?? this.#overBound(command) ?? this.admit(command);
     const answered = refusal ?? this.#atLevel(withChannelRights(command, waiter), options);
     if (answered instanceof KvorumError) waiter.onError(token, answered);
     else if (!this.mustWait(options)) writes.submit(command, answered, token);
@@ -124,6 +131,16 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
         if (isStillAllowed(options, answered, token)) writes.submit(command, answered, token);
       });
     }
+  }
+
+  /** Refuses a command that adds data to a group which is over its bound and cannot evict. */
+  #overBound(command: Command): KvorumError | null {
+    const { refusal } = this.#member.evictor;
+    return refusal !== null && mayGrow(command) ? refusal : null;
+  }
+
+  measure(): number {
+    return this.#member.evictor.measure();
   }
 
   /** Refuses a command that an older member cannot decode, because that member would stop at its entry. */

@@ -11,7 +11,7 @@ import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { EngineMessage, ReplayRequest, ReplayResponse } from '../../../engines/messages.js';
 import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
-import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
+import { ADMISSION_LEVEL, EVICTION_LEVEL } from '../../../kv/feature-level.js';
 import { appliedBytes, BatchCompressor } from '../../../kv/compressed-batch.js';
 import type { PageDigest } from '../../../kv/page-digest.js';
 import type { Command, KvReader } from '../../../kv/types.js';
@@ -44,6 +44,8 @@ import { GroupDisks } from '../../disks/group-disks.js';
 import type { ReclaimOrder } from '../common/log-retention.js';
 import type { Rejoin } from '../groups.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
+import type { Bound } from '../../../base/eviction.js';
+import { Evictor } from './evictor.js';
 
 /** The proposal id of entries that no client waits for. Client batches are numbered from 1. */
 const OWN_PROPOSAL = 0;
@@ -85,6 +87,8 @@ export interface OrderedMemberOptions extends MemberOptions {
   readonly pacer?: BatchPacer | undefined;
   /** See ExecutorOptions.expectsHandover. */
   readonly expectsHandover?: (damage: KvorumError) => boolean;
+  /** See EvictorOptions.bound. */
+  readonly bound?: (() => Bound | null) | undefined;
   /** Set for a member that is being rebuilt. */
   readonly rejoin?: Rejoin | undefined;
   /** Reports each applied entry to tests and to the simulator's checkers. */
@@ -119,6 +123,7 @@ export abstract class OrderedMember<
   readonly levels: WriteLevels;
   readonly feed: AppliedChanges;
   readonly groupLevel: GroupLevel;
+  readonly evictor: Evictor;
   /** The room on the members' disks; null if it is not monitored. */
   readonly disks: GroupDisks | null;
   protected readonly time: TimeEntries;
@@ -160,6 +165,7 @@ export abstract class OrderedMember<
     this.compressor = new BatchCompressor(stats, () => options.compresses?.(members()) === true);
     this.disks = this.#createDisks(options);
     this.executor = this.#createExecutor(options);
+    this.evictor = this.#createEvictor(options);
     this.haltable = {
       state: this.applied,
       halts: (error) => options.halts?.(error) === true,
@@ -221,7 +227,7 @@ export abstract class OrderedMember<
       compressor: this.compressor,
       log: () => (this.closed ? null : this.core),
       append: (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload }),
-      isStalled: () => this.transfers.isStalled || this.disks?.isCongested === true,
+      isStalled: () => this.transfers.isStalled || this.disks?.isCongested === true || this.evictor.holdsWrites,
       disks: this.disks,
       expectsHandover: options.expectsHandover,
       isOutvoted: () => this.withholdsState,
@@ -237,6 +243,28 @@ export abstract class OrderedMember<
       share: options.share,
       wake: () => options.wake(),
     });
+  }
+
+  #createEvictor(options: OrderedMemberOptions): Evictor {
+    return new Evictor({
+      self: options.self,
+      state: this.applied,
+      bound: () => {
+        const bound = options.bound?.() ?? null;
+        return bound !== null && this.featureLevel >= EVICTION_LEVEL ? bound : null;
+      },
+      ledLog: () => (this.#leadsAppliedLog() ? this.core : null),
+      mayAppend: () => !this.executor.holdsEffects && !this.transfers.isStalled,
+      append: (batch) => this.time.stamp(batch, (payload) => this.step({ type: 'propose', id: OWN_PROPOSAL, payload })),
+      peers: () => this.peers,
+      send: (message) => options.send(message),
+      wake: () => options.wake(),
+    });
+  }
+
+  #runEvictor(isTick: boolean): void {
+    if (!this.evictor.isActive || this.closed || this.transfers.installs) return;
+    this.#unlessHalted(() => this.evictor.run(isTick));
   }
 
   #createLevel({ clusterLevel }: OrderedMemberOptions): GroupLevel {
@@ -434,6 +462,7 @@ export abstract class OrderedMember<
   get quiescent(): boolean {
     if (this.core?.quiescent !== true || this.levels.waiting > 0 || !this.applied.kv.isSettled) return false;
     if (!this.executor.isIdle || !this.#replays.isIdle || this.applied.damage !== null) return false;
+    if (!this.evictor.isIdle) return false;
     return this.writes.pendingBatches === 0 && this.reads.pendingBatches === 0 && this.sessions.waiting === 0;
   }
 
@@ -461,6 +490,7 @@ export abstract class OrderedMember<
 
   onMessage(message: EngineMessage): void {
     if (message.type === 'clockReport') this.time.onReport(message);
+    else if (message.type === 'keyUses') this.evictor.onReport(message);
     else if (message.type === 'replayResponse') this.writes.onReplayed(message);
     else if (message.type !== 'replayRequest') this.onEngineMessage(message);
     else if (!this.closed) this.#replays.onRequest(message);
@@ -500,6 +530,7 @@ export abstract class OrderedMember<
     if (core !== null && !this.closed) this.#tickCore(core, ticks);
     this.transfers.check(nowMs, this.#installing);
     this.#unlessHalted(() => this.applied.settle(this.hasCaughtUp, this.transfers.isStalled));
+    this.#runEvictor(true);
     if (!this.#replays.isIdle) this.#options.wake();
     if (!this.closed && this.#canApply) this.#options.wake(); // The flush that it waited for may be another group's.
     if (nowMs < this.#nextCheckMs && this.#options.pacer?.isSaturated === true) return;
@@ -575,6 +606,7 @@ export abstract class OrderedMember<
     this.#countChanges(status);
     this.time.forget();
     this.groupLevel.forget();
+    this.evictor.forget();
     this.onChanged(status);
     if (core.logLost) this.#options.onFailed(logLost(this.group, this.logLostAdvice));
     if (status.leader !== null) this.#retryPostponed();
@@ -625,6 +657,7 @@ export abstract class OrderedMember<
     if (!this.#installing) core.step({ type: 'applied', index: applied.index });
     this.executor.onApplied();
     this.groupLevel.check();
+    this.#runEvictor(false);
     if (applied.damage === null) this.#serveWaiting();
     else this.levels.check();
     if (!applied.isIdle || core.hasEffects || this.writes.hasReadsToHandOver) this.#options.wake();

@@ -123,6 +123,8 @@ export class RaftKeyspace extends OrderedKeyspace {
       featureLevel: this.reader.level,
       expiredKeys: this.#member.reader.expiredKeys,
       expiredFields: this.#member.reader.expiredFields,
+      evictedKeys: this.#member.reader.evictedKeys,
+      bound: this.#member.evictor.status,
       checkpointIndex: this.#member.checkpointIndex,
       dataBytes: this.#member.dataBytes,
     };

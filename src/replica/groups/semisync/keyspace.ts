@@ -143,6 +143,8 @@ export class SemisyncKeyspace extends OrderedKeyspace {
       featureLevel: this.reader.level,
       expiredKeys: this.#member.reader.expiredKeys,
       expiredFields: this.#member.reader.expiredFields,
+      evictedKeys: this.#member.reader.evictedKeys,
+      bound: this.#member.evictor.status,
       checkpointIndex: this.#member.checkpointIndex,
       dataBytes: this.#member.dataBytes,
     };

@@ -22,6 +22,7 @@ const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> =
   digestVerdict: 9,
   replayRequest: 9,
   replayResponse: 9,
+  keyUses: 10,
 };
 
 /** The highest closing level that release 0.2 applies. Higher ones reopen the groups of a cancelled split. */

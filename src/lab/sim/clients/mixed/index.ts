@@ -21,6 +21,7 @@ import { pubSubClient } from './pubsub.js';
 import { consumer, Producer } from './queue.js';
 import { sessionClient } from './session.js';
 import { WatchClient } from './watch.js';
+import { CacheClient } from './cache.js';
 
 const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedClient>> = {
   session: sessionClient,
@@ -38,6 +39,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   databases: (parts) => new DatabasesClient(parts),
   functions: functionsClient,
   fields: (parts) => new FieldsClient(parts),
+  cache: (parts) => new CacheClient(parts),
   merging: mergingClient,
   leaderboard: (parts) => new LeaderboardClient(parts),
 };

@@ -18,6 +18,8 @@ export interface MixedStatistics {
   transfersOverLimit: number;
   keysExpired: number;
   fieldsExpired: number;
+  /** The most evictions that one copy of a cache's partition has counted since its start. */
+  keysEvicted: number;
   jobsPushed: number;
   /** The number of jobs popped without blocking, and by blocking commands. */
   jobsPopped: number;
@@ -61,6 +63,7 @@ export function createMixedStatistics(): MixedStatistics {
     transfersOverLimit: 0,
     keysExpired: 0,
     fieldsExpired: 0,
+    keysEvicted: 0,
     jobsPushed: 0,
     jobsPopped: 0,
     jobsPoppedBlocking: 0,

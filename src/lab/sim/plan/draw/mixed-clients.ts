@@ -32,6 +32,7 @@ const CLIENT_TEMPLATES: Readonly<Record<DrawnKind, ClientTemplate>> = {
   flush: { count: [0, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: false },
   fields: { count: [1, 1], thinkMeanMs: [30, 80], needsOrder: true, usesTime: true },
   leaderboard: { count: [1, 1], thinkMeanMs: [30, 80], needsOrder: true, usesTime: false },
+  cache: { count: [0, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: true },
 };
 
 /** Draws the clients. Each kind has its own PRNG fork, so adding a kind changes no other clients. */

@@ -8,7 +8,7 @@ import { RecordChecks } from '../../checks/placed/records.js';
 import { CopyChecks } from '../../checks/placed/copies.js';
 import { RepairChecks } from '../../checks/placed/repairs.js';
 import { VersionChecks } from '../../checks/placed/versions.js';
-import { flushedCopiesOf } from '../../plan/mixed-clients.js';
+import { CACHE_KEYSPACE, flushedCopiesOf } from '../../plan/mixed-clients.js';
 import type { Plan } from '../../plan/plan.js';
 import { forwardTo } from '../../world/forward.js';
 import type { KeyspaceShape } from '../../world/group-names.js';
@@ -68,7 +68,7 @@ export class GroupsRun implements EngineRun {
       triggers.fire(trigger, assertDefined(world.processes.get(id), 'the process exists'));
     const checks = (this.#checks = new ClusterChecks({
       world,
-      shapes: [shape, flushedShapeOf(shape, plan)],
+      shapes: [shape, ...['flushed', CACHE_KEYSPACE].map((name) => createdShapeOf(name, shape, plan))],
       records,
       engine: plan.engine,
       observerOf: (group) => new OrderedTriggers({ fire }, statistics, (at) => coreOf(at.memberOf(group))).observer,
@@ -148,10 +148,10 @@ function shapeOf({ mixed, placed }: Plan): KeyspaceShape {
   };
 }
 
-/** The keyspace that the `flush` client creates (clients/mixed/flush.ts). */
-function flushedShapeOf({ copies }: KeyspaceShape, plan: Plan): KeyspaceShape {
+/** A keyspace that the `flush` or `cache` client creates. */
+function createdShapeOf(name: string, { copies }: KeyspaceShape, plan: Plan): KeyspaceShape {
   return {
-    name: 'flushed',
+    name,
     isCreated: true,
     partitions: 2,
     ...(copies !== undefined && { copies: flushedCopiesOf(plan) }),

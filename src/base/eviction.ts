@@ -1,0 +1,22 @@
+/** The eviction policies of Redis, in the order in which its errors list them. */
+export const EVICTION_POLICIES = [
+  'volatile-lru',
+  'volatile-lfu',
+  'volatile-random',
+  'volatile-ttl',
+  'allkeys-lru',
+  'allkeys-lfu',
+  'allkeys-random',
+  'noeviction',
+] as const;
+export type EvictionPolicy = (typeof EVICTION_POLICIES)[number];
+
+export function policyNamed(text: string): EvictionPolicy | undefined {
+  return EVICTION_POLICIES.find((policy) => policy === text.toLowerCase());
+}
+
+/** A bound on stored bytes, and the policy that enforces it. */
+export interface Bound {
+  readonly maxBytes: number;
+  readonly policy: EvictionPolicy;
+}

@@ -1,0 +1,138 @@
+import type { EvictionPolicy } from '../../base/eviction.js';
+import { LIMITS } from '../../base/limits.js';
+import { MOVE_PREFIX, STAGING_PREFIX } from '../../base/reserved-keys.js';
+import type { Layers } from '../layers.js';
+import type { Item, KeyString } from '../types.js';
+import { scramble, useHashOf, UseSketch } from './use-sketch.js';
+
+/** The expected size of the sample is between a quarter of this and all of it. Colliding keys stop at twice as many. */
+const SAMPLE_KEYS = 512;
+/** The share of the evictable keys that count as cold. The hand reads about four keys per victim. */
+const COLD_SHARE = 1 / 8;
+/** The bounds of one choice, which takes up to some tens of milliseconds. */
+const CHOICE = { victims: 2048, keyBytes: LIMITS.entryPayloadBytes, keys: 8192, bytes: 8 * 1024 * 1024 } as const;
+
+interface Candidate {
+  readonly hash: number;
+  readonly expiresAtMs: number;
+}
+
+export interface Victim {
+  readonly key: KeyString;
+  readonly version: number;
+  readonly bytes: number;
+}
+
+/**
+ * Chooses the keys to evict. An LSM tree has no random access, so a hand sweeps the keys in order, and takes those
+ * whose rank is cold by comparison with a uniform sample of all evictable keys.
+ */
+export class Victims {
+  /** The number of keys that the policy may evict. */
+  evictable = 0;
+  /** Null unless the policy is LRU or LFU. */
+  readonly uses: UseSketch | null;
+  readonly isVolatile: boolean;
+  readonly #policy: EvictionPolicy;
+  readonly #layers: Pick<Layers<Item>, 'cursor'>;
+  /** Evictable keys whose hashes are in the lowest 1 / #spacing of the range. */
+  readonly #sample = new Map<KeyString, Candidate>();
+  #spacing = 1;
+  #hand: KeyString = '';
+  /** The seed of random ranks, which changes with each victim. */
+  #salt = 0;
+
+  constructor(layers: Pick<Layers<Item>, 'cursor'>, policy: Exclude<EvictionPolicy, 'noeviction'>) {
+    this.#layers = layers;
+    this.#policy = policy;
+    this.isVolatile = policy.startsWith('volatile-');
+    this.uses = /-l[rf]u$/.test(policy) ? new UseSketch(policy.endsWith('-lfu')) : null;
+  }
+
+  /** No policy evicts the keys on which an unfinished MOVE or load depends. */
+  #mayEvict(key: KeyString, { expiresAtMs }: Item): boolean {
+    return (
+      (!this.isVolatile || expiresAtMs !== undefined) && !key.startsWith(MOVE_PREFIX) && !key.startsWith(STAGING_PREFIX)
+    );
+  }
+
+  add(key: KeyString, item: Item): void {
+    if (!this.#mayEvict(key, item)) return;
+    if (++this.evictable > SAMPLE_KEYS * this.#spacing) {
+      this.#spacing *= 2;
+      for (const [sampled, { hash }] of this.#sample) if (!this.#isSampled(hash)) this.#sample.delete(sampled);
+    }
+    this.#offer(key, item);
+  }
+
+  remove(key: KeyString, item: Item): void {
+    if (!this.#mayEvict(key, item)) return;
+    this.#sample.delete(key);
+    // The hand and later writes supply the keys that a denser sample lacks.
+    if (--this.evictable < (SAMPLE_KEYS / 4) * this.#spacing && this.#spacing > 1) this.#spacing /= 2;
+  }
+
+  clear(): void {
+    this.evictable = 0;
+    this.#spacing = 1;
+    this.#sample.clear();
+  }
+
+  #isSampled(hash: number): boolean {
+    return hash * this.#spacing < 2 ** 32;
+  }
+
+  #offer(key: KeyString, { expiresAtMs = 0 }: Item): Candidate {
+    const candidate = { hash: useHashOf(key), expiresAtMs };
+    if (this.#isSampled(candidate.hash) && this.#sample.size < 2 * SAMPLE_KEYS) this.#sample.set(key, candidate);
+    return candidate;
+  }
+
+  /** Keys of lower rank are evicted first. */
+  #rankOf({ expiresAtMs, hash }: Candidate): number {
+    if (this.uses !== null) return this.uses.scoreOf(hash);
+    return this.#policy === 'volatile-ttl' ? expiresAtMs : scramble(hash ^ this.#salt);
+  }
+
+  /** The highest rank of a cold key. */
+  #coldRank(): number {
+    const ranks = Float64Array.from(this.#sample.values(), (candidate) => this.#rankOf(candidate)).sort();
+    return ranks[Math.floor(COLD_SHARE * ranks.length)] ?? Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * Chooses victims that free `wantedBytes`, or fewer in bounded time. Repeated calls on the same state find a victim
+   * if any key is evictable.
+   */
+  choose(wantedBytes: number, bytesOf: (key: KeyString, item: Item) => number): Victim[] {
+    const coldRank = this.#coldRank();
+    const victims: Victim[] = [];
+    const left = { wantedBytes, ...(CHOICE as Record<keyof typeof CHOICE, number>) };
+    const cursor = this.#layers.cursor(this.#hand, null);
+    try {
+      for (; cursor.key !== null; cursor.advance()) {
+        if (Math.min(left.wantedBytes, left.victims, left.keyBytes, left.keys--, left.bytes) <= 0) break;
+        const { key, value: item } = cursor;
+        left.bytes -= key.length + item.end - item.start;
+        if (!this.#mayEvict(key, item) || this.#rankOf(this.#offer(key, item)) > coldRank) continue;
+        const bytes = bytesOf(key, item);
+        victims.push({ key, version: item.version, bytes });
+        left.wantedBytes -= bytes;
+        left.keyBytes -= key.length;
+        left.victims--;
+      }
+      this.#hand = cursor.key ?? '';
+    } finally {
+      cursor.close();
+    }
+    if (victims.length > 0) this.#salt = scramble(this.#salt + victims.length);
+    else if (this.#hand !== '') this.#skipWarmKeys(coldRank);
+    return victims;
+  }
+
+  /** Moves the hand to the next cold key of the sample, so that no write waits for a scan of a large warm range. */
+  #skipWarmKeys(coldRank: number): void {
+    const cold = [...this.#sample].flatMap(([key, each]) => (this.#rankOf(each) <= coldRank ? key : [])).sort();
+    if (cold.length > 0) this.#hand = cold.find((key) => key >= this.#hand) ?? '';
+  }
+}

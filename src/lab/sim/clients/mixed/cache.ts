@@ -1,0 +1,130 @@
+import { EVICTION_POLICIES, type EvictionPolicy } from '../../../../base/eviction.js';
+import type { SystemControl } from '../../../../replica/system-control.js';
+import { recount } from '../../checks/mixed/cache.js';
+import { CACHE_KEYSPACE, flushedCopiesOf } from '../../plan/mixed-clients.js';
+import { chance, pick } from '../../plan/random.js';
+import { Violation, type SimProcess } from '../../world/types.js';
+import { COLLECTION_CALLS, COLLECTION_TYPES, padded, partsOf, type Words } from '../collection-calls.js';
+import { TAGS, type ClientParts, type MixedClient } from './client.js';
+import { reconnecting, type RedisConnection } from './redis.js';
+import type { KeyspaceStatus } from '../../../../replica/group-admin.js';
+
+const MAX_BYTES = 32_000;
+const PARTITIONS = { first: 2, max: 4, splitChance: 0.05 } as const;
+/** Longer than any clock of a world is wrong, so that only eviction removes keys. */
+const TTL_SECONDS = String(100 * 365 * 86_400);
+/** The names per hash tag and type. They are few, so that writes meet victims. */
+const NAMES = 4;
+/** The persistent keys together fit the smallest partition. */
+const PERSISTENT_MAX = 40;
+const ELEMENTS = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => padded(name, 900));
+/** The time within which a healed cluster must have counted its keys and evicted. */
+const SETTLE_MS = 8000;
+const POLL_MS = 250;
+
+/** Creates and splits a small cache, and writes many times its bound. */
+export class CacheClient implements MixedClient {
+  readonly #parts: ClientParts;
+  readonly #connect: () => Promise<RedisConnection>;
+  readonly #policy: EvictionPolicy;
+  /** The keys without an expiry, which a volatile policy must keep. */
+  readonly #persistent: string[] = [];
+  #persisted = 0;
+
+  constructor(parts: ClientParts) {
+    this.#parts = parts;
+    this.#connect = reconnecting(parts, CACHE_KEYSPACE);
+    this.#policy = pick(
+      parts.prng,
+      EVICTION_POLICIES.filter((policy) => policy !== 'noeviction'),
+    );
+  }
+
+  async round(): Promise<void> {
+    const { cluster, prng } = this.#parts;
+    const partitions = Math.max(
+      ...cluster.replicas.map(({ served }) => served?.router.configOf(CACHE_KEYSPACE)?.partitions ?? 0),
+    );
+    if (partitions === 0) return this.#create();
+    if (partitions < PARTITIONS.max && chance(prng, PARTITIONS.splitChance))
+      this.#operate((system) => system.split(CACHE_KEYSPACE));
+    const redis = await this.#connect();
+    await redis.send(Array.from({ length: 8 }, () => this.#draw()).flat());
+    if (!this.#policy.startsWith('volatile-') || this.#persisted === PERSISTENT_MAX) return;
+    const key = `${pick(prng, TAGS)}kept${++this.#persisted}`;
+    const [, persisted] = await redis.send([
+      ['set', key, 'x', 'ex', TTL_SECONDS],
+      ['persist', key],
+    ]);
+    if (persisted === 1) this.#persistent.push(key);
+  }
+
+  async finish(): Promise<void> {
+    const { cluster, connection } = this.#parts;
+    const untilMs = cluster.nowMs + SETTLE_MS;
+    for (const at of cluster.replicas) {
+      while (!this.#isWithinBound(at)) {
+        if (cluster.nowMs > untilMs) throw new Violation('cache-bounded', `the cache exceeds its bound at ${at.id}`);
+        await cluster.sleep(POLL_MS);
+      }
+    }
+    cluster.statistics.mixed.keysEvicted += Math.max(
+      0,
+      ...cluster.replicas.flatMap((at) => copiesAt(at).map(({ evictedKeys = 0 }) => evictedKeys)),
+    );
+    if (this.#persistent.length === 0) return;
+    // A transaction is ordered in the log, whereas a deposed semisync leader may serve a stale read.
+    const reads = this.#persistent.flatMap((key) => [['multi'], ['exists', key], ['exec']]);
+    const replies = await connection.retryUntilDone(async () => (await this.#connect()).call(...reads));
+    const lost = this.#persistent.find((_, at) => partsOf(replies[3 * at + 2])[0] !== 1);
+    if (lost !== undefined)
+      throw new Violation('cache-keeps', `${this.#policy} has evicted ${lost}, which has no expiry`);
+  }
+
+  #create(): void {
+    const { cluster } = this.#parts;
+    const options = {
+      engine: cluster.engine,
+      partitions: PARTITIONS.first,
+      maxBytes: MAX_BYTES,
+      eviction: this.#policy,
+      ...(cluster.isPlaced && { replicationFactor: flushedCopiesOf(cluster) }),
+    };
+    this.#operate((system) => system.create(CACHE_KEYSPACE, options));
+  }
+
+  /** Asks a replica to change the keyspace. Later rounds show the outcome, and ask again. */
+  #operate(request: (system: SystemControl) => Promise<unknown>): void {
+    const at = pick(this.#parts.prng, this.#parts.cluster.replicas);
+    at.request(() => void (at.system && request(at.system).catch(() => undefined)));
+  }
+
+  #draw(): readonly Words[] {
+    const { prng } = this.#parts;
+    const name = `${pick(prng, TAGS)}${prng.between(1, NAMES)}`;
+    if (chance(prng, 0.3)) return [[chance(prng, 0.8) ? 'get' : 'del', name]];
+    if (chance(prng, 0.75)) return [['set', name, padded(name, prng.between(10, 2000)), 'ex', TTL_SECONDS]];
+    const type = pick(prng, COLLECTION_TYPES);
+    const key = name + type;
+    return [['multi'], ...COLLECTION_CALLS[type].add(key, ELEMENTS), ['expire', key, TTL_SECONDS], ['exec']];
+  }
+
+  /** Checks the count of each copy at a replica. Returns false while one is uncounted or too large. */
+  #isWithinBound(at: SimProcess): boolean {
+    const partitions = at.served?.router.configOf(CACHE_KEYSPACE)?.partitions ?? 1;
+    return copiesAt(at).every(({ bound, group }) => {
+      const reader = at.served?.members.get(group)?.reader;
+      if (bound?.isCounted !== true || reader === undefined) return false;
+      const bytes = recount(reader);
+      if (bytes === bound.storedBytes) return bytes <= MAX_BYTES / partitions;
+      throw new Violation(
+        'cache-counted',
+        `${at.id} counts ${bound.storedBytes} bytes of ${group}, which has ${bytes}`,
+      );
+    });
+  }
+}
+
+function copiesAt({ served }: SimProcess): readonly KeyspaceStatus[] {
+  return (served?.keyspace(CACHE_KEYSPACE)?.partitions?.groups ?? []).flatMap(({ admin }) => admin?.status() ?? []);
+}

@@ -1,0 +1,187 @@
+import { indexAfter } from '../../../base/brand.js';
+import { KvorumError } from '../../../base/errors/error.js';
+import type { Bound } from '../../../base/eviction.js';
+import { evictCommand } from '../../../commands/evict.js';
+import type { KeyUses } from '../../../engines/messages.js';
+import { BatchBuilder } from '../../../kv/batch-builder.js';
+import { appliedBytes } from '../../../kv/compressed-batch.js';
+import type { Usage } from '../../../kv/eviction/usage.js';
+import type { BoundStatus } from '../../group-admin.js';
+import type { LeaderLog } from '../execution/executor.js';
+import type { AppliedState } from './applied-state.js';
+import { countReport, UseReports, type UseReportsOptions } from './use-reports.js';
+import type { Victim } from '../../../kv/eviction/victims.js';
+
+/** The bytes that the census reads per tick, in a few milliseconds. */
+const CENSUS_TICK_BYTES = 128 * 1024;
+/** The bytes that the census reads per byte written, so that a full cache grows by at most 5 % until it is counted. */
+const CENSUS_PACE = 20;
+/** The most bytes that the census reads in one turn. */
+const CENSUS_TURN_BYTES = 16 * 1024 * 1024;
+/** The share of the bound by which stored and unapplied bytes may exceed it before writes wait. */
+const SLACK_SHARE = 0.05;
+/** Eviction frees this much more than it must, so that one entry makes room for many writes. */
+const HEADROOM = { share: 0.01, bytesMax: 1024 * 1024 } as const;
+
+export interface EvictorOptions extends UseReportsOptions {
+  readonly state: Pick<AppliedState, 'index' | 'kv'>;
+  /** The group's share of its keyspace's bound; null if there is none. */
+  bound(): Bound | null;
+  /** The log, if this member leads and has applied all entries of its predecessors; otherwise null. */
+  ledLog(): LeaderLog | null;
+  /** False while no entry of the leader's own may be appended. */
+  mayAppend(): boolean;
+  /** Appends an entry, unless the engine refuses it. */
+  append(payload: Uint8Array): void;
+}
+
+/** Keeps a group within its bound: every member counts, and the leader logs evictions (kv/eviction/DESIGN.md). */
+export class Evictor {
+  readonly #options: EvictorOptions;
+  readonly #reports: UseReports;
+  #bound: Bound | null = null;
+  /** True once the stored bytes were asked for, which are then counted even without a bound. */
+  #isMeasured = false;
+  /** The written bytes with which the census has kept pace. */
+  #pacedBytes = 0;
+  /** The index of this leader's last eviction. */
+  #evictionIndex = 0;
+  /** The bytes of its victims, until the ceiling has followed. */
+  #freedBytes = 0;
+  /** The stored and unapplied bytes above which writes wait. */
+  #ceiling = Number.POSITIVE_INFINITY;
+  #builder: BatchBuilder | null = null;
+
+  constructor(options: EvictorOptions) {
+    this.#options = options;
+    this.#reports = new UseReports(options);
+  }
+
+  /** False for a group that is no cache, and has nothing to do here. */
+  get isActive(): boolean {
+    return this.#bound !== null || this.#isMeasured || this.#options.bound() !== null;
+  }
+
+  /** False while the census, a report or an eviction needs ticks. */
+  get isIdle(): boolean {
+    if (!this.isActive) return true;
+    const { usage } = this.#options.state.kv;
+    if (usage?.isCounted !== true || !this.#reports.isEmpty) return false;
+    return !this.#canEvict(usage) || usage.bytes <= (this.#bound?.maxBytes ?? Number.POSITIVE_INFINITY);
+  }
+
+  get status(): BoundStatus | undefined {
+    const { usage } = this.#options.state.kv;
+    if (this.#bound === null || usage === null) return undefined;
+    return { ...this.#bound, storedBytes: usage.bytes, isCounted: usage.isCounted };
+  }
+
+  /** Returns the stored bytes that are counted so far. The first call begins the census. */
+  measure(): number {
+    if (!this.#isMeasured) this.#options.wake();
+    this.#isMeasured = true;
+    return this.#options.state.kv.usage?.bytes ?? 0;
+  }
+
+  /** The error for writes that add data, while the bound is exceeded and no key is evictable; otherwise null. */
+  get refusal(): KvorumError | null {
+    if (this.#bound === null) return null;
+    const { usage } = this.#options.state.kv;
+    if (usage?.isCounted !== true || (usage.victims?.evictable ?? 0) > 0) return null;
+    const bound = this.#options.bound(); // CONFIG SET may have changed it since the last tick.
+    if (bound?.policy !== usage.policy || usage.bytes <= bound.maxBytes) return null;
+    const { maxBytes, policy } = bound;
+    const detail = `The partition stores more than its bound of ${maxBytes} bytes, and ${policy} finds no key to evict`;
+    return new KvorumError('memory_full', `${detail}: delete keys, or raise maxBytes or maxmemory`);
+  }
+
+  /** True while the leader holds writes back for evictions to catch up. */
+  get holdsWrites(): boolean {
+    const log = this.#ceiling === Number.POSITIVE_INFINITY ? null : this.#options.ledLog();
+    if (log === null) return false;
+    const { state } = this.#options;
+    let bytes = state.kv.usage?.bytes ?? 0;
+    for (let index = indexAfter(state.index); index <= log.lastIndex; index = indexAfter(index)) {
+      if (index !== this.#evictionIndex) bytes += appliedBytes(log.entryAt(index));
+    }
+    return bytes > this.#ceiling;
+  }
+
+  onReport(message: KeyUses): void {
+    const uses = this.#options.state.kv.usage?.victims?.uses ?? null;
+    if (uses !== null) countReport(message, uses);
+  }
+
+  /** Forgets the last eviction after a leader change, which may have dropped its entry. */
+  forget(): void {
+    this.#evictionIndex = this.#freedBytes = 0;
+    this.#ceiling = Number.POSITIVE_INFINITY;
+  }
+
+  /** Runs at each tick, and after entries are applied. Throws `checkpoint_corrupt`. */
+  run(isTick: boolean): void {
+    if (isTick) this.#reports.flush();
+    const usage = this.#followBound();
+    if (usage === null) return;
+    const { reader } = this.#options.state.kv;
+    if (reader.isSettled === true) usage.victims?.uses?.reserve(reader.size);
+    if (!usage.isCounted) this.#count(usage, isTick);
+    const log = this.#options.ledLog();
+    if (log !== null && this.#bound !== null && this.#canEvict(usage)) this.#evict(usage, this.#bound, log);
+    else this.#ceiling = Number.POSITIVE_INFINITY;
+  }
+
+  /** Begins a census for a new policy, and for a state that a snapshot has replaced. */
+  #followBound(): Usage | null {
+    const { kv } = this.#options.state;
+    const bound = (this.#bound = this.#options.bound());
+    const policy = bound?.policy ?? (this.#isMeasured ? 'noeviction' : null);
+    if (policy === (kv.usage?.policy ?? null)) return kv.usage;
+    const usage = kv.trackUsage(policy);
+    if (usage !== null) usage.onRead = this.#reports.add;
+    this.#pacedBytes = 0;
+    this.#ceiling = Number.POSITIVE_INFINITY;
+    return usage;
+  }
+
+  #count(usage: Usage, isTick: boolean): void {
+    const dueBytes = Math.min(CENSUS_TURN_BYTES, CENSUS_PACE * (usage.writtenBytes - this.#pacedBytes));
+    this.#pacedBytes += dueBytes / CENSUS_PACE;
+    const bytes = (this.#bound === null ? 0 : dueBytes) + (isTick ? CENSUS_TICK_BYTES : 0);
+    if (bytes > 0) usage.count(bytes);
+  }
+
+  /** A blind put lacks its version, and a group that a split has closed applies no command. */
+  #canEvict({ isCounted, victims }: Usage): boolean {
+    const { closed, isSettled } = this.#options.state.kv.reader;
+    return isCounted && (victims?.evictable ?? 0) > 0 && isSettled === true && closed === 0;
+  }
+
+  #evict(usage: Usage, { maxBytes }: Bound, log: LeaderLog): void {
+    const options = this.#options;
+    const { bytes, victims } = usage;
+    if (options.state.index < this.#evictionIndex) return;
+    this.#lowerCeiling(bytes, maxBytes);
+    if (victims === null || bytes <= maxBytes || !options.mayAppend()) return;
+    const wantedBytes = bytes - maxBytes + Math.min(HEADROOM.share * maxBytes, HEADROOM.bytesMax);
+    const choose = (): Victim[] => victims.choose(wantedBytes, (key, item) => usage.bytesOf(key, item));
+    let chosen = choose();
+    if (chosen.length === 0) chosen = choose(); // The hand has wrapped around, or has skipped warm keys.
+    if (chosen.length === 0) return;
+    const builder = (this.#builder ??= new BatchBuilder(true));
+    builder.addCommand(evictCommand(chosen, victims.isVolatile));
+    const before = log.lastIndex;
+    options.append(builder.take());
+    if (log.lastIndex === before) return;
+    this.#evictionIndex = log.lastIndex;
+    this.#freedBytes = chosen.reduce((sum, victim) => sum + victim.bytes, 0);
+  }
+
+  /** Far above the bound, as after lowering it, writes get half of the freed bytes instead of waiting for the end. */
+  #lowerCeiling(bytes: number, maxBytes: number): void {
+    const slack = SLACK_SHARE * maxBytes;
+    const granted = bytes > maxBytes ? this.#freedBytes / 2 : 0;
+    this.#ceiling = Math.max(maxBytes + slack, Math.min(this.#ceiling - granted, bytes + slack + granted));
+    this.#freedBytes = 0;
+  }
+}

@@ -1,0 +1,166 @@
+import t from 'tap';
+import { replicaId, type LogIndex, type Term } from '../../../../src/base/brand.js';
+import type { Bound, EvictionPolicy } from '../../../../src/base/eviction.js';
+import { MOVE_PREFIX, STAGING_PREFIX } from '../../../../src/base/reserved-keys.js';
+import type { Entry } from '../../../../src/engines/entry.js';
+import { withTime } from '../../../../src/kv/batch-time.js';
+import { OVERHEAD_BYTES } from '../../../../src/kv/eviction/usage.js';
+import type { Operation } from '../../../../src/kv/types.js';
+import { Evictor } from '../../../../src/replica/groups/ordered/evictor.js';
+import { batchOf, fresh } from '../../kv/support.js';
+
+const KEY_BYTES = 100;
+
+function keys(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, at) => prefix + String(at).padStart(5, '0'));
+}
+
+function putOf(key: string, ttlMs?: number): Operation {
+  const value = new Uint8Array(KEY_BYTES - OVERHEAD_BYTES - key.length);
+  return { op: 'put', key, value, ...(ttlMs !== undefined && { ttlMs }) };
+}
+
+/** The leader of a cache, whose entries are applied on request. */
+class Leader {
+  bound: Bound | null;
+  index = 0 as LogIndex;
+  readonly kv = fresh();
+  readonly role = 'leader';
+  readonly term = 1 as Term;
+  readonly evictor: Evictor = new Evictor({
+    self: replicaId('n1'),
+    state: this,
+    bound: () => this.bound,
+    ledLog: () => this,
+    mayAppend: () => true,
+    append: (payload) => void this.#payloads.push(payload),
+    peers: () => [],
+    send: () => undefined,
+    wake: () => undefined,
+  });
+  readonly #payloads: Uint8Array[] = [];
+
+  constructor(policy: EvictionPolicy, keysMax: number) {
+    this.bound = { policy, maxBytes: keysMax * KEY_BYTES };
+    this.evictor.run(true);
+  }
+
+  get lastIndex(): LogIndex {
+    return this.#payloads.length as LogIndex;
+  }
+
+  entryAt(index: LogIndex): Entry {
+    return { kind: 'commands', index, term: this.term, payload: this.#payloads[index - 1] as Uint8Array };
+  }
+
+  append(operations: readonly Operation[]): void {
+    this.#payloads.push(withTime(batchOf(...operations.map((each) => ({ operations: [each] }))), 1_800_000_000_000, 0));
+  }
+
+  applyNext(): void {
+    this.kv.applyBatch(this.#payloads[this.index++] as Uint8Array, null);
+    this.evictor.run(false);
+  }
+
+  /** Writes keys, and evicts until the cache is within its bound. */
+  write(names: readonly string[], ttlMs?: number): void {
+    for (let at = 0; at < names.length; at += 50) {
+      this.append(names.slice(at, at + 50).map((key) => putOf(key, ttlMs)));
+      while (this.index < this.lastIndex) this.applyNext();
+    }
+  }
+
+  /** Returns the number of hits. */
+  read(names: readonly string[]): number {
+    return names.filter((key) => this.kv.reader.has(key)).length;
+  }
+}
+
+t.test('LRU keeps the keys that were read last, and LFU those that were read most', async (t) => {
+  const hitsOf = (policy: EvictionPolicy): number[] => {
+    const leader = new Leader(policy, 2000);
+    const [often, last] = [keys('a', 500), keys('b', 500)];
+    leader.write([...last, ...often]);
+    for (let round = 0; round < 10; round++) leader.read(often);
+    leader.write(keys('c', 1000));
+    leader.read(last);
+    leader.write(keys('d', 1000));
+    t.ok(leader.kv.reader.size >= 1975 && leader.kv.reader.size <= 2000, `${policy} fills the bound`);
+    return [leader.read(often), leader.read(last)];
+  };
+  const [often = 0, last] = hitsOf('allkeys-lru');
+  t.same([often < 150, last], [true, 500]);
+  t.equal(hitsOf('allkeys-lfu')[0], 500);
+  t.ok(hitsOf('allkeys-random').every((hits) => hits > 200 && hits < 400));
+});
+
+t.test('volatile-ttl finds the keys that expire first behind many that never do', async (t) => {
+  const leader = new Leader('volatile-ttl', 31_000);
+  const [kept, late, soon] = [keys('a', 30_000), keys('b', 100), keys('c', 1500)];
+  leader.write(kept);
+  leader.write(late, 9000);
+  leader.write(soon, 1000);
+  t.same([leader.read(kept), leader.read(late), leader.read(soon) <= 900], [30_000, 100, true]);
+});
+
+t.test('a cache without an evictable key refuses writes, and holds none', async (t) => {
+  for (const [policy, prefix] of [
+    ['volatile-lru', 'a'],
+    ['noeviction', 'a'],
+    ['allkeys-lru', MOVE_PREFIX],
+    ['allkeys-lru', STAGING_PREFIX],
+  ] as const) {
+    const leader = new Leader(policy, 10);
+    leader.write(keys(prefix, 20));
+    const { evictor, kv } = leader;
+    t.same(
+      [kv.reader.size, evictor.refusal?.code, evictor.holdsWrites, evictor.isIdle],
+      [20, 'memory_full', false, true],
+    );
+    leader.bound = null;
+    t.equal(evictor.refusal, null);
+    evictor.run(true);
+    t.same([kv.usage, evictor.isActive], [null, false]);
+  }
+});
+
+t.test('a victim stays if it is written, or created again without an expiry, before its eviction', async (t) => {
+  const cases: readonly (readonly [readonly Operation[], number])[] = [
+    [[{ op: 'get', key: 'k' }], 0],
+    [[putOf('k', 1000)], 1],
+    [[{ op: 'delete', key: 'k' }, putOf('k')], 1],
+  ];
+  for (const [between, hits] of cases) {
+    const leader = new Leader('volatile-lru', 0.5);
+    leader.append([putOf('k', 1000)]);
+    leader.append(between);
+    for (let entry = 0; entry < 3; entry++) leader.applyNext();
+    t.same([leader.read(['k']), leader.kv.reader.evictedKeys], [hits, 1 - hits]);
+  }
+});
+
+t.test('writes wait while they outrun eviction, of which one entry is in flight', async (t) => {
+  const leader = new Leader('allkeys-lru', 1000);
+  leader.write(keys('a', 1000));
+  t.equal(leader.evictor.holdsWrites, false);
+  leader.append(keys('b', 80).map((key) => putOf(key)));
+  t.equal(leader.evictor.holdsWrites, true, 'unapplied entries count');
+  leader.applyNext();
+  leader.evictor.run(true);
+  t.same([leader.evictor.holdsWrites, leader.lastIndex - leader.index], [true, 1]);
+  leader.applyNext();
+  t.equal(leader.evictor.holdsWrites, false);
+});
+
+t.test('writes go on while a cache shrinks to a much lower bound', async (t) => {
+  const leader = new Leader('allkeys-lru', 5000);
+  leader.write(keys('a', 5000));
+  leader.bound = { policy: 'allkeys-lru', maxBytes: 100 * KEY_BYTES };
+  leader.evictor.run(true);
+  let written = 0;
+  while (leader.kv.reader.size > 1000) {
+    leader.applyNext();
+    if (!leader.evictor.holdsWrites) leader.append([putOf(`b${written++}`)]);
+  }
+  t.ok(written > 5, `${written} writes`);
+});
