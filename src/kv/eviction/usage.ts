@@ -1,4 +1,5 @@
 import type { EvictionPolicy } from '../../base/eviction.js';
+import { FOLLOW_PREFIX } from '../../base/reserved-keys.js';
 import { idOf, NEXT_ID_KEY } from '../collections/elements.js';
 import { collectionId } from '../collections/header.js';
 import type { Layers } from '../layers.js';
@@ -60,6 +61,8 @@ export class Usage {
   bytes = 0;
   /** The bytes of all writes since the census began. */
   writtenBytes = 0;
+  /** The number of markers of `import --follow`. */
+  followMarkers = 0;
   /** Called with the hash of each key that is read, under LRU and LFU. */
   onRead: ((hash: number) => void) | null = null;
   readonly policy: EvictionPolicy;
@@ -93,6 +96,7 @@ export class Usage {
   #countItem(key: KeyString, item: Item): number {
     const bytes = itemBytes(key, item);
     this.bytes += bytes;
+    if (key.startsWith(FOLLOW_PREFIX)) this.followMarkers++;
     this.victims?.add(key, item);
     return bytes;
   }
@@ -131,6 +135,7 @@ export class Usage {
   remove(key: KeyString, item: Item | null): void {
     if (item === null || !this.#items.covers(key)) return;
     this.bytes -= itemBytes(key, item);
+    if (key.startsWith(FOLLOW_PREFIX)) this.followMarkers--;
     this.victims?.remove(key, item);
   }
 
@@ -150,7 +155,7 @@ export class Usage {
   clear(kept: Iterable<number>): void {
     const before = this.#collections;
     this.#collections = [];
-    this.bytes = 0;
+    this.bytes = this.followMarkers = 0;
     for (const id of kept) this.#grow(id, before[id % SHARDS]?.get(id) ?? 0);
     this.victims?.clear();
   }

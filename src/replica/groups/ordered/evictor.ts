@@ -152,7 +152,9 @@ export class Evictor {
   }
 
   /** A blind put lacks its version, and a group that a split has closed applies no command. */
-  #canEvict({ isCounted, victims }: Usage): boolean {
+  #canEvict({ followMarkers, isCounted, victims }: Usage): boolean {
+    // The source of import --follow evicts instead: its next HSET or INCR would recreate a victim with a wrong value.
+    if (followMarkers > 0) return false;
     const { closed, isSettled } = this.#options.state.kv.reader;
     return isCounted && (victims?.evictable ?? 0) > 0 && isSettled === true && closed === 0;
   }

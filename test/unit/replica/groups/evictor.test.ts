@@ -1,7 +1,7 @@
 import t from 'tap';
 import { replicaId, type LogIndex, type Term } from '../../../../src/base/brand.js';
 import type { Bound, EvictionPolicy } from '../../../../src/base/eviction.js';
-import { MOVE_PREFIX, STAGING_PREFIX } from '../../../../src/base/reserved-keys.js';
+import { FOLLOW_PREFIX, MOVE_PREFIX, STAGING_PREFIX } from '../../../../src/base/reserved-keys.js';
 import type { Entry } from '../../../../src/engines/entry.js';
 import { withTime } from '../../../../src/kv/batch-time.js';
 import { OVERHEAD_BYTES } from '../../../../src/kv/eviction/usage.js';
@@ -163,4 +163,14 @@ t.test('writes go on while a cache shrinks to a much lower bound', async (t) => 
     if (!leader.evictor.holdsWrites) leader.append([putOf(`b${written++}`)]);
   }
   t.ok(written > 5, `${written} writes`);
+});
+
+t.test('the target of import --follow evicts only after its marker is deleted', async (t) => {
+  const leader = new Leader('allkeys-lru', 100);
+  const [marker, names] = [`${FOLLOW_PREFIX}{0}`, keys('a', 300)];
+  leader.write([marker, ...names, marker]);
+  t.same([leader.read(names), leader.evictor.holdsWrites, leader.evictor.refusal], [300, false, null]);
+  leader.append([{ op: 'delete', key: marker }]);
+  while (leader.index < leader.lastIndex) leader.applyNext();
+  t.ok(leader.read(names) <= 100);
 });
