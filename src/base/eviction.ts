@@ -20,3 +20,5 @@ export interface Bound {
   readonly maxBytes: number;
   readonly policy: EvictionPolicy;
 }
+
+export const BOUND_BYTES_MAX: number = 10 ** 15 - 1;

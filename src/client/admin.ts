@@ -269,6 +269,13 @@ export class AdminClient {
     )) as unknown as KeyspaceView;
   }
 
+  /** Changes the bound of a keyspace that was created at run time with `maxBytes`. */
+  async setMaxBytes(name: string, maxBytes: number, options: CallOptions = {}): Promise<KeyspaceView> {
+    checkOptions('setMaxBytes', options, CALL);
+    const [path, body] = [`/admin/keyspaces/${percentEncode(toBytes(name))}/bound`, { max_bytes: maxBytes }];
+    return (await this.#change('PUT', path, body, { timeoutMs: CREATE_MS, ...options })) as unknown as KeyspaceView;
+  }
+
   /** Lets the placed partitions that have lost their majority go on from a survivor, which may lack the latest writes. */
   async recoverPartitions(options: RecoverOptions = {}): Promise<readonly PartitionRecovery[]> {
     checkOptions('recoverPartitions', options, [...CALL, 'dryRun', 'keyspace', 'lost']);

@@ -133,6 +133,10 @@ export interface KeyspaceView {
   readonly siblings?: boolean;
   /** The policy in effect in a `lww` or `causal` keyspace. Older replicas omit the field. */
   readonly conflicts?: 'lww' | 'siblings' | 'merge';
+  /** The option `eviction`; absent if `maxmemory-policy` applies. */
+  readonly eviction?: string;
+  /** The option `maxBytes`. */
+  readonly max_bytes?: number;
   /**
    * The id of this creation of the keyspace, unique across clusters. Null or absent if the replica does not know it.
    */

@@ -4,7 +4,7 @@ import { REDIS_OPTIONS } from './redis-options.js';
 import { SERVER_OPTIONS } from './server-options.js';
 import { TLS_OPTIONS } from './tls-options.js';
 import { CONFLICTS, PLAIN_RULES, ENGINES_AVAILABLE, PROMOTIONS, READS, WRITE_LEVELS } from './topology.js';
-import { EVICTION_POLICIES } from '../base/eviction.js';
+import { BOUND_BYTES_MAX, EVICTION_POLICIES } from '../base/eviction.js';
 
 const HOUR_MS = 3_600_000;
 
@@ -207,7 +207,7 @@ export const OPTIONS: readonly OptionSpec[] = [
     type: 'integer',
     unit: 'bytes',
     min: 1,
-    max: 10 ** 15 - 1,
+    max: BOUND_BYTES_MAX,
     defaultDoc: 'no bound of its own',
     doc:
       'The bound on the stored bytes of a raft or semisync keyspace, divided evenly among its partitions. It needs ' +

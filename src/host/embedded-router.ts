@@ -27,6 +27,7 @@ interface EmbeddedSystem extends SystemControl {
   create(...args: Parameters<SystemControl['create']>): Promise<EmbeddedKeyspace>;
   split(name: string): Promise<EmbeddedKeyspace>;
   setConflicts(name: string, conflicts: string): Promise<EmbeddedKeyspace>;
+  setMaxBytes(name: string, maxBytes: number): Promise<EmbeddedKeyspace>;
   cancelSplit(name: string): Promise<EmbeddedKeyspace>;
 }
 

@@ -13,6 +13,7 @@ import {
 import type { Replica } from '../replica/loop/replica.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { Transport } from '../transport/transport.js';
+import { OrderedMember } from '../replica/groups/ordered/member.js';
 import { partitionWarnings } from './partition-warnings.js';
 import { repairWarnings } from './repair-warnings.js';
 
@@ -60,18 +61,22 @@ export class Warnings {
     const linked = this.#sources.transport.status().flatMap(({ connected, peer }) => (connected ? String(peer) : []));
     const lasting = others.filter(({ name, peer = '' }) => name !== 'peer_unreachable' || !linked.includes(peer));
     const certificates = certificateWarnings({ certificates: this.#certificates() });
-    return [...lasting, ...certificates, ...this.#ofRepair()];
+    return [...lasting, ...certificates, ...this.#ofGroups()];
   }
 
-  #ofRepair(): readonly Warning[] {
+  #ofGroups(): readonly Warning[] {
     const { replica, topology } = this.#sources;
-    return [...repairWarnings(replica.repair.status()), ...partitionWarnings(replica, topology)];
+    return [
+      ...repairWarnings(replica.repair.status()),
+      ...partitionWarnings(replica, topology),
+      ...boundWarnings(replica),
+    ];
   }
 
   #poll(): void {
     const { logger } = this.#sources;
     const before = new Set(this.#all.map(({ name }) => name));
-    this.#all = [...this.#judge.judge(this.#vitals()), ...this.#ofRepair()];
+    this.#all = [...this.#judge.judge(this.#vitals()), ...this.#ofGroups()];
     const ended = new Set(before);
     for (const { detail, name } of this.#all) {
       ended.delete(name);
@@ -126,4 +131,16 @@ function ofSemisync({ semisyncMembers }: Replica): FollowerPosition[] {
     const { followers, lastIndex: last } = core.status();
     return followers.map(({ durableIndex: has, peer }) => ({ group, peer, has, last }));
   });
+}
+
+function boundWarnings(replica: Replica): Warning[] {
+  const refusals = [...replica.members.values()].flatMap((member) =>
+    member instanceof OrderedMember ? (member.evictor.refusal ?? []) : [],
+  );
+  const [first] = refusals;
+  if (first === undefined) return [];
+  const more = refusals.length > 1 ? ` (${refusals.length} partitions are full)` : '';
+  return [
+    { name: 'keyspace_full', detail: `${first.message}${more}: delete keys, or raise the bound (docs/cache.md)` },
+  ];
 }

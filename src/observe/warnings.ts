@@ -26,6 +26,7 @@ export const WARNING_NAMES = [
   'replica_empty',
   'partitions_unavailable',
   'copies_missing',
+  'keyspace_full',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 

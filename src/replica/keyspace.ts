@@ -138,6 +138,8 @@ export interface WriteOptions extends RequestOptions {
    * In a sibling keyspace, replaces all values that this replica has, for clients without a context such as Redis' SET.
    */
   readonly replacesAll?: true;
+  /** Set by a restore or an import, which the keyspace's bound must not stop half-way. */
+  readonly ignoresBound?: true;
   /** Set for a put whose reply tells whether the key existed; leaderless keyspaces then avoid a damaged copy. */
   readonly reportsCreation?: true;
   /** The value's expiry as Unix time in milliseconds; leaderless keyspaces only. */

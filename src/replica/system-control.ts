@@ -35,6 +35,8 @@ export interface SystemControl {
   cancelSplit(name: string): Promise<Keyspace>;
   /** Switches a keyspace that was created at run time to `merge`. Any other change is an unsupported_operation. */
   setConflicts(name: string, conflicts: string): Promise<Keyspace>;
+  /** Changes the bound of a keyspace that was created at run time with one. Rejects with unsupported_operation or busy. */
+  setMaxBytes(name: string, maxBytes: number): Promise<Keyspace>;
   /** Splits that are under way, as far as this replica knows. */
   readonly splits: readonly SplitProgress[];
   /** The system group as a keyspace. It decides the cluster's membership if no keyspace is on all replicas. */

@@ -34,7 +34,7 @@ export const START_ERRORS = {
     5,
     'after',
     'Reads continue; writes resume once a checkpoint has flushed the memtable. If this recurs, give the ' +
-      'replica more memory (docs/service.md). A keyspace over its bound needs deletes (docs/cache.md).',
+      'replica more memory (docs/service.md).',
   ),
   data_dir_locked: spec(
     'The data directory is in use by another process',

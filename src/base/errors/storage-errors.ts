@@ -14,6 +14,14 @@ export const STORAGE_ERRORS = {
     'Free space on the disk of the data directory. A refused write had no effect. Reads continue, and writes ' +
       'resume once there is space. If the detail says that deletes go on, deleting keys frees space too.',
   ),
+  keyspace_full: spec(
+    'The keyspace exceeds its bound, and has no key to evict',
+    409,
+    'OOM',
+    6,
+    'never',
+    'Delete keys, or raise the bound (docs/cache.md). A refused write had no effect.',
+  ),
   data_dir_gone: spec(
     'The data directory was removed',
     503,

@@ -4,7 +4,7 @@ import { KvorumError } from '../../base/errors/error.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
-import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-command.js';
+import { clientCommand, clientOf, positiveNumber, wantsJson, wholeNumber } from './client-command.js';
 import { confirm, yesOption } from './confirm.js';
 import { keyspaceRecoverCommand } from './keyspace-recover.js';
 
@@ -20,6 +20,11 @@ interface CreateFlags {
   readonly engine?: string;
   readonly partitions?: number;
   readonly set?: readonly string[];
+}
+
+interface AlterFlags {
+  readonly conflicts?: string;
+  readonly maxBytes?: number;
 }
 
 export function keyspaceCommand(): Command {
@@ -43,17 +48,34 @@ function listCommand(): Command {
     .action(async (_flags: unknown, command: Command) => {
       const keyspaces = await clientOf(command).keyspaces();
       if (wantsJson(command)) printJson(keyspaces);
-      else printTable(['keyspace', 'engine', 'partitions', 'from', 'database'], keyspaces.map(rowOf));
+      else printKeyspaces(keyspaces);
     });
 }
 
-function rowOf({ created, database, engine, keyspace, partitions }: KeyspaceView): string[] {
+function printKeyspaces(keyspaces: readonly KeyspaceView[]): void {
+  const bounds = keyspaces.some(({ eviction }) => eviction !== undefined) ? ['eviction', 'max bytes'] : [];
+  const heads = ['keyspace', 'engine', 'partitions', 'from', 'database', ...bounds];
+  printTable(
+    heads,
+    keyspaces.map((view) => rowOf(view).slice(0, heads.length)),
+  );
+}
+
+function rowOf({
+  created,
+  database,
+  engine,
+  eviction,
+  keyspace,
+  max_bytes: maxBytes,
+  partitions,
+}: KeyspaceView): string[] {
   const from = created
     ? 'kvorum keyspace create'
     : parseDatabaseName(keyspace) === null
       ? 'the topology'
       : 'its first write';
-  return [keyspace, engine, String(partitions), from, String(database ?? '-')];
+  return [keyspace, engine, partitions, from, database, eviction, maxBytes].map((cell) => String(cell ?? '-'));
 }
 
 function createCommand(): Command {
@@ -103,21 +125,30 @@ function settingsOf(set: readonly string[]): Record<string, unknown> {
 }
 
 function alterCommand(): Command {
-  return clientCommand('alter', 'Let a causal or lww keyspace merge concurrent writes, online', CREATE_MS)
+  return clientCommand('alter', 'Change the bound of a cache, or let a causal or lww keyspace merge, online', CREATE_MS)
     .argument('<name>')
-    .requiredOption('--conflicts <policy>', 'merge; there is no way back')
+    .option('--conflicts <policy>', 'merge; there is no way back')
+    .option('--max-bytes <n>', 'the new bound on stored bytes', positiveNumber)
     .addOption(yesOption())
     .addHelpText(
       'after',
-      '\nExamples:\n  $ kvorum keyspace alter carts --conflicts merge\n  $ kvorum keyspace alter carts --conflicts merge --yes',
+      '\nExamples:\n  $ kvorum keyspace alter pages --max-bytes 50000000000\n  $ kvorum keyspace alter carts --conflicts merge --yes',
     )
-    .action(async (name: string, { conflicts }: { readonly conflicts: string }, command: Command) => {
-      if (conflicts === 'merge')
-        await confirm(command, `Keyspace ${name} keeps its data, and cannot be switched back.`);
-      const view = await clientOf(command, CREATE_MS).setConflicts(name, conflicts);
+    .action(async (name: string, flags: AlterFlags, command: Command) => {
+      const view = await alter(command, name, flags);
+      const option = flags.maxBytes === undefined ? `conflicts: ${flags.conflicts}` : `maxBytes: ${flags.maxBytes}`;
       if (wantsJson(command)) printJson(view);
-      else process.stdout.write(`keyspace ${name} has conflicts: ${conflicts}\n`);
+      else process.stdout.write(`keyspace ${name} has ${option}\n`);
     });
+}
+
+async function alter(command: Command, name: string, { conflicts, maxBytes }: AlterFlags): Promise<KeyspaceView> {
+  if (conflicts === undefined && maxBytes !== undefined)
+    return await clientOf(command, CREATE_MS).setMaxBytes(name, maxBytes);
+  if (conflicts === undefined || maxBytes !== undefined)
+    throw new KvorumError('usage', 'Give either --conflicts or --max-bytes');
+  if (conflicts === 'merge') await confirm(command, `Keyspace ${name} keeps its data, and cannot be switched back.`);
+  return await clientOf(command, CREATE_MS).setConflicts(name, conflicts);
 }
 
 function splitCommand(): Command {

@@ -236,9 +236,10 @@ export class Targets {
   }
 
   /** Says where a database goes, and warns of an engine that is weaker than the default keyspace's. */
-  planOf({ database, exists, view: { engine, keyspace } }: Target): string[] {
+  planOf({ database, exists, view: { engine, eviction, keyspace, max_bytes: maxBytes } }: Target): string[] {
     if (database === null) return [];
-    const line = `database ${database} → keyspace ${keyspace} (${engine}${exists ? '' : ', new'})`;
+    const bound = maxBytes === undefined ? '' : `, ${eviction} beyond ${maxBytes} bytes`;
+    const line = `database ${database} → keyspace ${keyspace} (${engine}${exists ? bound : ', new'})`;
     if (this.isChosen || ENGINES.indexOf(engine) <= ENGINES.indexOf(this.#default.engine)) return [line];
     const warning = `database ${database} goes to keyspace ${keyspace}, whose engine ${engine} guarantees less than`;
     return [line, `warning: ${warning} ${this.#default.engine} of database 0`];

@@ -44,8 +44,9 @@ async function reportEviction(redis: RedisConnection, findings: Findings): Promi
   const bytes = maxBytes === 0 ? '<bytes>' : maxBytes;
   findings.warn(
     `${redis.name} is a cache: maxmemory ${maxBytes}, maxmemory-policy ${given}, ${evicted} keys evicted. ` +
-      `To evict likewise, give the keyspace the options { maxBytes: ${bytes}, eviction: ${policy} }, ` +
+      `To evict likewise, give the cache's keyspace the options { maxBytes: ${bytes}, eviction: ${policy} }, ` +
       `or bound each database with redis: { maxmemoryBytes: ${bytes}, maxmemoryPolicy: ${policy} }` +
+      ' and protect queues with { eviction: noeviction }' +
       (info.get('cluster_enabled') === '1' ? '. That is the bound of one master: add those of the others' : ''),
   );
 }

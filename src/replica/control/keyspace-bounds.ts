@@ -1,13 +1,18 @@
 import { policyNamed, type Bound } from '../../base/eviction.js';
+import { KvorumError } from '../../base/errors/error.js';
 import { memoryOf, redisSettingsOf, settingsInForce } from '../../config/redis-options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
+import type { Operation } from '../../kv/types.js';
 import type { StoredSetting } from '../system-control.js';
+import { isDroppable, replacement, type KeyspaceRecord, type PlacedRecord } from './system/records.js';
 
 /** Gives each group its bound: from the options of its keyspace, or else from `maxmemory` and `maxmemory-policy`. */
 export class KeyspaceBounds {
   readonly #topology: Pick<Topology, 'keyspaces' | 'redis'>;
   #stored: ReadonlyMap<string, StoredSetting> | null = null;
   #ofSettings: Bound | null = null;
+  /** The current `maxBytes` of the keyspaces that were created at run time. */
+  #recorded: ReadonlyMap<string, number | undefined> = new Map();
 
   constructor(topology: Pick<Topology, 'keyspaces' | 'redis'>) {
     this.#topology = topology;
@@ -23,6 +28,10 @@ export class KeyspaceBounds {
     this.#ofSettings = maxBytes === 0 || policy === 'noeviction' ? null : { maxBytes, policy };
   }
 
+  followRecords(records: readonly KeyspaceRecord[]): void {
+    this.#recorded = new Map(records.map(({ config }) => [config.name, config.maxBytes]));
+  }
+
   /** Returns the source of the bound of one partition. */
   ofPartition(config: KeyspaceConfig): () => Bound | null {
     // The record of a split or placed keyspace of the topology has no bound, which would outlive its removal from the file.
@@ -30,11 +39,29 @@ export class KeyspaceBounds {
     const share = (bound: Bound | null): Bound | null =>
       bound && { maxBytes: Math.ceil(bound.maxBytes / config.partitions), policy: bound.policy };
     if (eviction === undefined) return () => share(this.#ofSettings);
-    const own = share(maxBytes === undefined ? null : { maxBytes, policy: eviction });
-    return () => own;
+    if (maxBytes === undefined) return () => null;
+    return () => share({ maxBytes: this.#recorded.get(config.name) ?? maxBytes, policy: eviction });
   }
 }
 
 export function withoutBound({ eviction: _eviction, maxBytes: _maxBytes, ...config }: KeyspaceConfig): KeyspaceConfig {
   return config;
+}
+
+/** Builds the change of a keyspace's option `maxBytes`; null if it has that value. */
+export function boundChange(
+  name: string,
+  record: PlacedRecord | undefined,
+  maxBytes: number,
+): readonly Operation[] | null {
+  if (record === undefined || !isDroppable(record) || record.config.maxBytes === undefined) {
+    const remedy = 'set its bound in the topology, or with CONFIG SET maxmemory';
+    throw new KvorumError(
+      'unsupported_operation',
+      `Keyspace ${name} was not created at run time with maxBytes: ${remedy}`,
+    );
+  }
+  if (record.config.maxBytes === maxBytes) return null;
+  if (record.splitting !== undefined) throw new KvorumError('busy', `Keyspace ${name} is being split`);
+  return replacement(record, { ...record, config: { ...record.config, maxBytes } });
 }

@@ -39,7 +39,7 @@ import { LoadedScripts, type LoadedScriptsOptions } from './loaded-scripts.js';
 import { PlacementControl } from './placement-control.js';
 import { RecoveryControl } from './recovery-control.js';
 import { UserControl } from './user-control.js';
-import { withoutBound } from './keyspace-bounds.js';
+import { boundChange, withoutBound } from './keyspace-bounds.js';
 
 /** Timeout for a metadata change to take effect on this replica. */
 const READY_MS = 10_000;
@@ -210,6 +210,14 @@ export class RuntimeKeyspaces implements SystemControl {
     if (keyspace.can.order) throw withoutConflicts(name, keyspace.engine);
     if (conflicts === 'merge') await this.#requireLevel('conflicts: merge', MERGE_LEVEL);
     await this.#change(name, (record) => conflictsChange(name, record, conflicts));
+    await this.#options.awaitPropagation();
+    return await this.#ready(name);
+  }
+
+  async setMaxBytes(name: string, maxBytes: number): Promise<Keyspace> {
+    await this.#catchUp();
+    if (this.#options.keyspace(name) === undefined) throw unknown(name);
+    await this.#change(name, (record) => boundChange(name, record, maxBytes));
     await this.#options.awaitPropagation();
     return await this.#ready(name);
   }

@@ -150,7 +150,10 @@ export class ReplicaKeyspaces {
       if (group.member.hasCaughtUp) replica.bounds.follow(control.settings.stored);
       this.#options.onSystemChanged?.();
     };
-    group.onChanged = () => this.table.follow();
+    group.onChanged = () => {
+      replica.bounds.followRecords(group.records);
+      this.table.follow();
+    };
     group.onCaughtUp = () => {
       control.databases.tick();
       replica.bounds.follow(control.settings.stored);

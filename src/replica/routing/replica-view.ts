@@ -21,7 +21,7 @@ export interface ReplicaView {
   readonly level: ClusterLevelView;
   /** The smallest old-space limit among the members of the cluster; Infinity if none is known. */
   readonly smallestHeapBytes: number;
-  readonly bounds: Pick<KeyspaceBounds, 'follow'>;
+  readonly bounds: Pick<KeyspaceBounds, 'follow' | 'followRecords'>;
   readonly share: TimeShare;
   /** Sends heartbeats that are due, from within a long command. */
   readonly keepAlive: () => void;

@@ -13,6 +13,7 @@ import type { Exchange } from '../exchange.js';
 import { failOrForward, forwardedToLeader } from '../peers/forward.js';
 
 const REPLACING: WriteOptions = { replacesAll: true };
+const UNBOUNDED: WriteOptions = { ignoresBound: true };
 
 /**
  * Writes backup items as ordinary logged commands. Responds when all are written, or with the first error. `load`
@@ -130,7 +131,8 @@ function chosen({ leaderless }: Keyspace, values: readonly BackupValue[]): reado
 
 function write(keyspace: Keyspace, key: string, value: BackupValue, waiter: WriteWaiter, isFirst: boolean): void {
   const { expiresAtMs } = value;
-  const options = isFirst && keyspace.leaderless?.conflicts === 'siblings' ? REPLACING : undefined;
+  const replacing = isFirst && keyspace.leaderless?.conflicts === 'siblings' ? REPLACING : undefined;
+  const options = keyspace.can.order ? UNBOUNDED : replacing;
   if (expiresAtMs === null) {
     const source = Buffer.from(key, 'latin1');
     keyspace.put({ source, start: 0, end: source.length }, value, waiter, 0, options);

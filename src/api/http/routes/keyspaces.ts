@@ -1,4 +1,5 @@
 import { KvorumError } from '../../../base/errors/error.js';
+import { BOUND_BYTES_MAX, EVICTION_POLICIES } from '../../../base/eviction.js';
 import type { Json } from '../../../config/option.js';
 import { CONFLICTS } from '../../../config/topology.js';
 import { membershipsOf } from '../../../replica/routing/keyspace-admin.js';
@@ -28,10 +29,11 @@ function controlOf({ system }: Router): SystemControl {
 function view(router: Router, keyspace: Keyspace): Record<string, unknown> {
   const { engine, leaderless, limits, lineage, name, partitions } = keyspace;
   const database = databaseOf(router, keyspace);
+  const config = router.configOf(name);
   return {
     keyspace: name,
     ...(database !== null && { database }),
-    ...(database !== null && router.configOf(name)?.database === database && { database_stated: true }),
+    ...(database !== null && config?.database === database && { database_stated: true }),
     engine,
     partitions: partitions?.groups.length ?? 1,
     created: router.system?.isCreated(name) === true,
@@ -39,6 +41,8 @@ function view(router: Router, keyspace: Keyspace): Record<string, unknown> {
     limits: { key_bytes: limits.keyBytes, value_bytes: limits.valueBytes },
     siblings: leaderless?.conflicts === 'siblings',
     ...(leaderless !== null && { conflicts: leaderless.conflicts }),
+    ...(config?.eviction !== undefined && { eviction: config.eviction }),
+    ...(config?.maxBytes !== undefined && { max_bytes: config.maxBytes }),
     history: lineage === undefined ? null : historyText(lineage.history),
   };
 }
@@ -90,6 +94,16 @@ const CONFLICTS_FIELD: Field<string> = {
   },
 };
 
+const MAX_BYTES_FIELD: Field<number> = {
+  body: { max_bytes: { type: 'integer', minimum: 1, maximum: BOUND_BYTES_MAX } },
+  isNeeded: true,
+  read: (_exchange, body) => {
+    const bytes = body === null ? undefined : member(body, 'max_bytes');
+    if (typeof bytes === 'number' && Number.isInteger(bytes) && bytes >= 1 && bytes <= BOUND_BYTES_MAX) return bytes;
+    throw new KvorumError('bad_request', `"max_bytes" must be an integer from 1 to ${BOUND_BYTES_MAX}`);
+  },
+};
+
 const KEYSPACE = {
   keyspace: part.TEXT,
   database: part.maybe({ ...part.COUNT, description: 'The Redis database number' }),
@@ -101,6 +115,11 @@ const KEYSPACE = {
   limits: part.record({ key_bytes: part.COUNT, value_bytes: part.COUNT }),
   siblings: { ...part.FLAG, description: 'Whether concurrent values of a key are kept as siblings' },
   conflicts: part.maybe({ enum: CONFLICTS, description: 'The policy in effect in a lww or causal keyspace' }),
+  eviction: part.maybe({
+    enum: EVICTION_POLICIES,
+    description: 'The option `eviction`; absent if `maxmemory-policy` applies',
+  }),
+  max_bytes: part.maybe({ ...part.COUNT, description: 'The option `maxBytes`' }),
   history: { type: ['string', 'null'], description: 'Differs between two creations of the name, and between clusters' },
 } as const;
 
@@ -180,6 +199,22 @@ export const KEYSPACE_ROUTES: readonly RouteSpec[] = [
       exchange.extendTimeout(CREATE_MS);
       const { router } = exchange;
       exchange.later(controlOf(router).setConflicts(name, conflicts), (keyspace) =>
+        exchange.json(200, view(router, keyspace)),
+      );
+    },
+  }),
+  route('PUT', '/admin/keyspaces/:keyspace/bound', {
+    id: 'setMaxBytes',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Change the bound of a keyspace',
+    description: 'For a keyspace that was created at run time with `maxBytes`. A cache evicts down to a lower bound.',
+    fields: { name: { path: { keyspace: part.TEXT } }, maxBytes: MAX_BYTES_FIELD },
+    response: part.responses([400, 404, 409, 415, 503, 504], { 200: part.json('Changed', KEYSPACE) }),
+    handle: (exchange, { maxBytes }, { name }) => {
+      exchange.extendTimeout(CREATE_MS);
+      const { router } = exchange;
+      exchange.later(controlOf(router).setMaxBytes(name, maxBytes), (keyspace) =>
         exchange.json(200, view(router, keyspace)),
       );
     },

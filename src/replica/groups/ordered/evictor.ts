@@ -1,4 +1,4 @@
-import { indexAfter } from '../../../base/brand.js';
+import { groupLabel, indexAfter, type GroupId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Bound } from '../../../base/eviction.js';
 import { evictCommand } from '../../../commands/evict.js';
@@ -24,6 +24,7 @@ const SLACK_SHARE = 0.05;
 const HEADROOM = { share: 0.01, bytesMax: 1024 * 1024 } as const;
 
 export interface EvictorOptions extends UseReportsOptions {
+  readonly group: GroupId;
   readonly state: Pick<AppliedState, 'index' | 'kv'>;
   /** The group's share of its keyspace's bound; null if there is none. */
   bound(): Bound | null;
@@ -91,8 +92,8 @@ export class Evictor {
     const bound = this.#options.bound(); // CONFIG SET may have changed it since the last tick.
     if (bound?.policy !== usage.policy || usage.bytes <= bound.maxBytes) return null;
     const { maxBytes, policy } = bound;
-    const detail = `The partition stores more than its bound of ${maxBytes} bytes, and ${policy} finds no key to evict`;
-    return new KvorumError('memory_full', `${detail}: delete keys, or raise maxBytes or maxmemory`);
+    const excess = `${groupLabel(this.#options.group)} stores more than its bound of ${maxBytes} bytes`;
+    return new KvorumError('keyspace_full', `${excess}, and ${policy} finds no key to evict`);
   }
 
   /** True while the leader holds writes back for evictions to catch up. */

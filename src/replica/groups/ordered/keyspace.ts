@@ -99,7 +99,7 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     const refusal =
       this.refusal() ??
       (ttlMs > 0 ? this.#olderMember() : null) ??
-      this.#member.evictor.refusal ??
+      this.#overBound(options) ??
       this.admitPut(key, value);
     const answered = refusal ?? this.#atLevel(waiter, options);
     if (answered instanceof KvorumError) waiter.onError(token, answered);
@@ -122,7 +122,7 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   submit(given: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const { writes } = this.#member;
     const command = this.#member.groupLevel.stamp(this.#member.asRetry(given));
-    const refusal = this.refusal() ?? this.#tooNew(command) ?? this.#overBound(command) ?? this.admit(command);
+    const refusal = this.refusal() ?? this.#tooNew(command) ?? this.#overBound(options, command) ?? this.admit(command);
     const answered = refusal ?? this.#atLevel(withChannelRights(command, waiter), options);
     if (answered instanceof KvorumError) waiter.onError(token, answered);
     else if (!this.mustWait(options)) writes.submit(command, answered, token);
@@ -133,10 +133,11 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     }
   }
 
-  /** Refuses a command that adds data to a group which is over its bound and cannot evict. */
-  #overBound(command: Command): KvorumError | null {
+  /** Refuses a put, or a command that adds data, in a group which is over its bound and cannot evict. */
+  #overBound(options: WriteOptions | undefined, command?: Command): KvorumError | null {
     const { refusal } = this.#member.evictor;
-    return refusal !== null && mayGrow(command) ? refusal : null;
+    if (refusal === null || options?.ignoresBound === true) return null;
+    return command === undefined || mayGrow(command) ? refusal : null;
   }
 
   measure(): number {

@@ -247,6 +247,7 @@ export abstract class OrderedMember<
 
   #createEvictor(options: OrderedMemberOptions): Evictor {
     return new Evictor({
+      group: this.group,
       self: options.self,
       state: this.applied,
       bound: () => {

@@ -74,12 +74,13 @@ export function encodeRequest(request: ForwardedRequest): Uint8Array {
 }
 
 function writeFields({ batch, countsMembers, options }: ForwardedWrite): Fields<'peer.ClientWrite'> {
-  const { askedAt, context, expiresAtMs, level, replacesAll } = options;
+  const { askedAt, context, expiresAtMs, ignoresBound, level, replacesAll } = options;
   return {
     batch,
     ...(level !== undefined && { level }),
     ...(askedAt !== undefined && { askedAt }),
     ...(countsMembers && { countsMembers }),
+    ...(ignoresBound !== undefined && { ignoresBound }),
     ...(replacesAll !== undefined && { replacesAll }),
     ...(context !== undefined && { context }),
     ...(expiresAtMs !== undefined && { expiresAtMs }),
@@ -121,7 +122,7 @@ export function decodeRequest(bytes: Uint8Array): ForwardedRequest | ForwardedAp
 }
 
 function readWrite(write: Messages['peer.ClientWrite'], options: WriteOptions): ForwardedWrite {
-  const { askedAt, batch, context, countsMembers, expiresAtMs, replacesAll } = write;
+  const { askedAt, batch, context, countsMembers, expiresAtMs, ignoresBound, replacesAll } = write;
   if (context.length > LIMITS.contextDots) throw new WireError('too_many_elements', 'a context is too long');
   const level = LEVELS.find((name) => name === write.level);
   if (level === undefined && write.level !== '') throw new WireError('unknown_message', 'unknown write level');
@@ -133,6 +134,7 @@ function readWrite(write: Messages['peer.ClientWrite'], options: WriteOptions): 
       ...options,
       ...(level !== undefined && { level }),
       ...(askedAt !== '' && { askedAt: askedAt as ReplicaId }),
+      ...(ignoresBound && { ignoresBound }),
       ...(replacesAll && { replacesAll }),
       ...(context.length > 0 && { context: context.map(readDot) }),
       ...(expiresAtMs > 0 && { expiresAtMs }),

@@ -32,7 +32,7 @@ const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
   'busy',
 ]);
 
-const NO_ROOM: ReadonlySet<ErrorCode> = new Set(['disk_full', 'memory_full']);
+const NO_ROOM: ReadonlySet<ErrorCode> = new Set(['disk_full', 'keyspace_full', 'memory_full']);
 
 const NO_QUEUES: ReadonlySet<WaitQueue> = new Set();
 

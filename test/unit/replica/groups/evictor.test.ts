@@ -1,5 +1,5 @@
 import t from 'tap';
-import { replicaId, type LogIndex, type Term } from '../../../../src/base/brand.js';
+import { groupId, replicaId, type LogIndex, type Term } from '../../../../src/base/brand.js';
 import type { Bound, EvictionPolicy } from '../../../../src/base/eviction.js';
 import { FOLLOW_PREFIX, MOVE_PREFIX, STAGING_PREFIX } from '../../../../src/base/reserved-keys.js';
 import type { Entry } from '../../../../src/engines/entry.js';
@@ -28,6 +28,7 @@ class Leader {
   readonly role = 'leader';
   readonly term = 1 as Term;
   readonly evictor: Evictor = new Evictor({
+    group: groupId('cache', 0),
     self: replicaId('n1'),
     state: this,
     bound: () => this.bound,
@@ -115,7 +116,7 @@ t.test('a cache without an evictable key refuses writes, and holds none', async 
     const { evictor, kv } = leader;
     t.same(
       [kv.reader.size, evictor.refusal?.code, evictor.holdsWrites, evictor.isIdle],
-      [20, 'memory_full', false, true],
+      [20, 'keyspace_full', false, true],
     );
     leader.bound = null;
     t.equal(evictor.refusal, null);

@@ -10,6 +10,8 @@ import { reconnecting, type RedisConnection } from './redis.js';
 import type { KeyspaceStatus } from '../../../../replica/group-admin.js';
 
 const MAX_BYTES = 32_000;
+/** The chance per round that the bound changes to between half of MAX_BYTES and all of it. */
+const RESIZE_CHANCE = 0.03;
 const PARTITIONS = { first: 2, max: 4, splitChance: 0.05 } as const;
 /** Longer than any clock of a world is wrong, so that only eviction removes keys. */
 const TTL_SECONDS = String(100 * 365 * 86_400);
@@ -22,7 +24,7 @@ const ELEMENTS = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => padded(name, 900))
 const SETTLE_MS = 8000;
 const POLL_MS = 250;
 
-/** Creates and splits a small cache, and writes many times its bound. */
+/** Creates, resizes and splits a small cache, and writes many times its bound. */
 export class CacheClient implements MixedClient {
   readonly #parts: ClientParts;
   readonly #connect: () => Promise<RedisConnection>;
@@ -48,6 +50,10 @@ export class CacheClient implements MixedClient {
     if (partitions === 0) return this.#create();
     if (partitions < PARTITIONS.max && chance(prng, PARTITIONS.splitChance))
       this.#operate((system) => system.split(CACHE_KEYSPACE));
+    if (chance(prng, RESIZE_CHANCE)) {
+      const maxBytes = prng.between(MAX_BYTES / 2, MAX_BYTES);
+      this.#operate((system) => system.setMaxBytes(CACHE_KEYSPACE, maxBytes));
+    }
     const redis = await this.#connect();
     await redis.send(Array.from({ length: 8 }, () => this.#draw()).flat());
     if (!this.#policy.startsWith('volatile-') || this.#persisted === PERSISTENT_MAX) return;
@@ -111,12 +117,12 @@ export class CacheClient implements MixedClient {
 
   /** Checks the count of each copy at a replica. Returns false while one is uncounted or too large. */
   #isWithinBound(at: SimProcess): boolean {
-    const partitions = at.served?.router.configOf(CACHE_KEYSPACE)?.partitions ?? 1;
+    const { maxBytes = MAX_BYTES, partitions = 1 } = at.served?.router.configOf(CACHE_KEYSPACE) ?? {};
     return copiesAt(at).every(({ bound, group }) => {
       const reader = at.served?.members.get(group)?.reader;
       if (bound?.isCounted !== true || reader === undefined) return false;
       const bytes = recount(reader);
-      if (bytes === bound.storedBytes) return bytes <= MAX_BYTES / partitions;
+      if (bytes === bound.storedBytes) return bytes <= Math.ceil(maxBytes / partitions);
       throw new Violation(
         'cache-counted',
         `${at.id} counts ${bound.storedBytes} bytes of ${group}, which has ${bytes}`,

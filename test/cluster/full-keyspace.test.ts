@@ -1,0 +1,57 @@
+import t from 'tap';
+import { run, type Outcome } from '../cli/program.js';
+import { talkTo } from '../fixtures/redis-connections.js';
+import { eventually, PATIENCE_MS } from './eventually.js';
+import { TestCluster } from './test-cluster.js';
+
+t.setTimeout(300_000);
+
+const settings = { timing: { electionTimeoutMs: [1500, 3000] } };
+const cluster = await TestCluster.start(t, { hosts: 'this thread', settings });
+const PARTITIONS = 4;
+const KEYS = 200;
+
+function kvorum(words: string): Promise<Outcome> {
+  return run([...words.split(' '), '--node', cluster.url('n1')], { cwd: cluster.folder });
+}
+
+function keys(prefix: string): string[] {
+  return Array.from({ length: KEYS }, (_, at) => `${prefix}${at}`);
+}
+
+// With one copy of each partition, n1 forwards most writes.
+const options = { partitions: PARTITIONS, replicationFactor: 1, maxBytes: 1_000_000, eviction: 'noeviction' };
+await cluster.client('n1').createKeyspace('capped', options);
+const talk = await talkTo(t, cluster, 'n1', 'SELECT capped');
+
+function untilAllAnswer(reply: RegExp): Promise<true> {
+  return eventually(`all partitions answer ${String(reply)}`, PATIENCE_MS, async () => {
+    const replies = await talk(...keys('k').map((key) => `SET ${key} v`));
+    return replies.every((each) => reply.test(each)) || undefined;
+  });
+}
+
+t.test('a lowered bound refuses writes, which doctor reports', async (t) => {
+  await untilAllAnswer(/^\+OK/);
+  await talk(...keys('saved').map((key, at) => `SET ${key} v${at % 2 === 0 ? '' : ' EX 9999'}`));
+  t.has(await kvorum('keyspace alter capped --max-bytes 400'), { exit: 0 });
+  await untilAllAnswer(/^-OOM .*capped\/\d stores more than its bound of 100 bytes/);
+  t.match(await kvorum('put x 1 --keyspace capped'), { exit: 6, stderr: /keyspace_full/ });
+  t.match(await kvorum('doctor'), { exit: 9, stdout: /keyspace_full +capped/ });
+  t.match(await kvorum('keyspace list'), { stdout: /^capped .* noeviction +400$/m });
+});
+
+t.test('the bound does not stop a restore', async (t) => {
+  t.has(await kvorum('backup capped.backup --keyspace capped'), { exit: 0 });
+  await talk(...keys('saved').map((key) => `DEL ${key}`));
+  t.has(await kvorum('restore capped.backup --keyspace capped --overwrite'), { exit: 0 });
+  t.same(await talk('DBSIZE'), [`:${2 * KEYS}`]);
+});
+
+t.test('a raised bound takes writes again', async (t) => {
+  t.has(await cluster.client('n2').setMaxBytes('capped', 1_000_000), { max_bytes: 1_000_000 });
+  await untilAllAnswer(/^\+OK/);
+  await t.rejects(cluster.client('n2').setMaxBytes('capped', 0), { message: /must be an integer from 1/ });
+  t.match(await kvorum('keyspace alter default --max-bytes 400'), { stderr: /set its bound in the topology/ });
+  t.has(await kvorum('keyspace alter capped'), { exit: 2 });
+});
