@@ -11,6 +11,7 @@ clusterDomain: cluster.local
 ports: { peer: 7101, http: 8101, redis: 6101 }
 
 # Options of docs/configuration.md. The chart sets the replicas, the data directory, TLS and the first user.
+# Each further keyspace needs `database`, the number of its Redis database.
 topology:
   keyspaces:
     default: { engine: raft }

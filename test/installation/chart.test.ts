@@ -29,6 +29,9 @@ t.test('it passes helm lint, and refuses wrong values', WITH_HELM, async (t) => 
     await t.rejects(helm.render(`--set=${wrong}`), /specifications of the schema/, wrong);
   }
   await t.rejects(helm.render('--set=tls.existingSecret=a'), /Set both/);
+  await t.rejects(helm.render('--set=tls.extraNames={192.0.2.1}'), /takes host names/);
+  await t.rejects(helm.render('--set=topology.keyspaces.jobs.engine=raft'), /Set topology.keyspaces.jobs.database/);
+  await t.resolves(helm.render('--set=topology.keyspaces.jobs.database=2,tls.extraNames={kv.example}'));
 });
 
 t.test('its manifests fit together', WITH_HELM, async (t) => {

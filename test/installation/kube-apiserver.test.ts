@@ -125,6 +125,8 @@ t.test('a real API server accepts the chart, and its upgrades', OPTIONS, async (
   const [before, after] = [replica, await template()].map(({ metadata }) => metadata.annotations['checksum/topology']);
   t.not(after, before, 'a new topology replaces the pods');
   await t.rejects(install('--set=replicas=1'), /replicas must stay 3/);
+  for (const fixed of ['topology.cluster=a', 'clusterDomain=a.local', 'ports.peer=7200'])
+    await t.rejects(install(`--set=${fixed}`), /must stay/, fixed);
 
   await helm.run('uninstall', 'kv');
   await install();
@@ -137,6 +139,8 @@ t.test('a real API server accepts the chart, and its upgrades', OPTIONS, async (
   t.notSame(renewed, generated[3]);
   t.ok(certificate(renewed).verify(certificate(generated[1]).publicKey), 'the same CA renews a deleted certificate');
   t.same(await template(), replica, 'without a restart');
+  await helm.run('rollback', 'kv', '1');
+  t.same((await secrets())[3], renewed, 'a rollback keeps the renewed certificate');
 
   await api('DELETE', `${shop}/secrets/kv-ca`);
   await t.rejects(install(), /does not trust kv-ca/);

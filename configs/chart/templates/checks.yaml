@@ -5,10 +5,29 @@
 {{- if ne (empty .Values.tls.existingSecret) (empty .Values.tls.existingClientSecret) }}
   {{- fail "Set both tls.existingSecret and tls.existingClientSecret, or neither" }}
 {{- end }}
+{{- /* Helm sorts maps, so the order of the values cannot number the Redis databases. */}}
+{{- range $name, $options := omit (.Values.topology.keyspaces | default dict) "default" }}
+  {{- if not (hasKey ($options | default dict) "database") }}
+    {{- fail (printf "Set topology.keyspaces.%s.database, the number of its Redis database" $name) }}
+  {{- end }}
+{{- end }}
+{{- range .Values.tls.extraNames }}
+  {{- if regexMatch "^[0-9.]+$|:" . }}
+    {{- fail (printf "tls.extraNames takes host names: for the address %s, set tls.existingSecret" .) }}
+  {{- end }}
+{{- end }}
 {{- /* The membership is in the log: fewer pods could lose the quorum, and further ones would not join. */}}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace (print .Release.Name "-topology") }}
-  {{- $installed := len (get .data "topology.yaml" | fromYaml).replicas }}
-  {{- if ne $installed (int $.Values.replicas) }}
-    {{- fail (printf "replicas must stay %d: to resize, restore a backup into a new release" $installed) }}
+  {{- $installed := get .data "topology.yaml" | fromYaml }}
+  {{- $new := include "kvorum.topology" $ | fromYaml }}
+  {{- if ne (len $installed.replicas) (len $new.replicas) }}
+    {{- fail (printf "replicas must stay %d: to resize, restore a backup into a new release" (len $installed.replicas)) }}
+  {{- end }}
+  {{- if ne $installed.cluster $new.cluster }}
+    {{- fail (printf "topology.cluster must stay %s" $installed.cluster) }}
+  {{- end }}
+  {{- $peer := (first $installed.replicas).peer.advertise }}
+  {{- if ne $peer (first $new.replicas).peer.advertise }}
+    {{- fail (printf "clusterDomain and ports.peer must stay as in %s" $peer) }}
   {{- end }}
 {{- end }}

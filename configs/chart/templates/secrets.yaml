@@ -1,20 +1,24 @@
-{{- /* Generated Secrets outlive the release, as its volumes do: the stored users need the same password. */}}
+{{- /*
+Generated Secrets are hooks, rendered only while missing. They thus outlive the release, as its volumes do, and a rollback
+brings back no expired certificate or former password.
+*/}}
 {{- define "kvorum.secret" }}
+{{- if not (lookup "v1" "Secret" .root.Release.Namespace (print .root.Release.Name .suffix)) }}
 ---
 apiVersion: v1
 kind: Secret
 {{ include "kvorum.metadata" (list .root .suffix) }}
-  annotations: { helm.sh/resource-policy: keep }
+  annotations: { helm.sh/hook: 'pre-install,pre-upgrade' }
 type: {{ hasKey .data "tls.crt" | ternary "kubernetes.io/tls" "Opaque" }}
 data: {{- toYaml .data | nindent 2 }}
+{{- end }}
 {{- end }}
 
 {{- $name := .Release.Name }}
 {{- $namespace := .Release.Namespace }}
 
 {{- if not .Values.auth.existingSecret }}
-  {{- $new := dict "password" (randAlphaNum 32 | b64enc) "session-key" (randAlphaNum 48 | b64enc) }}
-  {{- $data := (lookup "v1" "Secret" $namespace (print $name "-auth")).data | default $new }}
+  {{- $data := dict "password" (randAlphaNum 32 | b64enc) "session-key" (randAlphaNum 48 | b64enc) }}
   {{- include "kvorum.secret" (dict "root" $ "suffix" "-auth" "data" $data) }}
 {{- end }}
 
