@@ -60,6 +60,7 @@ export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
     ...clocks(answered),
     ...addresses(answered),
     ...keyspaceOptions(answered),
+    ...evictionOptions(answered),
     ...voters(answered),
   ];
 }
@@ -270,6 +271,22 @@ function keyspaceOptions(answered: readonly Answered[]): Finding[] {
       return [{ replica: 'cluster', finding: 'keyspaces_differ', detail }];
     }),
   );
+}
+
+/** Reports bounds that differ between replicas: the leader's apply, so a failover could begin to evict. */
+function evictionOptions(answered: readonly Answered[]): Finding[] {
+  const names = new Set(answered.flatMap(({ status }) => status.keyspaces.map(({ keyspace }) => keyspace)));
+  return [...names].flatMap((name) => {
+    const byOptions = grouped(answered, ({ status }) => {
+      const own = status.keyspaces.find(({ keyspace }) => keyspace === name);
+      return own === undefined ? '' : JSON.stringify({ eviction: own['eviction'], maxBytes: own['max_bytes'] });
+    });
+    byOptions.delete('');
+    if (byOptions.size < 2) return [];
+    const rows = [...byOptions].map(([options, ids]) => `${options} at ${ids.join(', ')}`);
+    const detail = `keyspace ${name} has ${rows.join('; ')}, and its leader's options apply: make the topologies the same`;
+    return [{ replica: 'cluster', finding: 'keyspaces_differ', detail }];
+  });
 }
 
 /** Reports even numbers of voters, which tolerate no more failures than one voter fewer. */

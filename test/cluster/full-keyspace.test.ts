@@ -39,6 +39,11 @@ t.test('a lowered bound refuses writes, which doctor reports', async (t) => {
   t.match(await kvorum('put x 1 --keyspace capped'), { exit: 6, stderr: /keyspace_full/ });
   t.match(await kvorum('doctor'), { exit: 9, stdout: /keyspace_full +capped/ });
   t.match(await kvorum('keyspace list'), { stdout: /^capped .* noeviction +400$/m });
+  const { keyspaces } = await cluster.client('n1').status();
+  t.has(
+    keyspaces.find(({ keyspace }) => keyspace === 'capped'),
+    { eviction: 'noeviction', max_bytes: 400 },
+  );
 });
 
 t.test('the bound does not stop a restore', async (t) => {

@@ -3,6 +3,7 @@ import { getHeapStatistics } from 'node:v8';
 import { needsMemory, type CommandMetadata } from './metadata.js';
 import { Refusal } from './replies.js';
 import type { Request } from './request.js';
+import type { Client } from './client.js';
 import type { Settings } from './settings.js';
 
 /**
@@ -58,11 +59,16 @@ export class MemoryCap {
   }
 
   /** Refuses a `denyoom` command while memory exceeds the cap. */
-  refusal(command: CommandMetadata, request: Request, nowMs: number): Refusal | null {
-    return this.isExceeded(nowMs) && needsMemory(command, request) ? OUT_OF_MEMORY : null;
+  refusal(client: Client, command: CommandMetadata, request: Request, nowMs: number): Refusal | null {
+    return this.isExceeded(client, nowMs) && needsMemory(command, request) ? OUT_OF_MEMORY : null;
   }
 
-  isExceeded(nowMs: number): boolean {
+  /** False for a client whose keyspace has a bound of its own. */
+  isExceeded(client: Client, nowMs: number): boolean {
+    return this.#isFull(nowMs) && client.server.router.configOf(client.keyspace.name)?.maxBytes === undefined;
+  }
+
+  #isFull(nowMs: number): boolean {
     const { maxMemoryBytes, maxMemoryPolicy } = this.#settings;
     if (maxMemoryBytes === null || maxMemoryBytes === 0 || maxMemoryPolicy !== 'noeviction') return false;
     if (nowMs - this.#checkedMs >= CHECK_MS) {

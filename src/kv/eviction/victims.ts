@@ -1,6 +1,6 @@
 import type { EvictionPolicy } from '../../base/eviction.js';
 import { LIMITS } from '../../base/limits.js';
-import { MOVE_PREFIX, STAGING_PREFIX } from '../../base/reserved-keys.js';
+import { LOCK_KEY, MOVE_PREFIX, STAGING_PREFIX } from '../../base/reserved-keys.js';
 import type { Layers } from '../layers.js';
 import type { Item, KeyString } from '../types.js';
 import { scramble, useHashOf, UseSketch } from './use-sketch.js';
@@ -49,11 +49,10 @@ export class Victims {
     this.uses = /-l[rf]u$/.test(policy) ? new UseSketch(policy.endsWith('-lfu')) : null;
   }
 
-  /** No policy evicts the keys on which an unfinished MOVE or load depends. */
+  /** No policy evicts the lease of a lock, or the keys on which an unfinished MOVE or load depends. */
   #mayEvict(key: KeyString, { expiresAtMs }: Item): boolean {
-    return (
-      (!this.isVolatile || expiresAtMs !== undefined) && !key.startsWith(MOVE_PREFIX) && !key.startsWith(STAGING_PREFIX)
-    );
+    if (expiresAtMs === undefined ? this.isVolatile : LOCK_KEY.test(key)) return false;
+    return !key.startsWith(MOVE_PREFIX) && !key.startsWith(STAGING_PREFIX);
   }
 
   add(key: KeyString, item: Item): void {

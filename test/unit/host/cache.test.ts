@@ -42,12 +42,14 @@ t.test('a cache evicts, and keeps a key that only a follower reads', async (t) =
   ];
   await listener('SUBSCRIBE __keyevent@0__:evicted');
   for (const talk of [writer, reader]) await untilWithin(talk, 0, 0);
+  const lock = await cluster.client(id).lock('idle', { ttlMs: 600_000 });
   await writer('SET hot 1', 'SET cold 1');
   const replies = new Set<string>();
   for (let round = 0; round < 400; round++)
     for (const reply of [...(await fill(writer, `${round}:`, 4)), ...(await reader('GET hot'))]) replies.add(reply);
   t.same([...replies], ['+OK', '1']);
-  t.same(await reader('EXISTS cold'), [':0']);
+  t.same(await reader('EXISTS cold', `EXISTS ${lock.key}`), [':0', ':1'], 'a lock is never evicted');
+  await lock.release();
   await untilWithin(reader, 0, 400_000);
   t.match(await listener.next(), /^\*3 message __keyevent@0__:evicted /);
   const [size = '', stats = ''] = await reader('DBSIZE', 'INFO stats');
@@ -76,6 +78,7 @@ t.test('under noeviction, maxmemory counts stored bytes and not garbage, and del
     PATIENCE_MS,
     async () => (await talk('SET k0 v'))[0]?.startsWith('-OOM') || undefined,
   );
+  t.same(await talk('SELECT 0', 'SET own-bound v', 'SELECT 5'), ['+OK', '+OK', '+OK'], 'a cache is exempt');
   t.same(await talk('DBSIZE', 'DEL large'), [':101', ':1'], 'the bound of database 0 is not inherited');
   await eventually('a write is taken', PATIENCE_MS, async () => (await talk('SET k0 v'))[0] === '+OK' || undefined);
 });

@@ -137,3 +137,10 @@ t.test('a keyspace without its write quorum is named by its leader only', async 
     { replica: 'cluster', finding: 'no_write_quorum', detail: 'keyspace feed refuses writes: the way out' },
   ]);
 });
+
+t.test('a bound that only some replicas have is reported', async (t) => {
+  const keyspaces = [{ keyspace: 'default', engine: 'raft', eviction: 'allkeys-lru', max_bytes: 9 }] as const;
+  const caches = ['n1', 'n2'].map((id) => examined(id, { keyspaces }));
+  t.same(findingsOf([...caches, examined('n3', { keyspaces: [] })]), []);
+  t.match(findingsOf([...caches, examined('n3')]), [{ detail: /"maxBytes":9} at n1, n2; {} at n3/ }]);
+});

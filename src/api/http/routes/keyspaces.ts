@@ -12,6 +12,7 @@ import { integer, needed, type Field } from '../schema/fields.js';
 import { isJsonObject, member } from '../format/json.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema/json-schema.js';
+import { evictionOf } from '../views/status.js';
 
 /** The socket timeout for creating a keyspace, which waits for its first leaders. */
 const CREATE_MS = 25_000;
@@ -29,11 +30,10 @@ function controlOf({ system }: Router): SystemControl {
 function view(router: Router, keyspace: Keyspace): Record<string, unknown> {
   const { engine, leaderless, limits, lineage, name, partitions } = keyspace;
   const database = databaseOf(router, keyspace);
-  const config = router.configOf(name);
   return {
     keyspace: name,
     ...(database !== null && { database }),
-    ...(database !== null && config?.database === database && { database_stated: true }),
+    ...(database !== null && router.configOf(name)?.database === database && { database_stated: true }),
     engine,
     partitions: partitions?.groups.length ?? 1,
     created: router.system?.isCreated(name) === true,
@@ -41,8 +41,7 @@ function view(router: Router, keyspace: Keyspace): Record<string, unknown> {
     limits: { key_bytes: limits.keyBytes, value_bytes: limits.valueBytes },
     siblings: leaderless?.conflicts === 'siblings',
     ...(leaderless !== null && { conflicts: leaderless.conflicts }),
-    ...(config?.eviction !== undefined && { eviction: config.eviction }),
-    ...(config?.maxBytes !== undefined && { max_bytes: config.maxBytes }),
+    ...evictionOf(router, name),
     history: lineage === undefined ? null : historyText(lineage.history),
   };
 }

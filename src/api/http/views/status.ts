@@ -30,6 +30,7 @@ export function statusDocument(router: Router): Record<string, unknown> {
         ? ENGINE_VIEWS[keyspace.engine].status(keyspace, router.self)
         : partitionedStatus(keyspace, keyspace.partitions)),
       feature_level: statusOf(keyspace).featureLevel,
+      ...evictionOf(router, keyspace.name),
     })),
     splits: (router.system?.splits ?? []).map(({ holdsWrites, keyspace, mayCancel, waitsFor }) => ({
       keyspace,
@@ -67,4 +68,10 @@ function withoutWriteQuorum(router: Router, keyspace: Keyspace): readonly Record
       : quorumRemedy(shortage, router.self, keyspace.name);
   const detail = `${router.self} reaches ${shortage.reachable} of ${shortage.writeQuorum} required followers. ${remedy}`;
   return [{ keyspace: keyspace.name, detail }];
+}
+
+/** The keyspace's options `eviction` and `maxBytes` at this replica, which `kvorum doctor` compares. */
+export function evictionOf(router: Router, name: string): { readonly eviction?: string; readonly max_bytes?: number } {
+  const { eviction, maxBytes } = router.configOf(name) ?? {};
+  return { ...(eviction !== undefined && { eviction }), ...(maxBytes !== undefined && { max_bytes: maxBytes }) };
 }
