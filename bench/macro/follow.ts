@@ -19,9 +19,9 @@ import { print, type Row } from './output.js';
 /**
  * `kvorum import --follow` of three databases into three replicas on disk, under BullMQ and scripts with INCR and RPUSH.
  * The rate doubles until the lag after a step exceeds LAG_MS_MAX. A last step, in which `--kill` kills the leader and the
- * importer, ends with Ctrl-C and `--verify`.
+ * importer, ends with Ctrl-C and `--verify`. `--expiring` adds keys whose expiries are spread over 15 minutes.
  */
-checkUsage('[--mib 1024] [--seconds 10] [--kill]');
+checkUsage('[--mib 1024] [--seconds 10] [--expiring 0] [--kill]');
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const EXECUTABLE = fileURLToPath(new URL('../../src/cli/kvorum.cjs', import.meta.url));
@@ -44,11 +44,12 @@ function start(program: string, args: readonly string[], text: string): Promise<
   return new Promise((resolve, reject) => {
     const onData = (chunk: Buffer): void => {
       output += String(chunk);
+      if (program === process.execPath) process.stderr.write(`${Math.round(process.uptime())} s: ${String(chunk)}`);
       if (output.includes(text)) resolve({ child, ended });
     };
     for (const stream of [child.stdout, child.stderr]) stream.on('data', onData);
     child.on('close', (code) => {
-      if (code !== 0 && code !== null) process.stderr.write(output);
+      if (program !== process.execPath && code !== 0 && code !== null) process.stderr.write(output);
       reject(new Error(`${program} ended with ${code}`));
     });
   });
@@ -80,6 +81,11 @@ for (let mib = 0; mib < MIB; mib++) {
     .select(0)
     .exec();
 }
+await redis.eval(
+  "for at = 1, ARGV[1] do redis.call('SET', 'cache:' .. at, at, 'EX', 1 + at % 900) end",
+  0,
+  numberArgument('expiring', 0),
+);
 
 const replicas = [0, 1, 2].map((at) => ({
   id: `n${at + 1}`,

@@ -45,3 +45,20 @@ t.test('all masters of a Redis Cluster are followed, and each flushes only its s
     ['2', undefined, '1'],
   );
 });
+
+t.test('a slot migration is awaited, and then loaded anew', async (t) => {
+  const ports = await startRedisCluster(t, startReferenceRedis, AT_ONCE);
+  const [low, high] = ports.map((port) => connectTo(t, `redis://127.0.0.1:${port}`)) as [Redis, Redis];
+  const { finish, follow } = await moveFrom(t, `redis://127.0.0.1:${ports[0]}`);
+  await say(low, 'INCR {b}1; INCR {b}2');
+  const importer = await inSync(follow());
+  const [slot, from, to] = [await low.cluster('KEYSLOT', 'b'), await low.cluster('MYID'), await high.cluster('MYID')];
+  await say(high, `CLUSTER SETSLOT ${slot} IMPORTING ${from}`);
+  await say(low, `CLUSTER SETSLOT ${slot} MIGRATING ${to}; MIGRATE 127.0.0.1 ${ports[1]} {b}1 0 60000`);
+  await importer.until('stderr', /waiting for the end of a slot migration/);
+  await say(low, `MIGRATE 127.0.0.1 ${ports[1]} {b}2 0 60000`);
+  for (const node of [high, low]) await say(node, `CLUSTER SETSLOT ${slot} NODE ${to}`);
+  await importer.until('stderr', /migration[^]*in sync/);
+  await high.incr('{b}1');
+  await finish(importer);
+});

@@ -2,20 +2,19 @@ import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import t from 'tap';
 import { KvorumError } from '../../src/base/errors/error.js';
+import { Checkpoint } from '../../src/cli/transfer/follow/checkpoint.js';
 import { Marker } from '../../src/cli/transfer/follow/marker.js';
-import type { Server } from '../cli/program.js';
 import { startValkeyServer } from '../fixtures/redis-server.js';
-import { arrived, AT_ONCE, inSync, moveFrom, say, sourceOf } from './following.js';
+import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
 
 t.test('it stops at a denied PSYNC, at keys of others, and at a command that fails', async (t) => {
   const [redis, url] = await sourceOf(t, startValkeyServer, [...AT_ONCE, '--enable-debug-command', 'local']);
-  const { client, follow } = await moveFrom(t, url);
-  const failure = async (importer: Server): Promise<string> => `${await importer.ended()} ${importer.stderr}`;
+  const { cli, client, follow } = await moveFrom(t, url);
   await client.put('mine', '1');
   await say(redis, 'SET a 1; ACL SETUSER default -psync');
   t.match(await failure(follow()), /^[1-9][^]*refuses PSYNC[^]*without --follow/);
   await say(redis, 'ACL SETUSER default +psync');
-  t.match(await failure(follow()), /^2[^]*has keys[^]*--overwrite/);
+  t.match(await failure(follow()), /^2[^]*has keys[^]*--overwrite[^]*cannot keep the cluster equal/);
   t.equal(await client.count(), 1, 'nothing was written');
   const importer = await inSync(follow('--overwrite'));
   t.equal(await client.get('mine'), null);
@@ -23,7 +22,7 @@ t.test('it stops at a denied PSYNC, at keys of others, and at a command that fai
   await redis.incr('a');
   t.match(await failure(importer), /^2[^]*INCR on the key a, which failed here/);
   t.match(await failure(follow()), /^2[^]*cannot be continued/);
-  await client.deleteRange({ prefix: 'kvorum:' });
+  t.match(await cli('import', '--finish'), { exit: 2, stderr: /parts of transactions may be missing/ });
   await client.delete('a');
   const again = await inSync(follow());
   await say(redis, 'DEBUG CHANGE-REPL-ID; CLIENT KILL TYPE replica');
@@ -80,6 +79,15 @@ t.test('a stream of Redis 6 has times to live, and a command that Kvorum lacks i
   replicas[0]?.write(encoded('JSON.SET doc $ 1'));
   t.equal(await importer.ended(), 2);
   t.match(importer.stderr, /JSON.SET on the key doc, which Kvorum lacks/);
+});
+
+t.test('an importer that was deposed while suspended has no lease for a load', async (t) => {
+  const { client } = await moveFrom(t, '');
+  const suspended = await Checkpoint.claim(client, true);
+  suspended[Symbol.dispose]();
+  using second = await Checkpoint.claim(client, true);
+  await second.checkLease();
+  await t.rejects(suspended.checkLease(), { message: /Another import/ });
 });
 
 t.test('a batch whose response is lost counts once, and that of a deposed importer never', async (t) => {

@@ -15,6 +15,8 @@ export interface Move {
   readonly cluster: Cluster;
   readonly client: KvorumClient;
   readonly follow: (...flags: string[]) => Server;
+  /** Runs a command of the CLI against the cluster. */
+  readonly cli: (...words: string[]) => ReturnType<typeof run>;
   /** Presses Ctrl-C, and compares both sides. */
   readonly finish: (importer: Server) => Promise<void>;
 }
@@ -36,11 +38,12 @@ export async function moveFrom(t: Test, url: string, replicas = 1, partitions = 
     t.match(await run(['import', ...args, '--verify']), { exit: 0, stdout: /equal, 0 differ/ });
     t.equal(await client.count({ prefix: 'kvorum:' }), 0, 'no marker is left');
   };
-  return { cluster, client, follow, finish };
+  return { cluster, client, follow, finish, cli: (...words) => run([...words, ...args.slice(1)]) };
 }
 
 export function connectTo(t: Test, url: string): Redis {
   const redis = new Redis(url);
+  redis.on('error', () => undefined);
   t.teardown(() => redis.disconnect());
   return redis;
 }
@@ -73,6 +76,10 @@ export async function say(redis: Redis, script: string): Promise<void> {
 export async function inSync(importer: Server): Promise<Server> {
   await importer.until('stderr', /in sync/);
   return importer;
+}
+
+export async function failure(importer: Server): Promise<string> {
+  return `${await importer.ended()} ${importer.stderr}`;
 }
 
 export async function arrived(client: KvorumClient, key: string): Promise<void> {

@@ -59,6 +59,14 @@ export const TOOL_ERRORS = {
     'never',
     'docs/moving-from-redis.md lists the causes, and what to do about each.',
   ),
+  follow_stopped: spec(
+    'The import cannot keep the cluster equal to Redis',
+    409,
+    'ERR',
+    2,
+    'never',
+    'docs/moving-from-redis.md says how to continue, start over or finish.',
+  ),
   mirror_target_changed: spec(
     'The target of a mirror does not hold what the mirror wrote',
     409,

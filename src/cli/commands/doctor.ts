@@ -6,6 +6,8 @@ import type { Status } from '../../client/status.js';
 import { findingsOf, type Examined, type Finding } from '../../observe/findings.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
+import { UNFINISHED } from '../transfer/follow/context.js';
+import { isUnfinished } from '../transfer/follow/marker.js';
 import { clientCommand, clientOf, nodesIn, wantsJson } from './client-command.js';
 
 const EXAMPLES = `
@@ -21,7 +23,7 @@ export function doctorCommand(): Command {
     .addHelpText('after', EXAMPLES)
     .action(async (_flags: unknown, command: Command) => {
       const examined = await Promise.all((await replicasOf(command)).map((replica) => examine(command, replica)));
-      const findings = findingsOf(examined);
+      const findings = [...findingsOf(examined), ...(await importFindings(command, examined))];
       if (wantsJson(command)) printJson({ replicas: examined.length, findings });
       else if (findings.length === 0) {
         process.stdout.write(`${examined.length} replica${examined.length === 1 ? '' : 's'}: nothing is wrong\n`);
@@ -30,6 +32,12 @@ export function doctorCommand(): Command {
       }
       if (findings.length > 0) process.exitCode = ERRORS.check_failed.exit;
     });
+}
+
+async function importFindings(command: Command, examined: readonly Examined[]): Promise<Finding[]> {
+  const node = examined.find(({ status }) => typeof status !== 'string')?.node ?? null;
+  if (node === null || !(await isUnfinished(clientOf(command, 5000, node)))) return [];
+  return [{ replica: 'cluster', finding: 'import_unfinished', detail: UNFINISHED }];
 }
 
 /** One row for each finding, with all replicas that have it. */

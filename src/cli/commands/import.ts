@@ -11,6 +11,7 @@ import { REDIS_SCHEME, SILENCE_MS } from '../transfer/address.js';
 import { clusterClock } from '../transfer/cluster-clock.js';
 import { compare } from '../transfer/comparison.js';
 import { Findings } from '../transfer/findings.js';
+import { UNFINISHED } from '../transfer/follow/context.js';
 import type { ImportContext, ImportSource } from '../transfer/import-source.js';
 import { Targets, type Target } from '../transfer/import-targets.js';
 import { withFiles } from '../transfer/input-file.js';
@@ -33,6 +34,7 @@ with a database, or --keyspace, takes one database into one keyspace. What does 
 
 --follow connects as a replica, loads the snapshot, and applies every later write exactly once. Stop the writers and press
 Ctrl-C: it catches up and exits with 0. Its databases must be empty at first; with --overwrite, it deletes all their keys.
+If Redis is gone before that, --finish keeps the copy and restores its expiries.
 
 JSON lines have the format of \`kvorum export\`, one key per line: {"key":"a","value":"1"}. "keyspace" and "expires_at_ms"
 are optional, and binary data goes into "key_base64" and "value_base64". A collection has "type" and "elements" in place
@@ -57,6 +59,7 @@ interface ImportFlags {
   readonly keyspace?: string;
   readonly timeout?: number;
   readonly dryRun?: boolean;
+  readonly finish?: boolean;
   readonly follow?: boolean;
   readonly verify?: boolean;
   readonly overwrite?: boolean;
@@ -70,7 +73,7 @@ interface Run extends ImportContext {
 /** `kvorum import`: writes keys through a running replica, as an ordinary client. */
 export function importCommand(): Command {
   return clientCommand('import', 'Import from Redis, its files or JSON lines into a running cluster', REQUEST_MS)
-    .argument('<source>', 'redis://host:port; an RDB file; an append-only file or directory; JSON lines; - for stdin')
+    .argument('[source]', 'redis://host:port; an RDB file; an append-only file or directory; JSON lines; - for stdin')
     .option('--keyspace <name>', 'target keyspace, overriding those named in the lines')
     .option('--overwrite', 'also replace keys in a keyspace whose database number follows only from its position')
     .option('--dry-run', 'write nothing, and report what would not fit')
@@ -86,8 +89,22 @@ export function importCommand(): Command {
         'keyspace',
       ]),
     )
+    .addOption(
+      new Option('--finish', 'end an interrupted --follow without its source').conflicts([
+        'dryRun',
+        'verify',
+        'keyspace',
+        'follow',
+      ]),
+    )
     .addHelpText('after', HELP)
-    .action(async (given: string, flags: ImportFlags, command: Command) => {
+    .action(async (given: string | undefined, flags: ImportFlags, command: Command) => {
+      if (flags.finish === true) {
+        if (given !== undefined) throw new KvorumError('usage', '--finish takes no source');
+        return await withRun(flags, command, (run) => finishing(flags, run));
+      }
+      if (given === undefined)
+        command.error("error: missing required argument 'source'", { code: 'commander.missingArgument' });
       const address = REDIS_SCHEME.test(given) ? redisAddress(given) : null;
       if (address === null && /^[a-z][a-z\d+]*:\/\//i.test(given)) {
         throw new KvorumError('usage', 'The source is a file, - for stdin, or an address with redis:// or rediss://');
@@ -135,7 +152,7 @@ async function following(address: RedisAddress, flags: ImportFlags, run: Run): P
   void drainWhenSignalled({
     reload: () => undefined,
     drain: () => Promise.resolve(finish.abort()),
-    stop: () => Promise.resolve(),
+    stop: () => Promise.resolve(run.progress.line(`warning: ${UNFINISHED}`)),
   });
   const options = {
     silenceMs: flags.timeout ?? SILENCE_MS,
@@ -148,6 +165,17 @@ async function following(address: RedisAddress, flags: ImportFlags, run: Run): P
   });
   if (wantsJson(run.command)) printJson({ commands, ...run.findings.document });
   else process.stdout.write(`caught up with the source, after ${commands} commands\n`);
+}
+
+async function finishing(flags: ImportFlags, run: Run): Promise<void> {
+  const { finishWithoutSource } = await import('../transfer/follow/finish.js');
+  const options = { silenceMs: SILENCE_MS, overwrite: flags.overwrite === true, finish: AbortSignal.abort() };
+  const finished = await finishWithoutSource({ ...run, ...options });
+  if (wantsJson(run.command)) printJson({ finished });
+  else
+    process.stdout.write(
+      finished ? 'finished without the source, whose last writes may be missing\n' : 'no import is unfinished\n',
+    );
 }
 
 async function fromFile(file: string, name: string, flags: ImportFlags, run: Run): Promise<void> {

@@ -14,6 +14,8 @@ const FRAME_BYTES_MIN = 32 * 1024;
 /** The time for which a write is retried, enough to outlast elections and restarts. */
 const RETRY_TIMEOUT_MS = 60_000;
 
+export type RestoringClient = Pick<KvorumClient, 'restoreItems'>;
+
 interface Frame {
   readonly keyspace: string;
   readonly body: Uint8Array;
@@ -26,7 +28,7 @@ interface Frame {
  * order. After a failure no further frame is begun.
  */
 export class FrameSender {
-  readonly #client: KvorumClient;
+  readonly #client: RestoringClient;
   readonly #onProgress: (keys: number) => void;
   readonly #queue: Frame[] = [];
   readonly #inFlight = new Map<Frame, Promise<void>>();
@@ -36,7 +38,7 @@ export class FrameSender {
   #keys = 0;
   #expired = 0;
 
-  constructor(client: KvorumClient, onProgress: (keys: number) => void) {
+  constructor(client: RestoringClient, onProgress: (keys: number) => void) {
     this.#client = client;
     this.#onProgress = onProgress;
   }

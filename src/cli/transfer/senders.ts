@@ -2,10 +2,9 @@ import { randomInt } from 'node:crypto';
 import { ITEMS_BYTES } from '../../backup/frames.js';
 import { beginsKey, ItemWriter, type BackupItem } from '../../backup/items.js';
 import type { RestoredItems } from '../../client/admin.js';
-import type { KvorumClient } from '../../client/client.js';
 import { abandoning, LOAD_ID_MAX } from '../../commands/chunks.js';
 import { isWhole, type CollectionChunk } from '../../kv/collections/chunk.js';
-import { FrameSender } from './frame-sender.js';
+import { FrameSender, type RestoringClient } from './frame-sender.js';
 
 /** Bound on the keys tracked to keep writes to the same key in order. */
 const REMEMBERED_KEYS = 100_000;
@@ -40,7 +39,7 @@ export class ItemSender {
   readonly #waiting = new Set<string>();
   #load: Load | null = null;
 
-  constructor(client: KvorumClient, onProgress: (keys: number) => void) {
+  constructor(client: RestoringClient, onProgress: (keys: number) => void) {
     this.#frames = new FrameSender(client, onProgress);
   }
 

@@ -1,16 +1,19 @@
 /** Turns the replication stream of one master into writes of the cluster's partitions. */
+import { Buffer } from 'node:buffer';
 import { isKvorumError } from '../../../base/errors/error.js';
+import { hashSlot } from '../../../base/hash-slot.js';
 import { stringOf, wordOf } from '../../../commands/arguments.js';
 import { CALLS, hasArity, keysOf } from '../../../commands/table.js';
-import type { KeyString } from '../../../kv/types.js';
 import { databaseOf, keysOfUnknown, WITHOUT_EFFECT, withoutTrimLimit } from '../redis-files/aof-replay.js';
 import type { Checkpoint } from './checkpoint.js';
 import { StartOver, type FollowContext, type Position } from './context.js';
 import { keyBytes, type Database, type Databases } from './databases.js';
 import { heldCommand } from './held-expiries.js';
-import { cannotApply, type Origin } from './lane.js';
+import { writeJournal } from './journal.js';
+import { cannotApply, type Origin, type Write } from './lane.js';
 import { changeLibraries, libraryChangeOf } from './libraries.js';
 import type { Stream } from './master-link.js';
+import { slotsOfMaster } from './source.js';
 import type { StreamCommand } from './spool.js';
 
 /** A batch ends at the first boundary of a transaction beyond these. */
@@ -25,6 +28,7 @@ const SPLIT: ReadonlyMap<string, readonly [name: string, width: number]> = new M
 ]);
 /** The commands that carry a value to another key or database, with its expiries. */
 const CARRYING: ReadonlySet<string> = new Set(['rename', 'renamenx', 'copy', 'move']);
+const MIGRATING: ReadonlySet<string> = new Set(['restore-asking', 'cluster', 'trimslots']);
 
 type Words = readonly Uint8Array[];
 
@@ -33,8 +37,6 @@ export interface ApplierContext extends FollowContext {
   readonly databases: Databases;
   /** The master's index in the checkpoint. */
   readonly master: number;
-  /** Whether a key is in the master's slots. */
-  readonly serves: (key: KeyString) => boolean;
 }
 
 export class Applier {
@@ -47,6 +49,7 @@ export class Applier {
   #arrivalMs: number;
   /** The commands since a MULTI whose EXEC has not arrived. */
   #transaction: StreamCommand[] = [];
+  readonly #transits: (readonly [Database, key: string])[] = [];
 
   constructor(stream: Stream, context: ApplierContext) {
     this.#stream = stream;
@@ -68,19 +71,36 @@ export class Applier {
 
   /** Applies one batch. Returns false if no whole command or transaction was waiting. */
   async step(): Promise<boolean> {
-    const [offset, commands] = [this.#offset, this.commands];
-    while (this.#offset - offset < BATCH.bytes && this.commands - commands < BATCH.commands) {
+    const batch: StreamCommand[] = [];
+    while (batch.length < BATCH.commands && (batch.at(-1)?.offset ?? 0) - this.#offset < BATCH.bytes) {
       const unit = this.#nextUnit();
       if (unit === null) break;
-      for (const command of unit) {
-        await this.#apply(command);
-        this.#offset = command.offset;
-        this.#arrivalMs = command.arrivalMs;
-      }
+      for (const command of unit) batch.push(command);
     }
-    if (this.#offset === offset) return false;
-    await this.#flush();
+    const last = batch.at(-1);
+    if (last === undefined) return false;
+    const { checkpoint, master } = this.#context;
+    const bytes = Buffer.concat(batch.map(({ encoded }) => encoded));
+    await writeJournal(this.#context, checkpoint, { master, endOffset: last.offset, arrivalMs: last.arrivalMs }, bytes);
+    await this.#applyAll(batch);
     return true;
+  }
+
+  /** Applies a stream that comes from the journal. */
+  async redo(): Promise<void> {
+    const batch: StreamCommand[] = [];
+    for (let command = this.#stream.spool.next(); command !== null; command = this.#stream.spool.next())
+      batch.push(command);
+    await this.#applyAll(batch);
+  }
+
+  async #applyAll(batch: readonly StreamCommand[]): Promise<void> {
+    for (const command of batch) {
+      await this.#apply(command);
+      this.#offset = command.offset;
+      this.#arrivalMs = command.arrivalMs;
+    }
+    await this.#flush();
   }
 
   #nextUnit(): readonly StreamCommand[] | null {
@@ -94,9 +114,10 @@ export class Applier {
   }
 
   async #flush(): Promise<void> {
-    const { checkpoint, databases, findings, master } = this.#context;
-    if (!(await databases.flush()))
-      findings.warn('a transaction or batch exceeded one request, and was applied in parts');
+    const { checkpoint, databases, master } = this.#context;
+    await databases.flush();
+    for (const [database, key] of this.#transits.splice(0)) database.add({ key, command: ['DEL', key] });
+    await databases.flush();
     checkpoint.note({ positions: checkpoint.state.positions?.with(master, this.position) ?? null });
   }
 
@@ -118,7 +139,7 @@ export class Applier {
     this.commands++;
     if (name === 'swapdb') throw new StartOver('the source ran SWAPDB');
     // The RESTORE and the DEL of a migrating key come in two streams, between which there is no order.
-    if (name === 'restore-asking') throw new StartOver('slots of the Redis Cluster are moving');
+    if (MIGRATING.has(name)) throw new StartOver('slots of the Redis Cluster are moving');
     if (name === 'eval' || name === 'evalsha') {
       const why = 'as a script and not as its effects: set lua-replicate-commands to yes there';
       throw cannotApply(name, args.slice(2, 3).map(stringOf)[0], why);
@@ -129,15 +150,16 @@ export class Applier {
       return await this.#alone(offset, () => this.#empty(name === 'flushall'));
     const database = databases.open.get(this.#selected) ?? (await databases.get(this.#selected));
     if (CARRYING.has(name)) return await this.#carry(database, name, args, { master, offset });
-    const holding = { arrivalMs, index: database.held, untilMs: checkpoint.state.heldUntilMs };
+    const holding = { arrivalMs, index: database.expiring, untilMs: checkpoint.state.heldUntilMs };
     const given = name === 'xadd' || name === 'xtrim' ? withoutTrimLimit(args) : args;
     route(database, ...heldCommand(name, given, holding), { master, offset });
   }
 
   async #empty(isAll: boolean): Promise<void> {
-    const { databases, serves } = this.#context;
+    const { checkpoint, databases, master } = this.#context;
+    const isOwn = slotsOfMaster(checkpoint.state.layout, master);
     for (const [number, database] of databases.open)
-      if (isAll || number === this.#selected) await database.empty(serves);
+      if (isAll || number === this.#selected) await database.empty((key) => isOwn(hashSlot(key)));
   }
 
   /** The master replicates these commands only if they succeeded, so their conditions need no check. */
@@ -145,26 +167,30 @@ export class Applier {
     const numberAt = name === 'move' ? 1 : args.findLastIndex((word, at) => at >= 2 && wordOf(word) === 'db') + 1;
     const to = numberAt === 0 ? from : await this.#context.databases.get(databaseOf(args[numberAt]));
     const [source, key] = [stringOf(args[0]), stringOf(args[name === 'move' ? 0 : 1])];
-    for (const kind of ['keys', 'hashes'] as const) if (from.held[kind].has(source)) to.held[kind].add(key);
+    const [expiresAtMs, hasFields] = [from.expiring.keys.get(source), from.expiring.hashes.has(source)];
+    if (name !== 'copy') from.forget(source);
+    if (expiresAtMs !== undefined) to.expiring.keys.set(key, expiresAtMs);
+    if (hasFields) to.expiring.hashes.add(key);
     if (from.laneOf(source) === to.laneOf(key)) {
       const keys = args.slice(0, 2);
       return to.add({ key, origin, command: name === 'copy' ? [name, ...keys, 'REPLACE'] : [name, ...keys] });
     }
-    await this.#flush();
-    const [dump, atMs] = await from.read([
-      ['DUMP', keyBytes(source)],
-      ['PEXPIRETIME', keyBytes(source)],
-    ]);
-    if (isKvorumError(dump)) throw cannotApply(name, source, `which failed here with "${dump.message}"`);
-    if (typeof dump === 'string' || dump instanceof Uint8Array)
-      to.add({
-        key,
-        origin,
-        command: ['RESTORE', keyBytes(key), Math.max(0, Number(atMs)), dump, 'REPLACE', 'ABSTTL'],
-      });
-    // The destination commits before the source changes again, so a restart either reads the same value or skips it.
-    await to.flush();
-    if (name !== 'copy') from.add({ key: source, origin, command: ['DEL', keyBytes(source)] });
+    // The transit key keeps the value until the destination has committed, while the source's partition goes on.
+    const after = from.laneOf(source);
+    const transit = after.transitKey(origin);
+    after.add({ key: source, origin, command: [name === 'copy' ? name : 'rename', keyBytes(source), transit] });
+    this.#transits.push([from, transit]);
+    const read = async (): Promise<Write> => {
+      const [dump, atMs] = await from.read([
+        ['DUMP', transit],
+        ['PEXPIRETIME', transit],
+      ]);
+      if (isKvorumError(dump)) throw cannotApply(name, source, `which failed here with "${dump.message}"`);
+      if (typeof dump !== 'string' && !(dump instanceof Uint8Array))
+        throw cannotApply(name, source, 'which the cluster lacks');
+      return { key, origin, command: ['RESTORE', keyBytes(key), Math.max(0, Number(atMs)), dump, 'REPLACE', 'ABSTTL'] };
+    };
+    to.laneOf(key).add({ origin, after, read });
   }
 }
 
@@ -175,9 +201,7 @@ function route(database: Database, name: string, args: Words, origin: Origin): v
   const [key] = keys;
   if (key === undefined) throw cannotApply(name, keysOfUnknown(name, args).map(stringOf)[0], 'which Kvorum lacks');
   const lane = database.laneOf(key);
-  // A replayed DEL says nothing about the key's present expiry.
-  if (name === 'del' || name === 'unlink')
-    for (const each of keys) if (!database.laneOf(each).hasApplied(origin)) database.forget(each);
+  if (name === 'del' || name === 'unlink') for (const each of keys) database.forget(each);
   if (keys.every((each) => database.laneOf(each) === lane)) return lane.add({ key, origin, command: [name, ...args] });
   const split = SPLIT.get(name);
   if (split === undefined) throw cannotApply(name, key, 'with keys of several partitions: give them a common {tag}');

@@ -5,6 +5,11 @@ import type { ImportContext } from '../import-source.js';
 /** The time for which a request to the cluster is retried, enough to outlast elections and restarts. */
 export const RETRY_MS = 120_000;
 
+export const CHOICES =
+  "Add --overwrite to delete the cluster's copy and start over, or keep the copy with `kvorum import --finish`";
+export const UNFINISHED =
+  'An import --follow has not finished, so some keys do not expire. Let it catch up and exit, or run `kvorum import --finish` if Redis is gone';
+
 export interface FollowContext extends ImportContext {
   /** A client of the default keyspace. */
   readonly client: KvorumClient;
@@ -25,6 +30,8 @@ export interface Position {
 /** Thrown when only a new snapshot can make the cluster equal to the source. The message gives the reason. */
 export class StartOver extends Error {}
 
+export class OtherHistory extends KvorumError {}
+
 /**
  * The error for a source with another history. It may have restarted empty, leaving the only copy in the cluster, so
  * `--overwrite` covers only a change that precedes the importer's start.
@@ -32,8 +39,5 @@ export class StartOver extends Error {}
 export function otherHistory(name: string, mayStartOver: boolean): Error {
   const reason = `${name} has another replication id, as after a restart or failover`;
   if (mayStartOver) return new StartOver(reason);
-  return new KvorumError(
-    'usage',
-    `${reason}. Check its data, and run again with --overwrite to delete the cluster's copy and start over`,
-  );
+  return new OtherHistory('follow_stopped', `${reason}. Check its data. ${CHOICES}`);
 }

@@ -10,9 +10,9 @@ import { stringOf } from '../../../commands/arguments.js';
 import type { KeyString } from '../../../kv/types.js';
 import { withRetries } from '../retries.js';
 import type { Checkpoint } from './checkpoint.js';
-import { RETRY_MS, StartOver, type FollowContext } from './context.js';
+import { RETRY_MS, type FollowContext } from './context.js';
 import { Lane, type Offsets, type Write } from './lane.js';
-import { Marker, MARKER_PREFIX, type Replies } from './marker.js';
+import { Marker, MARKER_PREFIX, unmarkedRevisions, type Replies } from './marker.js';
 
 /** The keys of one hash slot range that a seeded hash is all but certain to scatter. */
 const PROBE_KEYS = 32;
@@ -29,12 +29,16 @@ function tagsIn(partition: number, partitions: number, count: number): string[] 
   return tags;
 }
 
+async function flushAll(lanes: readonly Lane[]): Promise<void> {
+  while (!lanes.every(({ isFlushed }) => isFlushed)) await Promise.all(lanes.map((lane) => lane.flush()));
+}
+
 export class Database {
   readonly client: KvorumClient;
   readonly view: KeyspaceView;
   readonly lanes: Lane[] = [];
-  /** Supersets of the keys with a held expiry, and of the hashes with held expiries of fields. */
-  readonly held = { keys: new Set<KeyString>(), hashes: new Set<KeyString>() } as const;
+  /** Supersets of the expiring keys, with their true expiries, and of the hashes with expiring fields. */
+  readonly expiring = { keys: new Map<KeyString, number>(), hashes: new Set<KeyString>() } as const;
 
   constructor(client: KvorumClient, view: KeyspaceView) {
     this.client = client;
@@ -56,9 +60,21 @@ export class Database {
     return groups.filter(({ length }) => length > 0);
   }
 
-  /** Returns whether each partition took its writes in one log entry. */
-  async flush(): Promise<boolean> {
-    return (await Promise.all(this.lanes.map((lane) => lane.flush()))).every((entries) => entries <= 1);
+  async flush(): Promise<void> {
+    await flushAll(this.lanes);
+  }
+
+  /** For each partition, a count that changes with every write but those of the lanes and the checkpoint. */
+  unmarkedRevisions(): Promise<number[]> {
+    const { client, view } = this;
+    const keys = this.lanes.map((_, partition) => `${MARKER_PREFIX}${tagsIn(partition, view.partitions, 1).join('')}`);
+    if (view.default) keys.push(MARKER_PREFIX);
+    return Promise.all(this.byPartition(keys, (key) => key).map((group) => unmarkedRevisions(client, group)));
+  }
+
+  /** Deletes the markers, and what an interrupted batch or a split has left. */
+  async removeMarkers(): Promise<void> {
+    await withRetries(RETRY_MS, () => this.client.deleteRange({ prefix: `${MARKER_PREFIX}{` }));
   }
 
   /** Runs reads of one partition through its log. */
@@ -89,8 +105,8 @@ export class Database {
   }
 
   forget(key: KeyString): void {
-    this.held.keys.delete(key);
-    this.held.hashes.delete(key);
+    this.expiring.keys.delete(key);
+    this.expiring.hashes.delete(key);
   }
 }
 
@@ -106,35 +122,43 @@ export class Databases implements Disposable {
 
   /** Opens the databases of the checkpoint. */
   async reopen(): Promise<void> {
-    for (const number of Object.keys(this.#checkpoint.state.partitions)) await this.get(Number(number));
+    for (const number of Object.keys(this.#checkpoint.state.databases)) await this.get(Number(number));
   }
 
-  /** Returns a database. The first call claims it, and empties it unless the import resumes there. */
+  /** Returns a database. The first call claims it, and empties it unless the checkpoint has it. */
   async get(number: number): Promise<Database> {
     const known = this.open.get(number);
     if (known !== undefined) return known;
     const database = await this.#connect(number);
-    const { partitions: owned, positions } = this.#checkpoint.state;
-    const { keyspace, partitions } = database.view;
-    const resumes = positions !== null && number in owned;
-    if (resumes && owned[number] !== partitions) throw new StartOver(`keyspace ${keyspace} has been split`);
-    if (!(number in owned)) await this.#checkUsable(database);
+    const { databases } = this.#checkpoint.state;
+    const { partitions } = database.view;
+    const isOwned = number in databases;
+    if (!isOwned) await this.#checkUsable(database);
     for (let partition = 0; partition < partitions; partition++) {
       const marker = new Marker<Offsets>(database.client, tagsIn(partition, partitions, 1).join(''));
-      if (resumes && (await marker.read()) === null) throw new StartOver(`keyspace ${keyspace} has lost its offset`);
-      database.lanes.push(await Lane.claim(marker, this.#checkpoint, resumes));
+      database.lanes.push(await Lane.claim(marker, this.#checkpoint, isOwned));
     }
-    if (!resumes) await database.empty();
-    await this.#checkpoint.save({ partitions: { ...owned, [number]: partitions } });
+    if (isOwned) return database;
+    if (this.#context.overwrite) await database.empty();
+    await this.#checkpoint.save({ databases: { ...databases, [number]: await database.unmarkedRevisions() } });
     return database;
+  }
+
+  /** Says which database has changed other than by the stream; null if none has. */
+  async foreignChange(): Promise<string | null> {
+    for (const [number, database] of this.open) {
+      if ((await database.unmarkedRevisions()).join() !== this.#checkpoint.state.databases[number]?.join())
+        return `Keyspace ${database.view.keyspace} was changed by another client, an expiry, an eviction or a split`;
+    }
+    return null;
   }
 
   async #connect(number: number): Promise<Database> {
     const { client, progress, targets } = this.#context;
     const target = (await targets.byNumber([number])).get(number);
     if (target?.hasLeader !== true)
-      throw new KvorumError('usage', `--follow needs a raft or semisync keyspace as database ${number}`);
-    for (const line of targets.planOf(target)) progress.line(line);
+      throw new KvorumError('follow_stopped', `--follow needs a raft or semisync keyspace as database ${number}`);
+    if (!(number in this.#checkpoint.state.databases)) for (const line of targets.planOf(target)) progress.line(line);
     const view = await withRetries(RETRY_MS, () => target.open(client));
     const database = new Database(targets.connect(view.keyspace), view);
     this.open.set(number, database);
@@ -145,21 +169,20 @@ export class Databases implements Disposable {
     const { keyspace, partitions } = database.view;
     await database.read(tagsIn(0, partitions, PROBE_KEYS).map((key) => ['EXISTS', key])).catch((error: unknown) => {
       if (!isKvorumError(error) || error.code !== 'crosses_partitions') throw error;
-      throw new KvorumError('usage', `--follow cannot write to keyspace ${keyspace}, which has a hashSeed`);
+      throw new KvorumError('follow_stopped', `--follow cannot write to keyspace ${keyspace}, which has a hashSeed`);
     });
     if (this.#context.overwrite) return;
     for await (const { length } of database.keys()) {
       if (length > 0)
         throw new KvorumError(
-          'usage',
+          'follow_stopped',
           `Keyspace ${keyspace} has keys. --follow makes it equal to the source: add --overwrite to delete them`,
         );
     }
   }
 
-  /** Returns whether each partition took its writes in one log entry. */
-  async flush(): Promise<boolean> {
-    return (await Promise.all([...this.open.values()].map((database) => database.flush()))).every(Boolean);
+  async flush(): Promise<void> {
+    await flushAll([...this.open.values()].flatMap(({ lanes }) => lanes));
   }
 
   [Symbol.dispose](): void {

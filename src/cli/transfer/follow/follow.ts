@@ -3,99 +3,90 @@ import { fstatSync } from 'node:fs';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { assertDefined } from '../../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
-import { HASH_SLOTS, hashSlot } from '../../../base/hash-slot.js';
+import { STAGING_PREFIX } from '../../../commands/chunks.js';
 import { CollectionSupport } from '../collection-support.js';
+import type { RestoringClient } from '../frame-sender.js';
 import type { ImportSource } from '../import-source.js';
 import { barText, bytesText } from '../progress.js';
 import { RedisFiles } from '../redis-files/file-source.js';
 import { layoutOf, mastersOf } from '../redis-source.js';
-import { RedisConnection, type RedisAddress, type SlotRange } from '../redis.js';
+import type { RedisAddress, SlotRange } from '../redis.js';
 import { withRetries } from '../retries.js';
 import { ItemSender } from '../senders.js';
 import { Applier } from './applier.js';
 import { Checkpoint } from './checkpoint.js';
-import { otherHistory, RETRY_MS, StartOver, type FollowContext } from './context.js';
+import {
+  CHOICES,
+  OtherHistory,
+  otherHistory,
+  RETRY_MS,
+  StartOver,
+  UNFINISHED,
+  type FollowContext,
+  type Position,
+} from './context.js';
 import { Databases } from './databases.js';
-import { heldRecords, holdUntil, release } from './held-expiries.js';
+import { handOver } from './finish.js';
+import { expiringIn, heldRecords, holdLimit, moveHold, reindex } from './held-expiries.js';
+import { readJournal } from './journal.js';
 import { changeLibraries } from './libraries.js';
-import { MasterLink } from './master-link.js';
+import { MasterLink, type Stream } from './master-link.js';
+import { isUnfinished } from './marker.js';
+import { ask, askOnce, checkPatience, isMigrating, settledSlots, slotsOf } from './source.js';
 
 /** The feature level from which every replica checks the conditions of `POST /commands`. */
 const FOLLOW_LEVEL = 4;
 const IDLE_MS = 5;
-const LAYOUT_CHECK_MS = 5000;
+const CHECK_MS = 5000;
 /** The horizon of held expiries must outlast a load or a scan, so it grows by a second per MB of snapshot. */
 const HORIZON = { minMs: 15 * 60_000, bytesPerMs: 1000 } as const;
+/** The share of the horizon that is held however many keys expire in it. */
+const HELD_SHARE_MIN = 1 / 15;
 /** Covers the error of the importer's estimate of the cluster time. */
 const CLOCK_MARGIN_MS = 10_000;
-
-async function asking<Result>(
-  address: RedisAddress,
-  { silenceMs }: FollowContext,
-  ask: (redis: RedisConnection) => Promise<Result>,
-): Promise<Result> {
-  const redis = await RedisConnection.open(address, silenceMs);
-  return await ask(redis).finally(() => redis.close());
-}
-
-/** Returns the slots of a Redis Cluster, or null for a single master. */
-async function slotsOf(redis: RedisConnection): Promise<readonly SlotRange[] | null> {
-  const [info, slots] = [await redis.info(), await redis.slots()];
-  if (!info.has('master_repl_offset'))
-    throw new KvorumError(
-      'external_refused',
-      `${redis.name} does not tell its offset: allow INFO, or stop the writers and import without --follow`,
-    );
-  if (slots === null && info.get('role') !== 'master')
-    throw new KvorumError('usage', `${redis.name} is a replica, whose offset may lag: follow its master`);
-  if (slots !== null && slots.reduce((sum, { first, last }) => sum + last - first + 1, 0) < HASH_SLOTS)
-    throw new KvorumError(
-      'external_unavailable',
-      `${redis.name} is a Redis Cluster in which some slots have no master`,
-    );
-  return slots;
-}
 
 /** Follows until `finish` is signalled and the cluster has caught up. Returns the commands since the snapshot or restart. */
 export async function follow(address: RedisAddress, context: FollowContext): Promise<number> {
   const { client, progress, targets } = context;
   if (!targets.chosen(0).hasLeader || (await CollectionSupport.of(client)).level < FOLLOW_LEVEL)
     throw new KvorumError(
-      'usage',
+      'follow_stopped',
       '--follow needs a raft or semisync default keyspace, and 0.5 or later on every replica',
     );
-  let slots = await asking(address, context, slotsOf);
-  using checkpoint = await Checkpoint.claim(client);
-  const { layout, partitions, positions } = checkpoint.state;
+  let slots = await askOnce(address, context.silenceMs, slotsOf).catch(async (error: unknown) => {
+    if (await isUnfinished(client)) context.findings.warn(UNFINISHED);
+    throw error;
+  });
+  using checkpoint = await Checkpoint.claim(client, true);
+  const { databases, layout, positions } = checkpoint.state;
+  let resumes = positions !== null && layout === layoutOf(slots);
   // Without an offset to continue from, nothing shows that the earlier run had this source.
-  if ((positions === null || layout !== layoutOf(slots)) && Object.keys(partitions).length > 0 && !context.overwrite)
-    throw new KvorumError(
-      'usage',
-      'An earlier --follow cannot be continued: add --overwrite to empty its databases and start over',
-    );
-  if (!checkpoint.isNew && positions === null) progress.line('starting over: the last run left no offset');
-  for (;;) {
+  if (!resumes && Object.keys(databases).length > 0 && !context.overwrite)
+    throw new KvorumError('follow_stopped', `An earlier --follow cannot be continued. ${CHOICES}`);
+  if (!resumes && !checkpoint.isNew) progress.line('starting over: the last run left no offset for this source');
+  for (; ; resumes = false) {
     try {
+      if (!resumes) slots = await settledSlots(address, context);
       using attempt = new Attempt(address, slots, checkpoint, context);
-      return await attempt.run();
+      return await attempt.run(resumes);
     } catch (error) {
       if (!(error instanceof StartOver)) {
-        await recordFailure(checkpoint, error);
+        await recordFailure(checkpoint, error, context);
         throw error;
       }
-      progress.line(`starting over: ${error.message}`);
-      await checkpoint.save({ positions: null });
-      slots = await withRetries(RETRY_MS, () => asking(address, context, slotsOf));
+      progress.line(`starting over: ${error.message}; a new snapshot will replace the cluster's copy`);
     }
   }
 }
 
 /** Removes the checkpoint of a run that wrote nothing, and prevents a resumption behind a command that failed. */
-async function recordFailure(checkpoint: Checkpoint, error: unknown): Promise<void> {
-  const { libraries, partitions } = checkpoint.state;
-  if (Object.keys(partitions).length + libraries.length === 0) await checkpoint.remove();
-  else if (isKvorumError(error) && ['data_left_out', 'bad_request'].includes(error.code))
-    await checkpoint.save({ positions: null });
+async function recordFailure(checkpoint: Checkpoint, error: unknown, { findings }: FollowContext): Promise<void> {
+  const { databases, libraries } = checkpoint.state;
+  const code = isKvorumError(error) ? error.code : 'internal';
+  if (code === 'check_failed') return;
+  if (Object.keys(databases).length + libraries.length === 0) return await checkpoint.remove();
+  findings.warn(UNFINISHED);
+  if (code === 'data_left_out' || code === 'bad_request') await checkpoint.save({ positions: null });
 }
 
 /** One pass from a snapshot or a checkpoint to the end, or to StartOver. */
@@ -105,7 +96,8 @@ class Attempt implements Disposable {
   readonly #checkpoint: Checkpoint;
   readonly #context: FollowContext;
   readonly #databases: Databases;
-  readonly #links: readonly MasterLink[];
+  #links: readonly MasterLink[] = [];
+  #holdMovedMs = -Infinity;
 
   constructor(
     address: RedisAddress,
@@ -113,46 +105,75 @@ class Attempt implements Disposable {
     checkpoint: Checkpoint,
     context: FollowContext,
   ) {
-    const { layout, positions } = checkpoint.state;
-    if (positions !== null && layout !== layoutOf(slots)) throw new StartOver('the source has other masters or slots');
     this.#address = address;
     this.#slots = slots;
     this.#checkpoint = checkpoint;
     this.#context = context;
     this.#databases = new Databases(context, checkpoint);
-    this.#links = (slots === null ? [address] : mastersOf(slots)).map(
-      (master, at) => new MasterLink(master, positions?.[at], context),
-    );
   }
 
-  async run(): Promise<number> {
-    const { findings, progress } = this.#context;
-    while (this.#links.some(({ stream }) => stream === null)) {
-      this.#check();
-      progress.show(() => `waiting for the source: ${bytesText(this.#snapshotBytes)} of its snapshot`);
-      await sleep(IDLE_MS);
+  async run(resumes: boolean): Promise<number> {
+    const [checkpoint, databases] = [this.#checkpoint, this.#databases];
+    await databases.reopen();
+    await (resumes ? this.#resume() : this.#load());
+    const appliers = this.#links.map(({ stream }, master) =>
+      this.#applierOf(assertDefined(stream, 'the link is synchronized'), master),
+    );
+    try {
+      await this.#stream(appliers);
+      await this.#catchUp(appliers);
+    } catch (error) {
+      // The spool may hold the only copy of the last writes.
+      if (error instanceof OtherHistory || (isKvorumError(error) && error.code.startsWith('external_'))) {
+        for (const link of this.#links) link.disconnect();
+        while (await this.#apply(appliers));
+        await checkpoint.save();
+      }
+      throw error;
     }
-    const { positions } = this.#checkpoint.state;
-    if (positions === null) await this.#load();
-    else {
-      await this.#databases.reopen();
-      await this.#extendHold();
-      progress.line(`continuing from offset ${positions.map(({ offset }) => offset).join(', ')}`);
-    }
-    const appliers = this.#links.map((link, master) => this.#applierOf(link, master));
-    await this.#stream(appliers);
-    await this.#catchUp(appliers);
+    const change = await databases.foreignChange();
     // Once keys expire by the cluster's clock, the stream no longer applies to them.
-    await this.#checkpoint.save({ positions: null });
-    const databases = [...this.#databases.open.values()];
-    await Promise.all(databases.map(release));
-    if (positions !== null || databases.some(({ lanes }) => lanes.some((lane) => lane.hasLostReplies)))
-      findings.warn(
+    await checkpoint.save({ positions: null, isCaughtUp: true });
+    await handOver(checkpoint, databases, checkpoint.state.heldUntilMs);
+    if (resumes || [...databases.open.values()].some(({ lanes }) => lanes.some((lane) => lane.hasLostReplies)))
+      this.#context.findings.warn(
         'the replies to a batch may have been lost in an interruption: only --verify would reveal a command that failed in it',
       );
-    await Promise.all(databases.flatMap(({ lanes }) => lanes.map((lane) => lane.removeMarker())));
-    await this.#checkpoint.remove();
+    if (change !== null)
+      throw new KvorumError('check_failed', `${change}. The import has finished: run --verify before you switch`);
     return appliers.reduce((sum, { commands }) => sum + commands, 0);
+  }
+
+  async #connect(positions: readonly Position[] | null): Promise<void> {
+    const masters = this.#slots === null ? [this.#address] : mastersOf(this.#slots);
+    this.#links = masters.map((master, at) => new MasterLink(master, positions?.[at], this.#context));
+    let [bytes, sinceMs] = [0, performance.now()];
+    while (this.#links.some(({ stream }) => stream === null)) {
+      this.#check();
+      if (bytes !== this.#snapshotBytes) [bytes, sinceMs] = [this.#snapshotBytes, performance.now()];
+      checkPatience(this.#context, sinceMs);
+      this.#context.progress.show(() => `waiting for the source: ${bytesText(this.#snapshotBytes)} of its snapshot`);
+      await sleep(IDLE_MS);
+    }
+  }
+
+  /** Returns a change that the importer has not made, which only `--overwrite` may discard. */
+  async #discardableChange(): Promise<string | null> {
+    const change = await this.#databases.foreignChange();
+    if (change !== null && !this.#context.overwrite) throw new KvorumError('follow_stopped', `${change}. ${CHOICES}`);
+    return change;
+  }
+
+  async #resume(): Promise<void> {
+    const change = await this.#discardableChange();
+    if (change !== null) throw new StartOver(change);
+    using journal = await readJournal(this.#context, this.#checkpoint);
+    if (journal !== null) await this.#applierOf(journal, journal.master).redo();
+    const { heldUntilMs, positions } = this.#checkpoint.state;
+    await this.#connect(positions);
+    this.#context.progress.line('scanning the cluster for keys that expire');
+    for (const database of this.#databases.open.values()) await reindex(database, heldUntilMs);
+    this.#context.progress.line(`continuing from offset ${(positions ?? []).map(({ offset }) => offset).join(', ')}`);
   }
 
   get #snapshotBytes(): number {
@@ -164,17 +185,37 @@ class Attempt implements Disposable {
     for (const link of this.#links) link.check();
   }
 
-  #applierOf({ address, stream }: MasterLink, master: number): Applier {
-    const own = this.#slots?.filter((range) => range.master.url.host === address.url.host);
-    const serves = (key: string): boolean => {
-      const slot = hashSlot(key);
-      return own?.some(({ first, last }) => first <= slot && slot <= last) ?? true;
-    };
-    const context = { ...this.#context, checkpoint: this.#checkpoint, databases: this.#databases, master, serves };
-    return new Applier(assertDefined(stream, 'the link is synchronized'), context);
+  #applierOf(stream: Stream, master: number): Applier {
+    return new Applier(stream, { ...this.#context, checkpoint: this.#checkpoint, databases: this.#databases, master });
+  }
+
+  /** Empties the importer's databases, which keep the earlier copy until all snapshots have arrived. */
+  async #discardCopy(): Promise<void> {
+    await this.#discardableChange();
+    await this.#checkpoint.save({ positions: null, batch: null, isCaughtUp: false, isConflictReported: false });
+    for (const database of this.#databases.open.values()) {
+      for (const lane of database.lanes) await lane.reset();
+      await database.empty();
+    }
+  }
+
+  /** Records the revisions after a load. A load takes an unknown number of them, so only a count shows keys of others. */
+  async #adopt(loadedKeys: number): Promise<void> {
+    const databases: Record<number, number[]> = {};
+    let keys = 0;
+    for (const [number, database] of this.#databases.open) {
+      databases[number] = await database.unmarkedRevisions();
+      keys += await withRetries(RETRY_MS, () => database.client.count());
+      keys -= await withRetries(RETRY_MS, () => database.client.count({ prefix: STAGING_PREFIX }));
+    }
+    if (keys > loadedKeys) throw new KvorumError('follow_stopped', `Another client wrote during the load. ${CHOICES}`);
+    this.#checkpoint.note({ databases });
   }
 
   async #load(): Promise<void> {
+    await this.#connect(null);
+    if (await isMigrating(this.#slots, this.#context)) throw new StartOver('slots of the Redis Cluster are moving');
+    await this.#checkLayout();
     const { client, findings, nowMs, progress } = this.#context;
     const [checkpoint, databases] = [this.#checkpoint, this.#databases];
     const horizonMs = Math.max(checkpoint.state.horizonMs, HORIZON.minMs + this.#snapshotBytes / HORIZON.bytesPerMs);
@@ -185,9 +226,13 @@ class Attempt implements Disposable {
       const file = assertDefined(snapshot, 'a full synchronization has a snapshot');
       sources.push(await files.sourceOfSnapshot(file, (records) => heldRecords(records, databases.open, heldUntilMs)));
     }
-    await databases.reopen();
+    await this.#discardCopy();
     for (const { database } of sources.flatMap(({ targets }) => targets)) await databases.get(database ?? 0);
-    const sender = new ItemSender(client, () => undefined);
+    const restoreItems: RestoringClient['restoreItems'] = async (...args) => {
+      await checkpoint.checkLease();
+      return await client.restoreItems(...args);
+    };
+    const sender = new ItemSender({ restoreItems }, () => undefined);
     for (const [at, source] of sources.entries()) {
       for await (const { done, items, target } of source.pages()) {
         // A failed link is noticed only after the load: no frame may be in flight when the import starts over.
@@ -198,6 +243,7 @@ class Attempt implements Disposable {
     }
     const { keys } = await sender.finish();
     findings.check('--follow takes all keys or stops');
+    await this.#adopt(keys);
     const codes = new Map(sources.flatMap(({ libraries }) => libraries.map(({ code, name }) => [name, code] as const)));
     await changeLibraries(client, checkpoint, { deleted: 'all', loaded: [...codes.values()] });
     for (const link of this.#links) link.dropSnapshot();
@@ -206,35 +252,48 @@ class Attempt implements Disposable {
     progress.line(`${keys} keys loaded`);
   }
 
-  #checkHold(): void {
+  /** Starts over if a key that was not held may have expired. */
+  async #checkHold(): Promise<void> {
     const { heldUntilMs, horizonMs } = this.#checkpoint.state;
-    if (this.#context.nowMs() + CLOCK_MARGIN_MS < heldUntilMs) return;
+    const latestMs = this.#context.nowMs() + CLOCK_MARGIN_MS;
+    if (latestMs < heldUntilMs) return;
+    const isDue = [...this.#databases.open.values()].some((each) => expiringIn(each, heldUntilMs, latestMs).length > 0);
+    if (!isDue && (await this.#databases.foreignChange()) === null) return;
     this.#checkpoint.note({ horizonMs: 2 * horizonMs });
     throw new StartOver('keys may have expired in the cluster while the import was interrupted');
   }
 
-  async #extendHold(): Promise<void> {
-    const heldUntilMs = this.#context.nowMs() + this.#checkpoint.state.horizonMs;
-    this.#context.progress.line('scanning the cluster for keys that expire soon');
-    for (const database of this.#databases.open.values()) await holdUntil(database, heldUntilMs);
-    this.#checkHold();
+  async #moveHold(): Promise<void> {
+    const { heldUntilMs: fromMs, horizonMs } = this.#checkpoint.state;
+    const [databases, nowMs] = [[...this.#databases.open.values()], this.#context.nowMs()];
+    const heldUntilMs = holdLimit(databases, fromMs, nowMs + horizonMs * HELD_SHARE_MIN, nowMs + horizonMs);
+    if (heldUntilMs < fromMs) await this.#checkpoint.save({ heldUntilMs });
+    await Promise.all(databases.map((database) => moveHold(database, fromMs, heldUntilMs)));
+    await this.#checkHold();
     await this.#checkpoint.save({ heldUntilMs });
+    this.#holdMovedMs = this.#context.nowMs();
+    if (heldUntilMs < fromMs) await this.#moveHold();
   }
 
   async #checkLayout(): Promise<void> {
     if (this.#slots === null) return;
-    const slots = await withRetries(RETRY_MS, () => asking(this.#address, this.#context, slotsOf));
+    const slots = await ask(this.#address, this.#context, slotsOf);
     if (layoutOf(slots) !== layoutOf(this.#slots)) throw new StartOver('the source has other masters or slots');
   }
 
-  /** Applies one batch of each master, and returns the lag in milliseconds. */
+  /** Applies one batch of each master. Returns false if none was waiting. */
+  async #apply(appliers: readonly Applier[]): Promise<boolean> {
+    if (this.#context.nowMs() - this.#holdMovedMs > CHECK_MS) await this.#moveHold();
+    let hasApplied = false;
+    for (const applier of appliers) if (await applier.step()) hasApplied = true;
+    await this.#checkHold();
+    return hasApplied;
+  }
+
+  /** Applies what is waiting, and returns the lag in milliseconds. */
   async #step(appliers: readonly Applier[]): Promise<number> {
     this.#check();
-    const { heldUntilMs, horizonMs } = this.#checkpoint.state;
-    if (this.#context.nowMs() > heldUntilMs - horizonMs / 2) await this.#extendHold();
-    let isIdle = true;
-    for (const applier of appliers) if (await applier.step()) isIdle = false;
-    this.#checkHold();
+    const isIdle = !(await this.#apply(appliers));
     const lagMs = Math.max(...appliers.map(({ lag }) => lag.ms));
     this.#context.progress.show(() => {
       if (this.#links.some(({ isUp }) => !isUp)) return 'lag unknown: the link to the source is down';
@@ -247,14 +306,18 @@ class Attempt implements Disposable {
   async #stream(appliers: readonly Applier[]): Promise<void> {
     const { finish, nowMs, progress } = this.#context;
     let [isAnnounced, checkedMs] = [false, nowMs()];
+    let change: string | null = null;
     while (!finish.aborted) {
       if ((await this.#step(appliers)) < 1000 && !isAnnounced) {
         isAnnounced = true;
         progress.line('in sync: stop the writers, then press Ctrl-C');
       }
-      if (nowMs() - checkedMs < LAYOUT_CHECK_MS) continue;
+      if (nowMs() - checkedMs < CHECK_MS) continue;
       await this.#checkLayout();
       checkedMs = nowMs();
+      if (change !== null) continue;
+      change = await this.#databases.foreignChange();
+      if (change !== null) progress.line(`warning: ${change}, and may differ from the source`);
     }
   }
 
@@ -262,16 +325,18 @@ class Attempt implements Disposable {
   async #catchUp(appliers: readonly Applier[]): Promise<void> {
     const infos = await Promise.all(
       this.#links.map(({ address }) =>
-        withRetries(RETRY_MS, () =>
-          asking(address, this.#context, (redis) => redis.ask((each) => each.info('replication'))),
-        ),
+        ask(address, this.#context, (redis) => redis.ask((each) => each.info('replication'))),
       ),
     );
     for (const [at, applier] of appliers.entries()) {
       const info = infos[at] ?? '';
       if (!info.includes(`master_replid:${applier.position.replicationId}`)) throw otherHistory('The source', false);
       const offset = Number(/^master_repl_offset:(\d+)/m.exec(info)?.[1]);
-      while (applier.position.offset < offset) await this.#step(appliers);
+      for (let sinceMs = performance.now(); applier.position.offset < offset; checkPatience(this.#context, sinceMs)) {
+        const before = applier.position.offset;
+        await this.#step(appliers);
+        if (applier.position.offset > before) sinceMs = performance.now();
+      }
     }
     await this.#checkLayout();
   }

@@ -18,7 +18,9 @@ import { keyBytes, type Database } from './databases.js';
 const HOLD_MS = 2 ** 47;
 /** The year 2248. No later time is held. */
 const HELD_BELOW_MS = 2 ** 43;
-const BATCH = { keys: 2000, hashes: 32 } as const;
+/** Bounds the work of the release, for which the writers wait. */
+const HELD_KEYS = 20_000;
+const BATCH = { keys: 2000, hashes: 32, step: 100_000 } as const;
 
 type Words = readonly Uint8Array[];
 
@@ -42,10 +44,10 @@ export function* heldRecords(
       continue;
     }
     let { expiresAtMs, value } = record;
-    const index = databases.get(record.database)?.held;
-    if (expiresAtMs !== null && expiresAtMs < untilMs) {
-      index?.keys.add(record.key);
-      expiresAtMs = held(expiresAtMs);
+    const index = databases.get(record.database)?.expiring;
+    if (expiresAtMs !== null) {
+      index?.keys.set(record.key, expiresAtMs);
+      expiresAtMs = held(expiresAtMs, untilMs);
     }
     if ('elements' in value && value.type === 'hash')
       value = { type: 'hash', elements: heldFields(value.elements, () => index?.hashes.add(record.key)) };
@@ -72,7 +74,7 @@ const OPTIONS_AT: ReadonlyMap<string, number> = new Map([
 const [PXAT, ABSTTL] = [Buffer.from('PXAT'), Buffer.from('ABSTTL')];
 
 export interface Holding {
-  readonly index: Database['held'];
+  readonly index: Database['expiring'];
   readonly untilMs: number;
   /** The time from which a time to live counts. Redis 6 replicates those, later versions Unix times. */
   readonly arrivalMs: number;
@@ -91,7 +93,10 @@ export function heldCommand(
     const isField = name.startsWith('h');
     const storedMs = isField ? held(atMs) : held(atMs, untilMs);
     const keys = name === 'msetex' ? args.slice(1, optionsAt).filter((_, each) => each % 2 === 0) : args.slice(0, 1);
-    if (storedMs !== atMs) for (const key of keys) (isField ? index.hashes : index.keys).add(stringOf(key));
+    for (const key of keys.map(stringOf)) {
+      if (isField) index.hashes.add(key);
+      else index.keys.set(key, atMs);
+    }
     return Buffer.from(String(Math.min(storedMs, Number.MAX_SAFE_INTEGER)));
   };
   // The master replicates only an EXPIRE whose condition held, so the condition is dropped.
@@ -111,32 +116,64 @@ export function heldCommand(
   return [name, args];
 }
 
-/** Reads a whole database, rebuilds its index of held expiries, and holds those before `untilMs`. */
-export async function holdUntil(database: Database, untilMs: number): Promise<void> {
-  const { hashes, keys } = database.held;
+/** Reads a whole database, rebuilds its index of expiries, and holds exactly those before `untilMs`. */
+export async function reindex(database: Database, untilMs: number): Promise<void> {
+  const { hashes, keys } = database.expiring;
+  const misplaced = new Set<KeyString>();
   await withRetries(RETRY_MS, async () => {
-    keys.clear();
-    hashes.clear();
     for await (const items of copyKeyspace(database.client, database.view)) {
       for (const { chunk, key, values } of items) {
-        if (released((chunk ?? values[0])?.expiresAtMs ?? Infinity) < untilMs) keys.add(key);
         if (chunk?.type === 'hash' && [...elementsOf(chunk)].some(isExpiringField)) hashes.add(key);
+        const storedMs = (chunk ?? values[0])?.expiresAtMs ?? null;
+        if (storedMs === null) continue;
+        keys.set(key, released(storedMs));
+        if (held(released(storedMs), untilMs) !== storedMs) misplaced.add(key);
       }
     }
   });
-  await retime(database, (atMs) => held(atMs, untilMs));
+  await retime(database, misplaced, untilMs);
 }
 
-/** Gives all keys and fields their true expiries. */
-export async function release(database: Database): Promise<void> {
-  const hashes = [...database.held.hashes];
+/**
+ * The next step from `fromMs` towards the latest time, within `minMs` and `maxMs`, before which at most HELD_KEYS keys
+ * expire. A step back is short, so that it ends before the keys that it releases expire.
+ */
+export function holdLimit(databases: readonly Database[], fromMs: number, minMs: number, maxMs: number): number {
+  const perSecond = new Uint32Array(Math.ceil((maxMs - minMs) / 1000));
+  let heldKeys = 0;
+  for (const { expiring } of databases) {
+    for (const atMs of expiring.keys.values()) {
+      const second = Math.max(0, Math.floor((atMs - minMs) / 1000));
+      if (atMs < fromMs) heldKeys++;
+      if (atMs < maxMs) perSecond[second] = (perSecond[second] ?? 0) + 1;
+    }
+  }
+  let keys = 0;
+  const seconds = perSecond.findIndex((count) => (keys += count) > Math.max(HELD_KEYS, heldKeys - BATCH.step));
+  return seconds === -1 ? maxMs : minMs + 1000 * seconds;
+}
+
+export function expiringIn({ expiring }: Database, fromMs: number, toMs: number): KeyString[] {
+  const keys: KeyString[] = [];
+  for (const [key, atMs] of expiring.keys) if (fromMs <= atMs && atMs < toMs) keys.push(key);
+  return keys;
+}
+
+/** Moves the time before which the expiries of keys are held, in either direction. */
+export async function moveHold(database: Database, fromMs: number, toMs: number): Promise<void> {
+  await retime(database, expiringIn(database, Math.min(fromMs, toMs), Math.max(fromMs, toMs)), toMs);
+}
+
+/** Gives all fields, and the keys that expire before `untilMs`, their true expiries. */
+export async function release(database: Database, untilMs: number): Promise<void> {
+  const hashes = [...database.expiring.hashes];
   while (hashes.length > 0) {
     await Promise.all(
       hashes.splice(-BATCH.hashes).map((key) => withRetries(RETRY_MS, () => releaseFields(database, key))),
     );
     await database.flush();
   }
-  await retime(database, released);
+  await moveHold(database, untilMs, -Infinity);
 }
 
 async function releaseFields(database: Database, key: KeyString): Promise<void> {
@@ -151,8 +188,9 @@ async function releaseFields(database: Database, key: KeyString): Promise<void> 
   }
 }
 
-async function retime(database: Database, change: (atMs: number) => number): Promise<void> {
-  for (const group of database.byPartition(database.held.keys, (key) => key)) {
+async function retime(database: Database, all: Iterable<KeyString>, untilMs: number): Promise<void> {
+  const change = (atMs: number): number => held(released(atMs), untilMs);
+  for (const group of database.byPartition(all, (key) => key)) {
     while (group.length > 0) {
       const keys = group.splice(-BATCH.keys);
       const [times] = await Promise.all([

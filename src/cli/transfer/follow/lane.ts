@@ -9,6 +9,8 @@ import { Fenced, type Marker } from './marker.js';
 /** The bounds of one request, with room for its JSON encoding. */
 const REQUEST = { commands: LIMITS.batchOperations - 1, words: 100_000, bytes: LIMITS.requestBytes / 2 } as const;
 
+const CONCURRENT_READS = 64;
+
 /** The offset in each master's stream up to which a partition has applied its commands. */
 export type Offsets = Readonly<Record<number, number>>;
 
@@ -26,6 +28,13 @@ export interface Write {
   readonly origin?: Origin;
 }
 
+/** A write whose value another partition provides, once that partition has applied the same command of the source. */
+export interface Dependent {
+  readonly origin: Origin;
+  readonly after: Lane;
+  readonly read: () => Promise<Write>;
+}
+
 /** The error for a command of the source that the cluster cannot apply. */
 export function cannotApply(name: string, key: KeyString | undefined, why: string): KvorumError {
   const subject = `${name.toUpperCase()}${key === undefined ? '' : ` on the key ${shownKey(key)}`}`;
@@ -41,7 +50,7 @@ export class Lane {
   /** True if a batch was committed whose replies, and so whose failed commands, are unknown. */
   hasLostReplies = false;
   readonly #marker: Marker<Offsets>;
-  readonly #queue: Write[] = [];
+  readonly #queue: (Write | Dependent)[] = [];
   #offsets: Offsets;
 
   private constructor(marker: Marker<Offsets>, offsets: Offsets) {
@@ -70,27 +79,46 @@ export class Lane {
   }
 
   /** Queues a write, unless the partition has applied it before a restart. */
-  add(write: Write): void {
+  add(write: Write | Dependent): void {
     const { origin } = write;
     if (origin === undefined || !this.hasApplied(origin)) this.#queue.push(write);
   }
 
-  /** Commits the queue, and returns the number of log entries that it took. */
-  async flush(): Promise<number> {
-    let entries = 0;
-    while (this.#queue.length > 0) {
+  get isFlushed(): boolean {
+    return this.#queue.length === 0;
+  }
+
+  /** Names a key of this partition that holds a value in transit. */
+  transitKey({ master, offset }: Origin): KeyString {
+    return `${this.#marker.key}:${master}:${offset}`;
+  }
+
+  /** Commits the queue up to the first write that must wait for another partition. */
+  async flush(): Promise<void> {
+    for (;;) {
+      let reads = 0;
+      const end = this.#queue.findIndex(
+        (each) => 'after' in each && (++reads > CONCURRENT_READS || !each.after.hasApplied(each.origin)),
+      );
+      const ready = this.#queue.splice(0, end === -1 ? Infinity : end);
+      if (ready.length === 0) return;
+      await this.#send(await Promise.all(ready.map((each) => ('after' in each ? each.read() : Promise.resolve(each)))));
+    }
+  }
+
+  async #send(writes: Write[]): Promise<void> {
+    while (writes.length > 0) {
       let [words, bytes] = [0, 0];
-      const end = this.#queue.findIndex((write, at) => {
+      const end = writes.findIndex((write, at) => {
         words += write.command.length;
         bytes += bytesOf(write);
         return at > 0 && (at >= REQUEST.commands || words > REQUEST.words || bytes > REQUEST.bytes);
       });
-      entries += await this.#commit(this.#queue.splice(0, end === -1 ? Infinity : end));
+      await this.#commit(writes.splice(0, end === -1 ? Infinity : end));
     }
-    return entries;
   }
 
-  async #commit(writes: readonly Write[]): Promise<number> {
+  async #commit(writes: readonly Write[]): Promise<void> {
     const offsets = { ...this.#offsets };
     for (const { origin } of writes) if (origin !== undefined) offsets[origin.master] = origin.offset;
     const commands = writes.map(({ command }) => command);
@@ -104,7 +132,8 @@ export class Lane {
     if (replies === null) {
       // A refused request has no effect. Halving it either fits the budget, or isolates the command at fault.
       const half = writes.length >> 1;
-      return (await this.#commit(writes.slice(0, half))) + (await this.#commit(writes.slice(half)));
+      await this.#commit(writes.slice(0, half));
+      return await this.#commit(writes.slice(half));
     }
     this.#offsets = offsets;
     this.hasLostReplies ||= replies.length === 0;
@@ -112,10 +141,11 @@ export class Lane {
       const reply = replies[at];
       if (isKvorumError(reply)) throw cannotApply(command[0], key, `which failed here with "${reply.message}"`);
     }
-    return 1;
   }
 
-  async removeMarker(): Promise<void> {
-    await this.#marker.commit(null);
+  /** Forgets the offsets, before a new snapshot. */
+  async reset(): Promise<void> {
+    this.#offsets = {};
+    await this.#marker.commit(this.#offsets);
   }
 }

@@ -13,8 +13,34 @@ export type Replies = readonly (Reply | KvorumError)[];
 
 export class Fenced extends KvorumError {
   constructor() {
-    super('usage', 'Another import --follow writes to this cluster, or a client has deleted the keys with the offsets');
+    super(
+      'follow_stopped',
+      'Another import --follow writes to this cluster, or a client has deleted the keys with the offsets',
+    );
   }
+}
+
+/** Whether the default keyspace has a checkpoint. Needs no quorum, and is false if the key cannot be read. */
+export async function isUnfinished(client: KvorumClient): Promise<boolean> {
+  return (await client.get(MARKER_PREFIX, { consistency: 'stale' }).catch(() => null)) !== null;
+}
+
+interface Stored<State> {
+  readonly state: State;
+  /** The number of the marker's commits, each of which took one revision of its partition. */
+  readonly commits: number;
+}
+
+function commitsOf(text: string | null | undefined): number {
+  return typeof text === 'string' ? (JSON.parse(text) as Stored<unknown>).commits : 0;
+}
+
+/** Counts the revisions of a partition that none of its markers, `keys`, has committed. */
+export async function unmarkedRevisions(client: KvorumClient, keys: readonly string[]): Promise<number> {
+  // oxlint-disable-next-line unicorn/no-thenable
+  const txn = { then: keys.map((key) => ({ op: 'get', key }) as const) };
+  const { results, revision } = await withRetries(RETRY_MS, () => client.txn(txn));
+  return results.reduce((rest, result) => rest - commitsOf(result.item?.value), revision);
 }
 
 /**
@@ -39,7 +65,7 @@ export class Marker<State> {
 
   async read(): Promise<State | null> {
     this.#text = await this.#stored();
-    return this.#text === null ? null : (JSON.parse(this.#text) as { readonly state: State }).state;
+    return this.#text === null ? null : (JSON.parse(this.#text) as Stored<State>).state;
   }
 
   /**
@@ -48,7 +74,8 @@ export class Marker<State> {
    */
   async commit(state: State | null, commands: readonly Command[] = []): Promise<Replies> {
     const { key } = this;
-    const text = state === null ? null : JSON.stringify({ id: randomUUID(), state });
+    const text =
+      state === null ? null : JSON.stringify({ id: randomUUID(), commits: commitsOf(this.#text) + 1, state });
     const condition = this.#text === null ? { key, exists: false } : { key, value: this.#text };
     const all: readonly Command[] = [...commands, text === null ? ['DEL', key] : ['SET', key, text]];
     const replies = await withRetries(RETRY_MS, () => this.#client.commandsIf(condition, all));

@@ -207,9 +207,14 @@ export class MasterLink {
     this.snapshot = null;
   }
 
-  close(): void {
+  /** Stops receiving, and keeps the spool. */
+  disconnect(): void {
     this.#isClosed = true;
     this.#connection?.close();
+  }
+
+  close(): void {
+    this.disconnect();
     this.stream?.spool.close();
     this.dropSnapshot();
   }

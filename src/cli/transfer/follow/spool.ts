@@ -14,6 +14,7 @@ const [ARRAY, BULK, ZERO, RETURN] = [0x2a, 0x24, 0x30, 0x0d];
 
 export interface StreamCommand {
   readonly words: readonly Buffer[];
+  readonly encoded: Buffer;
   /** The replication offset at the end of the command. */
   readonly offset: number;
   readonly arrivalMs: number;
@@ -63,7 +64,12 @@ export class Spool {
       if (words !== null) {
         this.#parsed += this.#at - start;
         while ((this.#arrivals[0]?.upTo ?? Infinity) < this.#parsed) this.#arrivals.shift();
-        return { words, offset: this.#parsed, arrivalMs: this.#arrivals[0]?.atMs ?? 0 };
+        return {
+          words,
+          encoded: this.#window.subarray(start, this.#at),
+          offset: this.#parsed,
+          arrivalMs: this.#arrivals[0]?.atMs ?? 0,
+        };
       }
       this.#at = start;
     } while (this.#refill());

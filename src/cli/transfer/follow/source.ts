@@ -1,0 +1,95 @@
+/** Questions to the source, beside its replication streams. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import { HASH_SLOTS } from '../../../base/hash-slot.js';
+import { mastersOf } from '../redis-source.js';
+import { RedisConnection, type RedisAddress, type SlotRange } from '../redis.js';
+import { RETRY_MS, type FollowContext } from './context.js';
+
+/** The time for which the importer waits for the source after Ctrl-C. */
+const PATIENCE_MS = 10_000;
+const POLL_MS = 250;
+
+type Question<Result> = (redis: RedisConnection) => Promise<Result>;
+
+/** Throws after Ctrl-C, if the importer has been waiting for the source since `sinceMs` for too long. */
+export function checkPatience({ finish }: FollowContext, sinceMs: number): void {
+  if (finish.aborted && performance.now() - sinceMs > PATIENCE_MS)
+    throw new KvorumError('external_unavailable', `The source made no progress for ${PATIENCE_MS / 1000} s`);
+}
+
+export async function askOnce<Result>(
+  address: RedisAddress,
+  silenceMs: number,
+  question: Question<Result>,
+): Promise<Result> {
+  const redis = await RedisConnection.open(address, silenceMs);
+  return await question(redis).finally(() => redis.close());
+}
+
+/** Retries while the source is unavailable. */
+export async function ask<Result>(
+  address: RedisAddress,
+  context: FollowContext,
+  question: Question<Result>,
+): Promise<Result> {
+  for (const startMs = performance.now(); ; await sleep(POLL_MS)) {
+    try {
+      return await askOnce(address, PATIENCE_MS, question);
+    } catch (error) {
+      const limitMs = context.finish.aborted ? PATIENCE_MS : RETRY_MS;
+      if (!isKvorumError(error) || error.spec.retry === 'never' || performance.now() - startMs > limitMs) throw error;
+    }
+  }
+}
+
+/** Returns the slots of a Redis Cluster, or null for a single master. */
+export async function slotsOf(redis: RedisConnection): Promise<readonly SlotRange[] | null> {
+  const [info, slots] = [await redis.info(), await redis.slots()];
+  if (!info.has('master_repl_offset'))
+    throw new KvorumError(
+      'external_refused',
+      `${redis.name} does not tell its offset: allow INFO, or stop the writers and import without --follow`,
+    );
+  if (slots === null && info.get('role') !== 'master')
+    throw new KvorumError('external_refused', `${redis.name} is a replica, whose offset may lag: follow its master`);
+  if (slots !== null && slots.reduce((sum, { first, last }) => sum + last - first + 1, 0) < HASH_SLOTS)
+    throw new KvorumError(
+      'external_unavailable',
+      `${redis.name} is a Redis Cluster in which some slots have no master`,
+    );
+  return slots;
+}
+
+/** Whether a slot is migrating. Its keys may then be in the snapshots of two masters, or of none. */
+export async function isMigrating(slots: readonly SlotRange[] | null, context: FollowContext): Promise<boolean> {
+  for (const master of mastersOf(slots ?? [])) {
+    const nodes = await ask(master, context, (redis) => redis.ifAllowed((each) => each.cluster('NODES')));
+    if (/\[\d+-[<>]-/.test(String(nodes))) return true;
+  }
+  return false;
+}
+
+/** Returns the slots once none is migrating. */
+export async function settledSlots(
+  address: RedisAddress,
+  context: FollowContext,
+): Promise<readonly SlotRange[] | null> {
+  const startMs = performance.now();
+  for (let polls = 0; ; polls++) {
+    const slots = await ask(address, context, slotsOf);
+    if (!(await isMigrating(slots, context))) return slots;
+    if (polls === 0) context.progress.line('waiting for the end of a slot migration');
+    checkPatience(context, startMs);
+    await sleep(POLL_MS);
+  }
+}
+
+/** Tells the slots of the master with index `master` from a result of `layoutOf`. A single master has all. */
+export function slotsOfMaster(layout: string, master: number): (slot: number) => boolean {
+  const ranges = [...layout.matchAll(/(\d+)-(\d+) ([^,]+)/g)];
+  const own = [...new Set(ranges.map((range) => range[3]))][master];
+  return (slot) =>
+    layout === '' ||
+    ranges.some(([, first, last, host]) => host === own && Number(first) <= slot && slot <= Number(last));
+}

@@ -1,0 +1,68 @@
+import t from 'tap';
+import { KvorumError } from '../../src/base/errors/error.js';
+import { Findings } from '../../src/cli/transfer/findings.js';
+import { follow as replicate } from '../../src/cli/transfer/follow/follow.js';
+import { Targets } from '../../src/cli/transfer/import-targets.js';
+import { Progress } from '../../src/cli/transfer/progress.js';
+import { redisAddress } from '../../src/cli/transfer/redis.js';
+import { connect, type KvorumClient } from '../../src/client/client.js';
+import { startReferenceRedis } from '../fixtures/redis-server.js';
+import { AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
+
+t.test('without Redis, Ctrl-C ends the importer, and --finish restores the expiries', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
+  const { cli, client, follow } = await moveFrom(t, url);
+  const atMs = Date.now() + 800_000;
+  await say(redis, `SET a 1 PXAT ${atMs}; HSET h f 1; HPEXPIREAT h ${atMs} FIELDS 1 f`);
+  const impatient = await inSync(follow());
+  await say(redis, 'CONFIG SET maxclients 1');
+  impatient.signal('SIGINT');
+  await impatient.until('stderr', /draining/);
+  // Under npm, signals within a second count as one.
+  const pressing = setInterval(() => impatient.signal('SIGINT'), 100);
+  t.match(await failure(impatient), /has not finished[^]*--finish/);
+  clearInterval(pressing);
+  await say(redis, 'CONFIG SET maxclients 100');
+  const importer = await inSync(follow());
+  await say(redis, 'SET last 1; WAIT 1 0');
+  redis.call('SHUTDOWN', 'NOSAVE').catch(() => undefined);
+  await importer.until('stderr', /reconnecting/);
+  redis.disconnect();
+  importer.signal('SIGINT');
+  t.match(await failure(importer), /^4[^]*--finish/);
+  t.match(await cli('doctor'), { exit: 9, stdout: /import_unfinished/ });
+  t.match(await cli('import', '--finish'), { exit: 0 });
+  t.same(
+    await client.commands([
+      ['PEXPIRETIME', 'a'],
+      ['HPEXPIRETIME', 'h', 'FIELDS', 1, 'f'],
+      ['GET', 'last'],
+    ]),
+    [atMs, [atMs], '1'],
+  );
+  t.notMatch((await cli('doctor')).stdout, /import_unfinished/);
+});
+
+t.test('--finish completes a transaction that has reached only one database', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
+  const { cli, client, cluster, follow } = await moveFrom(t, url);
+  await (await inSync(follow())).kill();
+  await say(redis, 'MULTI; INCR a; SET m 1; MOVE m 1; SELECT 1; INCR m; EXEC');
+  const failing = (keyspace: string): KvorumClient => {
+    const each = connect({ node: String(cluster.nodes[0]?.endpoints.http), keyspace });
+    const commandsIf = each.commandsIf.bind(each);
+    each.commandsIf = (condition, commands) =>
+      commands[0]?.[0] === 'RESTORE' ? Promise.reject(new KvorumError('forbidden')) : commandsIf(condition, commands);
+    return each;
+  };
+  const findings = new Findings();
+  const targets = await Targets.of(client, failing, undefined, findings);
+  const options = { nowMs: Date.now, silenceMs: 60_000, overwrite: false, finish: new AbortController().signal };
+  await t.rejects(replicate(redisAddress(url), { client, findings, targets, progress: new Progress(), ...options }), {
+    code: 'forbidden',
+  });
+  t.equal((await client.get('a'))?.value, '1');
+  t.match(await cli('import', '--finish'), { exit: 0 });
+  t.match(await cli('import', url, '--verify'), { exit: 0, stdout: /2 keys are equal, 0 differ/ });
+  t.equal(await client.count({ prefix: 'kvorum:' }), 0);
+});
