@@ -21,7 +21,7 @@ import { print, type Row } from './output.js';
  * The rate doubles until the lag after a step exceeds LAG_MS_MAX. A last step, in which `--kill` kills the leader and the
  * importer, ends with Ctrl-C and `--verify`. `--expiring` adds keys whose expiries are spread over 15 minutes.
  */
-checkUsage('[--mib 1024] [--seconds 10] [--expiring 0] [--kill]');
+checkUsage('[--mib 1024] [--seconds 10] [--expiring 1000] [--kill]');
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const EXECUTABLE = fileURLToPath(new URL('../../src/cli/kvorum.cjs', import.meta.url));
@@ -84,7 +84,7 @@ for (let mib = 0; mib < MIB; mib++) {
 await redis.eval(
   "for at = 1, ARGV[1] do redis.call('SET', 'cache:' .. at, at, 'EX', 1 + at % 900) end",
   0,
-  numberArgument('expiring', 0),
+  numberArgument('expiring', 1000),
 );
 
 const replicas = [0, 1, 2].map((at) => ({

@@ -59,7 +59,7 @@ t.test('--finish completes a transaction that has reached only one database', as
   const targets = await Targets.of(client, failing, undefined, findings);
   const options = { nowMs: Date.now, silenceMs: 60_000, overwrite: false, finish: new AbortController().signal };
   await t.rejects(replicate(redisAddress(url), { client, findings, targets, progress: new Progress(), ...options }), {
-    code: 'forbidden',
+    code: /^forbidden$/,
   });
   t.equal((await client.get('a'))?.value, '1');
   t.match(await cli('import', '--finish'), { exit: 0 });

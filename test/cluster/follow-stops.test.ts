@@ -3,6 +3,7 @@ import { createServer, type AddressInfo, type Socket } from 'node:net';
 import t from 'tap';
 import { KvorumError } from '../../src/base/errors/error.js';
 import { Checkpoint } from '../../src/cli/transfer/follow/checkpoint.js';
+import { Lane, type Offsets } from '../../src/cli/transfer/follow/lane.js';
 import { Marker } from '../../src/cli/transfer/follow/marker.js';
 import { startValkeyServer } from '../fixtures/redis-server.js';
 import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
@@ -27,6 +28,11 @@ t.test('it stops at a denied PSYNC, at keys of others, and at a command that fai
   const again = await inSync(follow());
   await say(redis, 'DEBUG CHANGE-REPL-ID; CLIENT KILL TYPE replica');
   t.match(await failure(again), /^2[^]*another replication id[^]*--overwrite/);
+  await cli('import', '--finish');
+  await client.delete('a');
+  const swapping = await inSync(follow());
+  await say(redis, 'MULTI; SWAPDB 1 2; DEBUG CHANGE-REPL-ID; EXEC');
+  t.match(await failure(swapping), /^2[^]*SWAPDB[^]*another replication id/, 'nor does a start over accept one');
   const overwriting = await inSync(follow('--overwrite'));
   await say(redis, 'DEBUG CHANGE-REPL-ID; CLIENT KILL TYPE replica');
   t.match(await failure(overwriting), /^2[^]*another replication id/, '--overwrite does not cover a later change');
@@ -103,4 +109,16 @@ t.test('a batch whose response is lost counts once, and that of a deposed import
   await second.commit(await second.read());
   await t.rejects(first.commit(2, [['INCR', 'n']]), { message: /Another import/ });
   t.equal(await client.command(['GET', 'n']), '1');
+});
+
+t.test('an unsupported option stops the import although its reply is lost', async (t) => {
+  const { client } = await moveFrom(t, '');
+  using checkpoint = await Checkpoint.claim(client, true);
+  const commandsIf = client.commandsIf.bind(client);
+  client.commandsIf = (...args) => commandsIf(...args).then(() => null);
+  for (const loss of ['with the response', 'with the importer']) {
+    const lane = await Lane.claim(new Marker<Offsets>(client, '{0}'), checkpoint, true);
+    lane.add({ key: 'k', origin: { master: 0, offset: 1 }, command: ['SET', 'k', 1, 'NOVEL'] });
+    await t.rejects(lane.flush(), { message: /SET on the key k.*syntax error/ }, loss);
+  }
 });

@@ -32,14 +32,15 @@ const SUM_MODULUS = 2 ** 48;
 const HYPERLOGLOG_MAGIC = 0x48594c4c;
 
 type Side = 's' | 't';
-/** The type, the digest, the expiry, and the time at which the key or field is gone at the latest; 0 for never. */
-type Facts = readonly [type: string, digest: string, expiresAtMs: number, goneAtMs: number];
+/** The type, the digest, the expiry, and the time at which the key or field is gone at the latest; 0 for never. Last is the digest with a stream's counters. */
+type Facts = readonly [type: string, digest: string, expiresAtMs: number, goneAtMs: number, counters?: number];
 
 const KINDS = {
   missing: 'missing in the cluster',
   extra: 'only in the cluster',
   type: 'of another type',
   value: 'with another value',
+  counters: 'with other stream counters only, which Redis may not replicate',
   expiry: 'with another expiry',
   fields: 'with other expiring fields',
 } as const;
@@ -76,6 +77,12 @@ function digestOf({ end, source, start }: BackupValue): string {
   return hash('sha1', isHyperLogLog ? Buffer.from(bytes).fill(0, 8, 16) : bytes, 'base64');
 }
 
+function withoutCounters(element: Element): Element {
+  if (element.kind === 'counters') return { ...element, entriesAdded: 0, maxDeletedId: element.lastId };
+  if (element.kind === 'group') return { ...element, entriesRead: null };
+  return element.kind === 'pending' ? { ...element, deliveries: 0 } : element;
+}
+
 /** Reduces the items of one side to records. */
 class Recorder {
   readonly #store: ScratchStore;
@@ -83,7 +90,7 @@ class Recorder {
   readonly #hasExactTimes: boolean;
   readonly #builder = new ChunkBuilder();
   #records: CheckpointChange[] = [];
-  #open = { count: 0, high: 0, low: 0, lastFieldMs: 0 };
+  #open = { count: 0, high: 0, low: 0, lastFieldMs: 0, counters: 0 };
 
   constructor(store: ScratchStore, side: Side, hasExactTimes: boolean) {
     this.#store = store;
@@ -116,20 +123,27 @@ class Recorder {
       this.#record(`${id}\0`, ['string', digestOf(value), atMs, atMs]);
     }
     if (chunk === undefined) return;
-    if (beginsKey(item)) this.#open = { count: 0, high: 0, low: 0, lastFieldMs: 0 };
+    if (beginsKey(item)) this.#open = { count: 0, high: 0, low: 0, lastFieldMs: 0, counters: 0 };
     for (const element of elementsOf(chunk)) this.#addElement(id, element, chunk.type === 'list');
     if (!chunk.isLast) return;
-    const { count, high, lastFieldMs, low } = this.#open;
+    const { count, counters, high, lastFieldMs, low } = this.#open;
     const atMs = chunk.expiresAtMs ?? 0;
     const goneAtMs = count === 0 && lastFieldMs > 0 ? Math.min(lastFieldMs, atMs || Infinity) : atMs;
-    this.#record(`${id}\0`, [chunk.type, `${count} ${high} ${low}`, atMs, goneAtMs]);
+    this.#record(`${id}\0`, [chunk.type, `${count} ${high} ${low}`, atMs, goneAtMs, counters]);
   }
 
   #addElement(id: string, element: Element, isOrdered: boolean): void {
     const open = this.#open;
     // A running Redis does not list the owner of entries that XNACK has released.
     if (element.kind === 'consumer' && element.consumer.length === 0) return;
-    this.#builder.add(this.#comparable(element));
+    const comparable = this.#comparable(element);
+    const plain = withoutCounters(comparable);
+    if (plain !== comparable) {
+      this.#builder.add(comparable);
+      open.counters =
+        (open.counters + Number.parseInt(hash('sha1', this.#builder.take()).slice(0, 12), 16)) % SUM_MODULUS;
+    }
+    this.#builder.add(plain);
     if (isOrdered) this.#builder.add({ kind: 'scored', member: new Uint8Array(0), score: open.count });
     const digest = hash('sha1', this.#builder.take());
     if (element.kind === 'field' && element.expiresAtMs !== undefined) {
@@ -177,7 +191,8 @@ function verdictOf(
   if (s === undefined || t === undefined) return s === undefined ? 'extra' : 'missing';
   if (s[0] !== t[0]) return 'type';
   if (s[1] !== t[1]) return 'value';
-  return (s[2] === 0) === (t[2] === 0) && Math.abs(s[2] - t[2]) <= toleranceMs ? 'equal' : 'expiry';
+  if ((s[2] === 0) !== (t[2] === 0) || Math.abs(s[2] - t[2]) > toleranceMs) return 'expiry';
+  return s[4] === t[4] ? 'equal' : 'counters';
 }
 
 async function judge(store: ScratchStore, { targets, toleranceMs }: ImportSource, nowMs: number): Promise<Comparison> {
@@ -203,7 +218,8 @@ async function judge(store: ScratchStore, { targets, toleranceMs }: ImportSource
   const differences = targets.flatMap(({ view: { keyspace } }, at) =>
     [...(samples[at] ?? [])].map(([kind, sample]) => {
       const text = sample.textOf({ subject: KINDS[kind], because: ` in keyspace ${keyspace}` });
-      return { kind, keyspace, sample, text };
+      // The JSON of 0.4 has no kind for counters.
+      return { kind: kind === 'counters' ? 'value' : kind, keyspace, sample, text };
     }),
   );
   return { equal, differences };

@@ -191,6 +191,12 @@ class Attempt implements Disposable {
 
   /** Empties the importer's databases, which keep the earlier copy until all snapshots have arrived. */
   async #discardCopy(): Promise<void> {
+    const { layout, positions } = this.#checkpoint.state;
+    for (const [at, { name, stream }] of this.#links.entries()) {
+      const known = layout === layoutOf(this.#slots) ? positions?.[at]?.replicationId : undefined;
+      if (known !== undefined && known !== stream?.start.replicationId && !this.#context.overwrite)
+        throw otherHistory(name, false);
+    }
     await this.#discardableChange();
     await this.#checkpoint.save({ positions: null, batch: null, isCaughtUp: false, isConflictReported: false });
     for (const database of this.#databases.open.values()) {

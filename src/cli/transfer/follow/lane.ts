@@ -4,7 +4,8 @@ import type { Command } from '../../../client/collections.js';
 import type { KeyString } from '../../../kv/types.js';
 import { shownKey } from '../key-limits.js';
 import type { Checkpoint } from './checkpoint.js';
-import { Fenced, type Marker } from './marker.js';
+import { Fenced, type Marker, type Replies } from './marker.js';
+import { rehearse } from './rehearsal.js';
 
 /** The bounds of one request, with room for its JSON encoding. */
 const REQUEST = { commands: LIMITS.batchOperations - 1, words: 100_000, bytes: LIMITS.requestBytes / 2 } as const;
@@ -45,12 +46,21 @@ function bytesOf({ command }: Write): number {
   return command.reduce<number>((sum, word) => sum + (word instanceof Uint8Array ? word : String(word)).length, 0);
 }
 
+function checkReplies(writes: readonly Write[], replies: Replies): void {
+  for (const [at, { command, key }] of writes.entries()) {
+    const reply = replies[at];
+    if (isKvorumError(reply)) throw cannotApply(command[0], key, `which failed here with "${reply.message}"`);
+  }
+}
+
 /** The ordered writes to one partition. Each request commits the offsets together with their effects. */
 export class Lane {
   /** True if a batch was committed whose replies, and so whose failed commands, are unknown. */
   hasLostReplies = false;
   readonly #marker: Marker<Offsets>;
   readonly #queue: (Write | Dependent)[] = [];
+  /** Writes that an earlier run has committed, perhaps without reading their replies. */
+  readonly #skipped: Write[] = [];
   #offsets: Offsets;
 
   private constructor(marker: Marker<Offsets>, offsets: Offsets) {
@@ -82,10 +92,11 @@ export class Lane {
   add(write: Write | Dependent): void {
     const { origin } = write;
     if (origin === undefined || !this.hasApplied(origin)) this.#queue.push(write);
+    else if ('command' in write) this.#skipped.push(write);
   }
 
   get isFlushed(): boolean {
-    return this.#queue.length === 0;
+    return this.#queue.length + this.#skipped.length === 0;
   }
 
   /** Names a key of this partition that holds a value in transit. */
@@ -95,6 +106,8 @@ export class Lane {
 
   /** Commits the queue up to the first write that must wait for another partition. */
   async flush(): Promise<void> {
+    const skipped = this.#skipped.splice(0);
+    if (skipped.length > 0) checkReplies(skipped, await rehearse(skipped.map(({ command }) => command)));
     for (;;) {
       let reads = 0;
       const end = this.#queue.findIndex(
@@ -137,10 +150,7 @@ export class Lane {
     }
     this.#offsets = offsets;
     this.hasLostReplies ||= replies.length === 0;
-    for (const [at, { command, key }] of writes.entries()) {
-      const reply = replies[at];
-      if (isKvorumError(reply)) throw cannotApply(command[0], key, `which failed here with "${reply.message}"`);
-    }
+    checkReplies(writes, replies.length === 0 ? await rehearse(commands) : replies);
   }
 
   /** Forgets the offsets, before a new snapshot. */
