@@ -1,16 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isKvorumError } from '../../../base/errors/error.js';
+import { FOLLOW_PREFIX } from '../../../base/reserved-keys.js';
 import type { KvorumClient } from '../../../client/client.js';
 import type { Command } from '../../../client/collections.js';
 import type { Position } from './context.js';
-import { Fenced, Marker, MARKER_PREFIX } from './marker.js';
+import { Fenced, Marker } from './marker.js';
 
 const HEARTBEAT_MS = 500;
 /** The time without a heartbeat after which an importer that was loading a snapshot counts as dead. */
 const LEASE_MS = 3000;
 
 /** A list in the checkpoint's partition (journal.ts). */
-export const JOURNAL_KEY = `${MARKER_PREFIX}:journal{${MARKER_PREFIX}}`;
+export const JOURNAL_KEY = `${FOLLOW_PREFIX}:journal{${FOLLOW_PREFIX}}`;
 
 export interface Batch {
   readonly master: number;

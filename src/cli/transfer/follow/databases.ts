@@ -3,6 +3,7 @@ import { Buffer } from 'node:buffer';
 import { assertDefined } from '../../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { partitionOf } from '../../../base/hash-slot.js';
+import { FOLLOW_PREFIX } from '../../../base/reserved-keys.js';
 import type { KvorumClient } from '../../../client/client.js';
 import type { Command } from '../../../client/collections.js';
 import type { KeyspaceView } from '../../../client/status.js';
@@ -12,7 +13,7 @@ import { withRetries } from '../retries.js';
 import type { Checkpoint } from './checkpoint.js';
 import { RETRY_MS, type FollowContext } from './context.js';
 import { Lane, type Offsets, type Write } from './lane.js';
-import { Marker, MARKER_PREFIX, unmarkedRevisions, type Replies } from './marker.js';
+import { Marker, unmarkedRevisions, type Replies } from './marker.js';
 
 /** The keys of one hash slot range that a seeded hash is all but certain to scatter. */
 const PROBE_KEYS = 32;
@@ -67,14 +68,14 @@ export class Database {
   /** For each partition, a count that changes with every write but those of the lanes and the checkpoint. */
   unmarkedRevisions(): Promise<number[]> {
     const { client, view } = this;
-    const keys = this.lanes.map((_, partition) => `${MARKER_PREFIX}${tagsIn(partition, view.partitions, 1).join('')}`);
-    if (view.default) keys.push(MARKER_PREFIX);
+    const keys = this.lanes.map((_, partition) => `${FOLLOW_PREFIX}${tagsIn(partition, view.partitions, 1).join('')}`);
+    if (view.default) keys.push(FOLLOW_PREFIX);
     return Promise.all(this.byPartition(keys, (key) => key).map((group) => unmarkedRevisions(client, group)));
   }
 
   /** Deletes the markers, and what an interrupted batch or a split has left. */
   async removeMarkers(): Promise<void> {
-    await withRetries(RETRY_MS, () => this.client.deleteRange({ prefix: `${MARKER_PREFIX}{` }));
+    await withRetries(RETRY_MS, () => this.client.deleteRange({ prefix: `${FOLLOW_PREFIX}{` }));
   }
 
   /** Runs reads of one partition through its log. */
@@ -88,7 +89,7 @@ export class Database {
     for (;;) {
       const options = { limit: PAGE_KEYS, ...from };
       const { cursor, items } = await withRetries(RETRY_MS, () => this.client.scanKeys(options));
-      yield items.map((item) => stringOf(item.keyBytes)).filter((key) => !key.startsWith(MARKER_PREFIX));
+      yield items.map((item) => stringOf(item.keyBytes)).filter((key) => !key.startsWith(FOLLOW_PREFIX));
       if (cursor === null) return;
       from = { cursor };
     }
@@ -148,7 +149,7 @@ export class Databases implements Disposable {
   async foreignChange(): Promise<string | null> {
     for (const [number, database] of this.open) {
       if ((await database.unmarkedRevisions()).join() !== this.#checkpoint.state.databases[number]?.join())
-        return `Keyspace ${database.view.keyspace} was changed by another client, an expiry, an eviction or a split`;
+        return `Keyspace ${database.view.keyspace} was changed by another client, an expiry or a split`;
     }
     return null;
   }

@@ -3,7 +3,7 @@ import { fstatSync } from 'node:fs';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { assertDefined } from '../../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
-import { STAGING_PREFIX } from '../../../commands/chunks.js';
+import { STAGING_PREFIX } from '../../../base/reserved-keys.js';
 import { CollectionSupport } from '../collection-support.js';
 import type { RestoringClient } from '../frame-sender.js';
 import type { ImportSource } from '../import-source.js';

@@ -1,13 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { KvorumError } from '../../../base/errors/error.js';
+import { FOLLOW_PREFIX } from '../../../base/reserved-keys.js';
 import type { KvorumClient } from '../../../client/client.js';
 import type { Command, Reply } from '../../../client/collections.js';
-import { STAGING_PREFIX } from '../../../commands/chunks.js';
 import { withRetries } from '../retries.js';
 import { RETRY_MS } from './context.js';
-
-/** Markers count as staging keys, which `--verify` ignores. */
-export const MARKER_PREFIX = `${STAGING_PREFIX}follow`;
 
 export type Replies = readonly (Reply | KvorumError)[];
 
@@ -22,7 +19,7 @@ export class Fenced extends KvorumError {
 
 /** Whether the default keyspace has a checkpoint. Needs no quorum, and is false if the key cannot be read. */
 export async function isUnfinished(client: KvorumClient): Promise<boolean> {
-  return (await client.get(MARKER_PREFIX, { consistency: 'stale' }).catch(() => null)) !== null;
+  return (await client.get(FOLLOW_PREFIX, { consistency: 'stale' }).catch(() => null)) !== null;
 }
 
 interface Stored<State> {
@@ -54,7 +51,7 @@ export class Marker<State> {
 
   constructor(client: KvorumClient, suffix: string) {
     this.#client = client;
-    this.key = `${MARKER_PREFIX}${suffix}`;
+    this.key = `${FOLLOW_PREFIX}${suffix}`;
   }
 
   async #stored(): Promise<string | null> {
