@@ -51,12 +51,12 @@ export class Warnings {
   }
 
   /**
-   * The active warnings. Those of certificates and repairs are computed afresh, as operators ask right after a start,
+   * The active warnings. Those of certificates, repairs and bounds are computed afresh, as operators ask right after a start,
    * a reload or a repair.
    */
   get all(): readonly Warning[] {
     const others = this.#all.filter(
-      ({ name }) => !/^(certificate_|copy_|copies_|partitions_|replica_empty$)/.test(name),
+      ({ name }) => !/^(certificate_|copy_|copies_|partitions_|keyspace_full$|replica_empty$)/.test(name),
     );
     const linked = this.#sources.transport.status().flatMap(({ connected, peer }) => (connected ? String(peer) : []));
     const lasting = others.filter(({ name, peer = '' }) => name !== 'peer_unreachable' || !linked.includes(peer));

@@ -89,7 +89,7 @@ export class Dispatcher {
         (admission === true ? null : admission) ??
         (server.quota === null ? null : this.#exceeded(server.quota, command, nowMs)) ??
         (connection.principal.unlimited ? null : refusedTo(connection, command, request)) ??
-        server.memoryCap.refusal(connection, command, request, nowMs);
+        server.memoryCap.refusal(connection.keyspace, command, request, nowMs);
       if (refusal !== null) {
         this.#abort(refusal);
         connection.replies.refuse(command, refusal, nowMs, true);

@@ -3,7 +3,6 @@ import { getHeapStatistics } from 'node:v8';
 import { needsMemory, type CommandMetadata } from './metadata.js';
 import { Refusal } from './replies.js';
 import type { Request } from './request.js';
-import type { Client } from './client.js';
 import type { Settings } from './settings.js';
 
 /**
@@ -39,6 +38,7 @@ export function usedBytes(): number {
 
 export const OUT_OF_MEMORY = new Refusal("OOM command not allowed when used memory > 'maxmemory'.", 'memory_full');
 
+type Named = Readonly<Record<'name', string>>;
 type CapSettings = Pick<Settings, 'maxMemoryBytes' | 'maxMemoryPolicy'>;
 
 /**
@@ -48,24 +48,26 @@ type CapSettings = Pick<Settings, 'maxMemoryBytes' | 'maxMemoryPolicy'>;
 export class MemoryCap {
   readonly #settings: CapSettings;
   readonly #storedBytes: () => number;
+  readonly #hasBound: (keyspace: string) => boolean;
   #checkedMs = Number.NEGATIVE_INFINITY;
   #used = 0;
   /** The stored bytes, if they were needed since the last check. */
   #stored: number | null = null;
 
-  constructor(settings: CapSettings, storedBytes: () => number) {
+  constructor(settings: CapSettings, storedBytes: () => number, hasBound: (keyspace: string) => boolean) {
+ this.#hasBound = hasBound;
     this.#storedBytes = storedBytes;
     this.#settings = settings;
   }
 
   /** Refuses a `denyoom` command while memory exceeds the cap. */
-  refusal(client: Client, command: CommandMetadata, request: Request, nowMs: number): Refusal | null {
-    return this.isExceeded(client, nowMs) && needsMemory(command, request) ? OUT_OF_MEMORY : null;
+  refusal(keyspace: Named, command: CommandMetadata, request: Request, nowMs: number): Refusal | null {
+    return this.isExceeded(keyspace, nowMs) && needsMemory(command, request) ? OUT_OF_MEMORY : null;
   }
 
-  /** False for a client whose keyspace has a bound of its own. */
-  isExceeded(client: Client, nowMs: number): boolean {
-    return this.#isFull(nowMs) && client.server.router.configOf(client.keyspace.name)?.maxBytes === undefined;
+  /** False for a keyspace that has a bound of its own. */
+  isExceeded(keyspace: Named, nowMs: number): boolean {
+    return this.#isFull(nowMs) && !this.#hasBound(keyspace.name);
   }
 
   #isFull(nowMs: number): boolean {

@@ -213,7 +213,7 @@ function execRefusal(client: Client, request: Request): Refusal | null {
     const denied = refusedTo(client, queued.command, transaction.requestOf(queued));
     if (denied !== null) return new Refusal(discarded(`: ${denied.message}`).message, denied.code);
   }
-  if (transaction.needsMemory && client.server.memoryCap.isExceeded(client, client.server.clock.monotonicMs()))
+  if (transaction.needsMemory && client.server.memoryCap.isExceeded(client.keyspace, client.server.clock.monotonicMs()))
     return discarded(`: ${OUT_OF_MEMORY.message}`);
   if (watches.isIncomplete) return discarded(': a WATCH before it has failed');
   return watches.isOther(keyspaceOf(client)) ? discarded(': the watched keys are in another keyspace') : null;
