@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import t from 'tap';
 import { KvorumError } from '../../src/base/errors/error.js';
 import { Findings } from '../../src/cli/transfer/findings.js';
@@ -7,6 +8,7 @@ import { Progress } from '../../src/cli/transfer/progress.js';
 import { redisAddress } from '../../src/cli/transfer/redis.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
+import { testDirectory } from '../fixtures/test-directory.js';
 import { AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
 
 t.test('without Redis, Ctrl-C ends the importer, and --finish restores the expiries', async (t) => {
@@ -65,4 +67,20 @@ t.test('--finish completes a transaction that has reached only one database', as
   t.match(await cli('import', '--finish'), { exit: 0 });
   t.match(await cli('import', url, '--verify'), { exit: 0, stdout: /2 keys are equal, 0 differ/ });
   t.equal(await client.count({ prefix: 'kvorum:' }), 0);
+});
+
+t.test('--finish releases a keyspace that was restored from a backup during the import', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
+  const { cli, cluster, finish, follow } = await moveFrom(t, url);
+  const [atMs, file] = [Date.now() + 800_000, join(testDirectory(t), 'during.backup')];
+  await say(redis, `SET a 1 PXAT ${atMs}`);
+  const importer = await inSync(follow());
+  t.match(await cli('backup', file), { exit: 0, stderr: /--finish` after restoring/ });
+  await finish(importer);
+  t.match(await cli('restore', file, '--keyspace', 'default', '--into', 'copy'), { exit: 0 });
+  t.match(await cli('doctor'), { stdout: /import_unfinished +copy: / });
+  t.match(await cli('import', '--finish'), { exit: 0, stdout: /^finished/ });
+  const copy = connect({ node: String(cluster.nodes[0]?.endpoints.http), keyspace: 'copy' });
+  t.teardown(() => copy.close());
+  t.same([await copy.command(['PEXPIRETIME', 'a']), await copy.count()], [atMs, 1]);
 });

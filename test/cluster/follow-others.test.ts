@@ -35,3 +35,25 @@ t.test('--verify tells a delivery count that Redis has not replicated from anoth
   await say(redis, 'XREADGROUP GROUP g c STREAMS w 0; XACK v g 1-1');
   t.match(await cli('import', url, '--verify'), { exit: 9, stdout: /another value \(v\)[^]*counters only.*\(w\)/ });
 });
+
+t.test('--overwrite keeps a database that is empty at the source, and says so', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
+  const { client, finish, follow } = await moveFrom(t, url);
+  await client.put('own', '1');
+  await say(redis, 'SELECT 1; SET a 1');
+  const importer = await inSync(follow('--overwrite'));
+  await say(redis, 'SELECT 0; INCR later');
+  t.match(await failure(importer), /database 0 is empty at the source[^]*Keyspace default has keys/);
+  t.equal((await client.get('own'))?.value, '1');
+  await client.delete('own');
+  await finish(await inSync(follow()));
+});
+
+t.test('a writer that still runs at Ctrl-C is reported', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, [...AT_ONCE, '--save', '']);
+  const importer = await inSync((await moveFrom(t, url)).follow());
+  const ended = failure(importer);
+  importer.signal('SIGINT');
+  while (typeof (await Promise.race([ended, redis.incr('n')])) === 'number');
+  t.match(await ended, /^0[^]*a writer still runs/);
+});

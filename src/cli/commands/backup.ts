@@ -4,6 +4,7 @@ import type { PartSummary } from '../../backup/checker.js';
 import type { BackupHead } from '../../backup/documents.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { isSameFile, withFiles } from '../transfer/input-file.js';
+import { unfinishedKeyspaces } from '../transfer/follow/marker.js';
 import { OutputFile } from '../transfer/output-file.js';
 import { readEarlier } from '../transfer/earlier-backup.js';
 import { bytesText, Progress } from '../transfer/progress.js';
@@ -26,6 +27,8 @@ Examples:
   $ kvorum backup tuesday.backup --since monday.backup
   $ kvorum restore monday.backup tuesday.backup
   $ kvorum restore monday.backup --verify`;
+
+const FOLLOWED = 'An import --follow has not finished: run `kvorum import --finish` after restoring this backup.';
 
 interface BackupFlags {
   readonly keyspace?: readonly string[];
@@ -58,6 +61,9 @@ async function run(path: string, flags: BackupFlags, command: Command): Promise<
     const earlier =
       since === undefined ? null : await withFiles([since], ([from = since]) => readEarlier(from, onRead));
     const onProgress = (bytes: number, name: string): void => progress.show(() => `${bytesText(bytes)}, ${name}`);
+    const followed = await unfinishedKeyspaces(clientOf(command), (name) =>
+      clientOf(command, undefined, undefined, name),
+    );
     const { bytes, head, keys, parts } = await takeBackup(clientOf(command), file, {
       names,
       earlier,
@@ -66,7 +72,8 @@ async function run(path: string, flags: BackupFlags, command: Command): Promise<
     });
     await file.finish();
     progress.end();
-    const warnings = warningsOf(head, users);
+    const isFollowed = followed.some(({ keyspace }) => names.length === 0 || names.includes(keyspace));
+    const warnings = [...warningsOf(head, users), ...(isFollowed ? [FOLLOWED] : [])];
     for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
     if (wantsJson(command) && !file.isStdout)
       return printJson({ file: path, keys, bytes, parts, ...userCounts(head), warnings });

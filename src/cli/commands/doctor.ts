@@ -7,7 +7,7 @@ import { findingsOf, type Examined, type Finding } from '../../observe/findings.
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { UNFINISHED } from '../transfer/follow/context.js';
-import { isUnfinished } from '../transfer/follow/marker.js';
+import { unfinishedKeyspaces } from '../transfer/follow/marker.js';
 import { clientCommand, clientOf, nodesIn, wantsJson } from './client-command.js';
 
 const EXAMPLES = `
@@ -36,8 +36,10 @@ export function doctorCommand(): Command {
 
 async function importFindings(command: Command, examined: readonly Examined[]): Promise<Finding[]> {
   const node = examined.find(({ status }) => typeof status !== 'string')?.node ?? null;
-  if (node === null || !(await isUnfinished(clientOf(command, 5000, node)))) return [];
-  return [{ replica: 'cluster', finding: 'import_unfinished', detail: UNFINISHED }];
+  if (node === null) return [];
+  const views = await unfinishedKeyspaces(clientOf(command, 5000, node), (name) => clientOf(command, 5000, node, name));
+  const detail = `${views.map(({ keyspace }) => keyspace).join(', ')}: ${UNFINISHED}`;
+  return views.length === 0 ? [] : [{ replica: 'cluster', finding: 'import_unfinished', detail }];
 }
 
 /** One row for each finding, with all replicas that have it. */

@@ -75,7 +75,10 @@ export function importCommand(): Command {
   return clientCommand('import', 'Import from Redis, its files or JSON lines into a running cluster', REQUEST_MS)
     .argument('[source]', 'redis://host:port; an RDB file; an append-only file or directory; JSON lines; - for stdin')
     .option('--keyspace <name>', 'target keyspace, overriding those named in the lines')
-    .option('--overwrite', 'also replace keys in a keyspace whose database number follows only from its position')
+    .option(
+      '--overwrite',
+      'with --follow, empty the databases first; else also replace keys in a keyspace numbered by its position',
+    )
     .option('--dry-run', 'write nothing, and report what would not fit')
     .addOption(
       new Option('--verify', 'write nothing, and compare the source with the cluster after an import').conflicts(

@@ -1,6 +1,7 @@
 /** The databases of the cluster that the importer owns, and so may empty. */
 import { Buffer } from 'node:buffer';
 import { assertDefined } from '../../../base/assert.js';
+import { DATABASES } from '../../../base/databases.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { partitionOf } from '../../../base/hash-slot.js';
 import { FOLLOW_PREFIX } from '../../../base/reserved-keys.js';
@@ -75,7 +76,9 @@ export class Database {
 
   /** Deletes the markers, and what an interrupted batch or a split has left. */
   async removeMarkers(): Promise<void> {
-    await withRetries(RETRY_MS, () => this.client.deleteRange({ prefix: `${FOLLOW_PREFIX}{` }));
+    // The default keyspace's checkpoint goes last. Elsewhere, a checkpoint stems from a backup.
+    const prefix = this.view.default ? `${FOLLOW_PREFIX}{` : FOLLOW_PREFIX;
+    await withRetries(RETRY_MS, () => this.client.deleteRange({ prefix }));
   }
 
   /** Runs reads of one partition through its log. */
@@ -126,23 +129,39 @@ export class Databases implements Disposable {
     for (const number of Object.keys(this.#checkpoint.state.databases)) await this.get(Number(number));
   }
 
-  /** Returns a database. The first call claims it, and empties it unless the checkpoint has it. */
-  async get(number: number): Promise<Database> {
+  /** Returns a database, which the first call claims. `--overwrite` empties only those that a dry run lists, as in the snapshot. */
+  async get(number: number, isInSnapshot = false): Promise<Database> {
     const known = this.open.get(number);
     if (known !== undefined) return known;
     const database = await this.#connect(number);
     const { databases } = this.#checkpoint.state;
     const { partitions } = database.view;
     const isOwned = number in databases;
-    if (!isOwned) await this.#checkUsable(database);
+    if (!isOwned) await this.#checkUsable(database, isInSnapshot);
     for (let partition = 0; partition < partitions; partition++) {
       const marker = new Marker<Offsets>(database.client, tagsIn(partition, partitions, 1).join(''));
       database.lanes.push(await Lane.claim(marker, this.#checkpoint, isOwned));
     }
     if (isOwned) return database;
-    if (this.#context.overwrite) await database.empty();
+    if (isInSnapshot && this.#context.overwrite) await database.empty();
     await this.#checkpoint.save({ databases: { ...databases, [number]: await database.unmarkedRevisions() } });
     return database;
+  }
+
+  /** Warns of keys, such as the jobs of a rehearsal, in the databases that are empty at the source. */
+  async warnOfOthers(): Promise<void> {
+    const { client, progress, targets } = this.#context;
+    for (const { database = DATABASES, keyspace } of await withRetries(RETRY_MS, () => client.keyspaces())) {
+      if (database >= DATABASES || this.open.has(database)) continue;
+      const other = targets.connect(keyspace);
+      const page = await other
+        .scanKeys({ limit: 3 })
+        .catch(() => null)
+        .finally(() => other.close());
+      // Of three keys, at most two are the checkpoint and the journal.
+      if (page?.items.some((item) => !stringOf(item.keyBytes).startsWith(FOLLOW_PREFIX)) === true)
+        progress.line(`warning: database ${database} is empty at the source, and keyspace ${keyspace} keeps its keys`);
+    }
   }
 
   /** Says which database has changed other than by the stream; null if none has. */
@@ -166,18 +185,19 @@ export class Databases implements Disposable {
     return database;
   }
 
-  async #checkUsable(database: Database): Promise<void> {
+  async #checkUsable(database: Database, isInSnapshot: boolean): Promise<void> {
     const { keyspace, partitions } = database.view;
     await database.read(tagsIn(0, partitions, PROBE_KEYS).map((key) => ['EXISTS', key])).catch((error: unknown) => {
       if (!isKvorumError(error) || error.code !== 'crosses_partitions') throw error;
       throw new KvorumError('follow_stopped', `--follow cannot write to keyspace ${keyspace}, which has a hashSeed`);
     });
-    if (this.#context.overwrite) return;
+    if (isInSnapshot && this.#context.overwrite) return;
+    const remedy = isInSnapshot ? 'add --overwrite to delete them' : 'delete them, and run it again';
     for await (const { length } of database.keys()) {
       if (length > 0)
         throw new KvorumError(
           'follow_stopped',
-          `Keyspace ${keyspace} has keys. --follow makes it equal to the source: add --overwrite to delete them`,
+          `Keyspace ${keyspace} has keys. --follow makes it equal to the source: ${remedy}`,
         );
     }
   }

@@ -6,6 +6,7 @@ import { StartOver, type FollowContext } from './context.js';
 import { Databases } from './databases.js';
 import { reindex, release } from './held-expiries.js';
 import { readJournal } from './journal.js';
+import { unfinishedKeyspaces } from './marker.js';
 
 /** Releases the expiries before `heldUntilMs`, and deletes the importer's keys. */
 export async function handOver(checkpoint: Checkpoint, { open }: Databases, heldUntilMs: number): Promise<void> {
@@ -45,12 +46,20 @@ async function completeBatch(
 
 /** `kvorum import --finish`. Returns false if no import was unfinished. */
 export async function finishWithoutSource(context: FollowContext): Promise<boolean> {
+  const marked = await unfinishedKeyspaces(context.client, context.targets.connect);
   using checkpoint = await Checkpoint.claim(context.client, false);
-  // Here --overwrite permits no deletion of a database that the batch is the first to use.
-  using redone = new Databases({ ...context, overwrite: false }, checkpoint);
+  using redone = new Databases(context, checkpoint);
   await redone.reopen();
   const defect = await completeBatch(context, checkpoint, redone);
-  await checkpoint.save({ positions: null, isCaughtUp: defect === null });
+  // A restore or a FLUSHDB can leave markers in databases that no checkpoint names.
+  const orphans = Object.fromEntries(
+    marked.flatMap(({ database }) => (database === undefined ? [] : [[database, []]])),
+  );
+  await checkpoint.save({
+    positions: null,
+    isCaughtUp: defect === null,
+    databases: { ...orphans, ...checkpoint.state.databases },
+  });
   // A failed batch leaves writes in its lanes.
   using databases = new Databases(context, checkpoint);
   await databases.reopen();
@@ -61,5 +70,5 @@ export async function finishWithoutSource(context: FollowContext): Promise<boole
       'data_left_out',
       `${defect}. Expiries are restored, but keys or parts of transactions may be missing`,
     );
-  return !checkpoint.isNew;
+  return !checkpoint.isNew || marked.length > 0;
 }

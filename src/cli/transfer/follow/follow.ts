@@ -31,13 +31,16 @@ import { expiringIn, heldRecords, holdLimit, moveHold, reindex } from './held-ex
 import { readJournal } from './journal.js';
 import { changeLibraries } from './libraries.js';
 import { MasterLink, type Stream } from './master-link.js';
-import { isUnfinished } from './marker.js';
-import { ask, askOnce, checkPatience, isMigrating, settledSlots, slotsOf } from './source.js';
+import { unfinishedKeyspaces } from './marker.js';
+import { ask, askOnce, checkPatience, infoOf, isMigrating, settledSlots, slotsOf, writesIn } from './source.js';
 
 /** The feature level from which every replica checks the conditions of `POST /commands`. */
 const FOLLOW_LEVEL = 4;
 const IDLE_MS = 5;
 const CHECK_MS = 5000;
+/** How long the source is watched for forgotten writers at the end, and may then take to answer. */
+const QUIET_MS = 300;
+const LAST_ANSWER_MS = 2000;
 /** The horizon of held expiries must outlast a load or a scan, so it grows by a second per MB of snapshot. */
 const HORIZON = { minMs: 15 * 60_000, bytesPerMs: 1000 } as const;
 /** The share of the horizon that is held however many keys expire in it. */
@@ -54,7 +57,7 @@ export async function follow(address: RedisAddress, context: FollowContext): Pro
       '--follow needs a raft or semisync default keyspace, and 0.5 or later on every replica',
     );
   let slots = await askOnce(address, context.silenceMs, slotsOf).catch(async (error: unknown) => {
-    if (await isUnfinished(client)) context.findings.warn(UNFINISHED);
+    if ((await unfinishedKeyspaces(client, targets.connect)).length > 0) context.findings.warn(UNFINISHED);
     throw error;
   });
   using checkpoint = await Checkpoint.claim(client, true);
@@ -119,9 +122,10 @@ class Attempt implements Disposable {
     const appliers = this.#links.map(({ stream }, master) =>
       this.#applierOf(assertDefined(stream, 'the link is synchronized'), master),
     );
+    let writes: number;
     try {
       await this.#stream(appliers);
-      await this.#catchUp(appliers);
+      writes = await this.#catchUp(appliers);
     } catch (error) {
       // The spool may hold the only copy of the last writes.
       if (error instanceof OtherHistory || (isKvorumError(error) && error.code.startsWith('external_'))) {
@@ -134,7 +138,7 @@ class Attempt implements Disposable {
     const change = await databases.foreignChange();
     // Once keys expire by the cluster's clock, the stream no longer applies to them.
     await checkpoint.save({ positions: null, isCaughtUp: true });
-    await handOver(checkpoint, databases, checkpoint.state.heldUntilMs);
+    await Promise.all([handOver(checkpoint, databases, checkpoint.state.heldUntilMs), this.#warnOfWriters(writes)]);
     if (resumes || [...databases.open.values()].some(({ lanes }) => lanes.some((lane) => lane.hasLostReplies)))
       this.#context.findings.warn(
         'the replies to a batch may have been lost in an interruption: only --verify would reveal a command that failed in it',
@@ -233,7 +237,8 @@ class Attempt implements Disposable {
       sources.push(await files.sourceOfSnapshot(file, (records) => heldRecords(records, databases.open, heldUntilMs)));
     }
     await this.#discardCopy();
-    for (const { database } of sources.flatMap(({ targets }) => targets)) await databases.get(database ?? 0);
+    for (const { database } of sources.flatMap(({ targets }) => targets)) await databases.get(database ?? 0, true);
+    await databases.warnOfOthers();
     const restoreItems: RestoringClient['restoreItems'] = async (...args) => {
       await checkpoint.checkLease();
       return await client.restoreItems(...args);
@@ -327,13 +332,18 @@ class Attempt implements Disposable {
     }
   }
 
-  /** Applies everything up to the masters' present offsets. */
-  async #catchUp(appliers: readonly Applier[]): Promise<void> {
-    const infos = await Promise.all(
-      this.#links.map(({ address }) =>
-        ask(address, this.#context, (redis) => redis.ask((each) => each.info('replication'))),
-      ),
-    );
+  async #warnOfWriters(writesBefore: number): Promise<void> {
+    await sleep(QUIET_MS);
+    const infos = this.#links.map(({ address }) => askOnce(address, LAST_ANSWER_MS, infoOf).catch(() => ''));
+    if (writesIn(await Promise.all(infos)) > writesBefore)
+      this.#context.findings.warn(
+        'the source has taken writes after Ctrl-C, which the cluster may lack: a writer still runs',
+      );
+  }
+
+  /** Applies everything up to the masters' present offsets. Returns their counts of writes at those offsets. */
+  async #catchUp(appliers: readonly Applier[]): Promise<number> {
+    const infos = await Promise.all(this.#links.map(({ address }) => ask(address, this.#context, infoOf)));
     for (const [at, applier] of appliers.entries()) {
       const info = infos[at] ?? '';
       if (!info.includes(`master_replid:${applier.position.replicationId}`)) throw otherHistory('The source', false);
@@ -345,6 +355,7 @@ class Attempt implements Disposable {
       }
     }
     await this.#checkLayout();
+    return writesIn(infos);
   }
 
   [Symbol.dispose](): void {

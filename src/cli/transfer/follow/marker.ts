@@ -3,8 +3,12 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { FOLLOW_PREFIX } from '../../../base/reserved-keys.js';
 import type { KvorumClient } from '../../../client/client.js';
 import type { Command, Reply } from '../../../client/collections.js';
+import type { KeyspaceView } from '../../../client/status.js';
+import { hasLeader } from '../collection-support.js';
 import { withRetries } from '../retries.js';
 import { RETRY_MS } from './context.js';
+
+const PROBE = { prefix: FOLLOW_PREFIX, limit: 1, consistency: 'stale', timeoutMs: 3000 } as const;
 
 export type Replies = readonly (Reply | KvorumError)[];
 
@@ -17,9 +21,22 @@ export class Fenced extends KvorumError {
   }
 }
 
-/** Whether the default keyspace has a checkpoint. Needs no quorum, and is false if the key cannot be read. */
-export async function isUnfinished(client: KvorumClient): Promise<boolean> {
-  return (await client.get(FOLLOW_PREFIX, { consistency: 'stale' }).catch(() => null)) !== null;
+/** The keyspaces that have markers, also from a backup. Needs no quorum, and skips a keyspace that cannot be read. */
+export async function unfinishedKeyspaces(
+  client: KvorumClient,
+  connect: (keyspace: string) => KvorumClient,
+): Promise<KeyspaceView[]> {
+  const views = (await client.keyspaces({ timeoutMs: PROBE.timeoutMs }).catch(() => [])).filter(hasLeader);
+  const pages = await Promise.all(
+    views.map(({ keyspace }) => {
+      const each = connect(keyspace);
+      return each
+        .scanKeys(PROBE)
+        .catch(() => null)
+        .finally(() => each.close());
+    }),
+  );
+  return views.filter((_, at) => (pages[at]?.items.length ?? 0) > 0);
 }
 
 interface Stored<State> {

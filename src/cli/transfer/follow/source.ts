@@ -93,3 +93,12 @@ export function slotsOfMaster(layout: string, master: number): (slot: number) =>
     layout === '' ||
     ranges.some(([, first, last, host]) => host === own && Number(first) <= slot && slot <= Number(last));
 }
+
+export function infoOf(redis: RedisConnection): Promise<string> {
+  return redis.ask((each) => each.info());
+}
+
+/** Sums the masters' writes since their last snapshots. Unlike an offset, the count excludes expiries and pings. */
+export function writesIn(infos: readonly string[]): number {
+  return infos.reduce((sum, info) => sum + Number(/^rdb_changes_since_last_save:(\d+)/m.exec(info)?.[1] ?? 0), 0);
+}
