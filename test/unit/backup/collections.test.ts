@@ -140,7 +140,7 @@ t.test(
       if (own.length === 3) throw new KvorumError('outcome_unknown');
       return { keys: items.filter(({ chunk }) => chunk?.isLast !== false).length, expired: 0 };
     };
-    const sender = new ItemSender({ restoreItems } as KvorumClient, () => undefined);
+    const sender = new ItemSender({ restoreItems }, () => undefined);
     for (const item of [STRING, ...chunksOf('q'), ...chunksOf('cut').slice(0, 2), STRING]) await sender.add('k', item);
     t.same(await sender.finish(), { keys: 3, expired: 0 });
     t.same(requests, { q: ['q@0', 'q0@1', 'q1@1', 'q1@1', 'q2@1', 'q@0'], cut: ['cut0@2', 'cut!@2'] });
@@ -190,7 +190,7 @@ t.test('distinct keys all arrive, with strings and small collections in separate
     frames.push(items);
     return { keys: items.filter(({ chunk }) => chunk?.isLast !== false).length, expired: 0 };
   };
-  const sender = new ItemSender({ restoreItems } as KvorumClient, () => undefined);
+  const sender = new ItemSender({ restoreItems }, () => undefined);
   const source = Buffer.alloc(100_000);
   const pairs = Array.from({ length: 110 }, (_, at): BackupItem[] => {
     const cutter = new ChunkCutter(`list${at}`, 'list');
