@@ -55,7 +55,7 @@ export class MemoryCap {
   #stored: number | null = null;
 
   constructor(settings: CapSettings, storedBytes: () => number, hasBound: (keyspace: string) => boolean) {
- this.#hasBound = hasBound;
+    this.#hasBound = hasBound;
     this.#storedBytes = storedBytes;
     this.#settings = settings;
   }

@@ -92,7 +92,11 @@ export class RespService implements ConnectionHost {
   readonly scans = new ScanCursors();
   readonly settings = new Settings();
   readonly lastingSettings: LastingSettings;
-  readonly memoryCap = new MemoryCap(this.settings, () => measureUnbounded(this.router.keyspaces), (name) => this.router.configOf(name)?.maxBytes !== undefined);
+  readonly memoryCap = new MemoryCap(
+    this.settings,
+    () => measureUnbounded(this.router.keyspaces),
+    (name) => this.router.configOf(name)?.maxBytes !== undefined,
+  );
   readonly times = new CommandTimes(this.settings);
   readonly monitors = new Monitors();
   readonly notifications = new Notifications(this);

@@ -86,7 +86,8 @@ function checkedCall(name: string, request: Request, client: Client): CallReques
   const [isRead, writes] = [name === 'fcall_ro', !flags.includes('no-writes')];
   const error = refusedScript(call) ?? (isRead && writes ? NOT_READ_ONLY : null);
   if (error !== null) return Refusal.ofReply(error);
-  if (writes && !flags.includes('allow-oom') && memoryCap.isExceeded(client.keyspace, clock.monotonicMs())) return OUT_OF_MEMORY;
+  if (writes && !flags.includes('allow-oom') && memoryCap.isExceeded(client.keyspace, clock.monotonicMs()))
+    return OUT_OF_MEMORY;
   return bound(client, call, found, isRead);
 }
 
