@@ -57,3 +57,14 @@ t.test('a writer that still runs at Ctrl-C is reported', async (t) => {
   while (typeof (await Promise.race([ended, redis.incr('n')])) === 'number');
   t.match(await ended, /^0[^]*a writer still runs/);
 });
+
+t.test('a split stops the importer with its cause, and --overwrite starts over', async (t) => {
+  const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
+  const { client, finish, follow } = await moveFrom(t, url);
+  await say(redis, 'SET a 0');
+  const importer = await inSync(follow());
+  await client.splitKeyspace('default');
+  await say(redis, 'MSET a 1 b 2 c 3 d 4');
+  t.match(await failure(importer), /^2[^]*has had a split[^]*--overwrite/);
+  await finish(await inSync(follow('--overwrite')));
+});

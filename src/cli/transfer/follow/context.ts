@@ -39,5 +39,8 @@ export class OtherHistory extends KvorumError {}
 export function otherHistory(name: string, mayStartOver: boolean): Error {
   const reason = `${name} has another replication id, as after a restart or failover`;
   if (mayStartOver) return new StartOver(reason);
-  return new OtherHistory('follow_stopped', `${reason}. Check its data. ${CHOICES}`);
+  return new OtherHistory(
+    'follow_stopped',
+    `${reason}. Check its data, and that it is the earlier source: a cluster follows one at a time. ${CHOICES}`,
+  );
 }

@@ -75,6 +75,11 @@ export async function follow(address: RedisAddress, context: FollowContext): Pro
     } catch (error) {
       if (!(error instanceof StartOver)) {
         await recordFailure(checkpoint, error, context);
+        // Each request is built for one partition.
+        if (isKvorumError(error) && error.code === 'crosses_partitions')
+          throw new KvorumError('follow_stopped', `A keyspace has had a split during the import. ${CHOICES}`, {
+            cause: error,
+          });
         throw error;
       }
       progress.line(`starting over: ${error.message}; a new snapshot will replace the cluster's copy`);
