@@ -144,7 +144,9 @@ t.test('against a cluster', async (t) => {
       ['e', ['insert', 'scan']],
       ['f', ['read', 'rmw']],
     ] as const) {
-      const outcome = await bench('--protocol', 'http', '--pipeline', '4', '--mix', mix, '-o', 'json');
+      // One operation in twenty is an insert, so half a second of a busy machine may have none.
+      const flags = `--operations 400 --warmup 0 --keys 500 --clients 4 --protocol http --pipeline 4 --mix ${mix} -o json`;
+      const outcome = await run(['bench', '--topology', topology.file, ...flags.split(' ')]);
       t.equal(outcome.exit, 0, outcome.stderr);
       const [first] = parsed(outcome).runs;
       t.same(Object.keys(first?.latencyByOperation ?? {}).sort(), kinds);

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
+import { cpuMsOf, hangProbe } from './hang.js';
 import { filesOf, type Mutant } from './mutant.js';
 
 /** How a test file ended, run by itself in a process. */
@@ -51,16 +52,17 @@ async function run(file: string, mutant: string | null, timeoutMs: number): Prom
     {
       env: { ...env, TAP: '1', TAP_TIMEOUT: '0', TAP_CWD: root, KVORUM_MUTANT: mutant ?? undefined },
       stdio: ['ignore', 'pipe', 'inherit', 'pipe'],
-      timeout: timeoutMs,
-      killSignal: 'SIGKILL',
     },
   );
+  const hangs = hangProbe(() => cpuMsOf(child.pid), timeoutMs);
+  const timer = setInterval(() => hangs() && child.kill('SIGKILL'), timeoutMs);
   const ended = new Promise<number | null>((resolve, reject) => {
     child.once('error', reject);
     child.once('close', (code) => resolve(code));
-  });
+  }).finally(() => clearInterval(timer));
   const [output, marks, code] = await Promise.all([text(child.stdout!), text(child.stdio[3] as Readable), ended]);
-  if (code === null) throw new Error(`${file} as ${mutant ?? 'the program as it is'} took longer than ${timeoutMs} ms`);
+  if (code === null)
+    throw new Error(`${file} as ${mutant ?? 'the program as it is'} hangs, or needs more than ${timeoutMs} ms of CPU`);
   return { passed: code === 0, output, loaded: marks === '' ? [] : (JSON.parse(marks) as string[]) };
 }
 

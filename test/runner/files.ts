@@ -118,7 +118,7 @@ export function isSimulated(name: string): boolean {
 
 /** These tests fail on an overloaded machine, as `kvorum doctor` or an election should: only simulated tests run beside them. */
 export function needsIdleMachine(name: string): boolean {
-  return /^cluster\/(procedures|long-commands|repair\/(secured|damage\.))/.test(name);
+  return /^cluster\/(procedures|long-commands|faults\/bytes|repair\/(secured|damage\.))/.test(name);
 }
 
 export interface TestProcess {
