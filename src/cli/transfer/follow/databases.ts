@@ -158,7 +158,7 @@ export class Databases implements Disposable {
         .scanKeys({ limit: 3 })
         .catch(() => null)
         .finally(() => other.close());
-      // Of three keys, at most two are the checkpoint and the journal.
+      // The page has three keys, because the checkpoint and the journal may take two of its places.
       if (page?.items.some((item) => !stringOf(item.keyBytes).startsWith(FOLLOW_PREFIX)) === true)
         progress.line(`warning: database ${database} is empty at the source, and keyspace ${keyspace} keeps its keys`);
     }
