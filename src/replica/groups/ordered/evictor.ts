@@ -89,6 +89,7 @@ export class Evictor {
     if (this.#bound === null) return null;
     const { usage } = this.#options.state.kv;
     if (usage?.isCounted !== true || (usage.victims?.evictable ?? 0) > 0) return null;
+    if (usage.followMarkers > 0) return null; // Like any import, import --follow is not stopped half-way by the bound.
     const bound = this.#options.bound(); // CONFIG SET may have changed it since the last tick.
     if (bound?.policy !== usage.policy || usage.bytes <= bound.maxBytes) return null;
     const { maxBytes, policy } = bound;

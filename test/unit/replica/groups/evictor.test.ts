@@ -176,6 +176,16 @@ t.test('the target of import --follow evicts only after its marker is deleted', 
   t.ok(leader.read(names) <= 100);
 });
 
+t.test('a full keyspace takes the writes of import --follow until its marker is deleted', async (t) => {
+  const leader = new Leader('noeviction', 10);
+  const marker = `${FOLLOW_PREFIX}{0}`;
+  leader.write([marker, ...keys('a', 20)]);
+  t.equal(leader.evictor.refusal, null);
+  leader.append([{ op: 'delete', key: marker }]);
+  while (leader.index < leader.lastIndex) leader.applyNext();
+  t.equal(leader.evictor.refusal?.code, 'keyspace_full');
+});
+
 t.test('the leases of locks are kept, also behind a key prefix, and similar keys are not', async (t) => {
   const leader = new Leader('allkeys-lru', 100);
   const leases = ['lock:{a}:', 'shop/lock:{a}:', 'shop_election:{a}:'].map((prefix) => `${prefix}0123456789_-`);
