@@ -160,7 +160,7 @@ function writableKeyspaces(client: Client): readonly Keyspace[] {
 function flushRefusal(keyspace: Keyspace, { server }: Client): Refusal | null {
   if (statusOf(keyspace).keys === 0) return null;
   if (runsCalls(keyspace)) return writeRefusal({ keyspace, readOnly: false, server });
-  const why = `the keyspace ${keyspace.name} has keys and no leader. FLUSHDB empties the selected keyspace`;
+  const why = `the keyspace ${keyspace.name} has keys and no leader. Delete its keys with SCAN and DEL, or use FLUSHDB in the other keyspaces`;
   return new Refusal(`ERR FLUSHALL cannot empty all keyspaces: ${why}`, 'unsupported_by_engine');
 }
 
