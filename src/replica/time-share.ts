@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import type { Scheduler } from '../base/scheduler.js';
+import { ExecutionWindow } from './execution-window.js';
 import { ReaderLane } from './reader-lane.js';
 
 /** The time for heavy reads in one iteration of the event loop. */
@@ -48,6 +49,7 @@ export class TimeShare {
   /** The total duration of slow requests. */
   slowMs = 0;
   readonly readers = new ReaderLane();
+  readonly window = new ExecutionWindow();
   readonly #options: TimeShareOptions;
   /** The time of the heavy reads in this iteration. */
   #readsMs = 0;

@@ -85,6 +85,8 @@ export class DataCommands {
   #holdingSlot = -1;
   /** The slot of the transaction that is in the readers' lane; -1 if there is none. */
   #laneSlot = -1;
+  /** The slots of started scripts and transactions, oldest first. */
+  readonly #executedSlots: number[] = [];
   /** The keyspace of all pending writes, or null if they go to several. */
   #writesTo: Keyspace | null = null;
   /** The sessions in leaderless keyspaces with placed partitions. */
@@ -132,15 +134,27 @@ export class DataCommands {
     // Only reads ordered among pending writes to this keyspace are certain not to see this write.
     if (pending > pendingWrites && (pendingWrites === 0 || this.#writesTo !== keyspace)) return false;
     if (pending > pendingWrites && this.#holdingSlot >= replies.slots.head) return false;
+    const isExecuted = command.group === 'scripting' || this.#connection.transaction !== null;
+    if (isExecuted && this.#exceedsWindow(nowMs)) return false;
     const isHeavy = command.work === 'unbounded' || this.#connection.transaction?.isHeavy === true;
     if (isHeavy && !this.heavy.admit('unbounded', false, pending)) return false;
     const mayBeSlow = isHeavy || (this.#connection.transaction?.queued.length ?? 0) > SHORT_TRANSACTION_COMMANDS;
     if (mayBeSlow && !this.#entersLane()) return false;
     this.#writesTo = pendingWrites === 0 || this.#writesTo === keyspace ? keyspace : null;
     this.postponed.lastWrite = replies.slots.tail;
+    if (isExecuted) this.#executedSlots.push(replies.slots.tail);
     this.#startWrite(command, nowMs);
     if (replies.pendingWrites === 0) this.onWriteAnswered(this.#laneSlot);
     return true;
+  }
+
+  /** True if the connection's pending scripts and transactions fill its execution window. */
+  #exceedsWindow(nowMs: number): boolean {
+    const { replies, server } = this.#connection;
+    const slots = this.#executedSlots;
+    if (replies.pendingWrites === 0) slots.length = 0;
+    while ((slots[0] ?? Infinity) < replies.slots.head) slots.shift();
+    return server.router.share?.window.admits(slots.length, nowMs) === false;
   }
 
   #startWrite(command: WriteCommand, nowMs: number): void {

@@ -366,6 +366,8 @@ export class Executor {
       // On a fast processor the work limit ends a runaway command early.
       const isRunaway = slice.hasRunaway && elapsedMs >= SLOW_MS;
       share?.charge(EXECUTED, isRunaway ? Math.max(elapsedMs, limits().policy?.timeMs ?? 0) : elapsedMs);
+      // A slow request is followed by a pause instead, and does not predict the next ones.
+      if (elapsedMs < SLOW_MS) share?.window.onExecuted(elapsedMs, nowMs);
       if (!isAdded || !slice.isPredicted || slice.bytes >= LIMITS.entryPayloadBytes) break;
       if (elapsedMs >= SLOW_MS || isOver(nowMs)) break;
       startMs = nowMs;

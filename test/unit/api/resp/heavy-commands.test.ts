@@ -2,13 +2,19 @@ import { Buffer } from 'node:buffer';
 import t, { type Test } from 'tap';
 import { HeavyWindow } from '../../../../src/api/resp/heavy-window.js';
 import { createRespServer } from '../../../../src/api/resp/index.js';
+import { systemClock } from '../../../../src/base/clock.js';
+import { systemScheduler } from '../../../../src/base/scheduler.js';
+import { TimeShare } from '../../../../src/replica/time-share.js';
 import { createFakeRouter, type FakeKeyspace } from '../../../fixtures/fake-router-resp.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
 
-async function start(t: Test) {
+async function start(t: Test, share?: TimeShare) {
   const counts = { keepAlives: 0, inTurn: 0, inTurnMax: 0 };
-  const router = Object.assign(createFakeRouter(), { keepAlive: () => void counts.keepAlives++ });
+  const router = Object.assign(createFakeRouter(), {
+    keepAlive: () => void counts.keepAlives++,
+    ...(share && { share }),
+  });
   const keyspace = router.keyspace('default') as FakeKeyspace;
   const [serve, submit] = [keyspace.serve.bind(keyspace), keyspace.submit.bind(keyspace)];
   keyspace.serve = () => {
@@ -50,6 +56,27 @@ t.test('at most 16 heavy writes or transactions of a connection are pending', as
   t.same(await pipeline(...times(100, bitop)), times(100, ':0\r\n'));
   t.equal((await pipeline(...times(100, [['MULTI'], bitop, ['EXEC']]).flat())).at(-1), '*1\r\n:0\r\n');
   t.ok(counts.inTurnMax <= 16, `${counts.inTurnMax} in one turn`);
+});
+
+t.test('the execution window holds back scripts and transactions, but no light writes', async (t) => {
+  const share = new TimeShare({
+    clock: systemClock,
+    scheduler: systemScheduler,
+    commandTimeMs: 30_000,
+    keepAlive() {},
+  });
+  share.window.onExecuted(10, Number.MAX_SAFE_INTEGER);
+  const script = ['EVAL', 'return redis.call("INCR", KEYS[1])', '1', 'n'];
+  for (const [unit, isHeld] of [
+    [[script], true],
+    [[['MULTI'], ['INCR', 'n'], ['EXEC']], true],
+    [[['SET', 'n', '100']], false],
+  ] as const) {
+    const { counts, pipeline } = await start(t, share);
+    await pipeline(...times(100, unit).flat());
+    t.equal(counts.inTurnMax <= 10, isHeld, `${unit[0][0]}: ${counts.inTurnMax} in one turn`);
+    t.same(await pipeline(['GET', 'n']), ['$3\r\n100\r\n']);
+  }
 });
 
 t.test('EXEC past the budget answers one error and runs nothing', async (t) => {
