@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { KvorumError } from '../../src/base/errors/error.js';
 import { Findings } from '../../src/cli/transfer/findings.js';
 import { follow as replicate } from '../../src/cli/transfer/follow/follow.js';
@@ -45,7 +45,8 @@ t.test('without Redis, Ctrl-C ends the importer, and --finish restores the expir
   t.notMatch((await cli('doctor')).stdout, /import_unfinished/);
 });
 
-t.test('--finish completes a transaction that has reached only one database', async (t) => {
+/** Stops an importer when a transaction has reached only one of its two databases. */
+async function interruptTransaction(t: Test) {
   const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
   const { cli, client, cluster, follow } = await moveFrom(t, url);
   await (await inSync(follow())).kill();
@@ -64,6 +65,19 @@ t.test('--finish completes a transaction that has reached only one database', as
     code: /^forbidden$/,
   });
   t.equal((await client.get('a'))?.value, '1');
+  return { cli, client, url };
+}
+
+t.test('--finish asks before it completes a batch over the writes of a client', async (t) => {
+  const { cli, client } = await interruptTransaction(t);
+  await client.put('a', 'mine');
+  t.match(await cli('import', '--finish'), { stderr: /last batch may be incomplete\. Add --overwrite/ });
+  t.match(await cli('import', '--finish'), { stderr: /last batch was not completed/ });
+  t.same([(await client.get('a'))?.value, await client.count({ prefix: 'kvorum:' })], ['mine', 0]);
+});
+
+t.test('--finish completes a transaction that has reached only one database', async (t) => {
+  const { cli, client, url } = await interruptTransaction(t);
   t.match(await cli('import', '--finish'), { exit: 0 });
   t.match(await cli('import', url, '--verify'), { exit: 0, stdout: /2 keys are equal, 0 differ/ });
   t.equal(await client.count({ prefix: 'kvorum:' }), 0);
@@ -77,7 +91,10 @@ t.test('--finish releases a keyspace that was restored from a backup during the 
   const importer = await inSync(follow());
   t.match(await cli('backup', file), { exit: 0, stderr: /--finish` after restoring/ });
   await finish(importer);
-  t.match(await cli('restore', file, '--keyspace', 'default', '--into', 'copy'), { exit: 0 });
+  t.match(await cli('restore', file, '--keyspace', 'default', '--into', 'copy'), {
+    exit: 0,
+    stderr: /warning: copy: .*--finish/,
+  });
   t.match(await cli('doctor'), { stdout: /import_unfinished +copy: / });
   t.match(await cli('import', '--finish'), { exit: 0, stdout: /^finished/ });
   const copy = connect({ node: String(cluster.nodes[0]?.endpoints.http), keyspace: 'copy' });

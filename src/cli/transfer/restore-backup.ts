@@ -5,6 +5,8 @@ import type { RestoredItems } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import { itemsOf, type BackupChain } from './backup-chain.js';
 import { CollectionSupport } from './collection-support.js';
+import { UNFINISHED } from './follow/context.js';
+import { unfinishedKeyspaces } from './follow/marker.js';
 import {
   compareGrants,
   compareNumbers,
@@ -106,8 +108,11 @@ export async function restoreBackup(
     }
     await compareNumbers(client, numbers, warn);
     if (isWhole) compareRedisSettings(summary.redis, target.redis, warn);
+    const counts = options.keys ? await restoreKeys(chain, client, { ...options, names }) : { keys: 0, expired: 0 };
+    for (const { keyspace } of await unfinishedKeyspaces(client, (name) => login.client(name)))
+      warn(`${keyspace}: ${UNFINISHED}`);
     return {
-      ...(options.keys ? await restoreKeys(chain, client, { ...options, names }) : { keys: 0, expired: 0 }),
+      ...counts,
       created: [...names.values()].filter((name) => !existing.includes(name)),
       users: plan.users.map(({ name }) => name),
       tokens: plan.tokens.length,
