@@ -4,5 +4,8 @@ export const MOVE_PREFIX = 'kvorum:move:';
 export const STAGING_PREFIX = 'kvorum:loading:';
 /** The prefix of the markers of `import --follow`, which hold its offsets. Each followed partition has one. */
 export const FOLLOW_PREFIX = `${STAGING_PREFIX}follow`;
-/** Matches the keys of locks and elections (client/lock.ts): any `keyPrefix`, the kind, the name and a random id. */
-export const LOCK_KEY: RegExp = /(?:lock|election):\{[^{}]+\}:[\w-]{12}$/;
+/**
+ * Matches the keys of locks and elections (client/lock.ts): any `keyPrefix`, the kind, the name and a random id. The
+ * words "block", "clock" and "selection" are no kinds.
+ */
+export const LOCK_KEY: RegExp = /(?:(?<!\b[bc])lock|(?<!\bs)election):\{[^{}]+\}:[\w-]{12}$/;
