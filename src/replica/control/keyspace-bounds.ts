@@ -11,6 +11,7 @@ export class KeyspaceBounds {
   readonly #topology: Pick<Topology, 'keyspaces' | 'redis'>;
   #stored: ReadonlyMap<string, StoredSetting> | null = null;
   #ofSettings: Bound | null = null;
+  #records: readonly KeyspaceRecord[] | null = null;
   /** The current `maxBytes` of the keyspaces that were created at run time. */
   #recorded: ReadonlyMap<string, number | undefined> = new Map();
 
@@ -28,19 +29,26 @@ export class KeyspaceBounds {
     this.#ofSettings = maxBytes === 0 || policy === 'noeviction' ? null : { maxBytes, policy };
   }
 
+  /** Takes the keyspaces' records. They must be current: a bound that was since raised would delete keys. */
   followRecords(records: readonly KeyspaceRecord[]): void {
+    if (records === this.#records) return;
+    this.#records = records;
     this.#recorded = new Map(records.map(({ config }) => [config.name, config.maxBytes]));
   }
 
   /** Returns the source of the bound of one partition. */
   ofPartition(config: KeyspaceConfig): () => Bound | null {
     // The record of a split or placed keyspace of the topology has no bound, which would outlive its removal from the file.
-    const { eviction, maxBytes } = this.#topology.keyspaces.find(({ name }) => name === config.name) ?? config;
+    const declared = this.#topology.keyspaces.find(({ name }) => name === config.name);
+    const { eviction, maxBytes } = declared ?? config;
     const share = (bound: Bound | null): Bound | null =>
       bound && { maxBytes: Math.ceil(bound.maxBytes / config.partitions), policy: bound.policy };
     if (eviction === undefined) return () => share(this.#ofSettings);
     if (maxBytes === undefined) return () => null;
-    return () => share({ maxBytes: this.#recorded.get(config.name) ?? maxBytes, policy: eviction });
+    return () => {
+      const current = this.#recorded.get(config.name) ?? declared?.maxBytes;
+      return current === undefined ? null : share({ maxBytes: current, policy: eviction });
+    };
   }
 }
 

@@ -151,12 +151,13 @@ export class ReplicaKeyspaces {
       this.#options.onSystemChanged?.();
     };
     group.onChanged = () => {
-      replica.bounds.followRecords(group.records);
+      if (group.member.hasCaughtUp) replica.bounds.followRecords(group.records);
       this.table.follow();
     };
     group.onCaughtUp = () => {
       control.databases.tick();
       replica.bounds.follow(control.settings.stored);
+      replica.bounds.followRecords(group.records);
     };
     group.onLeading = () => {
       identity.propose();
