@@ -112,6 +112,11 @@ t.test('a child of a split does not wait for a batch that was lost before the sp
   t.same((await runPlan(plan)).violation, null);
 });
 
+t.test('a semisync child is rebuilt from its first checkpoint after a cancelled and a completed split', async (t) => {
+  const plan = drawPlan(347_623_719, { engine: 'semisync', splits: true, repair: true, faults: FAULT_CLASSES });
+  t.same((await runPlan(plan)).violation, null);
+});
+
 t.test('the survivor of two is elected although the damaged copy had a longer log', async (t) => {
   const { statistics, violation } = await runPlan(DAMAGED_PAIR);
   t.same([violation, statistics.repair.groupsSetAside], [null, 1]);

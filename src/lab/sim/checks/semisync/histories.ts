@@ -56,10 +56,16 @@ export class Histories {
     return this.#nodes.get(keyOf({ index, term })) ?? null;
   }
 
-  /** Adds the root of a child partition, which inherits a state but no log. */
+  /**
+   * Adds the root of a child partition, which inherits a state but no log. A split that was cancelled and repeated
+   * replaces the root with a later state of the parent, unless the child has had a leader.
+   */
   begin(position: Pick<Node, 'index' | 'term' | 'writeQuorum' | 'members'>, revision: number): Node {
     const known = this.of(position.index, position.term);
-    if (known !== null) return known;
+    if (known !== null) {
+      const isReplaced = this.#epochs.size === 0 && revision > (known.revision ?? 0);
+      return isReplaced ? Object.assign(known, position, { revision }) : known;
+    }
     const node: Node = { ...position, kind: 'noop', payload: new Uint8Array(), prev: null, revision, digest: null };
     this.#nodes.set(keyOf(node), node);
     this.#lasts.set(node.term, node);
