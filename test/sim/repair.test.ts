@@ -117,6 +117,11 @@ t.test('a semisync child is rebuilt from its first checkpoint after a cancelled 
   t.same((await runPlan(plan)).violation, null);
 });
 
+t.test('a rebuilt group returns to service while the system group has a damaged table', async (t) => {
+  const plan = drawPlan(907_428_448, { engine: 'raft', repair: true, faults: FAULT_CLASSES });
+  t.same((await runPlan(plan)).violation, null);
+});
+
 t.test('the survivor of two is elected although the damaged copy had a longer log', async (t) => {
   const { statistics, violation } = await runPlan(DAMAGED_PAIR);
   t.same([violation, statistics.repair.groupsSetAside], [null, 1]);

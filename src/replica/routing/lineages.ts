@@ -7,6 +7,7 @@ import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
 import type { Lineage } from '../router.js';
 import { readIdentity } from '../control/cluster-identity.js';
+import { isDamage } from '../damage-errors.js';
 import { LineageTracker } from './position/lineage-tracker.js';
 import { isDroppable, type PlacedRecord } from '../control/system/records.js';
 import type { ReplicaView } from './replica-view.js';
@@ -30,6 +31,8 @@ export class Lineages {
 
   /** Whether the replica started with an empty log of the system group. */
   readonly #isNew: boolean;
+  /** The cluster's identity as last read; undefined before the first read. */
+  #lastIdentity: string | null | undefined;
 
   constructor(options: LineagesOptions) {
     this.#options = options;
@@ -79,9 +82,15 @@ export class Lineages {
     }
   }
 
+  /** A damaged system group leaves the last identity in use: the caller may serve another group, outside any turn. */
   get #identity(): string | null {
     const { system } = this.#options.replica;
-    return system === null ? null : readIdentity(system.member.reader);
+    try {
+      this.#lastIdentity = system === null ? null : readIdentity(system.member.reader);
+    } catch (error) {
+      if (!isDamage(error) || this.#lastIdentity === undefined) throw error;
+    }
+    return this.#lastIdentity;
   }
 
   #recordOf(name: string): PlacedRecord | undefined {
