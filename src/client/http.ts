@@ -39,6 +39,8 @@ export interface Call {
   readonly body: Buffer | null;
   /** Overrides the HttpCaller's timeout for this call. */
   readonly timeoutMs?: number;
+  /** The timeout that an error names, if `timeoutMs` is only its remainder. */
+  readonly totalMs?: number;
   /** A separate connect timeout, used when other replicas are available. */
   readonly connectMs?: number;
   readonly signal?: AbortSignal | undefined;
@@ -187,13 +189,13 @@ export class HttpCaller {
 
 /** Calls `giveUp` when a call is aborted or has taken `timeoutMs`, unless the returned function was called before. */
 export function whenOverdue(
-  { background = false, signal }: Call,
+  { background = false, signal, totalMs }: Call,
   timeoutMs: number,
   giveUp: (reason: string) => void,
 ): () => void {
   let isOver = false;
   // After an event loop stall the response may already be waiting. Deferring to an immediate lets it be read first.
-  const late = (): void => (isOver ? undefined : giveUp(`no answer within ${timeoutMs} ms`));
+  const late = (): void => (isOver ? undefined : giveUp(`no answer within ${totalMs ?? timeoutMs} ms`));
   const timer = setTimeout(() => setImmediate(late), timeoutMs);
   if (background) timer.unref();
   const abort = (): void => giveUp(ABORTED);

@@ -56,11 +56,11 @@ export class MultiplexingCaller extends HttpCaller {
   override async send(call: Call): Promise<Answer> {
     const head = requestHead(call);
     if (head === null) return await super.send(call);
-    const { timeoutMs = this.timeoutMs } = call;
+    const { timeoutMs = this.timeoutMs, totalMs = timeoutMs } = call;
     const untilMs = performance.now() + timeoutMs;
     for (let leftMs = timeoutMs; ; leftMs = Math.max(1, Math.ceil(untilMs - performance.now()))) {
       if (call.signal?.aborted === true) throw notSent(ABORTED, true);
-      const timed = { ...call, timeoutMs: leftMs };
+      const timed = { ...call, timeoutMs: leftMs, totalMs };
       const connection = this.#connections.at(-1);
       if (connection?.takesCalls === true) {
         const answer = await connection.send(timed, head);

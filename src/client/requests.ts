@@ -65,6 +65,7 @@ interface PendingCall {
   readonly request: Request;
   readonly retries: RetryPolicy;
   readonly untilMs: number;
+  readonly totalMs: number;
   readonly attemptMs: number;
   readonly signal: AbortSignal | undefined;
   readonly closings: number;
@@ -198,13 +199,14 @@ export class Requests {
   }
 
   async #repeat(request: Request, writer: WriterId | null, { signal, timeoutMs }: CallOptions): Promise<Body> {
-    const takesMs = timeoutMs ?? this.#options.timeoutMs;
-    const untilMs = performance.now() + takesMs;
+    const totalMs = timeoutMs ?? this.#options.timeoutMs;
+    const untilMs = performance.now() + totalMs;
     const call: PendingCall = {
       request,
       retries: new RetryPolicy(this.#rulesFor(request), untilMs),
+      totalMs,
       untilMs,
-      attemptMs: Math.max(ATTEMPT_MS, takesMs / ATTEMPTS_SHARE),
+      attemptMs: Math.max(ATTEMPT_MS, totalMs / ATTEMPTS_SHARE),
       signal,
       closings: this.#closings,
       asked: new Set(),
@@ -297,14 +299,21 @@ export class Requests {
   }
 
   /** The timeouts of one attempt: less than the remaining time if another replica could respond sooner. */
-  #limits({ attemptMs, retries, request, untilMs }: PendingCall): Pick<Call, 'timeoutMs' | 'connectMs'> {
+  #limits({
+    attemptMs,
+    retries,
+    request,
+    totalMs,
+    untilMs,
+  }: PendingCall): Pick<Call, 'timeoutMs' | 'totalMs' | 'connectMs'> {
     const leftMs = Math.max(1, Math.ceil(untilMs - performance.now()));
     if (this.#discovery === null || request.kind === 'here' || this.#endpoints.usable.length < 2) {
-      return { timeoutMs: leftMs };
+      return { timeoutMs: leftMs, totalMs };
     }
     const connectMs = Math.min(CONNECT_MS, leftMs);
-    if (retries.rules.repeats !== 'always') return { timeoutMs: leftMs, connectMs };
-    return { timeoutMs: Math.min(leftMs, Math.ceil(attemptMs * 2 ** retries.attempts)), connectMs };
+    const timeoutMs = Math.ceil(attemptMs * 2 ** retries.attempts);
+    if (retries.rules.repeats === 'always' && timeoutMs < leftMs) return { timeoutMs, connectMs };
+    return { timeoutMs: leftMs, totalMs, connectMs };
   }
 
   async #attempt(call: PendingCall, endpoint: Endpoint): Promise<{ readonly body: Body } | Failure> {

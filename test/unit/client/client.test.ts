@@ -182,9 +182,15 @@ t.test('an answer that is cut off is no answer', async (t) => {
 
 t.test('no answer in time', async (t) => {
   const { client, seen } = await serve(t, () => undefined, 500);
-  await t.rejects(client.put('k', 'v'), { code: exactly('outcome_unknown'), message: /no answer within \d{1,3} ms/ });
+  await t.rejects(client.put('k', 'v'), { code: exactly('outcome_unknown'), message: /no answer within 500 ms/ });
   await t.rejects(client.get('k'), { code: exactly('read_timeout') });
   t.equal(seen.length, 2, 'nothing is sent twice');
+});
+
+t.test('a timeout after a redirect names the timeout of the whole call', async (t) => {
+  const leader = await serve(t, () => undefined);
+  const { client } = await serve(t, json(403, { code: 'not_leader', detail: 'd', leader_http: leader.url }), 500);
+  await t.rejects(client.put('k', 'v'), { message: /no answer within 500 ms/ });
 });
 
 t.test('what stands in between answers for itself', async (t) => {
