@@ -1,6 +1,6 @@
 import type { EvictionPolicy } from '../../base/eviction.js';
 import { LIMITS } from '../../base/limits.js';
-import { LOCK_KEY, MOVE_PREFIX, STAGING_PREFIX } from '../../base/reserved-keys.js';
+import { isLockKey, MOVE_PREFIX, STAGING_PREFIX } from '../../base/reserved-keys.js';
 import type { Layers } from '../layers.js';
 import type { Item, KeyString } from '../types.js';
 import { scramble, useHashOf, UseSketch } from './use-sketch.js';
@@ -51,7 +51,7 @@ export class Victims {
 
   /** No policy evicts the lease of a lock, or the keys on which an unfinished MOVE or load depends. */
   #mayEvict(key: KeyString, { expiresAtMs }: Item): boolean {
-    if (expiresAtMs === undefined ? this.isVolatile : LOCK_KEY.test(key)) return false;
+    if (expiresAtMs === undefined ? this.isVolatile : isLockKey(key)) return false;
     return !key.startsWith(MOVE_PREFIX) && !key.startsWith(STAGING_PREFIX);
   }
 

@@ -188,8 +188,10 @@ t.test('a full keyspace takes the writes of import --follow until its marker is 
 
 t.test('the leases of locks are kept, also behind a key prefix, and similar keys are not', async (t) => {
   const leader = new Leader('allkeys-lru', 100);
-  const leases = ['lock:{a}:', 'shop/lock:{a}:', 'shop_election:{a}:'].map((prefix) => `${prefix}0123456789_-`);
+  const leases = ['lock:{a}:', 'shop/lock:{a}:', 'shop_election:{a}:', 'team-block:{a}:'].map(
+    (prefix) => `${prefix}0123456789_-`,
+  );
   leader.write([...leases, 'block:{a}:transactions'], 9000);
   leader.write(keys('a', 2000));
-  t.same([leader.read(leases), leader.read(['block:{a}:transactions'])], [3, 0]);
+  t.same([leader.read(leases), leader.read(['block:{a}:transactions'])], [4, 0]);
 });
