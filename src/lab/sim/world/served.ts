@@ -34,6 +34,7 @@ export interface Served {
   /** True while the replica passes on a peer's answer to a forwarded request. */
   isRelaying(): boolean;
   keyspace(name: string): Keyspace | undefined;
+  merges(keyspace: string): boolean;
   /** The system group revision that created the keyspace, as known to this replica; null if it has no record. */
   createdAt(name: string): number | null;
 }
@@ -123,6 +124,7 @@ export function placedKeyspaces(
     isRelaying,
     unfinishedMoves: new UnfinishedMoves(router, { every: () => ignore }, silentLogger),
     keyspace: (name) => router.keyspace(name),
+    merges: (keyspace) => replica.merges(keyspace),
     createdAt: (name) => replica.system?.records.find(({ config }) => config.name === name)?.created ?? null,
   };
   return { keyspace: router.defaultKeyspace, system: router.system ?? null, served };

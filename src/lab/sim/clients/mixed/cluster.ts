@@ -60,6 +60,8 @@ export class Cluster {
   readonly #options: ClusterOptions;
   readonly #clocks: ClockLimits;
   #upgradedAtMs = Number.POSITIVE_INFINITY;
+  /** The time since which no running replica awaits the switch to `conflicts: merge`. */
+  #mergesSinceMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ClusterOptions) {
     const { mixed, plan, prng, world } = options;
@@ -83,6 +85,7 @@ export class Cluster {
       this.#clocks,
       this.lostWrites,
       { onTurn: () => this.#clocks.note(this.nowMs, leads) },
+      { onTurn: () => this.#noteMerging() },
     ]);
   }
 
@@ -124,9 +127,16 @@ export class Cluster {
     return this.replicas.some(({ served }) => served?.keyspace(MIXED_KEYSPACE)?.leaderless?.conflicts === 'merge');
   }
 
-  /** Whether a replica may refuse a command because its keyspace does not merge yet. */
-  get isSwitched(): boolean {
-    return this.merging !== undefined && this.#options.plan.leaderless?.conflicts !== 'merge';
+  /** Whether a replica may have refused a request sent at `calledMs` because its keyspace did not merge yet. */
+  mayAwaitMergeAt(calledMs: number): boolean {
+    this.#noteMerging();
+    return calledMs <= this.#mergesSinceMs;
+  }
+
+  #noteMerging(): void {
+    if (this.merging === undefined || this.#options.plan.leaderless?.conflicts === 'merge') return;
+    const isAwaited = this.replicas.some(({ served }) => served?.merges(MIXED_KEYSPACE) === false);
+    this.#mergesSinceMs = isAwaited ? Number.POSITIVE_INFINITY : Math.min(this.#mergesSinceMs, this.nowMs);
   }
 
   get isPlaced(): boolean {

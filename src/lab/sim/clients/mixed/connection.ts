@@ -110,7 +110,6 @@ export class Connection {
   /** Throws Violation unless a valid request may get this error. */
   checkRefusal({ code, message, spec }: KvorumError): void {
     if (code === 'unsupported_operation' && this.#cluster.mayBeOldAt(this.#cluster.nowMs - CALL_MS)) return;
-    if (code === 'unsupported_by_engine' && this.#cluster.isSwitched) return;
     if (code === 'checkpoint_corrupt' && this.#cluster.isLastingDamage(message)) return;
     if (code !== 'internal' && (spec.retry !== 'never' || EXPECTED.has(code))) return;
     throw new Violation('true-refusal', `${this.name} is answered ${code}: ${message}`);
@@ -173,7 +172,7 @@ export class Connection {
     const answer = await cluster.send(to, request, sent.length === 0 ? null : sent.join(','), timeoutMs);
     cluster.trace?.(this.name, `${to.id}: ${request.type} ${keys.join(' ')}: ${describe(answer)}`);
     cluster.guard(() => {
-      if (answer.type === 'failed') return this.#onFailed(past, keys, answer.error);
+      if (answer.type === 'failed') return this.#onFailed(past, keys, answer.error, calledMs);
       this.#last = to;
       this.#check.served(past, answer.history);
       this.#takeToken(sent, answer);
@@ -198,7 +197,8 @@ export class Connection {
     if (this.#check.enter(history)) this.#tokens = [...others, token];
   }
 
-  #onFailed(past: Past, keys: readonly string[], error: KvorumError): void {
+  #onFailed(past: Past, keys: readonly string[], error: KvorumError, calledMs: number): void {
+    if (error.code === 'unsupported_by_engine' && this.#cluster.mayAwaitMergeAt(calledMs)) return;
     if (error.code === 'crosses_partitions' && new Set(keys.map(tagOf)).size > 1) return;
     // A re-created keyspace does not know the client's sequence numbers.
     if (error.code !== 'session_evicted') this.checkRefusal(error);

@@ -111,8 +111,8 @@ export class RedisConnection {
       cluster.statistics.clients[outcome]++;
       if (!isError(reply) || outcome === 'unknown' || REFUSAL.test(reply.error)) continue;
       if (LACKS_COMMAND.test(reply.error) && cluster.mayBeOldAt(calledMs)) continue;
-      if (commands[at]?.[0] === 'incrby' && reply.error.startsWith('ERR unsupported_by_engine ') && cluster.isSwitched)
-        continue;
+      const needsMerge = commands[at]?.[0] === 'incrby' && reply.error.startsWith('ERR unsupported_by_engine ');
+      if (needsMerge && cluster.mayAwaitMergeAt(calledMs)) continue;
       if (cluster.isLastingDamage(reply.error)) continue;
       if (reply.error.includes(HISTORY_LOST) && cluster.lostWrites.ranges.length > 0) continue;
       if (/^ERR .*keyspace/i.test(reply.error) && cluster.isDropped(this.history)) continue;
