@@ -127,6 +127,13 @@ export interface TestProcess {
   readonly files: readonly string[];
 }
 
+/** Long processes begin first, so that none runs alone at the end. */
+function rank({ files, name }: TestProcess): number {
+  // A directory of unit tests takes about as long as it has files.
+  if (!isSimulated(name)) return -files.length;
+  return /^sim\/(merging|mixed|repair)\./.test(name) ? 0 : 1;
+}
+
 /** The processes of a tier for the files that begin with one of `prefixes`. The simulated ones come last. */
 export function processesOf(tier: Tier, prefixes: readonly string[] = ['']): TestProcess[] {
   const processes = new Map<string, string[]>();
@@ -135,7 +142,5 @@ export function processesOf(tier: Tier, prefixes: readonly string[] = ['']): Tes
     const name = (isAlone ? undefined : SHARED.exec(file)?.[0]) ?? file;
     processes.set(name, [...(processes.get(name) ?? []), file]);
   }
-  // A directory of unit tests takes about as long as it has files.
-  const rank = ({ files, name }: TestProcess): number => (isSimulated(name) ? 0 : -files.length);
   return [...processes].map(([name, files]) => ({ name, files })).sort((a, b) => rank(a) - rank(b));
 }
