@@ -10,6 +10,7 @@ import type { Logger } from '../../../base/logger.js';
 import type { Topology } from '../../../config/topology.js';
 import type { Position } from '../../../engines/log/log.js';
 import type { Membership } from '../../../engines/raft/membership.js';
+import { isDamage } from '../../damage-errors.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
@@ -58,14 +59,27 @@ export class PartitionRecovery {
   /** The members that this run has made continue alone. */
   readonly #alone = new WeakMap<AnyMember, Revision | undefined>();
   #checkedMs = 0;
+  #lastDiagnosis: readonly UnavailablePartition[] = [];
 
   constructor(options: PartitionRecoveryOptions) {
     this.#options = options;
     this.#steps = new Steps(options.logger, 'move_step_failed');
   }
 
-  /** The partitions that cannot go on. A replica that is behind the system group knows of none. */
+  /**
+   * The partitions that cannot go on. A replica that is behind the system group knows of none. A damaged system group
+   * leaves the last diagnosis in use: warnings and readiness ask from timers, where an exception ends the thread.
+   */
   unavailable(records: readonly PlacedRecord[]): readonly UnavailablePartition[] {
+    try {
+      this.#lastDiagnosis = this.#diagnose(records);
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+    }
+    return this.#lastDiagnosis;
+  }
+
+  #diagnose(records: readonly PlacedRecord[]): readonly UnavailablePartition[] {
     const { system } = this.#options;
     const placed = records.filter(({ assignment }) => assignment !== undefined);
     if (placed.length === 0 || !system.caughtUp) return [];

@@ -1,11 +1,12 @@
-/** Which members without a leader are reported as stalled while the other holder of their partition is absent. */
 import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
+import { KvorumError } from '../../../../../src/base/errors/error.js';
 import { PartitionRecovery } from '../../../../../src/replica/control/system/partition-recovery.js';
 import { groupBetween, type PlacedRecord } from '../../../../../src/replica/control/system/records.js';
 
 const SELF = replicaId('n1');
 
+/** Whether a member without a leader is reported as stalled while the other holder of its partition is absent. */
 function isReported(engine: string, role: string, voters: string[], outgoing: string[] = []): boolean {
   const config = { name: 'k', engine, partitions: 1 };
   const record = { config, created: 1, assignment: [['n1', 'n2']] } as unknown as PlacedRecord;
@@ -41,4 +42,31 @@ for (const engine of ['raft', 'semisync']) {
 t.test('a sole voter that does not campaign', async (t) => {
   t.equal(isReported('raft', 'follower', ['n1']), false, 'raft waits for its election timeout');
   t.equal(isReported('semisync', 'follower', ['n1']), true, 'semisync may wait for an operator');
+});
+
+t.test('a damaged system group leaves the last diagnosis in use', async (t) => {
+  const config = { name: 'k', engine: 'raft', partitions: 1 };
+  const records = ['n2', SELF].map(
+    (id, created) => ({ config, created, assignment: [[id]] }) as unknown as PlacedRecord,
+  );
+  let failure: Error | null = null;
+  const get = (): undefined => {
+    if (failure !== null) throw failure;
+  };
+  const recovery = new PartitionRecovery({
+    self: SELF,
+    system: { caughtUp: true, reader: { get } },
+    lost: { isEmpty: () => true },
+    cluster: () => ({ removed: [] }),
+    isUp: (id: string) => id === SELF,
+  } as never);
+  const diagnosis = recovery.unavailable(records);
+  t.same(
+    diagnosis.map(({ lost }) => lost),
+    [['n2']],
+  );
+  failure = new KvorumError('checkpoint_corrupt', 'A block has a wrong checksum');
+  t.same(recovery.unavailable(records), diagnosis);
+  failure = new Error('no damage');
+  t.throws(() => recovery.unavailable(records), failure);
 });
