@@ -1,3 +1,4 @@
+import type { RespServer } from '../api/resp/index.js';
 import { systemClock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
@@ -37,6 +38,8 @@ export interface WarningSources {
 
 /** Samples the replica's health every few seconds, and logs when each warning begins and ends. */
 export class Warnings {
+  /** The Redis protocol server, once it listens. */
+  resp: Pick<RespServer, 'reachedMaxMemory'> | null = null;
   readonly #sources: WarningSources;
   readonly #judge = new WarningJudge();
   readonly #stop: () => void;
@@ -69,7 +72,7 @@ export class Warnings {
     return [
       ...repairWarnings(replica.repair.status()),
       ...partitionWarnings(replica, topology),
-      ...boundWarnings(replica),
+      ...boundWarnings(replica, this.resp?.reachedMaxMemory ?? null),
     ];
   }
 
@@ -133,14 +136,15 @@ function ofSemisync({ semisyncMembers }: Replica): FollowerPosition[] {
   });
 }
 
-function boundWarnings(replica: Replica): Warning[] {
+function boundWarnings(replica: Replica, reachedMaxMemory: number | null): Warning[] {
   const refusals = [...replica.members.values()].flatMap((member) =>
     member instanceof OrderedMember ? (member.evictor.refusal ?? []) : [],
   );
-  const [first] = refusals;
-  if (first === undefined) return [];
   const more = refusals.length > 1 ? ` (${refusals.length} partitions are full)` : '';
-  return [
-    { name: 'keyspace_full', detail: `${first.message}${more}: delete keys, or raise the bound (docs/cache.md)` },
-  ];
+  const details = refusals.slice(0, 1).map(({ message }) => `${message}${more}: delete keys, or raise the bound`);
+  if (reachedMaxMemory !== null) {
+    const cause = `the stored data exceeds maxmemory (${reachedMaxMemory} bytes), so Redis writes get -OOM`;
+    details.push(`${cause}: delete keys, or raise it with CONFIG SET`);
+  }
+  return details.map((detail) => ({ name: 'keyspace_full', detail: `${detail} (docs/cache.md)` }));
 }

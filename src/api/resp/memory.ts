@@ -70,6 +70,11 @@ export class MemoryCap {
     return this.#isFull(nowMs) && !this.#hasBound(keyspace.name);
   }
 
+  /** `maxmemory` while it refuses writes; otherwise null. Only a command begins the count of the stored bytes. */
+  reachedBytes(nowMs: number): number | null {
+    return this.#stored !== null && this.#isFull(nowMs) ? this.#settings.maxMemoryBytes : null;
+  }
+
   #isFull(nowMs: number): boolean {
     const { maxMemoryBytes, maxMemoryPolicy } = this.#settings;
     if (maxMemoryBytes === null || maxMemoryBytes === 0 || maxMemoryPolicy !== 'noeviction') return false;

@@ -71,6 +71,7 @@ t.test('a bound without eviction refuses what adds data, until keys are deleted'
 
 t.test('under noeviction, maxmemory counts stored bytes and not garbage, and deletes nothing', async (t) => {
   const talk = await talkTo(t, cluster, 'n1', 'SELECT 5', 'CONFIG SET maxmemory 1mb');
+  const warnings = async (): Promise<string> => JSON.stringify((await cluster.client('n1').status()).warnings);
   for (let round = 0; round < 20; round++) t.same(await fill(talk, 'k', 100), ['+OK']);
   t.same(await talk(`SET large ${VALUE.repeat(600)}`), ['+OK']);
   await eventually(
@@ -79,8 +80,10 @@ t.test('under noeviction, maxmemory counts stored bytes and not garbage, and del
     async () => (await talk('SET k0 v'))[0]?.startsWith('-OOM') || undefined,
   );
   t.same(await talk('SELECT 0', 'SET own-bound v', 'SELECT 5'), ['+OK', '+OK', '+OK'], 'a cache is exempt');
+  t.match(await warnings(), /keyspace_full[^}]*exceeds maxmemory \(1048576 bytes\)/);
   t.same(await talk('DBSIZE', 'DEL large'), [':101', ':1'], 'the bound of database 0 is not inherited');
   await eventually('a write is taken', PATIENCE_MS, async () => (await talk('SET k0 v'))[0] === '+OK' || undefined);
+  t.notMatch(await warnings(), /maxmemory/);
 });
 
 t.test('CONFIG SET makes a cache of each database without a policy of its own, also after a restart', async (t) => {
