@@ -1,4 +1,4 @@
-import type { GroupId, ReplicaId } from '../../../../base/brand.js';
+import type { GroupId } from '../../../../base/brand.js';
 import { RELEASE_0_3, CURRENT_RELEASE, type Release } from '../../../../base/releases.js';
 import type { Entry } from '../../../../engines/entry.js';
 import type { EngineMessage } from '../../../../engines/messages.js';
@@ -37,22 +37,24 @@ const CHUNK_KIND_MAX_IN_0_2 = 3;
  */
 export class VersionChecks implements Observer {
   readonly #processes: readonly SimProcess[];
-  readonly #levels = new Map<ReplicaId, number>();
+  /** The level of each data directory. A directory that returns after its replacement has kept its own. */
+  readonly #levels = new Map<string, number>();
 
   constructor(processes: readonly SimProcess[]) {
     this.#processes = processes;
   }
 
-  onWiped({ id }: SimProcess): void {
-    this.#levels.delete(id);
+  onWiped({ folder, id }: SimProcess): void {
+    this.#levels.delete(`${id}/${folder}`);
   }
 
-  onTurn({ id, served }: SimProcess): void {
+  onTurn({ folder, id, served }: SimProcess): void {
     const level = served?.level.current;
-    const before = this.#levels.get(id) ?? 0;
+    const directory = `${id}/${folder}`;
+    const before = this.#levels.get(directory) ?? 0;
     if (level === undefined || level === before) return;
     if (level < before) throw new Violation('level-never-falls', `${id} goes from feature level ${before} to ${level}`);
-    this.#levels.set(id, level);
+    this.#levels.set(directory, level);
     const older = this.#processes.find(({ release }) => release.level < level);
     if (older === undefined) return;
     throw new Violation(

@@ -7,8 +7,8 @@ import type { Command } from '../../../../../../src/kv/types.js';
 import { VersionChecks } from '../../../../../../src/lab/sim/checks/placed/versions.js';
 import type { SimProcess } from '../../../../../../src/lab/sim/world/types.js';
 
-const processOf = (release: Release, current = 0): SimProcess =>
-  ({ id: 'n1', state: 'down', release, served: { level: { current } } }) as unknown as SimProcess;
+const processOf = (release: Release, current = 0, folder: string | null = null): SimProcess =>
+  ({ id: 'n1', state: 'down', folder, release, served: { level: { current } } }) as unknown as SimProcess;
 
 function appendOf(command: Command): object {
   const builder = new BatchBuilder();
@@ -21,6 +21,15 @@ t.test('the feature level neither passes the release of a stopped replica nor fa
   checks.onTurn(processOf(CURRENT_RELEASE, 2));
   t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 1)), /level-never-falls/);
   t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 3)), /level-supported/);
+});
+
+t.test('a data directory that returns after its replacement is held to its own level', async (t) => {
+  const checks = new VersionChecks([]);
+  checks.onTurn(processOf(CURRENT_RELEASE, 3, 'old'));
+  checks.onWiped(processOf(CURRENT_RELEASE));
+  checks.onTurn(processOf(CURRENT_RELEASE, 4, 'new'));
+  t.doesNotThrow(() => checks.onTurn(processOf(CURRENT_RELEASE, 3, 'old')));
+  t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 2, 'old')), /level-never-falls/);
 });
 
 t.test('a message is unreadable for the releases before the one that introduced its content', async (t) => {
