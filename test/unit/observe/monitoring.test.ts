@@ -5,7 +5,7 @@ import { METRICS } from '../../../src/observe/catalogue.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { eventually } from '../../cluster/eventually.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
-import { alerts, shown } from '../../fixtures/monitoring.js';
+import { alerts, shown, tiles } from '../../fixtures/monitoring.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 t.test('alerts and dashboard use metrics that there are, with labels that they have', async (t) => {
@@ -21,6 +21,10 @@ t.test('alerts and dashboard use metrics that there are, with labels that they h
   }
 });
 
+t.test('tiles use instant queries: the last value of a range shows a dead replica as ready', async (t) => {
+  t.same(new Set(tiles.map(({ instant }) => instant)), new Set([true]));
+});
+
 t.test('each of these metrics is in /metrics of a running cluster', async (t) => {
   const folder = testDirectory(t);
   const until = new Date(Date.now() + 5 * 24 * 3_600_000); // There is no kvorum_warning without a warning.
@@ -30,7 +34,7 @@ t.test('each of these metrics is in /metrics of a running cluster', async (t) =>
     return { id, peer: `127.0.0.1:${ports.pop()}`, http: `127.0.0.1:${ports.pop()}` };
   });
   const keyspaces = {
-    default: { engine: 'raft' },
+    default: { engine: 'raft', maxBytes: 1_000_000, eviction: 'allkeys-lru' },
     feed: { engine: 'semisync', leader: 'n1' },
     likes: { engine: 'lww' },
   };
