@@ -96,8 +96,19 @@ t.test('--finish releases a keyspace that was restored from a backup during the 
     stderr: /warning: copy: .*--finish/,
   });
   t.match(await cli('doctor'), { stdout: /import_unfinished +copy: / });
-  t.match(await cli('import', '--finish'), { exit: 0, stdout: /^finished/ });
+  t.match(await cli('import', '--finish'), { exit: 2, stderr: /as after a restore/ });
   const copy = connect({ node: String(cluster.nodes[0]?.endpoints.http), keyspace: 'copy' });
   t.teardown(() => copy.close());
   t.same([await copy.command(['PEXPIRETIME', 'a']), await copy.count()], [atMs, 1]);
+});
+
+t.test('--finish does not vouch for the transactions of a restored import, and redoes none', async (t) => {
+  const { cli, client } = await interruptTransaction(t);
+  const file = join(testDirectory(t), 'during.backup');
+  t.match(await cli('backup', file), { exit: 0 });
+  t.match(await cli('import', '--finish'), { exit: 0 });
+  t.match(await cli('restore', file, '--overwrite'), { exit: 0 });
+  t.match(await cli('import', '--finish'), { exit: 2, stderr: /as after a restore[^]*Expiries are restored/ });
+  t.equal(await client.count({ prefix: 'kvorum:' }), 0);
+  t.match(await cli('import', '--finish'), { exit: 0, stdout: /^no import is unfinished/ });
 });

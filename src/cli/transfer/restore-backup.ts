@@ -5,6 +5,7 @@ import type { RestoredItems } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import { itemsOf, type BackupChain } from './backup-chain.js';
 import { CollectionSupport } from './collection-support.js';
+import { isCheckpointKey } from './follow/checkpoint.js';
 import { UNFINISHED } from './follow/context.js';
 import { unfinishedKeyspaces } from './follow/marker.js';
 import {
@@ -145,6 +146,7 @@ async function restoreKeys(
     const keyspace = names.get(summary.parts[at]?.keyspace ?? '');
     if (keyspace === undefined) continue;
     for await (const item of itemsOf(own)) {
+      if (isCheckpointKey(item.key)) continue;
       if (item.values.length > 1 && merging.includes(keyspace)) reduced++;
       await sender.add(keyspace, item);
     }

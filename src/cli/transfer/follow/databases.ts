@@ -168,7 +168,7 @@ export class Databases implements Disposable {
   async foreignChange(): Promise<string | null> {
     for (const [number, database] of this.open) {
       if ((await database.unmarkedRevisions()).join() !== this.#checkpoint.state.databases[number]?.join())
-        return `Keyspace ${database.view.keyspace} was changed by another client, an expiry or a split`;
+        return `Keyspace ${database.view.keyspace} was changed by another client, a restore, an expiry or a split`;
     }
     return null;
   }

@@ -50,11 +50,13 @@ export async function finishWithoutSource(context: FollowContext): Promise<boole
   using checkpoint = await Checkpoint.claim(context.client, false);
   using redone = new Databases(context, checkpoint);
   await redone.reopen();
-  const defect = await completeBatch(context, checkpoint, redone);
+  let defect = checkpoint.isNew ? null : await completeBatch(context, checkpoint, redone);
   // A restore or a FLUSHDB can leave markers in databases that no checkpoint names.
   const orphans = Object.fromEntries(
     marked.flatMap(({ database }) => (database === undefined ? [] : [[database, []]])),
   );
+  if (Object.keys(orphans).some((database) => !(database in checkpoint.state.databases)))
+    defect ??= 'The import has no checkpoint, as after a restore, so its partitions may have reached different offsets';
   await checkpoint.save({
     positions: null,
     isCaughtUp: defect === null,
@@ -65,10 +67,10 @@ export async function finishWithoutSource(context: FollowContext): Promise<boole
   await databases.reopen();
   for (const database of databases.open.values()) await reindex(database, -Infinity);
   await handOver(checkpoint, databases, -Infinity);
-  if (defect !== null && !checkpoint.isNew)
+  if (defect !== null)
     throw new KvorumError(
       'data_left_out',
       `${defect}. Expiries are restored, but keys or parts of transactions may be missing`,
     );
-  return !checkpoint.isNew || marked.length > 0;
+  return !checkpoint.isNew;
 }
