@@ -22,3 +22,6 @@ export interface Bound {
 }
 
 export const BOUND_BYTES_MAX: number = 10 ** 15 - 1;
+
+/** The bytes that a key or an element record counts besides its name and value, as in MEMORY USAGE. */
+export const OVERHEAD_BYTES = 25;

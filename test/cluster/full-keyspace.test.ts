@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import t from 'tap';
 import { run, type Outcome } from '../cli/program.js';
 import { talkTo } from '../fixtures/redis-connections.js';
@@ -51,6 +53,17 @@ t.test('the bound does not stop a restore', async (t) => {
   await talk(...keys('saved').map((key) => `DEL ${key}`));
   t.has(await kvorum('restore capped.backup --keyspace capped --overwrite'), { exit: 0 });
   t.same(await talk('DBSIZE'), [`:${2 * KEYS}`]);
+});
+
+t.test('an import and its dry run warn of data that exceeds the bound', async (t) => {
+  const importing = async (bytes: number, flags = ''): Promise<Outcome> => {
+    writeFileSync(join(cluster.folder, 'keys.jsonl'), `${JSON.stringify({ key: 'big', value: 'v'.repeat(bytes) })}\n`);
+    return await kvorum(`import keys.jsonl --keyspace capped${flags}`);
+  };
+  const warned = { exit: 0, stderr: /capped exceeds its bound of 400 bytes, so it will refuse writes/ };
+  t.notMatch((await importing(300, ' --dry-run')).stderr, /exceeds/);
+  t.match(await importing(500, ' --dry-run'), warned);
+  t.match(await importing(500), warned);
 });
 
 t.test('a raised bound takes writes again', async (t) => {

@@ -8,6 +8,7 @@ import { printJson } from '../output/json.js';
 import { visible } from '../output/visible.js';
 import { drainWhenSignalled } from '../signals.js';
 import { REDIS_SCHEME, SILENCE_MS } from '../transfer/address.js';
+import { BoundTally } from '../transfer/bound-tally.js';
 import { clusterClock } from '../transfer/cluster-clock.js';
 import { compare } from '../transfer/comparison.js';
 import { Findings } from '../transfer/findings.js';
@@ -219,7 +220,10 @@ async function dryRun(source: ImportSource, run: Run): Promise<void> {
   const { countLoadable, reportRefusals } = await import('../transfer/preflight.js');
   const types: Record<string, number> = {};
   let keys = 0;
-  for await (const { done, items } of source.pages()) {
+  const bounds = new BoundTally((text) => findings.warn(text));
+  for await (const page of source.pages()) {
+    const { done, items } = page;
+    bounds.add(page);
     for (const { chunk, values } of items) {
       if (chunk?.isLast === false) continue;
       const type = chunk?.type ?? 'string';
@@ -260,11 +264,13 @@ async function write(source: ImportSource, run: Run): Promise<void> {
     progress.show(() => `${barText(done)} ${keys} keys`);
   });
   const used = new Map<Target, KeyspaceView>();
+  const bounds = new BoundTally((text) => findings.warn(text));
   try {
     for await (const page of source.pages()) {
       const { items, target } = page;
       ({ done } = page);
       if (items.length === 0) continue;
+      bounds.add(page);
       const view = used.get(target) ?? (await target.open(client));
       used.set(target, view);
       if (source.mayRepeatKeys === true) for (const item of items) await sender.add(view.keyspace, item);

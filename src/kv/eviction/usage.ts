@@ -1,4 +1,4 @@
-import type { EvictionPolicy } from '../../base/eviction.js';
+import { OVERHEAD_BYTES, type EvictionPolicy } from '../../base/eviction.js';
 import { FOLLOW_PREFIX } from '../../base/reserved-keys.js';
 import { idOf, NEXT_ID_KEY } from '../collections/elements.js';
 import { collectionId } from '../collections/header.js';
@@ -8,8 +8,6 @@ import type { Item, KeyString } from '../types.js';
 import { useHashOf } from './use-sketch.js';
 import { Victims } from './victims.js';
 
-/** The bytes that a key or an element record counts besides its name and value, as in MEMORY USAGE. */
-export const OVERHEAD_BYTES = 25;
 /** V8 rehashes a Map in one step, so the sizes of millions of collections are spread over several. */
 const SHARDS = 64;
 

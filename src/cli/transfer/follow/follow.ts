@@ -4,6 +4,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { assertDefined } from '../../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { STAGING_PREFIX } from '../../../base/reserved-keys.js';
+import { BoundTally } from '../bound-tally.js';
 import { CollectionSupport } from '../collection-support.js';
 import type { RestoringClient } from '../frame-sender.js';
 import type { ImportSource } from '../import-source.js';
@@ -249,8 +250,11 @@ class Attempt implements Disposable {
       return await client.restoreItems(...args);
     };
     const sender = new ItemSender({ restoreItems }, () => undefined);
+    const bounds = new BoundTally((text) => progress.line(`warning: ${text}`));
     for (const [at, source] of sources.entries()) {
-      for await (const { done, items, target } of source.pages()) {
+      for await (const page of source.pages()) {
+        const { done, items, target } = page;
+        bounds.add(page);
         // A failed link is noticed only after the load: no frame may be in flight when the import starts over.
         checkpoint.check();
         await sender.addDistinct(target.view.keyspace, items);

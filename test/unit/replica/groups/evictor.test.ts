@@ -1,10 +1,9 @@
 import t from 'tap';
 import { groupId, replicaId, type LogIndex, type Term } from '../../../../src/base/brand.js';
-import type { Bound, EvictionPolicy } from '../../../../src/base/eviction.js';
+import { OVERHEAD_BYTES, type Bound, type EvictionPolicy } from '../../../../src/base/eviction.js';
 import { FOLLOW_PREFIX, MOVE_PREFIX, STAGING_PREFIX } from '../../../../src/base/reserved-keys.js';
 import type { Entry } from '../../../../src/engines/entry.js';
 import { withTime } from '../../../../src/kv/batch-time.js';
-import { OVERHEAD_BYTES } from '../../../../src/kv/eviction/usage.js';
 import type { Operation } from '../../../../src/kv/types.js';
 import { Evictor } from '../../../../src/replica/groups/ordered/evictor.js';
 import { batchOf, fresh } from '../../kv/support.js';

@@ -1,5 +1,5 @@
+import { OVERHEAD_BYTES } from '../../../../base/eviction.js';
 import { FIRST_ID, prefixOf } from '../../../../kv/collections/elements.js';
-import { OVERHEAD_BYTES } from '../../../../kv/eviction/usage.js';
 import type { KvReader } from '../../../../kv/types.js';
 
 const ALL = { end: null, limit: Number.POSITIVE_INFINITY, maxBytes: Number.POSITIVE_INFINITY } as const;
