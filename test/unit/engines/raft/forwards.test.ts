@@ -22,6 +22,24 @@ function entry(index: number, term: number, payload: Uint8Array | null): Entry {
 
 const REFUSED = [{ id: 7, accepted: null, refused: 'no_leader' }];
 
+t.test('proposals leave in order while the term becomes durable', (t) => {
+  const solo = new Solo({ terms: [1] });
+  solo.append('b', 2, [1, 1], [], 1);
+  const ofTerm = solo.batch;
+  solo.append('b', 2, [1, 1], [2], 1);
+  solo.raft.step({ type: 'propose', id: 7, payload: Uint8Array.of(1) });
+  solo.drain();
+  solo.persist(ofTerm);
+  solo.raft.step({ type: 'propose', id: 8, payload: Uint8Array.of(2) });
+  solo.drain();
+  solo.persist();
+  t.same(
+    solo.sent('forwardProposal').map(({ payload }) => payload[0]),
+    [1, 2],
+  );
+  t.end();
+});
+
 t.test('what the link did not take was not appended', (t) => {
   const solo = waiting();
   const [message] = solo.sent('forwardProposal');
