@@ -1,5 +1,6 @@
 // Tells from a request alone whether it can free space, for a disk that refuses other writes.
 
+import { isLockKey } from '../base/reserved-keys.js';
 import type { CallRequest, Calls, Command, Operation } from '../kv/types.js';
 import { isLight } from './light.js';
 import { ALL_CALLS } from './table.js';
@@ -59,8 +60,14 @@ export function plainlyAdds(calls: Calls): boolean {
 
 /** True for a command that Redis refuses beyond `maxmemory`. Scripts pass, because a queue's workers drain it with them. */
 export function mayGrow({ calls, operations, otherwise = [] }: Command): boolean {
-  if ([...operations, ...otherwise].some(({ op }) => op !== 'get' && op !== 'delete')) return true;
+  if ([...operations, ...otherwise].some(addsData)) return true;
   return calls?.list.some(({ name }) => ALL_CALLS.get(name)?.flags.includes('denyoom') === true) === true;
+}
+
+/** The renewal of a lock only replaces its lease, like the PEXPIRE of a Redis lock. A refusal would end a held lock. */
+function addsData(operation: Operation): boolean {
+  if (operation.op === 'put' && operation.condition?.kind === 'revision') return !isLockKey(operation.key);
+  return operation.op !== 'get' && operation.op !== 'delete';
 }
 
 /** Estimates the bytes of a command in the log. */

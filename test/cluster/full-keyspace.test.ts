@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { connect } from '../../src/client/client.js';
 import { run, type Outcome } from '../cli/program.js';
 import { talkTo } from '../fixtures/redis-connections.js';
 import { eventually, PATIENCE_MS } from './eventually.js';
@@ -70,6 +71,18 @@ t.test('a raised bound takes writes again', async (t) => {
   t.has(await cluster.client('n2').setMaxBytes('capped', 1_000_000), { max_bytes: 1_000_000 });
   await untilAllAnswer(/^\+OK/);
   await t.rejects(cluster.client('n2').setMaxBytes('capped', 0), { message: /must be an integer from 1/ });
-  t.match(await kvorum('keyspace alter default --max-bytes 400'), { stderr: /set its bound in the topology/ });
+  t.match(await kvorum('keyspace alter default --max-bytes 400'), { stderr: /from the topology if it is declared/ });
   t.has(await kvorum('keyspace alter capped'), { exit: 2 });
+});
+
+t.test('a full keyspace renews a held lock, and grants no new one', async (t) => {
+  using client = connect({ node: cluster.url('n1'), keyspace: 'capped' });
+  const lease = 'lock:{job}:0123456789_-';
+  const [{ revision }, other] = [await client.put(lease, 'me', { ttlMs: 600_000 }), await client.put('other', 'v')];
+  await cluster.client('n1').setMaxBytes('capped', 400);
+  await untilAllAnswer(/^-OOM/);
+  await t.resolves(client.put(lease, 'me', { ttlMs: 600_000, ifRevision: revision }));
+  const full = { code: /^keyspace_full$/ };
+  await t.rejects(client.put('other', 'longer', { ifRevision: other.revision }), full);
+  await t.rejects(client.lock('second'), full);
 });

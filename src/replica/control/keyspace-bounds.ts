@@ -63,10 +63,11 @@ export function boundChange(
   maxBytes: number,
 ): readonly Operation[] | null {
   if (record === undefined || !isDroppable(record) || record.config.maxBytes === undefined) {
-    const remedy = 'set its bound in the topology, or with CONFIG SET maxmemory';
+    const remedy =
+      'A raft or semisync keyspace can get a bound from CONFIG SET maxmemory, or from the topology if it is declared there';
     throw new KvorumError(
       'unsupported_operation',
-      `Keyspace ${name} was not created at run time with maxBytes: ${remedy}`,
+      `Keyspace ${name} was not created at run time with maxBytes. ${remedy}`,
     );
   }
   if (record.config.maxBytes === maxBytes) return null;
