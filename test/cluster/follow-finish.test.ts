@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { KvorumError } from '../../src/base/errors/error.js';
@@ -111,4 +112,19 @@ t.test('--finish does not vouch for the transactions of a restored import, and r
   t.match(await cli('import', '--finish'), { exit: 2, stderr: /as after a restore[^]*Expiries are restored/ });
   t.equal(await client.count({ prefix: 'kvorum:' }), 0);
   t.match(await cli('import', '--finish'), { exit: 0, stdout: /^no import is unfinished/ });
+});
+
+t.test('exports say that an import is unfinished, and their lines bring back no checkpoint', async (t) => {
+  const { cli, client } = await interruptTransaction(t);
+  t.match(await cli('export', '--format', 'rdb'), {
+    exit: 2,
+    stderr: /left out: the true expiries of keyspace default/,
+  });
+  const [lines, file] = [await cli('export'), join(testDirectory(t), 'during.jsonl')];
+  t.match(lines, { exit: 0, stderr: /--finish` after importing/ });
+  writeFileSync(file, lines.stdout);
+  t.match(await cli('import', '--finish'), { exit: 0 });
+  t.match(await cli('import', file), { exit: 0 });
+  t.match(await cli('import', '--finish'), { exit: 2, stderr: /no checkpoint/ });
+  t.equal(await client.count({ prefix: 'kvorum:' }), 0);
 });

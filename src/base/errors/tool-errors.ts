@@ -33,7 +33,7 @@ export const TOOL_ERRORS = {
     'ERR',
     2,
     'never',
-    'The detail has the cause. docs/mirror.md says what import and mirror need from the server.',
+    'The detail has the cause. docs/moving-from-redis.md and docs/mirror.md say what import and mirror need from the server.',
   ),
   source_unsupported: spec(
     'The file holds data that Kvorum cannot read',

@@ -4,6 +4,7 @@ import { statSync } from 'node:fs';
 import { Option, type Command } from 'commander';
 import { systemClock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { FOLLOW_PREFIX } from '../../base/reserved-keys.js';
 import { assertDefined } from '../../base/assert.js';
 import { beginsKey, type BackupItem } from '../../backup/items.js';
 import { readCollection } from '../../commands/read.js';
@@ -35,6 +36,9 @@ Examples:
   $ kvorum export data/n1 > all.ndjson
   $ kvorum export --format rdb > dump.rdb
   $ kvorum import all.ndjson --node http://127.0.0.1:8101`;
+
+const FOLLOWED =
+  'An import --follow has not finished, and holds expiries back: run `kvorum import --finish` after importing these lines.';
 
 interface ExportFlags {
   readonly keyspace?: string;
@@ -80,14 +84,17 @@ function isFile(path: string): boolean {
 
 async function exportPages(pages: AsyncIterable<ExportedPage>, only: string | undefined): Promise<void> {
   const counts = new Map<string, number>();
+  let isFollowed = false;
   for await (const { items, keyspace } of pages) {
     if (only !== undefined && keyspace !== only) continue;
     counts.set(keyspace, (counts.get(keyspace) ?? 0) + items.filter(beginsKey).length);
+    isFollowed ||= items.some(({ key }) => key.startsWith(FOLLOW_PREFIX));
     await print(items.map((item) => lineOf(keyspace, item)).join(''));
   }
   if (only !== undefined && counts.size === 0)
     throw new KvorumError('unknown_keyspace', `There is no keyspace ${only} in it`);
   for (const [keyspace, keys] of counts) process.stderr.write(`${keyspace}: ${keys} keys\n`);
+  if (isFollowed) process.stderr.write(`warning: ${FOLLOWED}\n`);
 }
 
 async function print(text: string): Promise<void> {

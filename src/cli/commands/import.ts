@@ -12,6 +12,7 @@ import { BoundTally } from '../transfer/bound-tally.js';
 import { clusterClock } from '../transfer/cluster-clock.js';
 import { compare } from '../transfer/comparison.js';
 import { Findings } from '../transfer/findings.js';
+import { isCheckpointKey } from '../transfer/follow/checkpoint.js';
 import { UNFINISHED } from '../transfer/follow/context.js';
 import type { ImportContext, ImportSource } from '../transfer/import-source.js';
 import { Targets, type Target } from '../transfer/import-targets.js';
@@ -267,7 +268,8 @@ async function write(source: ImportSource, run: Run): Promise<void> {
   const bounds = new BoundTally((text) => findings.warn(text));
   try {
     for await (const page of source.pages()) {
-      const { items, target } = page;
+      const { target } = page;
+      const items = page.items.filter(({ key }) => !isCheckpointKey(key));
       ({ done } = page);
       if (items.length === 0) continue;
       bounds.add(page);

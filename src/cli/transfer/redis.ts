@@ -202,7 +202,10 @@ export class RedisConnection {
     if (message.startsWith('Unknown RESP type'))
       return new KvorumError('external_refused', `${this.name} does not speak the Redis protocol`);
     const reason = message.startsWith('Socket timeout') ? `no answer within ${this.#silenceMs} ms` : message || code;
-    const detail = `${this.name} cannot be reached: ${reason}`;
+    const advice = /SELF_SIGNED|^UNABLE_TO_/.test(code)
+      ? ". For a private CA, set NODE_EXTRA_CA_CERTS to its certificate's file"
+      : '';
+    const detail = `${this.name} cannot be reached: ${reason}${advice}`;
     return new KvorumError(TLS_REFUSAL.test(code) ? 'external_refused' : 'external_unavailable', detail, { cause });
   }
 }

@@ -13,7 +13,7 @@ const LEASE_MS = 3000;
 /** A list in the checkpoint's partition (journal.ts). */
 export const JOURNAL_KEY = `${FOLLOW_PREFIX}:journal{${FOLLOW_PREFIX}}`;
 
-/** Whether a key is the checkpoint or its journal. They describe all partitions at one instant, which no backup does. */
+/** Whether a key is the checkpoint or its journal. They describe all partitions at one instant, which no backup or export does. */
 export function isCheckpointKey(key: string): boolean {
   return key === FOLLOW_PREFIX || key === JOURNAL_KEY;
 }

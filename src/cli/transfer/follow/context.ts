@@ -8,7 +8,7 @@ export const RETRY_MS = 120_000;
 export const CHOICES =
   "Add --overwrite to delete the cluster's copy and start over, or keep the copy with `kvorum import --finish`";
 export const UNFINISHED =
-  'An import --follow has not finished, so some keys do not expire, and none is evicted. Let it catch up and exit, or run `kvorum import --finish` if Redis is gone';
+  'An import --follow has not finished, so some keys do not expire, and none is evicted. Let it catch up and exit. If it cannot, as after a restore or without Redis, run `kvorum import --finish`';
 
 export interface FollowContext extends ImportContext {
   /** A client of the default keyspace. */

@@ -1,5 +1,6 @@
 import { DATABASES } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { FOLLOW_PREFIX } from '../../../base/reserved-keys.js';
 import type { KvorumClient } from '../../../client/client.js';
 import { STAGING_PREFIX } from '../../../commands/chunks.js';
 import { Findings } from '../findings.js';
@@ -31,6 +32,8 @@ export async function exportRdb(client: KvorumClient, format: RdbFormat, only: s
       }
       output.select(database);
       for await (const copied of copyKeyspace(client, view)) {
+        if (copied.some(({ key }) => key.startsWith(FOLLOW_PREFIX)))
+          findings.omit(`the true expiries of keyspace ${keyspace}, which an unfinished import --follow holds back`);
         await output.add(copied.filter(({ key }) => !key.startsWith(STAGING_PREFIX)));
         progress.show(() => `${keyspace}: ${output.keys} keys`);
       }
