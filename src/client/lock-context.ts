@@ -70,7 +70,8 @@ export function systemLockContext(
     clock: systemClock,
     scheduler: systemScheduler,
     background: backgroundScheduler,
-    uniqueName: () => randomBytes(9).toString('base64url'),
+    // The capital keeps a cache from taking the name for a word of an application's key (base/reserved-keys.ts).
+    uniqueName: () => `K${randomBytes(9).toString('base64url').slice(1)}`,
     hadContact: () => requests.hadContact,
   };
 }

@@ -1,7 +1,8 @@
 import t from 'tap';
 import { groupId, replicaId, type LogIndex, type Term } from '../../../../src/base/brand.js';
 import { OVERHEAD_BYTES, type Bound, type EvictionPolicy } from '../../../../src/base/eviction.js';
-import { FOLLOW_PREFIX, MOVE_PREFIX, STAGING_PREFIX } from '../../../../src/base/reserved-keys.js';
+import { FOLLOW_PREFIX, isLockKey, MOVE_PREFIX, STAGING_PREFIX } from '../../../../src/base/reserved-keys.js';
+import { systemLockContext } from '../../../../src/client/lock-context.js';
 import type { Entry } from '../../../../src/engines/entry.js';
 import { withTime } from '../../../../src/kv/batch-time.js';
 import type { Operation } from '../../../../src/kv/types.js';
@@ -193,4 +194,14 @@ t.test('the leases of locks are kept, also behind a key prefix, and similar keys
   leader.write([...leases, 'block:{a}:transactions'], 9000);
   leader.write(keys('a', 2000));
   t.same([leader.read(leases), leader.read(['block:{a}:transactions'])], [4, 0]);
+});
+
+t.test('no random name makes the lease of a lock look like the key of an application', async (t) => {
+  const context = systemLockContext({} as never, { closing: new AbortController().signal, hadContact: true });
+  // One in 30,000 names of twelve random characters is a word.
+  const leases = Array.from({ length: 200_000 }, () => `block:{a}:${context.uniqueName()}`);
+  t.same(
+    leases.filter((key) => !isLockKey(key)),
+    [],
+  );
 });
