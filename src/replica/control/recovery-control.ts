@@ -69,7 +69,8 @@ export class RecoveryControl implements Control {
   /** Plans the keyspace's partitions. One with a holder that is down, and not given up, is only described. */
   #plan(record: PlacedRecord, { lost }: RecoveryRequest): readonly PartitionRecoveryPlan[] {
     const { name, engine } = record.config;
-    const found = this.unavailable.filter(({ keyspace }) => keyspace === name);
+    const { records, recovery } = this.#options.group;
+    const found = recovery.diagnose(records).filter(({ keyspace }) => keyspace === name);
     if (found.length > 0 && record.splitting !== undefined)
       throw new KvorumError(
         'busy',

@@ -67,19 +67,20 @@ export class PartitionRecovery {
   }
 
   /**
-   * The partitions that cannot go on. A replica that is behind the system group knows of none. A damaged system group
-   * leaves the last diagnosis in use: warnings and readiness ask from timers, where an exception ends the thread.
+   * Like `diagnose`, but a damaged system group leaves the last diagnosis in use: warnings and readiness ask from timers,
+   * where an exception ends the thread. Not for planning a recovery, which could empty a partition that has returned.
    */
   unavailable(records: readonly PlacedRecord[]): readonly UnavailablePartition[] {
     try {
-      this.#lastDiagnosis = this.#diagnose(records);
+      this.#lastDiagnosis = this.diagnose(records);
     } catch (error) {
       if (!isDamage(error)) throw error;
     }
     return this.#lastDiagnosis;
   }
 
-  #diagnose(records: readonly PlacedRecord[]): readonly UnavailablePartition[] {
+  /** The partitions that cannot go on. A replica that is behind the system group knows of none. */
+  diagnose(records: readonly PlacedRecord[]): readonly UnavailablePartition[] {
     const { system } = this.#options;
     const placed = records.filter(({ assignment }) => assignment !== undefined);
     if (placed.length === 0 || !system.caughtUp) return [];

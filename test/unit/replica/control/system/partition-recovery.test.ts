@@ -67,6 +67,7 @@ t.test('a damaged system group leaves the last diagnosis in use', async (t) => {
   );
   failure = new KvorumError('checkpoint_corrupt', 'A block has a wrong checksum');
   t.same(recovery.unavailable(records), diagnosis);
+  t.throws(() => recovery.diagnose(records), failure, 'a recovery is not planned from it');
   failure = new Error('no damage');
   t.throws(() => recovery.unavailable(records), failure);
 });
