@@ -107,7 +107,6 @@ t.test('--finish does not vouch for the transactions of a restored import, and r
   const { cli, client } = await interruptTransaction(t);
   const file = join(testDirectory(t), 'during.backup');
   t.match(await cli('backup', file), { exit: 0 });
-  t.match(await cli('import', '--finish'), { exit: 0 });
   t.match(await cli('restore', file, '--overwrite'), { exit: 0 });
   t.match(await cli('import', '--finish'), { exit: 2, stderr: /as after a restore[^]*Expiries are restored/ });
   t.equal(await client.count({ prefix: 'kvorum:' }), 0);
@@ -124,7 +123,7 @@ t.test('exports say that an import is unfinished, and their lines bring back no 
   t.match(lines, { exit: 0, stderr: /--finish` after importing/ });
   writeFileSync(file, lines.stdout);
   t.match(await cli('import', '--finish'), { exit: 0 });
-  t.match(await cli('import', file), { exit: 0 });
+  t.match(await cli('import', file), { exit: 0, stderr: /--finish` after importing/ });
   t.match(await cli('import', '--finish'), { exit: 2, stderr: /no checkpoint/ });
   t.equal(await client.count({ prefix: 'kvorum:' }), 0);
 });

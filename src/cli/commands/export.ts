@@ -16,6 +16,7 @@ import { itemsOf, recordsIn, stateOf } from '../../replica/control/offline/state
 import { SYSTEM_GROUP } from '../../replica/control/system/records.js';
 import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
 import { exportedGroups } from '../transfer/exported-groups.js';
+import { EXPORTED_UNFINISHED } from '../transfer/follow/context.js';
 import { lineOf } from '../transfer/json-lines.js';
 import { exportRdb } from '../transfer/redis-files/rdb-export.js';
 import { RDB_FORMATS, type RdbFormat } from '../transfer/redis-files/rdb-output.js';
@@ -36,9 +37,6 @@ Examples:
   $ kvorum export data/n1 > all.ndjson
   $ kvorum export --format rdb > dump.rdb
   $ kvorum import all.ndjson --node http://127.0.0.1:8101`;
-
-const FOLLOWED =
-  'An import --follow has not finished, and holds expiries back: run `kvorum import --finish` after importing these lines.';
 
 interface ExportFlags {
   readonly keyspace?: string;
@@ -94,7 +92,7 @@ async function exportPages(pages: AsyncIterable<ExportedPage>, only: string | un
   if (only !== undefined && counts.size === 0)
     throw new KvorumError('unknown_keyspace', `There is no keyspace ${only} in it`);
   for (const [keyspace, keys] of counts) process.stderr.write(`${keyspace}: ${keys} keys\n`);
-  if (isFollowed) process.stderr.write(`warning: ${FOLLOWED}\n`);
+  if (isFollowed) process.stderr.write(`warning: ${EXPORTED_UNFINISHED}\n`);
 }
 
 async function print(text: string): Promise<void> {

@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs';
 import { Option, type Command } from 'commander';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
+import { FOLLOW_PREFIX } from '../../base/reserved-keys.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { failureOf } from '../failure.js';
@@ -13,8 +14,8 @@ import { clusterClock } from '../transfer/cluster-clock.js';
 import { compare } from '../transfer/comparison.js';
 import { Findings } from '../transfer/findings.js';
 import { isCheckpointKey } from '../transfer/follow/checkpoint.js';
-import { UNFINISHED } from '../transfer/follow/context.js';
-import type { ImportContext, ImportSource } from '../transfer/import-source.js';
+import { EXPORTED_UNFINISHED, UNFINISHED } from '../transfer/follow/context.js';
+import type { ImportContext, ImportSource, Page } from '../transfer/import-source.js';
 import { Targets, type Target } from '../transfer/import-targets.js';
 import { withFiles } from '../transfer/input-file.js';
 import { jsonSource } from '../transfer/json-source.js';
@@ -215,16 +216,24 @@ function librariesText(count: number): string {
   return count === 0 ? '' : `; ${count} function libraries`;
 }
 
+/** The pages that an import writes. Warns of exceeded bounds, and of keys that were exported during a --follow. */
+async function* importedPages(source: ImportSource, findings: Findings): AsyncGenerator<Page, void, undefined> {
+  const bounds = new BoundTally((text) => findings.warn(text));
+  for await (const page of source.pages()) {
+    bounds.add(page);
+    const hasMarkers = page.items.some(({ key }) => key.startsWith(FOLLOW_PREFIX));
+    if (hasMarkers) findings.warn(EXPORTED_UNFINISHED);
+    yield hasMarkers ? { ...page, items: page.items.filter(({ key }) => !isCheckpointKey(key)) } : page;
+  }
+}
+
 async function dryRun(source: ImportSource, run: Run): Promise<void> {
   const { client, findings, progress, targets } = run;
   // Imported lazily: the module loads the Lua runtime.
   const { countLoadable, reportRefusals } = await import('../transfer/preflight.js');
   const types: Record<string, number> = {};
   let keys = 0;
-  const bounds = new BoundTally((text) => findings.warn(text));
-  for await (const page of source.pages()) {
-    const { done, items } = page;
-    bounds.add(page);
+  for await (const { done, items } of importedPages(source, findings)) {
     for (const { chunk, values } of items) {
       if (chunk?.isLast === false) continue;
       const type = chunk?.type ?? 'string';
@@ -265,14 +274,11 @@ async function write(source: ImportSource, run: Run): Promise<void> {
     progress.show(() => `${barText(done)} ${keys} keys`);
   });
   const used = new Map<Target, KeyspaceView>();
-  const bounds = new BoundTally((text) => findings.warn(text));
   try {
-    for await (const page of source.pages()) {
-      const { target } = page;
-      const items = page.items.filter(({ key }) => !isCheckpointKey(key));
+    for await (const page of importedPages(source, findings)) {
+      const { items, target } = page;
       ({ done } = page);
       if (items.length === 0) continue;
-      bounds.add(page);
       const view = used.get(target) ?? (await target.open(client));
       used.set(target, view);
       if (source.mayRepeatKeys === true) for (const item of items) await sender.add(view.keyspace, item);

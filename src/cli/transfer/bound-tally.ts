@@ -25,7 +25,11 @@ export class BoundTally {
     }
     this.#bytes.set(keyspace, bytes);
     if (bytes <= maxBytes) return;
-    const effect = eviction === 'noeviction' ? 'refuse writes' : 'evict imported keys';
+    const evicting =
+      eviction?.startsWith('volatile') === true
+        ? 'evict imported keys that expire, or else refuse writes'
+        : 'evict imported keys';
+    const effect = eviction === 'noeviction' ? 'refuse writes' : evicting;
     this.#warn(
       `the data for keyspace ${keyspace} exceeds its bound of ${maxBytes} bytes, so it will ${effect}: raise the bound (docs/cache.md)`,
     );

@@ -109,7 +109,9 @@ export async function restoreBackup(
     }
     await compareNumbers(client, numbers, warn);
     if (isWhole) compareRedisSettings(summary.redis, target.redis, warn);
-    const counts = options.keys ? await restoreKeys(chain, client, { ...options, names }) : { keys: 0, expired: 0 };
+    const counts = options.keys
+      ? await restoreKeys(chain, client, (name) => login.client(name), { ...options, names })
+      : { keys: 0, expired: 0 };
     for (const { keyspace } of await unfinishedKeyspaces(client, (name) => login.client(name)))
       warn(`${keyspace}: ${UNFINISHED}`);
     return {
@@ -135,6 +137,7 @@ async function holdsKeys(client: KvorumClient): Promise<boolean> {
 async function restoreKeys(
   { links, summary }: BackupChain,
   client: KvorumClient,
+  connect: (keyspace: string) => KvorumClient,
   { names, onProgress, warn }: RestoreOptions,
 ): Promise<RestoredItems> {
   const sender = new ItemSender(client, onProgress);
@@ -146,7 +149,11 @@ async function restoreKeys(
     const keyspace = names.get(summary.parts[at]?.keyspace ?? '');
     if (keyspace === undefined) continue;
     for await (const item of itemsOf(own)) {
-      if (isCheckpointKey(item.key)) continue;
+      if (isCheckpointKey(item.key)) {
+        // The keyspace's own checkpoint does not describe the restored keys either.
+        await connect(keyspace).delete(item.key);
+        continue;
+      }
       if (item.values.length > 1 && merging.includes(keyspace)) reduced++;
       await sender.add(keyspace, item);
     }

@@ -9,6 +9,8 @@ export const CHOICES =
   "Add --overwrite to delete the cluster's copy and start over, or keep the copy with `kvorum import --finish`";
 export const UNFINISHED =
   'An import --follow has not finished, so some keys do not expire, and none is evicted. Let it catch up and exit. If it cannot, as after a restore or without Redis, run `kvorum import --finish`';
+export const EXPORTED_UNFINISHED =
+  'These keys were exported during an import --follow, which holds expiries back: run `kvorum import --finish` after importing them';
 
 export interface FollowContext extends ImportContext {
   /** A client of the default keyspace. */

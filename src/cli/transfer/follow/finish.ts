@@ -46,7 +46,7 @@ async function completeBatch(
 
 /** `kvorum import --finish`. Returns false if no import was unfinished. */
 export async function finishWithoutSource(context: FollowContext): Promise<boolean> {
-  const marked = await unfinishedKeyspaces(context.client, context.targets.connect);
+  const marked = await unfinishedKeyspaces(context.client, context.targets.connect, true);
   using checkpoint = await Checkpoint.claim(context.client, false);
   using redone = new Databases(context, checkpoint);
   await redone.reopen();

@@ -8,7 +8,7 @@ import { hasLeader } from '../collection-support.js';
 import { withRetries } from '../retries.js';
 import { RETRY_MS } from './context.js';
 
-const PROBE = { prefix: FOLLOW_PREFIX, limit: 1, consistency: 'stale', timeoutMs: 3000 } as const;
+const PROBE = { prefix: FOLLOW_PREFIX, limit: 1, timeoutMs: 3000 } as const;
 
 export type Replies = readonly (Reply | KvorumError)[];
 
@@ -21,19 +21,24 @@ export class Fenced extends KvorumError {
   }
 }
 
-/** The keyspaces that have markers, also from a backup. Needs no quorum, and skips a keyspace that cannot be read. */
+/**
+ * The keyspaces that have markers, also from a backup. Unless `isStrict`, it needs no quorum, and skips a keyspace that
+ * cannot be read.
+ */
 export async function unfinishedKeyspaces(
   client: KvorumClient,
   connect: (keyspace: string) => KvorumClient,
+  isStrict = false,
 ): Promise<KeyspaceView[]> {
-  const views = (await client.keyspaces({ timeoutMs: PROBE.timeoutMs }).catch(() => [])).filter(hasLeader);
+  const ask = <Answer>(call: () => Promise<Answer>): Promise<Answer | null> =>
+    isStrict ? withRetries(RETRY_MS, call) : call().catch(() => null);
+  const views = ((await ask(() => client.keyspaces({ timeoutMs: PROBE.timeoutMs }))) ?? []).filter(hasLeader);
   const pages = await Promise.all(
     views.map(({ keyspace }) => {
       const each = connect(keyspace);
-      return each
-        .scanKeys(PROBE)
-        .catch(() => null)
-        .finally(() => each.close());
+      return ask(() => each.scanKeys({ ...PROBE, consistency: isStrict ? 'strong' : 'stale' })).finally(() =>
+        each.close(),
+      );
     }),
   );
   return views.filter((_, at) => (pages[at]?.items.length ?? 0) > 0);
