@@ -16,10 +16,27 @@ export function forward(
   payload: Uint8Array,
   to: ReplicaId,
 ): void {
-  const { self, term, tick } = state;
+  const { term, tick } = state;
   const forwardId = state.forwards.nextId++;
-  state.forwards.pending.set(forwardId, { id, kind, to, term, payload, maybeCommitted: false, sentTick: tick });
-  send(state, { type: 'forwardProposal', from: self, to, term, id: forwardId, kind, payload });
+  const forwarded = { id, kind, to, term, payload, maybeCommitted: false, isSent: false, sentTick: tick };
+  state.forwards.pending.set(forwardId, forwarded);
+  sendIfDurable(state, forwardId, forwarded);
+}
+
+/** Sends, in order, the proposals that have waited for their term. Must follow each rise of the durable term. */
+export function releaseForwards(state: RaftState): void {
+  for (const [forwardId, forwarded] of state.forwards.pending) sendIfDurable(state, forwardId, forwarded);
+}
+
+/**
+ * A proposal waits here for its term, and not in `afterPersist`. There it would wait for later fsyncs too, and the next
+ * proposal could overtake it, which reorders a client's writes.
+ */
+function sendIfDurable(state: RaftState, id: number, forwarded: ForwardedProposal): void {
+  const { isSent, kind, payload, term, to } = forwarded;
+  if (isSent || term > state.persistence.durableTerm) return;
+  forwarded.isSent = true;
+  send(state, { type: 'forwardProposal', from: state.self, to, term, id, kind, payload });
 }
 
 /** Refuses a forwarded proposal that the transport did not accept, since the leader cannot have appended it. */

@@ -16,7 +16,7 @@ import { mayCampaign, onSelfVotePersisted, preCampaign } from './election.js';
 import type { HardState, RaftEffects, RaftEvent, RaftOptions } from './events.js';
 import { checkAlways, checkInvariants, checkMemberships, createInvariantMemory } from './invariants.js';
 import { isQuarantined, resendAcknowledged } from './lost-history.js';
-import { onForwardDropped, settleForwards } from './forwards.js';
+import { onForwardDropped, releaseForwards, settleForwards } from './forwards.js';
 import type { PlacedMembership } from './membership.js';
 import { expedite, propose } from './proposals.js';
 import { noteEvent } from './quiescence.js';
@@ -245,7 +245,9 @@ function step(state: RaftState, event: RaftEvent): void {
 }
 
 function onPersisted(state: RaftState, batch: number): void {
+  const { durableTerm } = state.persistence;
   const selfVote = state.persistence.complete(batch, state.tick);
+  if (state.persistence.durableTerm > durableTerm) releaseForwards(state);
   if (selfVote !== null) onSelfVotePersisted(state, selfVote);
   advanceCommit(state); // Rule R2: the leader counts its own copy only after the fsync.
 }

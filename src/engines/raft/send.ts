@@ -10,9 +10,6 @@ import type { RaftState } from './state.js';
  * campaign again in the same term with a shorter log, and be elected by votes cast for the longer one. It follows that
  * a leader's term is always durable.
  *
- * A forwarded proposal never waits: the next one could overtake it once the term is durable, and reorder a client's
- * writes. It reveals no term, because it goes to the leader of that term.
- *
  * All other messages wait only while their term is not durable: they must not reveal a term that a crash could undo.
  */
 export function send(state: RaftState, message: RaftMessage): void {
@@ -27,14 +24,13 @@ function mustWait(state: RaftState, message: RaftMessage): boolean {
       return true;
     case 'voteRequest':
       return !message.preVote;
-    case 'forwardProposal':
-      return false;
     case 'appendRequest':
     case 'heartbeat':
     case 'heartbeatResponse':
     case 'timeoutNow':
     case 'readIndexRequest':
     case 'readIndexResponse':
+    case 'forwardProposal':
     case 'forwardProposalResponse':
     case 'snapshotChunk':
     case 'snapshotChunkResponse':

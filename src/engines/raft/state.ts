@@ -10,7 +10,7 @@ import type { LostHistory } from './lost-history.js';
 import type { MembershipHistory } from './membership-history.js';
 import type { Membership, PlacedMembership } from './membership.js';
 import { faultOf } from './membership-rules.js';
-import type { EntryKind, RaftMessage, SnapshotChunk } from './messages.js';
+import type { ForwardProposal, RaftMessage, SnapshotChunk } from './messages.js';
 import { ElectionBackoff } from '../log/election-timeout.js';
 import { Persistence } from '../log/persistence.js';
 import type { RemoteFollowers } from '../log/relays.js';
@@ -61,13 +61,15 @@ export interface ReadState {
 export interface ForwardedProposal {
   /** The driver's id of the proposal or membership change. */
   readonly id: number;
-  readonly kind: Exclude<EntryKind, 'noop'>;
+  readonly kind: ForwardProposal['kind'];
   readonly to: ReplicaId;
   /** Term of the leader to which the proposal was forwarded. */
   readonly term: Term;
   readonly payload: Uint8Array;
   /** True if an identical batch, or a snapshot, was committed since the proposal was forwarded. */
   maybeCommitted: boolean;
+  /** False while the proposal waits for its term to become durable. */
+  isSent: boolean;
   readonly sentTick: number;
 }
 
