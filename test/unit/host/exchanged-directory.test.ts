@@ -8,6 +8,7 @@ import { connect } from '../../../src/client/index.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { FATAL_CODES } from '../../../src/host/messages.js';
 import { startNode } from '../../../src/host/node.js';
+import { eventually, PATIENCE_MS } from '../../cluster/eventually.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
@@ -44,7 +45,13 @@ for (const [what, exchange] of Object.entries(EXCHANGES)) {
     };
     const [dir, other] = [join(dataDir, 'n1'), join(dataDir, 'other')];
     const client = connect({ node: `http://${http}` });
-    const first = await startNode(options);
+    const start = async (more = {}): ReturnType<typeof startNode> => {
+      const started = await startNode({ ...options, ...more });
+      t.teardown(() => started.close().catch(() => undefined));
+      await eventually('readiness', PATIENCE_MS, async () => (await client.status()).ready || undefined);
+      return started;
+    };
+    const first = await start();
     await client.put('key', 'of the other directory');
     await first.close();
     cpSync(dir, other, { recursive: true });
@@ -52,7 +59,7 @@ for (const [what, exchange] of Object.entries(EXCHANGES)) {
 
     let onFailed = (_error: KvorumError): void => undefined;
     const failure = new Promise<KvorumError>((resolve) => (onFailed = resolve));
-    const node = await startNode({ ...options, onFailed });
+    const node = await start({ onFailed });
     await client.put('key', 'of the stand-in');
     exchange(dir, other);
     const stopped = new AbortController();
@@ -66,8 +73,7 @@ for (const [what, exchange] of Object.entries(EXCHANGES)) {
     t.ok(FATAL_CODES.includes(code), 'no restart opens the other directory unasked');
     t.same(contentOf(dir), before);
 
-    const again = await startNode(options);
-    t.teardown(() => again.close());
+    await start();
     t.has(await connect({ node: `http://${http}` }).get('key'), { value: 'of the other directory' });
   });
 }
