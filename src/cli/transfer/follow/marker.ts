@@ -32,7 +32,9 @@ export async function unfinishedKeyspaces(
 ): Promise<KeyspaceView[]> {
   const ask = <Answer>(call: () => Promise<Answer>): Promise<Answer | null> =>
     isStrict ? withRetries(RETRY_MS, call) : call().catch(() => null);
-  const views = ((await ask(() => client.keyspaces({ timeoutMs: PROBE.timeoutMs }))) ?? []).filter(hasLeader);
+  const all = (await ask(() => client.keyspaces({ timeoutMs: PROBE.timeoutMs }))) ?? [];
+  // An import writes only to numbered databases, so another keyspace without a leader must not block its end.
+  const views = all.filter((view) => hasLeader(view) && (!isStrict || view.database !== undefined));
   const pages = await Promise.all(
     views.map(({ keyspace }) => {
       const each = connect(keyspace);
