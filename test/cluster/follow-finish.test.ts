@@ -2,11 +2,14 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { KvorumError } from '../../src/base/errors/error.js';
+import { readChain } from '../../src/cli/transfer/backup-chain.js';
 import { Findings } from '../../src/cli/transfer/findings.js';
 import { follow as replicate } from '../../src/cli/transfer/follow/follow.js';
 import { Targets } from '../../src/cli/transfer/import-targets.js';
 import { Progress } from '../../src/cli/transfer/progress.js';
 import { redisAddress } from '../../src/cli/transfer/redis.js';
+import { restoreBackup } from '../../src/cli/transfer/restore-backup.js';
+import { RestoreLogin } from '../../src/cli/transfer/restore-users.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { testDirectory } from '../fixtures/test-directory.js';
@@ -66,7 +69,7 @@ async function interruptTransaction(t: Test) {
     code: /^forbidden$/,
   });
   t.equal((await client.get('a'))?.value, '1');
-  return { cli, client, url };
+  return { cli, client, cluster, url };
 }
 
 t.test('--finish asks before it completes a batch over the writes of a client', async (t) => {
@@ -111,6 +114,31 @@ t.test('--finish does not vouch for the transactions of a restored import, and r
   t.match(await cli('import', '--finish'), { exit: 2, stderr: /as after a restore[^]*Expiries are restored/ });
   t.equal(await client.count({ prefix: 'kvorum:' }), 0);
   t.match(await cli('import', '--finish'), { exit: 0, stdout: /^no import is unfinished/ });
+});
+
+t.test('a restore over an unfinished import outlasts a failover at any of its requests', async (t) => {
+  const { cli, client, cluster } = await interruptTransaction(t);
+  const file = join(testDirectory(t), 'during.backup');
+  t.match(await cli('backup', file), { exit: 0 });
+  const chain = await readChain([{ file, name: file }]);
+  const names = new Map(chain.summary.keyspaces.map((name) => [name, name]));
+  const ignore = (): void => undefined;
+  const options = { names, isWhole: true, overwrite: true, keys: true, users: false, bump: 1 };
+  for (const method of ['delete', 'keyspaces', 'scan', 'status'] as const) {
+    let calls = 0;
+    const login = new RestoreLogin((keyspace = 'default') => {
+      const each = connect({ node: String(cluster.nodes[0]?.endpoints.http), keyspace });
+      t.teardown(() => each.close());
+      const call = each[method].bind(each) as (...args: unknown[]) => unknown;
+      return Object.assign(each, {
+        [method]: (...args: unknown[]) =>
+          calls++ % 2 === 0 ? Promise.reject(new KvorumError('no_leader')) : call(...args),
+      });
+    });
+    await client.delete('a');
+    await restoreBackup(chain, login, { ...options, warn: ignore, onProtected: ignore, onProgress: ignore });
+    t.same([calls > 1, (await client.get('a'))?.value], [true, '1'], method);
+  }
 });
 
 t.test('exports say that an import is unfinished, and their lines bring back no checkpoint', async (t) => {

@@ -1,6 +1,6 @@
 import type { RestoredItems } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
-import { withRetries } from './retries.js';
+import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 
 /**
  * The window of frames in flight. It grows while requests end within `latencyMs`, to keep the replicas supplied while
@@ -11,8 +11,6 @@ const WINDOW = { min: 4, max: 16, latencyMs: 500 } as const;
 export const BACKLOG_BYTES = 16 * 1024 * 1024;
 /** The least that a frame counts in the backlog, which bounds the length of the queue. */
 const FRAME_BYTES_MIN = 32 * 1024;
-/** The time for which a write is retried, enough to outlast elections and restarts. */
-const RETRY_TIMEOUT_MS = 60_000;
 
 export type RestoringClient = Pick<KvorumClient, 'restoreItems'>;
 

@@ -25,6 +25,7 @@ import {
   type Warn,
 } from './restore-keyspaces.js';
 import { planUsers, restoreUsers, type RestoreLogin } from './restore-users.js';
+import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { restoreLibraries } from './saved-libraries.js';
 import { ItemSender } from './senders.js';
 import { settingsOf } from './take-backup.js';
@@ -71,7 +72,8 @@ export async function restoreBackup(
   const names = await createDatabases(login.client(), options.names);
   const target = await settingsOf(login.client());
   if (options.keys) await checkCollections(login.client(), summary, names);
-  const existing = (await login.client().keyspaces()).map(({ keyspace }) => keyspace);
+  const views = await withRetries(RETRY_TIMEOUT_MS, () => login.client().keyspaces());
+  const existing = views.map(({ keyspace }) => keyspace);
   const filled = new Set<string>();
   for (const name of names.values())
     if (existing.includes(name) && (await holdsKeys(login.client(name)))) filled.add(name);
@@ -97,7 +99,7 @@ export async function restoreBackup(
     const numbers = new Map<string, number>();
     for (const [saved, name] of names) {
       const known = keyspaceIn(target.keyspaces, name);
-      const present = known && { ...known, revision: (await login.client(name).scan({ limit: 1 })).revision };
+      const present = known && { ...known, revision: await revisionOf(login.client(name)) };
       const wanted = savedOptions(summary, saved);
       const database = saved === name ? keyspaceIn(summary.settings, saved)?.database : undefined;
       if (database !== undefined) numbers.set(name, database);
@@ -128,9 +130,13 @@ export async function restoreBackup(
   }
 }
 
+async function revisionOf(client: KvorumClient): Promise<number> {
+  return (await withRetries(RETRY_TIMEOUT_MS, () => client.scan({ limit: 1 }))).revision;
+}
+
 /** Whether a keyspace has any key. One scan page would not tell: it may be empty although keys follow. */
 async function holdsKeys(client: KvorumClient): Promise<boolean> {
-  return (await client.entries({ limit: 1 }).next()).done !== true;
+  return (await withRetries(RETRY_TIMEOUT_MS, () => client.entries({ limit: 1 }).next())).done !== true;
 }
 
 /** Writes all items of the backup as ordinary client writes. */
@@ -141,9 +147,8 @@ async function restoreKeys(
   { names, onProgress, warn }: RestoreOptions,
 ): Promise<RestoredItems> {
   const sender = new ItemSender(client, onProgress);
-  const merging = (await client.keyspaces()).flatMap(({ conflicts, keyspace }) =>
-    conflicts === 'merge' ? keyspace : [],
-  );
+  const views = await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
+  const merging = views.flatMap(({ conflicts, keyspace }) => (conflicts === 'merge' ? keyspace : []));
   let reduced = 0;
   for (const [at, own] of links.entries()) {
     const keyspace = names.get(summary.parts[at]?.keyspace ?? '');
@@ -151,7 +156,7 @@ async function restoreKeys(
     for await (const item of itemsOf(own)) {
       if (isCheckpointKey(item.key)) {
         // The keyspace's own checkpoint does not describe the restored keys either.
-        await connect(keyspace).delete(item.key);
+        await withRetries(RETRY_TIMEOUT_MS, () => connect(keyspace).delete(item.key));
         continue;
       }
       if (item.values.length > 1 && merging.includes(keyspace)) reduced++;
@@ -171,7 +176,7 @@ async function checkCollections(
 ): Promise<void> {
   const saved = parts.filter(({ collections = 0, keyspace }) => collections > 0 && names.has(keyspace));
   if (saved.length === 0) return;
-  const support = await CollectionSupport.of(client);
+  const support = await withRetries(RETRY_TIMEOUT_MS, () => CollectionSupport.of(client));
   for (const { expiring_fields: expiring = 0, keyspace, lists_and_streams: ordered = 0 } of saved) {
     const refusal = support.refusal(names.get(keyspace) ?? keyspace, expiring > 0, ordered > 0);
     if (refusal === null) continue;

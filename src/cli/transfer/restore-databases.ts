@@ -8,9 +8,7 @@ import type { KvorumClient } from '../../client/client.js';
 import { KEYSPACES_MAX } from '../../config/options.js';
 import { visible } from '../output/visible.js';
 import type { Warn } from './restore-keyspaces.js';
-import { withRetries } from './retries.js';
-
-const RETRY_TIMEOUT_MS = 60_000;
+import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 
 /**
  * Creates the undeclared databases among the targets of `names`, and returns `names` with what this cluster calls them.
@@ -97,7 +95,8 @@ export async function compareNumbers(
   saved: ReadonlyMap<string, number>,
   warn: Warn,
 ): Promise<void> {
-  for (const { database, keyspace } of saved.size === 0 ? [] : await client.keyspaces()) {
+  if (saved.size === 0) return;
+  for (const { database, keyspace } of await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces())) {
     const before = saved.get(keyspace);
     if (database !== undefined && before !== undefined && database !== before)
       warn(`Keyspace ${keyspace} is Redis database ${database} here (was ${before}).`);

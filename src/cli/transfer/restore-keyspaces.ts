@@ -2,9 +2,8 @@ import type { BackupSummary } from '../../backup/checker.js';
 import { keyspaceIn, type KeyspaceOptions, type SavedKeyspace } from '../../backup/settings.js';
 import { isKvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
-import { withRetries } from './retries.js';
+import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 
-const RETRY_TIMEOUT_MS = 60_000;
 /** The margin added to restored revisions, which tolerates over two hours of clock skew between backup and restore. */
 const REVISION_MARGIN = 1_000_000_000;
 /** An upper bound on one partition's average write rate: 100,000 per second. */

@@ -6,9 +6,8 @@ import type { BackupHead } from '../../backup/documents.js';
 import type { ClusterSettings } from '../../backup/settings.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
-import { withRetries } from './retries.js';
+import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 
-const RETRY_TIMEOUT_MS = 60_000;
 /** Bytes of JSON in one request: each is one change of the system group, whose log entries stay small. */
 const REQUEST_BYTES = 32 * 1024;
 /** The lifetime of the restore's own token. It is revoked at the end, so this only matters if the restore is killed. */

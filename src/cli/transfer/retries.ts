@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isKvorumError } from '../../base/errors/error.js';
 
+/** The time for which a backup or a restore retries a request, enough to outlast elections and restarts. */
+export const RETRY_TIMEOUT_MS = 60_000;
 const PAUSE_MS = { min: 50, max: 2000 };
 
 /**

@@ -4,10 +4,8 @@ import type { SavedLibrary } from '../../backup/documents.js';
 import { isKvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { Warn } from './restore-keyspaces.js';
-import { withRetries } from './retries.js';
+import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 
-/** The time for which a request is retried, enough to outlast elections. */
-const RETRY_TIMEOUT_MS = 60_000;
 /** The errors of a cluster that is too old for libraries, or has others that conflict with them. */
 const REFUSALS: ReadonlySet<string> = new Set(['bad_request', 'route_not_found', 'unsupported_operation']);
 

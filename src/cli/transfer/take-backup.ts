@@ -20,11 +20,8 @@ import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { VERSION } from '../../version.js';
 import type { EarlierBackup } from './earlier-backup.js';
-import { withRetries } from './retries.js';
+import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { librariesOf } from './saved-libraries.js';
-
-/** The time for which a request is retried, enough to outlast elections. A stream that has begun is not retried. */
-const RETRY_TIMEOUT_MS = 60_000;
 
 export interface TakenBackup {
   readonly head: BackupHead;
