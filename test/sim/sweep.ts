@@ -101,6 +101,7 @@ async function sweep(
     if (result.statistics.undecidedKeys > 0) undecided++;
     for (const { detail, invariant } of result.violations) {
       violations.push(`${commandOf(worlds)} --seeds ${seed}: ${invariant}: ${detail}`);
+      t.comment(`violation: ${violations.at(-1)}`); // A long sweep fails only at its end, minutes later.
     }
     await setImmediate(); // The test's time limit needs a turn of the event loop.
   }
