@@ -1,3 +1,4 @@
+import { directed, repeated, SLOW_DISKS } from '../directed.js';
 import type { Edit, Mutant } from '../mutant.js';
 
 function edit(file: string, find: string, replace: string): Edit {
@@ -35,6 +36,19 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     plan: 'test/regressions/failed-sync-then-power.json',
     by: ['durable-log-lost'],
     edits: [edit('storage/wal/open-segments', 'rewrite(file, last.provenBytes, last.endBytes);', '')],
+  },
+  {
+    name: 'forward-overtaken',
+    title: "a forwarded proposal waits for more than its term's fsync, and the next proposal overtakes it",
+    rule: 'none',
+    plan: directed(repeated(12, ['transfer', { to: 'follower' }]), {
+      ...SLOW_DISKS,
+      everyMs: 200,
+      clients: 12,
+      client: { keys: 30, thinkMeanMs: 20 },
+    }),
+    by: ['forward-order'],
+    edits: [edit('engines/raft/forwards', 'isSent || term > state.persistence.durableTerm', 'isSent')],
   },
   {
     name: 'forged-digest-to-an-empty-replica',

@@ -6,6 +6,7 @@ import { DiskChecks } from './disks.js';
 import { ElectionChecks } from './elections.js';
 import { EngineChecks } from './engines.js';
 import { Facts, type CheckStats } from './facts.js';
+import { ForwardChecks } from './forwards.js';
 import { LogChecks } from './logs.js';
 import { MembershipChecks } from './memberships.js';
 import { ReadChecks } from './reads.js';
@@ -35,6 +36,7 @@ export function createRaftChecks(returns = false): RaftChecks {
     commits,
     new ElectionChecks(facts),
     new LogChecks(facts),
+    new ForwardChecks(),
     new ApplyChecks(facts),
     new WatchChecks(),
     new ReadChecks(facts),

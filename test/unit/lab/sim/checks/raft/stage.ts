@@ -35,6 +35,7 @@ export class FakeMember {
   digests = 0;
   membership: PlacedMembership = formedBy('n1', 'n2', 'n3');
   invariant: () => void = () => undefined;
+  readonly #engine = {};
 
   get appliedIndex(): number {
     return this.applied;
@@ -47,7 +48,7 @@ export class FakeMember {
 
   get raft(): object {
     const { role, term, commit, applied, terms, first, membership } = this;
-    return {
+    return Object.assign(this.#engine, {
       role,
       term,
       commitIndex: commit,
@@ -58,7 +59,7 @@ export class FakeMember {
       committedMembership: membership,
       termOf: (index: number) => (index === 0 ? 0 : (terms[index - 1] ?? null)),
       checkInvariants: () => this.invariant(),
-    };
+    });
   }
 }
 
