@@ -28,3 +28,12 @@ export interface ChangeFeed {
    */
   listen(onChanged: (isReplaced: boolean) => void, isUrgent?: boolean): () => void;
 }
+
+/**
+ * Calls the listeners that a feed has now. Iterating the set itself would also reach those added meanwhile, and never end
+ * for a listener that subscribes again, as a held read does.
+ */
+export function notifyListeners(listeners: ReadonlySet<(isReplaced: boolean) => void>, isReplaced: boolean): void {
+  if (listeners.size === 0) return;
+  for (const listener of Array.from(listeners)) if (listeners.has(listener)) listener(isReplaced);
+}

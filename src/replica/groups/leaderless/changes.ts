@@ -10,7 +10,7 @@ import type { ChangeObserver, Presence } from '../../../kv/dotted/types.js';
 import { EXPIRED_EVENT, type Cause, type Change } from '../../../kv/history.js';
 import { isMergeBatch } from '../../../kv/merged/effects.js';
 import type { Item, KeyEvent, KeyNotice, KeyString, KvReader } from '../../../kv/types.js';
-import type { ChangeFeed } from '../../change-feed.js';
+import { notifyListeners, type ChangeFeed } from '../../change-feed.js';
 
 /** The least history per partition, and all that a new group keeps for a watch that began before its creation. */
 const BYTES_MIN = 64 * 1024;
@@ -162,7 +162,7 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
 
   #notify(): void {
     if (this.#listeners.size > 0) this.#announced = this.last;
-    for (const listener of this.#listeners) listener(false);
+    notifyListeners(this.#listeners, false);
     for (; this.#bytes > this.#bytesMax; this.first++) {
       this.#bytes -= this.#recorded(this.first).bytes;
       this.#revisions.delete(this.first);

@@ -1,6 +1,6 @@
 import type { Revision } from '../../../base/brand.js';
 import type { Cause, Change, ChangeHistory } from '../../../state-machine/index.js';
-import type { ChangeFeed } from '../../change-feed.js';
+import { notifyListeners, type ChangeFeed } from '../../change-feed.js';
 import type { AppliedState } from './applied-state.js';
 
 /**
@@ -83,7 +83,7 @@ export class AppliedChanges implements ChangeFeed {
     if (!isReplaced && history.last === this.#seen) return;
     this.#history = history;
     this.#seen = history.last;
-    for (const listener of this.#listeners) listener(isReplaced);
+    notifyListeners(this.#listeners, isReplaced);
     history.trim(this.#bytesMax / BYTES_PER_CHANGE, this.#bytesMax);
   }
 }
