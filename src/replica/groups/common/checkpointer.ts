@@ -75,8 +75,11 @@ const RECLAIM_STATE_BYTES_MIN = 1024 * 1024;
 
 /** The pause between attempts to write a checkpoint on a full disk. */
 const FULL_PAUSE_MS = 10_000;
-/** The pauses after which a merged full sync fails the replica, because the group takes no deletes until it restarts. */
-const MERGE_PAUSES_MAX = 6;
+/**
+ * A group applies nothing until its merged full sync is durable, so those pauses begin short and double. After `totalMs` the
+ * replica fails, because the group takes no deletes until it restarts.
+ */
+const MERGE_PAUSE = { firstMs: 100, totalMs: 60_000 } as const;
 
 /** The size of a flush below which it is not worth its fsyncs on a disk that is filling up, unless it holds tombstones. */
 const RECLAIMED_FLUSH_BYTES_MIN = 16 * 1024;
@@ -404,11 +407,11 @@ export class Checkpointer implements Flushable {
    * Counts a failed checkpoint, and returns true if it may be repeated after a pause. The last checkpoint and the log
    * after it are intact, so nothing is lost by waiting for disk space, or for a migration.
    */
-  #pausesAfter(error: unknown): boolean {
+  #pausesAfter(error: unknown, pauseMs = FULL_PAUSE_MS): boolean {
     this.#options.stats.checkpointsFailed++;
     const isTemporary = isDiskFull(error) || error instanceof LongKeyError;
     if (!isTemporary || this.#options.member.log.failed !== null) return false;
-    this.#notBeforeMs = this.#nowMs + FULL_PAUSE_MS;
+    this.#notBeforeMs = this.#nowMs + pauseMs;
     return true;
   }
 
@@ -472,11 +475,13 @@ export class Checkpointer implements Flushable {
 
   /** Like `write`, for a merged full sync, which only a restart undoes: on a full disk it waits for space. */
   async writeWhenSpace(records: readonly LogRecord[]): Promise<void> {
-    for (let pauses = 0; ; pauses++) {
+    for (let pausedMs = 0; ;) {
       try {
         return await this.write(records);
       } catch (error) {
-        if (this.#cancelled || this.#isClosed || pauses === MERGE_PAUSES_MAX || !this.#pausesAfter(error)) throw error;
+        const pauseMs = Math.min(MERGE_PAUSE.firstMs + pausedMs, FULL_PAUSE_MS, MERGE_PAUSE.totalMs - pausedMs);
+        if (this.#cancelled || this.#isClosed || pauseMs === 0 || !this.#pausesAfter(error, pauseMs)) throw error;
+        pausedMs += pauseMs;
         this.#options.member.store.reclaim?.();
         await Promise.race([new Promise<void>((resolve) => (this.#endPause = resolve)), this.#cancellation]);
         if (this.#isClosed) throw error;
