@@ -30,6 +30,8 @@ const TIMELINES = [
   ['incrby k 1', 'incrby k 2', 'del k', 'string 2'],
   ['set k a', 'set k b', 'del k', 'absent'],
   ['set k a', 'del k', 'set k b', 'string b'],
+  ['set k a', 'set k b', 'set k c pxat 50', 'absent'],
+  ['', 'set k b', 'set k c pxat 50', 'string b'],
   ['hset k a 1', 'hset k a 2; hset k b 2', 'hset k a 3', 'hash 2 a 3 b 2'],
   ['hincrby k a 1', 'hincrby k a 2', 'hdel k a', 'hash 1 a 2'],
   ['sadd k a b c', 'sadd k a', 'srem k a b', 'set 2 a c'],

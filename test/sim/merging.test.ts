@@ -44,3 +44,8 @@ t.test('a replica refuses increments until it learns of the feature level at whi
   });
   t.same((await runPlan(plan)).violation, null);
 });
+
+t.test('a put that has expired on its way does not hide a concurrent one', async (t) => {
+  const plan = drawPlan(38_579_461, { engine: 'lww', merge: true, mixed: true, faults: FAULT_CLASSES });
+  t.same((await runPlan(plan)).violation, null);
+});

@@ -108,6 +108,7 @@ function write(view: View, key: string, ...changes: readonly Change[]): void {
 function set(view: View, key: string, value: string, deadline: number | 'kept'): void {
   if (deadline === 'kept')
     return write(view, key, { kind: 'clear', types: TYPES }, { kind: 'set', type: 'string', value });
+  if (deadline <= view.nowMs) return del(view, key);
   view.add(key, { kind: 'clear' });
   view.add(key, { kind: 'set', type: 'string', value, deadline });
 }
