@@ -41,7 +41,7 @@ export interface IdentityFile {
   readonly peerHeapsMiB?: Readonly<Record<string, number>>;
   /** The longest time for which a lease promise of this replica may hold; absent means 0. */
   readonly promiseMs?: number;
-  /** The state of self-repair; absent until the first repair in the cluster. */
+  /** The state of self-repair; absent until the first repair or `kvorum recover` in the cluster. */
   readonly repair?: RepairRecord;
 }
 

@@ -72,6 +72,7 @@ t.test('a majority is lost for good: one survivor goes on, and new replicas join
     most_complete: string;
   };
   t.has(plan, { majority: true, survivors: [{ replica: 'n1' }, {}, {}] });
+  t.match(await run(['recover', '--plan', n1]), { exit: 0, stderr: /only one directory was compared/ });
   const best = plan.most_complete;
   const id = best.slice(-2);
   const old = IDS.find((other) => other !== id && other !== 'n4') ?? '';

@@ -63,7 +63,7 @@ function survivorOf(stopped: StoppedDirectory): Survivor {
   if (groups.length === 0) {
     throw new KvorumError(
       'usage',
-      `${stopped.dir} holds no keyspace that decides by votes: its replica serves alone, just start it`,
+      `${stopped.dir} has no log of a raft or semisync keyspace. If the topology has such a keyspace, recover another survivor; otherwise just start the replica`,
     );
   }
   return { dir: stopped.dir, replica, cluster, writtenAt, groups, missing: missingPartitions(stopped) };
@@ -153,6 +153,7 @@ async function showPlan(dirs: readonly string[], json: boolean): Promise<void> {
     printSurvivors(survivors);
     for (const line of survivors.flatMap(describeMissing)) process.stderr.write(`${line}\n`);
     process.stdout.write(best === null ? `\n${NO_BEST}\n` : `\nmost complete: ${best.dir}\n`);
+    if (survivors.length === 1) process.stderr.write(`${NOT_COMPARED}\n`);
   }
   if (quorate) process.stderr.write('these replicas are a majority: start them, and nothing is lost\n');
   else if (hasMajority(survivors.map(ofSystemGroup))) process.stderr.write(`${ONLY_PARTITIONS}\n`);
@@ -165,6 +166,8 @@ function ofSystemGroup(survivor: Survivor): Survivor {
 
 const ONLY_PARTITIONS =
   'these replicas are a majority of the cluster: start them, and `kvorum keyspace recover` gives up less than this command';
+const NOT_COMPARED =
+  'only one directory was compared: of several survivors, take the highest term, then the highest last entry';
 const NO_BEST =
   'none is the most complete in every keyspace: choose by the keyspace that matters, and export the others first';
 

@@ -1,6 +1,7 @@
 import { assert, assertDefined } from '../../base/assert.js';
 import type { LogIndex } from '../../base/brand.js';
-import type { MembershipPair, PlacedMembership } from './membership.js';
+import { UNKNOWN_MEMBERSHIP, type MembershipPair, type PlacedMembership } from './membership.js';
+import { mayFollow } from './membership-rules.js';
 
 /**
  * The memberships in the log, by entry index (rule M2):
@@ -97,6 +98,16 @@ export class MembershipHistory {
     this.#placed.splice(0, this.#placed.length, base, ...suffix);
     this.#checkpointIndex = index;
     this.#refresh(base);
+  }
+
+  /**
+   * Forgets an initial membership that the first committed change contradicts. No entry records the initial membership, and
+   * after `kvorum recover` the data directory names other founders. Such a member then replays its log as a late joiner does.
+   */
+  forgetWrongFounders(): void {
+    const [base, first] = this.#placed;
+    if (base?.index !== 0 || first === undefined || first.index > this.committed.index) return;
+    if (!mayFollow(base.membership, first.membership)) this.#placed[0] = { ...base, membership: UNKNOWN_MEMBERSHIP };
   }
 
   /** Discards the memberships superseded at or before a checkpoint at `index`. */

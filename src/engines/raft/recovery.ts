@@ -31,6 +31,7 @@ export function recoverMemberships(options: RaftOptions, log: RaftLog, commit: L
       );
   }
   history.commitTo(commit);
+  history.forgetWrongFounders();
   if (recovered.memberships !== undefined) checkRecorded(options, log, history, recovered.memberships);
   return history;
 }

@@ -317,14 +317,9 @@ export async function recoverAlone(
   const before = identity.formation?.removed ?? [];
   const others = [...(identity.formation?.prepared ?? []).map(({ id }) => id), ...plans.flatMap((plan) => plan.others)];
   const removed = [...new Set([...before, ...others])].filter((id) => id !== self);
-  const { repair } = identity;
+  const repair = withFolder(identity.repair ?? NO_REPAIR, self, folder);
   const formation = { prepared: [{ id: self, folder }], formed: true, joining: false, removed };
-  writeIdentity(fs, dir, {
-    ...identity,
-    folder,
-    formation,
-    ...(repair && { repair: withFolder(repair, self, folder) }),
-  });
+  writeIdentity(fs, dir, { ...identity, folder, formation, repair });
   const records = plans.flatMap((plan) => plan.records(folder));
   await append(stopped, records);
   return copy;
@@ -333,9 +328,13 @@ export async function recoverAlone(
 /** Added to the epoch of the incarnation table, so that it supersedes a table that the log holds but has not applied. */
 const EPOCH_STEP = 1000;
 
-/** Enters the new id of the data directory into the incarnation table, which later members adopt. */
+/**
+ * Enters the new id of the data directory into the incarnation table, which later members adopt before any entry. They
+ * would otherwise refuse the survivor while they replay a membership that names its former directory.
+ */
 function withFolder({ incarnations }: RepairRecord, id: ReplicaId, folder: string): RepairRecord {
-  const replicas = incarnations.replicas.map((each) => (each.id === id ? { ...each, folder } : each));
+  const retired = incarnations.replicas.find((each) => each.id === id)?.retired ?? [];
+  const replicas = [...incarnations.replicas.filter((each) => each.id !== id), { id, folder, retired }];
   return { ...NO_REPAIR, incarnations: { epoch: incarnations.epoch + EPOCH_STEP, replicas } };
 }
 

@@ -1,0 +1,47 @@
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import t from 'tap';
+import { run } from '../cli/program.js';
+import { PATIENCE_MS } from './eventually.js';
+import { TestCluster } from './test-cluster.js';
+
+const JOINING = ['n3', 'n4', 'n5'];
+const OPTIONS = {
+  hosts: 'this thread',
+  replicas: [{ id: 'n1' }, { id: 'n2' }, ...JOINING.map((id) => ({ id, joining: true }))],
+  settings: { keyspaces: { default: { engine: 'raft' }, feed: { engine: 'semisync' } } },
+} as const;
+const KEYSPACES = ['default', 'feed', 'created'];
+
+for (const [survivor, who] of [
+  ['n1', 'a founder'],
+  ['n3', 'a replica that has joined'],
+] as const) {
+  t.test(`after membership changes, a cluster grows again from ${who}`, async (t) => {
+    const cluster = await TestCluster.start(t, OPTIONS);
+    const add = async (id: string, asked: string): Promise<void> => {
+      await cluster.start(id);
+      await cluster.client(asked).addMember({ id }, { promote: true, timeoutMs: PATIENCE_MS });
+      await cluster.ready([asked, id]);
+    };
+    await add('n3', 'n1');
+    await cluster.client('n1').createKeyspace('created');
+    await add('n4', 'n1');
+    for (const keyspace of KEYSPACES) {
+      const client = cluster.client(survivor, { keyspace });
+      // The log then needs several appends, so a new replica acts on the memberships from before the recovery.
+      for (let at = 0; at < 12; at++) await client.put('large', randomBytes(512 * 1024));
+      await client.put('kept', keyspace);
+    }
+    await cluster.ready(['n1', 'n2', 'n3', 'n4']);
+    await cluster.stopAll('kill');
+    t.match(await run(['recover', join(cluster.dataDir, survivor)]), { exit: 0 });
+    await cluster.start(survivor);
+    await add('n5', survivor);
+    for (const keyspace of KEYSPACES) {
+      const client = cluster.client('n5', { keyspace });
+      await client.put('later', '1');
+      t.equal((await client.get('kept'))?.value, keyspace);
+    }
+  });
+}
