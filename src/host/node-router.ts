@@ -136,9 +136,9 @@ export class NodeRouter implements Router {
   }
 
   get hasSystemMembers(): boolean {
-    const { cluster, system } = this.#options.replica;
+    const { system } = this.#options.replica;
     // A removed member receives no more entries, so it must not wait for any.
-    return system === null || cluster.ownStatus === 'removed' || system.hasAllMembers;
+    return system === null || system.member.membershipStatus === 'removed' || system.hasAllMembers;
   }
 
   get skipsFsync(): boolean {

@@ -25,6 +25,8 @@ const QUICK = {
     'cluster/repair/lost-disk',
     'cluster/repair/grown',
     'cluster/repair/comparison',
+    'cluster/member-removal',
+    'cluster/recover-regrowth',
     'cluster/restore',
     'cluster/transfer-guards',
     'cluster/redis-move',

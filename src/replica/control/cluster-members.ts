@@ -44,7 +44,7 @@ export class ClusterMembers {
   }
 
   /**
-   * The voting groups plus the semisync groups that follow them. A removed replica stays connected until it has left
+   * The voting groups plus all other unplaced groups with a leader. A removed replica stays connected until it has left
    * all of these, because its copy counts in their quorums.
    */
   get counting(): readonly VotingMember[] {
@@ -60,9 +60,9 @@ export class ClusterMembers {
     const { version } = this.#members;
     if (this.#found?.version === version) return this.#found;
     const voting = this.#findVoting();
-    const following = unplacedSemisyncMembers(this.#members).filter(
-      (member) => !voting.includes(member) && !this.#isRebuilding(member.group),
-    );
+    const following = [...this.#members.values()]
+      .filter((member) => member.engine === 'raft' || member.engine === 'semisync')
+      .filter((member) => !member.isPlaced && !voting.includes(member) && !this.#isRebuilding(member.group));
     return (this.#found = { version, voting, counting: [...voting, ...following] });
   }
 

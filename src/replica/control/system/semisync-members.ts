@@ -46,6 +46,11 @@ export class SemisyncMembers {
   get late(): readonly GroupId[] {
     const { self } = this.#options;
     const cluster = this.#options.cluster();
+    // A removed replica counts in a group's quorums until it has left that group too.
+    if (cluster !== null && hasLeft(cluster, self))
+      return this.#groups().flatMap(({ group, memberships, membershipStatus }) =>
+        membershipStatus !== 'removed' && memberships.committed.membership.voters.includes(self) ? group : [],
+      );
     // A replica that is not a voter of the cluster receives nothing from these groups.
     if (cluster?.voters.includes(self) !== true) return [];
     return this.#groups().flatMap(({ group, memberships: { committed, latest } }) => {

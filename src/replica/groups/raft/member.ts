@@ -63,6 +63,8 @@ export interface MemberOptions extends OrderedMemberOptions {
 /** One replica's instance of a raft group. */
 export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   readonly engine = 'raft';
+  /** True for a placed partition, whose members follow its assignment and not the cluster's membership. */
+  readonly isPlaced: boolean;
   readonly writes: WritePath;
   readonly reads: ReadPath;
   protected readonly heartbeatTicks: number;
@@ -82,6 +84,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   constructor(options: MemberOptions) {
     super(options, createMemberStats());
     this.#options = options;
+    this.isPlaced = options.raft.returns === true;
     this.heartbeatTicks = options.raft.heartbeatTicks;
     this.#raft = this.#createRaft(options.membership, options.rejoin);
     const shared = {
@@ -119,7 +122,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
       group: options.group,
       self: options.self,
       codec: options.raft.codec,
-      returns: options.raft.returns === true,
+      returns: this.isPlaced,
       volatile: options.raft.volatile === true,
       logger: options.logger,
       raft: () => this.#raft,

@@ -41,7 +41,10 @@ t.test('the voting groups follow those that come and go', async (t) => {
   add(members, SYSTEM_GROUP, { engine: 'raft' });
   t.same(groups(), [[SYSTEM_GROUP], [SYSTEM_GROUP, 'carts/0']]);
   add(members, 'orders/0', { engine: 'raft' });
-  t.same(groups(), [['orders/0'], ['orders/0', 'carts/0']]);
+  add(members, 'created/0', { engine: 'raft' });
+  add(members, 'placed/0', { engine: 'raft', isPlaced: true });
+  t.same(groups(), [['orders/0'], ['orders/0', 'carts/0', SYSTEM_GROUP, 'created/0']]);
+  members.delete('created/0' as GroupId);
   members.delete('orders/0' as GroupId);
   t.same(groups(), [[SYSTEM_GROUP], [SYSTEM_GROUP, 'carts/0']]);
   members.clear();

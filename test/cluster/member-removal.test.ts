@@ -1,0 +1,42 @@
+import t, { type Test } from 'tap';
+import { eventually, PATIENCE_MS } from './eventually.js';
+import { TestCluster } from './test-cluster.js';
+
+const CREATED = ['one', 'two'];
+
+/** Starts a cluster with keyspaces that are not in its topology, all led by n2. */
+async function start(t: Test, replicas: number, engine: string): Promise<TestCluster> {
+  const cluster = await TestCluster.start(t, {
+    replicas,
+    hosts: 'this thread',
+    settings: { keyspaces: { default: { engine } } },
+  });
+  for (const name of CREATED) await cluster.client('n1').createKeyspace(name);
+  for (const keyspace of engine === 'raft' ? ['default', ...CREATED] : CREATED) {
+    await eventually(`n2 leads ${keyspace}`, PATIENCE_MS, async () => {
+      const { id } = await cluster.leader(keyspace);
+      if (id === 'n2') return true;
+      await cluster.ask(id, 'POST', '/admin/transfer-leader', { keyspace, target: 'n2' });
+      return undefined;
+    });
+  }
+  return cluster;
+}
+
+for (const [replicas, asked, engine] of [
+  [3, 'n1', 'raft'],
+  [3, 'n1', 'semisync'],
+  [2, 'n1', 'raft'],
+  [2, 'n2', 'raft'],
+] as const) {
+  t.test(`${asked} removes n1 from every group of ${replicas} replicas, with a ${engine} topology`, async (t) => {
+    const cluster = await start(t, replicas, engine);
+    const { results } = await cluster.client(asked).removeMember('n1', { timeoutMs: PATIENCE_MS });
+    await cluster.kill('n1');
+    for (const name of CREATED) t.same(results.find(({ keyspace }) => keyspace === name)?.done, ['removed'], name);
+    const client = cluster.client('n2');
+    for (const { keyspace, voters } of (await client.members()).keyspaces)
+      t.same(voters, cluster.ids.slice(1), keyspace);
+    await t.resolves(client.createKeyspace('later'), 'the system group has a quorum');
+  });
+}
