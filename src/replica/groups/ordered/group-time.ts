@@ -48,6 +48,12 @@ export class GroupTime {
     return this.#lagMs;
   }
 
+  /** True while a rebooted replica waits for a peer's clock. Until then its time omits the downtime. */
+  get awaitsClocks(): boolean {
+    const { agreed, clock } = this.#options;
+    return clock.monotonicMs() - this.#startedMs < ALONE_MS_MAX && agreed.latestMs() === 0;
+  }
+
   /** Notes the timestamp of the applied state after an entry was applied. */
   note(): void {
     const { state } = this.#options;
@@ -111,7 +117,7 @@ export class GroupTime {
     const passedMs = atMs - this.#lastAtMs;
     const goneOnMs = this.#lastMs + passedMs;
     const latestMs = agreed.latestMs();
-    if (latestMs === 0 && atMs - this.#startedMs < ALONE_MS_MAX) return goneOnMs;
+    if (latestMs === 0 && this.awaitsClocks) return goneOnMs;
     // Of two clocks that differ, the log refutes the earlier one if it is behind the log.
     const targetMs = latestMs > 0 && clusterMs < this.#lastMs - AGREE_MS ? latestMs : clusterMs;
     const slewMs = passedMs * TIME_DRIFT_MAX;

@@ -103,10 +103,11 @@ export class TimeEntries {
 
   /**
    * False while a new leader must hold the batch back: an entry that it has not applied yet may have a timestamp whose
-   * lag forbids a jump.
+   * lag forbids a jump, and downtime that it cannot measure yet would be deducted from the batch's TTLs later.
    */
   canStamp(payload: Uint8Array): boolean {
-    return (!this.isUsed && !hasTime(payload)) || this.#options.hasAppliedLog();
+    if (!this.isUsed) return !hasTime(payload) || this.#options.hasAppliedLog();
+    return this.#options.hasAppliedLog() && !this.#time.awaitsClocks;
   }
 
   /** Passes the batch to `propose`, with a timestamp if this member leads and the group needs one. */
@@ -180,9 +181,9 @@ export class TimeEntries {
    */
   tick(atMs: number): void {
     if (atMs >= this.#exchangeAtMs) this.#exchangeClocks(atMs);
+    this.#askAsLeader(atMs);
     if (!this.hasExpiries) return;
     const { hasExpired, lag, nextExpiryMs, timeMs } = this.#options.state.kv;
-    this.#askAsLeader(atMs);
     if (!this.#options.leads()) return;
     this.#reclaimFields();
     // Only one timestamp entry is in flight at a time.

@@ -522,3 +522,16 @@ t.test('reports that grew stale during a pause are not taken for a clock step', 
   for (const from of IDS.slice(1)) bench.time.onReport({ type: 'clockReport', from, to: SELF, ...report });
   t.same([bench.agreed.nowMs(), bench.agreed.floorMs()], [bench.wallMs, bench.wallMs]);
 });
+
+t.test('a rebooted leader holds writes until it knows a clock of a peer, or has waited 5 s', async (t) => {
+  const batch = batchOf({ operations: [{ op: 'delete', key: 'k' }] });
+  for (const hears of [true, false]) {
+    const bench = new Bench(KvStateMachine.open(new MapBase(), null));
+    bench.time.onAppended(START_MS - HOUR_MS);
+    bench.pass(4999);
+    t.notOk(bench.time.canStamp(batch), 'the downtime would be deducted from its TTLs');
+    if (hears) bench.agreed.observe(replicaId('n2'), bench.wallMs);
+    else bench.pass(1);
+    t.ok(bench.time.canStamp(batch));
+  }
+});
