@@ -81,6 +81,8 @@ export class DataCommands {
   #mayHaveWoken = false;
   /** The slot of the last read of a range of keys. */
   #rangeSlot = -1;
+  /** The slot of the last WATCH. */
+  #watchSlot = -1;
   /** The slot of the last read that no write may follow while it is pending. */
   #holdingSlot = -1;
   /** The slot of the transaction that is in the readers' lane; -1 if there is none. */
@@ -117,6 +119,9 @@ export class DataCommands {
       if (wait !== null) return pending === 0 && this.#block(command, args, wait, nowMs);
     }
     if (command.kind === 'read') {
+      // A WATCH that is retried would otherwise guard a newer state than the reads behind it have seen.
+      if (pending > 0 && this.#watchSlot >= replies.slots.head && command.name !== 'watch') return false;
+      if (command.name === 'watch') this.#watchSlot = replies.slots.tail;
       if (this.#mayHaveWoken && this.#awaitsWakeUps()) return false;
       if (command.work !== undefined && !this.heavy.admit(command.work, true, pending)) return false;
       const coversAll = keyspace.partitions !== undefined && command.keys[0] === 0 && command.work === undefined;

@@ -139,3 +139,25 @@ t.test('HELLO and RESET do not change the dialect of earlier replies', async (t)
   t.match(hello, /^%7/);
   t.same([before, within, reset, after], ['$-1\r\n', '_\r\n', '+RESET\r\n', '$-1\r\n']);
 });
+
+t.test('a read behind a slow WATCH sees no older state than the WATCH guards', async (t) => {
+  const { client, router, server } = await start(t);
+  const other = await RawClient.open(server.address.port);
+  t.teardown(() => other.close());
+  const keyspace = router.defaultKeyspace;
+  const read = keyspace.read.bind(keyspace);
+  const held = new Promise<Parameters<typeof read>>((resolve) => {
+    keyspace.read = (...args) => {
+      keyspace.read = read;
+      resolve(args);
+    };
+  });
+  client.send(Buffer.concat([encodeRequest('WATCH', 'k'), encodeRequest('GET', 'k')]));
+  const watch = await held;
+  for (const value of ['1', '2']) {
+    other.send(encodeRequest('SET', 'k', value));
+    await other.replies(1);
+  }
+  read(...watch);
+  t.same(await client.replies(2), ['+OK\r\n', '$1\r\n2\r\n']);
+});
