@@ -40,3 +40,14 @@ for (const [replicas, asked, engine] of [
     await t.resolves(client.createKeyspace('later'), 'the system group has a quorum');
   });
 }
+
+t.test('a removed replica is disconnected once the last keyspace that lists it is dropped', async (t) => {
+  const cluster = await start(t, 3, 'raft');
+  const client = cluster.client('n2');
+  const isConnected = async (): Promise<boolean> =>
+    (await client.members()).members.some(({ connected, id }) => id === 'n1' && connected);
+  await client.removeMember('n1', { keyspace: 'default', timeoutMs: PATIENCE_MS });
+  t.ok(await isConnected());
+  for (const name of CREATED) await client.dropKeyspace(name);
+  await eventually('the end of the link', PATIENCE_MS, async () => !(await isConnected()) || undefined);
+});

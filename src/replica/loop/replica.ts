@@ -106,6 +106,8 @@ export class Replica implements ReplicaView {
   #forwarding: Forwarding | null = null;
   #failure: KvorumError | null = null;
   #directoryCheckedMs = 0;
+  /** True from `#checkPeers` until its pass over all groups, so that the changes of hundreds of groups share one pass. */
+  #arePeersStale = false;
   #closed = false;
   #closing: Promise<void> | null = null;
 
@@ -399,7 +401,11 @@ export class Replica implements ReplicaView {
         this.#idleTicks.watchLinks([config]);
         return this.repair.open(group, config, start);
       },
-      closed: (group) => this.#turns.forget(group),
+      closed: (group) => {
+        this.#turns.forget(group);
+        // The group may have been the last one that listed a removed replica.
+        if (this.cluster.committed?.removed.some((id) => this.#options.transport.isUp(id)) === true) this.#checkPeers();
+      },
       connected: (member) => this.#connect(member),
       serves: (group) => this.repair.serves(group),
       lost: this.repair,
@@ -463,10 +469,14 @@ export class Replica implements ReplicaView {
 
   /** Schedules `#onMembership` for later: closing a link calls into the members, which must not happen re-entrantly. */
   #checkPeers(): void {
-    this.#scheduler.nextTurn(() => this.#guarded(() => this.#onMembership()));
+    this.#arePeersStale = true;
+    this.#scheduler.nextTurn(() => {
+      if (this.#arePeersStale) this.#guarded(() => this.#onMembership());
+    });
   }
 
   #onMembership(): void {
+    this.#arePeersStale = false;
     this.admission.onMembership();
     const members = this.cluster.ids;
     this.#factory.onClusterMembers(members);

@@ -37,7 +37,8 @@ export class SystemMembers {
   /** Whether the system group's committed members equal the cluster's, as far as this replica knows. */
   get agree(): boolean {
     const cluster = this.#cluster();
-    return cluster === null || nextChange(this.#system.memberships.committed.membership, cluster) === null;
+    const { membership } = this.#system.memberships.committed;
+    return cluster === null || (membership.outgoing.length === 0 && nextChange(membership, cluster) === null);
   }
 
   #compare(): void {
