@@ -119,11 +119,17 @@ t.test('payloads are exchanged with redis-server', async (t) => {
     t.equal(await outcomeAt(ours), await outcomeAt(theirs), name);
   }
 
+  /** A hash whose fields have all expired leaves no key to dump. Redis must then get no field from the payload either. */
+  const hasNoField = async (payload: Uint8Array): Promise<boolean> =>
+    (await restore(theirs, payload)) === OK && (await theirs.ask('HGETALL', 'k')) === '*0\r\n';
+
   const prng = createPrng(FIRST_SEED);
   const lost: string[] = [];
-  for (let left = effort(300, 1500); left > 0; left--) {
-    const payload = drawMutant(prng);
-    if ((await restore(ours, payload)) === OK && !(await arrives(ours, theirs))) lost.push(payload.toString('hex'));
+  const expiredHash = sealed('16 01 10 0166 0176');
+  for (const payload of [expiredHash, ...Array.from({ length: effort(300, 1500) }, () => drawMutant(prng))]) {
+    if ((await restore(ours, payload)) !== OK) continue;
+    const isKept = (await ours.ask('EXISTS', 'k')) === ':1\r\n' ? arrives(ours, theirs) : hasNoField(payload);
+    if (!(await isKept)) lost.push(payload.toString('hex'));
   }
   t.same(lost, [], 'Redis restores the dump of each mutated payload that is accepted here');
 });
