@@ -224,4 +224,6 @@ function forgetFormation(folder: string): void {
     ...old
   } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
   writeFileSync(path, JSON.stringify(old));
+  // The system group's first checkpoint, which may exist by now, names the data directories too. Its log is still whole.
+  rmSync(join(folder, 'checkpoint'), { recursive: true, force: true });
 }
