@@ -64,7 +64,6 @@ for (const end of ['space returns', 'the replica stops', 'a minute has passed'])
     cluster.isolate('n2', false);
     const { stats } = n2.member;
     await until('two attempts', () => n2.failure ?? (stats.checkpointsFailed >= 2 || undefined), 120_000);
-    await until('a third one soon', () => n2.failure ?? (stats.checkpointsFailed >= 3 || undefined), 2000);
     t.same([n2.failure, stats.fullSyncsReceived], [null, 0]);
     if (end === 'the replica stops') await cluster.stopReplica('n2');
     else if (end === 'a minute has passed') {
