@@ -46,6 +46,8 @@ interface Damage {
   readonly error: KvorumError;
   readonly id: number;
   readonly foundMs: number;
+  /** When the member was last seen not to lead; `foundMs` if it has led ever since. */
+  followedMs: number;
   /** The peers that have reported a sound copy. */
   readonly sound: Set<ReplicaId>;
   /** When clients were sent to other replicas; null until a peer has reported a sound copy. */
@@ -88,9 +90,16 @@ export class DamagedCopies {
     return this.#damaged.size > 0 && this.#damaged.get(group)?.isStopped === true;
   }
 
-  /** Whether the damage has been known for longer than a handover takes. */
+  /**
+   * Whether the member has had the time for a handover. An election or a leadership transfer can make a damaged member the
+   * leader long after the damage was found, so the time starts anew with each leadership that a sound peer can take.
+   */
   isOverdue(group: GroupId): boolean {
-    return this.#options.clock.monotonicMs() - (this.#damaged.get(group)?.foundMs ?? Infinity) >= HANDOVER_MS;
+    const damage = this.#damaged.get(group);
+    if (damage === undefined) return false;
+    const member = this.#options.members.get(group);
+    const handsOver = member !== undefined && isLeader(member) && damage.sound.size > 0;
+    return this.#options.clock.monotonicMs() - (handsOver ? damage.followedMs : damage.foundMs) >= HANDOVER_MS;
   }
 
   ofLastCopy(group: GroupId): KvorumError | null {
@@ -110,10 +119,12 @@ export class DamagedCopies {
     const { clock, logger, prng } = this.#options;
     logger.error('damage_found', { group, detail: error.message });
     const flags = { yieldsUntilMs: 0, isCovered: false, isStopped: false, isReplacing: false };
+    const foundMs = clock.monotonicMs();
     const damage: Damage = {
       error,
       id: requestId(prng),
-      foundMs: clock.monotonicMs(),
+      foundMs,
+      followedMs: foundMs,
       sound: new Set(),
       leftMs: null,
       haltedMs: null,
@@ -184,6 +195,7 @@ export class DamagedCopies {
       // The data of a group that was dropped, moved away or split is being deleted.
       if (member === undefined && !this.#options.isPrepared(group)) this.end(group);
       if (member === undefined || damage.isReplacing || !this.#options.repairs()) continue;
+      if (!isLeader(member)) damage.followedMs = nowMs;
       if (mayStop(member, damage, nowMs)) this.stop(member, damage.error);
       const isKept = group === SYSTEM_GROUP && this.#options.holdsOnlyCopy();
       if (isKept || !mayGo(member, damage, nowMs)) this.#ask(member, damage, nowMs);

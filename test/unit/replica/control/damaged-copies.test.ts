@@ -122,3 +122,30 @@ t.test('the damage of a group ends when the replica gives the group up, with or 
     t.same(damagedAfterCheck(), [], 'the keyspace was dropped');
   }
 });
+
+t.test('a member that becomes the leader long after its damage was found has the time to hand over', async (t) => {
+  const core = { role: 'follower' };
+  const member = { engine: 'semisync', group, core, logEnd: { index: 0 } };
+  let [id, nowMs] = [0, 0];
+  const copies = new DamagedCopies({
+    members: new Map([[group, member]]),
+    clock: { monotonicMs: () => nowMs },
+    prng: createPrng(1),
+    logger: silentLogger,
+    repairs: () => true,
+    ask: (_group: unknown, fieldsFor: () => { id: number }) => ({ id } = fieldsFor()),
+    onChanged: () => undefined,
+  } as unknown as DamagedCopiesOptions);
+  const isOverdueAt = (atMs: number): boolean => {
+    nowMs = atMs;
+    copies.check(nowMs);
+    return copies.isOverdue(group);
+  };
+  copies.report(group, new KvorumError('checkpoint_corrupt'));
+  t.ok(isOverdueAt(10_000));
+  core.role = 'leader';
+  t.ok(isOverdueAt(10_050), 'no peer can take over');
+  copies.onResponse(group, { from: 'n2', id, isSound: true, isVerified: false } as RebuildResponse);
+  t.notOk(isOverdueAt(11_999), 'calls wait for the sound peer');
+  t.ok(isOverdueAt(12_000), 'the wait is bounded');
+});
