@@ -87,3 +87,27 @@ for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
     }
   });
 }
+
+for (const [name, keyspaces] of Object.entries(KEYSPACES)) {
+  t.test(`a follower redirects to a leader that its topology does not list, ${name}`, async (t) => {
+    const cluster = await TestCluster.of(t, { replicas: 3, hosts: 'this thread', settings: { keyspaces } });
+    const first = cluster.members.slice(0, 2).map(addressesOf);
+    const added = addressesOf(cluster.replica('n3'));
+    await Promise.all(first.map(({ id }) => cluster.start(id, { settings: { replicas: first } })));
+    await cluster.ready(['n1', 'n2']);
+    await cluster.start('n3', { settings: { replicas: [...first, { ...added, joining: true }] } });
+    await cluster.client('n1').addMember(added, { promote: true });
+    const redirect = () =>
+      eventually('n1 follows n3', PATIENCE_MS, async () => {
+        await cluster.client('n3').promote();
+        const { body } = await cluster.ask('n1', 'POST', '/admin/quorum', { write_quorum: 1 });
+        return body['leader'] === 'n3' ? body : undefined;
+      });
+    t.has(await redirect(), { code: 'not_leader', leader_http: `http://${added.http}` });
+
+    const moved = { ...added, http: added.http.replace('127.0.0.1', 'localhost'), joining: true };
+    await cluster.kill('n1');
+    await cluster.start('n1', { settings: { replicas: [...first, moved] } });
+    t.has(await redirect(), { leader_http: `http://${moved.http}` }, 'an address in the topology wins');
+  });
+}

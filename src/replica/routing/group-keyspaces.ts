@@ -93,6 +93,7 @@ export class GroupKeyspaces {
       unformed: () => replica.admission.notBootstrapped,
       draining: () => this.#options.draining(),
       failure: () => this.#failureOf(member),
+      clusterMembership: () => replica.system?.member.memberships.latest.membership,
       // Only a semisync leader accepts writes itself, so only its disk and heap matter.
       full: () => (member.core?.leader === replica.self ? this.#options.full() : null),
       ...namesOf(config, group),

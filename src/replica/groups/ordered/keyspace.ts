@@ -31,6 +31,8 @@ import { mayGrow } from '../../../commands/removals.js';
 export interface OrderedKeyspaceOptions extends GroupKeyspaceOptions {
   readonly self: ReplicaId;
   readonly replicas: readonly ReplicaInfo[];
+  /** The cluster's membership, for an engine whose own membership records no addresses or regions. */
+  readonly clusterMembership?: () => Membership | undefined;
   /** Returns a replica among `members` that is known to run a version without transactions, if there is one. */
   older?(members: readonly ReplicaId[]): ReplicaId | undefined;
   /** The error that explains why the bootstrap has been waiting for a while; null otherwise. */
@@ -177,7 +179,7 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   #regionOf(id: ReplicaId): string | null {
     const listed = this.#options.replicas.find((replica) => replica.id === id);
     if (listed !== undefined) return listed.region;
-    return this.memberships().latest.membership.members.find((member) => member.id === id)?.region ?? null;
+    return this.#addressBook.members.find((member) => member.id === id)?.region ?? null;
   }
 
   readInOrder(consistency: Consistency, waiter: ReadWaiter, token: number): boolean {
@@ -210,7 +212,7 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   leader(): ReturnType<Keyspace['leader']> {
     const id = this.leaderId;
     if (id === null) return null;
-    const { membership } = this.memberships().latest;
+    const membership = this.#addressBook;
     if (this.#described?.leader.id !== id || this.#described.membership !== membership) {
       const leader = { id, http: this.#httpOf(id, membership), isSelf: id === this.#options.self };
       this.#described = { leader, membership };
@@ -218,11 +220,18 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     return this.#described.leader;
   }
 
-  /** A member's HTTP address. The address in the membership wins, because it is newer than the topology. */
+  /** The membership that describes the members which were added at run time. */
+  get #addressBook(): Membership {
+    return this.#options.clusterMembership?.() ?? this.memberships().latest.membership;
+  }
+
+  /** A member's HTTP address. The topology's address wins, because editing the topology is how a member moves. */
   #httpOf(id: ReplicaId, { members }: Membership): string | null {
+    const { replicas } = this.#options;
     const added = members.find((member) => member.id === id)?.http ?? null;
-    if (added !== null) return httpUrlLike(this.#options.replicas, added);
-    return this.#options.replicas.find((replica) => replica.id === id)?.http ?? null;
+    return (
+      replicas.find((replica) => replica.id === id)?.http ?? (added === null ? null : httpUrlLike(replicas, added))
+    );
   }
 
   memberships(): MembershipPair {
