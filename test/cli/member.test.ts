@@ -85,7 +85,9 @@ t.test('members are added, promoted, listed and removed', async (t) => {
   t.match(await kvorum('member remove n2'), { exit: 0, stdout: /^n2 was removed before \(keyspace default\)\n/ });
   t.match(await kvorum(add), { exit: 6, stderr: /never used again, choose another/ });
   t.has((await shown()).keyspaces, [{ voters: ['n1', 'n3'] }, { voters: ['n1', 'n3'] }]);
-  t.has(await kvorum('member remove n3 --keyspace other'), { exit: 0, stdout: 'n3 removed (keyspace other)\n' });
+  const lastFollower = await kvorum('member remove n3 --keyspace other');
+  t.has(lastFollower, { exit: 0, stdout: 'n3 removed (keyspace other)\n' });
+  t.match(lastFollower.stderr, /^keyspace other now acknowledges writes that only n1 has$/m);
   t.match(await kvorum('member remove n1 --keyspace other'), { exit: 6, stderr: /n1 is the only voter/ });
   const partly = await kvorum('member remove n1');
   t.match(partly, { exit: 6, stderr: /last_voter/ });

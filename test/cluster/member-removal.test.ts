@@ -51,3 +51,18 @@ t.test('a removed replica is disconnected once the last keyspace that lists it i
   for (const name of CREATED) await client.dropKeyspace(name);
   await eventually('the end of the link', PATIENCE_MS, async () => !(await isConnected()) || undefined);
 });
+
+t.test('a removal that would stop a semisync keyspace is refused before any keyspace changes', async (t) => {
+  const keyspaces = { default: { engine: 'raft' }, feed: { engine: 'semisync', writeQuorum: 2 } };
+  const cluster = await TestCluster.start(t, { replicas: 3, hosts: 'this thread', settings: { keyspaces } });
+  const client = cluster.client((await cluster.leader('feed')).id);
+  const voters = async () => (await client.members()).keyspaces.map((keyspace) => keyspace.voters.length);
+  await eventually('a write', PATIENCE_MS, () => client.setWriteQuorum(2, 'feed'));
+  for (const id of cluster.ids)
+    await t.rejects(client.removeMember(id), { code: /^would_lose_quorum$/, message: /quorum 1 --keyspace feed$/ });
+  t.same(await voters(), [3, 3]);
+  await client.setWriteQuorum(1, 'feed');
+  const { id: leader } = await cluster.leader('feed');
+  await client.removeMember(leader === 'n3' ? 'n2' : 'n3', { timeoutMs: PATIENCE_MS });
+  t.same(await voters(), [2, 2]);
+});

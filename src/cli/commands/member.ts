@@ -160,8 +160,13 @@ function removeCommand(): Command {
       if (listed) {
         process.stderr.write(
           `take ${id} out of the topology files as well: the next \`kvorum start\` with one that lists it starts a replica ` +
-            'that all others refuse\n',
+            'that all others refuse\n' +
+            'mark the replicas that remain `joining: true` there, or one that loses its disk may form a second cluster\n',
         );
+      }
+      for (const { keyspace, voters } of changed.keyspaces) {
+        if (voters.length === 1 && changed.results.some((result) => result.keyspace === keyspace))
+          process.stderr.write(`keyspace ${keyspace} now acknowledges writes that only ${voters[0]} has\n`);
       }
     });
 }

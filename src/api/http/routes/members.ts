@@ -3,7 +3,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { parseAddress, formatAddress, isWildcard } from '../../../config/address.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
 import type { Keyspace, MembershipRequest, ReplicaInfo } from '../../../replica/router.js';
-import { membershipsOf } from '../../../replica/routing/keyspace-admin.js';
+import { heldGroups, membershipsOf } from '../../../replica/routing/keyspace-admin.js';
 import { textOfBytes } from '../format/bytes.js';
 import type { Exchange } from '../exchange.js';
 import { converted, flag, inQueryToo, integer, text, type Field } from '../schema/fields.js';
@@ -17,6 +17,7 @@ import {
   type KeyspaceOutcome,
 } from '../admin/member-changes.js';
 import { membersDocument } from '../views/members.js';
+import { semisyncView, shortageOf } from '../views/semisync.js';
 import { printable } from '../format/query.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
 import * as part from '../schema/json-schema.js';
@@ -71,6 +72,24 @@ function refuseHolder({ router }: Exchange, id: ReplicaId): void {
     if (held === 0) continue;
     const detail = `${id} holds ${held} of ${partitions.groups.length} partitions of keyspace ${name}: kvorum rebalance --drain ${id} moves them to others`;
     throw new KvorumError('unsupported_operation', detail);
+  }
+}
+
+/**
+ * Refuses a removal that would stop a working semisync keyspace whose write quorum needs every follower. Afterwards only a
+ * forced promotion could lower that quorum. The last follower may leave, since it acknowledges its own removal.
+ */
+function refuseNeededFollower({ router }: Exchange, id: ReplicaId): void {
+  for (const keyspace of router.keyspaces) {
+    const { can, name } = keyspace;
+    if (!can.writeQuorum || router.lateKeyspaces?.includes(name) === true || shortageOf(router, keyspace) !== null)
+      continue;
+    for (const { engine, members } of heldGroups(keyspace).flatMap((group) => semisyncView(group) ?? [])) {
+      const remaining = members.length - 2;
+      if (!members.includes(id) || remaining < 1 || remaining >= engine.writeQuorum) continue;
+      const detail = `Keyspace ${name} needs ${engine.writeQuorum} followers for each write, and would have ${remaining} without ${id}. Lower its write quorum first: kvorum quorum ${remaining} --keyspace ${name}`;
+      throw new KvorumError('would_lose_quorum', detail);
+    }
   }
 }
 
@@ -334,6 +353,8 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     response: part.responses(PROBLEMS, { 200: part.document('The replica is removed', CHANGED) }),
     handle: (exchange, { id, keyspaces, timeoutMs = CHANGE_MS }) => {
       refuseHolder(exchange, id);
+      const leavesCluster = keyspaces.length === keyspacesOf(undefined, exchange).length;
+      if (leavesCluster) refuseNeededFollower(exchange, id);
       change(exchange, keyspaces, id, [{ op: 'remove', replica: id }], timeoutMs);
     },
   }),
