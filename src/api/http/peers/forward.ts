@@ -6,7 +6,7 @@ import { PARKED_MS_MAX } from '../../../replica/groups/common/parked.js';
 import type { ApiFailure, Keyspace } from '../../../replica/router.js';
 import type { Exchange } from '../exchange.js';
 import { isJsonObject, parseJsonObject } from '../format/json.js';
-import { redirectedToLeader } from './redirect.js';
+import { forwardingDeclined, redirectedToLeader } from './redirect.js';
 import { baseUrlOf, FORWARDED, sendToReplica, type PeerOutcome } from './peer-requests.js';
 import { leaderMembers } from '../views/semisync.js';
 
@@ -175,9 +175,14 @@ export function failOrForward(
   const elsewhere = keyspace.can.order && ELSEWHERE.has(error.code);
   const group = groupLedBy(keyspace, error.extra?.['leader']);
   if (elsewhere && (redirectedToLeader(exchange, group) || forwarded(exchange, group, kind))) return;
-  const known = error.code === 'not_leader' && keyspace.can.order;
-  if (!known) exchange.fail(error);
-  else exchange.fail(new KvorumError(error.code, error.message, { extra: leaderMembers(exchange.router, group) }));
+  if (error.code !== 'not_leader' || !keyspace.can.order) return exchange.fail(error);
+  const refuse = (): void =>
+    exchange.fail(new KvorumError(error.code, error.message, { extra: leaderMembers(exchange.router, group) }));
+  // A refusal from the middle of a handover can arrive before this replica has heard of the successor.
+  const awaitsLeader = group.partitions === undefined && (group.leader() === null || group.isUnderRepair === true);
+  if (awaitsLeader && !wasForwarded(exchange) && !forwardingDeclined(exchange))
+    toLeader(exchange, group, kind === 'write').retry(() => exchange.run(refuse));
+  else refuse();
 }
 
 /**
@@ -193,7 +198,7 @@ export function groupLedBy(keyspace: Keyspace, leader: unknown): Keyspace {
 function forwarded(exchange: Exchange, keyspace: Keyspace, kind: 'read' | 'write'): boolean {
   const leader = keyspace.leader();
   if (leader === null || leader.isSelf || leader.http === null || wasForwarded(exchange)) return false;
-  forwardToLeader(exchange, keyspace, leader.id, kind === 'write');
+  toLeader(exchange, keyspace, kind === 'write').ask(leader.id);
   return true;
 }
 
@@ -206,32 +211,42 @@ const RETRYING_MAX = 1024;
 
 let retrying = 0;
 
+interface LeaderAttempts {
+  ask(leader: ReplicaId): void;
+  /** Asks the next leader that becomes known, or calls `answer` if none does. */
+  retry(answer: () => void): void;
+}
+
 /**
  * Forwards a request to the leader. If that replica is unreachable or deposed, waits up to PARKED_MS_MAX for the next
  * leader and retries; without one, the client gets the last refusal. A write that may have taken effect is never sent
  * again.
  */
-function forwardToLeader(exchange: Exchange, keyspace: Keyspace, leader: ReplicaId, changes: boolean): void {
+function toLeader(exchange: Exchange, keyspace: Keyspace, changes: boolean): LeaderAttempts {
   const untilMs = systemClock.monotonicMs() + PARKED_MS_MAX;
+  let asked: ReplicaId | null = null;
+  let askedMs = 0;
   const ask = (id: ReplicaId): void => {
-    const askedMs = systemClock.monotonicMs();
-    forward(exchange, id, changes, (answer) => {
-      if (retrying >= RETRYING_MAX) return answer();
-      retrying++;
-      const check = (): void => {
-        const nowMs = systemClock.monotonicMs();
-        const next = keyspace.leader();
-        const there = next !== null && next.http !== null && (next.id !== id || nowMs - askedMs >= AGAIN_MS);
-        if (!there && nowMs < untilMs) {
-          setTimeout(check, CHECK_MS);
-          return;
-        }
-        retrying--;
-        if (!there || nowMs >= untilMs) answer();
-        else exchange.run(() => ask(next.id));
-      };
-      setTimeout(check, CHECK_MS);
-    });
+    asked = id;
+    askedMs = systemClock.monotonicMs();
+    forward(exchange, id, changes, retry);
   };
-  ask(leader);
+  const retry = (answer: () => void): void => {
+    if (retrying >= RETRYING_MAX) return answer();
+    retrying++;
+    const check = (): void => {
+      const nowMs = systemClock.monotonicMs();
+      const next = keyspace.leader();
+      const there = next !== null && next.http !== null && (next.id !== asked || nowMs - askedMs >= AGAIN_MS);
+      if (!there && nowMs < untilMs) {
+        setTimeout(check, CHECK_MS);
+        return;
+      }
+      retrying--;
+      if (!there || nowMs >= untilMs) answer();
+      else exchange.run(() => ask(next.id));
+    };
+    setTimeout(check, CHECK_MS);
+  };
+  return { ask, retry };
 }

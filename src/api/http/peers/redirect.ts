@@ -61,7 +61,7 @@ export function holderLocation(exchange: Exchange, group: Keyspace): string | nu
   return base === null ? null : `${base}${exchange.url}`;
 }
 
-function forwardingDeclined(exchange: Exchange): boolean {
+export function forwardingDeclined(exchange: Exchange): boolean {
   const wanted = exchange.query.get('forward') ?? exchange.header('x-kvorum-forward');
   if (wanted === undefined || wanted === 'true') return false;
   if (wanted === 'false') return true;

@@ -8,8 +8,12 @@ import { createFeedPair, setHttp } from '../../../../fixtures/http-pair.js';
 
 const KV = '/keyspaces/feed/kv';
 
-/** A follower n2 that takes n1 for the leader, and from its third look on `next`; n3 answers as a leader. */
-async function changing(t: Test, next: string | null): Promise<{ first: HttpApp; follower: HttpApp; third: HttpApp }> {
+/** A follower n2 that takes n1 for the leader, and `next` after `looks` lookups; n3 answers as a leader. */
+async function changing(
+  t: Test,
+  next: string | null,
+  looks = 2,
+): Promise<{ first: HttpApp; follower: HttpApp; third: HttpApp }> {
   const { follower, leader } = await createFeedPair(t);
   const third = await createHttpApp({ feed: true, self: 'n3' });
   t.teardown(() => third.close());
@@ -19,7 +23,7 @@ async function changing(t: Test, next: string | null): Promise<{ first: HttpApp;
   const lookUp = feed.leader.bind(feed);
   let attempts = 0;
   feed.leader = () => {
-    if (++attempts > 2) feed.leaderId = next as ReplicaId | null;
+    if (++attempts > looks) feed.leaderId = next as ReplicaId | null;
     return lookUp();
   };
   return { first: leader, follower, third };
@@ -74,4 +78,15 @@ t.test('a write that was sent is never sent again, a read is (rule F6)', async (
   t.equal(third.router.feed.reader.size, 0, 'no other replica was asked');
   t.equal((await follower.ask('GET', `${KV}/a`)).status, 404, 'n3 has no such key');
   t.equal(asked, 2);
+});
+
+t.test('a write that is refused before the next leader is known waits for that leader', async (t) => {
+  for (const next of ['n3', null]) {
+    const { follower, third } = await changing(t, next, 10);
+    follower.router.feed.leaderId = null;
+    follower.router.feed.failWith = 'not_leader';
+    const answer = await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } });
+    t.has(answer, next === null ? { status: 503, json: { code: 'not_leader' } } : { status: 201 });
+    t.equal(third.router.feed.reader.size, next === null ? 0 : 1);
+  }
 });
