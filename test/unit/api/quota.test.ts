@@ -45,6 +45,9 @@ t.test('HTTP: bytes, where everybody may do everything', async (t) => {
 });
 
 t.test('Redis: -BUSY with the time to wait, and no command is counted twice', async (t) => {
+  // The second command meets an exactly empty bucket, where the rounding of a fractional time would decide.
+  const nowMs = Math.floor(performance.now());
+  t.capture(performance, 'now', () => nowMs);
   const quota = new Quota({ ...NOTHING, requestsPerSecond: 1 }, 'x');
   const { client } = await openRespSession(t, { quota });
   client.send('GET a\r\nSET a 1\r\nGET a\r\n');
