@@ -50,17 +50,31 @@ export const RELEASE_0_4: Release = {
 };
 export const RELEASE_0_5: Release = {
   name: '0.5',
-  commit: null,
+  commit: '8d7ca481',
   protocol: 10,
   level: 4,
   formats: { ...RELEASE_0_4.formats, backup: 5, leaderless: 2, mergeBatch: 1 },
 };
+export const RELEASE_0_6: Release = {
+  name: '0.6',
+  commit: null,
+  protocol: 11,
+  level: 5,
+  formats: { ...RELEASE_0_5.formats },
+};
 
 /** All versions, oldest first. */
-export const RELEASES: readonly Release[] = [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_5];
+export const RELEASES: readonly Release[] = [
+  RELEASE_0_1,
+  RELEASE_0_2,
+  RELEASE_0_3,
+  RELEASE_0_4,
+  RELEASE_0_5,
+  RELEASE_0_6,
+];
 /** The oldest release that upgrades directly: this build opens its files, and shares a cluster with it. */
 export const OLDEST_RELEASE = RELEASE_0_1;
-export const CURRENT_RELEASE = RELEASE_0_5;
+export const CURRENT_RELEASE = RELEASE_0_6;
 
 /** Versions of the peer protocol, both ends included. */
 export interface VersionRange {

@@ -25,6 +25,10 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
     'Make a backup first. A replica can go back to 0.4 only until the last one has started with 0.5: then the cluster rises to feature level 4, and 0.4 can neither open its data directories nor connect.',
     'From feature level 4 keys may have 64 KiB, unless the topology sets limits.keyBytes.',
   ],
+  '0.6.0': [
+    'Replicas of 0.1 to 0.5 work together with 0.6.',
+    'Make a backup first. A replica can go back to 0.5 only until the last one has started with 0.6: then the cluster rises to feature level 5, and 0.5 can neither open its data directories nor connect.',
+  ],
 };
 
 export interface UpgradeStep {

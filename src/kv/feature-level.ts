@@ -9,6 +9,7 @@
  * - 3: the leader executes all calls under its own policy, and replicas apply their effects without a budget,
  *   or store them as records.
  * - 4: commands behave as in Redis 7.4, keys may be longer than 1,900 bytes, leaderless keyspaces may merge, and caches evict.
+ * - 5: the formats of 0.6.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -41,7 +42,7 @@ export const MERGE_LEVEL = 4;
 export const EVICTION_LEVEL = 4;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
-export const FORMAT_LEVEL = REDIS_7_4_LEVEL;
+export const FORMAT_LEVEL = 5;
 
 /** The feature level that `command` was written for. */
 export function levelOf({ calls, level }: Pick<Command, 'calls' | 'level'>): number {
