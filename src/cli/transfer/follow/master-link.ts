@@ -182,7 +182,10 @@ export class MasterLink {
       // Another history may lack writes that the cluster has applied beyond its checkpoint.
       if (replicationId !== from.replicationId)
         throw otherHistory(this.name, this.#context.overwrite && this.stream === null);
-      if (status !== '+CONTINUE') throw new StartOver(`${this.name} no longer has the offset: raise repl-backlog-size`);
+      if (status !== '+CONTINUE')
+        throw new StartOver(
+          `${this.name} no longer has the offset. A larger repl-backlog-size needs as much more maxmemory, or Redis evicts keys (docs/moving-from-redis.md#size-the-backlog)`,
+        );
       return this.stream ?? { start: from, spool: new Spool(from.offset) };
     }
     this.dropSnapshot();
