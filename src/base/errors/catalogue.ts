@@ -10,8 +10,7 @@ import { TOOL_ERRORS } from './tool-errors.js';
 
 export type { ErrorSpec, RetryHint } from './spec.js';
 
-/** The one table of errors that a user can see. docs/errors.md is generated from it and a test keeps them equal. */
-export const ERRORS = {
+const CATALOGUE = {
   ...REQUEST_ERRORS,
   ...CONDITION_ERRORS,
   ...ENGINE_ERRORS,
@@ -20,6 +19,9 @@ export const ERRORS = {
   ...STORAGE_ERRORS,
   ...BACKUP_ERRORS,
   ...TOOL_ERRORS,
-} as const satisfies Record<string, ErrorSpec>;
+};
 
-export type ErrorCode = keyof typeof ERRORS;
+export type ErrorCode = keyof typeof CATALOGUE;
+
+/** The one table of errors that a user can see. docs/errors.md is generated from it and a test keeps them equal. */
+export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = CATALOGUE;

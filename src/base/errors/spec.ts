@@ -18,14 +18,3 @@ export interface ErrorSpec {
   /** Explanation and remedy, for docs/errors.md. */
   readonly help: string;
 }
-
-export function spec(
-  title: string,
-  http: number,
-  resp: string,
-  exit: number,
-  retry: RetryHint,
-  help: string,
-): ErrorSpec {
-  return { title, http, resp, exit, retry, help };
-}

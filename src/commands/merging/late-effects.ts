@@ -48,7 +48,7 @@ export function lateKeysOf(batches: readonly AppliedBatch[]): LateKey[] {
 }
 
 /** The calls that make the change which the effects would have made. They must run once. Throws `checkpoint_corrupt`. */
-export function callsOfLate(state: MergedState, reader: GroupReader, late: LateKey): readonly CallRequest[] {
+export function compensatingCommands(state: MergedState, reader: GroupReader, late: LateKey): readonly CallRequest[] {
   const { key } = late;
   const before = reader.get(key) ?? null;
   const stored = reader.stored(key) ?? NO_KEY;

@@ -8,7 +8,7 @@ import { Buffer } from 'node:buffer';
 import type { OriginId } from '../../../base/brand.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
-import { callsOfLate, lateKeysOf, type LateKey } from '../../../commands/merging/late-effects.js';
+import { compensatingCommands, lateKeysOf, type LateKey } from '../../../commands/merging/late-effects.js';
 import { isError } from '../../../commands/replies.js';
 import { encodeBatch } from '../../../engines/leaderless/batch-codec.js';
 import type { OriginBatch, Vector } from '../../../engines/leaderless/types.js';
@@ -89,7 +89,7 @@ export class ReturnedMerges {
     try {
       for (const late of this.#keys.slice(-WINDOW.calls).reverse()) {
         if (this.#calls.length >= WINDOW.calls) return;
-        this.#calls = this.#calls.concat(callsOfLate(kv.merged, reader, late));
+        this.#calls = this.#calls.concat(compensatingCommands(kv.merged, reader, late));
         this.#keys.pop();
       }
     } catch (error) {

@@ -31,7 +31,7 @@ export function readDead(reader: KvReader): readonly ReplicaId[] {
   return item === undefined ? [] : (parse(item) as readonly ReplicaId[]);
 }
 
-export function deadList(replicas: readonly ReplicaId[]): Operation {
+export function putDeadList(replicas: readonly ReplicaId[]): Operation {
   return put(DEAD, replicas);
 }
 

@@ -17,7 +17,7 @@ import type { AnyMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { DeadReplica, Downtime, StayReason } from '../../system-control.js';
 import {
-  deadList,
+  putDeadList,
   downtimeEnded,
   linkReport,
   partitionKey,
@@ -227,7 +227,7 @@ export class DeadReplicas {
     const dead = [...this.#absentMs].flatMap(([id, forMs]) => (forMs >= deadAfterMs || before.includes(id) ? id : []));
     const added = dead.filter((id) => !before.includes(id));
     if (added.length === 0 && dead.length === before.length) return true;
-    this.#submit('dead', deadList(dead), () => {
+    this.#submit('dead', putDeadList(dead), () => {
       for (const peer of added) logger.warn('replica_dead', { peer, afterMs: deadAfterMs });
       for (const peer of before.filter((id) => !dead.includes(id) && this.#options.isUp(id)))
         logger.info('replica_returned', { peer, detail: 'What has moved stays; `kvorum rebalance` evens the load' });

@@ -1,4 +1,4 @@
-/** The room on the disk for a member's incoming snapshots, which its receiver and its rebuild tell each other. */
+/** The disk budget that the snapshot receiver and the rebuild of a member share. */
 export class TransferRoom {
   /** The bytes of the last snapshot that had arrived when the room ran out; null if it did not, or has been noted. */
   shortAtBytes: number | null = null;

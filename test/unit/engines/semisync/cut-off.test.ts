@@ -31,7 +31,7 @@ t.test('a leader that sends but receives nothing steps down, and another member 
   t.same(network.member('a').state, network.member(id).state);
 });
 
-t.test('where only an operator promotes it keeps its place: no other member would stand', async (t) => {
+t.test('with manual promotion, an isolated leader does not step down', async (t) => {
   const network = group('abc', { promotion: 'manual' });
   network.lost = ({ to }) => to === 'a';
   network.run(PATIENCE_TICKS * 2);

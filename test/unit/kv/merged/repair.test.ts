@@ -3,7 +3,7 @@ import { assertDefined } from '../../../../src/base/assert.js';
 import { replicaOf } from '../../../../src/base/brand.js';
 import { covers } from '../../../../src/base/dot.js';
 import { createPrng } from '../../../../src/base/prng.js';
-import { callsOfLate, lateKeysOf } from '../../../../src/commands/merging/late-effects.js';
+import { compensatingCommands, lateKeysOf } from '../../../../src/commands/merging/late-effects.js';
 import { LEAVES } from '../../../../src/kv/dotted/leaf-sums.js';
 import { FORMAT_LEVEL } from '../../../../src/kv/feature-level.js';
 import { EffectWriter } from '../../../../src/kv/merged/effects.js';
@@ -108,7 +108,7 @@ t.test('the writes of a returned disk change the keys as their batches would hav
     group.nowMs += prng.between(0, 500);
     witness.receive();
     for (const late of lateKeysOf(group.batches.filter((each) => !covers(survivor.kv.vector, each)))) {
-      const list = callsOfLate(survivor.kv.merged, survivor.reader, late);
+      const list = compensatingCommands(survivor.kv.merged, survivor.reader, late);
       survivor.run({ operations: [], calls: { list, keyBytes: 9, valueBytes: 99_999, level: FORMAT_LEVEL } });
     }
     return shownAt(survivor) === shownAt(witness)
