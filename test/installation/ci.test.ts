@@ -10,13 +10,21 @@ function run(t: Test, npm: string): { readonly status: number | null; readonly l
   const script = readFileSync(join(projectRoot(), '.ci/run'), 'utf8');
   const folder = testDirectory(t, {
     '.ci': { run: script },
-    bin: { npm: `#!/bin/sh\n${npm}\n`, helm: '', 'redis-server': '', 'redis-server-7.4': '', 'apt-get': '#!/bin/sh\n' },
+    bin: {
+      npm: `#!/bin/sh\n${npm}\n`,
+      helm: '',
+      node24: '',
+      'redis-server': '',
+      'redis-server-7.4': '',
+      'apt-get': '#!/bin/sh\n',
+    },
   });
   const bin = join(folder, 'bin');
   spawnSync('chmod', [
     '+x',
     join(bin, 'npm'),
     join(bin, 'helm'),
+    join(bin, 'node24'),
     join(bin, 'redis-server'),
     join(bin, 'redis-server-7.4'),
     join(bin, 'apt-get'),

@@ -27,6 +27,7 @@ export const VAGUE: readonly string[] = [
   'simulator',
   'sound-disk-refused',
   'checker-failed',
+  'uncaught-error',
 ];
 
 /** `find` occurs exactly once in the compiled file, or loading it fails. */

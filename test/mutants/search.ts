@@ -1,5 +1,6 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { SIMULATOR_FLAGS, SIMULATOR_NODE } from '../fixtures/simulator-node.js';
 import { cpuMsOf, hangProbe } from './hang.js';
 import type { Mutant } from './mutant.js';
 import type { ChildMessage, Outcome, Task } from './task.js';
@@ -32,7 +33,8 @@ export async function search<M extends Mutant | null>(
 function startChild(): ChildProcess {
   const file = (name: string): string => new URL(name, import.meta.url).href;
   return fork(fileURLToPath(file('./child.js')), [], {
-    execArgv: ['--import', file('./register.js')],
+    execPath: SIMULATOR_NODE,
+    execArgv: [...SIMULATOR_FLAGS, '--import', file('./register.js')],
     env: { ...process.env, KVORUM_MUTANT: undefined },
   });
 }

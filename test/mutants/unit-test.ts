@@ -42,13 +42,20 @@ async function run(file: string, mutant: string | null, timeoutMs: number): Prom
   const compiled = fileURLToPath(new URL(`../../${file.replace(/\.ts$/, '.js')}`, import.meta.url));
   // The runner's settings are for its own tests. The cases that CI runs must notice the mutant, not only the long sweeps.
   const env = Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => !/^(TAP|KVORUM_TEST_(LONG|SEED))/.test(name)),
+    Object.entries(process.env).filter(([name]) => !/^(TAP|KVORUM_TEST_(LONG|SEED|SLICE))/.test(name)),
   );
   // tap names a test's directory after the test, and several mutants may run the same file at once.
   const root = fileURLToPath(new URL(`../../../.out/mutants/${process.pid}`, import.meta.url));
   const child = spawn(
     process.execPath,
-    ['--import', here('./register.js'), '--import', here('./witness.js'), compiled],
+    [
+      '--import',
+      here('./register.js'),
+      '--import',
+      here('./witness.js'),
+      fileURLToPath(here('../runner/traced.js')),
+      compiled,
+    ],
     {
       env: { ...env, TAP: '1', TAP_TIMEOUT: '0', TAP_CWD: root, KVORUM_MUTANT: mutant ?? undefined },
       stdio: ['ignore', 'pipe', 'inherit', 'pipe'],

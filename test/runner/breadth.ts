@@ -12,7 +12,8 @@ export interface Seeds {
 const SEEDS_MIN: Readonly<Record<Tier, Omit<Seeds, 'undecided'>>> = {
   parts: { fixed: 0, drawn: 0 },
   system: { fixed: 100, drawn: 0 },
-  long: { fixed: 100, drawn: 1300 },
+  long: { fixed: 100, drawn: 0 },
+  search: { fixed: 0, drawn: 1300 },
 };
 const UNDECIDED_SHARE_MAX = 0.01;
 
@@ -35,8 +36,8 @@ export function sumSeeds(all: readonly Seeds[]): Seeds {
 /** Why the sweeps of a whole tier prove too little; null if they suffice. */
 export function lackOfBreadth(tier: Tier, { drawn, fixed, undecided }: Seeds): string | null {
   const least = SEEDS_MIN[tier];
-  if (fixed < least.fixed || drawn < least.drawn)
-    return `The tier must run at least ${least.fixed} fixed and ${least.drawn} new seeds`;
+  if (fixed < least.fixed) return `At least ${least.fixed} fixed seeds must pass`;
+  if (drawn < least.drawn) return `At least ${least.drawn} new seeds must pass`;
   const isDecided = undecided === 0 || undecided < UNDECIDED_SHARE_MAX * (fixed + drawn);
   return isDecided ? null : `Under ${100 * UNDECIDED_SHARE_MAX} % of the seeds may be undecided`;
 }

@@ -1,91 +1,41 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { RELEASES } from '../compat/build.js';
+import { Content } from './content.js';
+import { LONG_FILES, RANDOM_FILES } from './long-files.js';
 
 /** The compiled tests. */
 export const TESTS = fileURLToPath(new URL('..', import.meta.url));
+export const CONTENT = new Content(fileURLToPath(new URL('../../..', import.meta.url)));
 
-export const TIERS = ['parts', 'system', 'long'] as const;
+/** CI runs `parts` and `system`. `long` is the gate. */
+export const TIERS = ['parts', 'system', 'long', 'search'] as const;
 export type Tier = (typeof TIERS)[number];
 
-/**
- * The tests of CI, by the prefixes of their paths: `npm test` runs single parts, and `npm run test:system` one representative of each
- * kind of whole system. A file belongs to the longest prefix that it has, here or in `LONG_ONLY`, and without one to the long tier.
- */
-const QUICK = {
-  parts: ['lint', 'unit/', 'compat/pinned/', 'contract/', 'scenarios/', 'runner/', 'tidy'],
-  // Processes begin in this order, so that no slow one runs alone at the end.
-  system: [
-    `compat/released-${RELEASES.at(-1)}`,
-    'unit/host/',
-    'browser/page',
-    'cluster/queues/bullmq.',
-    'cli/data',
-    'installation/',
-    'cluster/repair/lost-disk',
-    'cluster/repair/grown',
-    'cluster/repair/comparison',
-    'cluster/member-removal',
-    'cluster/recover-regrowth',
-    'cluster/restore',
-    'cluster/transfer-guards',
-    'cluster/redis-move',
-    'cluster/differing-limits',
-    'cluster/kill',
-    'cluster/failover',
-    'cli/users',
-    'recovery/',
-    'conformance/',
-    'cluster/blocking',
-    'cluster/leaderless/convergence',
-    'cluster/mirror-targets',
-    'cluster/greedy-reader',
-    'cluster/sentinel',
-    'cluster/stand-in',
-    'cluster/watch',
-    'cli/bench-output',
-    'cli/bench-usage',
-    'cli/config',
-    'cli/daily',
-    'cli/wal',
-    'compat/effects',
-    'compat/requests',
-    'mutants/',
-    'sim/',
-  ],
-} as const;
-
-/** Slow tests within the directories of CI that guard no everyday change, or whose subject a faster test covers there. */
-const LONG_ONLY: readonly string[] = [
-  'conformance/geo-document',
-  'conformance/lamport-document',
-  'installation/kube-apiserver',
-  'installation/promtool',
-  'mutants/unit-test',
-  'recovery/failing-entries',
-  'recovery/legacy-lmdb-',
-  'sim/order-statistic',
-  'sim/runs',
-  'sim/sweeps',
-  'unit/host/layouts',
-  'unit/host/levels',
-  'unit/host/move',
-  'unit/host/partition-leaders',
-  'unit/host/placed-keyspaces',
-  'unit/host/region-loss',
-  'unit/host/split',
-  'unit/kv/hostile-input',
-  'unit/lab/check/causal/brute-force',
-  'unit/lab/check/parallel',
-  'unit/lab/report/quorum',
-  'unit/lab/sim/world/regions',
-  'unit/replica/groups/leaderless/quiescence',
-  'unit/replica/log-bounds',
+/** The tests of single parts, which `npm test` runs. All other files of CI test whole systems. */
+const PARTS = /^(lint|tidy|unit\/(?!host\/)|(compat\/pinned|contract|scenarios|runner)\/)/;
+/** The slow system tests begin first and in this order, so that none runs alone at the end. */
+const SLOW_SYSTEMS: readonly string[] = [
+  'compat/released-',
+  'unit/host/',
+  'browser/',
+  'cluster/queues/',
+  'cli/data',
+  'installation/',
+  'cluster/repair/',
+  'cluster/',
+  'cli/users',
+  'recovery/',
+  'conformance/',
 ];
-/** The search for mutants runs only in the long tier, too. */
-const SEARCHES_MUTANTS = /^testNoticed\(/m;
-/** Files that run in CI with few cases, and in the long tier with many or with new seeds. */
-const SCALES = /from '[./]+(fixtures\/(effort|fast-check|compare-types)|sweep)\.js'/;
+
+const MUTANT_SEARCH = 'mutants/search.test.js';
+/** The search divides its largest files into slices of a few minutes, so that a short run adds to the ledger too. */
+const SLICES = { sweep: 8, mutants: 16 } as const;
+
+const SWEEPS = /^import \{[^}]*\btestWorlds\b/m;
+/** Files that run in CI with few cases, and in the gate with many. */
+const SCALES = /^import \{[^}]*\b(effort|IS_LONG|testWorlds)\b/m;
+const READS_SEED = /^import \{[^}]*\bFIRST_SEED\b/m;
 /** These hooks of a file would run for the tests of all others, too, or outlast them: such files have a process of their own. */
 const HAS_HOOKS = /^t\.(beforeEach|afterEach|teardown)\(/m;
 /** In CI the files of such a directory share a process: most of them run faster than their modules load. */
@@ -96,21 +46,30 @@ const FILES = readdirSync(TESTS, { recursive: true, encoding: 'utf8' })
   .sort();
 
 function textOf(file: string): string {
-  return readFileSync(`${TESTS}${file}`, 'utf8');
+  return CONTENT.text(`dist/test/${file}`);
 }
 
-function prefixOf(file: string): string | undefined {
-  const prefixes = [...QUICK.parts, ...QUICK.system, ...LONG_ONLY].filter((prefix) => file.startsWith(prefix));
-  return prefixes.sort((a, b) => b.length - a.length)[0];
+function isListed(list: readonly string[], file: string): boolean {
+  return list.includes(file.replace(/\.test\.js$/, ''));
 }
 
-function filesOf(tier: Tier): string[] {
-  if (tier !== 'long') {
-    const files = QUICK[tier].flatMap((prefix) => FILES.filter((file) => prefixOf(file) === prefix));
-    return files.filter((file) => !SEARCHES_MUTANTS.test(textOf(file)));
-  }
-  const quick = new Set([...filesOf('parts'), ...filesOf('system')]);
-  return FILES.filter((file) => !quick.has(file) || SCALES.test(textOf(file)));
+/** Whether a file or one of its fixtures draws cases from KVORUM_TEST_SEED. */
+function isSeeded(file: string): boolean {
+  const modules = [...CONTENT.withImports([`dist/test/${file}`])];
+  return modules.some((path) => path.startsWith('dist/test/') && READS_SEED.test(CONTENT.text(path)));
+}
+
+/** The first tier that runs a file. The gate and the search may run it again with other cases. */
+export function tierOf(file: string): Tier {
+  if (file === MUTANT_SEARCH) return 'search';
+  if (isListed(LONG_FILES, file)) return 'long';
+  return PARTS.test(file) ? 'parts' : 'system';
+}
+
+function runsIn(tier: Tier, file: string): boolean {
+  if (tierOf(file) === tier) return true;
+  if (tier === 'long') return SCALES.test(textOf(file)) && !isListed(RANDOM_FILES, file);
+  return tier === 'search' && isSeeded(file);
 }
 
 /** These tests run on virtual time, so they can yield the processor to those that run on real time. */
@@ -123,26 +82,53 @@ export function needsIdleMachine(name: string): boolean {
   return /^cluster\/(procedures|long-commands|faults\/bytes|repair\/(secured|damage\.))/.test(name);
 }
 
+/** Mutants are searched with fixed seeds, so a second pass on the same content proves nothing new. */
+export function searchesMutants({ files }: TestProcess): boolean {
+  return files.includes(MUTANT_SEARCH);
+}
+
 export interface TestProcess {
-  /** A test file, or the directory of the files that share the process. */
+  /** A test file, a slice of one, or the directory of the files that share the process. */
   readonly name: string;
   readonly files: readonly string[];
+  /** The process's KVORUM_TEST_SLICE. `number` counts from 1. */
+  readonly slice?: readonly [number: number, of: number];
 }
 
-/** Long processes begin first, so that none runs alone at the end. */
-function rank({ files, name }: TestProcess): number {
+/** Long processes begin first, so that none runs alone at the end. The simulated ones have a lane of their own. */
+function rank(tier: Tier, { files, name }: TestProcess): number {
+  const last = SLOW_SYSTEMS.length;
+  if (isSimulated(name)) return last + (/^sim($|\/(merging|mixed|repair)\.)/.test(name) ? 1 : 2);
   // A directory of unit tests takes about as long as it has files.
-  if (!isSimulated(name)) return -files.length;
-  return /^sim\/(merging|mixed|repair)\./.test(name) ? 0 : 1;
+  if (files.length > 1) return -files.length;
+  const at = tier === 'system' ? SLOW_SYSTEMS.findIndex((prefix) => name.startsWith(prefix)) : -1;
+  return at === -1 ? last : at;
 }
 
-/** The processes of a tier for the files that begin with one of `prefixes`. The simulated ones come last. */
-export function processesOf(tier: Tier, prefixes: readonly string[] = ['']): TestProcess[] {
+/** Interleaves slices and whole files evenly, so that a short search samples every kind. */
+function searchProcesses(files: readonly string[]): TestProcess[] {
+  const placed = files.flatMap((file, position): (readonly [number, TestProcess])[] => {
+    if (file !== MUTANT_SEARCH && !SWEEPS.test(textOf(file)))
+      return [[position / files.length, { name: file, files: [file] }]];
+    const length = file === MUTANT_SEARCH ? SLICES.mutants : SLICES.sweep;
+    return Array.from({ length }, (_, at) => [
+      at / length,
+      { name: `${file}@${at + 1}of${length}`, files: [file], slice: [at + 1, length] },
+    ]);
+  });
+  return placed.sort(([a], [b]) => a - b).map(([, each]) => each);
+}
+
+/** The processes of a tier for the files or slices that begin with one of `prefixes`; without any, all. */
+export function processesOf(tier: Tier, prefixes: readonly string[] = []): TestProcess[] {
+  const isChosen = (name: string): boolean => prefixes.length === 0 || prefixes.some((each) => name.startsWith(each));
+  const all = FILES.filter((file) => runsIn(tier, file));
+  if (tier === 'search') return searchProcesses(all).filter(({ name }) => isChosen(name));
   const processes = new Map<string, string[]>();
-  for (const file of filesOf(tier).filter((file) => prefixes.some((prefix) => file.startsWith(prefix)))) {
+  for (const file of all.filter(isChosen)) {
     const isAlone = tier === 'long' || HAS_HOOKS.test(textOf(file));
     const name = (isAlone ? undefined : SHARED.exec(file)?.[0]) ?? file;
     processes.set(name, [...(processes.get(name) ?? []), file]);
   }
-  return [...processes].map(([name, files]) => ({ name, files })).sort((a, b) => rank(a) - rank(b));
+  return [...processes].map(([name, files]) => ({ name, files })).sort((a, b) => rank(tier, a) - rank(tier, b));
 }

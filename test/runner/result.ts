@@ -15,6 +15,10 @@ const SKIPPED = /^ *(?:(?:not )?ok|1\.\.0)\b.* # (?:skip|todo)\b.*|^ *1\.\.0 # .
 /** What a process says of an error that ended it comes last. */
 const LAST_LINES = 40;
 
+export function hasFailure(output: string): boolean {
+  return output.search(FAILED) !== -1;
+}
+
 /** `reason`: why the process counts as failed whatever it printed, or null. `isStrict`: a skipped test fails. */
 export function resultOf(output: string, reason: string | null, isStrict = false): Result {
   const summary = [...output.matchAll(SUMMARY)].at(-1);
@@ -42,12 +46,20 @@ const FILE_TIME = /^# file (\S+) took ([\d.]+) s, ([\d.]+) s of CPU$/gm;
 /** The last line of the shell's `times`: the user and system time of its children. */
 const CHILD_TIME = /(\d+)m([\d.]+)s (\d+)m([\d.]+)s\n$/;
 
-/** The time of each file of a process that was named `name` and ran for `seconds`. */
+/** The time of each file of a process that was named `name` and ran for `seconds`. The times add up to those of the process. */
 export function timesOf(output: string, name: string, seconds: number): Time[] {
-  const shared = [...output.matchAll(FILE_TIME)];
-  if (shared.length > 0)
-    return shared.map(([, file = '', s, cpu]) => ({ file, seconds: Number(s), cpuSeconds: Number(cpu) }));
   const parts = CHILD_TIME.exec(output)?.slice(1) ?? [];
   const cpuSeconds = parts.reduce((sum, part, at) => sum + Number(part) * (at % 2 === 0 ? 60 : 1), 0);
-  return [{ file: name, seconds, cpuSeconds }];
+  const shared = [...output.matchAll(FILE_TIME)].map(([, file = '', s, cpu]): Time => ({
+    file,
+    seconds: Number(s),
+    cpuSeconds: Number(cpu),
+  }));
+  const rest = (whole: number, unit: 'seconds' | 'cpuSeconds'): number =>
+    Math.max(
+      0,
+      shared.reduce((left, time) => left - time[unit], whole),
+    );
+  const file = shared.length === 0 ? name : `${name} (start and child processes)`;
+  return [...shared, { file, seconds: rest(seconds, 'seconds'), cpuSeconds: rest(cpuSeconds, 'cpuSeconds') }];
 }

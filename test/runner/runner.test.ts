@@ -2,22 +2,38 @@ import { readdirSync } from 'node:fs';
 import t from 'tap';
 import { RELEASES } from '../compat/build.js';
 import { containing } from '../fixtures/patterns.js';
-import { testDirectory } from '../fixtures/test-directory.js';
 import { lackOfBreadth, seedsComment, seedsIn, sumSeeds } from './breadth.js';
-import { processesOf, TESTS, type Tier } from './files.js';
-import { Journal } from './journal.js';
+import { processesOf, TESTS, tierOf, type Tier } from './files.js';
+import { LONG_FILES, RANDOM_FILES } from './long-files.js';
 import { resultOf, timesOf } from './result.js';
 
-t.test('each test file runs once in CI, or in the long tier', async (t) => {
+t.test('each test file runs once in CI, or in the gate or the search', async (t) => {
   const all = readdirSync(TESTS, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.test.js'));
   const filesOf = (tier: Tier): string[] => processesOf(tier).flatMap(({ files }) => files);
   const run = [...filesOf('parts'), ...filesOf('system')];
   t.equal(new Set(run).size, run.length);
-  const long = filesOf('long');
-  t.same([...new Set([...run, ...long])].sort(), all.sort());
+  const [long, search] = [filesOf('long'), filesOf('search')];
+  t.same([...new Set([...run, ...long, ...search])].sort(), all.sort());
   for (const release of RELEASES) t.ok(all.includes(`compat/released-${release}.test.js`), release);
-  t.ok(long.includes('sim/raft.test.js') && run.includes('sim/raft.test.js'), 'a sweep runs in both');
-  t.ok(long.includes('mutants/search-1.test.js') && !run.includes('mutants/search-1.test.js'));
+  const tiersOf = (name: string): boolean[] => [run, long, search].map((files) => files.includes(`${name}.test.js`));
+  t.same(tiersOf('sim/raft'), [true, true, true], 'a sweep');
+  t.same(tiersOf('unit/wire/codec'), [true, false, true], 'a property test of one size');
+  t.same(tiersOf('mutants/search'), [false, false, true]);
+  t.same(tiersOf('cluster/follow'), [true, false, false]);
+  for (const name of RANDOM_FILES) t.same(tiersOf(name), [true, false, true], name);
+  t.same(
+    LONG_FILES.filter((name) => !all.includes(`${name}.test.js`)),
+    [],
+    'every listed file exists',
+  );
+});
+
+t.test('a new file runs in CI, even if its name extends that of a long one', async (t) => {
+  const names = ['unit/new', 'new/new', 'cluster/faults/new', 'cluster/backup-new', 'cluster/backup'];
+  t.same(
+    names.map((name) => tierOf(`${name}.test.js`)),
+    ['parts', 'system', 'system', 'system', 'long'],
+  );
 });
 
 t.test('assertions are counted, and those that failed are shown with their details', async (t) => {
@@ -51,6 +67,7 @@ t.test('each file has its time, also where files share a process', async (t) => 
   t.same(timesOf(`# file d/a.js took 2.0 s, 1.5 s of CPU\n# file d/b.js took 3.0 s, 0.5 s of CPU\n${shell}`, 'd', 70), [
     { file: 'd/a.js', seconds: 2, cpuSeconds: 1.5 },
     { file: 'd/b.js', seconds: 3, cpuSeconds: 0.5 },
+    { file: 'd (start and child processes)', seconds: 65, cpuSeconds: 61.5 },
   ]);
 });
 
@@ -58,18 +75,8 @@ t.test('a tier fails with too few seeds, or too many undecided ones', async (t) 
   const line = `    # ${seedsComment({ fixed: 50, drawn: 650, undecided: 6 })}; 9 events\n`;
   const seeds = sumSeeds(seedsIn(`${line}ok 1 - a\n${line}`));
   t.same(seeds, { fixed: 100, drawn: 1300, undecided: 12 });
-  t.equal(lackOfBreadth('long', seeds), null);
-  t.match(lackOfBreadth('long', { ...seeds, drawn: 1299 }), /1300 new seeds/);
-  t.match(lackOfBreadth('long', { ...seeds, undecided: 14 }), /undecided/);
+  t.equal(lackOfBreadth('search', seeds), null);
+  t.match(lackOfBreadth('search', { ...seeds, drawn: 1299 }), /1300 new seeds/);
+  t.match(lackOfBreadth('search', { ...seeds, undecided: 14 }), /undecided/);
   t.match(lackOfBreadth('system', { fixed: 99, drawn: 0, undecided: 0 }), /100 fixed/);
-});
-
-t.test('a resumed run finds the latest results of its own build and tier', async (t) => {
-  const directory = testDirectory(t);
-  const passed = { name: 'a', pass: 1, fail: 0, failures: '', skipped: [], times: [], seeds: [], firstSeed: 7 };
-  const failed = { ...passed, fail: 1, firstSeed: 8 };
-  for (const result of [passed, failed]) new Journal(directory, 'long', 'one').add(result);
-  t.same([...new Journal(directory, 'long', 'one').results()], [['a', failed]]);
-  t.equal(new Journal(directory, 'long', 'another').results().size, 0);
-  t.equal(new Journal(directory, 'system', 'one').results().size, 0);
 });

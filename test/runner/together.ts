@@ -8,7 +8,7 @@ for (const file of process.argv.slice(2)) {
   t.testdirName = resolve('.tap/fixtures', file.replaceAll('/', '-'));
   await import(`../${file}`);
   t.setTimeout(Number(process.env['TAP_TIMEOUT']) * 1000); // A file sets its own timeout for itself alone.
-  await new Promise((done) => void t.waitOn(Promise.resolve(), done)); // Follows the file's tests in tap's queue.
+  while (!t.idle) await new Promise((done) => t.once('idle', () => done(null)));
   const { system, user } = process.cpuUsage(cpu);
   const [seconds, cpuSeconds] = [(performance.now() - beganMs) / 1e3, (system + user) / 1e6];
   t.comment(`file ${file} took ${seconds.toFixed(2)} s, ${cpuSeconds.toFixed(2)} s of CPU`);

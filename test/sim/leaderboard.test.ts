@@ -1,7 +1,7 @@
 /** Light calls on large sorted sets, through checkpoints, snapshots, splits and repairs. */
 import t from 'tap';
 import { runPlan } from '../../src/lab/sim/run.js';
-import { IS_LONG } from '../fixtures/effort.js';
+import { IS_LONG, IS_SLICE } from '../fixtures/effort.js';
 import { leaderboards, semisyncReading, type Action } from '../mutants/directed.js';
 import { above, testWorlds } from './sweep.js';
 
@@ -12,7 +12,8 @@ const ACTIONS: readonly Action[] = [
   ['crash', { target: 'all', restartMs: 20 }],
 ];
 
-for (const engine of IS_LONG ? (['raft', 'semisync'] as const) : (['raft'] as const)) {
+if (!IS_SLICE) {
+  const engine = IS_LONG ? 'semisync' : 'raft';
   t.test(`${engine}: leaderboards stay exact through a checkpoint, a split, a rebuild and a restart`, async (t) => {
     const plan = leaderboards(ACTIONS, engine === 'raft' ? {} : semisyncReading('strong'));
     const { statistics, violation } = await runPlan(plan);
@@ -24,7 +25,9 @@ for (const engine of IS_LONG ? (['raft', 'semisync'] as const) : (['raft'] as co
     };
     for (const [name, isMet] of Object.entries(coverage)) t.ok(isMet, name);
   });
+}
 
+for (const engine of ['raft', 'semisync'] as const) {
   testWorlds(
     {
       engine,

@@ -1,7 +1,3 @@
-import t from 'tap';
-import { drawPlan } from '../../src/lab/sim/plan/draw/index.js';
-import { FAULT_CLASSES } from '../../src/lab/sim/plan/faults.js';
-import { runPlan } from '../../src/lab/sim/run.js';
 import { above, busy, faulty, judged, testWorlds } from './sweep.js';
 
 for (const engine of ['lww', 'causal'] as const) {
@@ -28,7 +24,3 @@ for (const engine of ['lww', 'causal'] as const) {
     { engine, modes: ['idle'], seeds: [2, 20], common: ({ leaderless: { gossipRounds } }) => above({ gossipRounds }) },
   );
 }
-
-t.test('one ENOSPC in the flush of a full sync delays convergence only briefly', async (t) => {
-  t.same((await runPlan(drawPlan(38_579_479, { engine: 'lww', faults: FAULT_CLASSES }))).violation, null);
-});

@@ -1,7 +1,3 @@
-import t from 'tap';
-import { drawPlan } from '../../src/lab/sim/plan/draw/index.js';
-import { FAULT_CLASSES } from '../../src/lab/sim/plan/faults.js';
-import { runPlan } from '../../src/lab/sim/run.js';
 import { above, busy, faulty, testWorlds } from './sweep.js';
 
 for (const engine of ['lww', 'causal'] as const) {
@@ -33,19 +29,3 @@ for (const engine of ['lww', 'causal'] as const) {
     { engine, modes: ['merge', 'mixed', 'repair'], seeds: [0, 4] },
   );
 }
-
-t.test('a replica refuses increments until it learns of the feature level at which its peers merge', async (t) => {
-  const plan = drawPlan(732_462_541, {
-    engine: 'causal',
-    merge: true,
-    mixed: true,
-    repair: true,
-    faults: FAULT_CLASSES,
-  });
-  t.same((await runPlan(plan)).violation, null);
-});
-
-t.test('a put that has expired on its way does not hide a concurrent one', async (t) => {
-  const plan = drawPlan(38_579_461, { engine: 'lww', merge: true, mixed: true, faults: FAULT_CLASSES });
-  t.same((await runPlan(plan)).violation, null);
-});

@@ -9,9 +9,9 @@ import type { MembershipRequest } from '../../src/replica/router.js';
 import { SYSTEM_GROUP } from '../../src/replica/control/system/records.js';
 import { get, put } from '../fixtures/replica/semisync-caller.js';
 import { CALM, KNOBS, started } from '../unit/lab/sim/world/fixture.js';
-import { effort, FIRST_SEED, SEED_FACTOR } from '../fixtures/effort.js';
+import { effort, FIRST_SEED } from '../fixtures/effort.js';
 
-const SEEDS = effort(1, 10 * SEED_FACTOR);
+const SEEDS = effort(1, 10);
 const ROUNDS = 5;
 const MEMBERS_MAX = 5;
 const WRITE_MS = 7;

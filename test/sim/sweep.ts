@@ -4,7 +4,7 @@ import { runChunk } from '../../src/lab/sim/job.js';
 import { FAULT_CLASSES, type FaultClass } from '../../src/lab/sim/plan/faults.js';
 import type { SimulatedEngine } from '../../src/lab/sim/plan/plan.js';
 import { acknowledged, addStatistics, createStatistics, type Statistics } from '../../src/lab/sim/runner/statistics.js';
-import { FIRST_SEED, IS_LONG, SEED_FACTOR } from '../fixtures/effort.js';
+import { FIRST_SEED, IS_LONG, IS_SLICE, sliceOf } from '../fixtures/effort.js';
 import { seedsComment } from '../runner/breadth.js';
 
 /** A search for coverage fails after this many seeds. An event of every twentieth world is missed once in 200,000 searches. */
@@ -21,11 +21,11 @@ export interface Worlds {
   readonly modes?: readonly ('idle' | 'expiry' | 'transactions' | 'placed' | 'splits' | 'mixed' | 'repair' | 'merge')[];
   /** All by default. Fewer classes make a rare event common. */
   readonly faults?: readonly FaultClass[];
-  /** The least number of fixed seeds (0: none in CI), and the number of new seeds in the long tier. */
+  /** The least number of fixed seeds (0: none in CI), and the number of new seeds in a whole search. */
   readonly seeds: readonly [fixed: number, drawn: number];
-  /** Required in CI and in the long tier. Most single worlds must meet it, or CI gets slow. */
+  /** Required in CI and in the gate. Most single worlds must meet it, or CI gets slow. */
   readonly common?: Coverage;
-  /** Required in the long tier only. */
+  /** Required in the gate only. */
   readonly rare?: Coverage;
 }
 
@@ -61,16 +61,18 @@ export function testWorlds(...table: readonly Worlds[]): void {
       Object.entries({ ...common?.(statistics), ...(IS_LONG && rare?.(statistics)) }).flatMap(([name, isMet]) =>
         isMet ? [] : [name],
       );
-    if (seeds[0] > 0 || (IS_LONG && rare !== undefined)) {
+    // Without rare events, the gate would only repeat the runs of CI.
+    if (!IS_SLICE && (IS_LONG ? rare !== undefined : seeds[0] > 0)) {
       t.test(`${commandOf(worlds)}: fixed seeds keep the invariants and reach the coverage`, async (t) => {
         const isDone = (sum: Statistics): boolean =>
           sum.runs >= COVERAGE_SEEDS_MAX || (sum.runs >= Math.max(1, seeds[0]) && missing(sum).length === 0);
         t.same(missing(await sweep(t, worlds, 1, isDone)), [], 'coverage');
       });
     }
-    if (IS_LONG && seeds[1] > 0) {
-      t.test(`${commandOf(worlds)}: seeds from ${FIRST_SEED} keep the invariants`, async (t) => {
-        await sweep(t, worlds, FIRST_SEED, ({ runs }) => runs >= seeds[1] * SEED_FACTOR);
+    const [start, end] = sliceOf(seeds[1]);
+    if (IS_SLICE && start < end) {
+      t.test(`${commandOf(worlds)}: seeds from ${FIRST_SEED + start} keep the invariants`, async (t) => {
+        await sweep(t, worlds, FIRST_SEED + start, ({ runs }) => runs >= end - start);
       });
     }
   }
@@ -92,24 +94,21 @@ async function sweep(
   const draw = { engine, faults, ...Object.fromEntries(modes.map((mode) => [mode, true])) };
   const before = process.cpuUsage();
   const sum = createStatistics();
-  const violations: string[] = [];
   let undecided = 0;
   for (let seed = first; !isDone(sum); seed++) {
-    const isTwice = first > 1 && sum.runs % DETERMINISM_EVERY === 0;
+    const isTwice = IS_SLICE && (seed - FIRST_SEED) % DETERMINISM_EVERY === 0;
     const result = await runChunk({ firstSeed: seed, count: 1, draw, determinismEvery: Number(isTwice) });
     addStatistics(sum, result.statistics);
     if (result.statistics.undecidedKeys > 0) undecided++;
-    for (const { detail, invariant } of result.violations) {
-      violations.push(`${commandOf(worlds)} --seeds ${seed}: ${invariant}: ${detail}`);
-      t.comment(`violation: ${violations.at(-1)}`); // A long sweep fails only at its end, minutes later.
-    }
+    // Asserted at once, because the search may end this process at any time.
+    const violations = result.violations.map(({ detail, invariant }) => `${invariant}: ${detail}`);
+    t.same(violations, [], `${commandOf(worlds)} --seeds ${seed}`);
     await setImmediate(); // The test's time limit needs a turn of the event loop.
   }
   const { system, user } = process.cpuUsage(before);
-  const seeds = first > 1 ? { fixed: 0, drawn: sum.runs } : { fixed: sum.runs, drawn: 0 };
+  const seeds = IS_SLICE ? { fixed: 0, drawn: sum.runs } : { fixed: sum.runs, drawn: 0 };
   t.comment(
     `${seedsComment({ ...seeds, undecided })}; ${sum.events} events, ${((user + system) / 1e6).toFixed(1)} CPU seconds`,
   );
-  t.same(violations, [], 'invariants');
   return sum;
 }

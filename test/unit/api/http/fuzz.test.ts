@@ -4,10 +4,9 @@ import { createPrng } from '../../../../src/base/prng.js';
 import { ORIGINS, tokenOf } from '../../../fixtures/fake-leaderless.js';
 import { createHttpApp, type AskOptions, type Method } from '../../../fixtures/http-app.js';
 import { retainedMemory } from '../../../fixtures/retained-memory.js';
-import { effort } from '../../../fixtures/effort.js';
+import { effort, FIRST_SEED as SEED } from '../../../fixtures/effort.js';
 
 const REQUESTS = Number(process.env['KVORUM_TEST_HTTP_REQUESTS'] ?? effort(2000, 10_000));
-const SEED = Number(process.env['KVORUM_TEST_SEED'] ?? 1);
 
 const app = await createHttpApp();
 t.teardown(() => app.close());

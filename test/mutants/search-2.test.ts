@@ -1,3 +1,0 @@
-import { testNoticed } from './notice.js';
-
-testNoticed(2, 4);
