@@ -1,4 +1,7 @@
 // The project's own rules for oxlint.
+import { relative, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { importRefusal, pathRefusal } from './layers.mjs';
 
 /** The assertions of tap that match a string as a substring. */
 const BY_SUBSTRING = new Set([
@@ -85,5 +88,30 @@ const noLoosePattern = {
   }),
 };
 
+const SRC = fileURLToPath(new URL('../src', import.meta.url));
+
+const layers = {
+  create(context) {
+    const path = relative(SRC, context.filename).replaceAll(sep, '/');
+    const report = (node, refusal) => {
+      if (refusal !== null) context.report({ node, message: `${refusal} (scripts/layers.mjs).` });
+    };
+    if (pathRefusal(path) !== null) return { Program: (node) => report(node, pathRefusal(path)) };
+    const check = ({ source }) => {
+      if (!source) return;
+      const isLiteral = typeof source.value === 'string';
+      report(source, isLiteral ? importRefusal(path, source.value) : 'A computed import hides its layer');
+    };
+    return {
+      ImportDeclaration: check,
+      ImportExpression: check,
+      ExportAllDeclaration: check,
+      ExportNamedDeclaration: check,
+      TSImportType: check,
+      'CallExpression[callee.name="require"]': (call) => check({ source: call.arguments[0] }),
+    };
+  },
+};
+
 // oxlint-disable-next-line import/no-default-export -- oxlint loads a plugin from its default export.
-export default { meta: { name: 'kvorum' }, rules: { 'no-loose-pattern': noLoosePattern } };
+export default { meta: { name: 'kvorum' }, rules: { layers, 'no-loose-pattern': noLoosePattern } };

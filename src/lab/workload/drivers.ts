@@ -28,6 +28,7 @@ export interface DriverModule {
 export async function loadDriver(context: DriverContext): Promise<LaneFactories> {
   const { driver } = context.settings;
   if (driver === 'resp' || driver === 'http') return socketLanes(context, driver);
+  // oxlint-disable-next-line kvorum/layers -- The caller names the module of its own driver.
   const module = (await import(driver)) as DriverModule;
   return module.createLaneFactories(context);
 }

@@ -1,0 +1,65 @@
+import { spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import t from 'tap';
+import { projectRoot } from './fixtures/project-root.js';
+import { testDirectory } from './fixtures/test-directory.js';
+
+type Case = readonly [directory: string, code: string];
+
+const REFUSED: readonly Case[] = [
+  ['src/base', "import { a } from '../commands/index.js';"],
+  ['src/host', "import { a } from '../cli/main.js';"],
+  ['src/host', "import '../lab/live/documents.js';"],
+  ['src/lua', "import type { A } from '../kv/types.js';"],
+  ['src/access', "export { a } from '../replica/router.js';"],
+  ['src/engines/raft', "export * from '../../state-machine/index.js';"],
+  ['src/client', "await import('../api/databases.js');"],
+  ['src/observe', "export type A = import('../api/databases.js').A;"],
+  ['src/config', "require('../backup/items.js');"],
+  ['src/replica/disks', "import '../../host/cluster.js';"],
+  ['src/replica', "import './groups/any-member.js';"],
+  ['src/replica/loop', "import '../streams/watch/hub.js';"],
+  ['src/replica/streams', "import '../control/cluster-identity.js';"],
+  ['src/lab/check', "import '../../kv/types.js';"],
+  ['src/lab/sim', "import '../../host/cluster.js';"],
+  ['native-like/bytes', "import '../../src/base/assert.js';"],
+  ['src/kv', "import 'node:fs';"],
+  ['src/commands', "import 'fs';"],
+  ['src/base', "import '../index.js';"],
+  ['src/base', "import 'kvorum/client';"],
+  ['src/base', 'await import(name);'],
+  ['src/cli', "import '../../test/fixtures/ci.js';"],
+  ['src/unlisted', 'export const a = 1;'],
+  ['src/replica/unlisted', 'export const a = 1;'],
+];
+
+const ALLOWED: readonly Case[] = [
+  ['src/cli', "import '../host/cluster.js';"],
+  ['src/kv/merged', "import '../types.js';"],
+  ['src/base', "import '../../native-like/bytes/index.js';"],
+  ['src/storage', "import 'node:fs';"],
+  ['src/lab/sim', "import '../../host/node-router.js';"],
+];
+
+t.test("the project's lint refuses every form of an upward import", async (t) => {
+  const [root, copy] = [projectRoot(), testDirectory(t)];
+  cpSync(join(root, 'scripts'), join(copy, 'scripts'), { recursive: true });
+  const config = JSON.parse(readFileSync(join(root, '.oxlintrc.json'), 'utf8')) as object;
+  writeFileSync(join(copy, '.oxlintrc.json'), JSON.stringify({ ...config, options: { typeAware: false } }));
+  const cases = [...REFUSED, ...ALLOWED].map(([directory, code], at) => ({ path: `${directory}/case-${at}.ts`, code }));
+  for (const { code, path } of cases) {
+    mkdirSync(dirname(join(copy, path)), { recursive: true });
+    writeFileSync(join(copy, path), code);
+  }
+  const args = ['--format', 'json', '--config', '.oxlintrc.json', ...cases.map(({ path }) => path)];
+  const { stdout } = spawnSync(join(root, 'node_modules/.bin/oxlint'), args, { cwd: copy, encoding: 'utf8' });
+  const { diagnostics } = JSON.parse(stdout) as { diagnostics: { code: string; filename: string; severity: string }[] };
+  const errors = diagnostics.filter(({ code, severity }) => code === 'kvorum(layers)' && severity === 'error');
+  for (const [at, { code, path }] of cases.entries())
+    t.equal(
+      errors.some(({ filename }) => filename === path),
+      at < REFUSED.length,
+      `${path}: ${code}`,
+    );
+});
