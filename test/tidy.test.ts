@@ -61,6 +61,11 @@ t.test('forbidden calls stay where they belong', async (t) => {
     ['src/base/releases.ts'],
     'one module decides what a peer supports',
   );
+  t.same(
+    offenders(/\brunPlan\(drawPlan\(\d|\bdrawPlan\([\d_]{4}/, () => true),
+    [],
+    'a regression test saves its plan, because a seed draws another world after a change',
+  );
   t.same(offenders(/\bMath\.random\(/, inSrc), [], 'randomness is injected');
   t.same(offenders(/\bDate\.now\(/, inSrc), ['src/base/clock.ts'], 'the wall clock is read in one place');
   t.same(offenders(/\bas any\b|: any\b|@ts-ignore|@ts-nocheck|@ts-expect-error/, inSrc), [], 'no way around the types');

@@ -14,6 +14,7 @@ import { READ_MUTANTS } from './catalogue/reads.js';
 import { REDIS_MUTANTS } from './catalogue/redis.js';
 import { REGRESSION_MUTANTS } from './catalogue/regressions.js';
 import { RUN_STORE_MUTANTS } from './catalogue/runs.js';
+import { SAFEGUARD_MUTANTS } from './catalogue/safeguards.js';
 import { SEMISYNC_MUTANTS } from './catalogue/semisync.js';
 import { SPLIT_MUTANTS } from './catalogue/splits.js';
 import { STATE_MUTANTS } from './catalogue/state.js';
@@ -45,6 +46,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRANSFER_MUTANTS,
   ...DISK_MUTANTS,
   ...REPAIR_MUTANTS,
+  ...SAFEGUARD_MUTANTS,
   ...REGRESSION_MUTANTS,
 ];
 

@@ -38,6 +38,11 @@ export interface Edit {
   readonly replace: string;
 }
 
+/** An edit of `module`, a path below src/ without its extension. */
+export function edit(module: string, find: string, replace: string): Edit {
+  return { file: `src/${module}.js`, find, replace };
+}
+
 /** The compiled files that it changes. */
 export function filesOf({ edits }: Mutant): string[] {
   return [...new Set(edits.map(({ file }) => file))];

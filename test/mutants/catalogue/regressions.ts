@@ -1,12 +1,56 @@
 import { directed, repeated, SLOW_DISKS } from '../directed.js';
-import type { Edit, Mutant } from '../mutant.js';
-
-function edit(file: string, find: string, replace: string): Edit {
-  return { file: `src/${file}.js`, find, replace };
-}
+import { edit, type Mutant } from '../mutant.js';
 
 /** Each mutant reverts the fix of a bug that the simulator found. Its plan or its unit test must then fail. */
 export const REGRESSION_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'child-awaits-lost-batch',
+    title: "the checks of a split's child expect a batch that was lost before the split",
+    rule: 'none',
+    test: 'test/unit/lab/sim/checks/placed/group-checks.test.ts',
+    edits: [edit('lab/sim/checks/placed/group-checks', 'if (truth.isLost(dot))', 'if (false)')],
+  },
+  {
+    name: 'child-revision-of-cancelled-split',
+    title: 'the checks of a semisync child keep the initial revision of a cancelled split',
+    rule: 'none',
+    test: 'test/unit/lab/sim/checks/semisync/histories.test.ts',
+    edits: [edit('lab/sim/checks/semisync/histories', 'return isReplaced ?', 'return false ?')],
+  },
+  {
+    name: 'identity-read-from-damaged-table',
+    title: "reading the cluster's identity from a damaged system group ends the replica",
+    rule: 'none',
+    test: 'test/unit/replica/routing/lineages.test.ts',
+    edits: [edit('replica/routing/lineages', '!isDamage(error) || this.#lastIdentity === undefined', 'true')],
+  },
+  {
+    name: 'refusal-matched-by-text',
+    title: 'a simulated client recognises only one text of the refusal before a switch to merge',
+    rule: 'none',
+    test: 'test/unit/lab/sim/clients/redis-refusals.test.ts',
+    edits: [edit('lab/sim/clients/mixed/redis', ".startsWith('ERR unsupported_by_engine ')", ".includes('one order')")],
+  },
+  {
+    name: 'expired-set-hides-concurrent',
+    title: 'the specification lets a SET with a passed deadline hide a concurrent one',
+    rule: 'none',
+    test: 'test/sim/merge-specification.test.ts',
+    edits: [
+      edit(
+        'lab/sim/checks/merging/commands',
+        'if (deadline <= view.nowMs)\n        return del(view, key);\n    view.add',
+        'view.add',
+      ),
+    ],
+  },
+  {
+    name: 'full-sync-flush-without-backoff',
+    title: 'one ENOSPC in the flush of a full sync stops a group for ten seconds',
+    rule: 'none',
+    test: 'test/unit/replica/groups/common/checkpointer.test.ts',
+    edits: [edit('replica/groups/common/checkpointer', 'MERGE_PAUSE.firstMs + pausedMs, ', '')],
+  },
   {
     name: 'acknowledged-and-overwritten',
     title: 'a follower acknowledges entries to an older leader after a newer one has overwritten them',

@@ -117,3 +117,16 @@ t.test('the writes of a returned disk change the keys as their batches would hav
   });
   t.same(wrong, []);
 });
+
+t.test('a returned write that changes the type of a key restores an unchanged expiry', async (t) => {
+  const group = new Group();
+  const [survivor, lost] = group.members;
+  const atMs = group.nowMs + 60_000;
+  survivor.run('sadd k m', `pexpireat k ${atMs}`);
+  group.heal();
+  lost.run(`set k v pxat ${atMs}`);
+  const late = assertDefined(lateKeysOf(group.batches.slice(-1))[0], 'written');
+  const list = compensatingCommands(survivor.kv.merged, survivor.reader, late);
+  survivor.run({ operations: [], calls: { list, keyBytes: 9, valueBytes: 99, level: FORMAT_LEVEL } });
+  t.same([survivor.read('get k'), survivor.read('pexpiretime k')], ['v', String(atMs)]);
+});

@@ -1,0 +1,70 @@
+import { edit, type Mutant } from '../mutant.js';
+
+/** Each mutant removes a safeguard against lost or repeated writes. A unit test of CI must notice it. */
+export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'move-keys-evicted',
+    title: 'eviction takes the private keys of a MOVE',
+    rule: 'none',
+    test: 'test/unit/replica/groups/evictor.test.ts',
+    edits: [edit('kv/eviction/victims', '!key.startsWith(MOVE_PREFIX) && ', '')],
+  },
+  {
+    name: 'handover-with-pending-writes',
+    title: 'the source of a leaderless move leaves while it has pending writes',
+    rule: 'none',
+    test: 'test/unit/replica/control/system/handover.test.ts',
+    edits: [edit('replica/control/system/handover', 'return writes.pendingWrites === 0 && ', 'return ')],
+  },
+  {
+    name: 'returned-set-loses-expiry',
+    title: 'a SET from a returned disk is written again without its expiry',
+    rule: 'none',
+    test: 'test/unit/kv/merged/repair.test.ts',
+    edits: [edit('commands/merging/late-effects', ", latin1ToBytes('keepttl')", '')],
+  },
+  {
+    name: 'move-overwrites-recreated-key',
+    title: 'MOVE overwrites a key that a client has created meanwhile',
+    rule: 'none',
+    test: 'test/unit/api/resp/commands/move.test.ts',
+    edits: [edit('api/resp/across/move-record', '[present(this.value), absent(key)]', '[present(this.value)]')],
+  },
+  {
+    name: 'importer-repeats-commands',
+    title: 'a resumed importer repeats the commands that a partition has applied',
+    rule: 'none',
+    test: 'test/unit/cli/follow-lane.test.ts',
+    edits: [edit('cli/transfer/follow/lane', 'origin === undefined || !this.hasApplied(origin)', 'true')],
+  },
+  {
+    name: 'expiry-stays-held',
+    title: 'the importer leaves the expiries of keys held at its end',
+    rule: 'none',
+    test: 'test/unit/cli/held-expiries.test.ts',
+    edits: [edit('cli/transfer/follow/held-expiries', 'await moveHold(database, untilMs, -Infinity);', '')],
+  },
+  {
+    name: 'retired-beside-one-copy',
+    title: 'one remaining copy of three permits retiring a disk',
+    rule: 'none',
+    test: 'test/unit/replica/control/repair/only-copies.test.ts',
+    edits: [edit('replica/control/repair/only-copies', 'Math.ceil(holders / 2)', 'Math.floor(holders / 2)')],
+  },
+  {
+    name: 'settled-despite-abandoned-origin',
+    title: 'a barrier passes while batches of an abandoned origin may be in flight',
+    rule: 'none',
+    test: 'test/unit/replica/groups/leaderless/settler-barrier.test.ts',
+    edits: [
+      edit('replica/groups/leaderless/settler', 'seq === 0 || writers.has(origin) || core.isRetired(origin)', 'true'),
+    ],
+  },
+  {
+    name: 'returned-type-loses-expiry',
+    title: 'a key whose type a returned disk has changed is written again without its expiry',
+    rule: 'none',
+    test: 'test/unit/kv/merged/repair.test.ts',
+    edits: [edit('commands/merging/late-effects', 'kept?.expiresAtMs', 'before?.expiresAtMs')],
+  },
+];
