@@ -190,12 +190,21 @@ t.test('the pages and anchors that source, configs and other pages cite exist', 
   t.same(broken, []);
 });
 
+function wordsOf(page: string): number {
+  return readFileSync(join(root, page), 'utf8').trim().split(/\s+/).length;
+}
+
+t.test('the page of benchmarks stays short', async (t) => {
+  const words = wordsOf('bench/README.md');
+  t.ok(words <= 3000, `it has ${words} words, of at most 3,000`);
+});
+
 t.test('the manual stays short, and its index lists every page', async (t) => {
   const generated = ['docs/configuration.md', 'docs/errors.md', 'docs/metrics.md'];
   const index = prose('docs/README.md');
   let total = 0;
   for (const page of pages.filter((path) => path.startsWith('docs/'))) {
-    const words = readFileSync(join(root, page), 'utf8').trim().split(/\s+/).length;
+    const words = wordsOf(page);
     total += words;
     if (!generated.includes(page)) t.ok(words <= 2500, `${page} has ${words} words, of at most 2,500`);
     if (page !== 'docs/README.md') t.ok(index.includes(`(${relative('docs', page)})`), `the index lists ${page}`);

@@ -8,7 +8,7 @@ import { formatRows, type Rates, type Row } from './output.js';
 export const PICTURE = 'docs/images/performance.svg';
 const BLOCK = /(<!-- figures: (.+?) -->\n)[^]*?(<!-- end -->)/g;
 /** The blocks that are derived from the results of others. */
-const DERIVED = new Set(['run', 'agreement', 'headline']);
+const DERIVED = new Set(['run', 'headline']);
 
 export interface Result {
   readonly stdout: string;
@@ -27,6 +27,8 @@ export interface Figures {
   /** The new content of each block that the run covers. */
   readonly contents: ReadonlyMap<string, string>;
   readonly picture: string;
+  /** All tables of the run, including those that no page has. */
+  readonly report: string;
   /** The equal workloads whose rates disagree. */
   readonly differing: readonly string[];
 }
@@ -46,6 +48,13 @@ export function commandsOf(page: string): string[] {
   return [...page.matchAll(BLOCK)].map(([, , command = '']) => command).filter((command) => !DERIVED.has(command));
 }
 
+/** The commands in the page's list of other benchmarks. */
+export function otherCommandsOf(page: string): string[] {
+  return [...page.matchAll(/^- `node dist\/bench\/macro\/(.+?)\.js(.*?)`/gm)].map(
+    ([, program, args]) => `${program}${args}`,
+  );
+}
+
 /** The lines of JSON that `print` puts after each table. */
 function documentsOf({ stdout }: Result): { readonly rows?: readonly Row[]; readonly rates?: Rates }[] {
   return (stdout.match(/^\{.*\}$/gm) ?? []).map((line) => JSON.parse(line) as object);
@@ -57,10 +66,10 @@ function contentOf(command: string, { disturbance, stdout }: Result, commit: str
   return [`\`node ${wordsOf(command).join(' ')}\` at commit \`${commit}\`.${mark}\n`, ...tablesOf(stdout)].join('\n');
 }
 
-/** A run has results for all commands, or only for those of the headline; `run` and `agreement` describe full runs. */
 export function figuresOf({ commit, date, machine, results }: Run): Figures {
   const all = [...results];
   const contents = new Map(all.map(([command, result]) => [command, contentOf(command, result, commit)]));
+  const tables = [...contents.values()];
   const origin = `commit \`${commit}\` on ${date}: ${machine}`;
   const quoted = all.flatMap(([command, result]) => (isHeadline(command) ? documentsOf(result) : []));
   const rows = quoted.flatMap((document) => document.rows ?? []);
@@ -72,11 +81,10 @@ export function figuresOf({ commit, date, machine, results }: Run): Figures {
       documentsOf(result).flatMap(({ rates }) => (rates === undefined ? [] : [{ program: programOf(command), rates }])),
     ),
   );
-  if (others.length > 0) {
-    contents.set('run', `Each table names the commit that it measured. The last full run measured ${origin}.\n`);
-    contents.set('agreement', `At commit \`${commit}\`.\n\n${formatRows(agreement.rows)}`);
-  }
-  return { contents, picture: pictureOf(rows, `Commit ${commit}; ${machine}`), differing: agreement.differing };
+  const run = `All figures are from one run of ${origin}.\n`;
+  contents.set('run', run);
+  const report = [run, ...tables, ...(agreement.rows.length > 0 ? [formatRows(agreement.rows)] : [])].join('\n');
+  return { contents, report, picture: pictureOf(rows, `Commit ${commit}; ${machine}`), differing: agreement.differing };
 }
 
 /** Replaces the blocks that have new content, and keeps the others. */

@@ -1,7 +1,7 @@
 // Runs the benchmarks that bench/README.md names in its `<!-- figures: program arguments -->` blocks, one after another,
-// and replaces the content of each block with the command and the tables that it printed. Then it writes the blocks
-// `run` and `agreement`, and the table and picture of the project's README. Exits with 1 if equal workloads disagree.
-// `--headline` measures and rewrites only what that README quotes.
+// and replaces the content of each block with the command and the tables that it printed. Then it writes the block
+// `run`, and the table and picture of the project's README. `--all` also runs the page's other benchmarks, whose tables go
+// only into the report in .out/figures/. Exits with 1 if equal workloads disagree.
 //
 // Results are kept per commit in .out/figures/, so a second call measures only the missing programs and those that it
 // names. The pages are written once every chosen block has a result.
@@ -18,7 +18,7 @@ import {
   commandsOf,
   figuresOf,
   fillBlocks,
-  isHeadline,
+  otherCommandsOf,
   PICTURE,
   programOf,
   tablesOf,
@@ -28,7 +28,7 @@ import {
 import { OUTPUT } from './engine-load.js';
 import { userUs } from './processes.js';
 
-const named = checkUsage('[--headline] [programs such as peers/main or idle …]');
+const named = checkUsage('[--all] [programs such as peers/main or idle …]');
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const PAGES = ['bench/README.md', 'README.md'];
@@ -60,10 +60,10 @@ const file = join(OUTPUT, 'figures', `${commit}.json`);
 mkdirSync(join(OUTPUT, 'figures'), { recursive: true });
 const results = new Map(existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as [string, Result][]) : []);
 
-const all = commandsOf(readFileSync(join(ROOT, 'bench/README.md'), 'utf8'));
-const commands = hasFlag('headline') ? all.filter(isHeadline) : all;
+const listing = readFileSync(join(ROOT, 'bench/README.md'), 'utf8');
+const commands = [...commandsOf(listing), ...(hasFlag('all') ? otherCommandsOf(listing) : [])];
 const unknown = named.find((program) => !commands.some((command) => programOf(command) === program));
-if (unknown !== undefined) throw new Error(`No block runs ${unknown}`);
+if (unknown !== undefined) throw new Error(`No chosen command runs ${unknown}; --all adds the other benchmarks`);
 const failed: string[] = [];
 for (const command of commands) {
   if (results.has(command) && !named.includes(programOf(command))) continue;
@@ -75,7 +75,7 @@ if (failed.length > 0)
   throw new Error(`No page was written, because these failed: ${failed.join('; ')}. Call again to repeat only those.`);
 
 const { cores, cpu, date, memoryGiB, node } = describeMachine();
-const { contents, differing, picture } = figuresOf({
+const { contents, differing, picture, report } = figuresOf({
   commit,
   date: date.slice(0, 10),
   machine: `${cpu}, ${cores} cores, ${memoryGiB} GiB, Node ${node}`,
@@ -84,6 +84,7 @@ const { contents, differing, picture } = figuresOf({
 for (const page of PAGES.map((name) => join(ROOT, name)))
   writeFileSync(page, fillBlocks(readFileSync(page, 'utf8'), contents));
 writeFileSync(join(ROOT, PICTURE), picture);
+writeFileSync(join(OUTPUT, 'figures', `${commit}.md`), report);
 spawnSync(join(ROOT, 'node_modules/.bin/oxfmt'), PAGES, { cwd: ROOT, stdio: 'ignore' });
 if (differing.length > 0) {
   process.stderr.write(`These workloads differ by more than their spreads: ${differing.join('; ')}\n`);

@@ -1,7 +1,14 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { agreementOf } from '../../../bench/macro/agreement.js';
-import { commandsOf, figuresOf, fillBlocks, isHeadline, type Figures } from '../../../bench/macro/blocks.js';
+import {
+  commandsOf,
+  figuresOf,
+  fillBlocks,
+  isHeadline,
+  otherCommandsOf,
+  type Figures,
+} from '../../../bench/macro/blocks.js';
 import { headlineOf } from '../../../bench/macro/headline.js';
 import { formatRows, type Row } from '../../../bench/macro/output.js';
 import { chosenLoads } from '../../../bench/macro/peers/loads.js';
@@ -85,20 +92,14 @@ function figuresAt(commit: string, commands: readonly string[]): Figures {
   return figuresOf({ commit, date: '2026-01-02', machine: 'a machine', results: new Map(results) });
 }
 
-t.test('a run of the headline rewrites only its blocks, and every block names its own commit', async (t) => {
-  const page = pageOf('bench/README.md');
-  const commands = commandsOf(page);
-  const quoted = commands.filter(isHeadline);
-  t.equal(quoted.length, 2);
-  const full = fillBlocks(page, figuresAt('aaaaaaaa', commands).contents);
-  const mixed = fillBlocks(full, figuresAt('bbbbbbbb', quoted).contents);
-  const blocks = [...mixed.matchAll(/<!-- figures: (.+) -->\n\n.*commit `(\w+)`/g)];
-  t.equal(blocks.length, commands.length + 2, 'with `run` and `agreement`');
-  t.same(
-    blocks.flatMap(([, command, commit]) => (commit === 'aaaaaaaa' ? [] : command)),
-    quoted,
-  );
-  t.equal(mixed.replaceAll('bbbbbbbb', 'aaaaaaaa'), full);
+t.test('the pages have the figures of one commit, and other benchmarks go only into the report', async (t) => {
+  const pages = pageOf('bench/README.md') + pageOf('README.md');
+  const commitsOf = (text: string): string[] => [...new Set(text.match(/(?<=commit `)\w+/g))];
+  t.equal(commitsOf(pages).length, 1);
+  const { contents, report } = figuresAt('aaaaaaaa', [...commandsOf(pages), ...otherCommandsOf(pages)]);
+  t.same(commitsOf(fillBlocks(pages, contents)), ['aaaaaaaa']);
+  t.equal(fillBlocks(pages, contents), fillBlocks(pages, figuresAt('aaaaaaaa', commandsOf(pages)).contents));
+  t.match(report, /failover\.js 20` at commit `aaaaaaaa`\.\n\n\| work/);
 });
 
 t.test(
