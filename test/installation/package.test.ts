@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import t from 'tap';
 import { projectRoot } from '../fixtures/project-root.js';
 import { testDirectory } from '../fixtures/test-directory.js';
@@ -81,6 +81,13 @@ t.test('the package holds what a server needs, and nothing else', async (t) => {
     'README.md',
   ]) {
     t.ok(paths.includes(path), path);
+  }
+  for (const page of paths.filter((path) => /^(docs\/.*|README)\.md$/.test(path))) {
+    const links = readFileSync(join(root, page), 'utf8').match(/(?<=\]\()(?!https?:)[\w./-]+(?=[#)])/g) ?? [];
+    const omitted = links.filter(
+      (link) => !paths.some((path) => `${path}/`.startsWith(join(dirname(page), link, '/'))),
+    );
+    t.same(omitted, [], `the package has the files that ${page} links to`);
   }
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { dependencies: object };
   const code = paths.filter((path) => path.endsWith('js')).map((path) => readFileSync(join(root, path), 'utf8'));
