@@ -1,5 +1,6 @@
 /** A cluster of release c9509517 is upgraded replica by replica, with a topology that switches its keyspaces to `merge`. */
 import t from 'tap';
+import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
 import { eventually } from '../cluster/eventually.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { untilReplies } from '../fixtures/merging-cluster.js';
@@ -63,7 +64,7 @@ t.test('then they merge, with their data', async (t) => {
 t.test('the older release refuses the directory, and leaves it intact', async (t) => {
   await cluster.drain('n3');
   await t.rejects(cluster.start('n3', { cli: RELEASED_CLI }));
-  t.match(cluster.process('n3').stderr, /feature level 4/);
+  t.match(cluster.process('n3').stderr, new RegExp(`feature level ${SUPPORTED_LEVEL}`));
   await cluster.start('n3', { cli: CURRENT_CLI, settings: { keyspaces } });
   await untilReplies(await talkTo(t, cluster, 'n3'), { 'GET old': '13' });
 });

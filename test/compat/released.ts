@@ -158,6 +158,10 @@ function hasLmdb({ release }: Released): boolean {
   return RELEASES.indexOf(release) < RELEASES.indexOf('01c1362b');
 }
 
+function lacksLongKeys({ release }: Released): boolean {
+  return RELEASES.indexOf(release) < RELEASES.indexOf('8d7ca481');
+}
+
 /** Enough for a checkpoint of each keyspace. */
 const WRITES = 100;
 
@@ -276,7 +280,7 @@ TESTS.set('a cluster is upgraded replica by replica while it takes writes', asyn
     await load.until(load.least + WRITES / 10);
     await honoursSessions(t, cluster, sessions);
     await honoursSessions(t, cluster, await sessionsAt(cluster.url(id)));
-    if (id === cluster.ids[0]) await refusesLongKeys(t, cluster.url(id));
+    if (id === cluster.ids[0] && lacksLongKeys(from)) await refusesLongKeys(t, cluster.url(id));
     if (id === cluster.ids.at(-1) || from.release !== RELEASES[0]) continue;
     const early = await createUser(cluster.url(id));
     t.has(early, { status: 503, code: 'not_enough_replicas' }, 'replicas of the first release would ask for no user');

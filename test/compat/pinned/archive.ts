@@ -1,11 +1,16 @@
 /** The files that a release has written, in one compressed file. */
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import { projectRoot } from '../../fixtures/project-root.js';
 
 const DIRECTORY = join(projectRoot(), 'test/compat/pinned');
 const EXTENSION = '.files.br';
+
+/** Copies data directories without their lock files and disk reserves. */
+export function copyData(from: string, to: string): void {
+  cpSync(from, to, { recursive: true, filter: (path) => !/LOCK|RESERVE/.test(basename(path)) });
+}
 
 /** Packs the files below `folder`: a line of JSON with their names and sizes, and then their bytes. Returns the path. */
 export function writeArchive(release: string, folder: string): string {

@@ -17,7 +17,7 @@ export const SETTINGS = {
 };
 
 /** In the year 2200, so that the content does not depend on the day of a test. */
-const FAR_MS = 7_258_118_400_000;
+export const FAR_MS = 7_258_118_400_000;
 /** The undeclared database that the requests create. */
 const DATABASE = 9;
 const LIBRARY = "#!lua name=lib\nredis.register_function('bump', function(k) return redis.call('INCRBY', k[1], 5) end)";
@@ -74,7 +74,7 @@ const SETUP: readonly Words[] = [
 ];
 
 /** Sends the commands one by one, so that each has its own entry. */
-async function converse(cluster: TestCluster, id: string, commands: readonly Words[]): Promise<string[]> {
+export async function converse(cluster: TestCluster, id: string, commands: readonly Words[]): Promise<string[]> {
   const client = await RawClient.open(cluster.replica(id).redisPort);
   const replies: string[] = [];
   for (const words of commands) {

@@ -4,6 +4,7 @@
  */
 import { logIndex, term, type GroupId, type Revision } from '../../../src/base/brand.js';
 import type { CommandResult } from '../../../src/kv/types.js';
+import { RETRANSMIT } from '../../../src/replica/groups/ordered/snapshot-probes.js';
 import { ROUTE } from '../../unit/wire/arbitraries.js';
 import type { Modules } from './modules.js';
 
@@ -31,7 +32,7 @@ const nonce = Uint8Array.from({ length: 16 }, (_, at) => at);
 const [folder, retired] = ['0123456789abcdef'.repeat(2), 'fedcba9876543210'.repeat(2)];
 const tail = { lastIndex: 90, lastTerm: 66, commit: 70, writeQuorum: 2, quorums: [], forcedTerm: 65, isFloor: true };
 
-/** The fields of each message, and the group that its envelope names. */
+/** The fields of each message, and the group that its envelope names. A name begins with the type of the message. */
 const MESSAGES: Readonly<Record<string, readonly [fields: object, group?: string]>> = {
   diskReport: [{ writeBytes: 7, drainBytes: 8, deleteBytes: 2 ** 35, isLagging: false, isCongested: false }, '~disk/0'],
   incarnations: [
@@ -59,13 +60,25 @@ const MESSAGES: Readonly<Record<string, readonly [fields: object, group?: string
   replayResponse: [{ index: 300, term: 7, results: payload }],
   heartbeatResponse: [{ term: 7, readRound: 9, promisesLease: true }],
   promiseResponse: [{ term: 194, ask: false, granted: true, tail }],
+  'heartbeatResponse with the length of its promise': [{ term: 7, readRound: 9, promiseMs: 1500 }],
+  keyUses: [{ hashes: nonce }],
+  'rebuildRequest of a survey': [{ id: 7, lastIndex: 300, isSurvey: true }],
+  'rebuildRequest about a replica': [{ id: 7, lastIndex: 300, about: 'n3' }],
+  'rebuildResponse to a survey': [
+    { id: 7, ballot: 9, index: 300, term: 8, founders: payload, vector: [], bytes: 2 ** 35, loneWrites: 'feed/0' },
+  ],
+  'snapshotChunk as a probe': [
+    { term: 7, streamId: 8, index: 300, indexTerm: 6, sequence: 9, last: false, data: Buffer.alloc(0) },
+  ],
+  'snapshotChunkResponse that asks for a retransmission': [{ term: 7, streamId: 8, sequence: RETRANSMIT, ok: false }],
 };
 
-function envelopeSamples([type, [fields, group = GROUP]]: [string, (typeof MESSAGES)[string]]): Sample[] {
+function envelopeSamples([title, [fields, group = GROUP]]: [string, (typeof MESSAGES)[string]]): Sample[] {
+  const [type] = title.split(' ');
   const flags = Object.entries(fields).flatMap(([name, value]) => (value === false ? name : []));
   return ['', ...flags].map((flag) =>
     sample(
-      `${type} ${flag}`.trim(),
+      `${title} ${flag}`.trim(),
       [{ group, message: { type, ...ROUTE, ...fields, ...(flag !== '' && { [flag]: true }) } }],
       ({ codec }, envelopes) => Buffer.concat(codec.encodeFrames(envelopes as never).buffers),
       ({ codec }, bytes) => codec.decodeFrame(bytes.subarray(FRAME_HEAD_BYTES), ROUTE).envelopes,
@@ -92,6 +105,19 @@ const LINK_SAMPLES: readonly Sample[] = [
   sample(
     'Hello',
     { ...peer, versions: { min: 4, max: 9 }, to: 'n2', nonce },
+    ({ handshake }, hello) => handshake.encodeHello(hello),
+    ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
+  ),
+  sample(
+    'Hello with engines and the directory of the recipient',
+    {
+      ...peer,
+      versions: { min: 4, max: 10 },
+      to: 'n2',
+      nonce,
+      toFolder: retired,
+      layouts: [{ nameHash: 77, partitions: 8, hashSeed: 9, protocol: 1 }],
+    },
     ({ handshake }, hello) => handshake.encodeHello(hello),
     ({ handshake }, bytes) => handshake.decodeHello(bytes.subarray(FRAME_HEAD_BYTES)),
   ),
@@ -126,6 +152,12 @@ const BODY_SAMPLES: readonly Sample[] = [
       const { commands = [], ticket } = request.decodeRequest(bytes) ?? {};
       return { ticket, commands: commands.map(({ command, precedesRead }) => ({ precedesRead, ...command })) };
     },
+  ),
+  sample(
+    'ClientWrite that ignores the bound of a cache',
+    { kind: 'write', batch: payload, countsMembers: false, options: { ignoresBound: true } } as const,
+    ({ forwarded }, write) => forwarded.encodeRequest(write),
+    ({ forwarded }, bytes) => forwarded.decodeRequest(bytes),
   ),
   sample(
     'ClientRead',
