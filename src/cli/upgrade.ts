@@ -24,6 +24,7 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
     'Replicas of 0.1 to 0.4 work together with 0.5.',
     'Make a backup first. A replica can go back to 0.4 only until the last one has started with 0.5: then the cluster rises to feature level 4, and 0.4 can neither open its data directories nor connect.',
     'From feature level 4 keys may have 64 KiB, unless the topology sets limits.keyBytes.',
+    'From feature level 4 a script passes the number 0.1 to a command as 0.1, not as 0.10000000000000001. If scripts use such numbers as keys, fields or members, skip 0.5, and add redis: { luaNumberFormat: 17-digits } to the topology of each replica as you upgrade it.',
   ],
   '0.6.0': [
     'Replicas of 0.1 to 0.5 work together with 0.6.',

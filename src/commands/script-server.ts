@@ -117,6 +117,10 @@ export class ScriptCommands implements ScriptServer {
     return this.#tx.level < REDIS_7_4_LEVEL;
   }
 
+  get uses17Digits(): boolean {
+    return this.isRedis70 || this.#caller.uses17Digits === true;
+  }
+
   get nowMs(): number {
     return this.#tx.nowMs;
   }

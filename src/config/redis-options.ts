@@ -1,7 +1,9 @@
 /** The options that give Redis settings their initial values. */
 import type { OptionSpec } from './option.js';
-import type { RedisConfig } from './topology.js';
+import type { LuaNumberFormat, RedisConfig } from './topology.js';
 import { EVICTION_POLICIES } from '../base/eviction.js';
+
+export const LUA_NUMBER_FORMATS: readonly LuaNumberFormat[] = ['shortest', '17-digits'];
 
 const COUNT = { scope: 'redis', type: 'integer', min: 0, max: 10 ** 15 - 1 } as const;
 
@@ -48,6 +50,19 @@ const SETTINGS: readonly RedisOption[] = [
       choices: EVICTION_POLICIES,
       defaultDoc: '`"noeviction"`',
       doc: '`maxmemory-policy`: the eviction policy of every raft and semisync keyspace without the option `eviction`.',
+    },
+  ],
+  [
+    'lua-number-format',
+    {
+      path: 'redis.luaNumberFormat',
+      scope: 'redis',
+      type: 'choice',
+      choices: LUA_NUMBER_FORMATS,
+      defaultDoc: '`"shortest"`',
+      doc:
+        '`lua-number-format`, which Redis lacks: the text of the numbers that a script passes to commands, and of the scores ' +
+        'that it reads. `shortest` gives `0.1`, like Redis 7.4. `17-digits` gives `0.10000000000000001`, like Redis 7.0 and Kvorum up to 0.4.',
     },
   ],
   [

@@ -287,12 +287,15 @@ export interface ApiConfig {
   readonly redisStandalone: boolean;
 }
 
+export type LuaNumberFormat = 'shortest' | '17-digits';
+
 /** The initial values of Redis settings (redis-options.ts); null where the topology gives none. */
 export interface RedisConfig {
   readonly notifyKeyspaceEvents: string | null;
   readonly maxmemoryBytes: number | null;
   readonly maxmemoryPolicy: EvictionPolicy | null;
   readonly slowlogLogSlowerThanMicros: number | null;
+  readonly luaNumberFormat: LuaNumberFormat | null;
   readonly slowlogMaxLen: number | null;
   readonly latencyMonitorThresholdMs: number | null;
   readonly hashMaxListpackEntries: number | null;

@@ -263,6 +263,7 @@ function callSize({ args, name, script }: CallRequest): number {
   let size = fieldSize(name.length);
   for (const { length } of args) size += fieldSize(length);
   if (script === undefined) return size;
+  if (script.caller.uses17Digits) size += 2;
   const { target } = script;
   if (target !== undefined) size += fieldSize(target.name.length) + 1 + varintSize(target.revision);
   return size + fieldSize(script.sha.length) + fieldSize(encodeScriptCaller(script.caller).length);
@@ -284,6 +285,7 @@ function writeCall(writer: ByteWriter, call: CallRequest, onProgress?: () => voi
   if (script === undefined) return;
   writeText(writer, CALL.sha, script.sha);
   writeText(writer, CALL.caller, encodeScriptCaller(script.caller));
+  if (script.caller.uses17Digits) writer.head(CALL.longDigits, 1);
   if (script.target === undefined) return;
   writeText(writer, CALL.function, script.target.name);
   writer.head(CALL.revision, script.target.revision);

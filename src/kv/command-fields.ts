@@ -25,7 +25,15 @@ export const COMMAND = {
 } as const;
 export const REQUEST = { ticket: 0x08, skipped: 0x10, readsAt: 0x18 } as const;
 export const RECEIPT = { ticket: 0x08, offset: 0x10, isLast: 0x18, answers: 0x22 } as const;
-export const CALL = { name: 0x0a, arguments: 0x12, sha: 0x1a, caller: 0x22, function: 0x2a, revision: 0x30 } as const;
+export const CALL = {
+  name: 0x0a,
+  arguments: 0x12,
+  sha: 0x1a,
+  caller: 0x22,
+  function: 0x2a,
+  revision: 0x30,
+  longDigits: 0x38,
+} as const;
 export const GUARD = { key: 0x0a, condition: 0x12 } as const;
 export const SESSION = { clientId: 0x0a, seq: 0x10 } as const;
 export const OPERATION = {

@@ -14,18 +14,25 @@ export interface ScriptCaller {
   readonly database: number;
   /** The client's rights; null if they are unrestricted. */
   readonly rights: ScriptRights | null;
+  /** Set under `lua-number-format 17-digits`. It travels in a field of its own, which releases before 0.6 skip. */
+  readonly uses17Digits?: true;
 }
 
 export const DEFAULT_CALLER: ScriptCaller = { database: 0, rights: null };
 
-/** The caller as a field of a forwarded request; empty for DEFAULT_CALLER. */
+/** The caller's database and rights as a field of a forwarded request; empty for DEFAULT_CALLER. */
 export function encodeScriptCaller({ database, rights }: ScriptCaller): string {
   if (rights === null) return database === 0 ? '' : JSON.stringify([database]);
   return JSON.stringify([database, rights.write, rights.publish, rights.subscribe]);
 }
 
 /** Decodes the output of `encodeScriptCaller`; null if the text is malformed. */
-export function decodeScriptCaller(text: string): ScriptCaller | null {
+export function decodeScriptCaller(text: string, uses17Digits = false): ScriptCaller | null {
+  const caller = parseCaller(text);
+  return caller !== null && uses17Digits ? { ...caller, uses17Digits } : caller;
+}
+
+function parseCaller(text: string): ScriptCaller | null {
   if (text === '') return DEFAULT_CALLER;
   let fields: unknown;
   try {

@@ -20,8 +20,10 @@ export interface ScriptServer extends SeedSource {
   readonly hasTypedReplies?: boolean;
   /** True if a script does not get `server`, Valkey's name for the library `redis`. */
   readonly lacksAlias?: boolean;
-  /** True if scripts behave as in Redis 7.0: they lack `os`, and pass numbers with 17 digits. */
+  /** True if scripts lack `os`, as in Redis 7.0. */
   readonly isRedis70?: boolean;
+  /** True if the numbers that scripts pass to commands, and the scores that they read, are formatted as `%.17g`. */
+  readonly uses17Digits?: boolean;
   /** Makes write commands fail. Called before a script with the flag `no-writes` starts. */
   forbidWrites(): void;
   call(name: string, args: readonly Uint8Array[]): Reply;
@@ -90,7 +92,7 @@ export class RedisLibrary {
   bind(server: ScriptServer | null): void {
     this.#server = server;
     this.#version = 2;
-    this.#values.formatDouble = server?.isRedis70 === true ? format17Digits : formatShortest;
+    this.#values.formatDouble = server?.uses17Digits === true ? format17Digits : formatShortest;
   }
 
   push(state: LuaState): void {
@@ -161,7 +163,7 @@ export class RedisLibrary {
         const value = lua.numberAt(l, index);
         lua.charge(formattingSteps(value, 17));
         // Redis 7.4 passes a whole number as an integer, which has no negative zero.
-        const isZero = value === 0 && this.#server?.isRedis70 !== true;
+        const isZero = value === 0 && this.#server?.uses17Digits !== true;
         args.push(latin1ToBytes(isZero ? '0' : this.#values.formatDouble(value)));
       }
     }

@@ -80,6 +80,7 @@ export const LONG_FILES: readonly string[] = [
   'compat/collections',
   'compat/databases',
   'compat/merging',
+  'compat/number-format',
   'compat/replay',
   'compat/scripts',
   'compat/sorted-sets',

@@ -3,6 +3,7 @@ import { ReadTransaction } from '../../commands/read.js';
 import { CommandFailure, contained } from '../../kv/containment.js';
 import type { Item, KeyString, KvReader } from '../../kv/types.js';
 import type { EvictionPolicy } from '../../base/eviction.js';
+import type { LuaNumberFormat } from '../../config/topology.js';
 
 /** Classes of keyspace events, in the order in which Redis shows them. `A` stands for all up to `d`. */
 const EVENT_CLASSES = 'g$lshzxetd';
@@ -42,6 +43,7 @@ export class Settings {
   /** The memory cap for `denyoom` commands. 0 disables it, and null means that it was never set. */
   maxMemoryBytes: number | null = null;
   maxMemoryPolicy: EvictionPolicy = 'noeviction';
+  luaNumberFormat: LuaNumberFormat = 'shortest';
   /** The values of Redis tuning parameters. Only OBJECT ENCODING reads some of them. */
   readonly tuning = new Map<string, string>();
 

@@ -5,14 +5,11 @@ import { stringOf } from '../../../commands/arguments.js';
 import { boundCall } from '../../../commands/function-calls.js';
 import { NO_LIBRARIES, type FoundFunction, type Libraries } from '../../../commands/libraries.js';
 import type { LibraryCompiler } from '../../../commands/library-compiler.js';
-import { scriptCallerOf } from '../../../commands/script-caller.js';
 import { isFunctionCall, refusedScript } from '../../../commands/scripts.js';
 import { FUNCTIONS_LEVEL } from '../../../kv/feature-level.js';
-import type { ScriptCaller } from '../../../kv/script-caller.js';
 import type { CallRequest } from '../../../kv/types.js';
 import { FUNCTION_NOT_FOUND, NOT_READ_ONLY } from '../../../lua/function-runtime.js';
 import { scriptsFailure } from '../../../lua/index.js';
-import { merges } from '../../../replica/capabilities.js';
 import { currentConsistency } from '../../../replica/routing/supply.js';
 import { needsCalls } from '../../leaderless.js';
 import { keyspaceOf, levelOf, type Client } from '../client.js';
@@ -25,7 +22,7 @@ import type { Queued, Transaction } from '../transaction.js';
 import { awaitLevel, refusalBelowLevel } from './availability.js';
 import type { RespCommand } from './command.js';
 import { changeLibraries, FunctionRequest } from './functions.js';
-import { reading, running } from './scripts.js';
+import { callerOf, isSystemCurrent, reading, running } from './scripts.js';
 
 /** The size up to which a library always travels with its calls, as a script does, so that no leader can lack it. */
 const CARRIED_BYTES_MAX = 4096;
@@ -43,19 +40,15 @@ function find(libraries: Libraries, name: Uint8Array | undefined): FoundFunction
   return name === undefined || name.length > LIMITS.functionNameBytes ? undefined : libraries.find(stringOf(name));
 }
 
-function callerOf(client: Client): ScriptCaller {
-  return scriptCallerOf(client.principal, keyspaceOf(client).name, client.database);
-}
-
 /** Catches up with the system group if the function is unknown here, or may have been changed. */
 function before(client: Client, request: Request): Promise<void> | null {
   if (levelOf(client) < FUNCTIONS_LEVEL) return awaitLevel(client, FUNCTIONS_LEVEL);
   const { system } = client.server.router;
   if (system === undefined) return null;
   const control = system.functions;
-  // A merging keyspace takes writes while its replica is cut off, so it does not wait for an election.
-  const isCurrent = control.isCaughtUp || (merges(keyspaceOf(client)) && system.group.leader() === null);
-  return isCurrent && find(control.known, request.bytes(1)) !== undefined ? null : control.catchUp();
+  return isSystemCurrent(client, system) && find(control.known, request.bytes(1)) !== undefined
+    ? null
+    : control.catchUp();
 }
 
 function unavailable(client: Client, name: string): Refusal | null {

@@ -18,7 +18,8 @@ import {
   type Argument,
   type KeyAccess,
 } from '../../../commands/syntax.js';
-import { DEFAULT_CALLER } from '../../../kv/script-caller.js';
+import { DEFAULT_CALLER, type ScriptCaller } from '../../../kv/script-caller.js';
+import type { SystemControl } from '../../../replica/system-control.js';
 import type { CallRequest } from '../../../kv/types.js';
 import { scriptCache, scriptsFailure, type Script } from '../../../lua/index.js';
 import { sha1 } from '../../../lua/redis-helpers.js';
@@ -76,6 +77,23 @@ export function scriptHead(name: string, request: Request): CallRequest & { read
   return { name: name.endsWith('_ro') ? 'eval_ro' : 'eval', args, script: { sha: script.sha, caller: DEFAULT_CALLER } };
 }
 
+export function callerOf(client: Client): ScriptCaller {
+  const caller = scriptCallerOf(client.principal, keyspaceOf(client).name, client.database);
+  return client.server.settings.luaNumberFormat === '17-digits' ? { ...caller, uses17Digits: true } : caller;
+}
+
+/** Whether a script may rely on this replica's copy of the libraries and settings. */
+export function isSystemCurrent(client: Client, { functions, group }: SystemControl): boolean {
+  // A merging keyspace takes writes while its replica is cut off, so it does not wait for an election.
+  return functions.isCaughtUp || (merges(keyspaceOf(client)) && group.leader() === null);
+}
+
+/** Catches up with the system group: a replica that has just started may lack the stored `lua-number-format`. */
+function awaitSettings(client: Client): Promise<void> | null {
+  const { system } = client.server.router;
+  return system?.settings.isEnabled !== true || isSystemCurrent(client, system) ? null : system.functions.catchUp();
+}
+
 /** Gives the scripts among `calls` the database and the current rights of the client. */
 export function withCaller(calls: readonly CallRequest[], client: Client): readonly CallRequest[] {
   if (calls.every(({ script }) => script === undefined)) return calls;
@@ -83,7 +101,7 @@ export function withCaller(calls: readonly CallRequest[], client: Client): reado
 }
 
 function calledBy(call: CallRequest, client: Client): CallRequest {
-  const caller = scriptCallerOf(client.principal, keyspaceOf(client).name, client.database);
+  const caller = callerOf(client);
   const { script } = call;
   return script === undefined || script.caller === caller ? call : { ...call, script: { ...script, caller } };
 }
@@ -103,6 +121,11 @@ function fetchScript(client: Client, request: Request): Promise<void> | null {
   const loaded = scriptCache.get(sha) === undefined ? loadedScripts(client) : null;
   if (loaded === null || loaded.fetch(sha.toLowerCase())) return null;
   return loaded.find([sha.toLowerCase()]);
+}
+
+function beforeEvalSha(client: Client, request: Request): Promise<void> | null {
+  const fetched = fetchScript(client, request);
+  return awaitSettings(client)?.then(() => fetched ?? undefined) ?? fetched;
 }
 
 /** The arguments of a SCRIPT EXISTS. */
@@ -333,10 +356,10 @@ function planScript(request: Request, client: Client): WritePlan | Refusal {
 }
 
 export const SCRIPT_COMMANDS: readonly RespCommand[] = [
-  running('eval', '2.6.0', 'Execute a Lua script server side'),
-  { ...running('evalsha', '2.6.0', 'Execute a Lua script server side'), before: fetchScript },
-  reading('eval_ro', 'Execute a read-only Lua script server side'),
-  { ...reading('evalsha_ro', 'Execute a read-only Lua script server side'), before: fetchScript },
+  { ...running('eval', '2.6.0', 'Execute a Lua script server side'), before: awaitSettings },
+  { ...running('evalsha', '2.6.0', 'Execute a Lua script server side'), before: beforeEvalSha },
+  { ...reading('eval_ro', 'Execute a read-only Lua script server side'), before: awaitSettings },
+  { ...reading('evalsha_ro', 'Execute a read-only Lua script server side'), before: beforeEvalSha },
   {
     ...SCRIPT,
     takes: 'write',

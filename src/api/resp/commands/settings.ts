@@ -7,7 +7,7 @@ import { redisAddress } from '../redis-address.js';
 import { eventFlags, shownFlags, type Settings } from '../settings.js';
 import { masterFollowed, roleOf } from './handshake.js';
 import { EVICTION_POLICIES, policyNamed } from '../../../base/eviction.js';
-import { memoryOf } from '../../../config/redis-options.js';
+import { LUA_NUMBER_FORMATS, memoryOf } from '../../../config/redis-options.js';
 import { EVICTION_LEVEL } from '../../../kv/feature-level.js';
 import { possibleLevelOf } from './availability.js';
 
@@ -180,6 +180,17 @@ const MAX_MEMORY_POLICY: Setting = {
   },
 };
 
+const LUA_NUMBER_FORMAT: Setting = {
+  name: 'lua-number-format',
+  value: ({ server }) => server.settings.luaNumberFormat,
+  change: (settings, text) => {
+    const format = LUA_NUMBER_FORMATS.find((name) => name === text.toLowerCase());
+    if (format === undefined) return `argument(s) must be one of the following: ${LUA_NUMBER_FORMATS.join(', ')}`;
+    settings.luaNumberFormat = format;
+    return null;
+  },
+};
+
 const BAD_EVENTS = "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
 
 export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
@@ -194,6 +205,7 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     integer('latency-monitor-threshold', 'latencyThresholdMs', 0n),
     MAX_MEMORY,
     MAX_MEMORY_POLICY,
+    LUA_NUMBER_FORMAT,
     {
       name: 'notify-keyspace-events',
       value: ({ server }: Client) => shownFlags(server.settings.notifyKeyspaceEvents),

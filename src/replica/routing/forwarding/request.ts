@@ -97,6 +97,7 @@ function readFields({ consistency, options }: ForwardedRead): Fields<'peer.Clien
     ...(call !== undefined && { call: encodeReplies([bytesOfKey(call.name), ...call.args]) }),
     ...(holds && { holds }),
     ...(call?.script && { scriptSha: call.script.sha, scriptCaller: encodeScriptCaller(call.script.caller) }),
+    ...(call?.script?.caller.uses17Digits && { scriptLongDigits: true }),
     ...(call?.script?.target && { scriptFunction: call.script.target.name }),
   };
 }
@@ -162,7 +163,7 @@ function readRead(read: Messages['peer.ClientRead'], options: ReadOptions): Forw
 
 function readScript(read: Messages['peer.ClientRead']): Pick<CallRequest, 'script'> {
   const { scriptCaller, scriptFunction: name, scriptSha: sha } = read;
-  const caller = decodeScriptCaller(scriptCaller);
+  const caller = decodeScriptCaller(scriptCaller, read.scriptLongDigits);
   if (caller === null) throw new WireError('malformed', 'the caller of a script cannot be decoded');
   return sha === '' ? {} : { script: { sha, caller, ...(name !== '' && { target: { name, revision: 0 } }) } };
 }
