@@ -53,7 +53,7 @@ export function groupChecks(sources: ReadinessSources): HealthCheck[] {
   for (const member of leaderlessMembers.filter(isHeld)) {
     const admissionError = asked.admissionError()?.message ?? null;
     const detail = leaderlessDetail(member);
-    add(member, admissionError ?? (member.caughtUp ? null : detail), detail);
+    add(member, admissionError ?? (member.isServing ? null : detail), detail);
   }
   return [...all].map(([keyspace, checks]) => ofPartitions(keyspace, checks));
 }

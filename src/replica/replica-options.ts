@@ -16,6 +16,7 @@ import type { Discarded } from '../engines/semisync/events.js';
 import type { Storage } from '../storage/storage.js';
 import type { Transport } from '../transport/transport.js';
 import type { DiskRooms } from './disks/disk-rooms.js';
+import type { SyncTuning } from './sync-tuning.js';
 
 export interface ReplicaOptions {
   readonly topology: Topology;
@@ -56,6 +57,8 @@ export interface ReplicaOptions {
    * a slow pace, so that a few clients reach these paths.
    */
   readonly sharedPace?: { readonly batchMs: number; readonly writesMin: number } | undefined;
+  /** The sizes of the pieces and slices of full syncs, which the simulator shrinks. */
+  readonly syncTuning?: SyncTuning | undefined;
   /** The highest feature level to offer, which is lower in a replica that stands for an older release. Default: this build's. */
   readonly supportedLevel?: number;
   /** The old-space limit of the replica's heap, which bounds its memtables and its groups' requests. Default: none. */

@@ -158,9 +158,28 @@ export interface CheckpointStore extends CheckpointReader {
   openSnapshot(format?: SnapshotFormat): SnapshotSource;
   /** Starts receiving a snapshot, which replaces the state only when `finish` resolves. At most one at a time. */
   openInstall(): SnapshotSink;
+  /** Opens a branch of the last checkpoint, which the caller closes before the store. Absent in a bare LMDB store. */
+  openBranch?(): CheckpointBranch;
+  /** Opens an empty spool beside the checkpoint. Absent like `openBranch`. */
+  openSpool?(): Spool;
   /** Size of the checkpoint on disk, for metrics. */
   readonly bytes: number;
   close(): Promise<void>;
+}
+
+/** A copy-on-write copy of a checkpoint. The store and the branch are written independently, and a crash discards the branch. */
+export interface CheckpointBranch extends CheckpointReader, Pick<CheckpointStore, 'close' | 'mark' | 'write'> {
+  /** Replaces the store's checkpoint by the branch, with the guarantees of a `write` of the store. Only `close` may follow. */
+  promote(): Promise<void>;
+}
+
+/** A temporary queue of records that may exceed memory. A crash discards the spool. */
+export interface Spool {
+  /** Appends a record, which must not change. Throws storage_failed. */
+  push(record: Uint8Array): void;
+  /** Removes the oldest record; null if the spool is empty. Throws storage_failed or checkpoint_corrupt. */
+  shift(): Uint8Array | null;
+  close(): void;
 }
 
 /** Every store reads `pairs`. `runs` is the files of a run store, and other stores refuse its second chunk. */

@@ -84,7 +84,7 @@ function acceptNext(state: LeaderlessState, here: TrackedOrigin): boolean {
   const { log, buffer } = here;
   if (here.salvaged !== null) bufferSalvaged(here, here.salvaged);
   const batch = buffer.get(log.accepted + 1);
-  if (batch === undefined || state.sync !== null) return false;
+  if (batch === undefined || state.sync?.isInstalling === true) return false;
   if (state.persistence.bytes >= state.options.limits.unpersistedBytes) return false; // Backpressure: retried after the next fsync.
   const missing = state.policy.waitsFor(batch, (origin) => acceptedOf(state, origin));
   waitFor(state, here, missing);

@@ -136,6 +136,8 @@ export type LeaderlessEvent =
   | { readonly type: 'collected'; readonly counter: number }
   /** A full sync was received completely: the state may now reflect `vector`, which is not durable yet. */
   | { readonly type: 'fullSyncReceived'; readonly from: ReplicaId; readonly vector: Vector }
+  /** The joined state is about to replace the applied one. Logs may restart, so no batch is accepted until the sync ends. */
+  | { readonly type: 'fullSyncInstalling' }
   /** A full sync is durable: the state covers `vector`, and the logs of its origins restart there. */
   | {
       readonly type: 'fullSynced';
@@ -181,8 +183,8 @@ export interface LeaderlessEffects {
    *
    * A whole sync is needed if the sender may have collected tombstones that this replica never saw (a new or rolled
    * back data directory). Such a delete shows only as an absent item, so the driver then drops every local item that
-   * was not sent although the sender's vector covers its dot. An incremental sync whose fullSyncEnd.collectedTo exceeds
-   * `closedTo` must end in fullSyncFailed with `whole`.
+   * was not sent although the sender's vector covers its dot. An incremental sync must end in fullSyncFailed with `whole`
+   * unless `have` covers the sender's `stableVector`, or `lacksOnlyAbove` holds for its `collectedTo`.
    */
   readonly fullSync: { readonly from: ReplicaId; readonly whole: boolean } | null;
   /** Tells the driver to collect tombstones and expired items up to this counter, which is stable. */

@@ -25,14 +25,22 @@ export function wantFullSync(state: LeaderlessState, { origin }: TrackedOrigin, 
   }, first);
   if (isBackingOff(state, best)) return;
   const knows = best.collectedTo !== null && best.collectedTo <= closedTo(state);
-  state.sync = { from: best.id, whole: state.syncWhole || !knows, requested: false, received: null };
+  // A member that has kept its data has held collection back, although a restart forgets how far. The sync's end tells.
+  const isNew = state.options.fresh && state.stable === 0;
+  state.sync = {
+    from: best.id,
+    whole: state.syncWhole || (isNew && !knows),
+    requested: false,
+    received: null,
+    isInstalling: false,
+  };
   state.counters.fullSyncsStarted++;
   state.outbox.changed = true;
 }
 
 /**
  * True while a full sync from this peer must wait after a failure. Even a peer without failures waits one gossip
- * interval, which lets pulls run; they are suspended during a full sync.
+ * interval.
  */
 function isBackingOff({ options, syncFailedTick, tick }: LeaderlessState, { syncFailures }: Peer): boolean {
   if (syncFailedTick === null) return false;
@@ -40,7 +48,7 @@ function isBackingOff({ options, syncFailedTick, tick }: LeaderlessState, { sync
 }
 
 /**
- * Records a full sync that is in memory but not durable, so that digests list its origins as `pending`. Otherwise a
+ * Records a full sync that has arrived but is not durable, so that digests list its origins as `pending`. Otherwise a
  * rolled back owner of such an origin would take the durable positions for all that exists.
  */
 export function onFullSyncReceived(
@@ -50,6 +58,11 @@ export function onFullSyncReceived(
   assert(state.sync?.from === event.from, 'only a requested full sync is received');
   state.sync.received = event.vector;
   for (const origin of event.vector.keys()) trackOrigin(state, origin);
+}
+
+export function onFullSyncInstalling({ sync }: LeaderlessState): void {
+  assert(sync !== null && sync.received !== null, 'only a received full sync is installed');
+  sync.isInstalling = true;
 }
 
 export function onFullSynced(
@@ -70,6 +83,7 @@ export function onFullSynced(
   state.clock.markDurable(event.counter);
   state.collectedTo = Math.max(state.collectedTo, event.collectedTo);
   state.collecting = Math.max(state.collecting, event.collectedTo);
+  if (event.collectedTo > state.stable) state.stableVector = event.vector;
   state.stable = Math.max(state.stable, event.collectedTo);
   state.counters.fullSyncsDone++;
   state.syncWhole = false;

@@ -10,7 +10,7 @@ import { onPersisted, receiveBatches } from './delivery.js';
 import { drain, hasEffects } from './drain.js';
 import { awaitDots } from './replication-waits.js';
 import type { LeaderlessEffects, LeaderlessEvent, LeaderlessOptions, LeaderlessStatus } from './events.js';
-import { onFullSynced, onFullSyncFailed, onFullSyncReceived } from './full-sync.js';
+import { onFullSynced, onFullSyncFailed, onFullSyncInstalling, onFullSyncReceived } from './full-sync.js';
 import { checkOwn, onRenewed } from './incarnation.js';
 import { checkAlways, checkInvariants, createInvariantMemory } from './invariants.js';
 import type { Leaderless } from './leaderless.js';
@@ -22,7 +22,7 @@ import type { DeliveryPolicy } from './policy.js';
 import { endPull } from './pulls.js';
 import { onIdleTicks, onSilent, wake } from './quiescence.js';
 import { recover } from './recovery.js';
-import { closedTo } from './stability.js';
+import { closedTo, lacksOnlyAbove } from './stability.js';
 import { createState, isSyncing, type LeaderlessState } from './state.js';
 import { phaseOf, statusOf } from './status.js';
 import { onRound, onTick, scheduleRound } from './tick.js';
@@ -112,6 +112,14 @@ class Member implements Leaderless {
 
   get syncing(): boolean {
     return isSyncing(this.#state);
+  }
+
+  get stableVector(): Vector {
+    return this.#state.stableVector;
+  }
+
+  lacksOnlyAbove(vector: Vector, counter: number): boolean {
+    return lacksOnlyAbove(this.#state, vector, counter);
   }
 
   get quiescent(): boolean {
@@ -258,6 +266,8 @@ function step(state: LeaderlessState, event: LeaderlessEvent): void {
       return onCollected(state, event.counter);
     case 'fullSyncReceived':
       return onFullSyncReceived(state, event);
+    case 'fullSyncInstalling':
+      return onFullSyncInstalling(state);
     case 'fullSynced':
       return onFullSynced(state, event);
     case 'fullSyncFailed':

@@ -36,6 +36,10 @@ export interface Leaderless extends Engine<LeaderlessEvent, LeaderlessEffects, L
   /** The highest Lamport counter among locally durable batches. */
   readonly durableCounter: number;
   readonly stable: number;
+  /** A version vector that covers every write up to `stable`. */
+  readonly stableVector: Vector;
+  /** True if every batch of `vector` that is missing here is known to be above `counter`. */
+  lacksOnlyAbove(vector: Vector, counter: number): boolean;
   /** Counter up to which tombstones may have been collected here. */
   readonly collectedTo: number;
   /** Counter up to which every write is applied here and no further write can arrive. */

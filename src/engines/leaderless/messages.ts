@@ -127,6 +127,8 @@ export interface FullSyncEnd extends Base {
   readonly counter: number;
   /** Counter up to which the sender may have collected tombstones. */
   readonly collectedTo: number;
+  /** True if the request's `have` is known to cover every write up to `collectedTo`. Never set before protocol 11. */
+  readonly coversCollected?: boolean;
 }
 
 /** Acknowledges full sync chunks up to and including `position`, for flow control; `aborted` ends the stream. */

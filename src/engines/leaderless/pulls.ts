@@ -40,7 +40,8 @@ export function schedulePulls(state: LeaderlessState): Map<Peer, Pull> {
     const holders = holdersOf(state, here);
     here.lacksSinceTick = holders.length === 0 ? null : (here.lacksSinceTick ?? state.tick);
     const wanted = holders.length > 0 && !asked.has(here.origin) && hasBufferSpace(here);
-    if (!wanted || here.refusedUntilTick > state.tick || state.sync !== null || creditBytes <= 0) continue;
+    if (!wanted || here.refusedUntilTick > state.tick || state.sync?.isInstalling === true || creditBytes <= 0)
+      continue;
     const source = chooseSource(state, here, holders, pulls);
     if (source === null || source.pull !== null) continue;
     const positions = pulls.get(source) ?? [];

@@ -69,7 +69,27 @@ export function updateStability(state: LeaderlessState): void {
   retireOrigins(state);
   let least = closedTo(state);
   for (const peer of state.peers.values()) least = Math.min(least, rowMinimum(state, peer));
-  if (least > state.stable) state.stable = least;
+  if (least <= state.stable) return;
+  state.stable = least;
+  state.stableVector = new Map([...state.origins.values()].map((here) => [here.origin, stablePosition(state, here)]));
+}
+
+/** A position after which the origin has no stable batch. The matrix says nothing about a retired origin. */
+function stablePosition({ peers, retired }: LeaderlessState, { log, origin }: TrackedOrigin): number {
+  if (retired.has(origin)) return log.durable;
+  return Math.min(log.durable, ...[...peers.values()].map(({ has }) => positionOf(has, origin)));
+}
+
+/** True if every batch of `vector` that is missing here is known to be above `counter`. */
+export function lacksOnlyAbove(state: LeaderlessState, vector: Vector, counter: number): boolean {
+  return [...vector].every(([origin, seq]) => {
+    const here = state.origins.get(origin);
+    if (here === undefined) return counter <= state.collectedTo;
+    const { log } = here;
+    return (
+      seq <= log.durable || counter <= Math.max(rowOf(state, here), log.accepted === log.durable ? log.counter : 0)
+    );
+  });
 }
 
 /**

@@ -112,6 +112,8 @@ export interface LeaderlessState {
   readonly waiters: Map<OriginId, Set<TrackedOrigin>>;
 
   stable: number;
+  /** Covers every write up to `stable`. A member that has it has missed no collected tombstone. */
+  stableVector: Vector;
   collectedTo: number;
   /** Counter of the last `collect` effect, up to which the driver collects tombstones. */
   collecting: number;
@@ -120,7 +122,13 @@ export interface LeaderlessState {
 
   renewing: { readonly reason: string; readonly above: readonly OriginId[]; requested: boolean } | null;
   /** The full sync in progress, or null. `received` is its vector once all chunks have arrived. */
-  sync: { readonly from: ReplicaId; readonly whole: boolean; requested: boolean; received: Vector | null } | null;
+  sync: {
+    readonly from: ReplicaId;
+    readonly whole: boolean;
+    requested: boolean;
+    received: Vector | null;
+    isInstalling: boolean;
+  } | null;
   /** Tick of the last failed full sync, from which each peer's backoff runs; null for no backoff. */
   syncFailedTick: number | null;
   /** True if the next full sync must fetch the whole state (see `fullSync` in events.ts). */
@@ -195,6 +203,7 @@ export function createState(options: LeaderlessOptions, policy: DeliveryPolicy):
     stabilityDirty: true,
     waiters: new Map(),
     stable: recovered.collectedTo,
+    stableVector: new Map(recovered.applied),
     collectedTo: recovered.collectedTo,
     collecting: recovered.collectedTo,
     collectUnderway: false,

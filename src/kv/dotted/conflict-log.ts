@@ -31,6 +31,13 @@ export class ConflictLog {
     return this.#total;
   }
 
+  /** Starts an empty log with the entries of `other`. */
+  inherit(other: ConflictLog): void {
+    for (const entry of other.#entries) this.#entries.push(entry);
+    this.#keyBytes = other.#keyBytes;
+    this.#total = other.#total;
+  }
+
   /** Reports that `winner`, from the last applied batch of its origin, replaces `loser`. */
   replaced(key: KeyString, winner: Version, loser: Version): void {
     if (!this.#seen.had(winner.write.origin, loser.write)) this.record(key, winner, loser);

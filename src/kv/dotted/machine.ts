@@ -1,7 +1,7 @@
 import { latin1Slice } from '../../../native-like/bytes/index.js';
 import { assert, InvariantViolation } from '../../base/assert.js';
 import type { OriginId, Revision } from '../../base/brand.js';
-import type { Dot, Vector } from '../../base/dot.js';
+import { covers, type Dot, type Vector } from '../../base/dot.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { BatchReader } from '../batch-reader.js';
 import type { CacheBudget } from '../cache.js';
@@ -11,10 +11,12 @@ import type { PageDigest } from '../page-digest.js';
 import type { KvBase } from '../records.js';
 import type { FrozenState } from '../records.js';
 import type { KeyString, OperationStatus, ResultSink } from '../types.js';
+import { ChangedKeys } from './changed-keys.js';
 import { collect } from './collector.js';
 import { ConflictLog } from './conflict-log.js';
 import { digestOf } from './digest.js';
 import { DELETED, hasValue, versionsOf, type DottedItem, type Version, type Write } from './item.js';
+import { Join, type JoinTarget } from './join.js';
 import { itemsOfLeaves, repairItems } from './leaf-repair.js';
 import { LastWriter, Siblings, type Merge } from './merge.js';
 import { decodeDottedMeta, encodeDottedMeta, NO_META, type StoredMeta } from './meta.js';
@@ -23,16 +25,16 @@ import { digestPage } from './page-digest.js';
 import { PinnedItems } from './pinned-items.js';
 import { readable } from './reader.js';
 import { SeenMatrix, type SeenRows } from './seen-rows.js';
-import { StagedItems, type ShadowTarget, type SyncEnd } from './shadow.js';
 import { DottedState, type ChangeListener } from './state.js';
 import type {
   AppliedBatch,
   ChangeObserver,
   DottedOptions,
   DottedStateMachine,
-  ItemShadow,
   ItemSource,
   Overwritten,
+  Presence,
+  SyncEnd,
 } from './types.js';
 import { allOf } from '../layers.js';
 import { applyMergeBatch, type ApplyHost } from '../merged/apply.js';
@@ -73,36 +75,52 @@ export type DottedView = Pick<
  * different origins were interleaved.
  */
 export class DottedKv implements DottedStateMachine {
-  readonly reader: GroupReader;
+  /** `promote` replaces `reader` and `merged`, so neither may be kept beyond a turn. */
+  reader!: GroupReader;
   /** The keys that merge batches have written (../merged/DESIGN.md). */
-  readonly merged: MergedState;
+  merged!: MergedState;
   /**
    * Decides whether a write is skipped whose key lookup has met damage; otherwise `apply` throws. The vector then covers
    * a write that the items lack, so the state must be discarded, and serves only reads of its other keys meanwhile.
    */
   skips: (damage: KvorumError) => boolean = () => false;
   readonly #options: DottedOptions;
-  readonly #origins: Origins;
-  readonly #state: DottedState;
-  readonly #seen: SeenMatrix;
-  readonly #conflicts: ConflictLog;
-  readonly #merge: Merge;
-  readonly #vector: Map<OriginId, number>;
-  readonly #boots: Map<OriginId, number>;
-  readonly #retired: Set<OriginId>;
-  #counter: number;
+  readonly #base: KvBase;
+  readonly #cacheBudget: CacheBudget | undefined;
+  #origins!: Origins;
+  #state!: DottedState;
+  #seen!: SeenMatrix;
+  #conflicts!: ConflictLog;
+  #merge!: Merge;
+  readonly #vector = new Map<OriginId, number>();
+  readonly #boots = new Map<OriginId, number>();
+  readonly #retired = new Set<OriginId>();
+  #counter = 0;
+  #observer: ChangeObserver | null = null;
   #itemListener: ChangeListener | null = null;
+  readonly #joined = new ChangedKeys();
 
   private constructor(base: KvBase, meta: StoredMeta, options: DottedOptions, cacheBudget?: CacheBudget) {
     this.#options = options;
+    this.#base = base;
+    this.#cacheBudget = cacheBudget;
+    this.#load(meta);
+  }
+
+  /** Reads the checkpoint in the base, with empty memtables and caches. */
+  #load(meta: StoredMeta): void {
+    const [base, options, cacheBudget] = [this.#base, this.#options, this.#cacheBudget];
     this.#origins = new Origins(meta.origins);
     this.#state = new DottedState(base, this.#origins, meta, cacheBudget);
     this.#state.leaves.load(meta.leaves, 0);
     this.#seen = new SeenMatrix(meta.seen);
     this.#conflicts = new ConflictLog(options.conflictLog, this.#seen);
-    this.#vector = new Map(meta.vector);
-    this.#boots = new Map(meta.boots);
-    this.#retired = new Set(meta.retired);
+    this.#vector.clear();
+    this.#boots.clear();
+    for (const [origin, seq] of meta.vector) this.#vector.set(origin, seq);
+    for (const [origin, boot] of meta.boots) this.#boots.set(origin, boot);
+    for (const origin of this.#retired) this.retire(origin);
+    for (const origin of meta.retired) this.#retired.add(origin);
     this.#counter = meta.counter;
     this.#merge =
       options.conflicts === 'lww'
@@ -166,13 +184,13 @@ export class DottedKv implements DottedStateMachine {
   /** Sets or removes the one observer of changes. */
   observe(observer: ChangeObserver | null): void {
     const state = this.#state;
+    this.#observer = observer;
     if (this.#itemListener !== null) state.listeners.delete(this.#itemListener);
     this.merged.onCommand = observer && ((keys, events) => observer.onCommand(keys, events));
     this.#itemListener = observer && {
       beforeChange: (key, before, after) => {
         if (valueStamps(before) === valueStamps(after)) return; // Only tombstones or indexes change.
-        if (before === null || !hasValue(before)) observer.onItem(key, 'absent');
-        else observer.onItem(key, readable(before, state.nowMs) === null ? 'expired' : 'present');
+        observer.onItem(key, presenceOf(before, state.nowMs));
       },
     };
     if (this.#itemListener !== null) state.listeners.add(this.#itemListener);
@@ -313,17 +331,52 @@ export class DottedKv implements DottedStateMachine {
     return new PinnedItems(this.#state, this, have, this.#seen.copy());
   }
 
-  openShadow(): ItemShadow {
-    const target: ShadowTarget = {
+  /** Opens a copy of this state's checkpoint, which continues the conflict log. */
+  branch(base: KvBase, meta: Uint8Array | null): DottedKv {
+    const branch = DottedKv.open(base, meta, this.#options, this.#cacheBudget);
+    branch.#inherit(this);
+    branch.#state.nowMs = this.#state.nowMs;
+    return branch;
+  }
+
+  #inherit(other: DottedKv): void {
+    this.#conflicts.inherit(other.#conflicts);
+    this.#merge.quarantined = other.quarantined;
+  }
+
+  /**
+   * Becomes `branch`, whose last checkpoint has replaced the base and has `meta`. `later` are the batches that were applied
+   * here since that checkpoint. The observer has seen them, and is told only of the join.
+   */
+  promote(branch: DottedKv, meta: Uint8Array, later: readonly AppliedBatch[]): void {
+    const { nowMs } = this.#state;
+    const { onProgress } = this.merged;
+    this.#load(decodeDottedMeta(meta));
+    this.#inherit(branch);
+    this.#state.nowMs = nowMs;
+    this.merged.onProgress = onProgress;
+    for (const batch of later) if (!covers(this.#vector, batch)) this.apply(batch, null);
+    this.observe(this.#observer);
+    if (this.#observer !== null) branch.#joined.report(this.#observer);
+  }
+
+  join(pieces: Iterable<Uint8Array>, end: SyncEnd): Generator<void> {
+    const target: JoinTarget = {
       state: this.#state,
       merged: this.merged,
       conflicts: this.#options.conflicts,
       conflictLog: this.#conflicts,
       vector: this.#vector,
       adopt: (item) => this.#adopt(item),
-      advance: (end, seen) => this.#advance(end, seen),
+      onKey: (key) => this.#joined.add(key, null),
+      onItem: (key, before, after) => {
+        if (this.#joined.isListed && valueStamps(before) !== valueStamps(after))
+          this.#joined.add(key, presenceOf(before, this.#state.nowMs));
+      },
+      learn: (rows) => this.#learn(rows),
+      advance: () => this.#advance(end),
     };
-    return new StagedItems(target);
+    return new Join(target, end).steps(pieces);
   }
 
   /** Numbers the item's origins, because records refer to origins by number. */
@@ -332,12 +385,13 @@ export class DottedKv implements DottedStateMachine {
     for (const { origin } of item.pending ?? []) this.#origins.number(origin);
   }
 
-  #advance({ vector, boots, counter, collectedTo }: SyncEnd, seen: readonly SeenRows[]): void {
-    for (const rows of seen) {
-      this.#seen.join(rows);
-      for (const row of rows.values()) for (const origin of row.keys()) this.#origins.number(origin);
-      for (const origin of rows.keys()) this.#origins.number(origin);
-    }
+  #learn(rows: SeenRows): void {
+    this.#seen.join(rows);
+    for (const row of rows.values()) for (const origin of row.keys()) this.#origins.number(origin);
+    for (const origin of rows.keys()) this.#origins.number(origin);
+  }
+
+  #advance({ vector, boots, counter }: SyncEnd): void {
     for (const [origin, seq] of vector) {
       this.#origins.number(origin);
       if ((this.#vector.get(origin) ?? 0) >= seq) continue;
@@ -345,9 +399,6 @@ export class DottedKv implements DottedStateMachine {
       this.#boots.set(origin, boots.get(origin) ?? 0);
     }
     this.#counter = Math.max(this.#counter, counter);
-    // The sender had every write up to `collectedTo`, and now so has this member. Only tombstones are collected here;
-    // readers hide expired values.
-    collect(this.#state, collectedTo, 0, Infinity, 0);
   }
 
   root(): { readonly hash: string; readonly collectedTo: number } {
@@ -397,6 +448,7 @@ export class DottedKv implements DottedStateMachine {
   freeze(): FrozenState {
     this.#state.checkComplete();
     const { merged } = this;
+    if (merged.isUsed) merged.commit(); // A join has open drafts.
     const records = allOf([this.#state.freeze(), merged.freeze()]);
     const { size, tombstones, tombstoneBytes, collectedTo } = this.#state;
     const meta = encodeDottedMeta({
@@ -437,6 +489,11 @@ export class DottedKv implements DottedStateMachine {
     this.#state.checkComplete();
     return digestOf(this.#state, this.merged, this.#vector, this.#counter, collectedTo);
   }
+}
+
+function presenceOf(item: DottedItem | null, nowMs: number): Presence {
+  if (item === null || !hasValue(item)) return 'absent';
+  return readable(item, nowMs) === null ? 'expired' : 'present';
 }
 
 /** Identifies the values of an item. */

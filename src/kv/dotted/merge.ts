@@ -16,7 +16,7 @@ export interface Merge {
    * The number of writes ignored because they claimed another write's timestamp, which means that an origin was used
    * twice (rule G2).
    */
-  readonly quarantined: number;
+  quarantined: number;
 }
 
 /** Last-writer-wins: the greater Lamport timestamp wins, regardless of arrival order. */

@@ -12,7 +12,7 @@ import { LeafSums } from './leaf-sums.js';
 import type { Origins } from './origins.js';
 import { EXPIRING, GARBAGE, itemRecords } from './records.js';
 
-/** An observer that is called before every change of an item, so that a point-in-time view can save the old one. */
+/** An observer that is called before every change of an item. */
 export interface ChangeListener {
   beforeChange(key: KeyString, before: DottedItem | null, after: DottedItem | null): void;
 }
@@ -24,7 +24,7 @@ export interface Sizes {
   readonly collectedTo: number;
 }
 
-function bytesOf(item: DottedItem): number {
+export function bytesOf(item: DottedItem): number {
   if (item.others === undefined) return item.end - item.start;
   return versionsOf(item).reduce((bytes, { end, start }) => bytes + end - start, 0);
 }

@@ -51,7 +51,7 @@ export interface DottedMeta {
 }
 
 export interface DottedStateMachine {
-  /** The read interface of the applied state; always the same object. */
+  /** The read interface of the applied state. */
   readonly reader: DottedReader;
   /** The version vector of the applied batches. A live view: copy it to keep it. */
   readonly vector: Vector;
@@ -79,10 +79,16 @@ export interface DottedStateMachine {
   /** Marks an origin that writes no more and whose batches every member has. */
   retire(origin: OriginId): void;
 
-  /** Opens a point-in-time stream of the items that `have` does not cover, in key order. */
+  /** Opens a stream of the items that `have` does not cover, in key order. The state must not change meanwhile. */
   openItems(have: Vector): ItemSource;
-  /** Opens a buffer for the pieces of another member's `openItems`. They become visible at its `finish`. */
-  openShadow(): ItemShadow;
+  /**
+   * Joins the pieces of another member's `openItems`, and raises the vector (rule G5). A received item that the local
+   * vector covers but the local state lacks was deleted here, and is dropped; otherwise the newer item wins.
+   *
+   * The generator yields after each record. Until its end the state may be flushed, but neither read nor written, so this
+   * is for a branch. A malformed piece throws `checkpoint_corrupt`, after which the state must be discarded.
+   */
+  join(pieces: Iterable<Uint8Array>, end: SyncEnd): Generator<void>;
 
   /**
    * The range hash over all versions (rule G7), in constant time. Members with equal vectors and `collectedTo` get
@@ -128,6 +134,8 @@ export interface ChangeObserver {
   onCommand(keys: Iterable<KeyString>, events: readonly KeyNotice[] | null): void;
   /** Called before a plain item is written or collected. A merging keyspace has such items from before its switch. */
   onItem(key: KeyString, before: Presence): void;
+  /** Called after a full sync whose changes are not reported. */
+  onGap(): void;
 }
 
 export interface DottedReader extends KvReader {
@@ -150,24 +158,11 @@ export interface ItemSource {
   close(): void;
 }
 
-export interface ItemShadow {
-  /** The bytes of the pieces buffered so far. */
-  readonly bytes: number;
-  /** Buffers a piece of a full sync. Throws `checkpoint_corrupt` if it is malformed. */
-  add(items: Uint8Array): void;
+/** The position of the state that a full sync has sent. */
+export interface SyncEnd extends Pick<ItemSource, 'boots' | 'collectedTo' | 'counter' | 'vector'> {
   /**
-   * Merges all pieces at once and raises the vector (rule G5). A received item that the local vector covers but the
-   * local state lacks was deleted here, and is dropped; otherwise the newer item wins.
-   *
-   * `whole` says that the pieces are the sender's entire state, so a local item that the sender has seen but not sent
-   * is deleted. A member whose data directory was outside the group needs this: it may have missed tombstones that are
-   * collected by now.
+   * True if the pieces are the sender's entire state, so that a local item that the sender has seen but not sent is
+   * deleted. A member whose data directory was outside the group may have missed tombstones that are collected by now.
    */
-  finish(end: {
-    readonly whole?: boolean;
-    readonly vector: Vector;
-    readonly boots: Vector;
-    readonly counter: number;
-    readonly collectedTo: number;
-  }): void;
+  readonly whole?: boolean;
 }

@@ -1,91 +1,157 @@
 import { covers } from '../../base/dot.js';
 import type { KeyString } from '../types.js';
+import type { MergedCollection } from './collection.js';
 import { keyOfCuts, type LoggedCuts } from './cut-log.js';
-import type { KeyDraft } from './draft.js';
-import type { Settled } from './effects.js';
 import { NO_KEY, valueBytesOf, type ElementType, type MergedKey } from './key.js';
-import { readPiece, type PieceSink } from './pieces.js';
+import { PieceChecker, readPiece } from './pieces.js';
 import { recordsOf } from './pinned-keys.js';
 import { EMPTY_REGISTER, joinRegisters, type Register } from './register.js';
 import type { Sides } from './stamp.js';
 import type { MergedState } from './state.js';
+import { Unsent } from './unsent.js';
+
+/** The elements that one step reads or adds to a collection. A member of a sorted set may cost several block reads. */
+const STEP_ELEMENTS = 256;
 
 /**
- * Joins the checked pieces of a full sync into the state, and returns the keys that may have changed. With `isWhole`, the
- * sender has no other keys.
+ * Joins the pieces of a full sync into a merged state. The generators yield after each record, where the state may be
+ * committed and flushed, so no draft or collection is kept across a yield. They throw `checkpoint_corrupt`.
  */
-export function joinPieces(
-  state: MergedState,
-  pieces: readonly Uint8Array[],
-  sides: Sides,
-  isWhole: boolean,
-): Set<KeyString> {
-  const join = new Join(state, sides);
-  for (const piece of pieces) state.adopt(readPiece(piece, join));
-  join.endKey();
-  for (const [key] of isWhole ? recordsOf(state.keys, valueBytesOf) : []) {
-    if (join.received.has(key)) continue;
-    join.onKey(key, NO_KEY);
-    join.endKey();
-  }
-  for (const [record, logged] of recordsOf(state.cutLog, ({ cuts }) => cuts.length)) {
-    if (!covers(sides.mine, logged) || !covers(sides.theirs, logged)) state.draft(keyOfCuts(record)).cut(logged.cuts);
-  }
-  state.commit();
-  return join.changed;
-}
-
-class Join implements PieceSink {
-  readonly received = new Set<KeyString>();
-  /** The keys with a write that is new here, and those that the sender may have dropped. */
-  readonly changed = new Set<KeyString>();
+export class MergedJoin {
   readonly #state: MergedState;
   readonly #sides: Sides;
-  #draft: KeyDraft | null = null;
-  /** The received members of each collection that the current key had here. */
-  readonly #members = new Map<ElementType, Set<string>>();
+  readonly #onChanged: (key: KeyString) => void;
+  readonly #checker = new PieceChecker();
+  readonly #unsentKeys: Unsent<MergedKey>;
+  /** The members of each collection that the current key had here. */
+  readonly #unsentMembers = new Map<ElementType, Unsent<Uint8Array>>();
+  #key: KeyString | null = null;
+  #elements = 0;
 
-  constructor(state: MergedState, sides: Sides) {
+  /** With `isWhole`, the sender has no other keys. `onChanged` gets the keys that may change. */
+  constructor(state: MergedState, sides: Sides, isWhole: boolean, onChanged: (key: KeyString) => void) {
     this.#state = state;
     this.#sides = sides;
+    this.#onChanged = onChanged;
+    state.commit();
+    this.#unsentKeys = new Unsent(isWhole ? recordsOf(state.keys, valueBytesOf) : []);
   }
 
-  onSettled(settled: Settled): void {
-    this.#state.settle(settled);
+  *add(piece: Uint8Array): Generator<void> {
+    const checker = this.#checker;
+    const records: Generator<void>[] = [];
+    const origins = readPiece(piece, {
+      onSettled: (settled) => this.#state.settle(settled),
+      onCuts: (...record) => {
+        checker.onCuts(...record);
+        records.push(this.#joinCuts(...record));
+      },
+      onKey: (...record) => {
+        checker.onKey(...record);
+        records.push(this.#joinKey(...record));
+      },
+      onElement: (...record) => {
+        checker.onElement(...record);
+        records.push(this.#joinElement(...record));
+      },
+    });
+    this.#state.adopt(origins);
+    for (const steps of records) yield* steps;
   }
 
-  onCuts(key: KeyString, logged: LoggedCuts): void {
-    if (!covers(this.#sides.mine, logged)) this.#state.logCuts(key, logged);
+  /** Ends the current key, and writes all drafts. */
+  *commit(): Generator<void> {
+    yield* this.#endKey();
+    this.#state.commit();
   }
 
-  onKey(key: KeyString, theirs: MergedKey): void {
-    this.endKey();
-    this.#state.elements.onStep();
-    this.received.add(key);
-    if (theirs === NO_KEY || theirs.writes.some(({ stamp }) => !covers(this.#sides.mine, stamp))) this.changed.add(key);
-    const draft = (this.#draft = this.#state.draft(key));
-    draft.join(theirs, this.#sides);
-    for (const { type } of draft.before?.collections ?? []) this.#members.set(type, new Set());
-  }
-
-  onElement(type: ElementType, member: Uint8Array, theirs: Register): void {
-    const collection = (this.#draft as KeyDraft).collection(type);
-    const mine = collection.registerOf(member);
-    this.#state.elements.onStep();
-    this.#members.get(type)?.add(collection.identityOf(member));
-    collection.replace(member, mine, joinRegisters(mine, theirs, this.#sides));
-  }
-
-  /** Joins the elements that the sender does not have. */
-  endKey(): void {
-    for (const [type, received] of this.#members) {
-      const collection = (this.#draft as KeyDraft).collection(type);
-      for (const [member, mine] of collection.entries()) {
-        if (received.has(collection.identityOf(member))) continue;
-        collection.replace(member, mine, joinRegisters(mine, EMPTY_REGISTER, this.#sides));
-      }
+  /** Joins the remaining local keys, and applies the cuts that one side lacked. */
+  *finish(): Generator<void> {
+    const state = this.#state;
+    const { mine, theirs } = this.#sides;
+    yield* this.#advanceTo(null);
+    for (const [record, logged] of recordsOf(state.cutLog, ({ cuts }) => cuts.length)) {
+      if (!covers(mine, logged) || !covers(theirs, logged)) state.draft(keyOfCuts(record)).cut(logged.cuts);
+      yield;
     }
-    this.#members.clear();
-    this.#draft?.flush();
+    state.commit();
+  }
+
+  *#joinCuts(key: KeyString, logged: LoggedCuts): Generator<void> {
+    if (!covers(this.#sides.mine, logged)) this.#state.logCuts(key, logged);
+    yield;
+  }
+
+  *#joinKey(key: KeyString, theirs: MergedKey): Generator<void> {
+    yield* this.#advanceTo(key);
+    if (theirs.writes.some(({ stamp }) => !covers(this.#sides.mine, stamp))) this.#onChanged(key);
+    this.#beginKey(key, theirs);
+    yield;
+  }
+
+  /** Ends the current key, and joins the keys before `sent` that the sender does not have. */
+  *#advanceTo(sent: KeyString | null): Generator<void> {
+    yield* this.#endKey();
+    for (const [key] of this.#unsentKeys.before(sent)) {
+      this.#onChanged(key);
+      this.#beginKey(key, NO_KEY);
+      yield* this.#endKey();
+      yield;
+    }
+  }
+
+  #beginKey(key: KeyString, theirs: MergedKey): void {
+    const draft = this.#state.draft((this.#key = key));
+    draft.join(theirs, this.#sides);
+    for (const { type } of draft.before?.collections ?? [])
+      this.#unsentMembers.set(type, new Unsent(this.#members(type)));
+  }
+
+  *#endKey(): Generator<void> {
+    if (this.#unsentMembers.size > 0) {
+      for (const type of this.#unsentMembers.keys()) yield* this.#joinUnsentMembers(type, null);
+      this.#unsentMembers.clear();
+    }
+    if (this.#elements > 0) this.#flushElements();
+  }
+
+  #collection(type: ElementType): MergedCollection {
+    return this.#state.draft(this.#key as KeyString).collection(type);
+  }
+
+  /** The local members by their identities, in the order in which a sender lists its own. */
+  *#members(type: ElementType): Generator<readonly [string, Uint8Array]> {
+    let cursor = 0;
+    do {
+      const collection = this.#collection(type);
+      const page = collection.page(cursor, STEP_ELEMENTS);
+      yield* page.entries.map(([member]) => [collection.identityOf(member), member] as const);
+      ({ cursor } = page);
+    } while (cursor !== 0);
+  }
+
+  *#joinElement(type: ElementType, member: Uint8Array, theirs: Register): Generator<void> {
+    if (this.#unsentMembers.has(type)) yield* this.#joinUnsentMembers(type, this.#collection(type).identityOf(member));
+    this.#joinRegister(type, member, theirs);
+    yield;
+  }
+
+  *#joinUnsentMembers(type: ElementType, sent: string | null): Generator<void> {
+    for (const [, member] of this.#unsentMembers.get(type)?.before(sent) ?? []) {
+      this.#joinRegister(type, member, EMPTY_REGISTER);
+      yield;
+    }
+  }
+
+  #joinRegister(type: ElementType, member: Uint8Array, theirs: Register): void {
+    const collection = this.#collection(type);
+    const mine = collection.registerOf(member);
+    collection.replace(member, mine, joinRegisters(mine, theirs, this.#sides));
+    if (++this.#elements >= STEP_ELEMENTS) this.#flushElements();
+  }
+
+  #flushElements(): void {
+    this.#elements = 0;
+    this.#state.draft(this.#key as KeyString).flush();
   }
 }

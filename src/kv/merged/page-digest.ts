@@ -48,7 +48,7 @@ function* hashFrom(
   firstPart: number,
   firstCursor: number,
 ): Generator<string> {
-  for (const [key, read] of recordsOf(state.keys, valueBytesOf, [], first)) {
+  for (const [key, read] of recordsOf(state.keys, valueBytesOf, first)) {
     yield `k0 0 ${key}`;
     const stored = state.keys.cached(key) ?? read;
     const collections = stored.collections.map((each) => state.open(key, each));

@@ -26,7 +26,7 @@ export interface MergedMeta {
   readonly tombstones: number;
   readonly tombstoneBytes: number;
   readonly settled: Settled;
-  /** The ids of deleted collections whose records a full sync was still reading. */
+  /** The ids of deleted collections whose records a full sync of 0.5 was still reading. */
   readonly orphans: readonly number[];
 }
 

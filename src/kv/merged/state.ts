@@ -33,12 +33,6 @@ const KEY_OVERHEAD = { bytes: 48, heapBytes: 400 } as const;
 /** The most open drafts. */
 const DRAFTS_MAX = 1024;
 
-/** A point-in-time view, which saves what is about to change. */
-export interface Pin {
-  beforeKey(key: KeyString, before: MergedKey | null): void;
-  beforeElement(record: string): void;
-}
-
 /** The parts that a merged state shares with the dotted state of its group. */
 export interface SharedParts {
   readonly base: KvBase;
@@ -65,7 +59,6 @@ export class MergedState implements DraftHost {
   onCommand: ((keys: ReadonlySet<KeyString>, events: readonly KeyNotice[] | null) => void) | null = null;
   /** Callback for every few milliseconds of long work, so that the replica keeps sending heartbeats. */
   onProgress: (() => void) | undefined;
-  readonly pins = new Set<Pin>();
   /** See MergedMeta. */
   readonly orphans: number[];
   readonly settledOrigins: Set<OriginId>;
@@ -119,19 +112,13 @@ export class MergedState implements DraftHost {
       chargeRead: () => undefined,
       get: (record) => this.store.get(record),
       scan: (range) => this.store.scan(range),
-      set: (record, value) => {
-        if (this.pins.size > 0) for (const pin of this.pins) pin.beforeElement(record);
-        this.store.set(record, value);
-      },
+      set: (record, value) => this.store.set(record, value),
       allocate: () => {
         const id = this.store.nextId;
         this.store.commit(new Map([[NEXT_ID_KEY, encodeNextId(id + 1)]]));
         return id;
       },
-      release: (id) => {
-        if (this.pins.size > 0) this.orphans.push(id);
-        else this.store.release(id);
-      },
+      release: (id) => this.store.release(id),
       onStep: () => {
         if (++this.#steps % PROGRESS_CHANGES === 0) this.onProgress?.();
       },
@@ -169,7 +156,6 @@ export class MergedState implements DraftHost {
     if (this.#drafts.size >= DRAFTS_MAX || key.length > LIMITS.hashedChars) this.#writeDrafts();
     const draft = new KeyDraft(this, key, this.#keys.peek(key));
     if (draft.before === null) this.#overlaps.beforeCreate(key);
-    for (const pin of this.pins) pin.beforeKey(key, draft.before);
     this.#drafts.set(key, draft);
     return draft;
   }
@@ -276,7 +262,7 @@ export class MergedState implements DraftHost {
 
   /** Drops about `limit` settled empty keys and cuts with counters up to `counter`. Returns true when no work is left. */
   collect(counter: number, limit: number): boolean {
-    if (this.#counts.tombstones + this.orphans.length === 0 || this.pins.size > 0) return true;
+    if (this.#counts.tombstones + this.orphans.length === 0) return true;
     for (const id of this.orphans.splice(0)) this.store.release(id);
     const to = Math.min(counter, this.#settledTo);
     const marks = marksIn(this.#empty, 0, to, limit);

@@ -52,7 +52,10 @@ class InFlight {
 export interface DiskRoomsOptions {
   readonly self: ReplicaId;
   readonly clock: Clock;
-  readonly space: Pick<DiskSpace, 'addUnflushed' | 'beginFlush' | 'left' | 'pendingBytes' | 'refusal' | 'room'>;
+  readonly space: Pick<
+    DiskSpace,
+    'addUnflushed' | 'beginFlush' | 'left' | 'pendingBytes' | 'refresh' | 'refusal' | 'room'
+  >;
   /** Called when the replica begins to ignore entries (true), and when it has room for them again (false). */
   onLagging(isLagging: boolean): void;
   /** Called when a request is refused for lack of room on this replica's disk. */
@@ -167,10 +170,14 @@ export class DiskRooms {
     return room === AMPLE_ROOM ? Infinity : room.deleteBytes;
   }
 
-  /** True if a full sync of `bytes` fits. It may be all tombstones, so it may take half of what deletes have left. */
-  fitsFullSync(bytes: number): boolean {
+  /**
+   * True if the next `bytes` of a full sync fit, with which it takes `totalBytes`. It may be all tombstones, so it may take
+   * half of what deletes have left.
+   */
+  fitsFullSync(bytes: number, totalBytes: number): boolean {
+    this.space.refresh();
     const { room } = this.space;
-    return room === AMPLE_ROOM || bytes <= Math.max(room.drainBytes, room.deleteBytes / 2);
+    return room === AMPLE_ROOM || bytes <= room.drainBytes || totalBytes <= room.deleteBytes / 2;
   }
 
   /**

@@ -22,6 +22,7 @@ import { RateLimiter } from './common/rate-limiter.js';
 import { isOfRecord, logBytesMax, type MemberStart } from './groups.js';
 import { ClusterTime } from './leaderless/cluster-time.js';
 import { GossipRounds } from './leaderless/gossip-rounds.js';
+import { SyncSlices } from './leaderless/sync-slices.js';
 import { LeaderlessMember } from './leaderless/member.js';
 import { protocolOptions, regionsOf, stateOptions } from './leaderless/options.js';
 import type { WritableLevel } from './ordered/group-level.js';
@@ -91,6 +92,7 @@ export class MemberFactory {
   readonly #checkpoints: CheckpointQueue;
   readonly #logBytesMax: number;
   readonly #rateLimiter: RateLimiter;
+  readonly #syncSlices: SyncSlices;
   readonly #pacer: BatchPacer;
 
   constructor(options: ReplicaOptions, host: MemberHost) {
@@ -107,6 +109,7 @@ export class MemberFactory {
     this.#isNew = options.storage.formation === null && options.storage.log.recovered.size === 0;
     const pace = new Set(options.topology.replicas.map(({ region }) => region)).size > 1 ? REGIONS_PACE : PACE;
     this.#pacer = new BatchPacer(host.clock, host.scheduler, options.sharedPace ?? pace);
+    this.#syncSlices = new SyncSlices(host.clock, host.scheduler, options.syncTuning);
     this.#rateLimiter = new RateLimiter(options.topology.network.moveRateBytes, () => host.clock.monotonicMs());
   }
 
@@ -288,6 +291,7 @@ export class MemberFactory {
       identity: comes ? storage.renewIncarnation() : identity,
       members: config.placement === undefined ? this.#host.clusterMembers() : membership.voters,
       salvaged,
+      slices: this.#syncSlices,
       store: storage.checkpoint(group, 'none'),
       time: this.#clusterTime(),
       rounds: (this.#rounds ??= new GossipRounds(topology.timing.gossipMs, prng.fork('gossip'))),

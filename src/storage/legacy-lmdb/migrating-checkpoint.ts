@@ -1,7 +1,15 @@
 import { RunStore, type BottomLayer, type RunHost } from '../runs/index.js';
-import type { CheckpointMark, CheckpointStore, SnapshotSink, SnapshotSource } from '../storage.js';
+import type {
+  CheckpointBranch,
+  CheckpointMark,
+  CheckpointStore,
+  SnapshotSink,
+  SnapshotSource,
+  Spool,
+} from '../storage.js';
 import type { LmdbCheckpoint } from './lmdb-checkpoint.js';
 import { LongKeyError } from './long-keys.js';
+import { Scratch } from './scratch.js';
 
 /**
  * The checkpoint store of a group that may have an LMDB file. LMDB serves reads and writes until `migrate`. From then on
@@ -11,6 +19,7 @@ export class MigratingCheckpoint implements CheckpointStore {
   readonly dir: string;
   readonly #host: RunHost;
   readonly #lmdb: LmdbCheckpoint;
+  readonly #scratch: Scratch;
   #active: CheckpointStore;
   /** Resolves when the last write or install has ended; null if none is running. */
   #work: Promise<void> | null = null;
@@ -25,6 +34,7 @@ export class MigratingCheckpoint implements CheckpointStore {
     this.dir = dir;
     this.#host = host;
     this.#lmdb = lmdb;
+    this.#scratch = new Scratch(host, dir);
     this.#active = lmdb;
   }
 
@@ -115,6 +125,14 @@ export class MigratingCheckpoint implements CheckpointStore {
     return this.#active.openSnapshot(...format);
   }
 
+  openSpool(): Spool {
+    return this.#active.openSpool?.() ?? this.#scratch.openSpool();
+  }
+
+  openBranch(): CheckpointBranch {
+    return this.#active.openBranch?.() ?? this.#scratch.openBranch(this);
+  }
+
   openInstall(): SnapshotSink {
     const sink = this.#active.openInstall();
     const end = this.#beginWork();
@@ -167,5 +185,6 @@ export class MigratingCheckpoint implements CheckpointStore {
       await this.#lmdb.close();
       this.#onEnded(false);
     }
+    this.#scratch.remove();
   }
 }

@@ -2,12 +2,14 @@ import sortedBtree, { type default as BTree } from 'sorted-btree';
 import { assert } from '../../base/assert.js';
 import { createSnapshotSource, SnapshotChunkReader } from '../checkpoint/snapshot-chunks.js';
 import type {
+  CheckpointBranch,
   CheckpointChange,
   CheckpointMark,
   CheckpointStore,
   KeyRange,
   SnapshotSink,
   SnapshotSource,
+  Spool,
 } from '../storage.js';
 
 type Tree = BTree.default<string, Uint8Array>;
@@ -93,6 +95,32 @@ export class MemoryCheckpoint implements CheckpointStore {
     const reader = new MemoryCheckpoint();
     reader.#tree = this.#tree;
     return { ...createSnapshotSource(mark, this.#tree.entries(), () => undefined), reader };
+  }
+
+  openSpool(): Spool {
+    const records: Uint8Array[] = [];
+    return {
+      push: (record) => void records.push(record),
+      shift: () => records.shift() ?? null,
+      close: () => void records.splice(0),
+    };
+  }
+
+  openBranch(): CheckpointBranch {
+    const branch = new MemoryCheckpoint();
+    branch.#copyFrom(this);
+    const promote = async (): Promise<void> => {
+      assert(!this.#busy, 'one checkpoint or install at a time');
+      await nextTurn();
+      this.#copyFrom(branch);
+    };
+    return Object.assign(branch, { promote });
+  }
+
+  #copyFrom(other: MemoryCheckpoint): void {
+    this.#tree = other.#tree;
+    this.#mark = other.#mark;
+    this.#bytes = other.#bytes;
   }
 
   openInstall(): SnapshotSink {

@@ -118,16 +118,17 @@ export class Compactor {
 
   /** Plans the next merge, and returns true if there is a step to run. */
   #hasWork(): boolean {
-    const { current, directory, host, isStopped } = this.#versions;
+    const { current, directory, host, inherited, isStopped } = this.#versions;
     if (isStopped || this.#hasFailed || directory.poison !== null || host.options.jobs === 'none') return false;
     // An installed snapshot replaces the inputs of all merges, and the bottom layer.
     this.#merges = this.#merges.filter(({ inputs }) => current.runs.includes(inputs[0] as Run));
-    const runs = current.runs.filter((run) => run !== this.absorbed);
+    // A branch merges only its own runs: its trunk would keep the inputs of any other merge on disk.
+    const runs = current.runs.filter((run) => run !== this.absorbed && inherited?.includes(run) !== true);
     const isShortOfSpace = this.#isUrged || host.options.isShortOfSpace?.() === true;
     // Merging a tier frees little, so on a full disk it gives way to the merge that drops the garbage.
     const mayMergeAll =
       current.bottom === null && (isShortOfSpace ? this.#merges[0]?.isWhole !== true : this.#merges.length === 0);
-    if (mayMergeAll && isGarbageDue(runs, isShortOfSpace, host.tuning)) {
+    if (inherited === null && mayMergeAll && isGarbageDue(runs, isShortOfSpace, host.tuning)) {
       this.#planGarbageMerge(runs);
     } else {
       const newest = this.#merges.at(-1)?.inputs[0];
@@ -135,7 +136,7 @@ export class Compactor {
       if (tier !== null) this.#merges.push({ inputs: tier, position: '', isWhole: false, freesSpace: false });
     }
     this.#isUrged &&= this.#merges.length > 0;
-    return this.#merges.length > 0 || current.bottom !== null || this.#migration !== null;
+    return this.#merges.length > 0 || (inherited === null && current.bottom !== null) || this.#migration !== null;
   }
 
   /**

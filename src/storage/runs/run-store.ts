@@ -2,6 +2,7 @@ import { assert, assertDefined } from '../../base/assert.js';
 import { createRunsSource, createSnapshotSource } from '../checkpoint/snapshot-chunks.js';
 import type { FileSystem } from '../file-system.js';
 import type {
+  CheckpointBranch,
   CheckpointChange,
   CheckpointMark,
   CheckpointReader,
@@ -10,6 +11,7 @@ import type {
   SnapshotFormat,
   SnapshotSink,
   SnapshotSource,
+  Spool,
 } from '../storage.js';
 import { Batch } from './batch.js';
 import { Compactor } from './compactor.js';
@@ -23,6 +25,7 @@ import { RunCursor } from './run-cursor.js';
 import type { RunHost } from './run-host.js';
 import { rangesIn, tablesOf, type Run } from './run.js';
 import { IncomingSnapshot, TablePieces } from './snapshot.js';
+import { FileSpool } from './spool.js';
 import type { RunGauges } from './stats.js';
 import type { Table } from './table.js';
 import { manifestOf, VersionSet } from './version-set.js';
@@ -45,15 +48,15 @@ export class RunStore implements CheckpointStore {
   #isClosed = false;
 
   /**
-   * Opens the store in `dir`, reading only its manifest. `bottom` is a checkpoint of an older format in the same place,
-   * which is migrated in the background. Throws checkpoint_corrupt, data_dir_newer or the file system's error.
+   * Opens the store in `dir`, reading only its manifest. `base` is a checkpoint of an older format in the same place, which
+   * is migrated in the background, or the trunk of a branch. Throws checkpoint_corrupt, data_dir_newer or a system error.
    */
-  constructor(host: RunHost, dir: string, bottom: BottomLayer | null = null) {
+  constructor(host: RunHost, dir: string, base: BottomLayer | VersionSet | null = null) {
     this.#host = host;
     this.#dir = dir;
-    this.#versions = new VersionSet(host, dir, bottom);
+    this.#versions = new VersionSet(host, dir, base);
     this.#compactor = new Compactor(this.#versions);
-    host.stores.add(this);
+    if (this.#versions.inherited === null) host.stores.add(this);
     this.#compactor.start();
   }
 
@@ -274,6 +277,36 @@ export class RunStore implements CheckpointStore {
       (maxBytes) => pieces.next(maxBytes),
       () => this.#versions.unpin(version),
     );
+  }
+
+  openSpool(): Spool {
+    return new FileSpool(this.#host, this.#versions.directory);
+  }
+
+  openBranch(): CheckpointBranch {
+    assert(!this.#isClosed, 'a closed checkpoint is not read');
+    const branch = new RunStore(this.#host, this.#dir, this.#versions);
+    const promote = (): Promise<void> => {
+      const promoting = this.#promote(branch);
+      this.#track(promoting);
+      return promoting;
+    };
+    return Object.assign(branch, { promote });
+  }
+
+  async #promote(branch: RunStore): Promise<void> {
+    this.#begin();
+    try {
+      await branch.#compactor.close();
+      this.#versions.throwIfStopped();
+      const { bottom, mark, runs } = branch.#versions.current;
+      // New identities void the running merges, some of whose inputs the branch may lack.
+      await this.#versions.commit(() => ({ mark, bottom, runs: runs.map((run) => [...run]) }));
+    } catch (error) {
+      throw storageError(this.#dir, error);
+    } finally {
+      this.#end();
+    }
   }
 
   openInstall(): SnapshotSink {

@@ -20,23 +20,40 @@ export class VersionSet {
   readonly host: RunHost;
   readonly directory: StoreDirectory;
   current: Version;
+  /** The runs that a branch began with; null for a trunk. */
+  readonly inherited: readonly Run[] | null = null;
   /** The flag that cancels this store's jobs; see Job. */
   readonly stopped = new Int32Array(new SharedArrayBuffer(4));
   readonly #commits = new Semaphore(1);
   /** Former versions that are still pinned. */
   readonly #retired = new Set<Version>();
-  /** The tables of the current and the retired versions, by id. */
-  readonly #tables = new Map<number, Table>();
+  /** The tables of the current and the retired versions, by id. A trunk shares the map with its branches. */
+  readonly #tables: Map<number, Table>;
+  /** For a branch, the versions of its store; otherwise null. */
+  readonly #trunk: VersionSet | null = null;
+  readonly #branches = new Set<VersionSet>();
   /** The bottom layer until it is removed. */
-  #bottom: BottomLayer | null;
+  #bottom: BottomLayer | null = null;
   #removingBottom: Promise<void> | null = null;
   #isClosed = false;
   readonly #report = (error: unknown): void => {
     if (isCorrupt(error) && !this.#isClosed) this.host.options.onDamaged?.(this.directory.path, error, 'read');
   };
 
-  constructor(host: RunHost, dir: string, bottom: BottomLayer | null) {
+  /** With a VersionSet as `base`, this is a branch, whose commits stay in memory. */
+  constructor(host: RunHost, dir: string, base: BottomLayer | VersionSet | null) {
     this.host = host;
+    if (base instanceof VersionSet) {
+      this.directory = base.directory;
+      this.current = new Version(base.current);
+      this.inherited = base.current.runs;
+      this.#tables = base.#tables;
+      this.#trunk = base;
+      base.#branches.add(this);
+      return;
+    }
+    const bottom = base;
+    this.#tables = new Map();
     this.directory = new StoreDirectory(host.fs, dir);
     this.#bottom = bottom;
     host.fs.makeDirSync(dirname(dir)); // Surfaces a permission error at startup, not at the first checkpoint.
@@ -85,7 +102,7 @@ export class VersionSet {
     return mapTables(runs, (info) => {
       const table =
         this.#tables.get(info.id) ?? opened.get(info.id) ?? new Table(this.directory.path, info, this.host.descriptors);
-      table.onError = this.#report;
+      table.onError = (this.#trunk ?? this).#report;
       opened.set(info.id, table);
       return table;
     });
@@ -98,7 +115,8 @@ export class VersionSet {
 
   /** Makes sure that a manifest exists, which must precede the first table file. */
   async prepareForTables(): Promise<void> {
-    if (!this.directory.hasManifest) await this.commit((current) => (this.directory.hasManifest ? null : current));
+    if (!this.directory.hasManifest)
+      await (this.#trunk ?? this).commit((current) => (this.directory.hasManifest ? null : current));
   }
 
   /** Runs a job that may write up to `tablesMax` tables, and removes them if it fails. */
@@ -139,15 +157,7 @@ export class VersionSet {
       const content = change(this.current);
       if (content === null) return;
       const next = new Version(content);
-      const hasNewFiles = [...next.tables].some(({ info }) => info.image === null && !this.#tables.has(info.id));
-      const { directory } = this;
-      const wasSound = directory.poison === null;
-      try {
-        await directory.commit(manifestOf(next), hasNewFiles);
-      } catch (error) {
-        if (wasSound && directory.poison !== null) this.host.options.onFailed?.(directory.poison);
-        throw directory.poison === null ? this.#explained(error) : error;
-      }
+      if (this.#trunk === null) await this.#persist(next);
       if (this.current.pins > 0) this.#retired.add(this.current);
       this.current = next;
       this.#adoptCurrent();
@@ -155,11 +165,25 @@ export class VersionSet {
     });
   }
 
+  async #persist(next: Version): Promise<void> {
+    const { current, directory } = this;
+    const hasNewFiles = [...next.tables].some((table) => table.info.image === null && !current.tables.has(table));
+    const wasSound = directory.poison === null;
+    try {
+      await directory.commit(manifestOf(next), hasNewFiles);
+    } catch (error) {
+      if (wasSound && directory.poison !== null) this.host.options.onFailed?.(directory.poison);
+      throw directory.poison === null ? this.#explained(error) : error;
+    }
+  }
+
   /** Closes all files, ignoring pins. No commit or job may be running. */
   async close(): Promise<void> {
     this.#retired.clear();
+    if (this.#trunk !== null) this.#trunk.#branches.delete(this);
     this.#sweep();
     this.#isClosed = true;
+    if (this.#trunk !== null) return;
     for (const table of this.#tables.values()) table.release();
     await this.#removingBottom;
     await this.#bottom?.close();
@@ -167,7 +191,8 @@ export class VersionSet {
 
   #sweep(): void {
     if (this.#isClosed) return;
-    const versions = [this.current, ...this.#retired];
+    if (this.#trunk !== null) return this.#trunk.#sweep();
+    const versions = [this, ...this.#branches].flatMap((set) => [set.current, ...set.#retired]);
     for (const [id, table] of this.#tables) {
       if (versions.some(({ tables }) => tables.has(table))) continue;
       this.#tables.delete(id);

@@ -3,6 +3,7 @@ import { brotliDecompressSync } from 'node:zlib';
 import t from 'tap';
 import { Group } from '../../unit/kv/merged/members.js';
 import { MERGED_FILE, mergedBytes } from './merged-bytes.js';
+import { joinAll } from '../../fixtures/full-sync.js';
 
 const pinned = JSON.parse(brotliDecompressSync(readFileSync(MERGED_FILE)).toString()) as ReturnType<typeof mergedBytes>;
 
@@ -16,9 +17,11 @@ t.test('the recorded log, checkpoint and full sync give the same keys', async (t
   for (const batch of pinned.batches) replayed.kv.apply({ ...batch, payload: Buffer.from(batch.payload, 'hex') }, null);
   for (const [key, record] of Object.entries(pinned.records)) opened.records.set(key, Buffer.from(record, 'hex'));
   opened.open(Buffer.from(pinned.meta, 'hex'));
-  const shadow = synced.kv.openShadow();
-  for (const piece of pinned.pieces) shadow.add(Buffer.from(piece, 'hex'));
-  shadow.finish(replayed.kv);
+  joinAll(
+    synced.kv,
+    pinned.pieces.map((piece) => Buffer.from(piece, 'hex')),
+    replayed.kv,
+  );
   const reads =
     'mget old count gone|hget hash f|hstrlen hash long|smembers set|pexpiretime set|zscore zset m|pfcount sketch';
   for (const member of members) {

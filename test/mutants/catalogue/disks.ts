@@ -15,7 +15,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     title: 'a disk that is full when a merged full sync is flushed stops the replica',
     rule: 'none',
     test: 'test/unit/replica/groups/leaderless/merging.test.ts',
-    edits: [{ file: 'src/replica/groups/leaderless/transfers.js', find: '.writeWhenSpace(', replace: '.write(' }],
+    edits: [{ file: 'src/replica/groups/leaderless/transfers.js', find: 'isDiskFull(error) || ', replace: '' }],
   },
   {
     name: 'snapshot-fails-on-full-disk',

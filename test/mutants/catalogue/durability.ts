@@ -117,7 +117,7 @@ export const DURABILITY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replica/groups/common/checkpointer.js',
-        find: 'await (appliesAhead ? this.#append([]) : Promise.resolve());',
+        find: 'await (appliesAhead ? this.append([]) : Promise.resolve());',
         replace: '',
       },
     ],

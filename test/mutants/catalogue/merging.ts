@@ -48,9 +48,7 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     name: 'full-sync-keeps-removed',
     title: 'a full sync keeps the elements that its sender has removed',
     faults: ['partition', 'checkpoint'],
-    edits: [
-      { file: 'src/kv/merged/join.js', find: 'joinRegisters(mine, EMPTY_REGISTER, this.#sides)', replace: 'mine' },
-    ],
+    edits: [{ file: 'src/kv/merged/join.js', find: 'this.#joinRegister(type, member, EMPTY_REGISTER);', replace: '' }],
   },
   {
     ...MERGING,

@@ -28,7 +28,7 @@ export const ORIGIN_MUTANTS: readonly Mutant[] = [
     test: 'test/unit/kv/dotted/lww.test.ts',
     edits: [
       {
-        file: 'src/kv/dotted/shadow.js',
+        file: 'src/kv/dotted/join.js',
         find: '        if (covers(vector, version.write))\n            return false;\n',
         replace: '        if (covers(new Map(), version.write))\n            return false;\n',
       },

@@ -45,13 +45,6 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'full-sync-flush-without-backoff',
-    title: 'one ENOSPC in the flush of a full sync stops a group for ten seconds',
-    rule: 'none',
-    test: 'test/unit/replica/groups/common/checkpointer.test.ts',
-    edits: [edit('replica/groups/common/checkpointer', 'MERGE_PAUSE.firstMs + pausedMs, ', '')],
-  },
-  {
     name: 'acknowledged-and-overwritten',
     title: 'a follower acknowledges entries to an older leader after a newer one has overwritten them',
     rule: 'R1',

@@ -1,14 +1,16 @@
 import { crc32 } from 'node:zlib';
-import { assert } from '../../../base/assert.js';
+import { assert, assertDefined } from '../../../base/assert.js';
 import type { Prng } from '../../../base/prng.js';
 import { encodeMark } from '../../../storage/checkpoint/mark.js';
 import type {
+  CheckpointBranch,
   CheckpointChange,
   CheckpointMark,
   CheckpointStore,
   KeyRange,
   SnapshotSink,
   SnapshotSource,
+  Spool,
 } from '../../../storage/storage.js';
 import { unlessDamaged, type CheckedDisk } from './damaged-reads.js';
 
@@ -124,6 +126,22 @@ export class ObservedCheckpoint implements CheckpointStore {
       next: (maxBytes) => source.next(Math.min(maxBytes, SNAPSHOT_CHUNK_BYTES)),
       close: () => source.close(),
     };
+  }
+
+  openSpool(): Spool {
+    return assertDefined(this.#store.openSpool?.(), 'a simulated store has spools');
+  }
+
+  openBranch(): CheckpointBranch {
+    const branch = assertDefined(this.#store.openBranch?.(), 'a simulated store has branches');
+    const promote = branch.promote.bind(branch);
+    branch.promote = async (): Promise<void> => {
+      await promote();
+      const mark = assertDefined(this.mark, 'a promoted branch has a checkpoint');
+      this.#pairs = this.#readAll();
+      this.#observer.onWritten(mark, false, this.#pairs === null ? undefined : digestOf(mark, this.#pairs));
+    };
+    return branch;
   }
 
   openInstall(): SnapshotSink {

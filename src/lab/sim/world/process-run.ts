@@ -38,6 +38,7 @@ import { isCheckerReading, type CheckedDisk } from './damaged-reads.js';
 import { ObservedCheckpoint } from './observed-checkpoint.js';
 import type { Knobs, LeaderlessOptions } from './options.js';
 import { placedKeyspaces, replicasOf, withPubSub, type Served } from './served.js';
+import { TINY_SYNC_TUNING } from '../../../replica/sync-tuning.js';
 
 /** The only group of a world without placed partitions. */
 const GROUP = groupId('default', 0);
@@ -130,6 +131,7 @@ export async function startRun(options: ProcessRunOptions): Promise<ProcessRun> 
     scheduler,
     engineLimits: options.knobs.engineLimits,
     quiesces: options.knobs.quiesces === true || isRouted(topology),
+    syncTuning: TINY_SYNC_TUNING,
     sharedPace: options.knobs.paced === true ? SLOW_PACE : undefined,
     supportedLevel: options.release.level,
     heapBytes: options.knobs.heapBytes,

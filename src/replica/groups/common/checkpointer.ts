@@ -75,11 +75,6 @@ const RECLAIM_STATE_BYTES_MIN = 1024 * 1024;
 
 /** The pause between attempts to write a checkpoint on a full disk. */
 const FULL_PAUSE_MS = 10_000;
-/**
- * A group applies nothing until its merged full sync is durable, so those pauses begin short and double. After `totalMs` the
- * replica fails, because the group takes no deletes until it restarts.
- */
-const MERGE_PAUSE = { firstMs: 100, totalMs: 60_000 } as const;
 
 /** The size of a flush below which it is not worth its fsyncs on a disk that is filling up, unless it holds tombstones. */
 const RECLAIMED_FLUSH_BYTES_MIN = 16 * 1024;
@@ -148,8 +143,6 @@ export class Checkpointer implements Flushable {
   #entriesSinceMs: number | null = null;
   /** No checkpoint starts before this time, after one has failed on a full disk. */
   #notBeforeMs = 0;
-  /** Resumes `writeWhenSpace`; null unless it waits for `#notBeforeMs`. */
-  #endPause: (() => void) | null = null;
   /** The keys of the checkpoint records that changed since `takeWritten`; null while they are not tracked. */
   #written: Set<string> | null = null;
   /** The order that the running checkpoint carries out; null for an ordinary checkpoint. */
@@ -306,7 +299,6 @@ export class Checkpointer implements Flushable {
   /** Leaves the replica's budget, because the member is closed. */
   close(): void {
     this.#isClosed = true;
-    this.#resume();
     this.#report();
   }
 
@@ -330,8 +322,7 @@ export class Checkpointer implements Flushable {
     this.#report();
     // A stalled member applies nothing, which would otherwise start the checkpoint that it waits for.
     const { isStalled } = this;
-    this.#watchStall(isStalled || this.#endPause !== null, nowMs);
-    if (nowMs >= this.#notBeforeMs) this.#resume();
+    this.#watchStall(isStalled, nowMs);
     const isNeeded = (isStalled || this.#options.member.memtables?.isFull(false) === true) && this.#unflushedBytes > 0;
     if ((isNeeded || this.#isReclaimDue(nowMs) || this.#isSlowLogDue(nowMs)) && this.mayStart) this.start();
     if (nowMs < this.#nextCheckMs || !this.mayStart) return;
@@ -354,7 +345,7 @@ export class Checkpointer implements Flushable {
   }
 
   get #stallCause(): string {
-    if (this.#endPause !== null || this.#nowMs < this.#notBeforeMs) return 'disk space for a checkpoint';
+    if (this.#nowMs < this.#notBeforeMs) return 'disk space for a checkpoint';
     if (this.#isHeld) return 'the copy of a split, a snapshot or a digest, which excludes checkpoints';
     return 'a checkpoint: check the disk';
   }
@@ -383,7 +374,7 @@ export class Checkpointer implements Flushable {
 
   /** Starts a checkpoint of the applied state, unless the maintenance lock is held. */
   start(evenEmpty = false): void {
-    this.hold(() => this.write([], evenEmpty));
+    this.hold(() => this.write(evenEmpty));
   }
 
   /** Runs `task` under the maintenance lock. Returns false, without running it, if the lock is held. */
@@ -407,11 +398,11 @@ export class Checkpointer implements Flushable {
    * Counts a failed checkpoint, and returns true if it may be repeated after a pause. The last checkpoint and the log
    * after it are intact, so nothing is lost by waiting for disk space, or for a migration.
    */
-  #pausesAfter(error: unknown, pauseMs = FULL_PAUSE_MS): boolean {
+  #pausesAfter(error: unknown): boolean {
     this.#options.stats.checkpointsFailed++;
     const isTemporary = isDiskFull(error) || error instanceof LongKeyError;
     if (!isTemporary || this.#options.member.log.failed !== null) return false;
-    this.#notBeforeMs = this.#nowMs + pauseMs;
+    this.#notBeforeMs = this.#nowMs + FULL_PAUSE_MS;
     return true;
   }
 
@@ -443,11 +434,8 @@ export class Checkpointer implements Flushable {
     await this.#running;
   }
 
-  /**
-   * Writes a checkpoint and compacts the logs; the caller holds the maintenance lock. `records` become durable between
-   * the two steps.
-   */
-  async write(records: readonly LogRecord[] = [], evenEmpty = false): Promise<void> {
+  /** Writes a checkpoint and compacts the logs; the caller holds the maintenance lock. */
+  async write(evenEmpty = false): Promise<void> {
     const { appliesAhead, member } = this.#options;
     this.#isWriting = true;
     const turn = member.checkpoints?.enter() ?? null;
@@ -468,30 +456,8 @@ export class Checkpointer implements Flushable {
       member.checkpoints?.leave(); // Releasing the slot here lets the following append share an fsync with the next group's.
     }
     if (!isNeeded) return;
-    const all = appliesAhead ? [...applied.values()].map(checkpointRecord) : records;
-    if (all.length > 0) await this.#append(all);
+    if (appliesAhead && applied.size > 0) await this.append([...applied.values()].map(checkpointRecord));
     this.#retention.compact(applied, bytesApplied, this.#order);
-  }
-
-  /** Like `write`, for a merged full sync, which only a restart undoes: on a full disk it waits for space. */
-  async writeWhenSpace(records: readonly LogRecord[]): Promise<void> {
-    for (let pausedMs = 0; ;) {
-      try {
-        return await this.write(records);
-      } catch (error) {
-        const pauseMs = Math.min(MERGE_PAUSE.firstMs + pausedMs, FULL_PAUSE_MS, MERGE_PAUSE.totalMs - pausedMs);
-        if (this.#cancelled || this.#isClosed || pauseMs === 0 || !this.#pausesAfter(error, pauseMs)) throw error;
-        pausedMs += pauseMs;
-        this.#options.member.store.reclaim?.();
-        await Promise.race([new Promise<void>((resolve) => (this.#endPause = resolve)), this.#cancellation]);
-        if (this.#isClosed) throw error;
-      }
-    }
-  }
-
-  #resume(): void {
-    this.#endPause?.();
-    this.#endPause = null;
   }
 
   async #writeState(mark: Omit<CheckpointMark, 'meta'>): Promise<void> {
@@ -504,7 +470,7 @@ export class Checkpointer implements Flushable {
     const frozen = kv.freeze();
     this.#deletesSinceMs = null;
     try {
-      await (appliesAhead ? this.#append([]) : Promise.resolve());
+      await (appliesAhead ? this.append([]) : Promise.resolve());
       this.#noteDropped(frozen.dropped);
       const changes = this.#written === null ? frozen.changes() : noted(frozen.changes(), this.#written);
       await member.store.write({ ...mark, meta: frozen.meta }, changes, frozen.dropped);
@@ -540,7 +506,7 @@ export class Checkpointer implements Flushable {
   }
 
   /** Resolves when `records` and all earlier WAL records are durable. */
-  #append(records: readonly LogRecord[]): Promise<void> {
+  append(records: readonly LogRecord[]): Promise<void> {
     const durable = new Promise<void>((resolve) => this.#options.member.log.append(records, true, resolve));
     return Promise.race([durable, this.#cancellation]);
   }

@@ -44,12 +44,15 @@ export interface ChunkStreamsOptions<Chunk, Source extends ChunkSource<Chunk>> {
   onEnded(stream: ChunkStream<Chunk, Source>, ok: boolean): void;
   /** The rate limit for chunks. Without it only the receiver's acknowledgements limit the rate. */
   readonly rateLimiter?: RateLimiter | undefined;
+  /** Runs the encoding of one chunk in a later turn. Without it a whole window is encoded at once. */
+  readonly defer?: ((task: () => void) => void) | undefined;
 }
 
 /** Sends snapshots in acknowledged chunks with a sliding window, at most one stream per replica. */
 export class ChunkStreams<Chunk, Source extends ChunkSource<Chunk>> {
   readonly #options: ChunkStreamsOptions<Chunk, Source>;
   readonly #streams = new Map<ReplicaId, ChunkStream<Chunk, Source>>();
+  readonly #deferred = new Set<ChunkStream<Chunk, Source>>();
 
   constructor(options: ChunkStreamsOptions<Chunk, Source>) {
     this.#options = options;
@@ -75,19 +78,33 @@ export class ChunkStreams<Chunk, Source extends ChunkSource<Chunk>> {
   }
 
   #pump(stream: ChunkStream<Chunk, Source>): void {
-    const { rateLimiter } = this.#options;
-    while (!stream.ended && stream.next - stream.acked <= WINDOW_CHUNKS) {
-      if (rateLimiter?.maySend() === false) return; // `resume` continues later.
-      const position = stream.next++;
-      const sourced = chunkOf(stream.source, position);
-      // Sending changes no state, so the member goes on serving its intact keys.
-      if (sourced === null) return this.end(stream, false);
-      const { bytes, chunk, last } = sourced;
-      rateLimiter?.charge(bytes);
-      stream.ended = last;
-      stream.unacked.push({ position, chunk });
-      this.#options.send(chunk);
+    const { defer } = this.#options;
+    if (defer === undefined) while (this.#maySend(stream)) this.#sendNext(stream);
+    else if (!this.#deferred.has(stream) && this.#maySend(stream)) {
+      this.#deferred.add(stream);
+      defer(() => {
+        this.#deferred.delete(stream);
+        if (this.#maySend(stream)) this.#sendNext(stream);
+        this.#pump(stream);
+      });
     }
+  }
+
+  #maySend(stream: ChunkStream<Chunk, Source>): boolean {
+    if (this.#streams.get(stream.to) !== stream || stream.ended) return false;
+    return stream.next - stream.acked <= WINDOW_CHUNKS && this.#options.rateLimiter?.maySend() !== false;
+  }
+
+  #sendNext(stream: ChunkStream<Chunk, Source>): void {
+    const position = stream.next++;
+    const sourced = chunkOf(stream.source, position);
+    // Sending changes no state, so the member goes on serving its intact keys.
+    if (sourced === null) return this.end(stream, false);
+    const { bytes, chunk, last } = sourced;
+    this.#options.rateLimiter?.charge(bytes);
+    stream.ended = last;
+    stream.unacked.push({ position, chunk });
+    this.#options.send(chunk);
   }
 
   /** Sends the chunks that the rate limit has held back. Called periodically. */

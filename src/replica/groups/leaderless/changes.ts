@@ -118,6 +118,10 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
     if (this.#bytes > 2 * this.#bytesMax) this.#notify();
   }
 
+  onGap(): void {
+    this.#skip();
+  }
+
   /** Notifies the listeners and trims the history. Called once per turn, and after a garbage collection. */
   announce(): void {
     if (this.#awaitsMerging) this.#beginIf(this.#options.merges());

@@ -10,7 +10,7 @@ import type {
   FullSyncRequest,
   LeaderlessMessage,
 } from '../../../engines/leaderless/messages.js';
-import type { ItemShadow } from '../../../kv/dotted/types.js';
+import type { Spool } from '../../../storage/storage.js';
 import type { LeaderlessStats } from './stats.js';
 import type { TransferRoom } from '../common/transfer-room.js';
 
@@ -29,7 +29,8 @@ const REQUESTS_MAX = 3;
 interface Incoming {
   readonly from: ReplicaId;
   readonly id: number;
-  readonly shadow: ItemShadow;
+  readonly pieces: Spool;
+  bytes: number;
   /** Whether the stream has all items, not only those missing here. */
   readonly whole: boolean;
   next: number;
@@ -46,27 +47,27 @@ export interface FullSyncReceiverOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly stats: LeaderlessStats;
-  openShadow(): ItemShadow;
-  /** Whether the disk has room for items of this size. Without it any size is taken. */
-  fits?(bytes: number): boolean;
+  openSpool(): Spool;
+  /** Throws unless the disk has room for `bytes` more, with which the spool has `totalBytes`. */
+  checkRoom?(bytes: number, totalBytes: number): void;
   readonly room?: TransferRoom;
   have(): readonly Dot[];
   send(message: LeaderlessMessage): void;
-  /** The Lamport counter up to which this member has seen every write (see LeaderlessEffects.fullSync). */
-  closedTo(): number;
+  /** Whether this member knows that it has every write that the sender may have collected. */
+  hasCollected(end: FullSyncEnd): boolean;
   /** Whether the failure detector considers the peer alive; an open link does not imply that. */
   isAlive(peer: ReplicaId): boolean;
   /** Called once at the end of the stream, before `install`. */
   onReceived(end: FullSyncEnd): void;
   /**
-   * Merges the shadow state and makes it durable. Resolves to a function that notifies the engine, or null after a
-   * stop.
+   * Joins the pieces and makes the result durable. Resolves to a function that notifies the engine, or null after a stop.
+   * Rejects if the sync may be repeated.
    */
-  install(end: FullSyncEnd, shadow: ItemShadow, whole: boolean): Promise<(() => void) | null>;
+  install(end: FullSyncEnd, pieces: Spool, whole: boolean): Promise<(() => void) | null>;
   onFailed(from: ReplicaId, whole: boolean): void;
 }
 
-/** Receives a full sync into a shadow state, whose items become visible only when all have arrived. */
+/** Receives a full sync into a spool. The join needs the sender's version vector, which comes last. */
 export class FullSyncReceiver {
   readonly #options: FullSyncReceiverOptions;
   #incoming: Incoming | null = null;
@@ -79,21 +80,20 @@ export class FullSyncReceiver {
     this.#nextId = Math.max(1, Math.floor(options.clock.wallMs()));
   }
 
-  /** Whether a received state is being merged and made durable; no write may be applied on top of it until then. */
-  get finishing(): boolean {
-    return this.#incoming?.finishing === true;
+  get isReceiving(): boolean {
+    return this.#incoming !== null;
   }
 
   start(from: ReplicaId, whole: boolean): void {
     assert(this.#incoming === null, 'one full sync at a time');
     const id = this.#nextId++;
     const { clock, logger } = this.#options;
-    const shadow = this.#options.openShadow();
     const nowMs = clock.monotonicMs();
     this.#incoming = {
       from,
       id,
-      shadow,
+      pieces: this.#options.openSpool(),
+      bytes: 0,
       whole,
       next: 0,
       progressMs: nowMs,
@@ -126,24 +126,21 @@ export class FullSyncReceiver {
   onItems(message: FullSyncItems): void {
     const incoming = this.#expect(message);
     if (incoming === null) return;
+    const { items } = message;
+    this.#options.stats.transferBytesReceived += items.length;
     try {
-      incoming.shadow.add(message.items);
-      this.#options.stats.transferBytesReceived += message.items.length;
+      this.#options.checkRoom?.(items.length, (incoming.bytes += items.length));
+      incoming.pieces.push(items);
     } catch (error) {
-      this.#fail(String(error));
-      return;
+      return this.#fail(String(error));
     }
-    const { room } = this.#options;
-    room?.onAllowance();
-    if (this.#options.fits?.(incoming.shadow.bytes) !== false) return this.#ack(message, false);
-    if (room !== undefined) room.shortAtBytes = incoming.shadow.bytes;
-    this.#fail('the disk has no room for it');
+    this.#ack(message, false);
   }
 
   onEnd(message: FullSyncEnd): void {
     const incoming = this.#expect(message);
     if (incoming === null) return;
-    if (!incoming.whole && message.collectedTo > this.#options.closedTo()) {
+    if (!incoming.whole && message.coversCollected !== true && !this.#options.hasCollected(message)) {
       this.#fail('the sender has collected tombstones that this replica may lack', true);
       return;
     }
@@ -153,9 +150,14 @@ export class FullSyncReceiver {
   }
 
   async #install(incoming: Incoming, end: FullSyncEnd): Promise<void> {
-    const { from, id, shadow, whole } = incoming;
-    const { bytes } = shadow;
-    const notify = await this.#options.install(end, shadow, whole);
+    const { bytes, from, id, pieces, whole } = incoming;
+    let notify: (() => void) | null;
+    try {
+      notify = await this.#options.install(end, pieces, whole);
+    } catch (error) {
+      return this.#fail(String(error));
+    }
+    pieces.close();
     this.#incoming = null; // Cleared first: the notified engine may request another sync.
     if (notify === null) return;
     this.#options.stats.fullSyncsReceived++;
@@ -195,14 +197,15 @@ export class FullSyncReceiver {
     if (incoming?.id === id && incoming.from === from && !incoming.finishing) this.#fail('the sender gave up');
   }
 
-  #ack({ from, id, position }: FullSyncItems | FullSyncEnd, aborted: boolean): void {
+  #ack({ from, id, position }: Pick<FullSyncEnd, 'from' | 'id' | 'position'>, aborted: boolean): void {
     this.#options.send({ type: 'fullSyncAck', from: this.#options.self, to: from, id, position, aborted });
   }
 
   #fail(reason: string, whole = false): void {
     const incoming = this.#incoming;
     if (incoming === null) return;
-    const { from, id, next } = incoming;
+    const { from, id, next, pieces } = incoming;
+    pieces.close();
     this.#incoming = null;
     this.#options.stats.fullSyncsFailed++;
     this.#options.logger.warn('full_sync_failed', { from, id, reason });
@@ -216,8 +219,9 @@ export class FullSyncReceiver {
 
   check(nowMs: number): void {
     const incoming = this.#incoming;
-    if (incoming === null || incoming.finishing) return;
-    if (!this.#options.isAlive(incoming.from)) this.#fail('the sender is silent');
+    if (incoming === null) return;
+    if (incoming.finishing) this.#keepOpen(incoming, nowMs);
+    else if (!this.#options.isAlive(incoming.from)) this.#fail('the sender is silent');
     else if (incoming.asked === 0 && this.#options.room?.isHeld === true) incoming.progressMs = nowMs;
     else if (nowMs - incoming.progressMs >= STALL_MS_MAX) this.#fail('no chunk has arrived for too long');
     else if (nowMs - incoming.askedMs < this.#askAgainMs(incoming)) return;
@@ -225,14 +229,26 @@ export class FullSyncReceiver {
     else this.#ask(incoming);
   }
 
+  /** Repeats the acknowledgement of the last piece, so that the sender retains the batches that follow its state. */
+  #keepOpen(incoming: Incoming, nowMs: number): void {
+    const { askedMs, from, id, next } = incoming;
+    if (nowMs - askedMs < ASK_AGAIN_MS || next < 2) return;
+    incoming.askedMs = nowMs;
+    this.#ack({ from, id, position: next - 2 }, false);
+  }
+
   /** Fails the sync when the link refuses its request; the engine then asks another member, or this one later. */
   onDropped({ id, to }: FullSyncRequest): void {
-    if (this.#incoming?.id === id && this.#incoming.from === to) this.#fail('the link refused the request');
+    if (this.#incoming?.id === id && this.#incoming.from === to && !this.#incoming.finishing)
+      this.#fail('the link refused the request');
   }
 
   /** Abandons an incoming stream, and waits for a running installation to finish. */
   async close(): Promise<void> {
-    if (this.#incoming?.finishing === false) this.#incoming = null;
+    if (this.#incoming?.finishing === false) {
+      this.#incoming.pieces.close();
+      this.#incoming = null;
+    }
     await this.#installing.catch(() => undefined);
   }
 }

@@ -23,11 +23,20 @@ type Chunk = FullSyncItems | FullSyncEnd;
 /** The chunks of a pinned state: its items, followed by their version vector. */
 class State implements ChunkSource<Chunk> {
   readonly #items: ItemSource;
-  readonly #head: { readonly from: ReplicaId; readonly to: ReplicaId; readonly id: number };
+  readonly #head: Pick<Chunk, 'from' | 'id' | 'to'>;
+  readonly #pieceBytes: number;
+  readonly #coversCollected: boolean;
 
-  constructor(items: ItemSource, head: { readonly from: ReplicaId; readonly to: ReplicaId; readonly id: number }) {
+  constructor(
+    items: ItemSource,
+    head: Pick<Chunk, 'from' | 'id' | 'to'>,
+    pieceBytes: number,
+    coversCollected: boolean,
+  ) {
     this.#items = items;
     this.#head = head;
+    this.#pieceBytes = pieceBytes;
+    this.#coversCollected = coversCollected;
   }
 
   /** The version vector that the receiver has after this full sync. */
@@ -36,14 +45,15 @@ class State implements ChunkSource<Chunk> {
   }
 
   chunk(position: number): SourcedChunk<Chunk> {
-    const items = this.#items.next(LIMITS.snapshotChunkBytes);
+    const items = this.#items.next(this.#pieceBytes);
     if (items !== null) {
       return { chunk: { type: 'fullSyncItems', ...this.#head, position, items }, bytes: items.length, last: false };
     }
     const { boots, collectedTo, counter } = this.#items;
     const vector = [...this.vector].map(([origin, seq]) => ({ origin, seq, boot: boots.get(origin) ?? 0 }));
     const chunk = { type: 'fullSyncEnd', ...this.#head, position, vector, counter, collectedTo } as const;
-    return { chunk, bytes: 0, last: true };
+    this.close(); // The checkpoint need not stay on disk during the join.
+    return { chunk: this.#coversCollected ? { ...chunk, coversCollected: true } : chunk, bytes: 0, last: true };
   }
 
   close(): void {
@@ -56,12 +66,17 @@ export interface FullSyncSenderOptions {
   readonly logger: Logger;
   readonly stats: LeaderlessStats;
   openItems(have: Vector): ItemSource;
+  /** Whether `have` is known to cover every write that this member may have collected. */
+  coversCollected?(have: Vector): boolean;
+  readonly pieceBytes?: number;
+  /** See ChunkStreamsOptions. */
+  readonly defer?: (task: () => void) => void;
   send(message: LeaderlessMessage): void;
   nowMs(): number;
   readonly rateLimiter?: RateLimiter | undefined;
 }
 
-/** Sends full syncs: streams the items that a member lacks from a state pinned when the stream begins (rule G5). */
+/** Sends full syncs: streams the items that a member lacks from the checkpoint that is pinned when the stream begins (rule G5). */
 export class FullSyncSender {
   readonly #options: FullSyncSenderOptions;
   readonly #streams: ChunkStreams<Chunk, State>;
@@ -71,6 +86,7 @@ export class FullSyncSender {
     this.#streams = new ChunkStreams({
       nowMs: () => options.nowMs(),
       rateLimiter: options.rateLimiter,
+      defer: options.defer,
       send: (chunk) => options.send(chunk),
       onEnded: ({ id, to }, ok) => {
         if (ok) options.stats.fullSyncsSent++;
@@ -112,7 +128,9 @@ export class FullSyncSender {
     if (this.#streams.size >= STREAMS_MAX) return this.#abort(from, id);
     const items = this.#options.openItems(vectorOf(have));
     this.#options.logger.info('full_sync_send_started', { to: from, id });
-    this.#streams.begin(from, id, new State(items, { from: this.#options.self, to: from, id }));
+    const { pieceBytes = LIMITS.snapshotChunkBytes, self } = this.#options;
+    const coversCollected = this.#options.coversCollected?.(vectorOf(have)) === true;
+    this.#streams.begin(from, id, new State(items, { from: self, to: from, id }, pieceBytes, coversCollected));
   }
 
   onAck({ from, id, position, aborted }: FullSyncAck): void {
@@ -120,9 +138,11 @@ export class FullSyncSender {
     if (stream?.id !== id) {
       if (!aborted) this.#abort(from, id); // The stream has been abandoned.
     } else if (aborted) this.#streams.end(stream, false);
-    // A duplicate acknowledgement means that the following chunks were lost.
-    else if (position === stream.acked) this.#streams.sendAgain(stream);
-    else this.#streams.onAcknowledged(stream, position);
+    else {
+      // A duplicate acknowledgement means that the following chunks were lost, or that the receiver is still joining.
+      if (position === stream.acked) this.#streams.sendAgain(stream);
+      this.#streams.onAcknowledged(stream, position);
+    }
   }
 
   #abort(to: ReplicaId, id: number): void {

@@ -143,7 +143,8 @@ export class LeaderlessMember implements GroupMember {
     const send = (message: LeaderlessMessage | ClockMessage): void => options.send(message);
     const vector = (): DottedKv['vector'] => kv.vector;
     this.writes = this.#createWritePath({ requirement, ...shared });
-    const counts = (): boolean => this.#hasConfirmedWrites && !this.#core.syncing && options.mayLackWrites?.() !== true;
+    const counts = (): boolean =>
+      this.#hasConfirmedWrites && (this.#wasReady || !this.#core.syncing) && options.mayLackWrites?.() !== true;
     this.reads = new QuorumReads({ requirement, core, send, vector, counts, reader: () => this.reader, ...shared });
     this.bounded = new BoundedReads({ core, vector, reader: () => this.reader, ...shared });
     this.#digests = new Digests({ self, clock, send, freshness: this.bounded.freshness, time: options.time });
@@ -164,7 +165,7 @@ export class LeaderlessMember implements GroupMember {
     this.feed = this.#createFeed();
     this.#applyRecovered();
     kv.merged.onProgress = () => options.keepAlive?.();
-    // A merged full sync needs its checkpoint before any further write, and a halted member writes none.
+    // The promotion of a full sync would forget which writes were skipped.
     kv.skips = (error) => !this.#transfers.finishing && options.halts?.(error) === true;
   }
 
@@ -202,7 +203,7 @@ export class LeaderlessMember implements GroupMember {
       holders: (dot) => core.coverage([dot]),
       merges: () => this.merges,
       merging: mergeQueueOptions(options, {
-        state: this.#kv.merged,
+        state: () => this.#kv.merged,
         disks: this.disks,
         origin: () => core.origin,
         reader,
@@ -283,6 +284,11 @@ export class LeaderlessMember implements GroupMember {
 
   get caughtUp(): boolean {
     return this.#core.ready && !this.#removed;
+  }
+
+  /** Like `caughtUp`, but stays true while the member fetches the writes of a returning peer. */
+  get isServing(): boolean {
+    return this.caughtUp || (this.#wasReady && !this.#removed);
   }
 
   /** Whether enough members are alive for `level`. */
@@ -450,7 +456,8 @@ export class LeaderlessMember implements GroupMember {
     this.#options.time.check();
     if (this.#core.quiescent) this.#tickQuiescent(nowMs);
     else if (ticks > 0) this.#tickActive(ticks, nowMs);
-    if (!this.#transfers.finishing && !this.#isHalted) this.#collect(nowMs);
+    // A join relies on the tombstones and cuts that the member had at its request.
+    if (!this.#transfers.isReceiving && !this.#isHalted) this.#collect(nowMs);
     if (this.#core.hasEffects || this.#first !== null) this.#options.wake(); // Most ticks need no turn.
     const dueMs = this.#options.dueMs?.(nowMs) ?? nowMs;
     if (this.writes.pendingWrites > 0) this.writes.expire(dueMs);

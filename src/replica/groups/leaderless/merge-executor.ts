@@ -56,7 +56,7 @@ export type Outcome = Pick<CommandResult, 'operations' | 'published' | 'replies'
 
 export interface MergeExecutorOptions {
   readonly self: ReplicaId;
-  readonly state: MergedState;
+  state(): MergedState;
   readonly disks: GroupDisks | null;
   origin(): OriginId;
   /** The applied state at the current cluster time. */
@@ -78,9 +78,9 @@ export class MergeExecutor {
   readonly #callOptions: CallOptions;
 
   constructor(options: MergeExecutorOptions, writer: EffectWriter) {
-    const { keepAlive, state } = options;
+    const { keepAlive } = options;
     const reader = options.reader();
-    const recorder = new EffectRecorder(state, reader, options.origin());
+    const recorder = new EffectRecorder(options.state(), reader, options.origin());
     this.nowMs = reader.nowMs;
     this.#options = options;
     this.#writer = writer;
@@ -172,11 +172,9 @@ export class MergeExecutor {
 
   #reclaim({ expired, expiring }: Upkeep): Outcome {
     if (expiring === undefined) return NOTHING;
-    for (const key of this.#options.state.expiredKeys(
-      expiring.fromMs,
-      Math.min(expiring.toMs, this.nowMs),
-      EXPIRED_KEYS,
-    )) {
+    for (const key of this.#options
+      .state()
+      .expiredKeys(expiring.fromMs, Math.min(expiring.toMs, this.nowMs), EXPIRED_KEYS)) {
       const item = this.#projection.find(key);
       if (item !== null && item.dot === undefined) continue; // This batch has written the key anew.
       expired.push(key);

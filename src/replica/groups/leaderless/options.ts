@@ -15,6 +15,7 @@ import type { WritingIdentity } from '../../../storage/storage.js';
 import type { MemberOptions } from '../common/options.js';
 import type { ClusterTime } from './cluster-time.js';
 import type { GossipRounds } from './gossip-rounds.js';
+import type { SyncSlices } from './sync-slices.js';
 import type { Dot } from '../../../base/dot.js';
 import type { MergeCommand } from './merge-executor.js';
 import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
@@ -31,6 +32,7 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   readonly time: ClusterTime;
   /** The gossip schedule, shared by all members of a replica. */
   readonly rounds: GossipRounds;
+  readonly slices: SyncSlices;
   /** Whether the group may be quiescent with `peer` as a connected member; null if it never becomes quiescent. */
   readonly quiescesWith: ((peer: ReplicaId) => boolean) | null;
   readonly state: DottedOptions;

@@ -1,3 +1,4 @@
+import { assertDefined } from '../../../base/assert.js';
 import {
   indexAfter,
   logIndex,
@@ -8,7 +9,7 @@ import {
   type ReplicaId,
 } from '../../../base/brand.js';
 import type { Dot, Vector } from '../../../base/dot.js';
-import { toKvorumError } from '../../../base/errors/error.js';
+import { isKvorumError, KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import type { LeaderlessEvent } from '../../../engines/leaderless/events.js';
 import type { Leaderless } from '../../../engines/leaderless/leaderless.js';
 import type {
@@ -19,21 +20,26 @@ import type {
   LeaderlessMessage,
 } from '../../../engines/leaderless/messages.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
-import { dotsOf } from '../../../engines/leaderless/vector.js';
+import { coversAll, dotsOf } from '../../../engines/leaderless/vector.js';
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
-import { appliedBytes } from '../../../kv/compressed-batch.js';
-import type { DottedStateMachine, ItemShadow } from '../../../kv/dotted/types.js';
+import { DottedKv } from '../../../kv/dotted/index.js';
+import type { ItemSource } from '../../../kv/dotted/types.js';
+import { NO_RECORDS } from '../../../kv/merged/scratch.js';
+import { LongKeyError } from '../../../storage/legacy-lmdb/long-keys.js';
+import { isDiskFull } from '../../../storage/machine-failure.js';
+import type { CheckpointMark, Spool } from '../../../storage/storage.js';
+import { isDamage } from '../../damage-errors.js';
 import type { StateCopy } from '../../group-admin.js';
 import { Checkpointer, checkpointRecord } from '../common/checkpointer.js';
 import { MILESTONE_BYTES_MAX, type LogPosition } from '../common/log-retention.js';
-import type { MemberOptions } from '../common/options.js';
 import { copyOfLeaderless } from '../common/state-copy.js';
 import { StateTransfers } from '../common/state-transfers.js';
+import { batchBytes, FullSyncJoin } from './full-sync-join.js';
 import { FullSyncReceiver } from './full-sync-receiver.js';
 import { FullSyncSender } from './full-sync-sender.js';
+import type { LeaderlessMemberOptions } from './options.js';
 import { originIn, positionOf } from './recover.js';
 import type { LeaderlessStats } from './stats.js';
-import { bodyOf } from '../../../kv/merged/effects.js';
 
 /** Minimum distance between log compaction points, which applies when retainBytes is small. */
 const MILESTONE_BYTES_MIN = 1024;
@@ -43,9 +49,9 @@ const PINNED_RETAIN_FACTOR = 4;
 const UNUSED = { term: term(1), membership: { index: logIndex(0), membership: UNKNOWN_MEMBERSHIP } };
 
 export interface TransfersOptions {
-  readonly member: MemberOptions;
+  readonly member: LeaderlessMemberOptions;
   readonly stats: LeaderlessStats;
-  readonly kv: DottedStateMachine;
+  readonly kv: DottedKv;
   readonly core: Omit<Leaderless, 'step' | 'drain'>;
   readonly closed: () => boolean;
   readonly step: (event: LeaderlessEvent) => void;
@@ -63,6 +69,7 @@ export class Transfers extends StateTransfers {
   protected readonly receiver: FullSyncReceiver;
   /** The applied position in each origin's log. */
   readonly #positions = new Map<GroupId, LogPosition>();
+  #join: FullSyncJoin | null = null;
 
   constructor(options: TransfersOptions) {
     super();
@@ -73,19 +80,22 @@ export class Transfers extends StateTransfers {
     const shared = { ...member, stats: options.stats, send: (message: LeaderlessMessage) => member.send(message) };
     this.sender = new FullSyncSender({
       ...shared,
-      openItems: (have) => kv.openItems(have),
+      openItems: (have) => this.#openItems(have),
+      coversCollected: (have) => coversAll(have, dotsOf(core.stableVector)),
+      pieceBytes: member.slices.tuning.pieceBytes,
+      defer: (task) => this.#defer(task),
       nowMs: () => member.clock.monotonicMs(),
     });
     this.receiver = new FullSyncReceiver({
       ...shared,
-      openShadow: () => kv.openShadow(),
+      openSpool: () => assertDefined(member.store.openSpool?.(), 'the store of a member has spools'),
       room: this.room,
-      fits: (bytes) => member.disks?.fitsFullSync(bytes) !== false,
+      checkRoom: (bytes, totalBytes) => this.#checkRoom(bytes, totalBytes),
       have: () => dotsOf(kv.vector),
-      closedTo: () => core.closedTo,
+      hasCollected: ({ collectedTo, vector }) => core.lacksOnlyAbove(vectorOf(vector), collectedTo),
       isAlive: (peer) => core.aliveMembers().includes(peer),
       onReceived: ({ from, vector }) => options.step({ type: 'fullSyncReceived', from, vector: vectorOf(vector) }),
-      install: (end, shadow, whole) => this.#install(end, shadow, whole),
+      install: (end, pieces, whole) => this.#install(end, pieces, whole),
       onFailed: (from, whole) => options.step({ type: 'fullSyncFailed', from, whole }),
     });
   }
@@ -101,7 +111,7 @@ export class Transfers extends StateTransfers {
       pinnedBytesMax: PINNED_RETAIN_FACTOR * retainBytes,
       kv: () => kv,
       positions: () => this.#positions,
-      mark: () => ({ index: indexAfter(this.checkpointCount), ...UNUSED }),
+      mark: () => this.#nextMark,
       termOf: (log, index) => term(core.bootOf(originIn(log), index)),
       pinned: () => this.#pinned,
       onCheckpointed: (cut) => {
@@ -109,6 +119,37 @@ export class Transfers extends StateTransfers {
         logger.info('checkpoint_written', { group, count: this.checkpointCount, origins: cut.size });
       },
     });
+  }
+
+  get #nextMark(): Omit<CheckpointMark, 'meta'> {
+    return { index: indexAfter(this.checkpointCount), ...UNUSED };
+  }
+
+  /** Streams the last checkpoint, which later writes do not touch. The logs have all batches after it. */
+  #openItems(have: Vector): ItemSource {
+    const { state, store } = this.#options.member;
+    if (store.mark === null) return DottedKv.open(NO_RECORDS, null, state).openItems(have);
+    const snapshot = store.openSnapshot();
+    const base = assertDefined(snapshot.reader, 'a snapshot of pairs has a reader');
+    const items = DottedKv.open(base, snapshot.mark.meta, state).openItems(have);
+    const { boots, collectedTo, counter, vector } = items;
+    return { boots, collectedTo, counter, vector, next: (bytes) => items.next(bytes), close: () => snapshot.close() };
+  }
+
+  #defer(task: () => void): void {
+    const { closed, member } = this.#options;
+    const step = (): boolean => {
+      if (!closed()) task();
+      return false;
+    };
+    member.slices.run(step).catch((error: unknown) => member.onFailed(error));
+  }
+
+  #checkRoom(bytes: number, totalBytes: number): void {
+    this.room.onAllowance();
+    if (this.#options.member.disks?.fitsFullSync(bytes, totalBytes) !== false) return;
+    this.room.shortAtBytes = totalBytes;
+    throw new KvorumError('disk_full', 'The disk has no room for the full sync');
   }
 
   get #pinned(): ReadonlyMap<GroupId, { readonly index: LogIndex }> | null {
@@ -133,11 +174,25 @@ export class Transfers extends StateTransfers {
 
   onApplied(batch: OriginBatch): void {
     this.checkpointer.onApplied(this.#moveTo(batch), batchBytes(batch) + this.checkpointer.entryOverheadBytes);
+    this.#join?.onApplied(batch);
   }
 
-  /** Whether a received state is being merged and made durable; no write may be applied on top of it until then. */
+  /** Whether a joined state is replacing the applied one; no write may begin until the engine knows of it. */
   get finishing(): boolean {
-    return this.receiver.finishing;
+    return this.#join?.phase === 'installing' || this.#join?.phase === 'promoted';
+  }
+
+  get isReceiving(): boolean {
+    return this.receiver.isReceiving;
+  }
+
+  override get isStalled(): boolean {
+    return super.isStalled || this.#join?.throttles === true;
+  }
+
+  override close(): Promise<void> {
+    this.#join?.abort();
+    return super.close();
   }
 
   /** Whether a full sync is being sent to another member. */
@@ -152,7 +207,7 @@ export class Transfers extends StateTransfers {
   onMessage(message: FullSyncMessage): void {
     switch (message.type) {
       case 'fullSyncRequest':
-        // A merged state must not be passed on before it is durable (rule R9).
+        // The engine's logs and stable vector do not match a promoted checkpoint yet.
         if (this.finishing) this.sender.refuse(message);
         else this.sender.onRequest(message);
         return;
@@ -185,39 +240,57 @@ export class Transfers extends StateTransfers {
     this.checkpointer.check(nowMs);
   }
 
-  /**
-   * Installs a full sync: merges it, makes it durable, restarts the logs after it, and only then notifies the engine.
-   */
-  async #install(end: FullSyncEnd, shadow: ItemShadow, whole: boolean): Promise<(() => void) | null> {
-    const { closed, member, step } = this.#options;
-    while (!this.checkpointer.tryLock()) await this.checkpointer.idle();
+  /** Joins a full sync, makes it durable, restarts the logs after it, and only then notifies the engine. */
+  async #install(end: FullSyncEnd, pieces: Spool, whole: boolean): Promise<(() => void) | null> {
+    const { closed, kv, member, step } = this.#options;
+    const { checkpointer } = this;
+    const { counter, collectedTo, from } = end;
+    const boots = new Map(end.vector.map(({ origin, boot }) => [origin, boot] as const));
+    const position = { vector: vectorOf(end.vector), boots, counter, collectedTo };
+    const isStopped = (): boolean => closed() || checkpointer.isCancelled;
+    const join = (this.#join = new FullSyncJoin({
+      member,
+      kv,
+      checkpointer,
+      pieces,
+      end: { whole, ...position },
+      isStopped,
+      mark: () => this.#nextMark,
+      checkRoom: (bytes, totalBytes) => this.#checkRoom(bytes, totalBytes),
+      onInstalling: () => step({ type: 'fullSyncInstalling' }),
+      onPromoted: () => this.#restartLogs(end),
+    }));
     try {
-      if (closed()) return null;
-      const vector = vectorOf(end.vector);
-      const boots = new Map(end.vector.map(({ origin, boot }) => [origin, boot] as const));
-      const { counter, collectedTo, from } = end;
-      shadow.finish({ whole, vector, boots, counter, collectedTo });
-      const applied = (log: GroupId): number => this.#positions.get(log)?.index ?? 0;
-      // Origins whose local logs end before the received state must restart there.
-      const jumped = end.vector.filter(({ origin, seq }) => seq > applied(originLog(member.group, origin)));
-      const records = jumped.map((position) => checkpointRecord(this.#moveTo(position)));
-      this.checkpointer.onReplaced();
-      await this.checkpointer.writeWhenSpace(records);
-      return () => step({ type: 'fullSynced', from, vector, boots, counter, collectedTo });
+      await join.run();
     } catch (error) {
-      if (!closed()) member.onFailed(toKvorumError(error));
+      if (join.phase !== 'promoted') this.#join = null;
+      if (isStopped()) return null;
+      if (join.phase !== 'promoted' && isRepeatable(error)) throw error;
+      member.onFailed(toKvorumError(error));
       return null;
-    } finally {
-      this.checkpointer.unlock();
     }
+    return () => {
+      this.#join = null;
+      step({ type: 'fullSynced', from, ...position });
+    };
   }
+
+  /** Restarts the logs that end before the received state. */
+  #restartLogs({ vector }: FullSyncEnd): Promise<void> {
+    const applied = (log: GroupId): number => this.#positions.get(log)?.index ?? 0;
+    const jumped = vector.filter(({ origin, seq }) => seq > applied(originLog(this.#options.member.group, origin)));
+    const records = jumped.map((position) => checkpointRecord(this.#moveTo(position)));
+    this.checkpointer.onReplaced();
+    return this.checkpointer.append(records);
+  }
+}
+
+/** True for a failure that ends only the full sync. A store reports its own damage. */
+function isRepeatable(error: unknown): boolean {
+  if (isKvorumError(error) && error.code === 'disk_full') return true;
+  return isDiskFull(error) || isDamage(error) || error instanceof LongKeyError;
 }
 
 function vectorOf(ends: readonly Dot[]): Vector {
   return new Map(ends.map(({ origin, seq }) => [origin, seq]));
-}
-
-/** The memory that a batch takes once it is applied. */
-function batchBytes({ encoded, payload }: OriginBatch): number {
-  return encoded.length - payload.length + appliedBytes({ kind: 'commands', payload: bodyOf(payload) });
 }

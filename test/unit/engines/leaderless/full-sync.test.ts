@@ -175,7 +175,7 @@ t.test('a state that was pinned before more was collected is refused, and fetche
   net.restart('c');
   settleWithoutSync(net);
   const member = net.member('c');
-  member.sync = { ...member.sync!, state: { ...member.sync!.state, collectedTo: 1000 } };
+  member.sync = { ...member.sync!, coversCollected: false, state: { ...member.sync!.state, collectedTo: 1000 } };
   net.finishSync('c');
   t.equal(net.engine('c').state, 'behind');
   for (let tick = 0; member.sync === null && tick < 100; tick++) {

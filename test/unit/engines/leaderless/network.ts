@@ -38,7 +38,13 @@ export interface TestMember {
   machine: ToyMachine;
   alive: boolean;
   writes: NonNullable<LeaderlessEffects['persist']>[];
-  sync: { readonly from: ReplicaId; readonly whole: boolean; readonly have: Vector; readonly state: Snapshot } | null;
+  sync: {
+    readonly from: ReplicaId;
+    readonly whole: boolean;
+    readonly have: Vector;
+    readonly coversCollected: boolean;
+    readonly state: Snapshot;
+  } | null;
   collects: number[];
   renewals: string[];
   readonly written: Map<number, WriteOutcome>;
@@ -292,7 +298,9 @@ export class Network {
 
   #beginSync(member: TestMember, { from, whole }: { readonly from: ReplicaId; readonly whole: boolean }): void {
     const have = whole ? new Map() : new Map(member.machine.vector);
-    member.sync = { from, whole, have, state: this.member(from).machine.snapshot };
+    const { engine, machine } = this.member(from);
+    const coversCollected = [...engine.stableVector].every(([origin, seq]) => seq <= (have.get(origin) ?? 0));
+    member.sync = { from, whole, have, coversCollected, state: machine.snapshot };
   }
 
   /** The full sync that `id` waits for arrives, or fails. */
@@ -303,12 +311,13 @@ export class Network {
     member.sync = null;
     const { from, whole, state, have } = sync;
     const source = this.members.get(from);
-    const tooOld = !whole && state.collectedTo > member.engine.closedTo;
+    const tooOld = !whole && !sync.coversCollected && !member.engine.lacksOnlyAbove(state.vector, state.collectedTo);
     if (!ok || source?.alive !== true || tooOld) {
       this.step(id, { type: 'fullSyncFailed', from, whole: tooOld });
       return true;
     }
     this.step(id, { type: 'fullSyncReceived', from, vector: state.vector });
+    this.step(id, { type: 'fullSyncInstalling' });
     this.persist(id);
     this.checker.onFullSync(member.id, state);
     member.machine.merge(state, have, whole);

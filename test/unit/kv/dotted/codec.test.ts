@@ -6,6 +6,7 @@ import { exactly } from '../../../fixtures/patterns.js';
 import { MapBase } from '../support.js';
 import { contents, del, fresh, fullSync, LWW, put, SIBLINGS, valueOf, Writer } from './support.js';
 import * as fc from '../../../fixtures/fast-check.js';
+import { joinAll } from '../../../fixtures/full-sync.js';
 
 function sample(options = LWW): DottedKv {
   const kv = fresh(options);
@@ -41,6 +42,7 @@ function damaged(bytes: Uint8Array, changes: readonly (readonly [number, number]
 }
 
 t.test('damaged items of another member are refused or harmless, never a crash', async (t) => {
+  const end = { vector: new Map(), boots: new Map(), counter: 1, collectedTo: 0 };
   let refused = 0;
   for (const options of [LWW, SIBLINGS]) {
     const piece = pieceOf(sample(options));
@@ -48,12 +50,10 @@ t.test('damaged items of another member are refused or harmless, never a crash',
       fc.property(edits, fc.oneof(fc.constant(0), fc.nat()), (changes, cut) => {
         const bytes = damaged(piece, changes, cut);
         const kv = fresh(options);
-        const shadow = kv.openShadow();
-        if (isRefused(() => shadow.add(bytes))) {
+        if (isRefused(() => joinAll(kv, [bytes], end))) {
           refused++;
           return;
         }
-        shadow.finish({ vector: new Map(), boots: new Map(), counter: 1, collectedTo: 0 });
         contents(kv);
         kv.digest();
         const frozen = kv.freeze();
@@ -67,7 +67,7 @@ t.test('damaged items of another member are refused or harmless, never a crash',
   t.ok(refused > 500, `${refused} of 3000`);
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (raw) => {
-      isRefused(() => fresh().openShadow().add(raw));
+      isRefused(() => joinAll(fresh(), [raw], end));
       isRefused(() => fresh().mergeItems(raw));
     }),
   );
@@ -127,7 +127,7 @@ t.test('a scrub finds the leaves that differ, and repairs what is behind (rule G
   a.write(put('k7', 'newer'), put('lost', 'v'), del('k8'));
   const { vector, boots, counter, collectedTo } = left.openItems(new Map());
   // A bug: the right one claims to have the last batch.
-  right.openShadow().finish({ vector, boots, counter, collectedTo });
+  joinAll(right, [], { vector, boots, counter, collectedTo });
   t.not(left.root().hash, right.root().hash);
   const [mine, theirs] = [left.leaves(), right.leaves()];
   const differing = Array.from({ length: LEAVES }, (_, leaf) => leaf).filter((leaf) => {

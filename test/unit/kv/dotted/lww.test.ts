@@ -20,6 +20,7 @@ import {
   valueOf,
   Writer,
 } from './support.js';
+import { joinAll, sentBy } from '../../../fixtures/full-sync.js';
 
 t.test('the greater timestamp wins, whatever came first; ties by origin (rule G2)', async (t) => {
   const older = batch({ from: 'b', seq: 1, counter: 3, operations: [put('k', 'older')] });
@@ -240,12 +241,9 @@ t.test('a full sync brings the difference, deletes included (rule G5)', async (t
   right.apply(a.write(put('both', '1'), put('dropped', '2')), null);
   a.write(del('dropped'), put('new', '3'));
   b.write(put('mine', '4'));
-  const source = left.openItems(right.vector);
+  const source = sentBy(left.openItems(right.vector), 16);
   a.write(put('after', 'the pin'), put('both', 'changed'));
-  const shadow = right.openShadow();
-  for (let piece = source.next(16); piece !== null; piece = source.next(16)) shadow.add(piece);
-  t.same(contents(right), { both: '1', dropped: '2', mine: '4' }, 'nothing is visible before the end');
-  shadow.finish(source);
+  joinAll(right, source.pieces, source);
   t.same(contents(right), { both: '1', new: '3', mine: '4' });
   t.equal(right.vector.get(origin('a')), 2);
   fullSync(right, left);
@@ -258,19 +256,16 @@ t.test('a stream that ends late brings nothing back: the dot filter (rule G5)', 
   const [left, right] = [fresh(), fresh()];
   const a = new Writer('a', left);
   const first = a.write(put('k', 'v'));
-  const source = left.openItems(right.vector);
+  const source = sentBy(left.openItems(right.vector));
   const deleted = a.write(del('k'));
   for (const each of [first, deleted]) right.apply(each, null);
   for (const kv of [left, right]) kv.collect(2, 0, 10);
-  const pieces: Uint8Array[] = [];
-  for (let piece = source.next(100); piece !== null; piece = source.next(100)) pieces.push(piece);
+  const { pieces } = source;
   const naive = new Map(
     pieces.flatMap((piece) => decodePiece(piece).items).filter(([key]) => right.reader.version(key) === null),
   );
   t.same([...naive.keys()], ['k'], 'absent here, so who merges by timestamps alone takes it');
-  const shadow = right.openShadow();
-  for (const piece of pieces) shadow.add(piece);
-  shadow.finish(source);
+  joinAll(right, pieces, source);
   t.same(contents(right), {});
   t.equal(left.digest(), right.digest());
 });

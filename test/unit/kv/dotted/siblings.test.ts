@@ -4,6 +4,7 @@ import { DottedKv } from '../../../../src/kv/dotted/index.js';
 import { latin1Slice } from '../../../../native-like/bytes/index.js';
 import { MapBase, textOf } from '../support.js';
 import { applyAll, batch, contents, del, fresh, fullSync, origin, put, SIBLINGS, valueOf, Writer } from './support.js';
+import { joinAll } from '../../../fixtures/full-sync.js';
 
 const KEY = 'k';
 
@@ -33,7 +34,7 @@ function join(kv: DottedKv): Dot[] {
 function seen(name: string, seq: number): DottedKv {
   const kv = create();
   const vector = new Map([[origin(name), seq]]);
-  kv.openShadow().finish({ vector, boots: new Map(), counter: 1, collectedTo: 0 });
+  joinAll(kv, [], { vector, boots: new Map(), counter: 1, collectedTo: 0 });
   return kv;
 }
 

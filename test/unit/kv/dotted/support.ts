@@ -5,10 +5,10 @@ import {
   validateDottedBatch,
   type AppliedBatch,
   type DottedOptions,
-  type ItemSource,
 } from '../../../../src/kv/dotted/index.js';
 import type { CommandResult, Operation } from '../../../../src/state-machine/index.js';
 import { batchOf, bytes, MapBase, textOf } from '../support.js';
+import { joinAll, sentBy, type Sent } from '../../../fixtures/full-sync.js';
 
 export const LWW: DottedOptions = { conflicts: 'lww', conflictLog: 8 };
 export const SIBLINGS: DottedOptions = { conflicts: 'siblings', conflictLog: 8 };
@@ -101,12 +101,9 @@ export function contents(kv: DottedKv): Record<string, string> {
 
 /** Everything of `source`, in small pieces, and then the rest of what a full sync does. */
 export function fullSync(from: DottedKv, to: DottedKv, whole = false): void {
-  pour(from.openItems(whole ? new Map() : to.vector), to, whole);
+  pour(sentBy(from.openItems(whole ? new Map() : to.vector)), to, whole);
 }
 
-export function pour(source: ItemSource, to: DottedKv, whole = false): void {
-  const shadow = to.openShadow();
-  for (let piece = source.next(64); piece !== null; piece = source.next(64)) shadow.add(piece);
-  const { vector, boots, counter, collectedTo } = source;
-  shadow.finish({ whole, vector, boots, counter, collectedTo });
+export function pour(sent: Sent, to: DottedKv, whole = false): void {
+  joinAll(to, sent.pieces, { ...sent, whole });
 }

@@ -1,11 +1,12 @@
 import type { OriginId } from '../../../../src/base/brand.js';
 import { covers, type Dot, type Vector } from '../../../../src/base/dot.js';
-import { DottedKv, type AppliedBatch, type DottedOptions, type ItemSource } from '../../../../src/kv/dotted/index.js';
+import { DottedKv, type AppliedBatch, type DottedOptions } from '../../../../src/kv/dotted/index.js';
 import { isTombstone, versionsOf } from '../../../../src/kv/dotted/item.js';
 import { decodePiece } from '../../../../src/kv/dotted/pieces.js';
 import type { Operation } from '../../../../src/state-machine/index.js';
 import { MapBase, textOf } from '../support.js';
 import { batch, origin, pour } from './support.js';
+import { sentBy, type Sent } from '../../../fixtures/full-sync.js';
 
 /** The model's record of one command. */
 export interface Written extends Dot {
@@ -90,7 +91,7 @@ export class World {
   readonly #batches = new Map<OriginId, AppliedBatch[]>();
   readonly #written: Written[] = [];
   readonly #isCausal: boolean;
-  readonly #sources = new Map<string, { readonly source: ItemSource; readonly whole: boolean }>();
+  readonly #sources = new Map<string, { readonly source: Sent; readonly whole: boolean }>();
   nowMs = 1000;
 
   constructor(options: DottedOptions) {
@@ -155,7 +156,7 @@ export class World {
     const open = this.#sources.get(name);
     if (open === undefined) {
       const have = whole ? new Map() : receiver.kv.vector;
-      this.#sources.set(name, { source: sender.kv.openItems(have), whole });
+      this.#sources.set(name, { source: sentBy(sender.kv.openItems(have)), whole });
       return;
     }
     this.#sources.delete(name);

@@ -26,7 +26,12 @@ function differences(seed: number): string[] {
     else if (action < 34) member.restart();
     else if (action === 34) group.settle();
     else if (member !== other) {
-      member.syncFrom(other, action === 35, () => prng.between(0, 2) === 0 && other.run(...batch()));
+      member.syncFrom(other, action === 35, () => {
+        if (prng.between(0, 1) === 0) return;
+        other.run(...batch());
+        member.run(...batch());
+        member.receive(() => prng.between(0, 1) > 0);
+      });
       compare(member);
     }
   }

@@ -6,6 +6,7 @@ import { validateDottedBatch } from '../../../../src/kv/dotted/index.js';
 import { add, amountOf, subtract, valueOfAmount } from '../../../../src/kv/merged/amount.js';
 import { effort, FIRST_SEED } from '../../../fixtures/effort.js';
 import { Group, Member } from './members.js';
+import { joinAll } from '../../../fixtures/full-sync.js';
 
 const prng = createPrng(FIRST_SEED);
 const ROUNDS = effort(400, 10_000);
@@ -47,15 +48,13 @@ t.test(`damaged pieces, seed ${FIRST_SEED}`, async (t) => {
   let refused = 0;
   for (let round = 0; round < ROUNDS; round++) {
     const member = new Member(group, 'd');
-    const shadow = member.kv.openShadow();
     try {
-      shadow.add(damaged(piece));
+      joinAll(member.kv, [damaged(piece)], source);
     } catch (error) {
       if (!isKvorumError(error) || error.code !== 'checkpoint_corrupt') throw error;
       refused++;
       continue;
     }
-    shadow.finish(source);
     const digest = member.kv.digest();
     member.restart();
     if (member.kv.digest() !== digest) t.fail('the checkpoint differs');

@@ -12,6 +12,7 @@ import { FORMAT_LEVEL } from '../../../../src/kv/feature-level.js';
 import { EffectWriter } from '../../../../src/kv/merged/effects.js';
 import type { KvBase } from '../../../../src/kv/records.js';
 import { MergeExecutor, type MergeCommand } from '../../../../src/replica/groups/leaderless/merge-executor.js';
+import { joinAll, sentBy } from '../../../fixtures/full-sync.js';
 
 const OPTIONS = { conflicts: 'lww', conflictLog: 10 } as const;
 
@@ -66,7 +67,7 @@ export class Member {
       limits: () => this.#group.limits,
       libraries: () => NO_LIBRARIES,
     };
-    const own = { state: kv.merged, origin: () => origin, reader: () => this.reader, keepAlive: () => undefined };
+    const own = { state: () => kv.merged, origin: () => origin, reader: () => this.reader, keepAlive: () => undefined };
     const executor = new MergeExecutor({ ...fixed, ...own }, writer);
     const limits = { keyBytes: 1024, valueBytes: 1024 * 1024, level: FORMAT_LEVEL };
     const replies = commands.map((each) => {
@@ -113,17 +114,16 @@ export class Member {
     }
   }
 
-  /** Runs a full sync, and calls `between` before each piece. */
-  syncFrom(other: Member, whole = false, between: () => void = () => undefined): void {
-    const source = other.kv.openItems(whole ? new Map() : this.kv.vector);
-    const shadow = this.kv.openShadow();
-    between();
-    for (let piece = source.next(1000); piece !== null; piece = source.next(1000)) {
-      shadow.add(piece);
-      between();
-    }
-    const { boots, collectedTo, counter, vector } = source;
-    shadow.finish({ whole, vector, boots, counter, collectedTo });
+  /** Runs a full sync that flushes after some of its steps, and calls `meanwhile` between its transfer and its join. */
+  syncFrom(other: Member, whole = false, meanwhile: () => void = () => undefined): void {
+    const sent = sentBy(other.kv.openItems(whole ? new Map() : this.kv.vector), 1000);
+    meanwhile();
+    let [steps, flushAt] = [0, 1 + (this.kv.counter % 7)];
+    joinAll(this.kv, sent.pieces, { ...sent, whole }, () => {
+      if (++steps < flushAt) return;
+      flushAt *= 2;
+      this.flush();
+    });
   }
 
   /** Opens the checkpoint that consists of `records` and `meta`. */
@@ -133,8 +133,8 @@ export class Member {
     this.kv = DottedKv.open(this.base, meta, OPTIONS);
   }
 
-  /** Writes a checkpoint and opens it. Returns the bytes of its records. */
-  restart(): number {
+  /** Writes a checkpoint. */
+  flush(): void {
     const { records } = this;
     const frozen = this.kv.freeze();
     for (const [start, end] of frozen.dropped)
@@ -143,8 +143,16 @@ export class Member {
       if (value === null) records.delete(key);
       else records.set(key, value.slice());
     }
-    this.open(frozen.meta);
-    return [...records].reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+    this.meta = frozen.meta;
+    this.#sorted = [...records.keys()].sort();
+    this.kv.thaw();
+  }
+
+  /** Writes a checkpoint and opens it. Returns the bytes of its records. */
+  restart(): number {
+    this.flush();
+    this.open();
+    return [...this.records].reduce((sum, [key, value]) => sum + key.length + value.length, 0);
   }
 }
 

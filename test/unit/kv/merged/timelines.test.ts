@@ -187,19 +187,18 @@ t.test('a rename is refused if the effects for its elements would not fit the he
   t.same([a.read('scard k'), a.read('exists j')], ['1000', '0']);
 });
 
-t.test(
-  'a collection that is deleted during a full sync stays on disk, and is released even after a restart',
-  async (t) => {
-    const group = new Group();
-    const [a, b] = group.members;
-    a.run(`sadd k ${Array.from({ length: 1000 }, (_, at) => `m${at}`).join(' ')}`);
-    b.syncFrom(a, false, () => a.run('del k'));
-    t.equal(b.read('scard k'), '1000');
-    t.ok(a.restart() > 10_000);
-    group.settle();
-    t.ok(a.restart() < 10);
-  },
-);
+t.test('a deleted collection that 0.5 has kept for a full sync is released', async (t) => {
+  const group = new Group();
+  const [a, b] = group.members;
+  a.run(`sadd k ${Array.from({ length: 1000 }, (_, at) => `m${at}`).join(' ')}`);
+  b.receive();
+  const { elements, orphans } = a.kv.merged;
+  elements.release = (id) => void orphans.push(id);
+  a.run('del k');
+  t.ok(a.restart() > 10_000);
+  group.settle();
+  t.ok(a.restart() < 10);
+});
 
 t.test('the lapsed share of a retired origin is not folded into a live one', async (t) => {
   const group = new Group();
@@ -216,17 +215,4 @@ t.test('the lapsed share of a retired origin is not folded into a live one', asy
   b.run('incr k');
   group.heal();
   for (const member of group.members) t.equal(member.read('get k'), '2');
-});
-
-t.test('a full sync of many sets reports progress while it adds their members', async (t) => {
-  const [a, b] = new Group().members;
-  const members = Array.from({ length: 500 }, (_, at) => `member-${at}`).join(' ');
-  for (let key = 0; key < 16; key++) a.run(`sadd ${key} ${members}`);
-  const { merged } = b.kv;
-  const written = [0];
-  merged.onProgress = () => written.push(merged.store.changes);
-  b.syncFrom(a);
-  written.push(merged.store.changes);
-  const gap = Math.max(...written.map((records, at) => records - (written[at - 1] ?? 0)));
-  t.ok(gap > 0 && gap < 4000, `${gap} records between two reports`);
 });

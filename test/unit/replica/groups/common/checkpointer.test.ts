@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
 import { assert } from '../../../../../src/base/assert.js';
 import { groupId, logIndex, term, type GroupId } from '../../../../../src/base/brand.js';
@@ -8,7 +7,6 @@ import { CheckpointQueue } from '../../../../../src/replica/groups/common/checkp
 import { MemtableBudget } from '../../../../../src/replica/groups/common/memtable-budget.js';
 import type { MemberOptions } from '../../../../../src/replica/groups/common/options.js';
 import { createMemberStats } from '../../../../../src/replica/groups/common/stats.js';
-import { storageError } from '../../../../../src/storage/runs/errors.js';
 import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-checkpoint.js';
 import { formedBy } from '../../../../fixtures/membership.js';
 import { memberOptions } from '../../../../fixtures/replica/member-options.js';
@@ -70,25 +68,6 @@ function stage(
   };
   return { apply, checkpoint, checkpointer, kv, member, pin, pins };
 }
-
-t.test('on a full disk, the flush of a full sync is retried after pauses that begin short and double', async (t) => {
-  let nowMs = 0;
-  const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs };
-  const store = new MemoryCheckpoint();
-  const write = store.write.bind(store);
-  const attemptsMs: number[] = [];
-  const full = storageError('1.run', Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' }));
-  store.write = (...args) => (attemptsMs.push(nowMs) < 4 ? Promise.reject(full) : write(...args));
-  const { checkpointer } = stage(0, 10, {}, { clock, store });
-  assert(checkpointer.tryLock(), 'no checkpoint runs');
-  const written = checkpointer.writeWhenSpace([]);
-  for (; attemptsMs.length < 4 && nowMs < 60_000; nowMs += 50) {
-    checkpointer.check(nowMs);
-    await setImmediate();
-  }
-  t.same(attemptsMs, [0, 100, 300, 700], 'the times of the attempts');
-  await written;
-});
 
 t.test('tombstones that fill no memtable are flushed after a while, unless the state is small', async (t) => {
   for (const stateBytes of [0, 2048 * KIB]) {

@@ -39,9 +39,9 @@ function stage(pieces: number) {
     ...shared,
     self: B,
     stats: createLeaderlessStats(),
-    openShadow: () => ({ bytes: 0, add: (items) => void received.push(...items), finish: () => undefined }),
+    openSpool: () => ({ push: (items) => void received.push(...items), shift: () => null, close: () => undefined }),
     have: () => [],
-    closedTo: () => 0,
+    hasCollected: () => true,
     isAlive: () => state.alive,
     onReceived: () => order.push('received'),
     install: () => {

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
-import type { DottedKv } from '../../../../../src/kv/dotted/machine.js';
+import { DottedKv } from '../../../../../src/kv/dotted/machine.js';
 import { MemoryCheckpoint } from '../../../../../src/storage/memory/memory-checkpoint.js';
 import { storageError } from '../../../../../src/storage/runs/errors.js';
 import { put, read } from '../../../../fixtures/replica/leaderless-caller.js';
@@ -26,7 +26,7 @@ t.test('a full sync that is merged while the disk is busy with a batch that it c
   let hasBatch = false;
   log.append = (records, sync, done) => {
     hasBatch ||= records.some(({ kind }) => kind === 'entry');
-    append(records, sync, hasBatch ? () => held.push(done) : done);
+    append(records, sync, hasBatch ? () => (log.append === append ? done() : held.push(done)) : done);
   };
   await put(n1.keyspace, 'first', '1');
   await until('that n2 writes the batch', () => held[0]);
@@ -39,8 +39,7 @@ t.test('a full sync that is merged while the disk is busy with a batch that it c
   await until('the merge', () => (n2.member.reader.size === 2 ? true : undefined));
 
   const request = { type: 'fullSyncRequest', from: replicaId('n1'), to: n2.id, id: 1, have: [] } as const;
-  const kv = n2.member.kv as DottedKv;
-  const opened = t.capture(kv, 'openItems', kv.openItems.bind(kv));
+  const opened = t.capture(DottedKv, 'open', DottedKv.open.bind(DottedKv));
   n2.member.onMessage(request);
   t.equal(opened.calls.length, 0, 'the merged state is not passed on before it is durable');
 
@@ -50,9 +49,9 @@ t.test('a full sync that is merged while the disk is busy with a batch that it c
   t.has(await read(n2.keyspace, 'first'), { value: '1' });
 });
 
-for (const end of ['space returns', 'the replica stops', 'a minute has passed']) {
-  t.test(`a merged full sync waits on a full disk until ${end}`, async (t) => {
-    const timing = { tickMs: 50, gossipMs: 500 }; // A virtual minute of the default ticks takes seconds of CPU time.
+for (const end of ['space returns', 'the replica stops']) {
+  t.test(`a full sync is repeated on a full disk until ${end}`, async (t) => {
+    const timing = { tickMs: 50, gossipMs: 500 };
     const cluster = await LeaderlessCluster.start({ replicas: 2, storage: { retainBytes: 0 }, timing });
     t.teardown(() => cluster.close());
     const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
@@ -63,13 +62,12 @@ for (const end of ['space returns', 'the replica stops', 'a minute has passed'])
     const write = t.capture(MemoryCheckpoint.prototype, 'write', () => Promise.reject(full));
     cluster.isolate('n2', false);
     const { stats } = n2.member;
-    await until('two attempts', () => n2.failure ?? (stats.checkpointsFailed >= 2 || undefined), 120_000);
+    await until('two attempts', () => n2.failure ?? (stats.fullSyncsFailed >= 2 || undefined), 120_000);
     t.same([n2.failure, stats.fullSyncsReceived], [null, 0]);
+    t.equal(n2.member.reader.size, 0, 'a failed join shows nothing');
+    t.match(await put(n2.keyspace, 'own', 'x', { level: 'one' }), { ok: true });
     if (end === 'the replica stops') await cluster.stopReplica('n2');
-    else if (end === 'a minute has passed') {
-      const failure = await until('the failure', () => n2.failure ?? undefined, 120_000);
-      t.equal(failure.message, full.message);
-    } else {
+    else {
       write.restore();
       await until('the end of the sync', () => n2.failure ?? (stats.fullSyncsReceived === 1 || undefined), 120_000);
       t.match(await put(n2.keyspace, 'next', 'x', { level: 'all' }), { ok: true });
@@ -82,8 +80,7 @@ t.test('a member whose copy was outvoted passes no state on', async (t) => {
   t.teardown(() => cluster.close());
   const { id, keyspace, member } = cluster.node('n2');
   await put(keyspace, 'key', 'value');
-  const kv = member.kv as DottedKv;
-  const opened = t.capture(kv, 'openItems', kv.openItems.bind(kv));
+  const opened = t.capture(DottedKv, 'open', DottedKv.open.bind(DottedKv));
   for (const withholds of [true, false]) {
     member.withholdsState = withholds;
     member.onMessage({ type: 'fullSyncRequest', from: replicaId('n1'), to: id, id: 1, have: [] });
