@@ -145,7 +145,7 @@ export async function recordBusyCluster(build: string, scratch: string, out: str
     };
     writeFileSync(join(out, 'facts.json'), JSON.stringify(facts));
   } finally {
-    for (const { client } of holders) await client.close();
+    for (const { client } of holders) client.close();
     await cluster.close();
   }
 }
