@@ -79,7 +79,10 @@ t.test('forbidden calls stay where they belong', async (t) => {
 
 t.test('nothing is left for later', async (t) => {
   const marks = new RegExp(['TO', 'DO|FIX', 'ME|XX', 'X\\b'].join(''));
-  for (const [path, content] of text) t.notMatch(content, marks, path);
+  t.same(
+    sources.filter((path) => marks.test(text.get(path) ?? '')),
+    [],
+  );
 });
 
 /** Local files that `path` imports, as paths of sources. */

@@ -5,7 +5,7 @@ import { loadPlanFile } from '../../src/lab/sim/plan/file.js';
 import type { Plan } from '../../src/lab/sim/plan/plan.js';
 import { projectRoot } from '../fixtures/project-root.js';
 import { mutantOf } from './catalogue.js';
-import { filesOf, VAGUE, type Mutant } from './mutant.js';
+import { filesOf, isNoticedBy, type Mutant } from './mutant.js';
 import type { ChildMessage, Finding, Outcome, Task } from './task.js';
 
 /** A process that searches one mutant after the other. Each gets its own instance of the modules it changes (hooks.ts). */
@@ -57,7 +57,7 @@ async function work(task: Task): Promise<Outcome> {
     if (violation === null) continue;
     const { detail, invariant } = violation;
     if (mutant !== null) {
-      if (!(mutant.by?.includes(invariant) ?? !VAGUE.includes(invariant))) continue;
+      if (!isNoticedBy(mutant, invariant, detail)) continue;
       await mustPass(plan, where);
     }
     findings.push({ where, invariant, detail });

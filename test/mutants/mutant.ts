@@ -21,7 +21,7 @@ export interface Mutant extends Partial<DrawOptions> {
 }
 
 /** Violations that any broken patch may cause. They count only for a mutant that names them in `by`. */
-export const VAGUE: readonly string[] = [
+const VAGUE: readonly string[] = [
   'liveness',
   'convergence',
   'simulator',
@@ -29,6 +29,14 @@ export const VAGUE: readonly string[] = [
   'checker-failed',
   'uncaught-error',
 ];
+
+/** The errors of a broken patch. A replica that catches one reports it under the same invariant as a failed assertion. */
+const CRASH = /\b(Type|Reference|Syntax)Error\b/;
+
+/** Whether a violation shows that the checks notice the mutant's bug. */
+export function isNoticedBy({ by }: Pick<Mutant, 'by'>, invariant: string, detail: string): boolean {
+  return !CRASH.test(detail) && (by?.includes(invariant) ?? !VAGUE.includes(invariant));
+}
 
 /** `find` occurs exactly once in the compiled file, or loading it fails. */
 export interface Edit {

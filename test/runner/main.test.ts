@@ -71,7 +71,7 @@ t.test('a search that is ended records a failed assertion, but no unfinished pas
     'dist/test/slow.test.js': endless,
     'dist/test/wrong.test.js': `${endless} console.log('not ok 1 - lost'); process.kill(Number(process.env.RUNNER));`,
   });
-  t.match(run('search', '--minutes', '0.002', 'slow'), { status: 0, stdout: /files: 0 of 1\n.*NOT complete/ });
+  t.match(run('search', '--minutes', '0.002', 'slow'), { status: 0, stdout: /not passed: slow.*\n.*NOT complete/ });
   t.equal(run('search', '--report', 'slow').status, 1);
   t.match(run('search', 'wrong'), { status: 1, stdout: /not ok 1 - lost[^]*OPEN FAILURE wrong\.test\.js/ });
 });

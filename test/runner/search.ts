@@ -33,6 +33,9 @@ export function* searchJobs(
   }
 }
 
+/** A report names the processes that have not passed once they are this few. */
+const NAMED_MAX = 10;
+
 export interface SearchReport {
   readonly lines: readonly string[];
   readonly openFailures: number;
@@ -47,13 +50,15 @@ export function searchReport(processes: readonly TestProcess[], ledger: Ledger, 
   const open = processes.flatMap((each) => ledger.openFailures(each));
   const seeds = sumSeeds(processes.flatMap((each) => ledger.passes(each)).flatMap((result) => result.seeds));
   const lack = isWhole ? lackOfBreadth('search', seeds) : null;
-  const isCovered = processes.every(hasPassed) && open.length === 0 && lack === null;
+  const missing = processes.filter((each) => !hasPassed(each));
+  const isCovered = missing.length === 0 && open.length === 0 && lack === null;
   const lines = [
     `passed on this content, according to ${ledger.path}:`,
     `  ${seedsComment(seeds)}`,
     `  slices of sweeps: ${share(processes.filter((each) => each.slice !== undefined && !searchesMutants(each)))}`,
     `  slices of mutants: ${share(processes.filter(searchesMutants))}`,
     `  other seeded files: ${share(processes.filter(({ slice }) => slice === undefined))}`,
+    ...(missing.length > NAMED_MAX ? [] : missing.map(({ name }) => `not passed: ${name}`)),
     ...open.map(({ commit, firstSeed, name }) => `OPEN FAILURE ${name}, KVORUM_TEST_SEED=${firstSeed}, on ${commit}`),
     ...(lack === null ? [] : [lack]),
     `${isWhole ? 'the search' : 'this part of the search'} is ${isCovered ? 'complete' : 'NOT complete'}`,

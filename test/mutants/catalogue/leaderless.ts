@@ -73,6 +73,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     name: 'gaps-skipped',
     title: 'batches are accepted although earlier ones of their origin are missing',
     rule: 'G3',
+    by: ['uncaught-error'], // The origin log's assertion fails before any checker sees the gap.
     engine: 'lww',
     edits: [
       {
