@@ -33,8 +33,8 @@ const MUTANT_SEARCH = 'mutants/search.test.js';
 const SLICES = { sweep: 8, mutants: 16 } as const;
 
 const SWEEPS = /^import \{[^}]*\btestWorlds\b/m;
-/** Files that run in CI with few cases, and in the gate with many. */
-const SCALES = /^import \{[^}]*\b(effort|IS_LONG|testWorlds)\b/m;
+/** Files that run in CI with few cases, and in the gate with many, or until a sweep's rare events have happened. */
+const SCALES = /^import \{[^}]*\b(effort|IS_LONG)\b|^import \{[^}]*\btestWorlds\b[^]*\brare\b/m;
 const READS_SEED = /^import \{[^}]*\bFIRST_SEED\b/m;
 /** These hooks of a file would run for the tests of all others, too, or outlast them: such files have a process of their own. */
 const HAS_HOOKS = /^t\.(beforeEach|afterEach|teardown)\(/m;

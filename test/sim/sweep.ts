@@ -70,9 +70,11 @@ export function testWorlds(...table: readonly Worlds[]): void {
       });
     }
     const [start, end] = sliceOf(seeds[1]);
-    if (IS_SLICE && start < end) {
+    // An empty slice reports too, because a process without a result has failed.
+    if (IS_SLICE) {
       t.test(`${commandOf(worlds)}: seeds from ${FIRST_SEED + start} keep the invariants`, async (t) => {
-        await sweep(t, worlds, FIRST_SEED + start, ({ runs }) => runs >= end - start);
+        const sum = await sweep(t, worlds, FIRST_SEED + start, ({ runs }) => runs >= end - start);
+        t.equal(sum.runs, end - start, 'the seeds of this slice');
       });
     }
   }
