@@ -153,6 +153,9 @@ export const CAPABILITY = {
   snapshotProbes: since(RELEASE_0_5),
   /** Accepts reports of the reads of a cache (`KeyUses` in peer.proto). */
   keyUses: since(RELEASE_0_5),
+
+  /** Drains a member before a planned handover (`Drain` in peer.proto). */
+  drains: since(RELEASE_0_6),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -212,6 +212,14 @@ export interface KeyUses {
   readonly hashes: Uint8Array;
 }
 
+/** Asks a member to answer its writes in flight, or reports that it has (replica/groups/ordered/drainer.ts). */
+export interface DrainMessage {
+  readonly type: 'drain';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly isDone: boolean;
+}
+
 /** One group in a shared read round. `index` is the read index of a leader, or the commit index of a follower. */
 export interface GroupPosition {
   readonly group: GroupId;
@@ -257,6 +265,7 @@ export type EngineMessage =
   | RebuildMessage
   | DigestMessage
   | KeyUses
+  | DrainMessage
   | ReplayRequest
   | ReplayResponse;
 
@@ -276,6 +285,7 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   replayRequest: WITH_LOG,
   replayResponse: WITH_LOG,
   keyUses: WITH_LOG,
+  drain: WITH_LOG,
   clockReport: [...WITH_LOG, ...LEADERLESS],
   heartbeat: RAFT,
   heartbeatResponse: RAFT,

@@ -16,7 +16,7 @@ import { PartitionedKeyspace } from '../replica/routing/partitioned/keyspace.js'
 import { RoutedKeyspace } from '../replica/routing/routed-keyspace.js';
 import type { SystemControl } from '../replica/system-control.js';
 import { NodeRouter } from './node-router.js';
-import { RepairableGroup } from '../replica/routing/repairable/group.js';
+import { GroupRoute } from '../replica/routing/route/group-route.js';
 
 export interface EmbeddedKeyspace extends Omit<Keyspace, 'leaderless'>, GroupAdmin {
   readonly partitions?: (Omit<Partitions, 'groups'> & { readonly groups: readonly EmbeddedKeyspace[] }) | undefined;
@@ -64,7 +64,7 @@ const proxies = new WeakMap<object, object>();
 
 /** The keyspace of a member is its own GroupAdmin, and needs no proxy. */
 function lacksAdmin(value: unknown): value is Keyspace {
-  return [RoutedKeyspace, PartitionedKeyspace, RemotePartition, RepairableGroup].some((type) => value instanceof type);
+  return [RoutedKeyspace, PartitionedKeyspace, RemotePartition, GroupRoute].some((type) => value instanceof type);
 }
 
 /** Wraps keyspaces, and the objects through which they are reached, in proxies. Other values are returned unchanged. */

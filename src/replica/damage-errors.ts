@@ -30,7 +30,7 @@ export function asDamage(error: unknown): KvorumError {
   throw error;
 }
 
-/** Whether only the local copy has failed a read. */
+/** Whether only one copy has failed a read: it is damaged, or was stopped, moved or split. */
 export function isOfLocalCopy(error: KvorumError): boolean {
-  return error instanceof UnderRepair || error.code === 'checkpoint_corrupt';
+  return (error.code === 'not_member' && error.extra?.['members'] === undefined) || error.code === 'checkpoint_corrupt';
 }

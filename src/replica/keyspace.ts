@@ -48,6 +48,8 @@ export interface ReadWaiter {
    * Otherwise routing repeats the read at other replicas, which need its keys, range or call.
    */
   readonly repeatsItself?: true;
+  /** Reports that a read of `readInOrder` has left the write path, so that a later write could overtake it. */
+  onDetached?(token: number): void;
   /**
    * Serves the read; `reader` is valid only during this call. `reply` is the result of `ReadOptions.call` if the
    * partition is on another replica; if it is undefined, the reader holds the data and the waiter runs the call itself.
@@ -173,6 +175,8 @@ export interface ReadOptions extends RequestOptions {
   readonly onFetched?: (misses: ReadonlySet<KeyString | null>) => void;
   /** Set for a repeated read, which other replicas answer for the partitions whose local copy is damaged. */
   readonly avoidsDamage?: true;
+  /** Set for a client without a session token whose reads must not go back when another holder serves them. */
+  readonly isMonotonic?: true;
   /** The staleness bound, required with the consistency `bounded`. */
   readonly maxStalenessMs?: number;
   /** Makes a `bounded` read wait until this member is fresh enough, instead of passing the read to the leader. */
@@ -228,6 +232,10 @@ export interface Keyspace {
   readonly partitions?: Partitions | undefined;
   /** Set if another replica serves the reads, which must then declare their keys or range, as at levels above `one`. */
   readonly isRemote?: true | undefined;
+  /** Whether a write may be held now, and then take another route than the reads before it. */
+  readonly isRerouting?: boolean;
+  /** The applied state of the serving local member; null or absent without one. */
+  readonly reader?: KvReader | null | undefined;
   /** Whether the group is remote only until its local member is repaired. */
   readonly isUnderRepair?: boolean | undefined;
   /** Whether other replicas are about to serve the group, if its local copy has just shown damage. */

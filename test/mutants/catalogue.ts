@@ -21,6 +21,7 @@ import { STATE_MUTANTS } from './catalogue/state.js';
 import { TRANSFER_MUTANTS } from './catalogue/transfer.js';
 import { UPGRADE_MUTANTS } from './catalogue/upgrades.js';
 import { CACHE_MUTANTS } from './catalogue/caches.js';
+import { ORDER_MUTANTS } from './catalogue/order.js';
 
 export type { Mutant } from './mutant.js';
 
@@ -47,6 +48,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DISK_MUTANTS,
   ...REPAIR_MUTANTS,
   ...SAFEGUARD_MUTANTS,
+  ...ORDER_MUTANTS,
   ...REGRESSION_MUTANTS,
 ];
 

@@ -90,6 +90,20 @@ export function caching(actions: readonly Action[], setting: Setting = {}): Plan
   return directed(actions, { everyMs: 1000, ...setting, expected: 0, clients: 0, knobs, mixed });
 }
 
+/** A small cluster with distant replicas, whose only clients stream commands without a pause. `copies` places the keyspace. */
+export function streaming(actions: readonly Action[], setting: Setting = {}, copies: number | null = 2): Plan {
+  const seeds = [1, 2, 3, 4].map((at) => 10 * (setting.seed ?? 1) + at);
+  const clients = seeds.map((seed) => ({ kind: 'stream' as const, seed, fromMs: 0, thinkMeanMs: 5 }));
+  const mixed = { isCreated: false, partitions: 2, clocksAheadMs: [0, 0, 0], clients, ...(copies && { copies }) };
+  const network = { ...HEALED_LINKS, delayMinMs: 4, delayMeanMs: 3 };
+  const knobs = { requestTimeoutMs: 5000, leaseReads: false };
+  return directed(actions, { everyMs: 700, network, knobs, ...setting, expected: 0, clients: 0, mixed });
+}
+
+/** Moves the partitions away from a replica, which then takes partitions again. */
+export const MOVE: Action = ['drain', { target: 'any', backMs: 600 }];
+export const TRANSFER: Action = ['transfer', { to: 'follower' }];
+
 /** A partition with one copy. */
 export const SINGLE: Setting = { placed: { regions: 1, partitions: 1, copies: 1, perRegion: false }, livenessMs: 5000 };
 

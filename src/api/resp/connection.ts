@@ -29,7 +29,7 @@ import { ReplyQueue } from './reply-queue.js';
 import { Request } from './request.js';
 import { RequestScanner } from './request-scanner.js';
 import type { ReplyMode } from './reply-mode.js';
-import { isHeavyRead } from './postponed-reads.js';
+import { isHeavyRead } from './read-order.js';
 import { PushLimit } from './push-limit.js';
 import type { RespVersion } from './reply-writer.js';
 import { lostRights } from './rights.js';
@@ -113,9 +113,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #revokedBefore = 0;
   /** The pool to which the connection's buffers are charged, or null if it holds none. */
   #pool: BufferPool | null = null;
-  /** New subscriptions have yet to be announced to the peers. `#announcing` counts the waits for peers. */
+  /** New subscriptions have yet to be announced to the peers. */
   #isAnnouncementDue = false;
-  #announcing = 0;
+  /** The replies up to the last announced subscription, until the peers know it. Later replies wait behind them. */
+  #unannounced: Buffer | null = null;
+  /** The number of `holdReplies` in progress. */
+  #holds = 0;
   #isHeapCounted = false;
   /** The time spent in commands since the last flush. */
   #busyMs = 0;
@@ -194,7 +197,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   set database(number: number) {
     const keyspace = this.server.database(number);
     assert(keyspace !== undefined && !(keyspace instanceof KvorumError), 'the selected database exists');
-    this.#data.repeated.beforeSelect();
+    this.#data.reads.beforeSelect();
     this.#database = number;
     this.keyspace = keyspace;
     this.gate.onSelected();
@@ -281,7 +284,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const { replies, server } = this;
     const received =
       this.#query.bytes.length + this.#scanner.slotBytes + (this.#paused ? this.#socket.readableLength : 0);
-    const unsent = replies.out.length + replies.waitingBytes + this.#socket.writableLength;
+    const unsent =
+      replies.out.length + replies.waitingBytes + this.#socket.writableLength + (this.#unannounced?.length ?? 0);
     const bytes = this.#closed ? 0 : received + unsent + (this.transaction?.bufferBytes ?? 0);
     if (bytes === 0 && this.#pool === null) return;
     const pool = bytes === 0 ? null : this.#mustLogIn ? server.loginBuffers : server.buffers;
@@ -309,7 +313,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.#scanner.refusal !== null && !isHeldUp) return this.scheduleFlush();
     server.router.countRefused('resp', 'busy');
     // After pending replies, the client would mistake this error for the reply to another command.
-    if (replies.slots.size + replies.out.length + this.#socket.writableLength > 0) return this.destroy();
+    if (replies.slots.size + replies.out.length + this.#socket.writableLength > 0 || this.#unannounced !== null)
+      return this.destroy();
     this.#socket.write(`-${full}, and this one has the most\r\n`);
     this.closing = true;
     this.#end();
@@ -348,7 +353,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.closing) query.clear(); // The requests behind a blocking command that has closed the connection.
     while (query.start < query.end) {
       // The request after a login is not even parsed, because its limits depend on the outcome.
-      if (this.#dispatcher.isHeld || this.#data.blocking !== null || this.#announcing > 0) {
+      if (this.#dispatcher.isHeld || this.#data.blocking !== null || this.#holds > 0) {
         this.#stalled = true;
         this.#outOfBudget = false;
         break;
@@ -426,18 +431,15 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   onReadable(token: number, reader: KvReader, reply?: Reply): void {
-    const command = this.#closed ? null : this.replies.slots.command(token);
-    if (command?.kind === 'read' && !this.#data.postponed.admits(token, command, reply === undefined)) return;
     try {
-      this.serve(token, reader, reply);
+      this.#data.reads.onReadable(token, reader, reply);
     } catch (error) {
-      this.#data.repeated.add(token, asDamage(error), reader.revision);
+      this.#data.reads.onFailedAtCopy(token, asDamage(error), reader.revision);
     }
   }
 
   serve(token: number, reader: KvReader, reply?: Reply): void {
     if (this.#closed) return this.replies.releaseHeap(token);
-    this.#data.postponed.onAnswered(token);
     if (token < this.#revokedBefore) return this.fail(token, lostRights());
     const { slots } = this.replies;
     const command = slots.command(token);
@@ -445,30 +447,39 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const shown = this.server.lookups.through(reader, command, this);
     if (command === GET && reply === undefined) {
       this.replies.settleValue(token, shown.get(slots.state(token) as string));
-      return this.scheduleFlush();
+      return this.#onReadSettled(token);
     }
     const isHeavy = isHeavyRead(command);
     const startMs = isHeavy ? this.server.clock.monotonicMs() : 0;
     this.replies.settle(token, PHASE.found, reply === undefined ? command.look(shown, slots.state(token)) : reply);
     if (isHeavy) this.#onHeavyRead(command, this.server.clock.monotonicMs() - startMs);
+    this.#onReadSettled(token);
+  }
+
+  #onReadSettled(token: number): void {
+    this.#data.reads.onSettled(token);
     this.scheduleFlush();
+  }
+
+  onDetached(token: number): void {
+    this.#data.reads.onDetached(token);
   }
 
   #onHeavyRead(command: AnyReadCommand, elapsedMs: number): void {
     if (command.work !== undefined) this.#data.heavy.onRead(command.work, elapsedMs);
-    this.server.router.share?.charge(this.#data.postponed.kindOf(command), elapsedMs);
+    this.server.router.share?.charge(this.#data.reads.kindOf(command), elapsedMs);
   }
 
   onError(token: number, error: KvorumError): void {
     if (!this.#closed && isOfLocalCopy(error) && this.replies.slots.command(token)?.kind === 'read')
-      this.#data.repeated.add(token, error, null);
+      this.#data.reads.onFailedAtCopy(token, error, null);
     else this.fail(token, error);
   }
 
   fail(token: number, error: KvorumError): void {
     this.#data.onWriteAnswered(token);
     if (this.#closed) return this.replies.releaseHeap(token);
-    this.#data.postponed.onAnswered(token);
+    this.#data.reads.onSettled(token);
     this.replies.fail(token, error);
     this.scheduleFlush();
   }
@@ -489,23 +500,34 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   holdReplies(work: Promise<void>): void {
-    this.#announcing++;
-    void work.then(() => this.#onAnnounced());
+    this.#holds++;
+    void work.finally(() => {
+      this.#holds--;
+      this.#sendHeld();
+    });
   }
 
-  /** True while replies have to wait for the peers. */
-  #awaitsPeers(): boolean {
-    if (this.#isAnnouncementDue) {
-      this.#isAnnouncementDue = false;
-      if (this.server.pubsub.peers?.whenKnown(() => this.#onAnnounced()) === true) this.#announcing++;
-    }
-    return this.#announcing > 0;
+  /** True while replies have to wait. Commands go on during an announcement: some clients do not await its confirmation. */
+  #withholdsReplies(): boolean {
+    if (this.#holds > 0 || this.#unannounced !== null) return true;
+    if (!this.#isAnnouncementDue) return false;
+    this.#isAnnouncementDue = false;
+    if (this.server.pubsub.peers?.whenKnown(() => this.#onAnnounced()) !== true) return false;
+    this.#unannounced = this.replies.out.takeCopy();
+    return true;
   }
 
   #onAnnounced(): void {
+    if (this.#closed || this.#unannounced === null) return;
+    if (this.server.quota !== null) this.#countBytes(this.#unannounced.length);
+    this.#socket.write(this.#unannounced);
+    this.#unannounced = null;
+    this.#sendHeld();
+  }
+
+  #sendHeld(): void {
     if (this.#closed) return;
-    this.#announcing--;
-    this.#send(); // Sent immediately, because the flush may run the next SUBSCRIBE first.
+    this.#send(); // Sent immediately, because the flush may run the next command that holds replies first.
     this.scheduleFlush();
   }
 
@@ -523,9 +545,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const nowMs = this.server.clock.monotonicMs();
     this.replies.socketBytes = this.#socket.writableLength;
     this.#busyMs = 0;
+    this.#data.reads.serveWaiting();
     if (this.#stalled || this.#scanner.refusal !== null) this.#process(nowMs);
     this.#flushing = false;
-    if (this.#data.repeated.areWaiting) this.#data.repeated.run();
+    this.#data.reads.serveWaiting();
     if (this.#closed) return;
     this.#send();
     this.replies.accounting.flush(nowMs);
@@ -536,7 +559,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   /** After a flush, reschedules a stalled connection, resumes reading, or closes. */
   #afterFlush(): void {
-    if (this.#closed || this.#announcing > 0 || this.#awaitsAccepts) return;
+    if (this.#closed || this.#holds > 0 || this.#awaitsAccepts) return;
     const { replies } = this;
     if (this.#stalled) {
       if (this.#data.blocking?.isBlocked === true) this.#resume();
@@ -547,7 +570,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       return;
     }
     this.#resume();
-    if ((this.closing || this.#ended) && replies.slots.size === 0) this.#end();
+    if ((this.closing || this.#ended) && replies.slots.size === 0 && this.#unannounced === null) this.#end();
   }
 
   #send(): void {
@@ -555,7 +578,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const socket = this.#socket;
     do {
       replies.writeReady();
-      if (this.#awaitsPeers() || replies.out.length === 0) break;
+      if (this.#withholdsReplies() || replies.out.length === 0) break;
       if (this.server.quota !== null) this.#countBytes(replies.out.length);
       socket.write(replies.out.take());
       replies.socketBytes = socket.writableLength;
@@ -619,6 +642,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#closed = true;
     this.#query.clear();
     this.#data.blocking?.abandon();
+    this.#data.reads.close();
     this.subscriber.end();
     this.server.monitors.delete(this);
     this.server.pause.forget(this);

@@ -19,10 +19,10 @@ import type { DatabaseGate } from './database-gate.js';
 import { HeavyWindow } from './heavy-window.js';
 import { leaderlessRefusal } from './leaderless.js';
 import { inSession, PlacedSession } from './placed-session.js';
-import { PostponedReads } from './postponed-reads.js';
+import { ReadOrder, type ReadingConnection } from './read-order.js';
 import { keysRead, readKeys } from './read-scope.js';
 import { redirection } from './redirection.js';
-import { RepeatedReads, type RepeatingConnection } from './repeated-reads.js';
+import type { ReplyQueue } from './reply-queue.js';
 import { Refusal } from './replies.js';
 import type { Request } from './request.js';
 import { readAs, writeRefusal } from './semisync.js';
@@ -48,7 +48,8 @@ interface MutableRef {
 }
 
 /** The connection, as its dispatcher uses it. */
-export interface DispatchedConnection extends Client, ReadWaiter, RepeatingConnection, WriteWaiter {
+export interface DispatchedConnection extends Client, ReadWaiter, Omit<ReadingConnection, 'principal'>, WriteWaiter {
+  readonly replies: ReplyQueue;
   readonly gate: DatabaseGate;
   readonly keyspace: Keyspace;
   readonly request: Request;
@@ -65,12 +66,11 @@ export interface DispatchedConnection extends Client, ReadWaiter, RepeatingConne
  *
  * Invariant (program order): a read sees the connection's earlier writes and none of its later ones. A read that
  * follows pending writes is ordered among them if the keyspace supports that. Otherwise it waits for their replies, as
- * a write does that follows pending reads.
+ * a write does that follows pending reads. `ReadOrder` orders the reads, and each group's route the writes.
  */
 export class DataCommands {
   readonly heavy = new HeavyWindow();
-  readonly repeated: RepeatedReads;
-  readonly postponed: PostponedReads;
+  readonly reads: ReadOrder;
   /** A read waits for the blocked clients that the connection's writes have woken, or a transaction for its lane. */
   isHeld = false;
   readonly #connection: DispatchedConnection;
@@ -96,8 +96,7 @@ export class DataCommands {
 
   constructor(connection: DispatchedConnection) {
     this.#connection = connection;
-    this.repeated = new RepeatedReads(connection, (...read) => this.#readAgain(...read));
-    this.postponed = new PostponedReads(connection, connection.server.router.share, (token) => this.#resume(token));
+    this.reads = new ReadOrder(connection, connection.server.router.share, (...read) => this.#readAgain(...read));
     pinHiddenClass(this);
   }
 
@@ -111,7 +110,7 @@ export class DataCommands {
   start(command: AnyReadCommand | WriteCommand, nowMs: number): boolean {
     const { keyspace, replies, request } = this.#connection;
     const { pending, pendingWrites } = replies;
-    if (this.repeated.areWaiting || this.postponed.areWaiting) return false;
+    if (this.reads.holdsCommands) return false;
     // After the end of the input nobody may be left to wait, so the command runs as in a transaction.
     if (command.blocks !== undefined && !this.#connection.hasInputEnded) {
       const args = request.copyArguments();
@@ -130,15 +129,13 @@ export class DataCommands {
         if (this.#rangeSlot >= replies.slots.head && pending > 0) return false;
         this.#rangeSlot = replies.slots.tail;
       }
-      if (pendingWrites > 0 && this.postponed.holdsWrites(command)) this.#holdingSlot = replies.slots.tail;
+      if (pendingWrites > 0 && this.reads.mayBePostponed(command)) this.#holdingSlot = replies.slots.tail;
       if (pendingWrites > 0) return this.#writesTo === keyspace && this.#readInOrder(command, nowMs);
       this.#read(command, nowMs);
       return true;
     }
     if (command.isReady?.(this.#connection, pending) === false) return false;
-    // Only reads ordered among pending writes to this keyspace are certain not to see this write.
-    if (pending > pendingWrites && (pendingWrites === 0 || this.#writesTo !== keyspace)) return false;
-    if (pending > pendingWrites && this.#holdingSlot >= replies.slots.head) return false;
+    if (pending > pendingWrites && !this.#pinsReads()) return false;
     const isExecuted = command.group === 'scripting' || this.#connection.transaction !== null;
     if (isExecuted && this.#exceedsWindow(nowMs)) return false;
     const isHeavy = command.work === 'unbounded' || this.#connection.transaction?.isHeavy === true;
@@ -146,11 +143,18 @@ export class DataCommands {
     const mayBeSlow = isHeavy || (this.#connection.transaction?.queued.length ?? 0) > SHORT_TRANSACTION_COMMANDS;
     if (mayBeSlow && !this.#entersLane()) return false;
     this.#writesTo = pendingWrites === 0 || this.#writesTo === keyspace ? keyspace : null;
-    this.postponed.lastWrite = replies.slots.tail;
+    this.reads.lastWrite = replies.slots.tail;
     if (isExecuted) this.#executedSlots.push(replies.slots.tail);
     this.#startWrite(command, nowMs);
     if (replies.pendingWrites === 0) this.onWriteAnswered(this.#laneSlot);
     return true;
+  }
+
+  /** True if all pending reads stand in the selected keyspace's write path, so that a further write follows them. */
+  #pinsReads(): boolean {
+    const { keyspace, replies } = this.#connection;
+    if (replies.pendingWrites === 0 || this.#writesTo !== keyspace || keyspace.isRerouting === true) return false;
+    return this.#holdingSlot < replies.slots.head && !this.reads.holdsWrites;
   }
 
   /** True if the connection's pending scripts and transactions fill its execution window. */
@@ -308,16 +312,6 @@ export class DataCommands {
     readKeys(connection, consistency, command, state, token, this.sessionIn(connection.keyspace));
   }
 
-  #resume(token: number): void {
-    const connection = this.#connection;
-    if (connection.closed) return connection.replies.releaseHeap(token);
-    const keyspace = this.repeated.keyspaceOf(token);
-    const { slots } = connection.replies;
-    const command = slots.command(token) as AnyReadCommand;
-    const joined = this.sessionIn(keyspace)?.request(command.keysIn?.(slots.state(token)));
-    this.#readAgain(keyspace, command, token, joined?.waiter ?? connection);
-  }
-
   #readAgain(keyspace: Keyspace, command: AnyReadCommand, token: number, waiter: ReadWaiter): void {
     const { readOnly, replies, server } = this.#connection;
     const state = replies.slots.state(token);
@@ -326,6 +320,7 @@ export class DataCommands {
     const keys = command.keysIn?.(state) ?? [];
     const [call, range] = [command.call?.(state), command.range?.(state)];
     const scope: ReadOptions = {
+      isMonotonic: true,
       ...(keys.length > 0 ? { keys } : command.coversShard === true && ownPartitions(server, keyspace)),
       ...(call && { call }),
       ...(range && { range, keysOnly: true }),

@@ -1,5 +1,5 @@
 import type { KvorumError } from '../../base/errors/error.js';
-import type { CommandResult, KeyString } from '../../kv/types.js';
+import type { CommandResult, KeyString, KvReader } from '../../kv/types.js';
 import type { Keyspace, Partitions, ReadWaiter, RequestOptions, Seen, WriteWaiter } from '../../replica/router.js';
 import { mergeSeen, splitMarks } from '../../replica/routing/position/position.js';
 
@@ -66,11 +66,7 @@ export class PlacedSession {
         connection.onResult(token, result);
       },
       onReadable: (token, reader, reply) => {
-        const partitions = this.#follow();
-        for (const key of keys) {
-          const version = reader.version?.(key);
-          if (version) this.#observe(partitions.of(key), { dots: version.dots, counter: version.counter });
-        }
+        this.observeRead(keys, reader);
         connection.onReadable(token, reader, reply);
       },
       onError: (token, error) => {
@@ -79,6 +75,15 @@ export class PlacedSession {
         if (isBehind(error)) connection.dismiss();
       },
     };
+  }
+
+  /** Advances the session past the versions of `keys` that `reader` shows. */
+  observeRead(keys: readonly KeyString[], reader: KvReader): void {
+    const partitions = this.#follow();
+    for (const key of keys) {
+      const version = reader.version?.(key);
+      if (version) this.#observe(partitions.of(key), { dots: version.dots, counter: version.counter });
+    }
   }
 
   /** Advances the session past a write of `keys`. */

@@ -7,6 +7,9 @@ import { inSession, type PlacedSession } from './placed-session.js';
 import type { Request } from './request.js';
 import { ownPartitions, type ShardedServer } from './shards.js';
 
+/** Asks for the route's floor in a keyspace with a leader. A leaderless read brings its session instead. */
+const MONOTONIC = { isMonotonic: true } as const;
+
 /** The keys that a command reads, or undefined if it names none (SCAN, KEYS, DBSIZE, RANDOMKEY). */
 export function keysRead(command: AnyReadCommand, request: Request): readonly string[] | undefined {
   if (command === GET) return [request.byteString(1)];
@@ -35,20 +38,22 @@ export function readKeys(
   }
   const keys = keysRead(command, request);
   const call = isHere ? undefined : command.call?.(state);
+  const monotonic = can.order && MONOTONIC;
   if (keys !== undefined) {
     const progress = keys.length >= PROGRESS_ARGUMENTS && { onProgress: request.onProgress };
     const joined = session?.request(keys);
-    const options = { keys, ...(call && { call }), ...progress };
+    const options = { keys, ...monotonic, ...(call && { call }), ...progress };
     return keyspace.read(consistency, joined?.waiter ?? connection, token, inSession(options, joined));
   }
   const range = command.range?.(state);
   const shard = command.coversShard === true ? ownPartitions(connection.server, keyspace) : undefined;
   const options = range === undefined ? shard : { ...shard, range, keysOnly: true as const };
+  const scope = call ? { call } : options;
   const joined = session?.request();
   keyspace.read(
     can.order ? consistency : 'one',
     joined?.waiter ?? connection,
     token,
-    inSession(call ? { call } : options, joined),
+    inSession(monotonic ? { ...scope, ...monotonic } : scope, joined),
   );
 }

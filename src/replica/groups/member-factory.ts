@@ -159,6 +159,7 @@ export class MemberFactory {
       smallestHeapBytes: () => this.#host.smallestHeapBytes(group),
       libraries: () => this.#host.libraries(),
       knowsRuns: (peer: ReplicaId) => peerSupports(transport, peer, CAPABILITY.runSnapshots),
+      canDrain: (peer: ReplicaId) => peerSupports(transport, peer, CAPABILITY.drains),
       answersProbes: (peer: ReplicaId) => peerSupports(transport, peer, CAPABILITY.snapshotProbes),
       wake: this.#host.wakerOf(group),
       dueMs: (nowMs: number) => this.#host.dueMs(nowMs),

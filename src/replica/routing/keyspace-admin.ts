@@ -19,7 +19,7 @@ import type {
   MembershipResult,
 } from '../router.js';
 import { RemotePartition } from './forwarding/index.js';
-import { RepairableGroup } from './repairable/group.js';
+import { GroupRoute } from './route/group-route.js';
 import { RoutedKeyspace } from './routed-keyspace.js';
 
 /** The groups of a keyspace: its partitions, or itself. */
@@ -36,10 +36,10 @@ function firstGroup(keyspace: Keyspace): Keyspace {
   return assertDefined(groupsOf(keyspace)[0], 'a keyspace has a group');
 }
 
-function underRepair(keyspace: Keyspace): RepairableGroup | null {
+function underRepair(keyspace: Keyspace): GroupRoute | null {
   if (keyspace.isUnderRepair !== true) return null;
   const group = keyspace instanceof RoutedKeyspace ? keyspace.target : keyspace;
-  return group instanceof RepairableGroup ? group : null;
+  return group instanceof GroupRoute ? group : null;
 }
 
 /** The replicas that can serve a group from their own copy, as far as known here. */
@@ -48,6 +48,7 @@ export function holdersOf(group: Keyspace): readonly ReplicaId[] {
 }
 
 function asRemote(group: Keyspace): RemotePartition {
+  if (group instanceof GroupRoute) return group.remote;
   assert(group instanceof RemotePartition, 'a group without a member here is remote');
   return group;
 }
@@ -63,7 +64,7 @@ export function statusOf(keyspace: Keyspace): KeyspaceStatus {
   if (keyspace.unwritten !== undefined) return { ...statusOf(keyspace.unwritten.like), keys: 0, isCounting: false };
   const repaired = underRepair(keyspace);
   // The member's own count is that of a part of the keys.
-  if (repaired !== null) return { ...repaired.admin.status(), keys: repaired.lastKnownKeys, isCounting: false };
+  if (repaired !== null) return { ...adminOf(repaired).status(), keys: repaired.remote.keys, isCounting: false };
   if (keyspace.partitions === undefined) return keyspace.admin?.status() ?? remoteStatus(asRemote(keyspace));
   const all = keyspace.partitions.groups.map(statusOf);
   const levels = all.flatMap(({ featureLevel }) => featureLevel ?? []);

@@ -11,11 +11,11 @@ import { NO_CLAIMS, numbersOf } from '../control/system/database-numbers.js';
 import { groupsCreatedAt, groupsOfRecord, type PlacedRecord } from '../control/system/records.js';
 import type { Lineages } from './lineages.js';
 import { PlacedPartitions, type PlacedPartitionsOptions } from './placed-partitions.js';
-import { RepairableGroup } from './repairable/group.js';
+import { GroupRoute } from './route/group-route.js';
 import { RoutedKeyspace } from './routed-keyspace.js';
 import { UnwrittenDatabase } from './unwritten-database.js';
 
-export interface KeyspaceTableOptions extends PlacedPartitionsOptions {
+export interface KeyspaceTableOptions extends Omit<PlacedPartitionsOptions, 'onSwitched' | 'switching'> {
   readonly topology: Topology;
   readonly scheduler: Scheduler;
   readonly lineages: Lineages;
@@ -25,8 +25,6 @@ export interface KeyspaceTableOptions extends PlacedPartitionsOptions {
   nowMs(): number;
   /** The function libraries that this replica has applied. */
   libraries(): Libraries;
-  /** Whether the replica serves forwarded requests for partitions that every replica holds. */
-  canAsk(replica: ReplicaId): boolean;
 }
 
 interface Entry {
@@ -40,7 +38,7 @@ interface Entry {
   /** Whether the record says that a split is holding writes. */
   isHeld: boolean;
   /** The groups of a keyspace that every replica holds, by partition; empty if it is placed. */
-  groups: readonly RepairableGroup[];
+  groups: readonly GroupRoute[];
 }
 
 /** The keyspaces of a replica: those of its topology, and those with a record in the system group. */
@@ -49,14 +47,19 @@ export class KeyspaceTable {
   all: readonly Keyspace[] = [];
   /** The keyspaces by Redis database number, with gaps. */
   databases: readonly (Keyspace | undefined)[] = [];
-  readonly #options: KeyspaceTableOptions;
+  readonly #options: KeyspaceTableOptions & PlacedPartitionsOptions;
+  /** True while `follow` runs, whose listeners must not see a half-updated table. */
+  #isFollowing = false;
   readonly #ofTopology = new Map<string, Entry>();
   readonly #created = new Map<string, Entry>();
   /** The unwritten databases that clients have asked for, by name. The first write gives the same object its groups. */
   readonly #unwritten = new Map<string, RoutedKeyspace>();
 
   constructor(options: KeyspaceTableOptions) {
-    this.#options = options;
+    const onSwitched = (): void => {
+      if (!this.#isFollowing) options.lineages.follow();
+    };
+    this.#options = { ...options, onSwitched, switching: new Set() };
     for (const config of options.topology.keyspaces) this.#ofTopology.set(config.name, this.#open(config));
     this.follow();
   }
@@ -87,9 +90,15 @@ export class KeyspaceTable {
   }
 
   #routed(target: Keyspace, config: Parameters<Lineages['track']>[0]): RoutedKeyspace {
-    const { lineages, replica, scheduler, topology } = this.#options;
+    const { lineages, replica, scheduler, switching, topology } = this.#options;
     const holdMs = topology.timing.requestTimeoutMs;
-    return new RoutedKeyspace(target, { scheduler, holdMs, lineage: lineages.track(config), share: replica.share });
+    return new RoutedKeyspace(target, {
+      scheduler,
+      holdMs,
+      switching,
+      lineage: lineages.track(config),
+      share: replica.share,
+    });
   }
 
   /** As `Router.database`. */
@@ -129,21 +138,23 @@ export class KeyspaceTable {
     return new KvorumError('unknown_keyspace', detail);
   }
 
-  #groupsOf(config: KeyspaceConfig, ids: readonly GroupId[]): readonly RepairableGroup[] {
-    return ids.map((group) => new RepairableGroup(this.#options, config, group, this.#options.remote(config, group)));
+  #groupsOf(config: KeyspaceConfig, ids: readonly GroupId[]): readonly GroupRoute[] {
+    return ids.map((group) => new GroupRoute(this.#options, config, group, this.#options.remote(config, group)));
   }
 
   /** Updates the table after a repair has replaced a member, or a member has begun or ceased to serve. */
   followRepair(): void {
     for (const { groups, placed } of [...this.#ofTopology.values(), ...this.#created.values()]) {
-      for (const group of placed?.held ?? groups) group.follow();
+      for (const group of placed?.routes ?? groups) group.follow();
     }
   }
 
   /** Updates the table after the records or this replica's members have changed. */
   follow(): void {
     const records = this.#records;
+    this.#isFollowing = true;
     for (const record of records) this.#followRecord(record);
+    this.#isFollowing = false;
     for (const [name, { created }] of this.#created) {
       if (!records.some((record) => record.created === created)) this.#created.delete(name);
     }
@@ -175,6 +186,7 @@ export class KeyspaceTable {
     entry.isHeld = record.splitting?.isHeld === true;
     if (entry.partitions !== partitions) {
       entry.partitions = partitions;
+      for (const { remote } of entry.groups) remote.retire();
       if (entry.placed === null) entry.groups = this.#groupsOf(config, groupsOfRecord(record));
       const target = entry.placed?.keyspace ?? this.#ofGroups(config, entry.groups);
       keyspace.release(target, () => isWritable(target));
@@ -196,12 +208,10 @@ export class KeyspaceTable {
     return this.#ofTopology.get(keyspace) ?? this.#created.get(keyspace);
   }
 
-  /**
-   * Whether forwarded writes must be refused during a split's hold, which is needed since leaderless groups are not
-   * closed.
-   */
+  /** Whether forwarded writes must be refused: while the member drains, and during the hold of a leaderless split. */
   refusesWrites(group: GroupId): boolean {
     const entry = this.#entryOf(group);
+    if (entry?.keyspace.can.writeQuorum === true) return this.#heldGroup(entry, group)?.refusesWrites === true;
     if (entry === undefined || !entry.keyspace.isHeld || entry.keyspace.can.order) return false;
     return entry.created === null || this.#options.replica.system?.takesForwarded(entry.created) !== true;
   }
@@ -220,29 +230,21 @@ export class KeyspaceTable {
     const held = this.#heldGroup(entry, group);
     if (held === undefined) return [];
     // A member under repair may not know its peers.
-    return held.own === null ? this.#options.replica.cluster.ids : held.admin.memberships().latest.membership.voters;
+    return held.own?.admin?.memberships().latest.membership.voters ?? this.#options.replica.cluster.ids;
   }
 
   /** Finds a local group; undefined also if `group` belongs to another layout or creation of the keyspace. */
-  #heldGroup({ groups, placed }: Entry, group: GroupId): RepairableGroup | undefined {
-    if (placed !== null) return placed.own(group);
+  #heldGroup({ groups, placed }: Entry, group: GroupId): GroupRoute | undefined {
+    if (placed !== null) return placed.routeOf(group);
     const held = groups[parseGroupId(group).partition];
-    return held?.group === group && this.#options.replica.members.has(group) ? held : undefined;
+    return held?.remote.group === group && this.#options.replica.members.has(group) ? held : undefined;
   }
 
   /** Builds a keyspace whose groups are all local. */
-  #ofGroups(config: KeyspaceConfig, groups: readonly RepairableGroup[]): Keyspace {
+  #ofGroups(config: KeyspaceConfig, groups: readonly GroupRoute[]): Keyspace {
     const [first, ...others] = groups;
     assert(first !== undefined, () => `keyspace ${config.name} has a group`);
-    if (others.length === 0) return first;
-    if (!first.can.writeQuorum) return new PartitionedKeyspace(config, [first, ...others]);
-    // Semisync groups do not forward by themselves, and each may have a different leader.
-    const remote = groups.map(({ group }) => this.#options.remote(config, group));
-    return new PartitionedKeyspace(config, [first, ...others], {
-      arePlaced: false,
-      remote: (partition) => assertDefined(remote[partition], 'each partition can be remote'),
-      canAsk: (replica) => this.#options.canAsk(replica),
-    });
+    return others.length === 0 ? first : new PartitionedKeyspace(config, groups);
   }
 }
 

@@ -1,15 +1,14 @@
-import { assertDefined } from '../../base/assert.js';
 import type { GroupId, ReplicaId } from '../../base/brand.js';
 import type { KeyspaceConfig } from '../../config/topology.js';
-import { PartitionedKeyspace, type PartitionKeyspace } from './partitioned/keyspace.js';
+import { PartitionedKeyspace } from './partitioned/keyspace.js';
 import { groupBetween, groupsOfRecord, type PlacedRecord } from '../control/system/records.js';
 import type { RemotePartition } from './forwarding/index.js';
-import { RepairableGroup, type RepairableGroupOptions } from './repairable/group.js';
+import { GroupRoute, type GroupRouteOptions } from './route/group-route.js';
 import type { ReplicaView } from './replica-view.js';
 
-export interface PlacedPartitionsOptions extends RepairableGroupOptions {
+export interface PlacedPartitionsOptions extends GroupRouteOptions {
   readonly replica: ReplicaView;
-  /** Creates the forwarding stand-in for a partition that this replica does not hold. */
+  /** Creates the forwarding stand-in for a partition. */
   remote(config: KeyspaceConfig, group: GroupId): RemotePartition;
 }
 
@@ -22,63 +21,42 @@ export class PlacedPartitions {
   /** The keyspace's record; null until its initial placement is recorded. */
   record: PlacedRecord | null = null;
   readonly #options: PlacedPartitionsOptions;
-  /** The local or remote group of each partition; the PartitionedKeyspace shares this array. */
-  readonly #partitions: PartitionKeyspace[] = [];
-  #remote: readonly RemotePartition[] = [];
-  /** The cluster-wide group id of each partition. */
-  #ids: readonly GroupId[] = [];
-  /** The local partitions by cluster-wide group id. */
-  readonly #own = new Map<GroupId, RepairableGroup>();
+  /** The route of each partition; the PartitionedKeyspace shares this array. */
+  readonly routes: GroupRoute[] = [];
+  /** The partition numbers by cluster-wide group id. */
+  #numbers: ReadonlyMap<GroupId, number> = new Map();
 
   constructor(options: PlacedPartitionsOptions, config: KeyspaceConfig, ids: readonly GroupId[]) {
     this.#options = options;
     this.#name(config, ids);
-    this.keyspace = new PartitionedKeyspace(config, this.#partitions, {
-      arePlaced: true,
-      remote: (partition) => this.#elsewhere(partition),
-    });
+    this.keyspace = new PartitionedKeyspace(config, this.routes, true);
   }
 
   #name(config: KeyspaceConfig, ids: readonly GroupId[]): void {
-    this.#ids = ids;
-    this.#remote = ids.map((group) => this.#options.remote(config, group));
-    this.#own.clear();
-    this.#partitions.splice(0, this.#partitions.length, ...this.#remote);
+    this.#numbers = new Map(ids.map((id, partition) => [id, partition]));
+    const routes = ids.map((id) => new GroupRoute(this.#options, config, null, this.#options.remote(config, id)));
+    for (const { remote } of this.routes.splice(0, this.routes.length, ...routes)) remote.retire();
   }
 
   /** Updates the partitions after the record or this replica's members have changed. */
   follow(record: PlacedRecord): void {
     const { replica } = this.#options;
     const ids = groupsOfRecord(record);
-    if (ids[0] !== this.#ids[0]) this.#name(record.config, ids);
+    if (ids[0] !== this.routes[0]?.remote.group) this.#name(record.config, ids);
     this.record = record;
-    for (const [partition, id] of ids.entries()) {
+    for (const [partition, route] of this.routes.entries()) {
       const group = groupBetween(record, partition, replica.self);
-      const isHeld = replica.members.has(group) && replica.system?.holds(group) === true;
-      if (!isHeld) this.#own.delete(id);
-      else if (this.#own.get(id)?.group !== group) {
-        this.#own.set(id, new RepairableGroup(this.#options, record.config, group, this.#elsewhere(partition)));
-      }
-      this.#partitions[partition] = this.#own.get(id) ?? this.#elsewhere(partition);
+      route.place(record.config, replica.members.has(group) && replica.system?.holds(group) === true ? group : null);
     }
   }
 
-  #elsewhere(partition: number): RemotePartition {
-    return assertDefined(this.#remote[partition], 'each partition can be remote');
-  }
-
-  /** The partitions that this replica holds. */
-  get held(): Iterable<RepairableGroup> {
-    return this.#own.values();
-  }
-
-  /** The local partition with a cluster-wide group id; undefined if this replica does not hold it. */
-  own(group: GroupId): RepairableGroup | undefined {
-    return this.#own.get(group);
+  /** The route of a cluster-wide group id; undefined if the group does not belong to the keyspace. */
+  routeOf(group: GroupId): GroupRoute | undefined {
+    return this.routes[this.#numbers.get(group) ?? -1];
   }
 
   /** The replicas that hold a group; empty if not known yet, or if the group no longer belongs to the keyspace. */
   holders(group: GroupId): readonly ReplicaId[] {
-    return this.record?.assignment?.[this.#ids.indexOf(group)] ?? [];
+    return this.record?.assignment?.[this.#numbers.get(group) ?? -1] ?? [];
   }
 }

@@ -86,7 +86,6 @@ export class ReplicaKeyspaces {
       level: () => replica.level.current,
       nowMs: () => replica.time.expiryMs(0),
       libraries: () => replica.system?.libraries.current ?? NO_LIBRARIES,
-      onSwitched: () => this.lineages.follow(),
       canAsk: (id) => !peerLacks(transport, id, CAPABILITY.partitionLeaders),
       remote: (config, group) => {
         const { engine, reads } = config;

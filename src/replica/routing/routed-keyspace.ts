@@ -12,8 +12,7 @@
  * layout at the moment when it runs. So no write is applied twice, and writes keep their order across the split.
  */
 import { assertDefined } from '../../base/assert.js';
-import { KvorumError } from '../../base/errors/error.js';
-import { LIMITS } from '../../base/limits.js';
+import type { KvorumError } from '../../base/errors/error.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { putOperation } from '../../kv/batch-builder.js';
 import { keysOfCommand } from '../../commands/command-keys.js';
@@ -36,6 +35,7 @@ import type {
   WriteWaiter,
 } from '../router.js';
 import type { TimeShare } from '../time-share.js';
+import { HeldRequests } from './route/held-requests.js';
 
 export interface RoutedKeyspaceOptions {
   readonly scheduler: Scheduler;
@@ -43,17 +43,14 @@ export interface RoutedKeyspaceOptions {
   readonly holdMs: number;
   readonly lineage?: LineageTracker;
   readonly share?: TimeShare;
+  /** As `GroupRouteOptions.switching`. */
+  readonly switching?: ReadonlySet<unknown>;
 }
 
 /** Interval for polling whether the groups after a split have elected their leaders. */
 const READY_POLL_MS = 5;
 /** Reads of a keyspace with a leader that any member serves from its own state. */
 const LOCAL_READS: ReadonlySet<Consistency> = new Set(['stale', 'follower', 'bounded']);
-
-interface Held {
-  readonly run: () => void;
-  readonly cancel: () => void;
-}
 
 export class RoutedKeyspace implements Keyspace {
   readonly name: string;
@@ -65,7 +62,7 @@ export class RoutedKeyspace implements Keyspace {
   readonly #options: RoutedKeyspaceOptions;
   #target: Keyspace;
   /** The queue of held requests; null while requests pass through. */
-  #held: Set<Held> | null = null;
+  #held: HeldRequests | null = null;
   /** Cancels the polling for the readiness of new groups. */
   #stopWaiting: () => void = () => undefined;
 
@@ -91,7 +88,7 @@ export class RoutedKeyspace implements Keyspace {
   /** Holds back new writes until `release`. */
   hold(): void {
     this.#stopWaiting();
-    this.#held ??= new Set();
+    this.#held ??= new HeldRequests(this.#options.scheduler, this.#options.holdMs, 'the split');
   }
 
   /** Hands the current groups to the lineage as parents, before their children replace them. */
@@ -114,22 +111,9 @@ export class RoutedKeyspace implements Keyspace {
   }
 
   #passOn(): void {
-    const held = [...(this.#held ?? [])];
+    const held = this.#held;
     this.#held = null;
-    for (const { cancel, run } of held) {
-      cancel();
-      run();
-    }
-  }
-
-  #later(held: Set<Held>, run: () => void, fail: (error: KvorumError) => void): void {
-    if (held.size >= LIMITS.pendingReads) return fail(new KvorumError('busy', 'Too many requests wait for the split'));
-    const cancel = this.#options.scheduler.after(this.#options.holdMs, () => {
-      held.delete(entry);
-      fail(new KvorumError('no_leader', 'The request timed out while the partitions are being split'));
-    });
-    const entry: Held = { run, cancel };
-    held.add(entry);
+    held?.release();
   }
 
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
@@ -150,7 +134,7 @@ export class RoutedKeyspace implements Keyspace {
     const run = (rest = options): void => this.submit(kept, waiter, token, rest);
     const fail = (error: KvorumError): void => waiter.onError(token, error);
     if (this.#held === null) this.#catchUp(options ?? {}, keysOfCommand(kept), run, fail);
-    else this.#later(this.#held, run, fail);
+    else this.#held.add(run, fail);
   }
 
   read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
@@ -176,9 +160,8 @@ export class RoutedKeyspace implements Keyspace {
     const wasHeld = this.#held !== null;
     const layout = this.#layout;
     const run = (): void => {
-      // The waiter has omitted its keys for a local read.
-      if (waiter.repeatsItself === true && (this.partitions?.groups ?? [this.#target]).some(isUnderRepair))
-        waiter.onError(token, new UnderRepair());
+      // Such a waiter may have omitted its keys, which the children need.
+      if (waiter.repeatsItself === true) waiter.onError(token, new UnderRepair());
       else this.#read(consistency, waiter, token, options);
     };
     const retrying: ReadWaiter = {
@@ -187,7 +170,7 @@ export class RoutedKeyspace implements Keyspace {
       onError: (sent, error) => {
         if (error.code !== 'not_member' || !(wasHeld || this.#layout !== layout)) waiter.onError(sent, error);
         else if (this.#held === null) run();
-        else this.#later(this.#held, run, (late) => waiter.onError(token, late));
+        else this.#held.add(run, (late) => waiter.onError(token, late));
       },
     };
     this.#target.read(consistency, retrying, token, located);
@@ -276,6 +259,14 @@ export class RoutedKeyspace implements Keyspace {
     return this.#target.feed;
   }
 
+  get isRerouting(): boolean {
+    return this.#held !== null || (this.#options.switching?.size ?? 0) > 0;
+  }
+
+  get reader(): Keyspace['reader'] {
+    return this.#target.reader;
+  }
+
   get isRemote(): Keyspace['isRemote'] {
     return this.#target.isRemote;
   }
@@ -303,10 +294,6 @@ export class RoutedKeyspace implements Keyspace {
   leader(): ReturnType<Keyspace['leader']> {
     return this.#target.leader();
   }
-}
-
-function isUnderRepair(group: Keyspace): boolean {
-  return group.isUnderRepair === true;
 }
 
 /** The result of a write after each of its partitions has become `factor` partitions. */

@@ -72,7 +72,7 @@ export const REDIS_MUTANTS: readonly Mutant[] = [
     title: "a connection's requests for a leaderless partition go to any holder, without what the connection has seen",
     rule: 'none',
     plan: 'test/regressions/forwarded-without-position.json',
-    by: ['pipeline-order'],
+    by: ['pipeline-order', 'pipeline-monotonic'],
     edits: [{ file: 'src/api/resp/placed-session.js', find: 'this.hasForwarded && marks.size > 0', replace: 'false' }],
   },
 ];

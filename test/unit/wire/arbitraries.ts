@@ -350,6 +350,7 @@ const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
   fc
     .record({ id: number, index, majority: replicas, differing: replicas })
     .map((fields) => ({ type: 'digestVerdict', ...ROUTE, ...fields }) as const),
+  flag.map((isDone) => ({ type: 'drain', ...ROUTE, isDone }) as const),
   fc.uint8Array().map((hashes) => ({ type: 'keyUses', ...ROUTE, hashes }) as const),
   fc.record({ index, term }).map((fields) => ({ type: 'replayRequest', ...ROUTE, ...fields }) as const),
   fc

@@ -19,6 +19,7 @@ export const MIXED_CLIENT_KINDS = [
   'merging',
   'leaderboard',
   'cache',
+  'stream',
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];
 

@@ -144,7 +144,7 @@ export class MoveDriver {
       if (move.from === null || !['voter', 'learner'].includes(statusOf(move.from))) {
         return floor === null ? null : this.#left(record, move, floor);
       }
-      return this.#change(record, member, { op: 'remove', replica: move.from });
+      return this.#removeSource(record, member, move.from);
     }
     if (move.to === null) return null;
     if (statusOf(move.to) === 'voter') return floor === null ? null : this.#arrived(record, move, floor);
@@ -158,6 +158,12 @@ export class MoveDriver {
     const info = this.#options.cluster()?.members.find(({ id }) => id === move.to);
     const unknown = { id: move.to, peer: null, http: null, redis: null, region: null };
     return this.#change(record, member, { op: 'add', member: { ...unknown, ...info, folder: null } });
+  }
+
+  /** A removed member learns of no further commit, so the source first answers its writes in flight. */
+  async #removeSource(record: PlacedRecord, member: RaftMember | SemisyncMember, replica: ReplicaId): Promise<void> {
+    if (member.engine === 'raft') await new Promise<void>((resolve) => member.drainer.drain(replica, resolve));
+    if (coreOf(member)?.role === 'leader') await this.#change(record, member, { op: 'remove', replica });
   }
 
   /**

@@ -83,7 +83,7 @@ export abstract class GroupKeyspace implements Keyspace, GroupAdmin {
   protected abstract notMember(): KvorumError | null;
 
   /** The error that every request gets now; null if the replica serves requests. */
-  protected refusal(): KvorumError | null {
+  refusal(): KvorumError | null {
     const failure = this.#options.failure();
     if (failure !== null) return failure;
     return this.#options.draining() ? new KvorumError('draining') : this.notMember();

@@ -228,7 +228,11 @@ export abstract class Writes implements ResultSink {
     if (batch === null) {
       // Interleaved reads stay queued while writes are pending, to join the next batch. Otherwise they take the
       // ordinary read path.
-      if (this.hasReadsToHandOver) this.#takeReads()?.handOver((waiter, token) => this.#options.read(waiter, token));
+      if (!this.hasReadsToHandOver) return;
+      this.#takeReads()?.handOver((waiter, token) => {
+        waiter.onDetached?.(token);
+        this.#options.read(waiter, token);
+      });
     } else if (this.hasParked) this.park(batch);
     else this.propose(batch);
   }

@@ -46,6 +46,8 @@ import type { Rejoin } from '../groups.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
 import type { Bound } from '../../../base/eviction.js';
 import { Evictor } from './evictor.js';
+import { PARKED_MS_MAX } from '../common/parked.js';
+import { Drainer } from './drainer.js';
 
 /** The proposal id of entries that no client waits for. Client batches are numbered from 1. */
 const OWN_PROPOSAL = 0;
@@ -87,6 +89,8 @@ export interface OrderedMemberOptions extends MemberOptions {
   readonly pacer?: BatchPacer | undefined;
   /** See ExecutorOptions.expectsHandover. */
   readonly expectsHandover?: (damage: KvorumError) => boolean;
+  /** See DrainerOptions.canAsk; false if absent. */
+  readonly canDrain?: (peer: ReplicaId) => boolean;
   /** See EvictorOptions.bound. */
   readonly bound?: (() => Bound | null) | undefined;
   /** Set for a member that is being rebuilt. */
@@ -121,6 +125,7 @@ export abstract class OrderedMember<
   /** Requests whose session tokens have seen more than this member has applied. */
   readonly sessions: RevisionWaits;
   readonly levels: WriteLevels;
+  readonly drainer: Drainer;
   readonly feed: AppliedChanges;
   readonly groupLevel: GroupLevel;
   readonly evictor: Evictor;
@@ -173,6 +178,7 @@ export abstract class OrderedMember<
       send: (request) => options.send(request),
     };
     this.#replays = new Replays({ member: options, log: () => (this.withholdsState ? null : this.core) });
+    this.drainer = this.#createDrainer(options);
     this.sessions = new RevisionWaits(options.clock, options.sessionWaitMs);
     this.levels = new WriteLevels({
       clock: options.clock,
@@ -489,8 +495,26 @@ export abstract class OrderedMember<
     );
   }
 
+  #createDrainer(options: OrderedMemberOptions): Drainer {
+    return new Drainer({
+      self: options.self,
+      clock: options.clock,
+      leaderWaitMs: options.leaderWaitMs ?? PARKED_MS_MAX,
+      canAsk: (peer) => options.canDrain?.(peer) === true,
+      send: (message) => options.send(message),
+      ledEpoch: () => this.ledEpoch,
+      isIdle: () => this.writes.pendingBatches === 0,
+    });
+  }
+
+  /** See DrainerOptions.ledEpoch. */
+  protected get ledEpoch(): Term | null {
+    return null;
+  }
+
   onMessage(message: EngineMessage): void {
     if (message.type === 'clockReport') this.time.onReport(message);
+    else if (message.type === 'drain') this.drainer.onMessage(message);
     else if (message.type === 'keyUses') this.evictor.onReport(message);
     else if (message.type === 'replayResponse') this.writes.onReplayed(message);
     else if (message.type !== 'replayRequest') this.onEngineMessage(message);
@@ -529,6 +553,7 @@ export abstract class OrderedMember<
   tick(ticks: number, nowMs: number): void {
     const { core } = this;
     if (core !== null && !this.closed) this.#tickCore(core, ticks);
+    this.drainer.check();
     this.transfers.check(nowMs, this.#installing);
     this.#unlessHalted(() => this.applied.settle(this.hasCaughtUp, this.transfers.isStalled));
     this.#runEvictor(true);
@@ -739,6 +764,7 @@ export abstract class OrderedMember<
     this.levels.failAll(unknown);
     this.failAll(unknown, certain);
     this.reads.failAll(certain);
+    this.drainer.stop();
   }
 
   /** Aborts the maintenance that waits for the WAL, which has failed. */

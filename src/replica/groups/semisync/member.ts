@@ -143,6 +143,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
       core,
       allowAsync,
       members: () => this.memberships.latest.membership.voters.length,
+      drainLeader: (onEnd) => this.#drainLeader(onEnd),
       ensureInitialQuorum: () => void this.#initialQuorum.ensureLogged(),
     });
     this.#members = new MembersPath({
@@ -168,6 +169,16 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     this.#memberships = new Memberships(membership);
     this.#core = createCore(this.#options, membership, this.applied);
     this.#options.wake();
+  }
+
+  #drainLeader(onEnd: () => void): void {
+    const leader = this.#core?.leader ?? null;
+    if (leader === null || leader === this.#options.self) onEnd();
+    else this.drainer.drain(leader, onEnd);
+  }
+
+  protected override get ledEpoch(): Term | null {
+    return this.#led;
   }
 
   rejoin(rejoin: Rejoin): void {

@@ -27,6 +27,8 @@ export interface OperatorPathOptions {
   step(event: SemisyncEvent): void;
   /** Logs the topology's write quorum if the log has none, so that it precedes the operator's first change. */
   ensureInitialQuorum(): void;
+  /** Calls `onEnd` when a reachable leader has answered its writes in flight, which a promotion would leave unknown. */
+  drainLeader(onEnd: () => void): void;
 }
 
 interface Waiting<T> {
@@ -113,7 +115,12 @@ export class OperatorPath {
       const id = this.#nextId++;
       this.#promotions.set(id, { resolve, reject });
       const request = { type: 'promote', id, force } as const;
-      this.#options.step(writeQuorum === undefined ? request : { ...request, writeQuorum });
+      const campaign = (): void => {
+        if (this.#promotions.has(id))
+          this.#options.step(writeQuorum === undefined ? request : { ...request, writeQuorum });
+      };
+      if (force) campaign();
+      else this.#options.drainLeader(campaign);
     });
   }
 

@@ -5,24 +5,32 @@ import { PARKED_MS_MAX } from '../../groups/common/parked.js';
 import type { Answered } from './answer.js';
 import { Attempts, type AttemptOutcome, type ForwardingHost } from './attempts.js';
 import { isDamage, namingDamage } from '../../damage-errors.js';
+import type { Dot } from '../../../base/dot.js';
+import { closedGroup } from '../../groups/common/reads.js';
+import { encodeRequest } from './request.js';
 
 /** Time added to a request's deadline, so that the other replica's more precise error can arrive first. */
 const ANSWER_MS = 1000;
 /** Pause before retrying when all members have refused, during which a leader may be elected. */
 const ROUND_MS = 100;
 
+/** `holder` is the replica that has served a read. */
+export type OnAnswer = (answer: Answered, holder?: ReplicaId) => void;
+
 interface Forwarded {
   readonly body: Uint8Array;
   readonly deadlineMs: number;
   /** The time until which a refused request is retried at other members. */
   readonly untilMs: number;
-  readonly onAnswer: (answer: Answered) => void;
-  refusal: KvorumError | null;
+  readonly onAnswer: OnAnswer;
 }
 
 interface Read extends Forwarded {
+  refusal: KvorumError | null;
   /** Encodes the request for a replica that does not run calls; undefined if the read has no call. */
   readonly withoutCall: (() => Uint8Array) | undefined;
+  /** Whether the group has been replaced, so that no holder will serve the read. */
+  readonly isObsolete: (() => boolean) | undefined;
   readonly members: HolderRotation;
   /** The answer of a holder whose copy is damaged. */
   damage: KvorumError | null;
@@ -40,9 +48,22 @@ interface WriteQueue {
   readonly members: HolderRotation;
   /** The replica that has writes in flight; further writes go there too, to keep their order. */
   target: ReplicaId | null;
+  /**
+   * The replica that has accepted the last write. Any other one gets a single write first: if it refused that and took
+   * the next, the first could not be retried in order.
+   */
+  accepting: ReplicaId | null;
+  /**
+   * Leaderless writes that the next holder must have before it takes the writes up to `floorOrder`, which would otherwise
+   * get lower timestamps. Later writes were sent after the acknowledgement, and bring their session.
+   */
+  floor: readonly Dot[];
+  floorOrder: number;
   open: number;
   /** The writes that were refused or not sent yet, in order. */
   waiting: Write[];
+  /** The last refusal, which the waiting writes get if no holder takes them. */
+  refusal: KvorumError | null;
   /** The sequence number of the last write that took effect, or may have. */
   done: number;
   /** The writes behind `done` do not time out before this: a pipeline of heavy scripts is answered one by one. */
@@ -90,13 +111,13 @@ export class Forwarder {
     return this.#host.holders(group);
   }
 
-  /**
-   * Whether forwarded writes of the group are queued or may still be refused, so that a local write would overtake
-   * them.
-   */
-  holdsWrites(group: GroupId): boolean {
-    const queue = this.#queues.get(group);
-    return queue !== undefined && (queue.waiting.length > 0 || (queue.open > 0 && queue.target !== this.#host.self));
+  /** Makes the next writes of a leaderless group follow `dots`, which the local member has acknowledged. */
+  writeAfter(group: GroupId, dots: readonly Dot[]): void {
+    const queue = dots.length === 0 ? this.#queues.get(group) : this.#queueOf(group);
+    if (queue === undefined) return;
+    queue.floor = dots;
+    queue.floorOrder = dots.length === 0 ? 0 : Number.POSITIVE_INFINITY;
+    queue.accepting = null;
   }
 
   /** The group's leader according to the last refusal; null if unknown. */
@@ -111,17 +132,26 @@ export class Forwarder {
     waitMs: number | undefined,
     onAnswer: Read['onAnswer'],
     withoutCall?: Read['withoutCall'],
+    isObsolete?: Read['isObsolete'],
   ): void {
     if (this.#stopped !== null) return onAnswer({ kind: 'error', error: this.#stopped });
     const members = new HolderRotation(this.#host, group);
-    this.#ask(group, { ...this.#forwarded(body, waitMs, onAnswer), members, withoutCall, damage: null, damaged: [] });
+    this.#ask(group, {
+      ...this.#forwarded(body, waitMs, onAnswer),
+      members,
+      withoutCall,
+      isObsolete,
+      refusal: null,
+      damage: null,
+      damaged: [],
+    });
   }
 
   write(group: GroupId, body: Uint8Array, waitMs: number | undefined, onAnswer: Write['onAnswer']): void {
     if (this.#stopped !== null) return onAnswer({ kind: 'error', error: this.#stopped });
     const queue = this.#queueOf(group);
     const { deadlineMs, untilMs } = this.#forwarded(body, waitMs, onAnswer); // A spread would cost a microsecond.
-    queue.waiting.push({ body, deadlineMs, untilMs, onAnswer, refusal: null, order: ++queue.count });
+    queue.waiting.push({ body, deadlineMs, untilMs, onAnswer, order: ++queue.count });
     if (queue.waiting.length === 1) this.#sendWaiting(group, queue);
   }
 
@@ -129,20 +159,34 @@ export class Forwarder {
     const { clock, leaderWaitMs = PARKED_MS_MAX, requestTimeoutMs, sessionWaitMs } = this.#host;
     const nowMs = clock.monotonicMs();
     const deadlineMs = nowMs + requestTimeoutMs + Math.min(waitMs ?? sessionWaitMs, sessionWaitMs) + ANSWER_MS;
-    return { body, deadlineMs, untilMs: Math.min(nowMs + leaderWaitMs, deadlineMs), onAnswer, refusal: null };
+    return { body, deadlineMs, untilMs: Math.min(nowMs + leaderWaitMs, deadlineMs), onAnswer };
   }
 
   #queueOf(group: GroupId): WriteQueue {
     let queue = this.#queues.get(group);
     if (queue === undefined) {
       const members = new HolderRotation(this.#host, group);
-      queue = { members, target: null, open: 0, waiting: [], done: 0, prolongedMs: 0, count: 0, nextRoundMs: 0 };
+      queue = {
+        members,
+        target: null,
+        accepting: null,
+        floor: [],
+        floorOrder: 0,
+        open: 0,
+        waiting: [],
+        refusal: null,
+        done: 0,
+        prolongedMs: 0,
+        count: 0,
+        nextRoundMs: 0,
+      };
       this.#queues.set(group, queue);
     }
     return queue;
   }
 
   #ask(group: GroupId, read: Read): void {
+    if (read.isObsolete?.() === true) return read.onAnswer({ kind: 'error', error: closedGroup() });
     const to = read.members.next();
     if (to === null) {
       // Damage is a permanent error, but a holder that refuses or is unreachable may have a sound copy.
@@ -166,7 +210,7 @@ export class Forwarder {
     }
     const refusal = typeof ending === 'string' ? null : refusalIn(ending);
     if (typeof ending !== 'string' && refusal === null) {
-      if (ending.kind !== 'error' || !isDamage(ending.error)) return read.onAnswer(ending);
+      if (ending.kind !== 'error' || !isDamage(ending.error)) return read.onAnswer(ending, by);
       read.damage = ending.error;
       read.damaged = [...read.damaged, by];
     }
@@ -198,10 +242,14 @@ export class Forwarder {
         queue.nextRoundMs = this.#host.clock.monotonicMs() + ROUND_MS;
         return;
       }
+      if (to !== queue.accepting) {
+        if (queue.open > 0) return;
+        if ((queue.waiting[0] as Write).order <= queue.floorOrder) return this.#awaitFloor(group, queue, to);
+      }
       const write = queue.waiting.shift() as Write;
       if (write.order < queue.done) {
         // A later write has taken effect, so resending this one would reorder them.
-        this.#refuse(group, write);
+        this.#refuse(group, write, queue.refusal);
         continue;
       }
       queue.target = to;
@@ -212,26 +260,58 @@ export class Forwarder {
     }
   }
 
+  /** Sends the queued writes to `to` once it has their floor, or refuses them if it does not get it. */
+  #awaitFloor(group: GroupId, queue: WriteQueue, to: ReplicaId): void {
+    queue.target = to;
+    queue.open++;
+    const body = encodeRequest({ kind: 'read', consistency: 'one', options: { seen: { dots: queue.floor } } });
+    this.askOne(group, to, body, (ending) => {
+      queue.open--;
+      if (typeof ending === 'string') queue.members.onRefused(to, null);
+      else if (ending.kind !== 'error') queue.accepting = to;
+      else if (isRefusal(ending.error)) queue.members.onRefused(to, ending.error);
+      else {
+        const count = queue.waiting.findLastIndex(({ order }) => order <= queue.floorOrder) + 1;
+        queue.floorOrder = 0;
+        for (const { onAnswer } of queue.waiting.splice(0, count)) onAnswer(ending);
+      }
+      this.#sendWaiting(group, queue);
+    });
+  }
+
   #onWriteEnd(group: GroupId, queue: WriteQueue, write: Write, by: ReplicaId, ending: AttemptOutcome): void {
     queue.open--;
     const refusal = typeof ending === 'string' ? null : refusalIn(ending);
     if (refusal !== null || ending === 'unsent') {
-      write.refusal = refusal ?? write.refusal;
+      queue.refusal = refusal ?? queue.refusal;
+      if (queue.accepting === by) queue.accepting = null;
       queue.members.onRefused(by, refusal);
       const at = queue.waiting.findIndex(({ order }) => order > write.order);
       queue.waiting.splice(at === -1 ? queue.waiting.length : at, 0, write);
     } else {
       queue.done = Math.max(queue.done, write.order);
+      if (queue.waiting.length === 0) queue.refusal = null;
       if (typeof ending !== 'string' && ending.kind !== 'error') {
         queue.prolongedMs = this.#host.clock.monotonicMs() + this.#host.requestTimeoutMs + ANSWER_MS;
+        const dot = ending.kind === 'put' ? ending.dot : ending.kind === 'result' ? ending.result.dot : undefined;
+        if (dot !== undefined) {
+          queue.floor = [dot];
+          queue.floorOrder = queue.count;
+        }
       }
+      if (typeof ending !== 'string' && queue.open === 0) queue.accepting = by;
       queue.members.newRound();
       write.onAnswer(typeof ending === 'string' ? unknown(by, ending) : ending);
     }
     if (queue.open === 0) this.#sendWaiting(group, queue);
   }
 
-  #refuse(group: GroupId, { onAnswer, refusal }: Forwarded, damage: KvorumError | null = null): void {
+  #refuse(
+    group: GroupId,
+    { onAnswer }: Forwarded,
+    refusal: KvorumError | null,
+    damage: KvorumError | null = null,
+  ): void {
     onAnswer({ kind: 'error', error: namingDamage(refusal ?? noMember(this.#host, group), damage) });
   }
 
@@ -254,9 +334,11 @@ export class Forwarder {
     if (this.#attempts.count > 0) this.#attempts.expire(dueMs);
     for (const [group, queue] of this.#queues) {
       if (queue.waiting.length === 0) continue;
-      const late = queue.waiting.filter(({ untilMs }) => untilMs <= nowMs);
-      queue.waiting = queue.waiting.filter(({ untilMs }) => untilMs > nowMs);
-      for (const write of late) this.#refuse(group, write);
+      // A write that only waits for the answer to the one before it has its whole deadline.
+      const isLate = ({ deadlineMs, untilMs }: Write): boolean => (queue.open > 0 ? deadlineMs : untilMs) <= nowMs;
+      const late = queue.waiting.filter(isLate);
+      queue.waiting = queue.waiting.filter((write) => !isLate(write));
+      for (const write of late) this.#refuse(group, write, queue.refusal);
       if (queue.open > 0 || queue.nextRoundMs > nowMs) continue;
       queue.members.newRound();
       this.#sendWaiting(group, queue);
@@ -267,7 +349,7 @@ export class Forwarder {
     this.#reads = [];
     for (const { group, read } of reads) {
       read.members.newRound();
-      if (read.untilMs <= nowMs) this.#refuse(group, read, read.damage);
+      if (read.untilMs <= nowMs) this.#refuse(group, read, read.refusal, read.damage);
       else this.#ask(group, read);
     }
   }

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.js';
-import type { Revision } from '../../../base/brand.js';
+import type { ReplicaId, Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Reply } from '../../../commands/types.js';
@@ -107,11 +107,22 @@ function versionFields({ counter, dots: [dot, ...others] }: KeyVersion): Fields<
   return { counter, others, ...(dot !== undefined && { dot }) };
 }
 
+/** Dates a fetched state among the other answers for its partition (route/read-floor.ts). */
+export interface FetchOrigin {
+  readonly partition: { readonly generation: number };
+  /** The partition's generation when the read was sent. */
+  readonly generation: number;
+  readonly holder: ReplicaId | undefined;
+  /** The number of the answer. A holder's answers arrive in the order of their states. */
+  readonly sequence: number;
+}
+
 /**
  * A reader over the part of a partition that another replica has sent; unlike a local reader it stays valid. It knows
  * nothing of keys and ranges that were not requested: a scan of them returns no items and a `next` key.
  */
 export class PartialReader implements KvReader {
+  origin: FetchOrigin | null = null;
   readonly size: number;
   readonly dataBytes: number;
   readonly revision: Revision;

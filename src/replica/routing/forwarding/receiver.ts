@@ -47,7 +47,7 @@ export interface ReceiverHost {
   readonly limits?: BudgetLimits | undefined;
   /** The local keyspace of a group, never one that forwards; null if this replica does not hold the group. */
   ownGroup(group: GroupId): Keyspace | null;
-  /** Whether a split is holding the group's writes; never, if absent. */
+  /** Whether a split or a handover is holding the group's writes; never, if absent. */
   refusesWrites?(group: GroupId): boolean;
   /** The replicas that hold a group, as far as known here. */
   holders(group: GroupId): readonly ReplicaId[];
@@ -108,7 +108,7 @@ export class ForwardedRequests {
       answer.keyspace = keyspace;
       if (request.kind === 'read') this.#read(keyspace, request, answer);
       else if (this.#host.refusesWrites?.(group) === true)
-        answer.fail(new KvorumError('not_member', `${groupLabel(group)} is being split`));
+        answer.fail(new KvorumError('not_member', `${groupLabel(group)} is being split or handed over`));
       else write(this.#host, keyspace, request, answer);
     } catch (error) {
       if (!(error instanceof WireError || error instanceof DecodeError)) throw error;

@@ -1,4 +1,11 @@
-import { groupLabel, type GroupId, type ReplicaId, type Revision, type Term } from '../../../base/brand.js';
+import {
+  groupLabel,
+  type GroupId,
+  type OriginId,
+  type ReplicaId,
+  type Revision,
+  type Term,
+} from '../../../base/brand.js';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
@@ -16,15 +23,19 @@ import type {
   LeaderlessWrites,
   ReadOptions,
   ReadWaiter,
+  Seen,
   WriteOptions,
   WriteWaiter,
 } from '../../router.js';
 import type { Answered } from './answer.js';
-import type { Forwarder } from './forwarder.js';
+import type { Forwarder, OnAnswer } from './forwarder.js';
 import { PartialReader } from './partial-state.js';
 import { encodePlainWrite } from './plain-write.js';
 import { encodeRequest, type ForwardedRead } from './request.js';
 import { storableKeys } from '../../../commands/table.js';
+import type { Dot } from '../../../base/dot.js';
+import { dotsOf } from '../../../engines/leaderless/vector.js';
+import { shownByRead } from '../route/shown.js';
 
 export interface RemotePartitionOptions {
   readonly group: GroupId;
@@ -46,7 +57,7 @@ export interface RemotePartitionOptions {
   level?(): number;
 }
 
-/** A partition that this replica does not hold: requests for it go to a replica that does. */
+/** A partition as reached through the other replicas that hold it. */
 export class RemotePartition implements Keyspace {
   readonly name: string;
   readonly scope: string;
@@ -63,6 +74,18 @@ export class RemotePartition implements Keyspace {
   epoch: Term | undefined;
   keys = 0;
   revision = 0 as Revision;
+  /** The unanswered requests, without the reads that their receivers hold. */
+  pendingWrites = 0;
+  pendingReads = 0;
+  /** False until the first request. */
+  isUsed = false;
+  /** True within a waiter's callback. */
+  isAnswering = false;
+  /** Rises when the fetched states cease to be comparable with those that later reads see. */
+  generation = 0;
+  #fetches = 0;
+  #isRetired = false;
+  readonly #shownDots = new Map<OriginId, number>();
   readonly #options: RemotePartitionOptions;
   readonly #forwarder: Forwarder;
   readonly #builder = new BatchBuilder();
@@ -93,8 +116,35 @@ export class RemotePartition implements Keyspace {
     return CAPABILITIES[this.engine];
   }
 
-  get holdsWrites(): boolean {
-    return this.#forwarder.holdsWrites(this.#options.group);
+  /** The floor: what the answers have shown, and before them the local member. */
+  get shown(): Seen {
+    return this.can.order ? { revision: this.revision } : { dots: dotsOf(this.#shownDots) };
+  }
+
+  /** Takes over from a local member that has shown `seen`. */
+  succeed({ dots = [], revision = this.revision }: Seen): void {
+    this.isUsed = true;
+    this.#observe(revision);
+    for (const dot of dots) this.#observeDot(dot);
+    this.#forwarder.writeAfter(this.group, dots);
+  }
+
+  forgetShown(): void {
+    this.revision = 0 as Revision;
+    this.#shownDots.clear();
+    this.#forwarder.writeAfter(this.group, []);
+  }
+
+  /** Notes that the local member serves from now on. */
+  outdate(): void {
+    this.generation++;
+    this.forgetShown();
+  }
+
+  /** Notes that a split or a recovery has replaced the group, so that refused reads are routed anew. */
+  retire(): void {
+    this.generation++;
+    this.#isRetired = true;
   }
 
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
@@ -127,17 +177,23 @@ export class RemotePartition implements Keyspace {
     const error = this.#options.refusal?.() ?? tooLarge(body);
     if (error !== null) return waiter.onError(token, error);
     const onAcknowledged = options?.onAcknowledged;
+    this.isUsed = true;
+    this.pendingWrites++;
     this.#forwarder.write(this.group, body, options?.waitMs, (answer) => {
-      this.#observeEpoch(answer);
+      this.pendingWrites--;
+      this.#beginAnswer(answer);
       if (answer.acknowledged !== undefined) onAcknowledged?.(answer.acknowledged);
       if (answer.kind === 'error') waiter.onError(token, answer.error);
       else if (answer.kind === 'put') {
         this.#observe(answer.revision);
+        this.#observeDot(answer.dot);
         waiter.onPut(token, answer.created, answer.revision, answer.dot);
       } else if (answer.kind === 'result') {
         this.#observe(answer.result.revision);
+        this.#observeDot(answer.result.dot);
         waiter.onResult(token, answer.result);
       } else waiter.onError(token, new KvorumError('outcome_unknown', 'The forwarded write got the answer to a read'));
+      this.isAnswering = false;
     });
   }
 
@@ -165,38 +221,50 @@ export class RemotePartition implements Keyspace {
       return waiter.onError(token, new KvorumError('request_too_large', detail));
     }
     const asked = storableKeys(keys, this.limits);
+    const { generation } = this;
     this.#forwardRead(
       { kind: 'read', consistency, options: asked === keys ? options : { ...options, keys: asked } },
-      (answer) => {
+      (answer, holder) => {
         const reader = answer.kind === 'state' ? readerOf(answer, options, this.#forwarder.keepAlive) : errorOf(answer);
         if (reader instanceof KvorumError) return waiter.onError(token, reader);
         this.keys = reader.size;
         this.#observe(reader.revision);
+        if (!this.can.order) for (const dot of shownByRead(this, reader, options).dots ?? []) this.#observeDot(dot);
+        reader.origin = { partition: this, generation, holder, sequence: ++this.#fetches };
         options.onFetched?.(reader.misses);
         waiter.onReadable(token, reader, reader.reply);
       },
     );
   }
 
-  #forwardRead(request: ForwardedRead, onAnswer: (answer: Answered) => void): void {
+  #forwardRead(request: ForwardedRead, onAnswer: OnAnswer): void {
     const body = encodeRequest(request);
     const error = this.#options.refusal?.() ?? tooLarge(body);
     if (error !== null) return onAnswer({ kind: 'error', error });
     const held = Number(request.options.holds === true);
     this.#forwarder.heldReads += held;
-    const observed = (answer: Answered): void => {
+    this.isUsed = true;
+    this.pendingReads += 1 - held;
+    const observed: OnAnswer = (answer, holder) => {
       this.#forwarder.heldReads -= held;
-      this.#observeEpoch(answer);
-      onAnswer(answer);
+      this.pendingReads -= 1 - held;
+      this.#beginAnswer(answer);
+      onAnswer(answer, holder);
+      this.isAnswering = false;
     };
     const { call, ...options } = request.options;
     const withoutCall = call === undefined ? undefined : (): Uint8Array => encodeRequest({ ...request, options });
-    this.#forwarder.read(this.group, body, options.waitMs, observed, withoutCall);
+    this.#forwarder.read(this.group, body, options.waitMs, observed, withoutCall, () => this.#isRetired);
   }
 
   /** Notes the epoch of an answer. Must precede the waiter's callback, in which session tokens read the epoch. */
-  #observeEpoch({ epoch }: Answered): void {
+  #beginAnswer({ epoch }: Answered): void {
+    this.isAnswering = true;
     if (this.epoch !== undefined && epoch !== undefined) this.epoch = epoch;
+  }
+
+  #observeDot(dot: Dot | undefined): void {
+    if (dot !== undefined && dot.seq > (this.#shownDots.get(dot.origin) ?? 0)) this.#shownDots.set(dot.origin, dot.seq);
   }
 
   #observe(revision: Revision): void {

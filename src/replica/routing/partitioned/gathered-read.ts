@@ -7,11 +7,9 @@ import { PartialReader } from '../forwarding/partial-state.js';
 import { UnderRepair } from '../../damage-errors.js';
 
 /** The view of a partition that a multi-partition read needs. */
-export interface ReadablePartition extends Pick<Keyspace, 'epoch' | 'isUnderRepair'> {
-  /** The local member's applied state; null for a remote partition, whose fetched reader stays valid. */
+export interface ReadablePartition extends Pick<Keyspace, 'epoch'> {
+  /** As `Keyspace.reader`. */
   readonly reader: KvReader | null;
-  /** True once the local member has been closed, because its partition was dropped, moved away or split. */
-  readonly isClosed?: boolean;
 }
 
 /**
@@ -44,16 +42,15 @@ export class GatheredRead implements ReadWaiter {
     if (this.#ended) return;
     this.#sent.set(partition, reader);
     const group = this.#partitions.get(partition);
-    if (group?.reader === null && group.epoch !== undefined) this.#epochs.set(partition, group.epoch);
+    if (reader instanceof PartialReader && group?.epoch !== undefined) this.#epochs.set(partition, group.epoch);
     if (this.#sent.size < this.#partitions.size) return;
     this.#ended = true;
     const readers = new Map<number, KvReader>();
     for (const [number, sent] of this.#sent) {
-      const from = sent instanceof PartialReader ? undefined : this.#partitions.get(number);
+      const current = sent instanceof PartialReader ? sent : (this.#partitions.get(number)?.reader ?? null);
       // The member has answered earlier, and its store may be closed by now. Routing repeats the read.
-      if (from?.isUnderRepair === true || from?.isClosed === true)
-        return this.#waiter.onError(this.#token, new UnderRepair());
-      readers.set(number, from?.reader ?? sent);
+      if (current === null) return this.#waiter.onError(this.#token, new UnderRepair());
+      readers.set(number, current);
     }
     this.#waiter.onReadable(this.#token, new MergedReader(readers, this.#partitionOf, this.#epochs));
   }

@@ -1,10 +1,8 @@
 import { assert, assertDefined } from '../../../base/assert.js';
-import type { ReplicaId, Term } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { partitionOf, partitionOfBytes } from '../../../base/hash-slot.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import { byPartition } from '../../../cluster/placement.js';
-import { putOperation } from '../../../kv/batch-builder.js';
 import { PROGRESS_ARGUMENTS } from '../../../kv/command-fields.js';
 import type { CallWords, Command, KeyString, ValueRef } from '../../../kv/types.js';
 import { runsCalls } from '../../capabilities.js';
@@ -21,26 +19,12 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../../router.js';
-import { keptCommand } from '../kept-command.js';
 import { maySplit, partsOfTransaction, splitCommand, type CommandPart } from './command-parts.js';
 import { GatheredRead, type ReadablePartition } from './gathered-read.js';
 import { GatheredWrite } from './gathered-write.js';
 import { shareOf } from './merged-reader.js';
 
-export interface PartitionKeyspace extends Keyspace, ReadablePartition {
-  /** Whether a remote partition has forwarded writes that a local write would overtake (Forwarder.holdsWrites). */
-  readonly holdsWrites?: boolean;
-}
-
-/** Access to a keyspace's partitions on other replicas. */
-export interface RemotePartitions {
-  /** Whether each partition is on only some of the replicas. */
-  readonly arePlaced: boolean;
-  /** The partition as reached through its other members. */
-  remote(partition: number): PartitionKeyspace;
-  /** Whether the replica serves forwarded requests for this keyspace; if absent, all replicas do. */
-  canAsk?(replica: ReplicaId): boolean;
-}
+export type PartitionKeyspace = Keyspace & ReadablePartition;
 
 /**
  * A keyspace whose keys are spread over partitions, each a group of its own. A request for one partition is passed on
@@ -54,26 +38,23 @@ export class PartitionedKeyspace implements Keyspace {
   defaultConsistency: Consistency;
   readonly #groups: readonly PartitionKeyspace[];
   readonly #partitionOf: (key: KeyString) => number;
-  readonly #others: RemotePartitions | null;
-  readonly #epochs = new AnswerEpochs();
 
-  /** `groups` is indexed by partition; its owner replaces an element when a partition moves to or from this replica. */
+  /** `groups` is indexed by partition; its owner replaces the elements when a placed keyspace is split. */
   constructor(
     { hashSeed, name }: Pick<KeyspaceConfig, 'name' | 'hashSeed'>,
     groups: readonly PartitionKeyspace[],
-    others: RemotePartitions | null = null,
+    arePlaced = false,
   ) {
     this.name = name;
     this.#groups = groups;
-    this.#others = others;
     this.#partitionOf = (key) => partitionOf(key, groups.length, hashSeed);
     this.partitions = {
-      arePlaced: others?.arePlaced === true,
+      arePlaced,
       groups,
       hashSeed,
       of: this.#partitionOf,
       isHere: (partition) => this.#group(partition).reader !== null,
-      epochOf: (partition) => this.#epochs.epochOf(this.#group(partition)),
+      epochOf: (partition) => this.#group(partition).epoch,
     };
     // All partitions have the same settings and clock, but the first one may move.
     const first = (): NonNullable<Keyspace['leaderless']> =>
@@ -107,47 +88,15 @@ export class PartitionedKeyspace implements Keyspace {
     return assertDefined(this.#groups[partition], () => `partition ${partition} exists`);
   }
 
-  /**
-   * The local or remote group that serves a request. Semisync followers do not forward, so requests that need the
-   * leader are forwarded here.
-   */
-  #serving(partition: number, consistency?: Consistency): PartitionKeyspace {
-    const group = this.#group(partition);
-    if (this.#others === null || !group.can.writeQuorum || group.reader === null) return group;
-    if (consistency === 'follower' || consistency === 'bounded') return group;
-    const remote = this.#others.remote(partition);
-    if (remote.holdsWrites === true) return remote;
-    const leader = group.leader();
-    if (leader === null || leader.isSelf || this.#others.canAsk?.(leader.id) === false) return group;
-    return remote;
-  }
-
-  /**
-   * Whether `group` may refuse a request with `not_leader` when it learns who leads. Nothing has happened then, and the
-   * request is forwarded to the leader.
-   */
-  #mayRedirect(group: PartitionKeyspace): boolean {
-    return this.#others !== null && group.can.writeQuorum && group.reader !== null && group.leader() === null;
-  }
-
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const partition = partitionOfBytes(key, this.#groups.length, this.partitions.hashSeed);
-    const group = this.#serving(partition);
-    if (this.#mayRedirect(group)) {
-      const operation = putOperation(key, value);
-      this.#submitTo(partition, { operations: [operation] }, waiter, token, options);
-      return;
-    }
-    group.put(key, value, this.#answeredBy(group, partition, waiter), token, seenOf(partition, options));
+    this.#group(partition).put(key, value, waiter, token, seenOf(partition, options));
   }
 
   call(name: string, words: CallWords, waiter: WriteWaiter, token: number): boolean {
     const key = { source: words.buffer, start: words.start(1), end: words.end(1) };
     const partition = partitionOfBytes(key, this.#groups.length, this.partitions.hashSeed);
-    const group = this.#serving(partition);
-    return (
-      !this.#mayRedirect(group) && group.call?.(name, words, this.#answeredBy(group, partition, waiter), token) === true
-    );
+    return this.#group(partition).call?.(name, words, waiter, token) === true;
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
@@ -190,20 +139,7 @@ export class PartitionedKeyspace implements Keyspace {
   }
 
   #submitTo(partition: number, command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
-    const group = this.#serving(partition);
-    const answered = this.#answeredBy(group, partition, waiter);
-    if (!this.#mayRedirect(group)) return group.submit(command, answered, token, seenOf(partition, options));
-    const kept = keptCommand(command, options?.onProgress);
-    const again = (): void => this.#submitTo(partition, kept, waiter, token, options);
-    group.submit(command, redirectedWrite(answered, again), token, seenOf(partition, options));
-  }
-
-  /**
-   * The waiter to pass to `group`: if a remote group stands in for the local one, it is wrapped to expose that one's
-   * epoch.
-   */
-  #answeredBy(group: PartitionKeyspace, partition: number, waiter: WriteWaiter): WriteWaiter {
-    return group === this.#group(partition) ? waiter : this.#epochs.write(group, waiter);
+    this.#group(partition).submit(command, waiter, token, seenOf(partition, options));
   }
 
   #leadersOf(parts: readonly CommandPart[]): number {
@@ -219,20 +155,16 @@ export class PartitionedKeyspace implements Keyspace {
 
   read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {
     const key = options?.keys?.length === 1 ? options.keys[0] : undefined;
-    if (key !== undefined && !this.can.writeQuorum) {
-      // The hot path of GET: only semisync redirects the reads of a partition.
+    if (key !== undefined) {
+      // The hot path of GET.
       const partition = this.#partitionOf(key);
       return this.#group(partition).read(consistency, waiter, token, seenOf(partition, options));
     }
     const asked = this.#asked(options?.keys, options);
     const [first] = asked.keys();
-    if (asked.size === 1 && first !== undefined) {
-      this.#readFrom(first, consistency, token, seenOf(first, options), (group) =>
-        group === this.#group(first) ? waiter : this.#epochs.read(group, waiter),
-      );
-      return;
-    }
-    const groups = new Map([...asked.keys()].map((partition) => [partition, this.#serving(partition, consistency)]));
+    if (asked.size === 1 && first !== undefined)
+      return this.#group(first).read(consistency, waiter, token, seenOf(first, options));
+    const groups = new Map([...asked.keys()].map((partition) => [partition, this.#group(partition)]));
     const gathered = new GatheredRead(groups, this.#partitionOf, waiter, token);
     // No replica need hold all of these partitions, so a call runs here, on the gathered keys.
     const { call: _call, ...shared } = options ?? {};
@@ -241,25 +173,8 @@ export class PartitionedKeyspace implements Keyspace {
       const seen = seenOf(partition, options && shared);
       const there = keys === null ? seen : { ...seen, keys };
       const whole = range === undefined ? there : { ...there, range };
-      this.#readFrom(partition, consistency, partition, whole, (group) => {
-        groups.set(partition, group);
-        return gathered;
-      });
+      this.#group(partition).read(consistency, gathered, partition, whole);
     }
-  }
-
-  /** Reads one partition; `waiterFor` supplies the waiter for whichever group serves it. */
-  #readFrom(
-    partition: number,
-    consistency: Consistency,
-    token: number,
-    options: ReadOptions | undefined,
-    waiterFor: (group: PartitionKeyspace) => ReadWaiter,
-  ): void {
-    const group = this.#serving(partition, consistency);
-    const waiter = waiterFor(group);
-    const again = (): void => this.#readFrom(partition, consistency, token, options, waiterFor);
-    group.read(consistency, this.#mayRedirect(group) ? redirectedRead(waiter, again) : waiter, token, options);
   }
 
   /** The partitions that a read covers, each with its keys, or with null for all its keys. */
@@ -276,8 +191,7 @@ export class PartitionedKeyspace implements Keyspace {
   readInOrder(consistency: Consistency, waiter: ReadWaiter, token: number, keys?: readonly KeyString[]): boolean {
     const [first, ...others] = keys?.length === 1 ? keys.map(this.#partitionOf) : this.#asked(keys).keys();
     if (first === undefined || others.length > 0) return false;
-    const group = this.#serving(first, consistency);
-    return !this.#mayRedirect(group) && group.readInOrder(consistency, waiter, token);
+    return this.#group(first).readInOrder(consistency, waiter, token);
   }
 
   /** The replica that leads all partitions; null if there is no common leader. */
@@ -298,62 +212,4 @@ function seenOf<Options extends RequestOptions>(partition: number, options: Opti
   const { seen, ...rest } = options;
   const there = seen.partitions?.get(partition);
   return (there === undefined ? rest : { ...rest, seen: there }) as Options;
-}
-
-/** Wraps a write waiter so that `not_leader` retries the request instead of failing it. */
-function redirectedWrite(waiter: WriteWaiter, again: () => void): WriteWaiter {
-  return {
-    onPut: (...answer) => waiter.onPut(...answer),
-    onResult: (...answer) => waiter.onResult(...answer),
-    onError: unlessNotLeader(waiter, again),
-  };
-}
-
-/** Wraps a read waiter so that `not_leader` retries the request instead of failing it. */
-function redirectedRead(waiter: ReadWaiter, again: () => void): ReadWaiter {
-  return { onReadable: (...answer) => waiter.onReadable(...answer), onError: unlessNotLeader(waiter, again) };
-}
-
-function unlessNotLeader(waiter: WriteWaiter | ReadWaiter, again: () => void): WriteWaiter['onError'] {
-  return (token: number, error: KvorumError): void => {
-    if (error.code === 'not_leader') again();
-    else waiter.onError(token, error);
-  };
-}
-
-/**
- * Tracks which remote group is answering, so that a waiter that asks for the epoch gets that group's, not the local
- * one's.
- */
-class AnswerEpochs {
-  #by: Keyspace | null = null;
-
-  /** The epoch of the group that is answering, or else of `group`; undefined if the engine has no epochs. */
-  epochOf(group: Keyspace): Term | undefined {
-    return (this.#by ?? group).epoch;
-  }
-
-  write(by: Keyspace, waiter: WriteWaiter): WriteWaiter {
-    return {
-      onPut: (...answer) => this.#within(by, () => waiter.onPut(...answer)),
-      onResult: (...answer) => this.#within(by, () => waiter.onResult(...answer)),
-      onError: (...answer) => waiter.onError(...answer),
-    };
-  }
-
-  read(by: Keyspace, waiter: ReadWaiter): ReadWaiter {
-    return {
-      onReadable: (...answer) => this.#within(by, () => waiter.onReadable(...answer)),
-      onError: (...answer) => waiter.onError(...answer),
-    };
-  }
-
-  #within(by: Keyspace, handOn: () => void): void {
-    this.#by = by;
-    try {
-      handOn();
-    } finally {
-      this.#by = null;
-    }
-  }
 }

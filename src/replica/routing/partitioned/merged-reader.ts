@@ -25,7 +25,7 @@ interface Cursor {
 /** A reader over several partitions: gets go to the key's partition, and scans merge all partitions in key order. */
 export class MergedReader implements KvReader {
   /** The readers by partition; partitions that the read did not cover are missing. */
-  readonly #readers: ReadonlyMap<number, KvReader>;
+  readonly parts: ReadonlyMap<number, KvReader>;
   readonly #partitionOf: (key: KeyString) => number;
   readonly #epochs: ReadonlyMap<number, Term>;
 
@@ -35,18 +35,18 @@ export class MergedReader implements KvReader {
     partitionOf: (key: KeyString) => number,
     epochs: ReadonlyMap<number, Term>,
   ) {
-    this.#readers = readers;
+    this.parts = readers;
     this.#epochs = epochs;
     this.#partitionOf = partitionOf;
   }
 
   get onProgress(): KvReader['onProgress'] {
-    for (const { onProgress } of this.#readers.values()) if (onProgress !== undefined) return onProgress;
+    for (const { onProgress } of this.parts.values()) if (onProgress !== undefined) return onProgress;
     return undefined;
   }
 
   #of(key: KeyString): KvReader | undefined {
-    return this.#readers.get(this.#partitionOf(key));
+    return this.parts.get(this.#partitionOf(key));
   }
 
   get(key: KeyString): Item | undefined {
@@ -80,17 +80,17 @@ export class MergedReader implements KvReader {
 
   #sum(of: (reader: KvReader) => number): number {
     let sum = 0;
-    for (const reader of this.#readers.values()) sum += of(reader);
+    for (const reader of this.parts.values()) sum += of(reader);
     return sum;
   }
 
   get nowMs(): number | null {
-    const [first] = this.#readers.values();
+    const [first] = this.parts.values();
     return first?.nowMs ?? null;
   }
 
   revisionOf(partition: number): Revision | undefined {
-    return this.#readers.get(partition)?.revision;
+    return this.parts.get(partition)?.revision;
   }
 
   epochOf(partition: number): Term | undefined {
@@ -99,14 +99,14 @@ export class MergedReader implements KvReader {
 
   scan(range: ScanOptions): ScanPage {
     const { limit, maxBytes, reverse = false } = range;
-    const share = { ...shareOf(range, this.#readers.size), maxBytes };
+    const share = { ...shareOf(range, this.parts.size), maxBytes };
     const fill = (cursor: Cursor, slice: ScanOptions): void => {
       const { items, next } = cursor.reader.scan(slice);
       cursor.items = items;
       cursor.at = 0;
       cursor.next = next;
     };
-    const cursors = [...this.#readers.values()].map((reader): Cursor => ({ reader, items: [], at: 0, next: null }));
+    const cursors = [...this.parts.values()].map((reader): Cursor => ({ reader, items: [], at: 0, next: null }));
     for (const cursor of cursors) fill(cursor, share);
     const found: (readonly [KeyString, Item])[] = [];
     let bytes = 0;

@@ -191,25 +191,34 @@ t.test('a message that matches many patterns of one client is not copied without
   t.equal(await subscriber.untilClosed(), '');
 });
 
-t.test('SUBSCRIBE is answered when the peers know it, before any message', async (t) => {
-  const { open, pubsub } = await start(t);
-  const waiting: (() => void)[] = [];
-  pubsub.peers = {
-    onSubscriptions: () => undefined,
-    publish: () => undefined,
-    whenKnown: (done) => waiting.push(done) > 0,
-  };
-  const [subscriber, publisher] = [await open('root'), await open('root')];
-  const before = subscriber.socket.bytesRead;
-  subscriber.send(encodeRequest('SUBSCRIBE', 'c'));
-  await until(() => waiting.length === 1);
-  subscriber.send(encodeRequest('PING'));
-  t.equal(await publisher.ask('PUBLISH', 'c', 'early'), ':1\r\n');
-  await publisher.ask('PING');
-  t.equal(subscriber.socket.bytesRead, before);
-  waiting[0]?.();
-  t.match(await subscriber.replies(3), [/subscribe/, /early/, /pong/]);
-});
+t.test(
+  'SUBSCRIBE is answered when the peers know it, before any message, and a second one holds here at once',
+  async (t) => {
+    const { open, pubsub } = await start(t);
+    const waiting: (() => void)[] = [];
+    pubsub.peers = {
+      onSubscriptions: () => undefined,
+      publish: () => undefined,
+      whenKnown: (done) => waiting.push(done) > 0,
+    };
+    const [subscriber, publisher] = [await open('root'), await open('root')];
+    const before = subscriber.socket.bytesRead;
+    subscriber.send(encodeRequest('SUBSCRIBE', 'c'));
+    await until(() => waiting.length === 1);
+    subscriber.send(encodeRequest('SUBSCRIBE', 'second'));
+    await until(() => pubsub.count === 2);
+    t.equal(await publisher.ask('PUBLISH', 'second', 'early'), ':1\r\n');
+    await publisher.ask('PING');
+    t.equal(subscriber.socket.bytesRead, before);
+    waiting[0]?.();
+    const first = await subscriber.reply();
+    t.match(first, /subscribe\r\n\$1\r\nc/);
+    await publisher.ask('PING');
+    t.equal(subscriber.socket.bytesRead, before + first.length, 'the second has an announcement of its own');
+    waiting[1]?.();
+    t.match(await subscriber.replies(2), [/subscribe\r\n\$6\r\nsecond/, /early/]);
+  },
+);
 
 t.test('only a few KEYS collect a large reply at the same time, and a small one does not wait', async (t) => {
   const service = new RespService(createFakeRouter(), { host: '127.0.0.1', port: 0 });

@@ -23,6 +23,7 @@ const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> =
   replayRequest: 9,
   replayResponse: 9,
   keyUses: 10,
+  drain: 11,
 };
 
 /** The highest closing level that release 0.2 applies. Higher ones reopen the groups of a cancelled split. */

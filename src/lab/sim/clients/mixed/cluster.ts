@@ -18,6 +18,7 @@ import { Violation, type Observer, type SimProcess, type World } from '../../wor
 import { ClientNetwork, type NoAnswer } from '../client-network.js';
 import { ApiFrontend } from './front.js';
 import type { Done, Failed, Request, WatchMessage, WatchRequest } from './messages.js';
+import type { WriteStream } from '../../checks/mixed/stream.js';
 
 /** An upper bound on nearly all message delays between replicas. */
 const LINK_DELAY_MS = 100;
@@ -33,6 +34,8 @@ export interface ClusterOptions {
   readonly isDropped: (history: HistoryId) => boolean;
   /** Whether a split is in progress, so that clients can aim requests at it. */
   readonly isSplitting: () => boolean;
+  /** As `isSplitting`, for the move of a partition. */
+  readonly isMoving: () => boolean;
   /** The group of which every copy was damaged, so that a request may fail with the damage; null if none. */
   readonly beyondRepair: () => GroupId | null;
   /** Called when a request reaches a replica. The returned function sees the response as the replica sends it. */
@@ -54,6 +57,9 @@ export class Cluster {
   readonly statistics: Statistics;
   readonly isDropped: ClusterOptions['isDropped'];
   readonly isSplitting: ClusterOptions['isSplitting'];
+  readonly isMoving: ClusterOptions['isMoving'];
+  /** The streams that are being written. */
+  readonly streams = new Set<WriteStream>();
   readonly trace: ClusterOptions['trace'];
   /** True once faults have ended. Clients then start no long operations. */
   isDraining = false;
@@ -76,6 +82,7 @@ export class Cluster {
     this.statistics = options.statistics;
     this.isDropped = options.isDropped;
     this.isSplitting = options.isSplitting;
+    this.isMoving = options.isMoving;
     this.trace = options.trace;
   }
 

@@ -22,6 +22,7 @@ import { consumer, Producer } from './queue.js';
 import { sessionClient } from './session.js';
 import { WatchClient } from './watch.js';
 import { CacheClient } from './cache.js';
+import { StreamClient } from './stream.js';
 
 const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedClient>> = {
   session: sessionClient,
@@ -33,6 +34,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   consumer,
   collections: (parts) => new CollectionsClient(parts),
   pipeline: pipelineClient,
+  stream: (parts) => new StreamClient(parts),
   multi: multiClient,
   pubsub: pubSubClient,
   flush: flushClient,

@@ -27,6 +27,9 @@ export interface MixedStatistics {
   collectionsRenamed: number;
   /** The number of reads of a whole collection that were compared with its model. */
   collectionsCompared: number;
+  /** The commands of the `stream` clients, and those among them that got an error before healing, which resets links. */
+  streamedCommands: number;
+  streamErrors: number;
   /** On the Redis port: pipelines without an error, EXECs that took effect, and EXECs that WATCH aborted. */
   pipelines: number;
   transactions: number;
@@ -69,6 +72,8 @@ export function createMixedStatistics(): MixedStatistics {
     jobsPoppedBlocking: 0,
     collectionsRenamed: 0,
     collectionsCompared: 0,
+    streamedCommands: 0,
+    streamErrors: 0,
     pipelines: 0,
     transactions: 0,
     watchConflicts: 0,

@@ -21,6 +21,7 @@ const FAULTS: Readonly<Partial<Record<FaultClass, number>>> = {
   checkpoint: 0.3,
   membership: 1,
   region: 1,
+  transfer: 0.5,
 };
 
 /** Calm periods are long enough for a lock to expire and be acquired again. */
@@ -54,6 +55,8 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   const disks = prng.fork('disks');
   const fills = options.faults.includes('disk') ? pick(disks, [0, 0, 0, 0, 1, 2]) : 0;
   for (let fill = 0; fill < fills; fill++) script.add(disks, 'fill-disk', disks.between(0, script.untilMs));
+  const handovers = prng.fork('handovers');
+  for (let left = 2; left > 0; left--) script.add(handovers, 'transfer', handovers.between(0, script.untilMs));
   return {
     ...withGroups(plan, replicas, script, AFTERMATH_MS),
     knobs: {

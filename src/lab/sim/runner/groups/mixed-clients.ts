@@ -25,6 +25,7 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
     statistics,
     isDropped: (history) => mixed.isCreated && history !== view.record?.created,
     isSplitting: () => view.splitting,
+    isMoving: () => (view.record?.moves?.length ?? 0) > 0,
     beyondRepair: parts.beyondRepair,
     onRequest: (at, request) => acknowledging(parts, at, request),
     trace: options.onClient,

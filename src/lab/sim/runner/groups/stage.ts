@@ -36,7 +36,7 @@ export interface GroupsStageOptions extends FaultStageOptions {
  */
 export class GroupsStage extends FaultStage implements Stage {
   readonly atlas: DiskAtlas;
-  readonly operator: Operator = IDLE_OPERATOR;
+  readonly operator: Operator = { ...IDLE_OPERATOR, transfer: (to) => this.#transfer(to) };
   readonly placements: PlacementOperator = {
     drain: ({ id }, isDrained) =>
       this.#ask(({ placement }) =>
@@ -140,6 +140,19 @@ export class GroupsStage extends FaultStage implements Stage {
       this.#askTracked('create', (system) => system.create(view.keyspace, keyspace.options));
     }
     time.after(POLL_MS, () => this.watch());
+  }
+
+  /** Hands over the leadership of every partition: by a transfer in raft, and by a promotion in semisync. */
+  #transfer(target: SimProcess | null): void {
+    const { prng, view } = this.#options;
+    const to = target ?? pick(prng, this.members());
+    for (const [partition, group] of view.groups.entries()) {
+      const asked = to.memberOf(group)?.engine === 'semisync' ? to : view.leader(group);
+      asked?.request(() => {
+        const keyspace = asked.served?.keyspace(view.keyspace);
+        void (keyspace?.partitions?.groups[partition] ?? keyspace)?.admin?.transferLeader(to.id).catch(() => undefined);
+      });
+    }
   }
 
   /** Requests a split until it has happened. It is refused during outages and moves, and may be cancelled. */

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { assertDefined } from '../../../../../src/base/assert.js';
-import type { GroupId, ReplicaId, Revision } from '../../../../../src/base/brand.js';
+import type { GroupId, OriginId, ReplicaId, Revision } from '../../../../../src/base/brand.js';
 import { createPrng } from '../../../../../src/base/prng.js';
 import { KvorumError } from '../../../../../src/base/errors/error.js';
 import type { ClientMessage } from '../../../../../src/engines/messages.js';
@@ -10,6 +10,7 @@ import {
   type EncodableAnswer,
 } from '../../../../../src/replica/routing/forwarding/answer.js';
 import { Forwarder } from '../../../../../src/replica/routing/forwarding/forwarder.js';
+import { decodeRequest } from '../../../../../src/replica/routing/forwarding/request.js';
 
 const GROUP = 'carts/3' as GroupId;
 const [SELF, N1, N2, N3] = ['n4', 'n1', 'n2', 'n3'] as [ReplicaId, ReplicaId, ReplicaId, ReplicaId];
@@ -80,6 +81,15 @@ class Links {
   }
 }
 
+/** Links on which n1 has accepted a write, so that it gets further ones without a pause. */
+function established(): Links {
+  const links = new Links();
+  links.write('first');
+  links.take();
+  links.answer(DONE);
+  return links;
+}
+
 t.test('a request goes to the first member that is connected, and its answer comes back', async (t) => {
   const links = new Links();
   links.up.delete(N1);
@@ -105,7 +115,7 @@ t.test('a partition that has moved is found by what a replica knows that held it
 });
 
 t.test('writes find the leader, in the order in which they came', async (t) => {
-  const links = new Links();
+  const links = established();
   links.write('a');
   links.write('b');
   t.same(links.take(), ['a>n1', 'b>n1']);
@@ -113,10 +123,11 @@ t.test('writes find the leader, in the order in which they came', async (t) => {
   links.write('c');
   t.same(links.take(), [], 'b may still be refused');
   links.answer(refusal('not_leader', N3));
-  t.same(links.take(), ['a>n3', 'b>n3', 'c>n3']);
+  t.same(links.take(), ['a>n3'], 'if n3 refused a and then took b, a could not be retried');
   t.equal(links.forwarder.leaderOf(GROUP), N3);
   for (const name of ['a', 'b', 'c']) {
     links.answer(DONE);
+    t.same(links.take(), name === 'a' ? ['b>n3', 'c>n3'] : []);
     t.equal(links.codeOf(name), 'put');
   }
   links.write('d');
@@ -124,7 +135,7 @@ t.test('writes find the leader, in the order in which they came', async (t) => {
 });
 
 t.test('a write that was refused is not done after a later one', async (t) => {
-  const links = new Links();
+  const links = established();
   links.write('a');
   links.write('b');
   links.take();
@@ -215,7 +226,7 @@ t.test('an answer to what the replica had forwarded before its restart is no ans
 });
 
 t.test('each answer restarts the timeout of the writes behind it, and of no earlier one', async (t) => {
-  const links = new Links();
+  const links = established();
   for (const name of ['lost', 'a', 'b', 'c']) links.write(name);
   links.take();
   links.next();
@@ -248,3 +259,26 @@ t.test('damage ends a read only if all holders report it', async (t) => {
   links.tick(60_000);
   t.match(links.answers.get('cut'), { error: { code: /^not_member$/, message: /wrong checksum/ } });
 });
+
+for (const hasIt of [true, false]) {
+  t.test(
+    `a leaderless write is ${hasIt ? 'sent to' : 'kept from'} another holder by the write before it`,
+    async (t) => {
+      const links = established();
+      const dot = { origin: 'n1~0123456789abcdef' as OriginId, seq: 7 };
+      links.write('a');
+      links.write('b');
+      links.take();
+      links.answer({ kind: 'put', created: true, revision: 1 as Revision, dot });
+      links.answer(refusal('draining'));
+      t.has(
+        links.sent.map(({ body, to }) => [to, decodeRequest(body)]),
+        [[N2, { options: { seen: { dots: [dot] } } }]],
+      );
+      links.take();
+      const error = new KvorumError('dependencies_not_satisfied');
+      links.answer(hasIt ? { kind: 'state', state: {} } : { kind: 'error', error });
+      t.same([links.take(), links.codeOf('b')], hasIt ? [['b>n2'], undefined] : [[], error.code]);
+    },
+  );
+}

@@ -2,8 +2,6 @@
  * What a replica has shown its clients of one group. A Redis connection has no session token: it relies on the state of
  * its replica never going back. While requests are forwarded, they carry this position instead.
  */
-import type { Revision } from '../../../base/brand.js';
-import type { Dot } from '../../../base/dot.js';
 import { dotsOf } from '../../../engines/leaderless/vector.js';
 import type { KvReader } from '../../../kv/types.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
@@ -14,10 +12,6 @@ export function shownByMember(member: AnyMember): Seen {
   if (!isLeaderless(member)) return { revision: member.shownRevision };
   const { core, kv } = member;
   return { dots: dotsOf(kv.vector).filter(({ origin }) => !core.retired.includes(origin)) };
-}
-
-export function shownByWrite({ can }: Keyspace, revision: Revision, dot: Dot | undefined): Seen {
-  return can.order ? { revision } : { dots: dot === undefined ? [] : [dot] };
 }
 
 /** `reader` holds the answer to a forwarded read. */

@@ -1,0 +1,59 @@
+import t from 'tap';
+import { replicaId, term } from '../../../../src/base/brand.js';
+import { Drainer } from '../../../../src/replica/groups/ordered/drainer.js';
+
+const [LEADER, CANDIDATE] = [replicaId('n1'), replicaId('n2')];
+
+function pair(leads = true) {
+  const state = { nowMs: 0, isIdle: false, canAsk: true, drains: 0 };
+  const shared = {
+    clock: { monotonicMs: () => state.nowMs, wallMs: () => 0 },
+    leaderWaitMs: 2000,
+    canAsk: () => state.canAsk,
+    isIdle: () => state.isIdle,
+  };
+  const ledEpoch = () => (leads ? term(64) : null);
+  const asked: Drainer = new Drainer({ ...shared, self: LEADER, ledEpoch, send: (sent) => asking.onMessage(sent) });
+  const asking = new Drainer({ ...shared, self: CANDIDATE, ledEpoch, send: (sent) => asked.onMessage(sent) });
+  const after = (ms: number) => {
+    state.nowMs += ms;
+    for (const each of [asked, asking]) each.check();
+    return { drains: state.drains, isPaused: asked.isPaused };
+  };
+  return { after, asked, state, drain: () => asking.drain(LEADER, () => state.drains++) };
+}
+
+t.test('a promotion waits until the paused leader has answered its writes', async (t) => {
+  const { after, drain, state } = pair();
+  drain();
+  t.same(after(10), { drains: 0, isPaused: true });
+  state.isIdle = true;
+  t.same(after(10), { drains: 1, isPaused: true });
+});
+
+t.test('the wait and the pause end, and failing promotions do not keep a leader paused', async (t) => {
+  const { after, drain } = pair();
+  drain();
+  t.same(after(1000), { drains: 1, isPaused: true });
+  t.same(after(500), { drains: 1, isPaused: false });
+  drain();
+  t.same(after(15_000), { drains: 2, isPaused: false });
+  drain();
+  t.same(after(0), { drains: 2, isPaused: true });
+});
+
+t.test('the source of a move answers only once it gets no further request', async (t) => {
+  const { after, asked, drain, state } = pair(false);
+  state.isIdle = true;
+  drain();
+  t.same(after(10), { drains: 0, isPaused: false });
+  asked.isUnrouted = true;
+  t.same(after(10), { drains: 1, isPaused: false });
+});
+
+t.test('an older or disconnected peer is not waited for', async (t) => {
+  const { drain, state } = pair();
+  state.canAsk = false;
+  drain();
+  t.equal(state.drains, 1);
+});
