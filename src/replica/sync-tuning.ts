@@ -1,6 +1,6 @@
 import { LIMITS } from '../base/limits.js';
 
-/** The sizes in which a full sync works. None affects a format. */
+/** The sizes in which a leaderless member catches up. None affects a format. */
 export interface SyncTuning {
   readonly pieceBytes: number;
   /** The most records of a slice, whatever time they take. */
@@ -12,6 +12,8 @@ export interface SyncTuning {
   readonly flushBytes: number;
   /** The bytes by which new batches may outrun their replay before writes are throttled. */
   readonly replaySlackBytes: number;
+  /** The bounds of the delivery window. */
+  readonly windowBytes: { readonly min: number; readonly max: number };
 }
 
 export const DEFAULT_SYNC_TUNING: SyncTuning = {
@@ -21,6 +23,7 @@ export const DEFAULT_SYNC_TUNING: SyncTuning = {
   flushChanges: 100_000,
   flushBytes: 16 * 1024 * 1024,
   replaySlackBytes: 1024 * 1024,
+  windowBytes: { min: 64 * 1024, max: 4 * 1024 * 1024 },
 };
 
 /** Sizes at which a few keys take many pieces, slices and flushes; for the simulator and tests. */
@@ -31,4 +34,5 @@ export const TINY_SYNC_TUNING: SyncTuning = {
   flushChanges: 8,
   flushBytes: 2048,
   replaySlackBytes: 256,
+  windowBytes: { min: 512, max: 4096 },
 };

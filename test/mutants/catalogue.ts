@@ -7,6 +7,7 @@ import { DURABILITY_MUTANTS } from './catalogue/durability.js';
 import { LEADERLESS_MUTANTS } from './catalogue/leaderless.js';
 import { LIGHT_MUTANTS } from './catalogue/light.js';
 import { MEMBERSHIP_MUTANTS } from './catalogue/membership.js';
+import { FULL_SYNC_MUTANTS } from './catalogue/full-sync.js';
 import { MERGING_MUTANTS } from './catalogue/merging.js';
 import { MIXED_MUTANTS } from './catalogue/mixed.js';
 import { ORIGIN_MUTANTS } from './catalogue/origins.js';
@@ -35,6 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...STATE_MUTANTS,
   ...LEADERLESS_MUTANTS,
   ...ORIGIN_MUTANTS,
+  ...FULL_SYNC_MUTANTS,
   ...MERGING_MUTANTS,
   ...SEMISYNC_MUTANTS,
   ...APPLICATION_MUTANTS,

@@ -50,6 +50,7 @@ export const LONG_FILES: readonly string[] = [
   'cluster/lab-scenarios',
   'cluster/large-collections',
   'cluster/large-import',
+  'cluster/leaderless/full-sync',
   'cluster/leaderless/sessions',
   'cluster/leaderless/shop',
   'cluster/lease-reads',

@@ -82,6 +82,8 @@ function bufferSalvaged(here: TrackedOrigin, salvaged: Map<number, OriginBatch>)
 
 function acceptNext(state: LeaderlessState, here: TrackedOrigin): boolean {
   const { log, buffer } = here;
+  state.pullsDirty ||= here.isDeferred;
+  here.isDeferred = false;
   if (here.salvaged !== null) bufferSalvaged(here, here.salvaged);
   const batch = buffer.get(log.accepted + 1);
   if (batch === undefined || state.sync?.isInstalling === true) return false;
@@ -94,6 +96,8 @@ function acceptNext(state: LeaderlessState, here: TrackedOrigin): boolean {
     here.refusedUntilTick = state.tick + REFUSED_ROUNDS * state.options.gossipTicks;
     return false;
   }
+  here.isDeferred = state.options.admits?.(batch) === false;
+  if (here.isDeferred) return false;
   buffer.remove(batch.seq);
   log.append(batch);
   state.persistence.add(batch);

@@ -38,6 +38,8 @@ export interface LeaderlessOptions {
   readonly sharesRounds?: boolean;
   /** Whether the driver lets a group of these members become quiescent now; without it, the group never does. */
   readonly mayQuiesce?: ((members: readonly ReplicaId[]) => boolean) | undefined;
+  /** Whether the driver takes a peer's batch now. If so, the batch is accepted; otherwise it waits for `admitAgain`. */
+  readonly admits?: ((batch: OriginBatch) => boolean) | undefined;
   /** Grace period after a start during which writes wait for the members' digests, to detect a rollback. */
   readonly startGraceTicks: number;
   /** True if members keep no state across restarts. */
@@ -134,6 +136,8 @@ export type LeaderlessEvent =
   | { readonly type: 'checkpointed'; readonly cut: Vector }
   /** The state machine has collected the tombstones up to `counter`, in response to a `collect` effect. */
   | { readonly type: 'collected'; readonly counter: number }
+  /** The driver may now take a batch that `admits` has refused. */
+  | { readonly type: 'admitAgain' }
   /** A full sync was received completely: the state may now reflect `vector`, which is not durable yet. */
   | { readonly type: 'fullSyncReceived'; readonly from: ReplicaId; readonly vector: Vector }
   /** The joined state is about to replace the applied one. Logs may restart, so no batch is accepted until the sync ends. */

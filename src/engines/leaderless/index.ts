@@ -6,7 +6,7 @@
 
 import { assert, unreachable } from '../../base/assert.js';
 import type { OriginId, ReplicaId } from '../../base/brand.js';
-import { onPersisted, receiveBatches } from './delivery.js';
+import { acceptAllReady, onPersisted, receiveBatches } from './delivery.js';
 import { drain, hasEffects } from './drain.js';
 import { awaitDots } from './replication-waits.js';
 import type { LeaderlessEffects, LeaderlessEvent, LeaderlessOptions, LeaderlessStatus } from './events.js';
@@ -264,6 +264,8 @@ function step(state: LeaderlessState, event: LeaderlessEvent): void {
       return onCheckpointed(state, event.cut);
     case 'collected':
       return onCollected(state, event.counter);
+    case 'admitAgain':
+      return acceptAllReady(state);
     case 'fullSyncReceived':
       return onFullSyncReceived(state, event);
     case 'fullSyncInstalling':

@@ -58,8 +58,8 @@ export function schedulePulls(state: LeaderlessState): Map<Peer, Pull> {
 }
 
 /** True if the origin's buffer can take batches; even a full one accepts those that fill its leading gap. */
-function hasBufferSpace({ buffer, log }: TrackedOrigin): boolean {
-  return !buffer.full || buffer.received === log.accepted;
+function hasBufferSpace({ buffer, isDeferred, log }: TrackedOrigin): boolean {
+  return !(buffer.full || isDeferred) || buffer.received === log.accepted;
 }
 
 /** The connected peers that have more batches of the origin than were received here. */

@@ -37,6 +37,8 @@ export interface TrackedOrigin {
   lacksSinceTick: number | null;
   /** True if the origin's last new batch came from another region, which makes this member its relay. */
   fromRemoteRegion: boolean;
+  /** True while the origin's next batch waits for the driver (`admits`). */
+  isDeferred: boolean;
 }
 
 export type WriteEvent = Extract<LeaderlessEvent, { readonly type: 'write' }>;
@@ -240,6 +242,7 @@ export function addOrigin(state: LeaderlessState, log: OriginLog): TrackedOrigin
     waitsFor: null,
     lacksSinceTick: null,
     fromRemoteRegion: false,
+    isDeferred: false,
   };
   state.origins.set(log.origin, here);
   if (log.durable > 0) state.vector.set(log.origin, log.durable);

@@ -23,6 +23,8 @@ import type { ClusterTime } from './cluster-time.js';
 import { TombstoneCollector } from './collection.js';
 import { BoundedReads } from './bounded-reads.js';
 import { feedIdentity, LocalChanges } from './changes.js';
+import { Intake } from './delivery-window.js';
+import { batchBytes } from './full-sync-join.js';
 import { Digests } from './digests.js';
 import { ReplicationWaits } from './replication-waits.js';
 import { MeetableLevels, requirementOf, type GroupScope } from '../common/levels.js';
@@ -72,6 +74,8 @@ export class LeaderlessMember implements GroupMember {
   readonly #options: LeaderlessMemberOptions;
   readonly #replicationWaits: ReplicationWaits;
   readonly #transfers: Transfers;
+  /** Null during recovery, which is not paced. */
+  readonly #intake: Intake | null = null;
   readonly #collector: TombstoneCollector;
   readonly #settler: Settler;
   readonly #digests: Digests;
@@ -115,6 +119,7 @@ export class LeaderlessMember implements GroupMember {
     const kv = DottedKv.open(options.store, options.store.mark?.meta ?? null, options.state, options.cacheBudget);
     this.#kv = kv;
     const { core, fresh, hasWrites } = openEngine(options, kv, {
+      admits: (batch) => this.#intake?.admits(batchBytes(batch)) !== false,
       mayQuiesce: (members) => this.#mayQuiesce(members),
       root: () => (this.#isHalted ? null : kv.root()),
     });
@@ -164,6 +169,8 @@ export class LeaderlessMember implements GroupMember {
     this.#settler = new Settler({ self, core, kv, time: options.time, writes: this.writes, mayWrite });
     this.feed = this.#createFeed();
     this.#applyRecovered();
+    const admitAgain = (): void => step({ type: 'admitAgain' });
+    this.#intake = new Intake(options.slices.window, () => this.#transfers.isStalled, admitAgain);
     kv.merged.onProgress = () => options.keepAlive?.();
     // The promotion of a full sync would forget which writes were skipped.
     kv.skips = (error) => !this.#transfers.finishing && options.halts?.(error) === true;
@@ -466,6 +473,7 @@ export class LeaderlessMember implements GroupMember {
     this.bounded.expire(nowMs);
     this.#replicationWaits.expire(dueMs);
     this.#transfers.check(nowMs);
+    this.#intake?.check();
     this.scrubber.check(nowMs);
     this.#retryParked();
   }
@@ -525,6 +533,7 @@ export class LeaderlessMember implements GroupMember {
     const effects = this.#first ?? (this.#core.hasEffects ? this.#core.drain() : null);
     if (effects === null) return null;
     this.#first = null;
+    if (effects.persist !== null) this.#intake?.onAppended(effects.persist.batch);
     this.#take(effects);
     this.#execute();
     this.bounded.check();
@@ -553,9 +562,7 @@ export class LeaderlessMember implements GroupMember {
   }
 
   #take(effects: LeaderlessEffects): void {
-    // The response to a write may contain the value that it replaced, but not an expired one.
-    if (effects.deliver.length > 0) this.#kv.reader.nowMs = this.#options.time.nowMs();
-    for (const batch of effects.deliver) this.#apply(batch); // Apply before answering any request.
+    if (effects.deliver.length > 0) this.#deliver(effects.deliver); // Apply before answering any request.
     this.writes.onWritten(effects.written);
     for (const outcome of effects.waitOutcomes) this.#replicationWaits.onOutcome(outcome);
     if (effects.collect !== null) this.#collector.collectTo(effects.collect);
@@ -569,6 +576,16 @@ export class LeaderlessMember implements GroupMember {
     this.#retire();
     this.#options.onChanged(effects.changed);
     this.#retryParked();
+  }
+
+  #deliver(batches: readonly OriginBatch[]): void {
+    const { clock, slices, time } = this.#options;
+    const startMs = clock.monotonicMs();
+    // The response to a write may contain the value that it replaced, but not an expired one.
+    this.#kv.reader.nowMs = time.nowMs();
+    for (const batch of batches) this.#apply(batch);
+    const bytes = batches.reduce((sum, batch) => sum + batchBytes(batch), 0);
+    slices.window.onApplied(bytes, clock.monotonicMs() - startMs);
   }
 
   #apply(batch: OriginBatch): void {
@@ -600,6 +617,7 @@ export class LeaderlessMember implements GroupMember {
 
   onPersisted(batch: number): void {
     this.step({ type: 'persisted', batch });
+    this.#intake?.onPersisted(batch);
   }
 
   /** Notifies watches, and schedules further turns and checkpoints; `drain` has already applied the delivered batches. */
@@ -669,6 +687,7 @@ export class LeaderlessMember implements GroupMember {
     this.#replicationWaits.stop();
     this.scrubber.stop();
     this.closed = true;
+    this.#intake?.close();
   }
 
   /** Cancels checkpoints and full syncs, which would otherwise wait forever for a failed log. */

@@ -19,7 +19,7 @@ export interface OpenedEngine {
 export function openEngine(
   member: LeaderlessMemberOptions,
   kv: DottedKv,
-  { mayQuiesce, root }: Pick<LeaderlessOptions, 'mayQuiesce' | 'root'>,
+  { admits, mayQuiesce, root }: Pick<LeaderlessOptions, 'admits' | 'mayQuiesce' | 'root'>,
 ): OpenedEngine {
   const { engine, group, identity, log, members, protocol, salvaged = [], self } = member;
   const applied = new Map(kv.vector);
@@ -41,6 +41,7 @@ export function openEngine(
     fresh,
     members,
     sharesRounds: true,
+    admits,
     mayQuiesce,
     root,
     recovered: { origins, applied, appliedBoots, counter, collectedTo, retired: [...kv.retired], salvaged },

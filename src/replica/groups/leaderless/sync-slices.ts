@@ -2,6 +2,7 @@ import type { Clock } from '../../../base/clock.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import { Semaphore } from '../../../base/semaphore.js';
 import { DEFAULT_SYNC_TUNING, type SyncTuning } from '../../sync-tuning.js';
+import { DeliveryWindow } from './delivery-window.js';
 
 /** Each join has a memtable. With two, a small partition need not wait for a large one. */
 const JOINS_MAX = 2;
@@ -12,12 +13,14 @@ const SLICE_MS = { min: 2, max: 20 } as const;
 export class SyncSlices {
   readonly tuning: SyncTuning;
   readonly joins = new Semaphore(JOINS_MAX);
+  readonly window: DeliveryWindow;
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #turns = new Semaphore(1);
 
   constructor(clock: Clock, scheduler: Scheduler, tuning = DEFAULT_SYNC_TUNING) {
     this.tuning = tuning;
+    this.window = new DeliveryWindow(tuning.windowBytes);
     this.#clock = clock;
     this.#scheduler = scheduler;
   }

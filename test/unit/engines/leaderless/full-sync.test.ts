@@ -50,7 +50,7 @@ t.test('rule G5: who lacks what no log holds any more takes the state, and then 
     net.write('a', 'during=1');
     settleWithoutSync(net);
     t.equal(net.member('c').machine.live.get('own'), '1', 'own writes go on');
-    t.notOk(net.member('c').machine.live.has('during'), 'those of others wait');
+    t.notOk(net.member('c').machine.live.has('during'), 'a write after the missing ones waits');
     net.finishSync('c');
     net.settle();
     t.ok(net.converged);
@@ -143,6 +143,40 @@ t.test('rule G5: who knows of everything that was collected takes only the diffe
   t.ok((net.member('c').sync?.have.size ?? 0) > 0);
   net.settle();
   t.ok(net.converged);
+  t.end();
+});
+
+t.test('rule G5: deliveries go on during a full sync, until it is installed', (t) => {
+  const net = behind(8, 'lww');
+  net.restart('c');
+  settleWithoutSync(net);
+  const { machine, sync } = net.member('c');
+  net.step('c', { type: 'fullSyncReceived', from: sync!.from, vector: sync!.state.vector });
+  net.write('b', 'joining=1');
+  settleWithoutSync(net);
+  net.step('c', { type: 'fullSyncInstalling' });
+  net.write('b', 'installing=1');
+  settleWithoutSync(net);
+  t.same([machine.live.has('joining'), machine.live.has('installing')], [true, false]);
+  net.settle();
+  t.ok(net.converged);
+  t.end();
+});
+
+t.test('rule G6: a data directory that was rolled back behind a collected delete is synced whole', (t) => {
+  const net = new Network(['a', 'b', 'c'], 9, { engine: 'lww' });
+  net.write('a', 'k=1');
+  net.run(60);
+  const older = structuredClone(net.member('c').disk);
+  net.write('a', 'k');
+  net.run(100);
+  t.equal(net.member('a').machine.tombstones, 0);
+  for (const id of ['a', 'b']) net.checkpoint(id);
+  net.crash('c');
+  net.restart('c', older);
+  t.ok(net.member('c').machine.live.has('k'));
+  net.run(100);
+  t.notOk(net.member('c').machine.live.has('k'));
   t.end();
 });
 

@@ -97,6 +97,28 @@ async function install(store: CheckpointStore, source: SnapshotSource): Promise<
   await sink.finish();
 }
 
+t.test('a branch of an LMDB store is promoted without a migration', async (t) => {
+  const upgrade = new Upgrade(t);
+  const storage = await upgrade.open();
+  for (const [group, pairs] of [
+    [LARGE, LARGE_PAIRS],
+    [LATE, []],
+  ] as const) {
+    const store = storage.checkpoint(group, 'none');
+    const [branch, spool] = [store.openBranch!(), store.openSpool!()];
+    const changes = [...deletes(0, 100), ...puts(900, 1100, 'branch')];
+    spool.push(Buffer.alloc(2000));
+    await branch.write(markAt(3), changes);
+    await store.write(markAt(2), puts(500, 600, 'store'));
+    t.equal(spool.shift()?.length, 2000);
+    await branch.promote();
+    await branch.close();
+    t.same([stateOf(store), store.mark?.index], [stateAfter(pairs, changes), 3]);
+  }
+  await storage.close();
+  t.same(upgrade.formats(LARGE, LATE), ['lmdb', 'lmdb']);
+});
+
 t.test('a new data directory has runs from the start', async (t) => {
   const { dir } = optionsAt(testDirectory(t));
   const storage = await openStorage(optionsAt(dir));

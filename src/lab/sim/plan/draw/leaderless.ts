@@ -41,6 +41,7 @@ const WEIGHTS: Weights = {
   wipe: 5,
   'roll-back': 6,
   'sole-holder': 5,
+  'interrupt-join': 8,
   hostile: 5,
   pause: 5,
   'slow-process': 3,

@@ -1,10 +1,19 @@
-import { createPrng } from '../../../../base/prng.js';
+import { createPrng, type Prng } from '../../../../base/prng.js';
 import { switchedToMerge } from '../../world/topology.js';
 import type { SimProcess } from '../../world/types.js';
 import { isolate } from './network.js';
 import { nemesis, shuffled, type Nemesis, type Stage } from './stage.js';
 
 const LOSSES = ['nothing', 'unsynced', 'bytes'] as const;
+const JOIN_WITHIN_MS = 2000;
+
+function compactApart(stage: Stage, durationMs: number, prng: Prng): void {
+  const isolated = stage.pick(prng, 'any').map(({ id }) => id);
+  isolate(stage, isolated, 'both', durationMs, false);
+  stage.after(0.8 * durationMs, () => {
+    for (const process of stage.members()) process.checkpoint();
+  });
+}
 
 function putBack(stage: Stage, process: SimProcess, loss: (typeof LOSSES)[number], restartMs: number): void {
   if (!stage.atlas.claim(process)) return;
@@ -52,18 +61,24 @@ export const LEADERLESS_NEMESES: readonly Nemesis[] = [
     },
   ),
   // Both sides of a partition write and compact their logs, so that each needs a full sync from the other (rule G5).
-  nemesis('compact-apart', ['partition'], { durationMs: [300, 1000] }, (stage, { durationMs }, prng) => {
-    isolate(
-      stage,
-      stage.pick(prng, 'any').map(({ id }) => id),
-      'both',
-      durationMs,
-      false,
-    );
-    stage.after(0.8 * durationMs, () => {
-      for (const process of stage.members()) process.checkpoint();
-    });
-  }),
+  nemesis('compact-apart', ['partition'], { durationMs: [300, 1000] }, (stage, { durationMs }, prng) =>
+    compactApart(stage, durationMs, prng),
+  ),
+  // The same, and a receiver crashes or finds its disk full between two slices of its join.
+  nemesis(
+    'interrupt-join',
+    ['partition', 'crash', 'power', 'disk'],
+    { durationMs: [300, 600], withinMs: [20, 60, 200], by: [...LOSSES, 'ENOSPC'] },
+    (stage, { by, durationMs, withinMs }, prng) => {
+      compactApart(stage, durationMs, prng);
+      stage.once('joining', durationMs + JOIN_WITHIN_MS, (process) => {
+        stage.after(prng.between(0, withinMs), () => {
+          if (by === 'ENOSPC') process.disk.failNext(prng.between(1, 9), by);
+          else stage.crash(process, by, 20);
+        });
+      });
+    },
+  ),
   // A rolling restart with `conflicts: merge`, during which some members still write plain batches.
   nemesis('switch-to-merge', [], { stepMs: [0, 100, 400] }, (stage, { stepMs }, prng) => {
     if (stage.alterToMerge?.() === true) return;

@@ -17,6 +17,8 @@ export type Trigger =
   | 'appending'
   /** A snapshot has just become the checkpoint, and the log has not recorded that yet (rule S5). */
   | 'installed'
+  /** The end of a full sync has just been sent to this replica, which joins it next. */
+  | 'joining'
   /** The next step of a split has just been committed. */
   | 'splitting'
   /** A replica has just taken a durable step of its own repair. */

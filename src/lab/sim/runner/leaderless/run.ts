@@ -59,7 +59,7 @@ export class LeaderlessRun implements EngineRun {
       guarantees: this.#checks.guarantees,
     });
     const stage = new LeaderlessStage({ plan, world, statistics, triggers });
-    late.push(leaderlessTriggers(triggers, statistics), wire.observer, stage.observer);
+    late.push(leaderlessTriggers(this.world, triggers, statistics), wire.observer, stage.observer);
     const siblings = knobs.conflicts === 'siblings';
     this.#history = new LeaderlessHistory(this.#checks.facts, { engine, siblings });
     const context = {
@@ -127,7 +127,7 @@ export class LeaderlessRun implements EngineRun {
 /**
  * Fires the triggers of a leaderless group: `elected` on start, `committed` on a local write, `appending` on a push.
  */
-function leaderlessTriggers(triggers: Triggers, statistics: Statistics): Observer {
+function leaderlessTriggers(world: World, triggers: Triggers, statistics: Statistics): Observer {
   return {
     onStarted: (process) => triggers.fire('elected', process),
     onDelivered: (process, _group, { origin }) => {
@@ -136,7 +136,10 @@ function leaderlessTriggers(triggers: Triggers, statistics: Statistics): Observe
     onMessage: (process, _group, message) => {
       statistics.messages++;
       if (message.type === 'gossipDelta' && message.batches.length > 0) triggers.fire('appending', process);
-      if (message.type === 'fullSyncEnd') triggers.fire('installed', process);
+      if (message.type !== 'fullSyncEnd') return;
+      triggers.fire('installed', process);
+      const receiver = world.processes.get(message.to);
+      if (receiver !== undefined) triggers.fire('joining', receiver);
     },
     onCheckpoint: () => {
       statistics.checkpoints++;

@@ -1,0 +1,113 @@
+import t, { type Test } from 'tap';
+import { TINY_SYNC_TUNING } from '../../../../../src/replica/sync-tuning.js';
+import { del, put, read } from '../../../../fixtures/replica/leaderless-caller.js';
+import { LeaderlessCluster, LIKES, type LeaderlessNode } from '../../../../fixtures/replica/leaderless-cluster.js';
+import { until } from '../../../../fixtures/replica/local-cluster.js';
+import { testDirectory } from '../../../../fixtures/test-directory.js';
+
+const KEYS = 30;
+const VALUE_BYTES = 1000;
+const ONE = { level: 'one' } as const;
+
+async function fill({ keyspace, member }: LeaderlessNode, prefix: string): Promise<void> {
+  for (let at = 0; at < KEYS; at++) await put(keyspace, `${prefix}${at}`, 'v'.padEnd(VALUE_BYTES), ONE);
+  await member.checkpointNow();
+}
+
+async function start(t: Test, replicas: number, dir?: string): Promise<LeaderlessCluster> {
+  const options = {
+    replicas,
+    storage: { retainBytes: 0 },
+    syncTuning: TINY_SYNC_TUNING,
+    ...(dir !== undefined && { dir }),
+  };
+  const cluster = await LeaderlessCluster.start(options);
+  t.teardown(() => cluster.close());
+  return cluster;
+}
+
+/** Holds the flushes of the node's joins, from the second one on. */
+function holdJoin({ storage }: LeaderlessNode) {
+  const store = storage.checkpoint(LIKES, 'none');
+  const open = store.openBranch!.bind(store);
+  const held = { flushes: 0, release: (): void => undefined };
+  const released = new Promise<void>((resolve) => (held.release = resolve));
+  store.openBranch = () => {
+    const branch = open();
+    const write = branch.write.bind(branch);
+    branch.write = (...args) => (++held.flushes < 2 ? write(...args) : released.then(() => write(...args)));
+    return branch;
+  };
+  return held;
+}
+
+t.test('a majority that joins a full sync serves quorums, shows nothing of it, and keeps its own writes', async (t) => {
+  const cluster = await start(t, 3);
+  const [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')];
+  await put(n1.keyspace, 'old', 'x', { level: 'all' });
+  cluster.isolate('n3');
+  await fill(n3, 'k');
+  await put(n1.keyspace, 'during', '0', { level: 'quorum' });
+  const holds = [holdJoin(n1), holdJoin(n2)];
+  const release = (): void => holds.forEach((held) => held.release());
+  t.teardown(release);
+  cluster.isolate('n3', false);
+  await until('both joins', () => holds.every(({ flushes }) => flushes >= 2) || undefined);
+  cluster.isolate('n3');
+
+  t.has(await put(n1.keyspace, 'during', '1', { level: 'quorum' }), { ok: true });
+  t.has(await del(n2.keyspace, 'old', { level: 'quorum' }), { ok: true });
+  t.has(await read(n2.keyspace, 'during', 'quorum'), { value: '1' });
+  await n1.member.checkpointNow();
+  for (const { member } of [n1, n2]) t.same([member.reader.size, member.isServing], [1, true]);
+
+  release();
+  for (const node of [n1, n2]) {
+    const { member } = node;
+    await until('the end', () => node.failure ?? (member.stats.fullSyncsReceived === 1 || undefined));
+    t.same([member.reader.size, member.reader.has('during'), member.reader.has('old')], [KEYS + 1, true, false]);
+  }
+});
+
+t.test('a write that becomes durable during the promotion is kept', async (t) => {
+  const cluster = await start(t, 2);
+  const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
+  cluster.isolate('n2');
+  await fill(n1, 'k');
+  const { log } = n2.storage;
+  const append = log.append.bind(log);
+  const held: (() => void)[] = [];
+  log.append = (records, sync, done) => append(records, sync, () => held.push(done));
+  const written = put(n2.keyspace, 'late', 'x', ONE);
+  const store = n2.storage.checkpoint(LIKES, 'none');
+  const open = store.openBranch!.bind(store);
+  store.openBranch = () => {
+    const branch = open();
+    const promote = branch.promote.bind(branch);
+    branch.promote = async () => {
+      log.append = append;
+      for (const done of held) done();
+      await until('the write', () => n2.member.reader.has('late') || undefined);
+      await promote();
+    };
+    return branch;
+  };
+  cluster.isolate('n2', false);
+  await written;
+  await until('the end', () => n2.failure ?? (n2.member.stats.fullSyncsReceived === 1 || undefined));
+  t.same([n2.member.reader.size, n2.member.reader.has('late')], [KEYS + 1, true]);
+});
+
+t.test('a restarted member fetches only what it has missed', async (t) => {
+  const cluster = await start(t, 2, testDirectory(t));
+  const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
+  await fill(n2, 'old');
+  await put(n2.keyspace, 'last', 'x', { level: 'all' });
+  await until('the collection', () => n1.member.kv.collectedTo === n2.member.kv.counter || undefined);
+  await cluster.stopReplica('n2');
+  await fill(n1, 'new');
+  const { member } = await cluster.startReplica('n2');
+  await until('the sync', () => member.stats.fullSyncsReceived === 1 || undefined);
+  t.equal(member.reader.size, 2 * KEYS + 1);
+  t.equal(Math.floor(member.stats.transferBytesReceived / (KEYS * VALUE_BYTES)), 1);
+});
