@@ -10,7 +10,7 @@ const LAST_SHARE = 0.75;
 /** The smallest heap on which a replica can run. */
 const HEAP_MIB_MIN = 128;
 
-/** V8's default size of the young generation on 64-bit platforms. */
+/** The young generation of Node.js 20. With the 192 MiB of Node.js 24, V8 marks a small old space without a break. */
 const YOUNG_MIB = 48;
 /** Twice V8's default young generation, and the old-space limit from which that is a small share of a replica's memory. */
 const LARGE_YOUNG_MIB = 96;
@@ -43,13 +43,15 @@ export function heapSizes(
 }
 
 /**
- * The limits of a thread with `heapMiB` of old space. Each scavenge copies the objects of all requests in flight, so a
- * larger young generation, which is scavenged less often, makes pipelined calls and scripts cheaper.
+ * The limits of a thread with `heapMiB` of old space, or null for the user's limit. Each scavenge copies the objects of
+ * all requests in flight, so a larger young generation, which is scavenged less often, makes pipelined calls and
+ * scripts cheaper.
  */
-export function threadLimits(heapMiB: number): ResourceLimits {
+export function threadLimits(heapMiB: number | null): ResourceLimits {
+  if (heapMiB === null) return oldSpaceBytes() < LARGE_HEAP_MIB * MIB ? { maxYoungGenerationSizeMb: YOUNG_MIB } : {};
   return {
     maxOldGenerationSizeMb: heapMiB,
-    ...(heapMiB >= LARGE_HEAP_MIB && { maxYoungGenerationSizeMb: LARGE_YOUNG_MIB }),
+    maxYoungGenerationSizeMb: heapMiB < LARGE_HEAP_MIB ? YOUNG_MIB : LARGE_YOUNG_MIB,
   };
 }
 

@@ -121,7 +121,7 @@ export class SupervisedReplica {
 
   #createWorker(start: ReplicaStart): Worker {
     const module = this.#options.workerModule ?? new URL('./worker.js', import.meta.url);
-    const limits = this.#heapMiB === null ? {} : { resourceLimits: threadLimits(this.#heapMiB) };
+    const limits = { resourceLimits: threadLimits(this.#heapMiB) };
     const worker = new Worker(module, { workerData: start, name: `kvorum ${this.id}`, stderr: true, ...limits });
     // Only libraries write to stderr: lmdb-js prints the stack of a failed write, which the replica also reports.
     worker.stderr.setEncoding('utf8').on('data', (text: string) => {

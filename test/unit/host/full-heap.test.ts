@@ -1,6 +1,6 @@
 import t from 'tap';
 import { FullHeap } from '../../../src/host/full-heap.js';
-import { heapSizes } from '../../../src/host/heap.js';
+import { heapSizes, threadLimits } from '../../../src/host/heap.js';
 import { CHANGE_BYTES } from '../../../src/kv/overlay.js';
 import { exactly } from '../../fixtures/patterns.js';
 
@@ -142,4 +142,8 @@ t.test('heaps follow from the memory that there is', async (t) => {
   t.same(heapSizes(3, 100 * MIB, none), { firstMiB: 128, lastMiB: 128 });
   t.equal(heapSizes(1, memory, ['--max-old-space-size=200']), null, 'the option of node wins');
   t.equal(heapSizes(1, memory, ['--no-warnings --max_old_space_size=200']), null);
+});
+
+t.test('a small heap gets a small young generation, whatever the default of Node.js', async (t) => {
+  t.same(threadLimits(128), { maxOldGenerationSizeMb: 128, maxYoungGenerationSizeMb: 48 });
 });
