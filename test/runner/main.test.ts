@@ -64,6 +64,15 @@ t.test('the time of a file in a shared process includes all of its tests', async
   t.ok(Number(seconds) >= 0.3, `${seconds} s`);
 });
 
+t.test("a file's teardown runs before the next file of its process, and does not end the run", async (t) => {
+  const test = "t.test('x', async (t) => t.equal(globalThis.isOpen, import.meta.url.endsWith('a.test.js')));";
+  const { run } = project(t, {
+    'dist/test/unit/d/a.test.js': `import t from 'tap'; globalThis.isOpen = true; t.teardown(() => (globalThis.isOpen = false)); ${test}`,
+    'dist/test/unit/d/b.test.js': `import t from 'tap'; ${test}`,
+  });
+  t.match(run('parts').stdout, /total: 2, pass: 2 \}/);
+});
+
 t.test('a search that is ended records a failed assertion, but no unfinished pass', async (t) => {
   const endless = "import { FIRST_SEED } from './seed.js'; setInterval(() => FIRST_SEED, 1000);";
   const { run } = project(t, {
